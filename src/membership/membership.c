@@ -339,7 +339,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
     if (work->gap != 0) {
         /* it may be taking over the keys that missed updates */
         membership_anti_entropy_request(c, !c->agreed, now);
-        c->had_gap = true;
+        c->had_gap |= (work->gap & GAP_MISSED) != 0;
     }
     c->unverified = work->unverified != 0;
     if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {

@@ -169,7 +169,7 @@ struct membership_progress {
     uint64_t adopted; /* the same, and other nodes have received their earlier writes */
     uint64_t swept;   /* held_number of the last view for which ownership_cleanup() finished */
     uint64_t copied;  /* view->copies, once the resync is complete */
-    uint64_t gap;     /* not 0: this node has missed updates; the driver clears it */
+    uint64_t gap;     /* enum cluster_gap; the driver clears it */
     uint64_t unverified; /* not 0: the store has unverified records */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
 };

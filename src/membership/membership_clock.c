@@ -162,7 +162,7 @@ repair_step(struct membership *c, bool is_behind, usec_t now)
         membership_wake_by(c, c->clock.repair_next);
     } else if (!is_behind) {
         c->clock.repair_next = now + REPAIR_EVERY;
-        atomic_store(&c->node->gap, true);
+        atomic_fetch_or(&c->node->gap, GAP_MISSED);
         (void)atomic_compare_exchange_strong(&k->refused_at, &at, 0); /* a newer one stays */
         clock_note(c, MEMBERSHIP_FUTURE, &c->self, 0);
     }

@@ -114,6 +114,7 @@ enum {
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
     PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */
     PEER_RELAYED = 64,     /* of RECORDS: some come from an offer */
+    PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };
 
 struct peer_frame {

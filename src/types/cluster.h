@@ -46,6 +46,12 @@ enum member_evidence {
     EVIDENCE_DIFFERS, /* it has ring entries that this node lacks */
 };
 
+/* Why a node has to compare its replicas with their primaries; bits. */
+enum cluster_gap {
+    GAP_MISSED = 1,  /* it has missed updates */
+    GAP_COMPARE = 2, /* another node may lack records that it has */
+};
+
 /* Bits of member_info.features. */
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its key file: new keys are lost on exit */
 /* it takes offers (node/replication/handoff.h), and serves as a fallback */

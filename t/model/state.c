@@ -167,12 +167,12 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
 static void
 put_node(struct paper *p, int i, const struct node *n)
 {
-    put(p, (uint64_t)n->run << 2 | (uint64_t)n->gap << 1 | n->runs);
+    put(p, (uint64_t)n->run << 3 | (uint64_t)n->gap << 1 | n->runs);
     for (unsigned k = 0; k < model.workers; k++) {
         for (int j = 0; j < MODEL_NODES; j++) {
             const struct track *t = &n->track[k][j];
 
-            put(p, (uint64_t)t->flights << 12 | (uint64_t)t->gap << 11 | (uint64_t)t->done << 10 |
+            put(p, (uint64_t)t->flights << 13 | (uint64_t)t->gap << 11 | (uint64_t)t->done << 10 |
                        (uint64_t)t->paged << 9 | t->page);
             put(p, t->floor);
             put_rank(p, ROUNDS + (unsigned)i, t->round);

@@ -111,7 +111,7 @@ do_start(struct world *w, int i)
 
             t->paged = false;
             t->page = t->floor = 0;
-            t->gap = false; /* link_up() */
+            t->gap = 0; /* link_up() */
         }
     }
     node_start(w, i, false);

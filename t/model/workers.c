@@ -181,7 +181,7 @@ frame_send(struct node *n, unsigned k, int j, struct effect e)
     e.facts = v->ring_number;
     e.entry_stamp = place == VIEW_NO_NODE ? 0 : v->node[place].entry_stamp;
     e.gap = t->gap;
-    t->gap = false;
+    t->gap = 0;
     t->flight[t->flights++] = e;
 }
 
@@ -196,7 +196,7 @@ tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits
         return true;
     }
     if ((to->state == MEMBER_DEAD && !to->serving) || n->track[k][j].flights == FLIGHT_MAX) {
-        n->track[k][j].gap = true;
+        n->track[k][j].gap |= GAP_MISSED;
         return !to->serving;
     }
     frame_send(n, k, j, e);
@@ -323,7 +323,7 @@ worker_hear(struct world *w, int i, int j, unsigned k)
         to->hidden |= to->record == e.version && e.entry_stamp < v->told_from;
     }
     wait_heard(w, e.version, !refused);
-    t->gap = t->gap || (refused && e.gap);
+    t->gap |= refused ? e.gap : 0;
     if (to->gap || to->hidden != to->control.unverified) {
         node_control(w, j);
     }
@@ -340,12 +340,12 @@ gap_hand_over(struct node *n, unsigned k, int j)
     const struct view *v = n->lives[k]->view;
     const struct track *t = &n->track[k][j];
     uint16_t place = view_find(v, MODEL_ID + (unsigned)j);
-    bool gap = t->gap;
+    uint8_t gap = t->gap;
 
     for (unsigned f = 0; f < t->flights; f++) {
         gap |= t->flight[f].gap;
     }
-    n->gap |= gap && place != VIEW_NO_NODE && v->node[place].serving;
+    n->gap |= place != VIEW_NO_NODE && v->node[place].serving ? gap : 0;
 }
 
 /* replicate_resend(), when the other node has terminated. */
@@ -355,7 +355,7 @@ worker_drop(struct world *w, int i, int j, unsigned k)
     struct node *n = world_own(w, i);
     struct track *t = &n->track[k][j];
 
-    t->gap |= t->flights > 0;
+    t->gap |= t->flights > 0 ? GAP_MISSED : 0;
     if (n->runs && t->flights > 0 && t->flight[0].facts != n->lives[k]->view->ring_number) {
         gap_hand_over(n, k, j);
     }
@@ -413,7 +413,7 @@ flights_look(struct world *w, int i, unsigned k, bool compare)
             worker_drop(w, i, j, k);
         }
         if (compare && j != i) {
-            world_own(w, i)->track[k][j].gap = true;
+            world_own(w, i)->track[k][j].gap |= GAP_COMPARE;
         }
     }
 }

@@ -223,7 +223,7 @@ node_works(struct node *n)
         work.adopted = number < work.adopted ? number : work.adopted;
         work.copied = n->copied[k] < work.copied ? n->copied[k] : work.copied;
     }
-    n->gap = false;
+    n->gap = 0;
     return work;
 }
 
@@ -333,7 +333,8 @@ node_start(struct world *w, int i, bool alone)
         memset(n->track[k], 0, sizeof n->track[k]);
     }
     n->swept = n->offered = 0;
-    n->gap = n->hidden = false;
+    n->gap = 0;
+    n->hidden = false;
     n->record = n->told = n->drop = n->purged = n->learned = 0;
     node_control(w, i);
 }

@@ -26,14 +26,14 @@ struct effect {
     usec_t   entry_stamp; /* stamp of the receiver's ring entry */
     uint8_t  version;     /* of the record: even for a deletion */
     bool     relay;       /* it comes from an offer */
-    bool     gap;
+    uint8_t  gap;         /* enum cluster_gap, as in a track and a node */
 };
 
 /* The link from one worker to another node (link.h). */
 struct track {
     struct effect flight[FLIGHT_MAX];
     uint8_t       flights;
-    bool          gap;
+    uint8_t       gap;
     uint64_t      round;  /* resync round on this link */
     bool          done;
     bool          paged;  /* a page is in flight to this node, */
@@ -51,7 +51,7 @@ struct node {
     struct sight *lives[WORKERS_MAX]; /* each worker's current view */
     struct track  track[WORKERS_MAX][MODEL_NODES];
     uint64_t      copied[WORKERS_MAX], swept;
-    bool          gap;
+    uint8_t       gap;
     uint64_t      offered; /* the last resync round with all offers answered */
     uint8_t       record;  /* the version that is in the store; 0: none */
     bool          hidden;  /* it is unverified */

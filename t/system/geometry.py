@@ -42,6 +42,11 @@ def classes(conn):
     return items, used
 
 
+def counted(conn):
+    """The same once there is an item: memcached counts none while it moves it to another LRU."""
+    return server.wait_until(lambda: found if (found := classes(conn))[0] else None)
+
+
 def shapes():
     """(key, value size, client flags): more of small ones, and all around where things change."""
     size = 0.0
@@ -71,7 +76,7 @@ def same_classes():
                 seen = []
                 for conn in conns:
                     said = conn.set(key, b"x" * size, flags)
-                    seen.append((said, classes(conn)))
+                    seen.append((said, counted(conn) if said == b"STORED\r\n" else classes(conn)))
                     conn.ask(b"delete %s\r\n" % key)
                 count += 1
                 if seen[0] != seen[1]:

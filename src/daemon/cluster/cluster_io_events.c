@@ -165,9 +165,9 @@ cluster_io_poll(struct cluster_io *g)
     if (memcmp(&work, &g->work, sizeof work) == 0) {
         return;
     }
-    work.gap = atomic_exchange_explicit(&g->config.node->gap, false, memory_order_acq_rel);
+    work.gap = atomic_exchange_explicit(&g->config.node->gap, 0, memory_order_acq_rel);
     g->work = work;
-    g->work.gap = false;
+    g->work.gap = 0;
     membership_report_progress(g->membership, &work, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
 }

@@ -103,7 +103,7 @@ struct node {
     _Atomic(struct view *) view;      /* NULL: standalone. See worker_turn() */
     _Atomic uint64_t      maintenance_seen; /* number of the maintenance thread's view */
     _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
-    _Atomic bool          gap;        /* this node has missed updates and must resync */
+    _Atomic uint8_t       gap;        /* enum cluster_gap: this node must resync */
     _Atomic(usec_t)       lease_until; /* steady time; see node/replication/quorum.h */
     _Atomic(usec_t)       lease_step;  /* clock_step() when the lease was granted */
     struct clock_skew     skew;

@@ -384,7 +384,7 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
     bool refused = false;
 
     if (f->flags & PEER_GAP) {
-        atomic_store_explicit(&w->node->gap, true, memory_order_release);
+        atomic_fetch_or(&w->node->gap, f->flags & PEER_COMPARE ? GAP_COMPARE : GAP_MISSED);
         request_dedup_miss_all(w->node->requests, w->now);
     }
     switch (replica_apply_records(w, &d->serve->applier, f, body, true, &refused)) {

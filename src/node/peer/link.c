@@ -416,7 +416,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
 {
     assert(l->state == LINK_DIALING);
     l->state = LINK_UP;
-    l->gap = l->gap && (l->nonce == nonce || !l->stood); /* a restarted peer resyncs anyway */
+    l->gap = l->nonce == nonce || !l->stood ? l->gap : 0; /* a restarted peer resyncs anyway */
     l->nonce = nonce;
     l->heard = now;
     l->pinged = 0;

@@ -89,7 +89,7 @@ struct request {
         struct { /* RECORDS, OFFER */
             uint64_t               ring_number; /* of the view by which it was sent */
             struct held_wait      *held_replies; /* replies that wait for its acknowledgement */
-            bool                   has_gap;     /* it reports that earlier records were dropped */
+            uint8_t                gap;         /* enum cluster_gap that it reports */
             bool                   has_relays;  /* some records come from an offer */
             bool                   is_emptied;  /* its records were lost with a connection */
         };
@@ -146,7 +146,7 @@ struct link {
     struct request        *copying;    /* the frame of records that is being filled, or NULL */
     struct request        *offering;   /* the offer that is being filled, or NULL */
     unsigned               relays;     /* frames with has_relays that are not acknowledged */
-    bool                   gap;        /* the peer has missed updates */
+    uint8_t                gap;        /* enum cluster_gap, to be reported to the peer */
     bool                   is_open;    /* queued for peers_finish() */
     struct link           *open_next;
     struct link_get        recent[LINK_RECENT]; /* indexed by hash */

@@ -188,7 +188,7 @@ links_request_resync(struct peers *p, const struct view *v)
 {
     for (unsigned i = 0; i < p->at_count; i++) {
         if (p->at[i] && p->worker->index == 0 && p->compare_round != v->compare_round) {
-            p->at[i]->gap = true;
+            p->at[i]->gap |= GAP_COMPARE;
         }
     }
     p->compare_round = v->compare_round;

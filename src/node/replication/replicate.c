@@ -31,7 +31,8 @@ replicate_frame_new(struct link *l)
     }
     r->kind = REQUEST_RECORDS;
     r->held_replies = NULL;
-    r->has_gap = r->has_relays = r->is_emptied = false;
+    r->gap = 0;
+    r->has_relays = r->is_emptied = false;
     r->len = PEER_HEADER;
     r->missing = 1;
     return r;
@@ -137,7 +138,7 @@ send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct it
         return;
     }
     if (view_node_is_out(n) || !frame_add(l, r, pinned)) {
-        l->gap = true; /* even if it does not serve: it may be alive and in resync */
+        l->gap |= GAP_MISSED; /* even if it does not serve: it may be alive and in resync */
         x->acks.missed = x->acks.missed || n->serving;
         return;
     }
@@ -230,7 +231,7 @@ replicate_relay(struct worker *w, const struct store_record *record)
 
         if (l &&
             (view_node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
-            l->gap = true;
+            l->gap |= GAP_MISSED;
         } else if (l && !l->copying->has_relays) {
             l->copying->has_relays = true;
             l->relays++;
@@ -274,13 +275,13 @@ replicate_report_gap(struct link *l)
 void
 replicate_hand_over(struct link *l)
 {
-    bool gap = l->gap;
+    uint8_t gap = l->gap;
 
-    for (const struct request *r = l->first; r && !gap; r = r->next) {
-        gap = r->kind == REQUEST_RECORDS && r->has_gap;
+    for (const struct request *r = l->first; r; r = r->next) {
+        gap |= r->kind == REQUEST_RECORDS ? r->gap : 0;
     }
     if (gap) {
-        atomic_store_explicit(&l->peers->worker->node->gap, true, memory_order_release);
+        atomic_fetch_or_explicit(&l->peers->worker->node->gap, gap, memory_order_release);
     }
 }
 
@@ -295,14 +296,15 @@ replicate_flush(struct link *l)
         return;
     }
     l->copying = NULL;
-    f.flags = (uint8_t)((l->gap ? PEER_GAP : 0) | (r->has_relays ? PEER_RELAYED : 0));
+    f.flags = (uint8_t)((l->gap ? PEER_GAP : 0) | (l->gap == GAP_COMPARE ? PEER_COMPARE : 0) |
+                        (r->has_relays ? PEER_RELAYED : 0));
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.ring = w->view->ring_digest;
     f.count = r->count;
     r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
-    r->has_gap = l->gap;
-    l->gap = false;
+    r->gap = l->gap;
+    l->gap = 0;
     peers_copies_sent(l->peers, r);
     link_send_block(l, r, &f);
 }
@@ -323,7 +325,7 @@ frame_end(struct request *r, enum replica_wait_end end)
 static void
 frame_miss(struct link *l, const struct request *r, bool serves)
 {
-    l->gap = true;
+    l->gap |= GAP_MISSED;
     if (serves && r->ring_number != l->peers->worker->view->ring_number) {
         replicate_hand_over(l);
     }
@@ -339,7 +341,8 @@ frame_empty(struct request *r)
     peer_write_header(&f, r->block->bytes + r->at);
     r->len = PEER_HEADER + PEER_RECORDS_HEAD;
     r->count = 0;
-    r->in_parts = r->has_gap = false;
+    r->gap = 0;
+    r->in_parts = false;
     r->is_emptied = true;
 }
 
@@ -392,7 +395,7 @@ replicate_acked(struct link *l, const struct peer_frame *f)
     }
     if (refused) {
         l->news_differs = true; /* the replica has ring entries that this node lacks */
-        l->gap = l->gap || r->has_gap;
+        l->gap |= r->gap;
     }
     link_take_off(l, r);
     frame_end(r, refused || r->is_emptied ? REPLICA_FAILED : REPLICA_ACKED);

@@ -292,9 +292,9 @@ main_loop_turn(struct loop *l)
 
         membership_progress_get(h->node, &work);
         if (memcmp(&work, &h->work, sizeof work) != 0) {
-            atomic_store(&h->node->gap, false);
+            atomic_store(&h->node->gap, 0);
             h->work = work;
-            h->work.gap = false;
+            h->work.gap = 0;
             membership_report_progress(h->control, &work, host_now(h), &out);
         } else {
             membership_tick(h->control, host_now(h), &out);

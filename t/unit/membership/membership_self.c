@@ -15,7 +15,7 @@ Test(membership_self, primary_with_missed_updates_stays_primary)
     cluster_with_copies(3);
     pass(5 * SEC);
     round = world.node[0].view->copies;
-    gap = (struct membership_progress){ .adopted = world.node[0].view->number, .gap = 1 };
+    gap = (struct membership_progress){ .adopted = world.node[0].view->number, .gap = GAP_MISSED };
     world.node[0].copies_late = true;
     membership_report_progress(world.node[0].control, &gap, world.now, &out);
     obey(0, &out);
@@ -35,7 +35,7 @@ Test(membership_self, node_that_missed_writes_takes_over_and_has_all_compare)
 
     cluster_with_copies(3);
     pass(5 * SEC);
-    gap = (struct membership_progress){ .adopted = world.node[0].view->number, .gap = 1 };
+    gap = (struct membership_progress){ .adopted = world.node[0].view->number, .gap = GAP_MISSED };
     world.node[0].sweeps_late = true;
     membership_report_progress(world.node[0].control, &gap, world.now, &out);
     obey(0, &out);
@@ -125,12 +125,16 @@ Test(membership_self, owners_returning_to_one_survivor_leave_no_key_unserved)
 /* A newer value may have been evicted meanwhile, so version floors must apply to its offers. */
 Test(membership_self, node_with_missed_updates_counts_as_absent_until_it_has_compared)
 {
-    struct membership_progress gap = { .gap = 1 };
+    struct membership_progress gap = { .gap = GAP_COMPARE };
     struct membership_out out;
 
     cluster_with_copies(3);
-    cr_assert(not(world.node[1].view->has_missed));
     world.node[1].offers_late = true;
+    membership_report_progress(world.node[1].control, &gap, world.now, &out);
+    obey(1, &out);
+    pass(SEC);
+    cr_expect(world.node[1].compared && !world.node[1].view->has_missed, "it was only asked");
+    gap.gap = GAP_MISSED;
     membership_report_progress(world.node[1].control, &gap, world.now, &out);
     obey(1, &out);
     pass(3 * SEC);

@@ -383,7 +383,7 @@ Test(operator, sees_what_the_node_itself_lacks)
     f.view->waits = true;
     cr_expect(shows(&f, "ready no") && shows(&f, "in_sync no"), "it waits for the others' word");
     f.view->waits = false;
-    atomic_store(&f.n.node->gap, true);
+    atomic_store(&f.n.node->gap, GAP_MISSED);
     cr_expect(shows(&f, "ready no") && shows(&f, "in_sync no"), "it was not told everything");
     fixture_fini(&f);
 }

@@ -298,7 +298,7 @@ Test(handoff, offer_is_repeated_after_a_lost_connection)
 Test(handoff, primary_compares_if_its_successor_has_not_heard_of_a_gap)
 {
     m.held[PRIMARY][REPLICA] = true;
-    m.wire[PRIMARY][REPLICA].link->gap = true;
+    m.wire[PRIMARY][REPLICA].link->gap = GAP_MISSED;
     settle();
     cr_expect_not(m.node[PRIMARY].node->gap, "no key has moved");
     m.place[PRIMARY] = RING_SYNCING;
