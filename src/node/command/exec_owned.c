@@ -39,7 +39,8 @@ owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
 /*
  * Deletes the key on all replicas if a retry has found it absent. The first attempt may have
  * changed an unacknowledged value that only other nodes have; that result must not return. Only at
- * quorum does this node have every acknowledged write, so that none is lost.
+ * quorum does this node have every acknowledged write of its cluster. It keeps no tombstone, which
+ * would delete the key of another cluster when the two meet.
  */
 static void
 retry_confirm_absent(struct exec_ctx *x, const struct command *c)
@@ -54,7 +55,7 @@ retry_confirm_absent(struct exec_ctx *x, const struct command *c)
     if (t.old) {
         store_unlock(&t);
     } else {
-        replicate_delete(x, &t);
+        replicate_absence(x, &t);
     }
 }
 

@@ -196,8 +196,7 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
 void
 replicate_delete(struct exec_ctx *x, struct store_txn *t)
 {
-    struct worker *w = x->worker;
-    struct store_record r;
+    const struct worker *w = x->worker;
 
     if (w->view && w->view->keeps_deletions && !t->old && !t->changed) {
         uint64_t request = x->request;
@@ -206,8 +205,17 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
         x->request = 0;  /* a retry must not be answered with DELETED */
         replicate_change(x, t);
         x->request = request;
-        return;
+    } else {
+        replicate_absence(x, t);
     }
+}
+
+void
+replicate_absence(struct exec_ctx *x, struct store_txn *t)
+{
+    struct worker *w = x->worker;
+    struct store_record r;
+
     if (store_txn_absent_record(t, &r)) {
         if (w->node->wal) { /* an evicted record may still lie in the log */
             wal_buffer_put(w->node->wal, w->index, w->ctx, &r);
