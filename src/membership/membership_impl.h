@@ -131,7 +131,7 @@ struct membership {
     uint64_t compare_round;
     /* This node's ring entry. */
     bool   leaves_for_good, left;
-    bool   has_drained;   /* it has itself ended its serving, with all keys copied */
+    bool   has_drained;   /* its drain has ended while other nodes still drain */
     bool   offers_last;   /* it has begun to offer records that no other node may have */
     bool   rests;         /* it has announced a temporary stop, and still serves */
     unsigned resting;     /* other nodes that had announced one at the last check */

@@ -193,8 +193,8 @@ entry_resync(struct membership *c, enum ring_state state, usec_t now)
 }
 
 /* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
- * it would reclaim keys that had lost all owners, and leave them without a primary. So does a node
- * that was draining: the news of its removal may be late. */
+ * it would reclaim keys that had lost all owners, and leave them without a primary. A node that was
+ * draining joins as a new one too: the news of its removal may be late. */
 static enum ring_state
 state_for_resync(const struct membership *c)
 {

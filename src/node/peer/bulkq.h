@@ -32,8 +32,8 @@ struct bulkq {
     char                head[PEER_HEADER];
 };
 
-/* Queues an item's value for entry `first` of frame id. Takes a pin of item, and ends
- * it when the value is sent, or at once on failure. Returns false if out of memory. */
+/* Queues an item's value for entry `first` of frame id. Takes over the caller's pin, and ends it
+ * when the value is sent, or at once on failure. Returns false if out of memory. */
 MUST_CHECK bool bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first,
                           struct item *item);
 /* Fills up to max spans of one chunk and returns their number. Valid until the next call. */

@@ -59,7 +59,7 @@ struct request {
     struct client      *waiter;        /* NULL: the client has closed; discard the replies */
     struct sendq_block *block;         /* holds the frame */
     struct item        *item;          /* private: a command's chunked value, kept for a retry */
-    uint32_t            at, len;       /* ... in the block, header included */
+    uint32_t            at, len;       /* of the frame in the block, header included */
     uint32_t            index;         /* in peers.request */
     uint64_t            id;            /* index, with a generation count in the high bits */
     uint64_t            position;      /* offset in the link's output stream */

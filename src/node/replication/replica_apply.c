@@ -24,7 +24,10 @@ struct replica_apply_value {
     struct replica_apply_value *next;
     uint64_t                    id;     /* of its frame */
     uint16_t                    number; /* in the frame */
-    bool                        offered, has_ids, is_told, is_early;
+    bool                        offered;
+    bool                        has_ids;  /* as in struct replica_apply, for its frame */
+    bool                        is_told;  /* it comes by replication, not by a resync */
+    bool                        is_early; /* its sender did not know of this node's resync */
     uint64_t                    request; /* that wrote it; 0: unknown */
     struct store_record         record;
     struct value_cursor         cursor;
