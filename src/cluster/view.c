@@ -371,11 +371,25 @@ fallback_at(const struct view *v, uint32_t position)
     return best;
 }
 
+/* True if a position's only owner is primary by its ring entry. It may be running although it is
+ * declared dead, so no other node may take its keys. */
+static bool
+only_owner_keeps(const struct view *v, uint32_t position)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+
+    return v->replicas == 1 && ring_owners_at(v->ring, position, owner) > 0 &&
+           (v->node[owner[0]].place == RING_UP || v->node[owner[0]].place == RING_LEAVING);
+}
+
 static uint16_t
 primary_at(const struct view *v, uint32_t position)
 {
     uint16_t i = ring_primary(v, v->ring, position);
 
+    if (only_owner_keeps(v, position)) {
+        return i;
+    }
     i = i == VIEW_NO_NODE && v->next != v->ring ? ring_primary(v, v->next, position) : i;
     return i == VIEW_NO_NODE && v->fallback ? fallback_at(v, position) : i;
 }

@@ -141,7 +141,8 @@ uint16_t view_find(const struct view *v, node_id id);
 const char *view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX]);
 
 /* Returns the key's primary: its first serving owner in ring, else in next, else the fallback
- * node, else VIEW_NO_NODE. hash is store_hash(key), which is XXH3. */
+ * node, else VIEW_NO_NODE. With one replica, a dead owner's keys have no primary until its entry
+ * changes. hash is store_hash(key), which is XXH3. */
 uint16_t view_primary_other(const struct view *v, struct slice key, uint64_t hash);
 static inline uint16_t
 view_primary(const struct view *v, struct slice key, uint64_t hash)

@@ -177,6 +177,32 @@ Test(view, next_owner_becomes_primary)
     }
 }
 
+/* The draining node may only be frozen. No ring entry tells it that another node has its keys. */
+Test(view, only_owner_that_dies_in_a_drain_has_no_successor_until_its_entry_changes)
+{
+    const node_id    in[] = { 10, 20 };
+    struct view_node member[] = { node(10, PHASE_UP, MEMBER_ALIVE),
+                                  node(20, PHASE_DRAINING, MEMBER_DEAD) };
+    struct ring_entries *o = facts(in, 2);
+    struct ring_entry    op = *ring_entries_find(o, 20);
+
+    for (int is_replaced = 0; is_replaced <= 1; is_replaced++) {
+        unsigned     served = 0;
+        struct view *v;
+
+        op.stamp++;
+        op.state = is_replaced ? RING_REPLACED : RING_LEAVING;
+        cr_assert(ring_entries_merge(o, &op));
+        v = view_of(member, 2, o);
+        for (unsigned i = 0; i < 1000; i++) {
+            served += acting(v, i) != VIEW_NO_NODE;
+        }
+        cr_expect(is_replaced ? served == 1000 : served > 400 && served < 600, "%u", served);
+        view_free(v);
+    }
+    ring_entries_free(o);
+}
+
 /* A node removed from the ring owns nothing, though it still replies. */
 Test(view, removed_nodes_own_nothing)
 {
