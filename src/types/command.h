@@ -24,6 +24,13 @@ const char *op_word(enum op op);
 enum command_kind op_kind(enum op op);
 const char *op_help(enum op op);
 
+/* True for the commands that read a value. They may also change its expiry. */
+static inline bool
+op_is_read(enum op op)
+{
+    return op_kind(op) == KIND_RETRIEVE || op == OP_META_GET;
+}
+
 enum protocol { PROTO_TEXT, PROTO_META, PROTO_BINARY, PROTO_RESP };
 
 /* A bit of meta.has for a flag letter, 'A'..'z'. */

@@ -6,12 +6,6 @@
 #include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
 
-static bool
-command_writes(const struct command *c)
-{
-    return op_kind(c->op) != KIND_RETRIEVE && c->op != OP_META_GET;
-}
-
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
 owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
@@ -28,7 +22,7 @@ owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
     if (x->request != 0 && execute_repeated(x, c, r)) {
         return false;
     }
-    if (tried_at != 0 && command_writes(c) &&
+    if (tried_at != 0 && !op_is_read(c->op) &&
         request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
         r->code = RPL_PEER_TIMEOUT; /* the record may include the first attempt */
         return false;
@@ -47,7 +41,7 @@ retry_confirm_absent(struct exec_ctx *x, const struct command *c)
 {
     struct store_txn t;
 
-    if (x->acks.level != WRITE_LEVEL_QUORUM || x->acks.count > 0 || !command_writes(c) ||
+    if (x->acks.level != WRITE_LEVEL_QUORUM || x->acks.count > 0 || op_is_read(c->op) ||
         c->op == OP_FLUSH_ALL) {
         return;
     }

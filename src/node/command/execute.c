@@ -163,12 +163,10 @@ execute_early_reason(const struct worker *w)
 static bool
 exec_comes_early(const struct worker *w, const struct command *c, struct reply *r)
 {
-    bool reads = op_kind(c->op) == KIND_RETRIEVE || c->op == OP_META_GET;
-
     if (!(w->observed & WORKER_RECOVERING) || (!route_has_key(c) && c->op != OP_FLUSH_ALL)) {
         return false;
     }
-    r->code = reads ? RPL_MISS : execute_early_reason(w);
+    r->code = op_is_read(c->op) ? RPL_MISS : execute_early_reason(w);
     return true;
 }
 
@@ -222,7 +220,7 @@ execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     uint64_t version, number;
 
-    if (op_kind(c->op) == KIND_RETRIEVE || c->op == OP_META_GET ||
+    if (op_is_read(c->op) ||
         !request_dedup_find(x->worker->node->requests, x->request, &version, &number)) {
         return false;
     }
