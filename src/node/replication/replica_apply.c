@@ -19,16 +19,21 @@
 #define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
 #define TIMING     USEC_PER_SEC            /* to measure the offset on a new connection */
 
+/* How a record has arrived. */
+struct source {
+    uint64_t id;       /* of its frame */
+    uint16_t number;   /* in the frame */
+    bool     is_offer;
+    bool     has_ids;  /* as in struct replica_apply, for its frame */
+    bool     is_told;  /* it comes by replication, not by a resync */
+    bool     is_early; /* its sender did not know of this node's resync */
+    uint64_t request;  /* that wrote it; 0: unknown */
+};
+
 /* A record with an incomplete value. */
 struct replica_apply_value {
     struct replica_apply_value *next;
-    uint64_t                    id;     /* of its frame */
-    uint16_t                    number; /* in the frame */
-    bool                        offered;
-    bool                        has_ids;  /* as in struct replica_apply, for its frame */
-    bool                        is_told;  /* it comes by replication, not by a resync */
-    bool                        is_early; /* its sender did not know of this node's resync */
-    uint64_t                    request; /* that wrote it; 0: unknown */
+    struct source               from;
     struct store_record         record;
     struct value_cursor         cursor;
     char                        key[KEY_MAX];
@@ -138,7 +143,7 @@ record_lose(struct worker *w, const struct store_record *r)
 /* Allocates a value that comes in parts. If out of memory, drops the old value and returns
  * false. */
 static bool
-value_begin(struct worker *w, struct replica_apply *in, const struct peer_frame *f, uint16_t number,
+value_begin(struct worker *w, struct replica_apply *in, const struct source *from,
             const struct store_record *r)
 {
     struct store_spec spec = {
@@ -157,10 +162,7 @@ value_begin(struct worker *w, struct replica_apply *in, const struct peer_frame 
         record_lose(w, r);
         return false;
     }
-    *v = (struct replica_apply_value){
-        .next = in->first, .id = f->id, .number = number, .record = *r
-    };
-    v->offered = f->type == PEER_OFFER;
+    *v = (struct replica_apply_value){ .next = in->first, .from = *from, .record = *r };
     memcpy(v->key, r->key.ptr, r->key.len);
     v->record.key.ptr = v->key;
     v->record.value = (struct slice){ 0 };
@@ -217,11 +219,12 @@ want(struct replica_apply *in, struct slice key)
 /* Applies one record of a frame. Returns MORE if its value follows in parts. Sets *ret_refused
  * if it is not stored. */
 static enum replica_apply_end
-record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
-             uint16_t number, const struct record *r, struct store_record *here, bool *ret_refused)
+record_enter(struct worker *w, struct replica_apply *in, const struct source *from,
+             const struct record *r, struct store_record *here, bool *ret_refused)
 {
     bool is_chunked = !r->known && r->value.len > 0 && !r->value.ptr;
 
+    /* If a chunked value breaks off, a retry must execute the command. */
     if (r->request != 0 && !is_chunked) {
         request_dedup_add(w->node->requests, r);
     }
@@ -234,10 +237,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct peer_frame
         return REPLICA_APPLY_DONE;
     }
     if (is_chunked) {
-        if (value_begin(w, in, f, number, here)) {
-            /* If the value breaks off, a retry must execute the command. */
-            in->first->request = r->request;
-            in->first->has_ids = in->has_ids;
+        if (value_begin(w, in, from, here)) {
             return REPLICA_APPLY_MORE;
         }
         *ret_refused = true;
@@ -263,7 +263,9 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
                       uint16_t number, struct store_record *r)
 {
     if (r->value.len > 0 && !r->value.ptr) {
-        return value_begin(w, in, f, number, r);
+        struct source from = { .id = f->id, .number = number, .is_offer = true };
+
+        return value_begin(w, in, &from, r);
     }
     replicate_relay(w, r);
     in->has_ids = false;
@@ -277,16 +279,16 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
     enum replica_apply_end end = REPLICA_APPLY_DONE;
     struct peer_page page = { 0 };
     int64_t shift, entry_stamp = 0;
-    bool early;
+    struct source from = { .id = f->id, .is_told = told };
     uint64_t limit = store_version_limit(w->ctx);
 
     if (told ? peer_read_records_head(&body, &page.now_ms, &entry_stamp) != PEER_OK
              : peer_read_page(&body, &page) != PEER_OK) {
         return REPLICA_APPLY_BAD;
     }
-    in->has_ids = told && (f->flags & PEER_RELAYED) == 0;
+    in->has_ids = from.has_ids = told && (f->flags & PEER_RELAYED) == 0;
     /* Sent before the sender knew of this node's resync: the primary may have newer records. */
-    early = told && w->view && entry_stamp < w->view->told_from;
+    from.is_early = told && w->view && entry_stamp < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page);
     for (uint16_t i = 0; i < f->count; i++) {
         struct store_record here;
@@ -306,16 +308,15 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         }
         here = record_convert_to_store(w->node->store, &r, shift);
         here.as_of = page.as_of;
+        from.number = (uint16_t)(f->first + i);
+        from.request = r.request;
         if (told ? w->node->wal && wal_buffer_is_read_only(w->node->wal)
                  : record_is_spare(w, &here)) {
             record_lose(w, &here);
             *ret_refused = true;
-        } else if (record_enter(w, in, f, (uint16_t)(f->first + i), &r, &here, ret_refused) ==
-                   REPLICA_APPLY_MORE) {
+        } else if (record_enter(w, in, &from, &r, &here, ret_refused) == REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
-            in->first->is_told = told;
-            in->first->is_early = early;
-        } else if (early) {
+        } else if (from.is_early) {
             (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
         } else if (w->view && f->ring != w->view->ring_digest) {
             foreign_record_hide(w, r.key);
@@ -333,7 +334,8 @@ enum value_end { VALUE_WHOLE, VALUE_NO_MEMORY, VALUE_BROKEN };
 static bool
 value_is_awaited(const struct worker *w, const struct replica_apply_value *v)
 {
-    return v->is_told && write_level_of_key(w->node->settings, v->record.key) != WRITE_LEVEL_ONE;
+    return v->from.is_told &&
+           write_level_of_key(w->node->settings, v->record.key) != WRITE_LEVEL_ONE;
 }
 
 /* Takes a value off the list; merged or dropped. */
@@ -346,27 +348,28 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
 
     *at = v->next;
     in->count--;
-    in->has_ids = v->has_ids;
-    if (whole && v->request != 0) {
-        request_dedup_add(w->node->requests,
-                          &(struct record){ .request = v->request, .version = v->record.version });
+    in->has_ids = v->from.has_ids;
+    if (whole && v->from.request != 0) {
+        struct record done = { .request = v->from.request, .version = v->record.version };
+
+        request_dedup_add(w->node->requests, &done);
     }
     if (whole && !record_take(w, in, &v->record)) {
-        in->spoiled = v->id + 1;
+        in->spoiled = v->from.id + 1;
     } else if (!whole) {
         store_drop(w->ctx, v->record.item);
         v->record.item = NULL;
         /* An offer is repeated. The old value may be the last acknowledged one. A resync may have
          * brought the record meanwhile. */
-        if (!v->offered && !(how == VALUE_BROKEN && value_is_awaited(w, v)) &&
+        if (!v->from.is_offer && !(how == VALUE_BROKEN && value_is_awaited(w, v)) &&
             store_verify(w->ctx, &v->record) != STORE_OLDER) {
             record_lose(w, &v->record);
         }
     } else {
-        if (v->offered) {
+        if (v->from.is_offer) {
             replicate_relay_stored(w, store_hash(v->record.key));
         }
-        if (v->is_early) {
+        if (v->from.is_early) {
             (void)store_mark_unverified(w->ctx, v->record.key, store_hash(v->record.key),
                                         v->record.version);
         }
@@ -379,7 +382,7 @@ static bool
 frame_is_whole(const struct replica_apply *in, uint64_t id)
 {
     for (const struct replica_apply_value *v = in->first; v; v = v->next) {
-        if (v->id == id) {
+        if (v->from.id == id) {
             return false;
         }
     }
@@ -393,7 +396,7 @@ replica_apply_part(struct worker *w, struct replica_apply *in, const struct peer
     struct replica_apply_value **at = &in->first, *v;
     bool last = (f->flags & PEER_LAST) != 0;
 
-    while (*at && ((*at)->id != f->id || (*at)->number != f->first)) {
+    while (*at && ((*at)->from.id != f->id || (*at)->from.number != f->first)) {
         at = &(*at)->next;
     }
     v = *at;
