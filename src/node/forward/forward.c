@@ -6,7 +6,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
-#include "node/replication/replica_wait.h"
+#include "node/replication/replicate.h"
 #include "node/stats/slow_commands.h"
 #include "store/store_replication.h"
 #include "types/tracepoints.h"
@@ -568,9 +568,7 @@ forward_expire(struct link *l, usec_t now)
         struct request *r = l->first;
 
         if (request_has_records(r)) {
-            replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
-            link_renew(l, r, now + 4 * SETTINGS_LIVE(
-                                           l->peers->worker->node->settings->cluster.peer_timeout));
+            replicate_expire(l, r, now);
             continue;
         }
         if (request_may_wait(r, now)) {
@@ -584,7 +582,6 @@ forward_expire(struct link *l, usec_t now)
         unsent = l->state != LINK_UP;
     }
     if (unsent) {
-        bulkq_drop(&l->bulk, l->peers->worker->ctx);
         /* empties the queue: the next connection must not deliver them */
         forward_retry_link(l, now);
     }

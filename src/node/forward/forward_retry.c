@@ -86,7 +86,6 @@ forward_retry_link(struct link *l, usec_t now)
         if (request_has_records(r)) {
             replicate_resend(l, r);
         } else {
-            bulkq_cancel(&l->bulk, l->peers->worker->ctx, r->id);
             r->is_unsure = true;
             forward_retry_start(r, now);
         }

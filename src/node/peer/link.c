@@ -274,6 +274,7 @@ link_take_all(struct link *l)
 
     assert(!l->open_frame && !l->copying);
     sendq_drop(&l->out, &l->peers->pool);
+    bulkq_drop(&l->bulk, l->peers->worker->ctx);
     l->first = NULL;
     l->last = NULL;
     l->flight = 0;
@@ -482,7 +483,6 @@ link_down(struct link *l, usec_t now)
     peers_keep_answers(p); /* replies from before the failure may point into l->in */
     recvbuf_clear(&l->in);
     p->ops->disconnected(l);
-    bulkq_drop(&l->bulk, p->worker->ctx);
     p->ops->reroute(l, now);
     link_show(l, now);
     if (l->is_gone) {

@@ -39,6 +39,7 @@
 struct held_wait;
 struct client;
 struct peers;
+struct replicate_value;
 struct resync;
 struct replyq_segment;
 
@@ -89,6 +90,7 @@ struct request {
         struct { /* RECORDS, OFFER */
             uint64_t               ring_number; /* of the view by which it was sent */
             struct held_wait      *held_replies; /* replies that wait for its acknowledgement */
+            struct replicate_value *values;     /* kept for a resend; replicate.c owns them */
             uint8_t                gap;         /* enum cluster_gap that it reports */
             bool                   has_relays;  /* some records come from an offer */
             bool                   is_emptied;  /* its records were lost with a connection */
@@ -192,7 +194,7 @@ void link_await(struct request *r);
 void link_renew(struct link *l, struct request *r, usec_t deadline);
 /* True if part of the frame was sent, so that it may have been executed. */
 bool link_has_sent(const struct link *l, const struct request *r);
-/* Removes and returns the list of requests in flight. Discards unsent bytes. */
+/* Removes and returns the list of requests in flight. Discards unsent bytes and values. */
 struct request *link_take_all(struct link *l);
 /* Sorts a list of requests into sending order. */
 struct request *link_sort(struct request *list);

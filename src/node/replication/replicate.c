@@ -12,6 +12,60 @@
 #include <assert.h>
 #include <stdlib.h>
 
+/* A long value of a frame. It stays pinned until the frame is acknowledged or times out. */
+struct replicate_value {
+    struct replicate_value *next;
+    struct item            *item;
+    uint16_t                number; /* of its record in the frame */
+};
+
+/* -- long values ------------------------------------------------------------------------------- */
+
+/* Pins the value of the frame's next record for a resend. Returns false if out of memory. */
+static bool
+values_add(struct request *frame, struct item *pinned)
+{
+    struct replicate_value *v = malloc(sizeof *v);
+
+    if (!v) {
+        return false;
+    }
+    store_pin(frame->peers->worker->ctx, pinned);
+    *v = (struct replicate_value){ .next = frame->values, .item = pinned, .number = frame->count };
+    frame->values = v;
+    return true;
+}
+
+static void
+values_drop(struct request *frame)
+{
+    while (frame->values) {
+        struct replicate_value *v = frame->values;
+
+        frame->values = v->next;
+        store_unpin(frame->peers->worker->ctx, v->item);
+        free(v);
+    }
+}
+
+/* Queues the values for a new connection. Returns false if they are dropped or find no room. */
+static bool
+values_resend(struct link *l, const struct request *frame)
+{
+    struct store_ctx *ctx = l->peers->worker->ctx;
+
+    if (!frame->values || l->bulk.bytes >= LINK_QUEUE_MAX) {
+        return false;
+    }
+    for (const struct replicate_value *v = frame->values; v; v = v->next) {
+        store_pin(ctx, v->item);
+        if (!bulkq_add(&l->bulk, ctx, frame->id, v->number, v->item)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* -- sending ----------------------------------------------------------------------------------- */
 
 struct request *
@@ -31,6 +85,7 @@ replicate_frame_new(struct link *l)
     }
     r->kind = REQUEST_RECORDS;
     r->held_replies = NULL;
+    r->values = NULL;
     r->gap = 0;
     r->has_relays = r->is_emptied = false;
     r->len = PEER_HEADER;
@@ -55,6 +110,11 @@ replicate_frame_put(struct request *frame, struct record *r, struct item *pinned
         store_pin(w->ctx, pinned);
         if (!bulkq_add(&frame->link->bulk, w->ctx, frame->id, frame->count, pinned)) {
             return false;
+        }
+        /* An offer is not resent. A frame that lacks one of its values cannot be resent either. */
+        if (frame->kind == REQUEST_RECORDS && (frame->values || !frame->in_parts) &&
+            !values_add(frame, pinned)) {
+            values_drop(frame);
         }
         frame->in_parts = true;
     } else if (pinned) {
@@ -324,6 +384,7 @@ static void
 frame_end(struct request *r, enum replica_wait_end end)
 {
     r->link->relays -= r->has_relays;
+    values_drop(r);
     replica_wait_acked(r, end);
     peers_copies_over(r->peers, r);
     peers_request_free(r->peers, r);
@@ -352,6 +413,7 @@ frame_empty(struct request *r)
     r->gap = 0;
     r->in_parts = false;
     r->is_emptied = true;
+    values_drop(r);
 }
 
 void
@@ -369,7 +431,7 @@ replicate_resend(struct link *l, struct request *r)
     /* The receiver converts expiry times by the time in the head, so refresh it. */
     peer_write_records_now(worker_wall_ms(l->peers->worker),
                            r->block->bytes + r->at + PEER_HEADER);
-    if (is_here && r->in_parts && l->bulk.bytes == 0) { /* a failed connection drops long values */
+    if (is_here && r->in_parts && !values_resend(l, r)) {
         frame_miss(l, r, n->serving);
         frame_empty(r);
     }
@@ -378,6 +440,16 @@ replicate_resend(struct link *l, struct request *r)
     }
     frame_miss(l, r, is_here && n->serving);
     frame_end(r, is_here ? REPLICA_FAILED : REPLICA_DEAD);
+}
+
+void
+replicate_expire(struct link *l, struct request *r, usec_t now)
+{
+    usec_t timeout = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
+
+    replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
+    values_drop(r);                        /* pinned items cannot be evicted */
+    link_renew(l, r, now + 4 * timeout);
 }
 
 /* True if the flush_all that refused the records applies here too, so that nothing is lost. */

@@ -399,24 +399,55 @@ long_write_begin(struct drive *d)
     cr_assert(eq(sz, d->got.len, 0));
 }
 
-Test(replicate, long_write_whose_link_breaks_fails_only_if_the_replica_lives)
+/* Returns the length of node i's value of the key of long_write_begin(); 0 if it has none. */
+static size_t
+long_write_bytes(unsigned i)
 {
-    for (int dies = 0; dies <= 1; dies++) {
-        const char *want = dies ? "STORED\r\n" : "SERVER_ERROR stored, but";
+    char key[64];
+    struct store_hit h;
+    struct slice k;
+
+    mesh_key(&m, 0, "k", 0, key);
+    k = slice_of(key, strlen(key));
+    return store_get(m.node[i].worker->ctx, k, store_hash(k), STORE_NO_VALUE, &h) == STORE_HIT
+               ? h.value_len
+               : 0;
+}
+
+Test(replicate, long_write_whose_link_breaks_is_sent_again_until_it_times_out)
+{
+    static const struct {
+        const char *why, *want;
+        usec_t      cut; /* time for which connections fail */
+        bool        was_sent, dies, arrives;
+    } row[] = {
+        { "the value was still queued", "STORED\r\n", 0, false, false, true },
+        { "only the acknowledgement was lost", "STORED\r\n", 0, true, false, true },
+        { "some connects fail", "STORED\r\n", 300000, false, false, true },
+        { "the replica has died", "STORED\r\n", 300000, false, true, false },
+        { "a timeout unpins the value", "SERVER_ERROR stored, but", 1500000, false, false, false },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
+        size_t len = strlen(row[i].want);
         struct drive d;
 
         begin(2, 2, (const char *const[]){ "write_level=all", NULL });
-        m.held[0][1] = true;
+        m.held[0][1] = !row[i].was_sent;
+        m.mute[0][1] = row[i].was_sent;
         long_write_begin(&d);
-        m.held[0][1] = false;
-        m.cut[0][1] = m.cut[1][0] = dies;
+        m.held[0][1] = m.mute[0][1] = false;
+        m.cut[0][1] = row[i].cut > 0;
         mesh_break(&m, 0, 1);
-        m.dead[1] = dies;
-        m.place[1] = dies ? RING_SYNCING : RING_UP;
+        m.dead[1] = row[i].dies;
+        m.place[1] = row[i].dies ? RING_SYNCING : RING_UP;
         mesh_settle(&m);
-        mesh_wait(&m, 100000);
-        cr_expect(d.got.len >= strlen(want) && memcmp(d.got.ptr, want, strlen(want)) == 0,
-                  "dies: %d", dies);
+        for (usec_t at = 0; at < 4000000; at += 50000) {
+            m.cut[0][1] = at < row[i].cut || row[i].dies;
+            mesh_wait(&m, 50000);
+        }
+        cr_expect(d.got.len >= len && memcmp(d.got.ptr, row[i].want, len) == 0, "%s", row[i].why);
+        cr_expect(eq(sz, long_write_bytes(1), row[i].arrives ? 100000 : 0), "%s", row[i].why);
         drive_fini(&d);
         mesh_fini(&m);
     }
