@@ -1,4 +1,5 @@
 #include "node/command/exec_owned.h"
+#include "cluster/view.h"
 #include "node/command/execute.h"
 #include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
@@ -30,14 +31,31 @@ owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
     return !w->node->wal || !wal_wait_reject(w, c, r);
 }
 
+/* True if a replica of the key is running, but does not serve yet. */
+static bool
+replica_is_resyncing(const struct view *v, const struct command *c)
+{
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    for (unsigned i = view_replicas(v, c->key, c->hash, replica); i-- > 0;) {
+        if (!v->node[replica[i]].serving && !view_node_is_out(&v->node[replica[i]])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /*
  * Deletes the key on all replicas if a retry has found it absent. The first attempt may have
  * changed an unacknowledged value that only other nodes have; that result must not return. Only at
  * quorum does this node have every acknowledged write of its cluster. It keeps no tombstone, which
  * would delete the key of another cluster when the two meet.
+ *
+ * The retry fails instead while a replica resyncs. That replica has the last copy of an
+ * acknowledged write if all the others have lost theirs.
  */
 static void
-retry_confirm_absent(struct exec_ctx *x, const struct command *c)
+retry_confirm_absent(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct store_txn t;
 
@@ -48,6 +66,9 @@ retry_confirm_absent(struct exec_ctx *x, const struct command *c)
     store_lock(x->worker->ctx, c->key, c->hash, &t);
     if (t.old) {
         store_unlock(&t);
+    } else if (replica_is_resyncing(x->worker->view, c)) {
+        store_unlock(&t);
+        *r = (struct reply){ .code = RPL_PEER_TIMEOUT };
     } else {
         replicate_absence(x, &t);
     }
@@ -72,7 +93,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
             execute(&x, c, item, r);
         }
         if (__builtin_expect(from->tried_at != 0, 0) && !from->item && r->code != RPL_HIT) {
-            retry_confirm_absent(&x, c);
+            retry_confirm_absent(&x, c, r);
         }
     } else {
         store_drop(x.worker->ctx, item);

@@ -360,8 +360,9 @@ Test(forward_retry, value_that_is_too_large_is_refused_by_the_next_primary)
     }
 }
 
-/* The next primary lacks an unacknowledged counter. The first attempt must not come back later. */
-Test(forward_retry, retry_that_finds_no_key_at_quorum_undoes_the_first_attempt)
+/* Retries an incr at a primary that lacks the counter. Returns true if the third node keeps it. */
+static bool
+retry_finds_no_key(enum ring_state third_place, const char *want)
 {
     struct slice name = slice_of(key, strlen(key));
     unsigned next, third;
@@ -383,8 +384,21 @@ Test(forward_retry, retry_that_finds_no_key_at_quorum_undoes_the_first_attempt)
     EXPECT_TEXT(say("incr", " 5\r\n"), "", "only the third node gets the result");
     kill_it();
     m.dead[1] = true;
+    m.place[third] = third_place;
     depose_it();
-    EXPECT_TEXT(answer(), "NOT_FOUND\r\n", "by node %u", next);
-    cr_expect(store_get(m.node[third].worker->ctx, name, store_hash(name), STORE_PEEK, &hit) !=
-              STORE_HIT);
+    cr_expect(eq(int, strncmp(answer(), want, strlen(want)), 0), "by node %u", next);
+    return store_get(m.node[third].worker->ctx, name, store_hash(name), STORE_PEEK, &hit) ==
+           STORE_HIT;
+}
+
+/* The next primary lacks an unacknowledged counter. The first attempt must not come back later. */
+Test(forward_retry, retry_that_finds_no_key_at_quorum_undoes_the_first_attempt)
+{
+    cr_expect(not(retry_finds_no_key(RING_UP, "NOT_FOUND\r\n")));
+}
+
+/* That replica may have the last copy of an acknowledged value. */
+Test(forward_retry, retry_that_finds_no_key_at_quorum_fails_while_a_replica_resyncs)
+{
+    cr_expect(retry_finds_no_key(RING_SYNCING, "SERVER_ERROR"));
 }
