@@ -192,6 +192,14 @@ entry_resync(struct membership *c, enum ring_state state, usec_t now)
     c->told_from = membership_self_entry(c) ? membership_self_entry(c)->stamp : now;
 }
 
+/* True if this node may have the only copies of quorum keys. A joining node is not in the current
+ * ring, so those keys would get other owners before it has offered them. */
+static bool
+quorum_keys_may_wait(const struct membership *c, const struct ring_entry *own)
+{
+    return c->view->quorum.is_used && (own->run == c->self.nonce || c->holds_records);
+}
+
 /* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
  * it would reclaim keys that had lost all owners, and leave them without a primary. A node that was
  * draining joins as a new one too: the news of its removal may be late. */
@@ -199,7 +207,8 @@ static enum ring_state
 state_for_resync(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED ||
+    bool anew = !own || own->state == RING_JOINING ||
+                (own->state == RING_REPLACED && !quorum_keys_may_wait(c, own)) ||
                 own->state == RING_REPLACED_DISPUTED || own->state == RING_LEAVING;
 
     return anew ? RING_JOINING : RING_SYNCING;

@@ -225,6 +225,28 @@ Test(membership_quorum, ring_stays_while_only_absent_nodes_have_some_keys)
     cr_expect(is_ready(0) && view_quorum_orphaned_count(world.node[0].view) == 0);
 }
 
+/* As a joining node it would leave the ring, and its keys would get owners that lack them. */
+Test(membership_quorum, replaced_node_that_returns_keeps_its_keys_orphaned_until_it_has_compared)
+{
+    unsigned orphaned;
+
+    quorum_cluster(5, "2");
+    partition("aaabb");
+    pass(120 * SEC);
+    cr_assert(eq(int, shown(0, 3)->place, RING_REPLACED));
+    orphaned = view_quorum_orphaned_count(world.node[0].view);
+    world.node[3].copies_late = world.node[4].copies_late = true;
+    partition("aaaaa");
+    pass(60 * SEC);
+    cr_assert(eq(int, state_at(0, 3), MEMBER_ALIVE));
+    cr_expect(eq(uint, places(0), 5));
+    cr_expect(eq(uint, view_quorum_orphaned_count(world.node[0].view), orphaned));
+    world.node[3].copies_late = world.node[4].copies_late = false;
+    pass(10 * SEC);
+    agree(5, 5);
+    expect_all_ready();
+}
+
 Test(membership_quorum, forgotten_voters_lose_their_votes)
 {
     struct membership_out out;
