@@ -47,8 +47,8 @@ struct view_quorum {
     /* No owner has served the group at some time, and since then at most half of them have. An
      * owner that began to serve meanwhile may lack acknowledged writes. */
     uint64_t         orphaned[VIEW_QUORUM_WORDS];
-    /* The group has new owners that may not have copied it yet. If an owner fails meanwhile, the
-     * group counts as orphaned. */
+    /* The group has new or returned owners that may not have copied it yet. If an owner fails
+     * meanwhile, the group counts as orphaned: that failure may have come first. */
     uint64_t         moved[VIEW_QUORUM_WORDS];
     bool             is_settled; /* consensus_status.is_settled; it clears moved[] */
 };

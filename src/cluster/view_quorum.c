@@ -35,7 +35,7 @@ groups_add(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v, size_t i)
 /* Groups, by what has happened to their owners between two views. */
 struct changes {
     uint64_t any[VIEW_QUORUM_WORDS];
-    uint64_t moved[VIEW_QUORUM_WORDS];  /* other owners */
+    uint64_t moved[VIEW_QUORUM_WORDS];  /* other owners, or one has returned */
     uint64_t failed[VIEW_QUORUM_WORDS]; /* an owner has ceased to serve */
 };
 
@@ -47,7 +47,7 @@ changes_add(struct changes *c, const struct view *v, const struct view *before,
     uint16_t is[CLUSTER_OWNERS_MAX], was[CLUSTER_OWNERS_MAX];
     unsigned count = ring_owners_at(v->ring, ring_position_at(at->ring, i), is);
     unsigned was_count = ring_owners_at(before->ring, ring_position_at(at->ring, i), was);
-    bool moved = count != was_count, failed = false, returned = false;
+    bool moved = count != was_count, failed = false;
 
     for (unsigned k = 0; k < count; k++) {
         const struct view_node *n = &v->node[is[k]];
@@ -55,12 +55,14 @@ changes_add(struct changes *c, const struct view *v, const struct view *before,
         moved |= k >= was_count || n->info.id != before->node[was[k]].info.id;
         for (unsigned j = 0; j < was_count; j++) {
             const struct view_node *old = &before->node[was[j]];
+            /* A node that was paused or cut off may miss an owner's failover and its resync. */
+            bool was_away = n->place == RING_UP && n->entry_stamp != old->entry_stamp;
 
-            failed |= old->info.id == n->info.id && old->serving && !n->serving;
-            returned |= old->info.id == n->info.id && !old->serving && n->serving;
+            failed |= old->info.id == n->info.id && old->serving && (!n->serving || was_away);
+            moved |= old->info.id == n->info.id && n->serving && (!old->serving || was_away);
         }
     }
-    if (moved || failed || returned) {
+    if (moved || failed) {
         groups_add(c->any, at, i);
     }
     if (moved) {

@@ -1,9 +1,11 @@
 #include "cluster/view.h"
 #include "base/hash.h"
+#include "cluster/view_quorum.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
+#include <string.h>
 
 static struct view_node
 node(node_id id, enum member_phase phase, enum member_state state)
@@ -325,4 +327,64 @@ Test(view, empty_view_has_no_primary)
     cr_expect(eq(u16, acting(v, 1), VIEW_NO_NODE));
     view_free(v);
     ring_entries_free(o);
+}
+
+/* Follows the views of a node: one letter for the entry of each of three owners. "u": up; "U": up
+ * again, with a later stamp; "s": syncing; "!": all comparisons end. True if keys are orphaned. */
+static bool
+ends_orphaned(const char *steps)
+{
+    const node_id        in[] = { 10, 20, 30 };
+    struct view_node     member = node(1, PHASE_UP, MEMBER_ALIVE);
+    struct ring_entries *o = facts(in, 3);
+    struct ring_entry    op = { .kind = RING_ENTRY_PLACEMENT, .replicas = 3 };
+    struct view         *before, *v;
+    bool                 is_orphaned;
+
+    cr_assert(ring_entries_merge(o, &op));
+    v = view_of(&member, 1, o);
+    for (; *steps != '\0'; steps += strspn(steps, " ")) {
+        if (*steps == '!') {
+            memset(v->quorum.moved, 0, sizeof v->quorum.moved);
+            steps++;
+            continue;
+        }
+        for (unsigned i = 0; i < 3; i++, steps++) {
+            op = *ring_entries_find(o, in[i]);
+            op.state = *steps == 's' ? RING_SYNCING : RING_UP;
+            op.stamp = *steps == 'u' ? 7 : *steps == 's' ? 8 : 9;
+            (void)ring_entries_merge(o, &op);
+        }
+        before = v;
+        v = view_of(&member, 1, o);
+        v->quorum = before->quorum;
+        (void)view_quorum_follow(v, before);
+        view_free(before);
+    }
+    is_orphaned = view_quorum_orphaned_count(v) > 0;
+    view_free(v);
+    ring_entries_free(o);
+    return is_orphaned;
+}
+
+/* A node that was paused or cut off gets the entries in any order, and only the last of each. */
+Test(view, quorum_keys_are_orphaned_if_the_last_owner_may_have_returned_after_the_others_failed)
+{
+    static const struct {
+        const char *steps, *why;
+        bool        is_orphaned;
+    } row[] = {
+        { "uus sss ssU", "the true order", true },
+        { "uus uuU ssU", "the return is seen first", true },
+        { "uus ssU", "both are seen at once", true },
+        { "uuU ssU", "the resync is missed", true },
+        { "ssu ssU", "likewise, and the return is seen last", true },
+        { "uus uuU ! ssU", "it has compared with the others", false },
+        { "ssu", "it has served all the time", false },
+        { "uus uuU suU", "most owners serve", false },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        cr_expect(eq(int, ends_orphaned(row[i].steps), row[i].is_orphaned), "%s", row[i].why);
+    }
 }
