@@ -49,7 +49,8 @@ replica_is_resyncing(const struct view *v, const struct command *c)
  * Deletes the key on all replicas if a retry has found it absent. The first attempt may have
  * changed an unacknowledged value that only other nodes have; that result must not return. Only at
  * quorum does this node have every acknowledged write of its cluster. It keeps no tombstone, which
- * would delete the key of another cluster when the two meet.
+ * would delete the key of another cluster when the two meet. A replica that had the key
+ * offers its tombstone to this node.
  *
  * The retry fails instead while a replica resyncs. That replica has the last copy of an
  * acknowledged write if all the others have lost theirs.

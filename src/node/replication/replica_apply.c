@@ -247,6 +247,24 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
     return REPLICA_APPLY_DONE;
 }
 
+/*
+ * True if the primary lacks this tombstone, and a node that is away may offer it an older value.
+ * The replicas would then differ. As an unverified record, the tombstone is offered to the primary.
+ */
+static bool
+tombstone_is_only_here(const struct worker *w, const struct record *r)
+{
+    const struct view *v = w->view;
+
+    /* Unverified records prolong keeps_deletions, so that flag alone might never clear. */
+    for (uint16_t i = 0; r->only_over && v && v->keeps_deletions && i < v->count; i++) {
+        if (!v->node[i].serving) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A record sent under another ring may be of a key that this node no longer stores. */
 static void
 foreign_record_hide(struct worker *w, struct slice key)
@@ -316,7 +334,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             *ret_refused = true;
         } else if (record_enter(w, in, &from, &r, &here, ret_refused) == REPLICA_APPLY_MORE) {
             end = REPLICA_APPLY_MORE;
-        } else if (from.is_early) {
+        } else if (from.is_early || tombstone_is_only_here(w, &r)) {
             (void)store_mark_unverified(w->ctx, r.key, store_hash(r.key), r.version);
         } else if (w->view && f->ring != w->view->ring_digest) {
             foreign_record_hide(w, r.key);
