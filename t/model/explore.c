@@ -120,7 +120,9 @@ initial_state_build(const struct initial_state *c)
 
     model.workers = c->workers;
     model.all = c->all;
-    model.gaps = (c->left.drops > 0 && c->left.starts > 0) || (c->left.burials > 1 && !c->all);
+    model.gaps = (c->left.drops > 0 && c->left.starts + c->left.burials + c->left.drains > 0) ||
+                 (c->left.burials > 1 && !c->all);
+    model.merges = c->left.kills + c->left.rests + c->left.drains == 0;
     w = world_new(c->nodes, c->first, c->second, c->third);
     w->left = c->left;
     model.wrong[0] = '\0';
@@ -302,13 +304,19 @@ static const struct initial_state scenes[] = {
       { .writes = 1, .burials = 1, .kills = 1, .evictions = 1 } },
     { "an eviction while records are dropped and a node crashes", 2, 0, 1, 0, 1, false,
       { .writes = 1, .drops = 1, .kills = 1, .evictions = 1 } },
-    /* A known limit, which only --scene runs: the joining node misses the write and becomes its
-     * primary, and both other nodes evict it. No floor removes the value of a primary. */
     { "two evictions while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
       { .writes = 1, .starts = 1, .drops = 1, .evictions = 2 } },
+    { "evictions while records are dropped and a node leaves", 2, 0, 1, 0, 1, false,
+      { .writes = 1, .drops = 1, .drains = 1, .evictions = 2 } },
+    /* 35 */
+    { "evictions while records are dropped and a node is declared dead", 2, 0, 1, 0, 1, false,
+      { .writes = 1, .drops = 1, .burials = 1, .evictions = 2 } },
+    { "evictions while one of three is declared dead", 3, 0, 1, 0, 1, false,
+      { .writes = 2, .burials = 1, .evictions = 2 } },
+    { "evictions while records are dropped twice and a node joins", 2, 0, 1, 2, 1, false,
+      { .writes = 2, .starts = 1, .drops = 2, .evictions = 3 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
-#define LIMITS 1
 
 /* Runs the mutants. Each omits one rule, and the search must find a violation. */
 static bool
@@ -329,6 +337,9 @@ look_without(void)
         [RULE_COVERS] = { "a floor does not apply to records in transit", 26, 1411 },
         [RULE_LEARN] = { "a resync brings no floors", 31, 1 },
         [RULE_MISSED] = { "floors spare a node that has only missed updates", 32, 1 },
+        [RULE_REPAIR] = { "a new primary is not repaired after missed writes", 33, 1051 },
+        [RULE_REPAIR_NEWER] = { "a missed write waits for the handoff", 25, 65 },
+        [RULE_REPAIR_AWAY] = { "a node that rejoins repairs no primary", 25, 14 },
     };
     bool good = true;
 
@@ -369,7 +380,7 @@ main(int argc, char **argv)
     bool good = true;
 
     for (unsigned i = 0; i < SCENES; i++) {
-        if (only == SCENES ? i >= SCENES - LIMITS : only != i) {
+        if (only != SCENES && only != i) {
             continue;
         }
         good = (states == 0 || look(&scenes[i], states, true, 32)) && good;

@@ -106,7 +106,7 @@ put_view(struct paper *p, int i, const struct view *v)
     put_digest(p, v->ring_id);
     put_digest(p, v->next_ring_id);
     put_digest(p, v->before ? v->before->ring_digest : 0);
-    put(p, (uint64_t)v->has_missed << 1 | v->was_away);
+    put(p, (uint64_t)v->minority << 2 | (uint64_t)v->has_missed << 1 | v->was_away);
     put(p, (uint64_t)v->waits << 11 | (uint64_t)v->lacks << 10 | (uint64_t)v->copies_all << 9 |
                (uint64_t)v->past_lost << 8 | v->past_count);
     for (uint16_t k = 0; k < v->past_count; k++) {
@@ -174,7 +174,7 @@ put_node(struct paper *p, int i, const struct node *n)
 
             put(p, (uint64_t)t->flights << 13 | (uint64_t)t->gap << 11 | (uint64_t)t->done << 10 |
                        (uint64_t)t->paged << 9 | t->page);
-            put(p, t->floor);
+            put(p, (uint64_t)t->checked << 8 | t->floor);
             put_rank(p, ROUNDS + (unsigned)i, t->round);
             for (unsigned f = 0; f < t->flights; f++) {
                 put_digest(p, t->flight[f].ring);
@@ -191,6 +191,7 @@ put_node(struct paper *p, int i, const struct node *n)
     put(p, (uint64_t)n->record << 8 | n->told);
     put(p, (uint64_t)n->hidden << 8 | n->drop);
     put(p, (uint64_t)n->purged << 8 | n->learned);
+    put(p, (uint64_t)n->missed_live << 8 | n->missed);
     put(p, n->offered == n->lives[0]->view->copies);
     put(p, n->lives[0]->view->compare_round == n->control.compare_round);
     put_control(p, &n->control, &n->swim);
@@ -220,7 +221,7 @@ world_hash(const struct world *w)
     put_ranks(&p);
     put(&p, (uint64_t)w->left.writes << 12 | (uint64_t)w->left.kills << 9 |
                 (uint64_t)w->left.starts << 6 | (uint64_t)w->left.burials << 3 | w->left.rests);
-    put(&p, (uint64_t)w->left.timeouts << 8 | w->left.drops);
+    put(&p, (uint64_t)w->left.drains << 12 | (uint64_t)w->left.timeouts << 8 | w->left.drops);
     put(&p, (uint64_t)w->left.evictions << 8 | w->evicted);
     put(&p, w->forgets);
     put(&p, (uint64_t)w->version << 8 | w->floor);
@@ -324,6 +325,9 @@ world_check_end(const struct world *w)
         if ((n->record & 1) && n->record < w->floor &&
             view_holds(n->made->view, model_key, model.hash)) {
             wrong("(%d) node %d keeps a stale value that it may serve later", model.all ? 1 : 2, i);
+        }
+        if ((n->record & 1) && n->record < w->evicted && model.merges) {
+            wrong("(6) node %d keeps a value older than an evicted one", i);
         }
         if (!view_is_serving(n->made->view) || n->made->view->lacks) {
             wrong("(5) node %d never finishes its resync", i);

@@ -161,7 +161,7 @@ do_rest(struct world *w, int i, bool for_good)
     struct membership_out out;
     struct node *n = world_own(w, i);
 
-    w->left.rests--;
+    --*(w->left.rests > 0 ? &w->left.rests : &w->left.drains);
     membership_leave(&n->control, for_good, world_time(w), &out);
     if (out.view) {
         struct sight *s = calloc(1, sizeof *s);
@@ -222,7 +222,8 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_BURY:
         return both && do_bury(w, m.i, m.j);
     case MOVE_REST:
-        return n->runs && w->left.rests > 0 && !n->control.leaving && do_rest(w, m.i, m.j);
+        return n->runs && (w->left.rests > 0 || (w->left.drains > 0 && m.j)) &&
+               !n->control.leaving && do_rest(w, m.i, m.j);
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&
                (w->left.drops--, worker_drop(w, m.i, m.j, m.w), true);

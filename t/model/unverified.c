@@ -157,6 +157,49 @@ offer_judge(struct world *w, int i, int j)
     return true;
 }
 
+/* -- repair.c ---------------------------------------------------------------------------------- */
+
+/* repair_until(), missed_writes_find() */
+bool
+repair_is_needed(const struct node *n, unsigned k, uint16_t place)
+{
+    const struct view *v = n->lives[k]->view;
+    bool was_away = v->was_away && model.without != RULE_REPAIR_AWAY;
+
+    return model.without != RULE_REPAIR && n->missed != 0 && primary_of(v) == place &&
+           (was_away || (n->missed_live && v->copies_all));
+}
+
+/* repair_record(). The list of versions, the offer and its merge are one step. */
+bool
+repair_run(struct world *w, int i, int j, unsigned k)
+{
+    const struct view *v = w->node[j]->lives[0]->view;
+    struct node *from, *to;
+    uint8_t theirs = w->node[j]->record, offer = 0;
+
+    if (!offer_is_welcome(w->node[j], w->node[i]->lives[k]->view)) {
+        return false;
+    }
+    from = world_own(w, i);
+    to = world_own(w, j);
+    from->track[k][j].checked = true;
+    if (!(theirs & 1) || theirs >= from->missed || primary_of(v) != v->self) {
+        return true;
+    }
+    if (from->record == 0 && from->purged >= theirs) {
+        offer = (uint8_t)(theirs + 1); /* a tombstone */
+    } else if (from->record > theirs && model.without != RULE_REPAIR_NEWER) {
+        offer = from->record;
+    }
+    if (offer != 0) {
+        record_merge(to, offer);
+        record_relay(to, 0);
+        node_control(w, j);
+    }
+    return true;
+}
+
 /* -- handoff.c --------------------------------------------------------------------------------- */
 
 /* walk_record().  Returns false if nothing changes. */

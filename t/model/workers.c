@@ -169,6 +169,16 @@ wait_heard(struct world *w, uint8_t version, bool merged)
     }
 }
 
+/* missed_writes_add() */
+static void
+missed_note(struct node *n, unsigned k, uint8_t version, bool is_live)
+{
+    if (n->runs && version != 0) {
+        n->missed = version > n->missed ? version : n->missed;
+        n->missed_live |= is_live || n->lives[k]->view->minority;
+    }
+}
+
 /* replicate_flush() */
 static void
 frame_send(struct node *n, unsigned k, int j, struct effect e)
@@ -197,6 +207,7 @@ tell(struct node *n, unsigned k, uint16_t place, struct effect e, uint8_t *waits
     }
     if ((to->state == MEMBER_DEAD && !to->serving) || n->track[k][j].flights == FLIGHT_MAX) {
         n->track[k][j].gap |= GAP_MISSED;
+        missed_note(n, k, e.version, !view_node_is_out(to));
         return !to->serving;
     }
     frame_send(n, k, j, e);
@@ -324,6 +335,7 @@ worker_hear(struct world *w, int i, int j, unsigned k)
     }
     wait_heard(w, e.version, !refused);
     t->gap |= refused ? e.gap : 0;
+    missed_note(from, k, refused ? e.version : 0, false);
     if (to->gap || to->hidden != to->control.unverified) {
         node_control(w, j);
     }
@@ -344,6 +356,7 @@ gap_hand_over(struct node *n, unsigned k, int j)
 
     for (unsigned f = 0; f < t->flights; f++) {
         gap |= t->flight[f].gap;
+        missed_note(n, k, t->flight[f].version, false); /* it may yet be refused */
     }
     n->gap |= place != VIEW_NO_NODE && v->node[place].serving ? gap : 0;
 }
@@ -360,6 +373,7 @@ worker_drop(struct world *w, int i, int j, unsigned k)
         gap_hand_over(n, k, j);
     }
     for (; t->flights > 0; t->flights--) {
+        missed_note(n, k, t->flight[t->flights - 1].version, w->node[j]->runs);
         wait_heard(w, t->flight[t->flights - 1].version, false);
         t->flight[t->flights - 1] = (struct effect){ 0 };
     }
@@ -452,6 +466,7 @@ pull_look(struct node *n, unsigned k)
         if (worker_reads(v, k, p) && t->round != v->copies) {
             t->round = v->copies;
             t->done = t->paged = false;
+            t->checked = !repair_is_needed(n, k, p);
             t->page = t->floor = 0;
         }
     }
@@ -494,6 +509,9 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     place = view_find(theirs, MODEL_ID + (unsigned)i);
     if (!is_told(from, k, v->ring_digest, place)) {
         return false;
+    }
+    if (!t->checked) {
+        return repair_run(w, i, j, k);
     }
     mine = &world_own(w, i)->track[k][j];
     mine->paged = true;

@@ -28,6 +28,10 @@ bool worker_evict(struct world *w, int i);
 
 /* True if the worker has read all pages of its resync round. */
 bool worker_has_pulled(const struct node *n, unsigned k);
+/* True if the worker's resync from the node at that place begins with a repair pass. */
+bool repair_is_needed(const struct node *n, unsigned k, uint16_t place);
+/* Runs that pass. */
+bool repair_run(struct world *w, int i, int j, unsigned k);
 /* Returns the higher of its own and its learned version floor. */
 uint8_t record_floor(const struct node *n);
 void record_merge(struct node *n, uint8_t version);

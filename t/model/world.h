@@ -35,6 +35,7 @@ struct track {
     uint8_t       flights;
     uint8_t       gap;
     uint64_t      round;  /* resync round on this link */
+    bool          checked; /* the repair pass of that round is over, or not needed */
     bool          done;
     bool          paged;  /* a page is in flight to this node, */
     uint8_t       page;   /* with this version of the record; 0: none */
@@ -59,6 +60,8 @@ struct node {
     uint8_t       told;    /* the newest version that the store has had in this run */
     uint8_t       purged;  /* the version floor of its own evictions */
     uint8_t       learned; /* ... and the one that resyncs have brought */
+    uint8_t       missed;  /* its newest write that a replica may have missed */
+    bool          missed_live; /* ... and a replica was not out, or this node in a minority */
 };
 
 /* A write at level all that awaits acknowledgement. */
@@ -72,6 +75,7 @@ struct commit_wait {
 /* How many writes and faults of each kind remain. */
 struct budget {
     uint8_t writes, kills, starts, burials, rests, drops, timeouts, evictions;
+    uint8_t drains; /* like rests, but only for good */
 };
 
 struct world {
@@ -101,6 +105,9 @@ enum rule {
     RULE_COVERS,     /* ... which also rejects records in transit */
     RULE_LEARN,      /* a resync brings the floors of other nodes */
     RULE_MISSED,     /* ... which apply to a node that was present, but has missed updates */
+    RULE_REPAIR,     /* a primary loses a value if it missed a newer one that is evicted */
+    RULE_REPAIR_NEWER, /* ... and gets the newer one at once if that is not evicted yet */
+    RULE_REPAIR_AWAY,  /* ... also from a node that rejoins */
     RULES
 };
 
@@ -108,6 +115,7 @@ struct model {
     unsigned    workers;
     bool        all;     /* write_level all; else one */
     bool        gaps;    /* a primary may have missed writes: only the final state is checked */
+    bool        merges;  /* no node ends, so the latest write wins even if it is evicted */
     enum rule   without;
     uint64_t    hash;    /* of the key */
     char        wrong[200]; /* the first violated invariant; "": none */
