@@ -377,10 +377,14 @@ libnode_a_SOURCES = \
 	src/node/replication/handoff.h \
 	src/node/replication/handoff_server.c \
 	src/node/replication/handoff_server.h \
+	src/node/replication/missed_writes.c \
+	src/node/replication/missed_writes.h \
 	src/node/replication/ownership.c \
 	src/node/replication/ownership.h \
 	src/node/replication/quorum.c \
 	src/node/replication/quorum.h \
+	src/node/replication/repair.c \
+	src/node/replication/repair.h \
 	src/node/replication/replica_apply.c \
 	src/node/replication/replica_apply.h \
 	src/node/replication/replica_heat.c \
@@ -1121,6 +1125,7 @@ UNIT_TESTS = \
 	t/unit/node/peer/sendq \
 	t/unit/node/replay \
 	t/unit/node/replication/handoff \
+	t/unit/node/replication/repair \
 	t/unit/node/replication/replica_apply \
 	t/unit/node/replication/replica_heat \
 	t/unit/node/replication/quorum \
@@ -1405,6 +1410,7 @@ t_unit_node_peer_link_stats_LDADD = $(NODE_UNIT)
 t_unit_node_peer_sendq_LDADD = $(NODE_UNIT)
 t_unit_node_replay_LDADD = $(NODE_UNIT)
 t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
+t_unit_node_replication_repair_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_quorum_LDADD = $(NODE_UNIT)

@@ -110,6 +110,7 @@ enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
     PEER_REFUSED = 2, /* of MERGED and VERDICTS */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
+    PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
     PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */

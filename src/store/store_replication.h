@@ -124,6 +124,9 @@ void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash,
  * have been lost.  REFUSED: it has expired or was flushed.  FUTURE: as for store_merge().
  */
 enum store_merged store_decide_handoff(struct store_ctx *c, const struct store_record *record);
+/* Returns a tombstone that replaces this version and no later one. It borrows the key. */
+struct store_record store_tombstone_over(const struct store_ctx *c, struct slice key,
+                                         uint64_t version);
 /*
  * While keep is true, tombstones outlive their time; the oldest go when their memory runs out.
  * Looks at up to budget buckets for released ones, and returns true if there are more to look at.

@@ -10,6 +10,7 @@
  * marked becomes a deletion.
  */
 #include "store/compressed_item.h"
+#include "types/record.h"
 
 #include <assert.h>
 
@@ -174,4 +175,13 @@ store_decide_handoff(struct store_ctx *c, const struct store_record *record)
     enum store_merged ret = txn_judge_offer(&t, record);
     store_unlock(&t);
     return ret;
+}
+
+struct store_record
+store_tombstone_over(const struct store_ctx *c, struct slice key, uint64_t version)
+{
+    return (struct store_record){ .key = key,
+                                  .version = version < RECORD_VERSION_MAX ? version + 1 : version,
+                                  .expires = c->sec + c->store->config.tombstone_life,
+                                  .tombstone = true };
 }

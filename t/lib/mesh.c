@@ -48,6 +48,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         ops, &(struct ring_entry){ .kind = RING_ENTRY_PLACEMENT,
                                    .stamp = 1,
                                    .proposer = 1,
+                                   .placement = m->is_ketama ? RING_KETAMA_OAT : RING_NATIVE,
                                    .replicas = (uint8_t)(m->replicas ? m->replicas : 1) });
     for (unsigned k = 0; k < m->count; k++) {
         struct ring_entry op = { .kind = in[k] ? RING_ENTRY_MEMBER : RING_ENTRY_REMOVED,
@@ -82,6 +83,10 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         v->copies = m->copies;
         v->sure_until = m->sure_until;
         v->lacks = true;
+    } else if (m->compares[i]) {
+        v->copies = m->copies;
+        v->lacks = v->copies_all = true;
+        view_lose_past(v);
     }
     return v;
 }

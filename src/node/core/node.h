@@ -13,6 +13,7 @@
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
 #include "settings/settings.h"
+#include "types/cluster.h"
 #include "types/metrics.h"
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -119,6 +120,7 @@ struct node {
     _Atomic int64_t       clock_shift; /* usec; debugtime: see node_time() */
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
     struct node_config    config;
+    _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
 };
 
 /* Returns the steady time now, as adjusted by debugtime. Any thread. */

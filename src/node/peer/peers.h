@@ -65,7 +65,7 @@ struct peers {
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
     uint64_t          compare_round; /* of the view */
-    struct handoff   *offers;        /* of the first worker */
+    struct handoff   *offers;        /* only the first worker walks the store */
     usec_t            hints_at;      /* when hot keys are sent next: replica_heat.h */
     unsigned          notes_left;    /* hits that may be sampled until then */
     struct sendq_pool pool;

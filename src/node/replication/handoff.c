@@ -1,6 +1,7 @@
 #include "node/replication/handoff.h"
 #include "cluster/view.h"
 #include "node/peer/peers.h"
+#include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
@@ -10,16 +11,6 @@
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
 #define PAUSE_MAX    USEC_PER_SEC
-#define NOTICE_TIME  (20 * USEC_PER_SEC) /* from a missed write until a node knows of the fault */
-
-/* The version up to which this node has missed no write. */
-static uint64_t
-handoff_as_of(const struct worker *w)
-{
-    usec_t since = w->view->degraded_at != 0 ? w->view->degraded_at : w->now;
-
-    return store_version_at(w->node->store, since - NOTICE_TIME);
-}
 
 void
 handoff_revive(struct worker *w, struct slice key, uint64_t hash)
@@ -29,15 +20,16 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     /* The first lookup takes no lock, so hits do not pay for one. */
     if (store_unverified(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
-        store_revive(w->ctx, key, hash, w->view->has_missed ? handoff_as_of(w) : UINT64_MAX)) {
+        store_revive(w->ctx, key, hash,
+                     w->view->has_missed ? missed_writes_as_of(w) : UINT64_MAX)) {
         replicate_relay_stored(w, hash);
     }
 }
 
 /* -- frames ------------------------------------------------------------------------------------ */
 
-static void
-frame_send(struct link *l)
+void
+handoff_flush(struct link *l)
 {
     struct request *r = l->offering;
     const struct worker *w = l->peers->worker;
@@ -67,13 +59,13 @@ frame_open(struct link *l, size_t n)
     if (l->offering && l->offering->len + n <= SENDQ_BLOCK) {
         return true;
     }
-    frame_send(l);
+    handoff_flush(l);
     l->offering = l->state == LINK_UP ? replicate_frame_new(l) : NULL;
     if (!l->offering) {
         return false;
     }
     head = (struct peer_offer){
-        .page = record_convert_page(w->node->store, w->now, handoff_as_of(w)),
+        .page = record_convert_page(w->node->store, w->now, missed_writes_as_of(w)),
         .from = w->view->node[w->view->self].info.id,
         .clock = store_last_version(w->ctx),
     };
@@ -96,6 +88,23 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
            replicate_frame_put(l->offering, &r, with_value ? record->pinned : NULL);
 }
 
+void
+handoff_offer(struct link *l, const struct store_record *record)
+{
+    l->peers->offers->losses += !frame_add(l, record, true);
+}
+
+bool
+handoff_is_pending(const struct link *l)
+{
+    const struct request *r = l->peers->offers->flight > 0 ? l->first : NULL;
+
+    while (r && r->kind != REQUEST_OFFER) {
+        r = r->next;
+    }
+    return r != NULL;
+}
+
 static void
 frame_free(struct request *r)
 {
@@ -110,6 +119,7 @@ void
 handoff_lost(struct request *r)
 {
     r->peers->offers->failed = true;
+    r->peers->offers->losses++;
     frame_free(r);
 }
 
@@ -142,7 +152,7 @@ verdicts_obey(struct request *offer, const char *verdict)
             store_show(ctx, store_hash(r.key), STORE_UNVERIFIED, value_send, offer->link);
         }
     }
-    frame_send(offer->link);
+    handoff_flush(offer->link);
 }
 
 bool
@@ -234,7 +244,7 @@ walk_on(struct peers *p)
         end = store_scan_kinds(w->ctx, &o->cursor, 1, STORE_UNVERIFIED, walk_record, p);
     }
     for (struct link *l = p->first; l; l = l->next) {
-        frame_send(l);
+        handoff_flush(l);
     }
     peers_finish(p);
     o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
@@ -285,6 +295,7 @@ handoff_step(struct peers *p, usec_t now)
         *o = (struct handoff){ .round = v->copies,
                                .ring_number = v->ring_number,
                                .flight = o->flight,
+                               .losses = o->losses,
                                .complete = complete };
     }
     if (o->flight > 0 || v->waits || view_has_past(v) ||

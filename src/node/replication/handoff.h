@@ -16,6 +16,7 @@
 struct link;
 struct peers;
 struct request;
+struct store_record;
 struct worker;
 
 /* A zeroed struct is an idle one. */
@@ -27,6 +28,8 @@ struct handoff {
     bool     failed;   /* an offer of this walk got no verdict */
     bool     complete; /* a walk of this round has ended without that */
     unsigned flight;   /* frames without an answer */
+    unsigned losses;   /* counts the offers that got no verdict, in all rounds */
+    bool     is_pruned; /* missed_writes_prune() has run for this round and ring */
     size_t   bytes;    /* of the records of this step */
     usec_t   next;     /* no step before then */
     usec_t   pause;    /* between two walks */
@@ -34,6 +37,11 @@ struct handoff {
 
 /* Offers the next records.  Returns true once the primaries have seen all of them in this round. */
 bool handoff_step(struct peers *p, usec_t now);
+/* Offers one record with its value, outside the walk. Call handoff_flush() after the last one. */
+void handoff_offer(struct link *l, const struct store_record *record);
+void handoff_flush(struct link *l);
+/* True while an offer on the link awaits its verdicts. */
+bool handoff_is_pending(const struct link *l);
 /* Handles VERDICTS. Returns false if the frame is malformed. */
 bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);
 /* Frees an offer that is off its link without a verdict. */

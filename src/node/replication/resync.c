@@ -3,6 +3,8 @@
 #include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
+#include "node/replication/missed_writes.h"
+#include "node/replication/repair.h"
 #include "node/replication/replica_apply.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
@@ -38,6 +40,8 @@ struct resync {
     uint64_t cursor;            /* of the current page */
     uint64_t after;             /* of the next page */
     uint64_t id;                /* of the request in flight; 0: none */
+    uint64_t repair_until;      /* not 0: the pages are those of the repair pass (repair.h) */
+    unsigned losses;            /* of the worker's offers, when the page was requested */
     usec_t   asked, next;       /* time of the last request; earliest time of the next */
     size_t   bytes;             /* received of the current page */
     bool     by_name;           /* the request is for values missing from the last page */
@@ -95,6 +99,12 @@ resync_ask(struct link *l, usec_t now)
     const struct wal_buffer *j = l->peers->worker->node->wal;
     char body[PEER_RESYNC_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
 
+    if (l->resync->repair_until != 0) {
+        resync.since = l->resync->repair_until;
+        f.flags = PEER_REPAIR;
+        f.id++; /* a late page of the round before must not pass for this kind */
+    }
+    l->resync->losses = l->peers->offers->losses;
     peer_write_resync(&resync, body);
     for (unsigned i = 0; i < names; i++) {
         peer_write_hash(l->resync->applier.wanted[i],
@@ -109,6 +119,20 @@ resync_ask(struct link *l, usec_t now)
     }
 }
 
+/* Moves on after a page of the repair pass, or repeats it if one of its offers may be lost. */
+static void
+repair_page_end(struct link *l)
+{
+    struct resync *r = l->resync;
+
+    if (r->losses == l->peers->offers->losses) {
+        r->cursor = r->is_last ? 0 : r->after;
+        r->repair_until = r->is_last ? 0 : r->repair_until;
+    }
+    r->is_page = r->is_last = false;
+    r->id = 0;
+}
+
 /* Requests the next page if due. Returns true if the resync from this node is complete. */
 static bool
 resync_link(struct link *l, uint64_t round, usec_t now)
@@ -117,9 +141,13 @@ resync_link(struct link *l, uint64_t round, usec_t now)
         *l->resync = (struct resync){ .round = round, .applier = l->resync->applier };
         /* left over from the previous round */
         replica_apply_cancel(l->peers->worker, &l->resync->applier);
+        l->resync->repair_until = repair_until(l);
     }
     if (l->resync->done) {
         return true;
+    }
+    if (l->resync->repair_until != 0 && l->resync->is_page && !handoff_is_pending(l)) {
+        repair_page_end(l);
     }
     if (l->state == LINK_UP && l->resync->id == 0 && now >= l->resync->next) {
         resync_ask(l, now);
@@ -164,6 +192,11 @@ resync_run(struct peers *p, usec_t now)
     }
     if (all && w->index == 0 && (v->copies || !v->lacks)) {
         all = others_have_pulled(p, now) && handoff_step(p, now);
+        if (all && !v->lacks && !p->offers->is_pruned &&
+            now - p->ring_since > MISSED_WRITES_NOTICE) {
+            p->offers->is_pruned = true;
+            missed_writes_prune(w);
+        }
     }
     atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
 }
@@ -210,7 +243,7 @@ resync_strike(struct replica_apply *in, uint64_t count)
 static void
 resync_went_on(struct link *l, usec_t now)
 {
-    if (!l->resync->is_page || l->resync->applier.count > 0) {
+    if (!l->resync->is_page || l->resync->applier.count > 0 || l->resync->repair_until != 0) {
         return; /* long values are still coming */
     }
     metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)l->resync->bytes);
@@ -271,6 +304,27 @@ floors_assume(struct worker *w)
     }
 }
 
+/* Handles a frame of the repair pass. resync_link() ends the page once it has all verdicts. */
+static bool
+repair_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    struct resync *r = l->resync;
+
+    if (!repair_on_records(l, f, body)) {
+        return false;
+    }
+    r->bytes += f->body_len + (size_t)f->count * KNOWN_COST;
+    if (f->ring != 0 || (f->flags & PEER_LAST)) {
+        r->after = f->ring;
+        r->is_last = (f->flags & PEER_LAST) != 0;
+        r->is_page = true;
+        r->next = resync_pause(l, r->bytes, now);
+        r->bytes = 0;
+        resync_run(l->peers, now);
+    }
+    return true;
+}
+
 bool
 resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
@@ -285,6 +339,9 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         l->resync->next = now + LATER_WAIT;
         resync_run(l->peers, now);
         return true;
+    }
+    if (l->resync->repair_until != 0) {
+        return repair_on_page(l, f, body, now);
     }
     if (replica_apply_records(w, &l->resync->applier, f, body, false, &refused) ==
         REPLICA_APPLY_BAD) {
@@ -316,6 +373,7 @@ struct page {
     const struct peer_frame *asked;
     uint64_t                 since;  /* the requester has most values up to this version */
     uint16_t                 target; /* the requester's index in the view */
+    bool                     is_repair; /* it lists the versions up to since */
     unsigned                 pass;
     uint32_t                 begun; /* time of the first page, in store seconds */
     char                    *head;  /* of the open frame; NULL: none */
@@ -359,6 +417,10 @@ page_wants(const struct page *p, const struct store_record *r)
     unsigned pass = pass_of[r->frequency & 3];
     uint64_t hash;
 
+    if (p->is_repair) {
+        return !r->tombstone && r->version <= p->since &&
+               view_primary(w->view, r->key, store_hash(r->key)) == w->view->self;
+    }
     /* A record hit since the start may have moved to a finished pass, so the last pass includes
      * it. Requests by hash ignore passes. */
     if (p->asked->count == 0 && pass != p->pass &&
@@ -375,7 +437,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct page *p = arg;
     struct worker *w = p->d->worker;
-    bool known = r->version <= p->since && r->value.len >= KNOWN_MIN;
+    bool known = r->version <= p->since && r->value.len >= (p->is_repair ? 1 : KNOWN_MIN);
     size_t inlined = r->pinned || known ? 0 : r->value.len, head;
     struct record out = record_convert_to_wire(w->node->store, r);
 
@@ -439,14 +501,15 @@ page_fill(struct page *p, uint64_t *cursor)
 {
     struct worker *w = p->d->worker;
     uint64_t at = *cursor & ((UINT64_C(1) << CURSOR_BEGUN_SHIFT) - 1);
+    unsigned kinds =
+        p->is_repair ? STORE_ANY | STORE_NO_VALUES : STORE_VERIFIED | STORE_NO_DECOMPRESSION;
     bool end = false;
 
-    p->pass = (unsigned)(*cursor >> CURSOR_PASS_SHIFT);
+    p->pass = p->is_repair ? PASSES - 1 : (unsigned)(*cursor >> CURSOR_PASS_SHIFT);
     p->begun = *cursor == 0 ? store_seconds(w->ctx) & BEGUN_MAX
                             : (uint32_t)(*cursor >> CURSOR_BEGUN_SHIFT) & BEGUN_MAX;
     for (unsigned n = 0; n < PAGE_BUCKETS && p->bytes < PAGE_BYTES && !end; n++) {
-        end = store_scan_kinds(w->ctx, &at, 1, STORE_VERIFIED | STORE_NO_DECOMPRESSION, page_record,
-                               p);
+        end = store_scan_kinds(w->ctx, &at, 1, kinds, page_record, p);
         if (end && p->pass + 1 < PASSES) {
             end = false;
             at = 0;
@@ -497,7 +560,7 @@ bool
 resync_serve(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
-    struct page p = { .d = d, .asked = f };
+    struct page p = { .d = d, .asked = f, .is_repair = (f->flags & PEER_REPAIR) != 0 };
     struct peer_frame later = { .type = PEER_LATER, .id = f->id };
     struct peer_resync resync;
     bool end = false, floors = (f->flags & PEER_WITH_FLOORS) != 0;
@@ -511,7 +574,8 @@ resync_serve(struct client *d, const struct peer_frame *f, struct slice body)
         return false;
     }
     p.target = view_find(w->view, resync.from);
-    if (!resync_is_told(w, &resync, p.target) || (floors && f->ring != w->view->ring_digest)) {
+    if (!resync_is_told(w, &resync, p.target) ||
+        ((floors || p.is_repair) && f->ring != w->view->ring_digest)) {
         peer_write_header(&later, w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
         return true;

@@ -9,6 +9,8 @@
  * records that it should have, a page has only the version. The node requests the missing ones by
  * hash before the next page.
  *
+ * A repair pass (repair.h) comes first if the primary may lack writes of this node.
+ *
  * The requester limits the rate: resync_rate, and a pause as long as the reply took. Each worker
  * handles a share of the primaries. All calls: the worker's thread.
  */

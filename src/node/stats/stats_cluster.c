@@ -227,6 +227,7 @@ static const struct {
     { "disagreed", M_CLUSTER_DISAGREED },
     { "offered_records", M_OFFERS_SENT },     { "offers_taken", M_OFFERS_TAKEN },
     { "offers_outdated", M_OFFERS_OUTDATED },
+    { "repair_deletions", M_REPAIR_DELETIONS },
 };
 
 static void

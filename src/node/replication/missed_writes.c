@@ -1,0 +1,168 @@
+#include "node/replication/missed_writes.h"
+#include "cluster/view_quorum.h"
+#include "node/peer/peers.h"
+#include "proto/record_codec.h"
+#include "store/store_replication.h"
+
+#define UNIT_SHIFT   30 /* a range counts versions in units of 1,024 ms */
+#define KETAMA_SHIFT 20 /* from a group to its first position */
+
+/* An entry of node->missed; 0: none. */
+#define ENTRY_DROPPED    (UINT64_C(1) << 63)
+#define ENTRY_FROM_SHIFT 32
+#define ENTRY_UNITS_MAX  UINT64_C(0x7fffffff) /* as until: no limit */
+
+uint64_t
+missed_writes_as_of(const struct worker *w)
+{
+    usec_t since = w->view->degraded_at != 0 ? w->view->degraded_at : w->now;
+
+    return store_version_at(w->node->store, since - MISSED_WRITES_NOTICE);
+}
+
+static struct missed_writes_range
+entry_range(uint64_t entry)
+{
+    uint64_t until = entry & ENTRY_UNITS_MAX;
+
+    return (struct missed_writes_range){
+        .from = (entry >> ENTRY_FROM_SHIFT & ENTRY_UNITS_MAX) << UNIT_SHIFT,
+        .until = until < ENTRY_UNITS_MAX ? until << UNIT_SHIFT : UINT64_MAX,
+    };
+}
+
+/* Returns the entry extended by the version. One that ends before as_of starts anew. */
+static uint64_t
+entry_extend(uint64_t entry, uint64_t version, uint64_t as_of)
+{
+    uint64_t units = version >> UNIT_SHIFT;
+    uint64_t from = units < ENTRY_UNITS_MAX ? units : ENTRY_UNITS_MAX - 1, until = from + 1;
+    uint64_t had_from = entry >> ENTRY_FROM_SHIFT & ENTRY_UNITS_MAX;
+    uint64_t had_until = entry & ENTRY_UNITS_MAX;
+
+    if (entry == 0 || entry_range(entry).until < as_of) {
+        return from << ENTRY_FROM_SHIFT | until;
+    }
+    return (entry & ENTRY_DROPPED) | (had_from < from ? had_from : from) << ENTRY_FROM_SHIFT |
+           (had_until > until ? had_until : until);
+}
+
+static bool
+key_is_owned(const struct view *v, struct slice key, uint64_t hash)
+{
+    uint16_t owner[VIEW_REPLICAS_MAX];
+    unsigned count = view_replicas(v, key, hash, owner);
+
+    while (count > 0 && owner[count - 1] != v->self) {
+        count--;
+    }
+    return count > 0;
+}
+
+void
+missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_cause cause)
+{
+    const struct view *v = w->view;
+    uint64_t hash = store_hash(r->key), was, is;
+    _Atomic uint64_t *entry = &w->node->missed[view_quorum_group(v, r->key, hash)];
+
+    /* An isolated node is the fallback for all keys, and lacks nearly all of them. Its evictions
+     * would outdate values in the whole cluster. */
+    if (cause == MISSED_WRITES_APART && v->orphans && !key_is_owned(v, r->key, hash)) {
+        return;
+    }
+    was = atomic_load_explicit(entry, memory_order_relaxed);
+    do {
+        /* The nodes that a minority skips may serve all the time. */
+        is = entry_extend(was, r->version, missed_writes_as_of(w)) |
+             (cause == MISSED_WRITES_DROPPED || v->minority ? ENTRY_DROPPED : 0);
+    } while (is != was && !atomic_compare_exchange_weak(entry, &was, is));
+}
+
+void
+missed_writes_add_frame(const struct request *frame, enum missed_writes_cause cause)
+{
+    struct slice rest = slice_from(slice_of(frame->block->bytes + frame->at, frame->len),
+                                   PEER_HEADER + PEER_RECORDS_HEAD);
+    struct record r;
+
+    for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
+        missed_writes_add(frame->peers->worker, &r, cause);
+    }
+}
+
+/* Returns true and the range if the group's entry applies to the current resync. */
+static bool
+group_find(const struct worker *w, unsigned group, struct missed_writes_range *ret)
+{
+    uint64_t entry = atomic_load_explicit(&w->node->missed[group], memory_order_relaxed);
+
+    *ret = entry_range(entry);
+    return entry != 0 && (w->view->was_away || ((entry & ENTRY_DROPPED) && w->view->copies_all)) &&
+           ret->until >= missed_writes_as_of(w);
+}
+
+bool
+missed_writes_find(const struct worker *w, struct slice key, uint64_t hash,
+                   struct missed_writes_range *ret)
+{
+    return group_find(w, view_quorum_group(w->view, key, hash), ret);
+}
+
+/* Returns the first serving owner of the group, with ketama of its first keys; or VIEW_NO_NODE. */
+static uint16_t
+group_primary(const struct view *v, unsigned group)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners_at(
+        v->ring, v->placement == RING_NATIVE ? group : group << KETAMA_SHIFT, owner);
+
+    for (unsigned i = 0; i < count; i++) {
+        if (v->node[owner[i]].serving) {
+            return owner[i];
+        }
+    }
+    return VIEW_NO_NODE;
+}
+
+/* True if keys of the group may have moved to that primary since the version `from`. */
+static bool
+group_may_have_moved(const struct worker *w, unsigned group, uint16_t primary, uint64_t from)
+{
+    uint16_t first;
+
+    if (w->view->placement != RING_NATIVE) { /* a group has several primaries */
+        return from <=
+               store_version_at(w->node->store, w->peers->ring_since + MISSED_WRITES_NOTICE);
+    }
+    first = group_primary(w->view, group);
+    return first == primary || first == VIEW_NO_NODE;
+}
+
+uint64_t
+missed_writes_until(const struct worker *w, uint16_t primary)
+{
+    struct missed_writes_range range;
+    uint64_t until = 0;
+
+    for (unsigned group = 0; group < CLUSTER_PARTITIONS; group++) {
+        if (group_find(w, group, &range) && range.until > until &&
+            group_may_have_moved(w, group, primary, range.from)) {
+            until = range.until;
+        }
+    }
+    return until;
+}
+
+void
+missed_writes_prune(struct worker *w)
+{
+    for (unsigned group = 0; group < CLUSTER_PARTITIONS; group++) {
+        _Atomic uint64_t *entry = &w->node->missed[group];
+
+        if (atomic_load_explicit(entry, memory_order_relaxed) != 0 &&
+            group_primary(w->view, group) != w->view->self) {
+            atomic_store_explicit(entry, 0, memory_order_relaxed);
+        }
+    }
+}

@@ -1,0 +1,48 @@
+/*
+ * missed_writes.h - remembers roughly which of this node's writes a replica has missed.
+ *
+ * repair.h needs that if the replica becomes their primary. Each group of keys (view_quorum.h) has
+ * a range of versions, rounded outward to seconds. All workers share the ranges, in node->missed.
+ * Only a write that fails to reach a replica touches them.
+ *
+ * All calls: a worker's thread. Tested in t/unit/node/replication/repair.c.
+ */
+#pragma once
+#include "base/clock.h"
+#include "base/slice.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct record;
+struct request;
+struct worker;
+
+/* from a missed write until a node knows of the fault */
+#define MISSED_WRITES_NOTICE (20 * USEC_PER_SEC)
+
+enum missed_writes_cause {
+    /* The replica is out, or may refuse the write. That matters only if this node rejoins. */
+    MISSED_WRITES_APART,
+    /* The write was dropped on its way to a live replica, which may serve before it knows. */
+    MISSED_WRITES_DROPPED,
+};
+
+struct missed_writes_range {
+    uint64_t from, until; /* versions; until is above all missed ones */
+};
+
+/* Returns the version up to which no write was missed, by this node or from it. */
+uint64_t missed_writes_as_of(const struct worker *w);
+
+void missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_cause cause);
+/* The same for all records of a frame of replication that has been sent. */
+void missed_writes_add_frame(const struct request *frame, enum missed_writes_cause cause);
+
+/* Returns true and the range if the key's primary may lack a write of this node. */
+bool missed_writes_find(const struct worker *w, struct slice key, uint64_t hash,
+                        struct missed_writes_range *ret);
+/* Returns a version above all writes that the primary at this index may lack; 0: none. */
+uint64_t missed_writes_until(const struct worker *w, uint16_t primary);
+/* Forgets the groups of other primaries. Call it when these have had time to ask for a repair. */
+void missed_writes_prune(struct worker *w);

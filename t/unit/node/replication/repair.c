@@ -1,0 +1,392 @@
+/*
+ * repair.c - tests the repair of a primary that has missed writes before it took over.
+ *
+ * Three nodes keep two copies of a key. FORMER is its first primary, and NEXT its replica.
+ */
+#include "mesh.h"
+#include "node/replication/repair.h"
+#include "store/store.h"
+#include "store/store_replication.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#define MSEC USEC_PER_MSEC
+#define SEC  USEC_PER_SEC
+#define LONG 100000u
+#define MANY 3000u /* keys: several pages */
+
+enum { FORMER, NEXT, OTHER, NODES };
+
+static struct mesh m;
+static char        key[64];
+
+static void
+settle(void)
+{
+    mesh_settle(&m);
+    for (unsigned i = 0; i < NODES; i++) {
+        (void)mesh_sweep(&m, i);
+    }
+}
+
+static void
+pass(usec_t time)
+{
+    for (; time > 0; time -= 5 * MSEC) {
+        mesh_wait(&m, 5 * MSEC);
+    }
+}
+
+static struct slice
+key_slice(void)
+{
+    return slice_of(key, strlen(key));
+}
+
+/* Selects the next key of FORMER and NEXT; *cursor starts at 0. */
+static void
+key_next(unsigned *cursor)
+{
+    do {
+        sprintf(key, "key%u", (*cursor)++);
+    } while (view_holds(m.node[OTHER].worker->view, key_slice(), store_hash(key_slice())) ||
+             ring_owner(m.node[OTHER].worker->view->ring, key_slice(), store_hash(key_slice())) !=
+                 FORMER);
+}
+
+static void
+begin_with(bool is_ketama)
+{
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", NULL });
+    m.replicas = 2;
+    m.is_ketama = is_ketama;
+    mesh_wait(&m, 100 * SEC);
+    settle();
+    key_next(&(unsigned){ 0 });
+}
+
+static void
+begin(void)
+{
+    begin_with(false);
+}
+
+static void
+end(void)
+{
+    mesh_fini(&m);
+}
+
+TestSuite(repair, .init = begin, .fini = end);
+
+/* A client of node i sets the key to len times that letter. */
+static void
+set(unsigned i, char letter, size_t len, unsigned ttl)
+{
+    static char text[LONG + 100];
+    size_t at = (size_t)sprintf(text, "set %s 0 %u %zu\r\n", key, ttl, len);
+    struct drive d;
+
+    memset(text + at, letter, len);
+    memcpy(text + at + len, "\r\n", 2);
+    mesh_client(&m, i, &d);
+    mesh_say(&m, &d, text, at + len + 2, DRIVE_ALL);
+    cr_assert(slice_is(slice_of(d.got.ptr, d.got.len), "STORED\r\n"));
+    drive_fini(&d);
+}
+
+/* The same at FORMER, whose queue for NEXT is full. */
+static void
+set_dropped(char letter, size_t len, unsigned ttl)
+{
+    struct link *l = m.wire[FORMER][NEXT].link;
+
+    l->flight += LINK_FLIGHT_MAX;
+    set(FORMER, letter, len, ttl);
+    l->flight -= LINK_FLIGHT_MAX;
+}
+
+/* Returns the letter that a client reads; '-' for a miss. */
+static char
+get(void)
+{
+    char line[100], letter;
+    struct drive d;
+
+    mesh_client(&m, OTHER, &d);
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "get %s\r\n", key), DRIVE_ALL);
+    letter = d.got.len > 8 ? d.got.ptr[d.got.len - 8] : '-';
+    drive_fini(&d);
+    return letter;
+}
+
+static void
+version_take(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    *(uint64_t *)arg = r->version;
+}
+
+/* Removes FORMER's record, if any, and leaves a floor, as an eviction does. */
+static void
+evict(void)
+{
+    struct store_ctx *ctx = m.node[FORMER].worker->ctx;
+    uint64_t version = 0;
+
+    store_show(ctx, store_hash(key_slice()), STORE_ANY, version_take, &version);
+    if (version != 0) {
+        store_drop_outdated(ctx, key_slice(), store_hash(key_slice()), version + 1);
+    }
+}
+
+/* FORMER has left the ring, or has returned to it. It begins to compare. */
+static void
+take_over(bool was_away)
+{
+    m.place[FORMER] = was_away ? RING_SYNCING : RING_REPLACED;
+    m.was_away[FORMER] = was_away;
+    m.compares[FORMER] = true;
+    m.copies++;
+    settle();
+}
+
+static void
+resync_await(void)
+{
+    for (unsigned i = 0; i < 1000 && m.node[FORMER].worker->copied != m.copies; i++) {
+        pass(5 * MSEC);
+    }
+    cr_assert_eq(m.node[FORMER].worker->copied, m.copies);
+}
+
+static int64_t
+deletions(void)
+{
+    return drive_metric(&m.node[FORMER], M_REPAIR_DELETIONS);
+}
+
+/* NEXT has the value 'a'. It has missed 'b', which FORMER has evicted. */
+static void
+write_is_lost(void)
+{
+    set(FORMER, 'a', 1, 0);
+    set_dropped('b', 1, 0);
+    evict();
+}
+
+Test(repair, older_value_goes_if_the_missed_write_was_evicted)
+{
+    for (unsigned n = 0; n < 4; n++) {
+        end();
+        begin_with(n / 2);
+        write_is_lost();
+        take_over(n % 2);
+        resync_await();
+        cr_expect_eq(get(), '-', "ketama %u, was away %u", n / 2, n % 2);
+        cr_expect_eq(deletions(), 1);
+    }
+}
+
+Test(repair, older_value_goes_if_the_missed_write_has_expired)
+{
+    set(FORMER, 'a', LONG, 0);
+    pass(3 * SEC);
+    set_dropped('b', 1, 1);
+    pass(3 * SEC);
+    take_over(false);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+Test(repair, older_value_goes_if_a_node_that_rejoins_has_evicted_its_write)
+{
+    set(FORMER, 'a', 1, 0);
+    m.dead[NEXT] = true;
+    m.place[NEXT] = RING_SYNCING;
+    settle();
+    set(FORMER, 'b', 1, 0);
+    evict();
+    m.dead[NEXT] = false;
+    m.place[NEXT] = RING_UP;
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+Test(repair, older_value_goes_if_a_deposed_primary_has_evicted_its_refused_write)
+{
+    static const bool all[MESH_MAX] = { true, true, true };
+
+    set(FORMER, 'a', 1, 0);
+    m.place[FORMER] = RING_SYNCING;
+    mesh_view(&m, NEXT, all);
+    set(FORMER, 'b', 1, 0);
+    cr_assert_eq(drive_metric(&m.node[NEXT], M_COPIES_REFUSED), 1);
+    evict();
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+/* A resync evicts unverified records first, and the handoff comes last. */
+Test(repair, missed_write_counts_even_if_it_is_evicted_before_the_handoff)
+{
+    static const struct { size_t len; bool evicts; char reads; const char *why; } row[] = {
+        { 1, true, 'b', "a small value is sent at once" },
+        { LONG, true, '-', "a tombstone stands for a large one" },
+        { LONG, false, 'b', "... until the handoff brings it" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        set(FORMER, 'a', 1, 0);
+        pass(5 * MSEC);
+        set_dropped('b', row[i].len, 0);
+        m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+        take_over(false);
+        pass(100 * MSEC);
+        if (row[i].evicts) {
+            evict();
+        }
+        m.held[FORMER][OTHER] = false;
+        resync_await();
+        cr_expect_eq(get(), row[i].reads, "%s", row[i].why);
+    }
+}
+
+Test(repair, evictions_cost_nothing_if_no_write_was_missed)
+{
+    set(FORMER, 'a', 1, 0);
+    evict();
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), 'a');
+}
+
+Test(repair, value_stays_if_it_was_written_after_the_missed_write)
+{
+    write_is_lost();
+    pass(3 * SEC);
+    set(FORMER, 'c', 1, 0);
+    evict();
+    take_over(false);
+    resync_await();
+    cr_expect_eq(get(), 'c');
+}
+
+/* Such a node has resynced before it serves again. */
+Test(repair, writes_for_a_dead_node_count_only_if_the_writer_rejoins)
+{
+    m.dead[NEXT] = true;
+    m.place[NEXT] = RING_SYNCING;
+    settle();
+    set(FORMER, 'a', 1, 0);
+    m.dead[NEXT] = false;
+    m.place[NEXT] = RING_UP;
+    m.held[FORMER][NEXT] = true;
+    take_over(false);
+    cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0);
+}
+
+Test(repair, replica_that_stays_one_is_not_repaired)
+{
+    for (unsigned n = 0; n < 2; n++) {
+        end();
+        begin_with(n);
+        pass(25 * SEC);
+        write_is_lost();
+        m.compares[FORMER] = true;
+        settle();
+        cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0, "ketama %u", n);
+    }
+}
+
+/* The former primary lacks all keys of the group by then. */
+Test(repair, missed_writes_are_forgotten_after_a_quiet_takeover)
+{
+    m.degraded_at = DRIVE_START + 90 * SEC;
+    write_is_lost();
+    m.place[FORMER] = RING_REPLACED;
+    settle();
+    pass(25 * SEC);
+    m.compares[FORMER] = true;
+    settle();
+    cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0);
+}
+
+Test(repair, only_outdated_values_go_from_many_pages_over_a_breaking_link)
+{
+    static char keys[MANY][sizeof key];
+    unsigned cursor = 0, wrong = 0;
+
+    for (unsigned i = 0; i < MANY; i++) {
+        key_next(&cursor);
+        memcpy(keys[i], key, sizeof key);
+        set(FORMER, 'a', 1, 0);
+        if (i % 3 > 0) {
+            set_dropped('b', 1, 0);
+        }
+        if (i % 3 > 1) {
+            evict();
+        }
+    }
+    m.mute[FORMER][NEXT] = true;
+    take_over(false);
+    mesh_break(&m, FORMER, NEXT);
+    m.mute[FORMER][NEXT] = false;
+    resync_await();
+    for (unsigned i = 0; i < MANY; i++) {
+        memcpy(key, keys[i], sizeof key);
+        wrong += get() != "ab-"[i % 3];
+    }
+    cr_expect_eq(wrong, 0);
+}
+
+/* The primary lists its keys, but refuses offers while it has a backlog. */
+Test(repair, page_is_repeated_if_its_offers_are_refused)
+{
+    struct link *busy = m.wire[NEXT][OTHER].link;
+
+    write_is_lost();
+    busy->relays++;
+    busy->bulk.bytes += LINK_QUEUE_MAX;
+    m.held[NEXT][OTHER] = true;
+    take_over(false);
+    pass(100 * MSEC);
+    cr_assert_eq(get(), 'a');
+    busy->relays--;
+    busy->bulk.bytes -= LINK_QUEUE_MAX;
+    m.held[NEXT][OTHER] = false;
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+/* A node of 0.1.0 would close the connection. */
+Test(repair, primary_without_offers_is_not_repaired)
+{
+    m.no_offers[NEXT] = true;
+    write_is_lost();
+    take_over(false);
+    resync_await();
+    cr_expect_eq(deletions(), 0);
+}
+
+Test(repair, malformed_list_is_refused)
+{
+    static const char zeros[PEER_PAGE_HEAD + 1];
+    static const struct { uint16_t count; size_t len; bool good; const char *why; } row[] = {
+        { 0, PEER_PAGE_HEAD, true, "an empty list" },
+        { 0, PEER_PAGE_HEAD - 1, false, "the head is cut" },
+        { 0, PEER_PAGE_HEAD + 1, false, "a byte follows" },
+        { 1, PEER_PAGE_HEAD, false, "a record is missing" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct peer_frame f = { .type = PEER_RECORDS, .count = row[i].count };
+
+        cr_expect_eq(repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(zeros, row[i].len)),
+                     row[i].good, "%s", row[i].why);
+    }
+}
