@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
+#include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -186,6 +187,15 @@ told_add(struct exec_ctx *x, struct request *frame)
     t->frame[t->count++] = frame;
 }
 
+/* Notes that the replica misses the record. */
+static void
+record_miss(struct link *l, const struct view_node *n, const struct record *r)
+{
+    l->gap |= GAP_MISSED; /* even if it does not serve: it may be alive and in resync */
+    missed_writes_add(l->peers->worker, r,
+                      view_node_is_out(n) ? MISSED_WRITES_APART : MISSED_WRITES_DROPPED);
+}
+
 /* Sends the record to one current or future replica. */
 static void
 send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct item *pinned)
@@ -198,7 +208,7 @@ send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct it
         return;
     }
     if (view_node_is_out(n) || !frame_add(l, r, pinned)) {
-        l->gap |= GAP_MISSED; /* even if it does not serve: it may be alive and in resync */
+        record_miss(l, n, r);
         x->acks.missed = x->acks.missed || n->serving;
         return;
     }
@@ -299,7 +309,7 @@ replicate_relay(struct worker *w, const struct store_record *record)
 
         if (l &&
             (view_node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
-            l->gap |= GAP_MISSED;
+            record_miss(l, &w->view->node[target[i]], &r);
         } else if (l && !l->copying->has_relays) {
             l->copying->has_relays = true;
             l->relays++;
@@ -346,7 +356,10 @@ replicate_hand_over(struct link *l)
     uint8_t gap = l->gap;
 
     for (const struct request *r = l->first; r; r = r->next) {
-        gap |= r->kind == REQUEST_RECORDS ? r->gap : 0;
+        if (r->kind == REQUEST_RECORDS) {
+            gap |= r->gap;
+            missed_writes_add_frame(r, MISSED_WRITES_APART); /* it may yet be refused */
+        }
     }
     if (gap) {
         atomic_fetch_or_explicit(&l->peers->worker->node->gap, gap, memory_order_release);
@@ -392,9 +405,10 @@ frame_end(struct request *r, enum replica_wait_end end)
 
 /* Notes that the replica misses the frame's records. */
 static void
-frame_miss(struct link *l, const struct request *r, bool serves)
+frame_miss(struct link *l, const struct request *r, bool is_here, bool serves)
 {
     l->gap |= GAP_MISSED;
+    missed_writes_add_frame(r, is_here ? MISSED_WRITES_DROPPED : MISSED_WRITES_APART);
     if (serves && r->ring_number != l->peers->worker->view->ring_number) {
         replicate_hand_over(l);
     }
@@ -432,13 +446,13 @@ replicate_resend(struct link *l, struct request *r)
     peer_write_records_now(worker_wall_ms(l->peers->worker),
                            r->block->bytes + r->at + PEER_HEADER);
     if (is_here && r->in_parts && !values_resend(l, r)) {
-        frame_miss(l, r, n->serving);
+        frame_miss(l, r, true, n->serving);
         frame_empty(r);
     }
     if (is_here && l->out.unsent < LINK_QUEUE_MAX && link_send_again(l, r)) {
         return;
     }
-    frame_miss(l, r, is_here && n->serving);
+    frame_miss(l, r, is_here, is_here && n->serving);
     frame_end(r, is_here ? REPLICA_FAILED : REPLICA_DEAD);
 }
 
@@ -476,6 +490,7 @@ replicate_acked(struct link *l, const struct peer_frame *f)
     if (refused) {
         l->news_differs = true; /* the replica has ring entries that this node lacks */
         l->gap |= r->gap;
+        missed_writes_add_frame(r, MISSED_WRITES_APART);
     }
     link_take_off(l, r);
     frame_end(r, refused || r->is_emptied ? REPLICA_FAILED : REPLICA_ACKED);
