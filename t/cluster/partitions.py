@@ -16,7 +16,7 @@ import tap  # noqa: E402
 from machines import Load, Machines, read, records, run, store, write  # noqa: E402
 
 QUICK = ["halves", "lone_node", "two_clusters", "quorum", "late_network", "peaceful_stop",
-         "stopped_together", "newcomers"]
+         "stopped_together", "newcomers", "lone_writes_expire"]
 FORGET = 2  # seconds
 SHORT = {"replace_after": "1s", "auto_forget": "%ds" % FORGET, "write_level": "all",
          "peer_timeout": "2s"}
@@ -79,6 +79,21 @@ def lone_node():
         values.update(store(c.node(0), changes(b"rest")))
         done = attempt(c.node(2), values, changes(b"lone"))
         tap.is_(set(done.values()), {b"first", b"second", None}, "the lone node serves its keys")
+        healed(c, values)
+
+
+def lone_writes_expire():
+    """A node that is cut off overwrites keys that it stores.  The new values expire there."""
+    with Machines(3) as c:
+        values = store(c.node(0), {**records(b"lone"), **records(b"idle")})
+        c.until(lambda: not c.astray(values), "all copies are made")
+        own = [key for key in c.node(2).held() if key.startswith(b"lone")]
+        c.cut([0, 1], [2])
+        c.until(lambda: c.node(2).cluster()["acting"] == "1", "it skips the others", 12)
+        c.apart([0, 1], [2])
+        store(c.node(2), dict.fromkeys(own, b"second"), ttl=1)
+        values.update(dict.fromkeys(own))
+        c.until(lambda: not any(read(c.node(2), own).values()), "they expire")
         healed(c, values)
 
 
@@ -209,5 +224,5 @@ def stopped_together():
 
 if __name__ == "__main__":
     run([halves, lone_node, one_of_four, moving_cuts, two_clusters, quorum, late_network, power_cut,
-         peaceful_stop, stopped_together, newcomers],
+         peaceful_stop, stopped_together, newcomers, lone_writes_expire],
         [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)
