@@ -224,6 +224,8 @@ libcluster_a_SOURCES = \
 	src/cluster/broadcast_queue.h \
 	src/cluster/consensus.c \
 	src/cluster/consensus.h \
+	src/cluster/consensus_impl.h \
+	src/cluster/consensus_lease.c \
 	src/cluster/ketama.c \
 	src/cluster/ketama.h \
 	src/cluster/lease.c \
@@ -268,6 +270,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
 	src/membership/membership_dead.c \
+	src/membership/membership_facts.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \
 	src/membership/membership_leave.c \
@@ -281,6 +284,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_self.c \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
+	src/membership/membership_votes.c \
 	src/membership/replay_window.c \
 	src/membership/replay_window.h \
 	src/node/auth/auth.c \
@@ -979,6 +983,7 @@ libtest_a_SOURCES = \
 	t/lib/frames.h \
 	t/lib/keyed_peer.h \
 	t/lib/membership_net.h \
+	t/lib/old_release.h \
 	t/lib/mesh.c \
 	t/lib/mesh.h \
 	t/lib/recovery_check.c \
@@ -1084,14 +1089,15 @@ UNIT_TESTS = \
 	t/unit/membership/gossip_crypto \
 	t/unit/membership/membership \
 	t/unit/membership/membership_dead \
+	t/unit/membership/membership_facts \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
 	t/unit/membership/membership_majority \
 	t/unit/membership/membership_quorum \
 	t/unit/membership/membership_restore \
-	t/unit/membership/membership_ring \
 	t/unit/membership/membership_self \
 	t/unit/membership/membership_sync \
+	t/unit/membership/membership_votes \
 	t/unit/membership/replay_window \
 	t/unit/net/conn_evict \
 	t/unit/net/connect \
@@ -1370,14 +1376,15 @@ t_unit_disk_wal_LDADD = $(DISK_UNIT)
 t_unit_membership_gossip_crypto_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_dead_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_facts_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_quorum_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
-t_unit_membership_membership_ring_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_sync_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_votes_LDADD = $(NODE_UNIT)
 t_unit_membership_replay_window_LDADD = $(NODE_UNIT)
 t_unit_net_connect_LDADD = $(NET_UNIT)
 t_unit_net_datagram_LDADD = $(NET_UNIT)
@@ -1503,6 +1510,8 @@ t_model_leases_LDADD = $(NODE_LIBS)
 t_model_places_LDFLAGS = -Wl,--wrap=ring_new,--wrap=view_gains,--wrap=view_has_orphans
 t_model_places_LDADD = $(NODE_LIBS)
 t_model_places_SOURCES = \
+	t/model/consensus_model.c \
+	t/model/consensus_model.h \
 	t/model/explore.c \
 	t/model/initial_state.h \
 	t/model/random_walk.c \
@@ -2123,6 +2132,7 @@ endif
 model: t/model/leases$(EXEEXT) t/model/places$(EXEEXT)
 	@t/model/leases$(EXEEXT) 20000
 	@t/model/places$(EXEEXT) --states 300000 --ways 10000
+	@t/model/places$(EXEEXT) --states 30000 --ways 1000 --facts 1
 
 # --- what an operation costs --------------------------------------------------
 

@@ -1,340 +1,309 @@
-#include "cluster/consensus.h"
 #include "base/hash.h"
-#include "cluster/voter.h"
+#include "cluster/consensus_impl.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-#define RETRY_MIN    (5 * USEC_PER_MSEC)   /* doubles up to LEASE_RENEW */
-#define RANK_DELAY   (50 * USEC_PER_MSEC)  /* between the ballots of two voters */
-#define FOUND_DELAY  (200 * USEC_PER_MSEC) /* between the attempts of two founders */
-#define LOST_DELAY   (50 * USEC_PER_MSEC)  /* a later epoch with other voters may be on its way */
-#define REVIEW_EVERY (10 * USEC_PER_MSEC)  /* while a change is pending */
-#define DIGESTS_MAX  16u                   /* used during one epoch; more end the verification */
-#define JUMP_MAX     (UINT64_C(1) << 40)
-#define OWN_MAX      4u                    /* messages to this node itself */
-
-enum ballot_state { BALLOT_NONE, BALLOT_PREPARING, BALLOT_ACCEPTING };
-
-/* The Paxos proposer, for the next epoch. */
-struct ballot {
-    enum ballot_state state;
-    uint64_t          number;
-    unsigned          promises, clears, accepts; /* a bit for each voter */
-    uint64_t          accepted;                  /* highest ballot in the promises */
-    struct vote_ring  value;
-    usec_t            next; /* of the next ballot; 0: none is planned */
-    unsigned          tries;
-};
-
-struct consensus {
-    struct consensus_config config;
-    struct consensus_status status;
-    uint64_t                digest;            /* of the entries in use */
-    uint64_t                used[DIGESTS_MAX]; /* digests of this epoch, oldest first */
-    unsigned                used_count;
-    /* As the holder of a lease. */
-    struct lease            lease;
-    struct vote_message     asked;       /* the last question */
-    uint64_t                asked_first; /* the first one with the same content */
-    uint64_t                doubted;     /* the last one before a doubt */
-    usec_t                  ask_at;
-    unsigned                ask_tries;
-    size_t                  stranger;    /* index of the last other member that was asked */
-    /* As a voter. */
-    struct voter            voter;
-    bool                    is_settled;  /* voter_is_settled() at the last review */
-    bool                    has_news;    /* since that review */
-    usec_t                  review_at, remind_at;
-    usec_t                  due_at;      /* since when its entries are not agreed; 0: they are. A
-                                            member that lags for long loses its lease */
-    struct ballot           ballot;
-    usec_t                  ringless_at; /* since when there are no voters; 0: there are */
-    struct vote_message     own[OWN_MAX];
-    unsigned                own_count;
-};
-
-static usec_t
-earlier(usec_t a, usec_t b)
-{
-    return a < b ? a : b;
-}
-
-static usec_t
-retry_time(unsigned tries)
-{
-    return tries < 6 ? RETRY_MIN << tries : LEASE_RENEW;
-}
-
-static int
-self_index(const struct consensus *c)
-{
-    return ring_plan_voter(&c->status.ring, c->config.self.id, c->config.self.run);
-}
+#define REQUEST_LASTS (200 * USEC_PER_MSEC) /* at a voter; the requester repeats it */
+#define FOUND_DELAY   (200 * USEC_PER_MSEC) /* between the attempts of two founders */
+#define LOST_DELAY    (20 * USEC_PER_MSEC)  /* for the answers of nodes with a later epoch */
+#define FETCH_TIME    (500 * USEC_PER_MSEC)
+#define NEWS_BATCH    64u /* datagrams in a millisecond */
+#define JUMP_MAX      (UINT64_C(1) << 40)
 
 /* -- sending ----------------------------------------------------------------------------------- */
 
-static void
-message_send(struct consensus *c, node_id to, struct vote_message m)
+void
+consensus_send(struct consensus *c, node_id to, struct vote_message m)
 {
     m.ring = c->status.ring;
     if (to != c->config.self.id) {
         c->config.send(c->config.arg, to, &m);
-    } else if (c->own_count < OWN_MAX) { /* else it is lost, as any datagram may be */
-        c->own[c->own_count++] = m;
-    }
-}
+    } else if (c->own_count < CONSENSUS_OWN_MAX) { /* else it is lost, as any datagram may be */
+        struct own_message *own = &c->own[c->own_count++];
 
-static void
-send_to_voters(struct consensus *c, struct vote_message m)
-{
-    for (unsigned i = 0; i < c->status.ring.voter_count; i++) {
-        message_send(c, c->status.ring.voter[i].id, m);
-    }
-}
-
-static bool
-member_is_other(const struct consensus *c, const struct plan_member *m)
-{
-    return m->state == PLAN_LIVE && m->id != c->config.self.id;
-}
-
-static void
-send_news_to_all(struct consensus *c)
-{
-    for (size_t i = 0; i < c->voter.members.count; i++) {
-        if (member_is_other(c, &c->voter.members.at[i])) {
-            message_send(c, c->voter.members.at[i].id, (struct vote_message){ .kind = VOTE_NEWS });
+        own->message = m;
+        own->changes.count = 0;
+        if (m.changes) {
+            own->changes = *m.changes;
         }
     }
+}
+
+void
+consensus_send_to_voters(struct consensus *c, struct vote_message m)
+{
+    for (unsigned i = 0; i < c->status.ring.voter_count; i++) {
+        consensus_send(c, c->status.ring.voter[i].id, m);
+    }
+}
+
+struct vote_message
+consensus_news(const struct consensus *c)
+{
+    return (struct vote_message){ .kind = VOTE_NEWS,
+                                  .flags = c->holder.was_clear ? VOTE_CLEAR : 0,
+                                  .ring = c->status.ring,
+                                  .changes = &c->last };
+}
+
+/* Tells all members of the ring. Those whose entries have changed come first. */
+static void
+news_begin(struct consensus *c)
+{
+    for (unsigned i = 0; i < c->last.count; i++) {
+        const struct plan_member *m = ring_plan_find(c->voter.members, c->last.at[i].node);
+
+        if (m && consensus_is_other(c, m)) {
+            consensus_send(c, m->id, consensus_news(c));
+        }
+    }
+    c->news_left = c->voter.members.count;
+    c->news_at = 0;
+}
+
+/* Sends the news in batches: keys may wait for this node's answer to a ring barrier. */
+static usec_t
+news_step(struct consensus *c, usec_t now)
+{
+    for (unsigned sent = 0; now >= c->news_at && c->news_left > 0; sent++) {
+        size_t i = --c->news_left;
+        const struct plan_member *m = i < c->voter.members.count ? &c->voter.members.at[i] : NULL;
+
+        if (m && consensus_is_other(c, m) && !ring_changes_find(&c->last, m->id)) {
+            consensus_send(c, m->id, consensus_news(c));
+        }
+        c->news_at = sent + 1 == NEWS_BATCH ? now + USEC_PER_MSEC : c->news_at;
+    }
+    return c->news_left > 0 ? c->news_at : INT64_MAX;
 }
 
 /* -- epochs ------------------------------------------------------------------------------------ */
 
-void
-consensus_doubt(struct consensus *c)
-{
-    c->status.doubts += c->status.is_verified;
-    c->status.is_verified = false;
-    c->doubted = c->lease.asked;
-}
-
-void
-consensus_drop_lease(struct consensus *c)
-{
-    c->status.lease_until = c->lease.until = 0;
-    lease_close_questions(&c->lease);
-    c->ask_at = 0;
-}
-
-static enum voter_entries
-entries_of(const struct consensus *c, const struct vote_ring *r)
-{
-    if (r->digest != 0 && r->digest == c->digest) {
-        return VOTER_ENTRIES_CURRENT;
-    }
-    for (unsigned i = 0; r->digest != 0 && i < c->used_count; i++) {
-        if (c->used[i] == r->digest) {
-            return VOTER_ENTRIES_PAST;
-        }
-    }
-    return VOTER_ENTRIES_UNKNOWN;
-}
-
 static void
-ring_adopt(struct consensus *c, const struct vote_ring *r, usec_t now)
+voters_count(struct consensus *c)
+{
+    c->status.has_majority = ring_plan_has_majority(&c->status.ring, c->voter.members);
+    c->status.has_lost_votes = ring_plan_votes_are_lost(&c->status.ring, c->voter.members);
+    c->checks_voters = true;
+}
+
+static bool
+ring_is_next(const struct consensus *c, const struct vote_ring *r)
+{
+    return ring_plan_is_same_series(r, &c->status.ring) && r->epoch == c->status.ring.epoch + 1;
+}
+
+/* Takes ownership of the entries. changes: NULL if they are not known. */
+static void
+ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries,
+           const struct ring_changes *changes, usec_t now)
 {
     struct consensus_status *s = &c->status;
-    bool is_same_series = ring_plan_is_same_series(r, &s->ring);
-    bool is_next = is_same_series && r->epoch == s->ring.epoch + 1;
-    enum voter_entries entries = entries_of(c, r);
 
-    voter_next_epoch(&c->voter, entries, !is_next || !ring_plan_has_same_voters(r, &s->ring), now);
-    if (!is_next || entries == VOTER_ENTRIES_UNKNOWN) {
-        consensus_doubt(c); /* writes may have been acknowledged without this node */
+    c->last = changes ? *changes : (struct ring_changes){ .count = 0 };
+    consensus_lease_on_ring(c, &r, ring_is_next(c, &r), now);
+    if (r.digest != s->ring.digest) {
+        c->requests.count = 0;
     }
-    if (!is_same_series) {
-        consensus_drop_lease(c);
-    }
-    lease_close_questions(&c->lease);
-    s->ring = *r;
-    s->is_agreed = entries == VOTER_ENTRIES_CURRENT;
-    s->has_lost_votes = ring_plan_votes_are_lost(r, c->voter.members);
-    c->used[0] = c->digest;
-    c->used_count = 1;
+    ring_entries_free(c->entries);
+    s->entries = c->entries = entries;
+    s->ring = r;
+    s->is_founding = false;
     c->ballot = (struct ballot){ .state = BALLOT_NONE };
-    c->is_settled = false;
-    c->has_news = true;
-    c->review_at = c->due_at = c->ringless_at = 0;
-    c->remind_at = now + RANK_DELAY;
+    c->sent.count = 0;
+    c->ringless_at = c->behind_until = 0;
+    voters_count(c);
+}
+
+/* Adopts a ring if the changes lead to its entries. NULL is allowed for none. */
+static bool
+ring_follow(struct consensus *c, const struct vote_ring *r, const struct ring_changes *changes,
+            usec_t now)
+{
+    struct ring_entries *entries = ring_entries_copy(c->entries, changes);
+
+    if (!entries || ring_entries_digest(entries) != r->digest) {
+        ring_entries_free(entries);
+        return false;
+    }
+    ring_adopt(c, *r, entries, changes, now);
+    return true;
+}
+
+/* False for numbers so high that few would be left for later generations or epochs. */
+static bool
+ring_is_plausible(const struct consensus *c, const struct vote_ring *r)
+{
+    return r->generation < c->status.ring.generation + JUMP_MAX &&
+           r->epoch < c->status.ring.epoch + JUMP_MAX;
+}
+
+void
+consensus_learn(struct consensus *c, const struct vote_ring *r, const struct ring_entries *entries,
+                usec_t now)
+{
+    struct ring_entries *copy;
+
+    if (ring_is_plausible(c, r) && ring_plan_order(r, &c->status.ring) > 0 &&
+        ring_entries_digest(entries) == r->digest &&
+        (copy = ring_entries_copy(entries, NULL)) != NULL) {
+        ring_adopt(c, *r, copy, NULL, now);
+    }
+}
+
+/* Tries to reach the later ring of a message. Returns false if that takes another exchange. */
+static bool
+ring_catch_up(struct consensus *c, node_id from, const struct vote_message *m, usec_t now)
+{
+    bool is_accepted = c->voter.accepted != 0 && c->voter.value.digest == m->ring.digest;
+    const struct ring_changes *changes = is_accepted            ? &c->voter.changes
+                                         : m->kind == VOTE_NEWS ? m->changes
+                                                                : NULL;
+
+    if (m->kind == VOTE_NEWS && (m->flags & VOTE_CLEAR) != 0 && ring_is_next(c, &m->ring)) {
+        c->holder.is_clear = true; /* the sender has learned that before this node */
+    }
+    if (ring_follow(c, &m->ring, changes, now)) {
+        return true;
+    }
+    c->behind_until = now + FETCH_TIME;
+    if (m->kind == VOTE_NEWS) {
+        c->config.fetch(c->config.arg, from);
+    } else {
+        consensus_send(c, from, (struct vote_message){ .kind = VOTE_NEWS });
+    }
+    return false;
 }
 
 err_t
 consensus_set_members(struct consensus *c, struct plan_members all, uint64_t digest)
 {
-    const struct plan_member *self = ring_plan_find(all, c->config.self.id);
     err_t e = voter_set_members(&c->voter, all);
 
     if (e) {
         return e;
     }
-    if (digest != c->digest) {
-        c->digest = digest;
-        c->status.is_agreed = c->status.is_settled = false;
-        if (c->used_count < DIGESTS_MAX) {
-            c->used[c->used_count++] = digest;
-        }
-    }
-    if (!self || !self->serves) {
-        consensus_doubt(c);
-    }
-    c->status.has_lost_votes = ring_plan_votes_are_lost(&c->status.ring, all);
-    c->is_settled = false;
-    c->has_news = true;
+    c->digest = digest;
+    voters_count(c);
+    consensus_lease_on_members(c);
     return ERR_OK;
 }
 
-/* Returns how many members would found a ring before this one, or -1 if it does not. Of two nodes
- * each takes itself for the majority, so one that is alone yields to an absent one before it. */
-static int
-founder_rank(const struct consensus *c)
+/* -- a new series ------------------------------------------------------------------------------ */
+
+bool
+consensus_found(struct consensus *c, const struct ring_entries *entries, usec_t now)
 {
-    const struct plan_member *self = ring_plan_find(c->voter.members, c->config.self.id);
-    bool is_alone = true, yields = false;
-    int rank = 0;
+    struct ring_entries *copy = ring_entries_copy(entries, NULL);
+    struct vote_ring first = c->status.ring;
 
-    for (size_t i = 0; self && i < c->voter.members.count; i++) {
-        const struct plan_member *m = &c->voter.members.at[i];
-
-        is_alone &= !member_is_other(c, m);
-        yields |= m < self && m->state == PLAN_ABSENT;
-        rank += m < self && m->state == PLAN_LIVE && m->serves && rank < VOTERS_MAX;
-    }
-    return self && self->serves && !(is_alone && yields) ? rank : -1;
-}
-
-/* Starts a series of epochs if there are no voters. The first epoch names no entries, so no node
- * serves before all have joined the series or their old leases have ended. */
-static usec_t
-found_step(struct consensus *c, bool may_found, usec_t now)
-{
-    struct vote_ring first = { .generation = c->status.ring.generation + 1,
-                               .voter_count = 1,
-                               .voter = { c->config.self } };
-    int rank = c->status.has_lost_votes && may_found ? founder_rank(c) : -1;
-    usec_t at;
-
-    if (rank < 0 || first.generation >= VOTE_NUMBER_MAX) {
-        c->ringless_at = 0;
-        return INT64_MAX;
-    }
-    c->ringless_at = c->ringless_at != 0 ? c->ringless_at : now;
-    at = c->ringless_at + rank * FOUND_DELAY + (first.generation > 1 ? LOST_DELAY : 0);
-    if (now < at) {
-        return at;
+    if (!copy || first.generation + 1 >= VOTE_NUMBER_MAX || first.epoch + 1 >= VOTE_NUMBER_MAX) {
+        ring_entries_free(copy);
+        return false;
     }
     first.founded = (uint64_t)(now / USEC_PER_MSEC) << 20 |
                     (hash_bytes(&c->config.self, sizeof c->config.self) & 0xfffff);
-    first = ring_plan_next(&first, c->voter.members, 0);
-    ring_adopt(c, &first, now);
-    send_news_to_all(c);
-    return INT64_MAX;
+    first.cluster = first.generation++ == 0 ? first.founded : first.cluster;
+    first.voter_count = 1;
+    first.voter[0] = c->config.self;
+    ring_adopt(c, ring_plan_next(&first, c->voter.members, copy), copy, NULL, now);
+    news_begin(c);
+    return true;
 }
 
-/* -- this node's lease ------------------------------------------------------------------------- */
-
-/* Asks one more member, which may know of later voters. */
-static void
-ask_stranger(struct consensus *c)
+/* Returns how many members would found a ring before this one, or -1 if it does not. Of two nodes
+ * each takes itself for the majority. With leases, one that is alone yields to an absent one before
+ * it. */
+static int
+founder_rank(const struct consensus *c, bool uses_leases)
 {
-    struct plan_members all = c->voter.members;
+    bool is_alone = true, yields = false;
+    int rank = 0;
 
-    for (size_t i = 0; i < all.count; i++) {
-        const struct plan_member *m = &all.at[++c->stranger % all.count];
+    for (size_t i = 0; i < c->voter.members.count; i++) {
+        const struct plan_member *m = &c->voter.members.at[i];
+        bool is_before = m->id < c->config.self.id;
 
-        if (member_is_other(c, m) && ring_plan_voter(&c->status.ring, m->id, m->run) < 0) {
-            message_send(c, m->id, c->asked);
-            return;
-        }
+        is_alone &= !consensus_is_other(c, m);
+        yields |= is_before && m->state == PLAN_ABSENT;
+        rank += is_before && m->state == PLAN_LIVE && rank < VOTERS_MAX;
     }
+    return uses_leases && is_alone && yields ? -1 : rank;
 }
 
-/* Asks for a lease: at once if there is something new to report, else in time to renew it. */
+/* Starts a series of epochs if the voters cannot go on. */
 static usec_t
-ask_step(struct consensus *c, const struct consensus_report *report, usec_t now)
+found_step(struct consensus *c, const struct consensus_report *report, usec_t now)
 {
-    const struct consensus_status *s = &c->status;
-    const struct plan_member *self = ring_plan_find(c->voter.members, c->config.self.id);
-    bool is_late = !s->is_agreed && c->digest == s->ring.digest;
-    struct vote_message m = { .kind = VOTE_ASK,
-                              .flags = (uint8_t)((report->is_settled ? VOTE_SETTLED : 0) |
-                                                 (is_late ? VOTE_WANTS_EPOCH : 0)),
-                              .digest = report->is_applied ? c->digest : 0,
-                              .ring = s->ring };
-    bool is_new = m.flags != c->asked.flags || (m.digest != c->asked.digest && m.digest != 0) ||
-                  ring_plan_order(&m.ring, &c->asked.ring) != 0;
-    bool is_urgent = c->lease.won < c->asked_first || (self && self->serves && !s->is_verified);
-    usec_t at = c->ask_at + (is_urgent ? retry_time(c->ask_tries) : LEASE_RENEW);
+    struct consensus_status *s = &c->status;
+    bool is_due = report->founds && s->ring.generation != 0 &&
+                  (report->uses_leases ? s->has_lost_votes : !s->has_majority);
+    int rank = is_due ? founder_rank(c, report->uses_leases) : -1;
+    usec_t at;
 
-    if (!is_new && now < at) {
+    s->is_founding = rank >= 0;
+    if (rank < 0) {
+        c->ringless_at = 0;
+        return INT64_MAX;
+    }
+    if (c->ringless_at == 0 && rank < VOTERS_MAX) {
+        news_begin(c); /* a node with a later ring answers */
+    }
+    c->ringless_at = c->ringless_at != 0 ? c->ringless_at : now;
+    at = c->ringless_at + rank * FOUND_DELAY + LOST_DELAY;
+    at = at > c->behind_until ? at : c->behind_until;
+    if (now < at) {
         return at;
     }
-    m.number = lease_ask(&c->lease, now);
-    c->asked = m;
-    c->asked_first = is_new ? m.number : c->asked_first;
-    c->ask_tries = is_new ? 0 : c->ask_tries + (c->ask_tries < UINT8_MAX);
-    c->ask_at = now;
-    send_to_voters(c, m);
-    if (now >= s->lease_until || s->has_lost_votes) {
-        ask_stranger(c);
+    return consensus_found(c, report->founds, now) ? INT64_MAX : now + FOUND_DELAY;
+}
+
+/* -- requests ---------------------------------------------------------------------------------- */
+
+/* Sends this node's request: at once if it is new, else again after a growing pause. */
+static usec_t
+request_step(struct consensus *c, const struct ring_changes *request, usec_t now)
+{
+    if (!request || request->count == 0) {
+        c->sent.count = 0;
+        return INT64_MAX;
     }
-    return now + (is_new || is_urgent ? retry_time(c->ask_tries) : LEASE_RENEW);
+    if (!ring_changes_are_same(request, &c->sent)) {
+        c->sent = *request;
+        c->send_tries = 0;
+    } else if (now < c->send_at) {
+        return c->send_at;
+    }
+    c->send_at = now + consensus_retry_time(c->send_tries);
+    c->send_tries += c->send_tries < UINT8_MAX;
+    consensus_send_to_voters(c, (struct vote_message){ .kind = VOTE_REQUEST, .changes = request });
+    return c->send_at;
 }
 
 static void
-on_grant(struct consensus *c, int voter, const struct vote_message *m)
+on_request(struct consensus *c, const struct vote_message *m, usec_t now)
 {
-    const struct plan_member *self = ring_plan_find(c->voter.members, c->config.self.id);
-    struct consensus_status *s = &c->status;
-
-    if (!lease_granted(&c->lease, &s->ring, voter, m->number)) {
+    if (consensus_self_index(c) < 0 || m->ring.digest != c->status.ring.digest || !m->changes) {
         return;
     }
-    s->lease_until = c->lease.until;
-    if ((m->flags & VOTE_SETTLED) != 0 && s->is_agreed) {
-        s->is_settled = true;
-        s->is_verified |= m->number > c->doubted && self && self->serves;
+    if (c->requests.count == 0 || now >= c->requests_until) {
+        c->requests.count = 0;
+        c->requests_until = now + REQUEST_LASTS;
+    }
+    for (unsigned i = 0; i < m->changes->count; i++) {
+        ring_plan_request(&c->requests, c->entries, &m->changes->at[i]);
     }
 }
 
-/* -- as a voter -------------------------------------------------------------------------------- */
+/* -- Paxos ------------------------------------------------------------------------------------- */
 
-static void
-on_ask(struct consensus *c, struct vote_voter from, const struct vote_message *m, usec_t now)
-{
-    bool is_current = ring_plan_order(&m->ring, &c->status.ring) == 0;
-    enum voter_report report = voter_report(&c->voter, from, m, is_current, now);
-
-    if (report == VOTER_IGNORED || self_index(c) < 0) {
-        return;
-    }
-    c->is_settled &= report != VOTER_NEWS;
-    c->has_news |= !c->is_settled || report != VOTER_SAME;
-    bool lags = c->due_at != 0 && now - c->due_at > LEASE_TIME && m->digest != c->digest;
-    if (is_current && !lags && voter_grant(&c->voter, from.id, now)) {
-        message_send(c, from.id, (struct vote_message){ .kind = VOTE_GRANT,
-                                                        .flags = c->is_settled ? VOTE_SETTLED : 0,
-                                                        .number = m->number });
-    }
-}
-
-/* Returns how many live voters propose before this one. */
-static int
-proposer_rank(const struct consensus *c)
+int
+consensus_rank(const struct consensus *c)
 {
     int rank = 0;
 
-    for (int i = self_index(c); i-- > 0;) {
+    for (int i = consensus_self_index(c); i-- > 0;) {
         const struct vote_voter *v = &c->status.ring.voter[i];
         const struct plan_member *m = ring_plan_find(c->voter.members, v->id);
 
@@ -343,83 +312,81 @@ proposer_rank(const struct consensus *c)
     return rank;
 }
 
+/* Returns the time that a ballot gets. It outgrows any round trip that allows a lease. */
+static usec_t
+ballot_pause(const struct consensus *c)
+{
+    return 4 * consensus_retry_time(c->ballot.tries);
+}
+
 static void
-ballot_begin(struct consensus *c, const struct vote_ring *next, usec_t now)
+ballot_begin(struct consensus *c, usec_t now)
 {
     struct ballot *b = &c->ballot;
     uint64_t highest = b->number > c->voter.promised ? b->number : c->voter.promised;
 
-    /* The pause outgrows any round trip that allows a lease. */
     *b = (struct ballot){ .state = BALLOT_PREPARING,
-                          .number = (highest / 8 + 1) * 8 + (uint64_t)self_index(c),
-                          .value = *next,
-                          .next = now + 4 * retry_time(b->tries) + proposer_rank(c) * RANK_DELAY,
+                          .number = (highest / 8 + 1) * 8 + (uint64_t)consensus_self_index(c),
+                          .next = now + ballot_pause(c),
                           .tries = b->tries + (b->tries < UINT8_MAX) };
-    send_to_voters(
-        c, (struct vote_message){ .kind = VOTE_PREPARE, .number = b->number, .digest = c->digest });
+    consensus_send_to_voters(c, (struct vote_message){ .kind = VOTE_PREPARE, .number = b->number });
 }
 
-/* True if no lease conflicts with this node's entries. Reminds the holders of those that do. */
+/* True if the next ring would differ, or a decision may be open. */
 static bool
-leases_are_clear(struct consensus *c, usec_t now)
-{
-    bool is_clear = true, reminds = now >= c->remind_at && proposer_rank(c) == 0;
-
-    for (size_t i = 0; i < c->voter.members.count; i++) {
-        const struct plan_member *m = &c->voter.members.at[i];
-        bool conflicts = voter_conflicts(&c->voter, i, c->digest, now);
-
-        if (reminds && member_is_other(c, m) && (conflicts || !c->voter.peer[i].is_current)) {
-            message_send(c, m->id, (struct vote_message){ .kind = VOTE_NEWS });
-        }
-        is_clear &= !conflicts;
-    }
-    c->remind_at = reminds ? now + LEASE_RENEW : c->remind_at;
-    return is_clear;
-}
-
-/* Proposes the next ring if one is due. Returns true while that is so. */
-static bool
-review(struct consensus *c, usec_t now)
+ballot_is_due(struct consensus *c, usec_t now)
 {
     const struct vote_ring *r = &c->status.ring;
-    struct vote_ring next = ring_plan_next(r, c->voter.members, c->digest);
-    bool is_due = next.digest != r->digest || !ring_plan_has_same_voters(&next, r) ||
-                  c->voter.promised != 0 || voter_is_asked_for_epoch(&c->voter);
-    bool is_clear = leases_are_clear(c, now);
 
-    c->due_at = next.digest == r->digest ? 0 : c->due_at != 0 ? c->due_at : now;
-    c->is_settled = voter_is_settled(&c->voter, r->digest);
-    if (!is_due || (!is_clear && c->voter.promised == 0) || next.epoch >= VOTE_NUMBER_MAX) {
-        c->ballot.next = 0;
-        return is_due;
+    if (now >= c->requests_until) {
+        c->requests.count = 0;
     }
-    if (c->ballot.next == 0) {
-        c->ballot.next = now + proposer_rank(c) * RANK_DELAY;
+    if (c->requests.count > 0 || c->voter.accepted != 0) {
+        return true;
     }
-    if (now >= c->ballot.next) {
-        ballot_begin(c, &next, now);
+    if (c->checks_voters) {
+        struct vote_ring next = ring_plan_next(r, c->voter.members, c->entries);
+
+        c->checks_voters = !ring_plan_has_same_voters(&next, r);
     }
-    return true;
+    return c->checks_voters;
 }
 
-/* A review reads all members, so a large cluster gets at most one for many reports. */
 static usec_t
-voter_step(struct consensus *c, usec_t now)
+ballot_step(struct consensus *c, usec_t now)
 {
-    if (self_index(c) < 0 || !c->has_news) {
+    struct ballot *b = &c->ballot;
+    usec_t delay;
+
+    if (consensus_self_index(c) < 0 || c->status.ring.epoch + 1 >= VOTE_NUMBER_MAX ||
+        !ballot_is_due(c, now)) {
+        b->next = 0;
         return INT64_MAX;
     }
-    if (now < c->review_at) {
-        return c->review_at;
+    delay = consensus_rank(c) * CONSENSUS_RANK_DELAY;
+    b->next = b->next != 0 ? b->next : now;
+    if (now >= b->next + delay) {
+        ballot_begin(c, now);
     }
-    c->has_news = review(c, now);
-    c->review_at = now + 2 * (usec_t)c->voter.members.count;
-    return c->has_news ? now + REVIEW_EVERY : INT64_MAX;
+    return b->next + delay;
+}
+
+/* Makes the requests the ballot's value. Returns false if out of memory. */
+static bool
+ballot_plan(struct consensus *c)
+{
+    struct ring_entries *next = ring_entries_copy(c->entries, &c->requests);
+
+    if (next) {
+        c->ballot.changes = c->requests;
+        c->ballot.value = ring_plan_next(&c->status.ring, c->voter.members, next);
+    }
+    ring_entries_free(next);
+    return next != NULL;
 }
 
 static void
-on_promise(struct consensus *c, int voter, const struct vote_message *m)
+on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
 {
     struct ballot *b = &c->ballot;
 
@@ -427,16 +394,18 @@ on_promise(struct consensus *c, int voter, const struct vote_message *m)
         return;
     }
     b->promises |= 1u << voter;
-    b->clears |= (unsigned)((m->flags & VOTE_CLEAR) != 0) << voter;
     if (m->accepted > b->accepted) {
         b->accepted = m->accepted;
         b->value = m->value;
+        b->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
     }
-    /* An accepted value was clear for a majority, which has granted nothing since. */
-    if (ring_plan_is_majority(&c->status.ring, b->accepted != 0 ? b->promises : b->clears)) {
+    if (ring_plan_is_majority(&c->status.ring, b->promises) &&
+        (b->accepted != 0 || (ballot_is_due(c, now) && ballot_plan(c)))) {
         b->state = BALLOT_ACCEPTING;
-        send_to_voters(c, (struct vote_message){
-                              .kind = VOTE_ACCEPT, .number = b->number, .value = b->value });
+        consensus_send_to_voters(c, (struct vote_message){ .kind = VOTE_ACCEPT,
+                                                           .number = b->number,
+                                                           .value = b->value,
+                                                           .changes = &b->changes });
     }
 }
 
@@ -444,56 +413,54 @@ static void
 on_accepted(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
 {
     struct ballot *b = &c->ballot;
-    struct vote_ring decided = b->value;
 
     if (b->state != BALLOT_ACCEPTING || m->number != b->number) {
         return;
     }
     b->accepts |= 1u << voter;
-    if (ring_plan_is_majority(&c->status.ring, b->accepts)) {
-        ring_adopt(c, &decided, now);
-        send_news_to_all(c);
+    if (ring_plan_is_majority(&c->status.ring, b->accepts) &&
+        ring_follow(c, &b->value, &b->changes, now)) {
+        news_begin(c);
     }
 }
 
-/* -- entry points ------------------------------------------------------------------------------ */
+/* True if the message proposes a successor of this ring. A wrong digest would block the epoch. */
+static bool
+value_is_valid(const struct consensus *c, const struct vote_message *m)
+{
+    struct ring_entries *next = ring_entries_copy(c->entries, m->changes);
+    bool is_valid = next && ring_entries_digest(next) == m->value.digest &&
+                    ring_is_next(c, &m->value) && ring_plan_order(&m->value, &c->status.ring) > 0;
+
+    ring_entries_free(next);
+    return is_valid;
+}
 
 /* Handles a message of this epoch from the voter with that index. */
 static void
 on_vote(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
 {
-    const struct vote_ring *r = &c->status.ring;
-    node_id from = r->voter[voter].id;
-    bool has_value = ring_plan_is_same_series(&m->value, r) && m->value.epoch == r->epoch + 1;
+    node_id from = c->status.ring.voter[voter].id;
     struct vote_message answer;
 
-    if (m->kind == VOTE_GRANT) {
-        on_grant(c, voter, m);
-    } else if (self_index(c) < 0) {
+    if (m->number >= c->voter.promised + JUMP_MAX) {
         return;
-    } else if (m->kind == VOTE_PROMISE && (m->accepted == 0 || has_value)) {
-        on_promise(c, voter, m);
+    }
+    if (m->kind == VOTE_PROMISE && (m->accepted == 0 || value_is_valid(c, m))) {
+        on_promise(c, voter, m, now);
     } else if (m->kind == VOTE_ACCEPTED) {
         on_accepted(c, voter, m, now);
-    } else if ((m->kind == VOTE_PREPARE && voter_on_prepare(&c->voter, m, now, &answer)) ||
-               (m->kind == VOTE_ACCEPT && has_value && voter_on_accept(&c->voter, m, &answer))) {
-        message_send(c, from, answer);
-        c->has_news = true;
+    } else if ((m->kind == VOTE_PREPARE && voter_on_prepare(&c->voter, m, &answer)) ||
+               (m->kind == VOTE_ACCEPT && value_is_valid(c, m) &&
+                voter_on_accept(&c->voter, m, &answer))) {
+        consensus_send(c, from, answer);
         if (from != c->config.self.id) { /* the other proposer gets time to finish */
-            c->ballot.next =
-                now + 4 * retry_time(c->ballot.tries) + (1 + proposer_rank(c)) * RANK_DELAY;
+            c->ballot.next = now + ballot_pause(c) + CONSENSUS_RANK_DELAY;
         }
     }
 }
 
-/* False for numbers so high that few would be left for later generations, epochs or ballots. */
-static bool
-message_is_plausible(const struct consensus *c, const struct vote_message *m)
-{
-    return m->ring.generation < c->status.ring.generation + JUMP_MAX &&
-           m->ring.epoch < c->status.ring.epoch + JUMP_MAX &&
-           (m->kind < VOTE_PREPARE || m->number < c->voter.promised + JUMP_MAX);
-}
+/* -- entry points ------------------------------------------------------------------------------ */
 
 void
 consensus_receive(struct consensus *c, struct vote_voter from, const struct vote_message *m,
@@ -501,20 +468,18 @@ consensus_receive(struct consensus *c, struct vote_voter from, const struct vote
 {
     int order = ring_plan_order(&m->ring, &c->status.ring), voter;
 
-    if (!message_is_plausible(c, m)) {
+    if (!ring_is_plausible(c, &m->ring) || (order > 0 && !ring_catch_up(c, from.id, m, now))) {
         return;
     }
-    if (order > 0) {
-        ring_adopt(c, &m->ring, now);
-    } else if (order < 0) {
-        message_send(c, from.id, (struct vote_message){ .kind = VOTE_NEWS });
-    } else if (m->kind == VOTE_NEWS && now - c->ask_at > RANK_DELAY) {
-        c->ask_at = 0;
+    if (order < 0) {
+        consensus_send(c, from.id, consensus_news(c));
     }
     voter = ring_plan_voter(&c->status.ring, from.id, from.run);
-    if (m->kind == VOTE_ASK) {
-        on_ask(c, from, m, now);
-    } else if (order >= 0 && voter >= 0 && m->kind != VOTE_NEWS) {
+    if (m->kind == VOTE_REQUEST) {
+        on_request(c, m, now);
+    } else if (m->kind == VOTE_ASK || m->kind == VOTE_GRANT || m->kind == VOTE_REMIND) {
+        consensus_lease_receive(c, from, m, now);
+    } else if (order >= 0 && voter >= 0 && consensus_self_index(c) >= 0) {
         on_vote(c, voter, m, now);
     }
 }
@@ -522,17 +487,31 @@ consensus_receive(struct consensus *c, struct vote_voter from, const struct vote
 usec_t
 consensus_step(struct consensus *c, const struct consensus_report *report, usec_t now)
 {
+    uint64_t base = c->status.ring.digest;
     usec_t at;
 
     do {
         while (c->own_count > 0) {
-            struct vote_message m = c->own[--c->own_count];
+            struct own_message own = c->own[--c->own_count];
 
-            consensus_receive(c, c->config.self, &m, now);
+            own.message.changes = &own.changes;
+            if (ring_plan_order(&own.message.ring, &c->status.ring) == 0) {
+                consensus_receive(c, c->config.self, &own.message, now);
+            }
         }
-        at = found_step(c, report->may_found, now);
-        at = earlier(at, ask_step(c, report, now));
-        at = c->own_count > 0 ? at : earlier(at, voter_step(c, now));
+        if (c->status.ring.digest != base) {
+            (void)news_step(c, now);
+            return now + 1; /* the report is outdated */
+        }
+        at = found_step(c, report, now);
+        if (c->status.ring.digest == base) {
+            at = consensus_earlier(at, request_step(c, report->request, now));
+        }
+        at = consensus_earlier(at, news_step(c, now));
+        if (report->uses_leases) {
+            at = consensus_earlier(at, consensus_lease_step(c, report, now));
+        }
+        at = c->own_count > 0 ? at : consensus_earlier(at, ballot_step(c, now));
     } while (c->own_count > 0);
     assert(at > now);
     return at;
@@ -549,12 +528,15 @@ consensus_new(const struct consensus_config *config, usec_t now)
 {
     struct consensus *c = calloc(1, sizeof *c);
 
-    if (c) {
-        c->config = *config;
-        c->status.has_lost_votes = true;
-        c->ask_at = now - LEASE_RENEW;
-        lease_init(&c->lease, config->self.run);
+    if (!c || (c->entries = ring_entries_new()) == NULL) {
+        free(c);
+        return NULL;
     }
+    c->config = *config;
+    c->status.entries = c->entries;
+    c->status.has_lost_votes = true;
+    c->holder.ask_at = now - LEASE_RENEW;
+    lease_init(&c->holder.lease, config->self.run);
     return c;
 }
 
@@ -563,6 +545,7 @@ consensus_free(struct consensus *c)
 {
     if (c) {
         voter_fini(&c->voter);
+        ring_entries_free(c->entries);
         free(c);
     }
 }

@@ -1,20 +1,25 @@
 /*
- * consensus.h - agrees on one ring for each epoch, and holds this node's lease on it.
+ * consensus.h - decides one ring for each epoch, and holds this node's lease on it.
  *
- * Gossip merges ring entries one by one, so nodes can use different rings. That is enough for the
- * write levels one and all. A key at level quorum needs a single primary that has every
- * acknowledged write. Up to five voters therefore decide which set of entries counts, named by its
- * digest, in one round of Paxos for each epoch (Lamport, "Paxos Made Simple", 2001). There is no
- * leader and no log. A node may serve a quorum key if all of these hold:
+ * Up to five voters decide the next ring in one round of Paxos (Lamport, "Paxos Made Simple",
+ * 2001). There is no leader and no log. Any node may request changes. A request names the entries
+ * that it is based on, and is dropped if they have changed meanwhile. A node that has missed an
+ * epoch fetches the whole ring. Nothing is sent while nothing changes.
  *
- * - It has a lease (lease.h, voter.h; Gray and Cheriton, "Leases", 1989).
- * - The key has had the same serving owners in the agreed entries and in all that the node has
- *   used since. The caller tracks that.
+ * A key at level quorum needs a single primary that has every acknowledged write. While such keys
+ * exist, every node renews a lease (lease.h, voter.h; Gray and Cheriton, "Leases", 1989). A node
+ * may serve a quorum key if all of these hold:
+ *
+ * - It has a lease.
+ * - The key has had the same serving owners since the node was last agreed: most voters had seen
+ *   all leases on earlier rings end or move on. In the ring that directly follows, it is enough
+ *   that the key's former primary is this node or has stopped serving it. The caller tracks that.
  * - The node is verified: it has served in every epoch since the nodes that serve or join last
  *   reported that they had no records left to compare.
  *
  * If most voters end, their votes are lost. A node of the majority then founds a new series of
- * epochs. The guarantees hold within a series, and across series if its nodes know of each other.
+ * epochs. Without leases it does so as soon as they are dead. The guarantees hold within a series,
+ * and across series if its nodes know of each other.
  *
  * Uses no clock, socket or random device. One owner thread. t/model/leases.c runs it under faults.
  */
@@ -24,10 +29,13 @@
 
 struct consensus;
 
+/* The callbacks must not call this module. */
 struct consensus_config {
     struct vote_voter self;
-    /* Sends a datagram to another member. Must not call this module. */
+    /* Sends a datagram to another member. */
     void (*send)(void *arg, node_id to, const struct vote_message *m);
+    /* That member has a later ring, which the caller passes to consensus_learn(). */
+    void (*fetch)(void *arg, node_id from);
     void *arg;
 };
 
@@ -39,32 +47,50 @@ void consensus_free(struct consensus *c);
  * use. Fails only with ERR_NOMEM; the caller must not use the entries then. */
 MUST_CHECK err_t consensus_set_members(struct consensus *c, struct plan_members all,
                                        uint64_t digest);
+/* Starts a series of epochs with a copy of these entries. Returns false if out of memory. */
+bool consensus_found(struct consensus *c, const struct ring_entries *entries, usec_t now);
+/* Takes a copy of another node's ring if it is later, and the entries have its digest. */
+void consensus_learn(struct consensus *c, const struct vote_ring *r,
+                     const struct ring_entries *entries, usec_t now);
 /* Reports that this node may lack acknowledged writes. */
 void consensus_doubt(struct consensus *c);
+/* Reports that this node, which begins to serve, has received all writes of the ring before. It is
+ * then verified if that ring was settled. Call after consensus_set_members(). */
+void consensus_vouch(struct consensus *c);
 /* Ends the lease and the open questions, since the clock may have stood still. */
 void consensus_drop_lease(struct consensus *c);
 /* Handles a message. Call consensus_step() afterwards. */
 void consensus_receive(struct consensus *c, struct vote_voter from, const struct vote_message *m,
                        usec_t now);
+/* Returns a VOTE_NEWS, with which a node of the epoch before can follow. It borrows from c. */
+struct vote_message consensus_news(const struct consensus *c);
 
 /* The state of the node, for consensus_step(). */
 struct consensus_report {
-    bool is_applied; /* all threads use the entries */
-    bool is_settled; /* it has no records left to compare */
-    bool may_found;  /* it reaches most nodes of the ring */
+    const struct ring_changes *request; /* to the agreed entries; NULL: none */
+    const struct ring_entries *founds;  /* for a new series; NULL: it reaches no majority */
+    bool                       uses_leases;
+    uint64_t                   applied;    /* digest of the entries that all its threads use */
+    bool                       is_settled; /* it has no records left to compare */
+    bool                       is_waiting; /* some of its keys wait until it is agreed */
 };
-/* Sends what is due. Returns the time of the next step. */
+/* Sends what is due. Returns the time of the next step, or INT64_MAX. */
 usec_t consensus_step(struct consensus *c, const struct consensus_report *report, usec_t now);
 
 struct consensus_status {
-    struct vote_ring ring;
-    usec_t           lease_until;
-    bool             is_agreed;   /* the node has used the agreed entries, and no others, since it
-                                     learned of this epoch */
-    bool             is_verified;
-    bool             is_settled;  /* since it is agreed, all comparisons have ended */
-    uint64_t         doubts;      /* times that it has ceased to be verified */
-    bool             has_lost_votes;
+    struct vote_ring           ring;
+    const struct ring_entries *entries;      /* of that ring */
+    bool                       has_majority; /* enough voters are alive */
+    bool                       has_lost_votes;
+    bool                       is_founding;  /* this node or another is about to found a series */
+    usec_t                     lease_until;
+    bool                       is_agreed;    /* it uses the entries, and no lease holder uses
+                                                earlier ones */
+    uint64_t                   follows;      /* digest of the entries before, if no lease holder
+                                                uses even earlier ones; else 0 */
+    bool                       is_verified;
+    bool                       is_settled;   /* since it is agreed, all comparisons have ended */
+    uint64_t                   doubts;       /* times that it has ceased to be verified */
 };
-/* Valid as long as c. */
+/* Valid as long as c; the entries until the next call that changes c. */
 const struct consensus_status *consensus_status(const struct consensus *c);

@@ -51,13 +51,13 @@ struct quorum_status
 quorum_status_of(const struct view *v)
 {
     const struct view_quorum *q = &v->quorum;
-    struct quorum_status s = { .keys = q->is_used ? QUORUM_STATUS_MIXED : QUORUM_STATUS_UNUSED };
+    struct quorum_status s = { .keys = q->is_used ? QUORUM_STATUS_MIXED : QUORUM_STATUS_UNUSED,
+                               .ring = q->ring };
 
     if (!q->is_used || !q->has_leases) {
         return s;
     }
     if (q->ring.generation != 0) {
-        s.ring = q->ring;
         s.has_lease = !q->lacks_lease;
         s.orphaned = view_quorum_orphaned_count(v);
     }
@@ -75,7 +75,7 @@ quorum_status_is_voter(const struct view *v, node_id id)
 {
     const struct view_quorum *q = &v->quorum;
 
-    for (unsigned i = 0; q->is_used && q->has_leases && i < q->ring.voter_count; i++) {
+    for (unsigned i = 0; i < q->ring.voter_count; i++) {
         if (q->ring.voter[i].id == id) {
             return true;
         }

@@ -14,7 +14,7 @@ enum quorum_status_keys {
     QUORUM_STATUS_REFUSED, /* some or all */
 };
 
-/* All but keys are zero while leases are not in force. */
+/* All but keys and ring are zero while leases are not in force. */
 struct quorum_status {
     enum quorum_status_keys keys;
     struct vote_ring        ring;

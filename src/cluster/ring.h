@@ -1,7 +1,7 @@
 /*
- * ring.h - maps keys to their owners by consistent hashing, and merges the ring's entries.
+ * ring.h - maps keys to their owners by consistent hashing, and holds the ring's entries.
  *
- * struct ring_entries is the replicated set (grow-only, last writer wins for each node). struct
+ * struct ring_entries is the set that nodes agree on, with the latest entry of each node. struct
  * ring is an immutable lookup table built from it. Nodes with equal digests give every key the same
  * owners in the same order, on every kind of machine.
  *
@@ -23,6 +23,7 @@
 struct ring_entries;
 struct ring_entries *ring_entries_new(void);
 void ring_entries_free(struct ring_entries *o);
+void ring_entries_clear(struct ring_entries *o);
 /*
  * Merges an entry, ignoring the fields that its kind does not use. Returns true if the set changed.
  * Returns false if the entry is not newer or is invalid, the set is full, or memory runs out. The
@@ -32,6 +33,10 @@ void ring_entries_free(struct ring_entries *o);
  * older REMOVED entry.
  */
 bool ring_entries_merge(struct ring_entries *o, const struct ring_entry *op);
+/* Returns a copy with the changes merged; NULL is allowed for none. Returns NULL if out of memory.
+ * The caller frees the result with ring_entries_free(). */
+struct ring_entries *ring_entries_copy(const struct ring_entries *o,
+                                       const struct ring_changes *changes);
 uint32_t ring_entries_count(const struct ring_entries *o);
 /* The same for equal sets, whatever order they were merged in; 0 for the empty one. */
 uint64_t ring_entries_digest(const struct ring_entries *o);
@@ -39,6 +44,15 @@ uint64_t ring_entries_digest(const struct ring_entries *o);
 const struct ring_entry *ring_entries_at(const struct ring_entries *o, size_t i);
 /* Returns a node's entry (0: the placement), or NULL. Valid until the next merge. */
 const struct ring_entry *ring_entries_find(const struct ring_entries *o, node_id node);
+
+/* True if the entries have the same content. */
+bool ring_entry_is_same(const struct ring_entry *a, const struct ring_entry *b);
+
+/* Adds an entry, unless a later one for its node is there. Returns false if there is no room. */
+bool ring_changes_add(struct ring_changes *c, const struct ring_entry *op);
+/* Returns the change for a node, or NULL. */
+const struct ring_entry *ring_changes_find(const struct ring_changes *c, node_id node);
+bool ring_changes_are_same(const struct ring_changes *a, const struct ring_changes *b);
 
 /* -- the table --------------------------------------------------------------------------------- */
 

@@ -34,6 +34,13 @@ ring_entries_free(struct ring_entries *o)
     free(o);
 }
 
+void
+ring_entries_clear(struct ring_entries *o)
+{
+    free(o->op);
+    *o = (struct ring_entries){ .op = NULL };
+}
+
 /* -- entries ----------------------------------------------------------------------------------- */
 
 static char *
@@ -113,6 +120,16 @@ ring_entry_order(const struct ring_entry *a, const struct ring_entry *b)
     len_b = ring_entry_bytes(b, bytes_b);
     order = memcmp(bytes_a, bytes_b, len_a < len_b ? len_a : len_b);
     return order != 0 ? order : order_of(len_a, len_b);
+}
+
+bool
+ring_entry_is_same(const struct ring_entry *a, const struct ring_entry *b)
+{
+    return a->node == b->node && a->stamp == b->stamp && a->proposer == b->proposer &&
+           a->kind == b->kind && a->state == b->state && a->run == b->run &&
+           a->client_port == b->client_port && a->weight == b->weight &&
+           a->placement == b->placement && a->replicas == b->replicas &&
+           strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0;
 }
 
 /* True if the entry is valid. */
@@ -281,6 +298,30 @@ ring_entries_merge(struct ring_entries *o, const struct ring_entry *op)
     return true;
 }
 
+struct ring_entries *
+ring_entries_copy(const struct ring_entries *o, const struct ring_changes *changes)
+{
+    struct ring_entries *copy = ring_entries_new();
+
+    if (!copy) {
+        return NULL;
+    }
+    copy->cap = o->count + RING_CHANGES_MAX; /* so no merge runs out of memory */
+    copy->op = malloc(copy->cap * sizeof *copy->op);
+    if (!copy->op) {
+        free(copy);
+        return NULL;
+    }
+    for (; copy->count < o->count; copy->count++) {
+        copy->op[copy->count] = o->op[copy->count];
+    }
+    copy->digest = o->digest;
+    for (unsigned i = 0; changes && i < changes->count; i++) {
+        (void)ring_entries_merge(copy, &changes->at[i]);
+    }
+    return copy;
+}
+
 uint32_t
 ring_entries_count(const struct ring_entries *o)
 {
@@ -306,4 +347,48 @@ ring_entries_find(const struct ring_entries *o, node_id node)
     uint32_t place = ops_place(o, node);
 
     return ops_has(o, place, node) ? &o->op[place] : NULL;
+}
+
+/* -- changes ----------------------------------------------------------------------------------- */
+
+bool
+ring_changes_add(struct ring_changes *c, const struct ring_entry *op)
+{
+    unsigned at = 0;
+
+    while (at < c->count && c->at[at].node < op->node) {
+        at++;
+    }
+    if (at < c->count && c->at[at].node == op->node) {
+        c->at[at] = ring_entry_order(op, &c->at[at]) > 0 ? *op : c->at[at];
+        return true;
+    }
+    if (c->count == RING_CHANGES_MAX) {
+        return false;
+    }
+    memmove(c->at + at + 1, c->at + at, (c->count++ - at) * sizeof *c->at);
+    c->at[at] = *op;
+    return true;
+}
+
+const struct ring_entry *
+ring_changes_find(const struct ring_changes *c, node_id node)
+{
+    for (unsigned i = 0; i < c->count; i++) {
+        if (c->at[i].node == node) {
+            return &c->at[i];
+        }
+    }
+    return NULL;
+}
+
+bool
+ring_changes_are_same(const struct ring_changes *a, const struct ring_changes *b)
+{
+    for (unsigned i = 0; a->count == b->count && i < a->count; i++) {
+        if (!ring_entry_is_same(&a->at[i], &b->at[i])) {
+            return false;
+        }
+    }
+    return a->count == b->count;
 }

@@ -24,6 +24,12 @@ ring_plan_find(struct plan_members all, node_id id)
 int
 ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
 {
+    if (a->peak != b->peak || a->generation == 0 || b->generation == 0) {
+        return order_of(a->peak + (a->generation != 0), b->peak + (b->generation != 0));
+    }
+    if (a->cluster != b->cluster) {
+        return order_of(b->cluster, a->cluster);
+    }
     if (a->generation != b->generation) {
         return order_of(a->generation, b->generation);
     }
@@ -60,6 +66,19 @@ ring_plan_is_majority(const struct vote_ring *r, unsigned voters)
 }
 
 bool
+ring_plan_has_majority(const struct vote_ring *r, struct plan_members all)
+{
+    unsigned live = 0;
+
+    for (unsigned i = 0; i < r->voter_count; i++) {
+        const struct plan_member *m = ring_plan_find(all, r->voter[i].id);
+
+        live |= (unsigned)(m && m->state == PLAN_LIVE && m->run == r->voter[i].run) << i;
+    }
+    return ring_plan_is_majority(r, live);
+}
+
+bool
 ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all)
 {
     unsigned left = 0;
@@ -74,11 +93,42 @@ ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all)
     return !ring_plan_is_majority(r, left);
 }
 
+/* -- the next entries -------------------------------------------------------------------------- */
+
+static bool
+entry_owns(const struct ring_entry *op)
+{
+    return op && op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING;
+}
+
+/* True if the entry makes a part of the next ring the current one. */
+static bool
+entry_switches(const struct ring_entries *entries, const struct ring_entry *op)
+{
+    return entry_owns(op) != entry_owns(ring_entries_find(entries, op->node));
+}
+
+void
+ring_plan_request(struct ring_changes *next, const struct ring_entries *entries,
+                  const struct ring_entry *op)
+{
+    bool switches = entry_switches(entries, op);
+
+    if (next->count > 0 && entry_switches(entries, &next->at[0]) != switches) {
+        if (switches) {
+            return;
+        }
+        next->count = 0;
+    }
+    (void)ring_changes_add(next, op);
+}
+
 /* -- the next voters --------------------------------------------------------------------------- */
 
 struct choice {
-    const struct plan_member *at[VOTERS_MAX];
-    unsigned                  count;
+    const struct ring_entries *entries;
+    const struct plan_member  *at[VOTERS_MAX];
+    unsigned                   count;
 };
 
 /* Returns how well a member would do as the next voter: higher is better, 0 is not at all. */
@@ -93,8 +143,7 @@ voter_score(const struct vote_ring *r, const struct choice *chosen, const struct
         }
         other_zones -= chosen->at[i]->zone == m->zone;
     }
-    return m->is_placed ? health * 16 + other_zones * 2 + (ring_plan_voter(r, m->id, m->run) >= 0)
-                        : 0;
+    return health * 16 + other_zones * 2 + (ring_plan_voter(r, m->id, m->run) >= 0);
 }
 
 /* Adds the best member, keeping the order of ids. Returns false if there is none. */
@@ -107,8 +156,11 @@ choice_add(const struct vote_ring *r, struct choice *chosen, struct plan_members
     for (size_t i = 0; i < all.count; i++) {
         unsigned score = voter_score(r, chosen, &all.at[i]);
 
-        best = score > best_score ? &all.at[i] : best;
-        best_score = score > best_score ? score : best_score;
+        if (score > best_score &&
+            cluster_entry_votes(ring_entries_find(chosen->entries, all.at[i].id))) {
+            best = &all.at[i];
+            best_score = score;
+        }
     }
     if (!best) {
         return false;
@@ -121,24 +173,36 @@ choice_add(const struct vote_ring *r, struct choice *chosen, struct plan_members
     return true;
 }
 
+uint32_t
+ring_plan_size(const struct ring_entries *entries)
+{
+    uint32_t size = 0;
+
+    for (size_t i = 0; i < ring_entries_count(entries); i++) {
+        size += ring_entries_at(entries, i)->kind == RING_ENTRY_MEMBER;
+    }
+    return size;
+}
+
 struct vote_ring
-ring_plan_next(const struct vote_ring *r, struct plan_members all, uint64_t digest)
+ring_plan_next(const struct vote_ring *r, struct plan_members all,
+               const struct ring_entries *entries)
 {
     struct vote_ring next = *r;
-    struct choice chosen = { .count = 0 };
-    unsigned live = 0;
+    struct choice chosen = { .entries = entries };
+    uint32_t size = ring_plan_size(entries);
 
     next.epoch++;
-    next.digest = digest;
+    next.digest = ring_entries_digest(entries);
+    next.peak = size > r->peak ? size : r->peak;
     while (chosen.count < VOTERS_MAX && choice_add(r, &chosen, all)) {
     }
     memset(next.voter, 0, sizeof next.voter);
     next.voter_count = (uint8_t)chosen.count;
     for (unsigned i = 0; i < chosen.count; i++) {
         next.voter[i] = (struct vote_voter){ .id = chosen.at[i]->id, .run = chosen.at[i]->run };
-        live |= (unsigned)(chosen.at[i]->state == PLAN_LIVE) << i;
     }
-    if (!ring_plan_is_majority(&next, live)) { /* they could not decide the epoch after it */
+    if (!ring_plan_has_majority(&next, all)) { /* they could not decide the epoch after it */
         next.voter_count = r->voter_count;
         memcpy(next.voter, r->voter, sizeof next.voter);
     }

@@ -4,7 +4,7 @@
  * Pure functions. Any thread.
  */
 #pragma once
-#include "types/cluster.h"
+#include "cluster/ring.h"
 #include "types/vote.h"
 
 enum plan_state {
@@ -33,17 +33,28 @@ struct plan_members {
 const struct plan_member *ring_plan_find(struct plan_members all, node_id id);
 
 /*
- * Returns the ring after r, for the entries with that digest. Up to five placed members vote.
+ * Returns the ring after r, for these entries. Up to five members that own keys by them vote.
  * Members that keep running come first, then those in another zone, then r's voters, then low ids.
  */
 struct vote_ring ring_plan_next(const struct vote_ring *r, struct plan_members all,
-                                uint64_t digest);
+                                const struct ring_entries *entries);
+/*
+ * Adds a requested entry to the changes for the next epoch, if it fits. Keys get other owners only
+ * in an epoch in which nothing else changes: the new owners have copied them from the primaries of
+ * this one.
+ */
+void ring_plan_request(struct ring_changes *next, const struct ring_entries *entries,
+                       const struct ring_entry *op);
+/* Returns the number of nodes that the entries list. */
+uint32_t ring_plan_size(const struct ring_entries *entries);
 
 /* Returns the index of a process among the voters, or -1. */
 int ring_plan_voter(const struct vote_ring *r, node_id id, uint64_t run);
 bool ring_plan_has_same_voters(const struct vote_ring *a, const struct vote_ring *b);
 /* True if the voters, a bit for each index, are more than half, or half with the first. */
 bool ring_plan_is_majority(const struct vote_ring *r, unsigned voters);
+/* True if the voters that are alive can decide the next epoch. */
+bool ring_plan_has_majority(const struct vote_ring *r, struct plan_members all);
 /* True if so many voters have ended that there can be no next epoch. */
 bool ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all);
 
@@ -53,6 +64,9 @@ ring_plan_is_same_series(const struct vote_ring *a, const struct vote_ring *b)
     return a->generation == b->generation && a->founded == b->founded;
 }
 
-/* Returns > 0 if a replaces b, 0 if they are the same. Of two series, the later generation stays,
- * else the older one: a node that started alone does not replace the ring of a cluster. */
+/*
+ * Returns > 0 if a replaces b, 0 if they are the same. Of two clusters, the one that has had more
+ * nodes stays, else the older one. Within a cluster the later generation stays, else the older
+ * series, else the later epoch.
+ */
 int ring_plan_order(const struct vote_ring *a, const struct vote_ring *b);

@@ -259,6 +259,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_GONE:
         case GOSSIP_CLOCK:
         case GOSSIP_VOTE:
+        case GOSSIP_VOTED:
             break;
         }
     }

@@ -35,14 +35,16 @@ struct view_past {
 
 /* Which keys this node may serve at level quorum, by groups: see view_quorum.h. */
 struct view_quorum {
-    bool             has_leases;  /* all members support them; else the rest does not apply */
+    bool             has_leases;  /* voters decide the ring; else the rest does not apply */
     bool             is_used;     /* a member has keys at level quorum */
     bool             is_agreed;   /* by all bits of agreed[] */
+    bool             is_waiting;  /* it owns a group that has changed since it was agreed */
+    bool             follows;     /* no lease holder uses an earlier ring than its last one */
     bool             lacks_lease; /* the voters do not answer */
     bool             is_overdue;  /* commands have waited long enough for a lease or an epoch */
     uint64_t         doubts;      /* consensus_status.doubts */
     struct vote_ring ring;
-    /* The group has the same serving owners as by the agreed ring, and this node is verified. */
+    /* No other lease holder serves the group, and this node is verified. */
     uint64_t         agreed[VIEW_QUORUM_WORDS];
     /* No owner has served the group at some time, and since then at most half of them have. An
      * owner that began to serve meanwhile may lack acknowledged writes. */

@@ -35,9 +35,22 @@ groups_add(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v, size_t i)
 /* Groups, by what has happened to their owners between two views. */
 struct changes {
     uint64_t any[VIEW_QUORUM_WORDS];
+    uint64_t primary[VIEW_QUORUM_WORDS]; /* another one, or none */
     uint64_t moved[VIEW_QUORUM_WORDS];  /* other owners, or one has returned */
     uint64_t failed[VIEW_QUORUM_WORDS]; /* an owner has ceased to serve */
 };
+
+/* Returns the first of these owners that serves, or 0. */
+static node_id
+first_serving(const struct view *v, const uint16_t *owner, unsigned count)
+{
+    for (unsigned k = 0; k < count; k++) {
+        if (v->node[owner[k]].serving) {
+            return v->node[owner[k]].info.id;
+        }
+    }
+    return 0;
+}
 
 /* Compares the owners at the i-th position of `at`, which is one of the two views. */
 static void
@@ -63,7 +76,12 @@ changes_add(struct changes *c, const struct view *v, const struct view *before,
         }
     }
     if (moved || failed) {
+        node_id primary = first_serving(v, is, count);
+
         groups_add(c->any, at, i);
+        if (primary == 0 || primary != first_serving(before, was, was_count)) {
+            groups_add(c->primary, at, i);
+        }
     }
     if (moved) {
         groups_add(c->moved, at, i);
@@ -78,6 +96,7 @@ changes_find(struct changes *c, const struct view *v, const struct view *before)
 {
     if (v->placement != before->placement || v->replicas != before->replicas) {
         memset(c->any, 0xff, sizeof c->any);
+        memset(c->primary, 0xff, sizeof c->primary);
         return;
     }
     for (size_t i = 0; v->ring_digest != before->ring_digest && i < ring_points(v->ring); i++) {
@@ -97,7 +116,7 @@ view_quorum_follow(struct view *v, const struct view *before)
 
     changes_find(&changes, v, before);
     for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
-        v->quorum.agreed[w] &= ~changes.any[w];
+        v->quorum.agreed[w] &= ~(v->quorum.follows ? changes.primary[w] : changes.any[w]);
         v->quorum.moved[w] |= changes.moved[w];
     }
     if (ring_points(v->ring) == 0 || v->placement != before->placement) {
@@ -122,6 +141,7 @@ view_quorum_follow(struct view *v, const struct view *before)
 
         v->quorum.orphaned[w] =
             none[w] | ((was | (v->quorum.moved[w] & changes.failed[w])) & few[w]);
+        v->quorum.is_waiting |= (changes.any[w] & own[w]) != 0;
         regained |= was & ~v->quorum.orphaned[w] & own[w];
     }
     return regained != 0;

@@ -44,7 +44,7 @@ voter_set_members(struct voter *v, struct plan_members all)
         if (old && was->run == copy[i].run) {
             peer[i] = *old;
         }
-        peer[i].may_serve |= copy[i].serves || !old;
+        peer[i].may_serve |= !old;
     }
     free(v->peer);
     v->peer = peer;
@@ -53,39 +53,37 @@ voter_set_members(struct voter *v, struct plan_members all)
 }
 
 void
-voter_next_epoch(struct voter *v, enum voter_entries entries, bool is_new, usec_t now)
+voter_next_epoch(struct voter *v, const struct voter_past *past, usec_t now)
 {
     v->promised = v->accepted = 0;
     v->value = (struct vote_ring){ .generation = 0 };
-    if (is_new) {
+    v->changes.count = 0;
+    if (!past->has_same_voters) {
         v->assumed_until = now + VOTER_LEASE_OVER;
     }
     for (size_t i = 0; i < v->members.count; i++) {
         struct voter_peer *p = &v->peer[i];
 
-        p->is_current = false;
-        p->may_serve = entries == VOTER_ENTRIES_CURRENT
-                           ? v->members.at[i].serves
-                           : p->may_serve || entries == VOTER_ENTRIES_UNKNOWN;
+        p->is_granted = false;
+        p->may_serve = !past->entries || (p->may_serve && !past->was_clear) ||
+                       cluster_entry_is_serving(
+                           ring_entries_find(past->entries, v->members.at[i].id));
     }
 }
 
 /* -- leases ------------------------------------------------------------------------------------ */
 
 enum voter_report
-voter_report(struct voter *v, struct vote_voter from, const struct vote_message *m, bool is_current,
-             usec_t now)
+voter_report(struct voter *v, struct vote_voter from, const struct vote_message *m, usec_t now)
 {
     const struct plan_member *member;
     struct voter_peer *p = peer_find(v, from.id, &member);
-    enum voter_report report;
+    bool is_same;
 
     if (!p || member->run != from.run || m->number <= p->question) {
         return VOTER_IGNORED;
     }
-    report = p->digest != m->digest || p->flags != m->flags ? VOTER_NEWS
-             : p->is_current != is_current                  ? VOTER_OTHER_EPOCH
-                                                            : VOTER_SAME;
+    is_same = p->digest == m->digest && ((p->flags ^ m->flags) & VOTE_SETTLED) == 0;
     if (member_may_offer(member) &&
         ((m->flags & VOTE_SETTLED) == 0 || (p->question != 0 && (p->flags & VOTE_SETTLED) == 0))) {
         v->unsettled_at = now;
@@ -94,8 +92,8 @@ voter_report(struct voter *v, struct vote_voter from, const struct vote_message 
     p->question = m->number;
     p->digest = m->digest;
     p->flags = m->flags;
-    p->is_current = is_current;
-    return report;
+    p->is_granted = false;
+    return is_same ? VOTER_SAME : VOTER_NEWS;
 }
 
 bool
@@ -104,10 +102,11 @@ voter_grant(struct voter *v, node_id id, usec_t now)
     const struct plan_member *member;
     struct voter_peer *p = peer_find(v, id, &member);
 
-    if (!p || member->state != PLAN_LIVE || v->promised != 0) {
+    if (!p || member->state != PLAN_LIVE || v->accepted != 0) {
         return false;
     }
     p->lease_until = now + VOTER_LEASE_OVER;
+    p->is_granted = true;
     return true;
 }
 
@@ -116,60 +115,40 @@ voter_conflicts(const struct voter *v, size_t i, uint64_t digest, usec_t now)
 {
     const struct voter_peer *p = &v->peer[i];
 
-    return p->may_serve && v->members.at[i].state != PLAN_ENDED &&
-           (now < p->lease_until || now < v->assumed_until) &&
-           !(p->is_current && p->digest == digest);
+    return p->may_serve && v->members.at[i].state != PLAN_ENDED && p->digest != digest &&
+           (now < p->lease_until || now < v->assumed_until);
 }
 
 /* A report counts only if it is newer than the end of the last comparison, which may have started
  * comparisons on other nodes. */
-bool
-voter_is_settled(const struct voter *v, uint64_t digest)
+enum voter_member
+voter_member_state(const struct voter *v, size_t i, uint64_t digest)
 {
-    for (size_t i = 0; i < v->members.count; i++) {
-        const struct voter_peer *p = &v->peer[i];
+    const struct voter_peer *p = &v->peer[i];
 
-        if (member_may_offer(&v->members.at[i]) &&
-            (p->digest != digest || (p->flags & VOTE_SETTLED) == 0 ||
-             p->heard_at < v->unsettled_at)) {
-            return false;
-        }
+    if (!member_may_offer(&v->members.at[i])) {
+        return VOTER_MEMBER_SETTLED;
     }
-    return digest != 0;
-}
-
-bool
-voter_is_asked_for_epoch(const struct voter *v)
-{
-    for (size_t i = 0; i < v->members.count; i++) {
-        if (v->peer[i].is_current && (v->peer[i].flags & VOTE_WANTS_EPOCH) != 0) {
-            return true;
-        }
+    if (p->digest != digest || (p->flags & VOTE_SETTLED) == 0) {
+        return VOTER_MEMBER_BUSY;
     }
-    return false;
+    return p->heard_at < v->unsettled_at ? VOTER_MEMBER_STALE : VOTER_MEMBER_SETTLED;
 }
 
 /* -- Paxos ------------------------------------------------------------------------------------- */
 
 bool
-voter_on_prepare(struct voter *v, const struct vote_message *m, usec_t now,
-                 struct vote_message *ret)
+voter_on_prepare(struct voter *v, const struct vote_message *m, struct vote_message *ret)
 {
-    bool is_clear = m->digest != 0;
-
-    for (size_t i = 0; is_clear && i < v->members.count; i++) {
-        is_clear = !voter_conflicts(v, i, m->digest, now);
-    }
-    /* A first promise ends all grants, so a proposer that hears nothing must not get one. */
-    if (m->number <= v->promised || (!is_clear && v->promised == 0)) {
+    if (m->number <= v->promised) {
         return false;
     }
     v->promised = m->number;
     *ret = (struct vote_message){ .kind = VOTE_PROMISE,
-                                  .flags = is_clear ? VOTE_CLEAR : 0,
                                   .number = m->number,
                                   .accepted = v->accepted,
-                                  .value = v->value };
+                                  .value = v->value,
+                                  .changes = &v->changes };
     return true;
 }
 
@@ -181,6 +160,7 @@ voter_on_accept(struct voter *v, const struct vote_message *m, struct vote_messa
     }
     v->promised = v->accepted = m->number;
     v->value = m->value;
+    v->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
     *ret = (struct vote_message){ .kind = VOTE_ACCEPTED, .number = m->number };
     return true;
 }

@@ -10,6 +10,7 @@
 #define INCARNATION_UNIT (USEC_PER_SEC / 16)
 #define ROUTINE_FROM     64u /* members; with more, most calls skip the steps that visit all */
 #define ROUTINE_MAX      (USEC_PER_SEC / 2) /* ... but for no longer than this */
+#define ROUNDS_MAX       4u /* of the steps in one call; a single voter decides at once */
 
 /* -- output of swim ---------------------------------------------------------------------------- */
 
@@ -49,6 +50,17 @@ membership_call(struct membership *c, const struct cluster_addr *addr)
     }
 }
 
+void
+membership_fetch(struct membership *c, node_id id, usec_t now)
+{
+    struct swim_member m;
+
+    if (now >= c->differs_next && swim_member_find(c->swim, id, &m)) {
+        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
+        membership_call(c, &m.info->addr);
+    }
+}
+
 static void
 change_take(struct membership *c, const struct swim_change *ch, usec_t now)
 {
@@ -69,6 +81,9 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && c->was_away) {
         /* The others may have dropped its entry, and with it their note of the missed updates. */
         membership_anti_entropy_request(c, false, now);
+    }
+    if (known) {
+        membership_facts_on_member(c, &m);
     }
     if (known && c->crypto) {
         gossip_crypto_set_run(c->crypto, ch->id, m.info->nonce);
@@ -174,10 +189,12 @@ membership_begin(struct membership *c)
     c->is_routine = false;
 }
 
+/* Runs the steps that read or change the ring. */
 static void
-steps_run(struct membership *c, usec_t now)
+ring_steps_run(struct membership *c, usec_t now)
 {
     if (!c->is_routine) {
+        membership_votes_expire(c, now);
         membership_majority_step(c, now);
         membership_ring_step(c, now);
         c->ring_ran = now;
@@ -200,6 +217,26 @@ steps_run(struct membership *c, usec_t now)
     }
     membership_quorum_announce(c, now);
     membership_view_step(c, now);
+}
+
+static void
+steps_run(struct membership *c, usec_t now)
+{
+    for (unsigned rounds = 1;; rounds++) {
+        uint64_t digest;
+
+        ring_steps_run(c, now);
+        digest = c->digest;
+        membership_votes_step(c, now);
+        if (c->digest == digest) {
+            break;
+        }
+        if (rounds == ROUNDS_MAX) {
+            membership_wake_by(c, now + 1);
+            break;
+        }
+        c->is_routine = false;
+    }
     membership_quorum_step(c, now);
     if (c->tell_ready) {
         c->tell_ready = false;
@@ -253,7 +290,7 @@ static bool
 call_is_routine(const struct membership *c, usec_t now)
 {
     return swim_alive(c->swim) > ROUTINE_FROM && !c->view_stale && now < c->ring_wake &&
-           now - c->ring_ran < ROUTINE_MAX && membership_majority_decides(c, now);
+           c->votes.request.count == 0 && now - c->ring_ran < ROUTINE_MAX && membership_majority_decides(c, now);
 }
 
 static void
@@ -276,22 +313,27 @@ void
 membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
                     usec_t now, struct membership_out *out)
 {
+    uint64_t digest = c->digest;
+
     assert(from);
     metric_add(c->metrics, M_GOSSIP_IN, 1);
     metric_add(c->metrics, M_GOSSIP_IN_BYTES, (int64_t)bytes.len);
     membership_begin(c);
     membership_contact(c, now);
-    c->got_only_votes = false;
-    membership_packet_take(c, MEMBERSHIP_DATAGRAM, from, bytes, now);
-    c->is_routine = call_is_routine(c, now);
-    if (c->got_only_votes && now < c->due && membership_majority_decides(c, now)) {
-        /* The other steps read all members, and a voter gets datagrams from all of them. */
-        membership_wake_by(c, c->due);
-        membership_quorum_step(c, now);
-        output_fill(c, out);
-    } else {
-        membership_finish(c, now, out);
+    /* The other steps read all members, and a voter gets datagrams from all of them. */
+    if (membership_packet_take(c, MEMBERSHIP_DATAGRAM, from, bytes, now) ==
+            MEMBERSHIP_PACKET_VOTE &&
+        c->digest == digest && now < c->due && membership_majority_decides(c, now)) {
+        membership_votes_step(c, now);
+        if (c->digest == digest) {
+            membership_wake_by(c, c->due);
+            membership_quorum_step(c, now);
+            output_fill(c, out);
+            return;
+        }
     }
+    c->is_routine = call_is_routine(c, now);
+    membership_finish(c, now, out);
 }
 
 void
@@ -304,7 +346,7 @@ membership_on_state(struct membership *c, bool calls, bool secret, const struct 
     membership_begin(c);
     membership_contact(c, now);
     membership_sync_begin(c);
-    if (membership_packet_take(c, way, from, bytes, now) && calls) {
+    if (membership_packet_take(c, way, from, bytes, now) != MEMBERSHIP_PACKET_REJECTED && calls) {
         membership_sync_answered(c, from);
         membership_leave_answered(c, from);
     }
@@ -391,13 +433,8 @@ membership_is_locked_out(const struct membership *c)
 void
 membership_ring_differs(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    struct swim_member m;
-
     membership_begin(c);
-    if (now >= c->differs_next && swim_member_find(c->swim, id, &m)) {
-        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
-        membership_call(c, &m.info->addr);
-    }
+    membership_fetch(c, id, now);
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
     membership_finish(c, now, out);
 }
@@ -447,8 +484,7 @@ membership_remove_dead(struct membership *c, node_id id, usec_t now, struct memb
         e = membership_dead_forget(c, id, now) ? ERR_OK : ERR_UNKNOWN;
     } else if (id == c->self.id || membership_ring_gone(c, id, now) == INT64_MAX) {
         e = ERR_DENIED;
-    } else {
-        membership_ring_forget(c, id, now);
+    } else if ((e = membership_ring_forget(c, id)) == ERR_OK) {
         (void)membership_dead_forget(c, id, now);
     }
     membership_finish(c, now, out);
@@ -517,7 +553,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
-    c->self.features |= CLUSTER_OFFERS | CLUSTER_LEASES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
+    c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
                         (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
@@ -561,12 +597,12 @@ membership_new(const struct membership_config *config, usec_t now)
     rng_init(&c->rng, config->seed);
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
-    c->former = ring_entries_new();
-    if (c->ops && c->former && membership_keys_init(c, config)) {
+    if (c->ops && membership_rings_init(&c->former) && membership_rings_init(&c->rings) &&
+        membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
     }
-    if (!c->swim || !membership_view_init(c)) {
+    if (!c->swim || !membership_votes_init(c, now) || !membership_view_init(c)) {
         membership_free(c);
         return NULL;
     }
@@ -589,9 +625,12 @@ membership_free(struct membership *c)
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);
-    ring_entries_free(c->former);
+    membership_rings_fini(&c->former);
+    membership_rings_fini(&c->rings);
+    consensus_free(c->votes.consensus);
     buf_free(&c->bytes);
     free(c->absent.items);
+    free(c->given_up.items);
     free(c->polled.items);
     free(c->agreed_by.items);
     free(c->neighbours.items);

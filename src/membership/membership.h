@@ -44,6 +44,9 @@ enum membership_event_kind {
     MEMBERSHIP_ISOLATED,          /* this node began (on) or ceased (!on) to seem isolated */
     MEMBERSHIP_MINORITY,          /* this node lost (on) or regained (!on) a majority of the ring */
     MEMBERSHIP_EPOCH,             /* the view has a new agreed ring */
+    MEMBERSHIP_FACTS,             /* it began (on) or ceased (!on) to gossip single ring entries */
+    MEMBERSHIP_STALLED,           /* its requests get no decision, so it uses facts */
+    MEMBERSHIP_MERGED,            /* the ring of another cluster has replaced this node's */
     MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
@@ -176,7 +179,7 @@ struct membership_progress {
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);
 /* Appends the ring for the data directory. Save it before any worker uses a view with another
- * ring_digest or degraded_at. Returns false if out of memory. */
+ * ring_digest, degraded_at or agreed ring. Returns false if out of memory. */
 MUST_CHECK bool membership_write_ring(struct membership *c, struct buf *out);
 /*
  * Changes the key ring on all nodes. id names the key; fresh is the key to install.

@@ -49,10 +49,10 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
                                  const struct ring_entry *is, usec_t now)
 {
     /* A node that serves without a visible resync comes from another cluster or an outage. */
-    bool uncopied = membership_entry_is_serving(is) && is->weight > 0 &&
+    bool uncopied = cluster_entry_is_serving(is) && is->weight > 0 &&
                     (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
                      was->state > RING_SYNCING);
-    bool failed = membership_entry_is_serving(was) && !membership_entry_is_serving(is) &&
+    bool failed = cluster_entry_is_serving(was) && !cluster_entry_is_serving(is) &&
                   was->weight > 0 &&
                   ((is->kind == RING_ENTRY_MEMBER && is->run != was->run) ||
                    is->stamp - was->stamp <= 3 * MEMBERSHIP_VERDICT_STEP) &&

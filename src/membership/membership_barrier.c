@@ -58,19 +58,21 @@ membership_agree_lead(struct membership *c, usec_t now)
     }
 }
 
-/* Sends a barrier request with the ring entry that has caused it, which the member may lack. */
+/* Sends a barrier request with the change that has caused it, which the member may lack. */
 static void
 agree_ask(struct membership *c, const struct swim_member *m)
 {
     const struct ring_entry *cause = ring_entries_find(c->ops, c->agree_cause);
-    struct gossip_message message[2] = {
+    struct gossip_message message[1 + MEMBERSHIP_VOTE_MAX] = {
         { .kind = GOSSIP_AGREE, .seq = ++c->agree_seq, .ring_digest = c->digest },
-        { .kind = GOSSIP_RING },
     };
-    struct swim_send s = { .addr = m->info->addr, .message = message, .count = cause ? 2 : 1 };
+    struct swim_send s = { .addr = m->info->addr, .message = message, .count = 1 };
+    struct vote_message news;
 
-    if (cause) {
-        message[1].op = *cause;
+    if (membership_is_voted(c)) {
+        s.count += membership_votes_news(c, &news, message + 1);
+    } else if (cause) {
+        message[s.count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
     }
     membership_packet_send(c, &s);
 }
@@ -175,18 +177,18 @@ agree_max(const struct membership *c)
     return c->self.phase == PHASE_SYNCING ? 10 * AGREE_MAX : AGREE_MAX;
 }
 
-/* Asks the members that the barrier has left out, so that they apply this node's entry at once.
- * The next epoch waits for all of them. */
-static void
-agree_ask_rest(struct membership *c)
+/* True if all former primaries have confirmed. The barrier does not wait for dead ones. */
+static bool
+handover_is_confirmed(const struct membership *c)
 {
-    struct swim_member m;
+    const struct view *v = c->view;
 
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (agree_needs(c, &m) && !agree_has(c, m.info->id)) {
-            agree_ask(c, &m);
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (v->node[i].hands_over && !agree_has(c, v->node[i].info.id)) {
+            return false;
         }
     }
+    return v->before != NULL;
 }
 
 /* Lets the workers serve.  Copying a view is much faster than building one. */
@@ -198,13 +200,13 @@ agree_end(struct membership *c, bool all, usec_t now)
 
     c->agreed = true;
     c->view_next = now;
+    if (v && handover_is_confirmed(c)) {
+        membership_quorum_on_handover(c, v);
+    }
     if (v) {
         membership_view_take(c, v);
     } else {
         c->view_stale = true;
-    }
-    if (all && c->view->quorum.is_used && c->agree_cause == c->self.id) {
-        agree_ask_rest(c);
     }
 }
 
@@ -228,7 +230,7 @@ membership_barrier_step(struct membership *c, usec_t now)
     }
     for (size_t at = 0; (all || is_late) && agree_next_open(c, &at, &m);) {
         all = false;
-        rival |= membership_entry_is_serving(ring_entries_find(c->ops, m.info->id));
+        rival |= cluster_entry_is_serving(ring_entries_find(c->ops, m.info->id));
     }
     if (all || is_late) {
         agree_end(c, all, now);

@@ -5,6 +5,7 @@
  */
 #pragma once
 #include "base/rng.h"
+#include "cluster/consensus.h"
 #include "cluster/ring.h"
 #include "cluster/swim.h"
 #include "membership/gossip_crypto.h"
@@ -63,11 +64,44 @@ membership_addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
     return memcmp(a, b, sizeof *a) == 0;
 }
 
+/* See membership_votes.c. */
+struct membership_votes {
+    struct consensus   *consensus;
+    struct vote_ring    ring;    /* the agreed ring that the entries in use come from */
+    uint64_t            draft;   /* how often they have been changed without the voters */
+    struct ring_changes request; /* open */
+    usec_t              request_at;
+    usec_t              stalled_at; /* since when live voters owe it a decision; 0: they do not */
+    usec_t              now;     /* of the current call */
+};
+
+#define MEMBERSHIP_VOTE_MAX (1 + RING_CHANGES_MAX) /* gossip messages of one vote */
+
+/* The rings in a packet, or in the saved ring. */
+struct membership_rings {
+    bool                 has_vote;
+    struct vote_message  vote;  /* zero if there is none */
+    struct ring_entries *used;  /* its GOSSIP_RING messages */
+    struct ring_entries *voted; /* its GOSSIP_VOTED messages */
+};
+
+/* Why this node changes its own ring entry. */
+enum membership_change {
+    MEMBERSHIP_CHANGE_NONE,
+    MEMBERSHIP_CHANGE_RESYNC,    /* every record may be outdated or belong to another node */
+    MEMBERSHIP_CHANGE_CATCH_UP,  /* the resync is complete; one more barrier follows */
+    MEMBERSHIP_CHANGE_TAKE_OVER, /* it serves after that barrier */
+    MEMBERSHIP_CHANGE_SERVE,     /* it serves what it has */
+    MEMBERSHIP_CHANGE_GIVE_UP,   /* it begins to drain, or hands its keys over for a stop */
+    MEMBERSHIP_CHANGE_DRAINED,   /* it stops serving while other nodes still drain */
+    MEMBERSHIP_CHANGE_RETIRE,    /* it does not count for the majority any more */
+    MEMBERSHIP_CHANGE_REMOVE,
+};
+
 /* See membership_quorum.c. */
 struct membership_quorum {
-    struct consensus      *consensus;  /* NULL until a member has keys at level quorum */
+    bool                   tracks;     /* the groups of keys: a member has had some at quorum */
     struct membership_list refusals;   /* struct refusal */
-    usec_t                 now;        /* of the current call */
     usec_t                 members_next;
     usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
     usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
@@ -89,6 +123,7 @@ struct membership {
     struct heartbeat       *heartbeat; /* may be NULL */
     usec_t                  paused; /* its last pause that was handled */
     struct membership_clock clock;
+    struct membership_votes  votes;
     struct membership_quorum quorum;
     const struct settings  *settings;
     struct metrics         *metrics;
@@ -107,11 +142,14 @@ struct membership {
     bool                    taken;       /* now < taken_until */
     /* The ring. */
     uint64_t digest; /* of all ring entries */
+    bool     by_facts; /* see membership_facts.c */
+    usec_t   votes_again; /* it has given up the votes until then; 0: it has not */
     usec_t ring_changed_at, tell_next, resync_next, forget_next, defend_next;
     usec_t forget_spread;
     usec_t due;         /* the last wake_at given to the driver */
     bool   ring_missed; /* the next view marks all replicas as unverified */
     struct membership_list absent;   /* struct absent */
+    struct membership_list given_up; /* node_id: by an operator, but still in the ring */
     /* Whether it reaches a majority. */
     enum membership_majority majority;
     bool   minority_noted;           /* in the log and the metric */
@@ -130,6 +168,8 @@ struct membership {
     bool   unverified;               /* the store has such records */
     uint64_t compare_round;
     /* This node's ring entry. */
+    enum membership_change change; /* requested, and not in the ring yet */
+    enum ring_state        change_to;
     bool   leaves_for_good, left;
     bool   has_drained;   /* its drain has ended while other nodes still drain */
     bool   offers_last;   /* it has begun to offer records that no other node may have */
@@ -146,7 +186,7 @@ struct membership {
     usec_t silence;       /* start of the last long period without packets */
     usec_t silence_end;
     usec_t sure_until;    /* it has received all writes up to this time */
-    struct ring_entries  *former;  /* the ring of its last run, if it has that run's records */
+    struct membership_rings former; /* of its last run, if it has that run's records */
     usec_t restore_until; /* end of the wait for the nodes of that ring; 0: not waiting */
     bool   former_told;   /* former has been merged into the ring */
     usec_t shut_until;    /* locked out: it starts no cluster until then; 0: not locked out */
@@ -211,7 +251,7 @@ struct membership {
     /* Contents of the current packet. */
     struct membership_list message; /* struct gossip_message */
     struct membership_list info;    /* struct member_info */
-    bool                   got_only_votes; /* beside the version of the key ring */
+    struct membership_rings rings;
 };
 
 /* -- membership.c ------------------------------------------------------------------------------ */
@@ -222,6 +262,8 @@ void membership_swim_step(struct membership *c, const struct swim_event *ev, use
 void membership_announce(struct membership *c, usec_t now);
 /* Requests a push/pull with that address. */
 void membership_call(struct membership *c, const struct cluster_addr *addr);
+/* The same with a member whose ring differs, at a limited rate. */
+void membership_fetch(struct membership *c, node_id id, usec_t now);
 
 /* -- membership_packet.c ----------------------------------------------------------------------- */
 
@@ -234,9 +276,23 @@ enum membership_way {
     MEMBERSHIP_STATE,  /* push/pull in plaintext */
     MEMBERSHIP_SECRET, /* push/pull over an encrypted connection */
 };
-/* Parses and applies a packet. Returns false if it is rejected. */
-bool membership_packet_take(struct membership *c, enum membership_way way,
-                            const struct cluster_addr *from, struct slice bytes, usec_t now);
+enum membership_packet {
+    MEMBERSHIP_PACKET_REJECTED,
+    MEMBERSHIP_PACKET_TAKEN,
+    MEMBERSHIP_PACKET_VOTE, /* it had nothing else */
+};
+/* Parses and applies a packet. */
+enum membership_packet membership_packet_take(struct membership *c, enum membership_way way,
+                                              const struct cluster_addr *from, struct slice bytes,
+                                              usec_t now);
+/* Returns false if out of memory. */
+MUST_CHECK bool membership_rings_init(struct membership_rings *r);
+void membership_rings_fini(struct membership_rings *r);
+/* Adds a message if it describes a ring. Returns false if it does not. */
+bool membership_rings_add(struct membership *c, struct membership_rings *r,
+                          const struct gossip_message *m);
+/* Applies the rings of a state, or the saved ones. */
+void membership_rings_learn(struct membership *c, const struct membership_rings *r, usec_t now);
 
 /* -- membership_clock.c ------------------------------------------------------------------------ */
 
@@ -298,18 +354,23 @@ bool membership_view_cares(const struct membership *c, const struct member_info 
 
 /* -- membership_ring.c ------------------------------------------------------------------------- */
 
-/* Merges a ring entry from another node. */
-void membership_ring_learn(struct membership *c, const struct ring_entry *op, usec_t now);
+/* Uses these entries from now on; takes ownership of them. */
+void membership_ring_replace(struct membership *c, struct ring_entries *next, usec_t now);
+/* Changes one entry if op is later. Returns false if it is not. */
+bool membership_ring_merge(struct membership *c, const struct ring_entry *op, usec_t now);
 /* Removes a node from the ring. The stamp is raised above that of the old entry. */
 void membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t now);
 /* Gives up a dead node on an operator's request. */
-void membership_ring_forget(struct membership *c, node_id id, usec_t now);
+MUST_CHECK err_t membership_ring_forget(struct membership *c, node_id id);
 /* Returns since when a node of the ring has been dead, left or unknown; else INT64_MAX. */
 usec_t membership_ring_gone(struct membership *c, node_id id, usec_t now);
 /* The same, but only if failover is due. A node unknown to gossip gets a grace period. */
 usec_t membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t now);
-/* Proposes a ring entry. The stamp is raised above that of the old entry. */
+/* Requests a ring entry. The stamp is raised above that of the old entry. The caller repeats the
+ * request in its later steps until the ring has changed. */
 void membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now);
+/* True if this node has the lowest id of all live nodes. */
+bool membership_self_is_lowest(const struct membership *c);
 /* Returns the replication factor. */
 unsigned membership_replicas(const struct membership *c);
 /* True if the level quorum is in use, and some keys may lack a quorum that re-replication would
@@ -322,6 +383,41 @@ void membership_ring_taken(struct membership *c, usec_t now);
 /* Runs failover, removal of dead nodes and ring reconciliation, as due. */
 void membership_ring_step(struct membership *c, usec_t now);
 void membership_ring_init(struct membership *c, usec_t now);
+
+/* -- membership_votes.c ------------------------------------------------------------------------ */
+
+/* Returns false if out of memory. */
+MUST_CHECK bool membership_votes_init(struct membership *c, usec_t now);
+/* Adds an entry to the open request. */
+void membership_votes_request(struct membership *c, const struct ring_entry *op, usec_t now);
+/* Drops an old request. Call before the steps that would repeat it. */
+void membership_votes_expire(struct membership *c, usec_t now);
+/* Handles the vote of a datagram. */
+void membership_votes_received(struct membership *c, struct vote_voter from,
+                               const struct membership_rings *heard, usec_t now);
+/* Follows a whole ring or draft, if it is later. */
+void membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now);
+/* Starts a series with the entries in use and these changes. Returns false if out of memory. */
+bool membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now);
+/* Writes the messages of a VOTE_NEWS, which point to *vote. Returns their number. */
+size_t membership_votes_news(const struct membership *c, struct vote_message *vote,
+                             struct gossip_message ret[MEMBERSHIP_VOTE_MAX]);
+/* Returns a digest of the agreed ring and the draft in use; 0 if there is no agreed ring. */
+uint64_t membership_votes_digest(const struct membership *c);
+/* Call after membership_view_step(). It may replace the ring. */
+void membership_votes_step(struct membership *c, usec_t now);
+
+/* -- membership_facts.c ------------------------------------------------------------------------ */
+
+/* Merges an entry, and gossips it if it is new. */
+void membership_facts_take(struct membership *c, const struct ring_entry *op, usec_t now);
+void membership_facts_on_member(struct membership *c, const struct swim_member *m);
+/* Returns true if this node uses facts, and has merged the entries. is_whole: of a state. */
+bool membership_facts_heard(struct membership *c, const struct membership_rings *heard,
+                            bool is_whole, usec_t now);
+/* False while a member needs facts. */
+bool membership_facts_may_end(const struct membership *c);
+void membership_facts_step(struct membership *c, usec_t now);
 
 /* -- membership_majority.c --------------------------------------------------------------------- */
 
@@ -343,8 +439,10 @@ struct ring_entries *membership_majority_entries(struct membership *c, usec_t no
 void membership_quorum_fini(struct membership *c);
 /* Tells the other nodes if this one has begun or ceased to use the level quorum. */
 void membership_quorum_announce(struct membership *c, usec_t now);
-void membership_quorum_received(struct membership *c, struct vote_voter from,
-                                const struct vote_message *m, usec_t now);
+/* Follows the version clock of a vote's sender. */
+void membership_quorum_on_version(struct membership *c, uint64_t version, usec_t now);
+/* Fills in what the report says about leases. */
+void membership_quorum_report(struct membership *c, struct consensus_report *report, usec_t now);
 /* A member has refused a connection. */
 void membership_quorum_refused(struct membership *c, node_id id, usec_t now);
 /* A member was declared dead. A voter probes it: only a refusal spares the wait for its lease. */
@@ -353,7 +451,11 @@ void membership_quorum_died(struct membership *c, const struct member_info *m);
 void membership_quorum_doubt(struct membership *c);
 /* Completes a view that is about to replace c->view. Returns false if out of memory. */
 MUST_CHECK bool membership_quorum_on_view(struct membership *c, struct view *v, usec_t now);
-/* Call after membership_view_step(). */
+/* The former primaries have stopped serving the keys that v, a copy of c->view, takes over. */
+void membership_quorum_on_handover(struct membership *c, struct view *v);
+/* True for a moment after a resync, while quorum keys would have to wait for other nodes. */
+bool membership_quorum_delays_takeover(struct membership *c, usec_t now);
+/* Call after membership_votes_step(). */
 void membership_quorum_step(struct membership *c, usec_t now);
 /* False if five other nodes vote. Their majority then changes the ring entries too. */
 bool membership_quorum_votes(const struct membership *c, node_id id);
@@ -376,14 +478,17 @@ void membership_self_init(struct membership *c, usec_t now);
 void membership_self_step(struct membership *c, usec_t now);
 /* Returns this node's ring entry, or NULL if it is not in the ring. */
 const struct ring_entry *membership_self_entry(const struct membership *c);
-/* Sets this node's phase and ring state, and begins a barrier. */
-void membership_self_propose(struct membership *c, enum member_phase phase, enum ring_state state,
-                             usec_t now);
+/* Requests a change of this node's entry. c->change is set until the entry has changed. */
+void membership_self_propose(struct membership *c, enum membership_change change,
+                             enum ring_state state, usec_t now);
+/* This node's entry has changed. settled: nothing else has, since the last barrier and view. */
+void membership_self_on_entry(struct membership *c, bool settled, usec_t now);
 /* True if another live node serves keys, so that this one can resync from it. */
 bool membership_others_serve(const struct membership *c);
 /* True if another live node is draining, and still serves. */
 bool membership_others_drain(const struct membership *c);
-/* True if all other live nodes of the next ring have finished their resync for it. */
+/* True if all other live nodes of the next ring have finished their resync for it, and no failover
+ * is due. */
 bool membership_others_ready(const struct membership *c);
 
 /* -- membership_barrier.c ---------------------------------------------------------------------- */
@@ -456,12 +561,11 @@ membership_is_settled(const struct membership *c)
     return c->agreed && !c->view->waits && c->view_ring_digest == c->digest;
 }
 
-/* True if the entry makes its node a primary. */
+/* True if this node follows an agreed ring. */
 static inline bool
-membership_entry_is_serving(const struct ring_entry *op)
+membership_is_voted(const struct membership *c)
 {
-    return op && op->kind == RING_ENTRY_MEMBER &&
-           (op->state == RING_UP || op->state == RING_LEAVING);
+    return !c->by_facts && consensus_status(c->votes.consensus)->ring.generation != 0;
 }
 
 /* True if only a minority claims that the node does not serve. */
@@ -522,6 +626,13 @@ static inline usec_t
 membership_scale_up(const struct membership *c, usec_t lan)
 {
     return membership_scale(c, lan) > lan ? membership_scale(c, lan) : lan;
+}
+
+/* The same, and longer in a larger cluster, where gossip takes longer. */
+static inline usec_t
+membership_timeout(const struct membership *c, usec_t lan, size_t members)
+{
+    return membership_scale(c, lan) * (usec_t)(1 + swim_alive(c->swim) / members);
 }
 
 static inline void

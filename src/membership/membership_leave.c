@@ -85,7 +85,7 @@ others_can_keep(const struct membership *c)
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
-        bool saves = keeps_records(c) && membership_entry_is_serving(op) && op->state == RING_UP;
+        bool saves = keeps_records(c) && cluster_entry_is_serving(op) && op->state == RING_UP;
 
         if (m.state < MEMBER_DEAD && m.info->weight > 0 &&
             (m.info->phase != PHASE_DRAINING || saves)) {
@@ -154,7 +154,7 @@ node_stays(const struct membership *c, node_id id)
     const struct ring_entry *op = ring_entries_find(c->ops, id);
     struct swim_member m;
 
-    return id != c->self.id && membership_entry_is_serving(op) && op->state == RING_UP &&
+    return id != c->self.id && cluster_entry_is_serving(op) && op->state == RING_UP &&
            op->weight > 0 && swim_member_find(c->swim, id, &m) && m.state < MEMBER_DEAD &&
            m.info->phase != PHASE_DRAINING && m.info->nonce <= op->run;
 }
@@ -199,8 +199,6 @@ entry_can_go(const struct membership *c)
 static bool
 entry_give_up(struct membership *c, usec_t now)
 {
-    bool settled = membership_is_settled(c);
-
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
@@ -212,9 +210,8 @@ entry_give_up(struct membership *c, usec_t now)
     }
     c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
     /* A temporary stop is a failover without the delay of failure detection. */
-    membership_self_propose(c, PHASE_DRAINING, c->leaves_for_good ? RING_LEAVING : RING_SYNCING,
-                            now);
-    c->takes_over = settled; /* a drain moves no key yet */
+    membership_self_propose(c, MEMBERSHIP_CHANGE_GIVE_UP,
+                            c->leaves_for_good ? RING_LEAVING : RING_SYNCING, now);
     return true;
 }
 
@@ -224,8 +221,8 @@ hand_over(struct membership *c, bool for_good, usec_t now)
     c->rests = false;
     c->leaves_for_good = for_good;
     c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
-    if (entry_is_needed(c, now) || !entry_give_up(c, now)) {
-        c->self.phase = PHASE_DRAINING;
+    c->self.phase = PHASE_DRAINING;
+    if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change != MEMBERSHIP_CHANGE_NONE) {
         membership_ring_announce(c, now);
     }
 }
@@ -237,7 +234,7 @@ last_offers_are_due(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
     bool is_deposed =
-        own && !membership_entry_is_serving(own) && own->state != RING_JOINING && !c->has_drained;
+        own && !cluster_entry_is_serving(own) && own->state != RING_JOINING && !c->has_drained;
     bool may_have = c->leaves_for_good ? is_deposed : own && c->view->fallback;
 
     if (!may_have || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
@@ -261,7 +258,7 @@ others_are_undecided(const struct membership *c)
         const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
 
         if (m.state == MEMBER_ALIVE && m.info->phase == PHASE_DRAINING && m.info->weight > 0 &&
-            membership_entry_is_serving(op) && op->state == RING_UP) {
+            cluster_entry_is_serving(op) && op->state == RING_UP) {
             return true;
         }
     }
@@ -282,11 +279,9 @@ drain_step(struct membership *c, enum ring_state state, usec_t now)
     if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
         membership_wake_by(c, c->leave_until);
     } else if (state == RING_LEAVING && membership_others_drain(c)) {
-        c->has_drained = true;
-        membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
+        membership_self_propose(c, MEMBERSHIP_CHANGE_DRAINED, RING_REPLACED, now);
     } else {
-        membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
-        membership_agree_lead(c, now);
+        membership_self_propose(c, MEMBERSHIP_CHANGE_REMOVE, state, now);
     }
 }
 
@@ -309,7 +304,9 @@ hand_over_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->leave_until);
         return;
     }
-    (void)entry_give_up(c, now);
+    if (entry_give_up(c, now) && c->change != MEMBERSHIP_CHANGE_NONE) {
+        return;
+    }
     own = membership_self_entry(c);
     if (c->leaves_for_good && last_offers_are_due(c, now)) {
         membership_wake_by(c, c->leave_until);
@@ -322,7 +319,8 @@ hand_over_step(struct membership *c, usec_t now)
     if (own && own->state == RING_SYNCING && (c->agreed || !c->is_routine) && entry_can_go(c) &&
         !membership_majority_remains(c)) {
         /* It has learned too late that others stop too, and must not count as a voter. */
-        membership_self_propose(c, PHASE_DRAINING, RING_REPLACED, now);
+        membership_self_propose(c, MEMBERSHIP_CHANGE_RETIRE, RING_REPLACED, now);
+        return;
     }
     if (!c->leaves_for_good && last_offers_are_due(c, now)) {
         membership_wake_by(c, c->leave_until);

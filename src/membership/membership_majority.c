@@ -24,8 +24,7 @@
 static bool
 ring_entry_votes(const struct membership *c, const struct ring_entry *op)
 {
-    return op && op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
-           op->state != RING_REPLACED && membership_quorum_votes(c, op->node);
+    return cluster_entry_votes(op) && membership_quorum_votes(c, op->node);
 }
 
 static size_t
@@ -209,7 +208,7 @@ member_is_silent(const struct membership *c, node_id id, usec_t now)
 static bool
 ring_entry_is_skipped(struct membership *c, const struct ring_entry *op, usec_t now)
 {
-    return now < c->minority_until && membership_entry_is_serving(op) &&
+    return now < c->minority_until && cluster_entry_is_serving(op) &&
            membership_replicas(c) > 1 &&
            (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
 }

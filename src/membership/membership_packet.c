@@ -88,8 +88,56 @@ membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t
             used +=
                 gossip_codec_write(&time, c->bytes.ptr + c->bytes.len + head + used, room - used);
         }
+        if (used > 0 && s->message[0].kind == GOSSIP_PING && membership_is_voted(c)) {
+            struct gossip_message ring = { .kind = GOSSIP_DIGEST,
+                                           .digest = membership_votes_digest(c) };
+
+            used +=
+                gossip_codec_write(&ring, c->bytes.ptr + c->bytes.len + head + used, room - used);
+        }
         packet_end(c, &s->addr, head + used, key);
     } while (i < s->count);
+}
+
+/* -- rings ------------------------------------------------------------------------------------- */
+
+bool
+membership_rings_init(struct membership_rings *r)
+{
+    *r = (struct membership_rings){ .used = ring_entries_new(), .voted = ring_entries_new() };
+    return r->used && r->voted;
+}
+
+void
+membership_rings_fini(struct membership_rings *r)
+{
+    ring_entries_free(r->used);
+    ring_entries_free(r->voted);
+}
+
+bool
+membership_rings_add(struct membership *c, struct membership_rings *r,
+                     const struct gossip_message *m)
+{
+    struct ring_entries *to = m->kind == GOSSIP_RING ? r->used : r->voted;
+
+    if (m->kind == GOSSIP_VOTE) {
+        r->has_vote = true;
+        r->vote = *m->vote;
+    } else if (m->kind != GOSSIP_RING && m->kind != GOSSIP_VOTED) {
+        return false;
+    } else if (!ring_entries_merge(to, &m->op) && !ring_entries_find(to, m->op.node)) {
+        metric_add(c->metrics, M_CLUSTER_REFUSED, 1); /* it is invalid, or one too many */
+    }
+    return true;
+}
+
+void
+membership_rings_learn(struct membership *c, const struct membership_rings *r, usec_t now)
+{
+    if (!membership_facts_heard(c, r, true, now) && r->has_vote) {
+        membership_votes_learn(c, r, now);
+    }
 }
 
 /* -- reading ----------------------------------------------------------------------------------- */
@@ -252,7 +300,7 @@ packet_is_vote(const struct membership *c)
     const struct gossip_message *m = c->message.items;
     size_t first = c->message.count > 1 && m[0].kind == GOSSIP_KEYS;
 
-    return c->message.count == first + 1 && m[first].kind == GOSSIP_VOTE;
+    return c->message.count > first && m[first].kind == GOSSIP_VOTE;
 }
 
 /* True if the message describes a live, older process with this node's id at another address. */
@@ -264,7 +312,7 @@ self_is_taken(const struct membership *c, const struct gossip_message *m)
            (m->state == MEMBER_ALIVE || m->state == MEMBER_SUSPECT);
 }
 
-/* Dispatches the messages, and leaves those for swim in c->message. */
+/* Dispatches the messages. Leaves those for swim in c->message, and the rings in c->rings. */
 static void
 packet_sort(struct membership *c, enum membership_way way, const struct gossip_codec_header *h,
             const struct cluster_addr *addr, usec_t now)
@@ -276,18 +324,21 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
     size_t kept = 0;
 
     for (size_t i = 0; i < c->message.count; i++) {
-        if (m[i].kind == GOSSIP_RING) {
-            membership_ring_learn(c, &m[i].op, now);
-        } else if (state && m[i].kind == GOSSIP_DIGEST) {
+        if (membership_rings_add(c, &c->rings, &m[i])) {
+            continue;
+        }
+        if (state && m[i].kind == GOSSIP_DIGEST) {
             membership_sync_digest(c, &m[i]);
+        } else if (m[i].kind == GOSSIP_DIGEST) {
+            if (m[i].digest != membership_votes_digest(c) && membership_facts_may_end(c)) {
+                membership_fetch(c, from, now);
+            }
         } else if (m[i].kind == GOSSIP_AGREED) {
             membership_agree_heard(c, from, m[i].ring_digest);
         } else if (m[i].kind == GOSSIP_AGREE) {
             membership_agree_asked(c, &m[i], addr);
         } else if (m[i].kind == GOSSIP_CLOCK) {
             membership_clock_received(c, from, &m[i], now);
-        } else if (m[i].kind == GOSSIP_VOTE) {
-            membership_quorum_received(c, (struct vote_voter){ from, h->nonce }, m[i].vote, now);
         } else if (m[i].kind == GOSSIP_KEYS) {
             membership_keys_heard(c, way, &m[i], addr, now);
         } else if (m[i].kind == GOSSIP_ALIVE || m[i].kind == GOSSIP_GONE) {
@@ -304,21 +355,43 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
     c->message.count = kept;
 }
 
-bool
+/* Applies c->rings, and empties it. The members of the same packet have to be known by then. */
+static void
+packet_rings_take(struct membership *c, bool state, const struct gossip_codec_header *h, usec_t now)
+{
+    struct membership_rings *r = &c->rings;
+    struct swim_member sender;
+
+    if (state) {
+        membership_rings_learn(c, r, now);
+    } else if (membership_facts_heard(c, r, false, now)) {
+        if (r->has_vote && membership_facts_may_end(c)) {
+            membership_fetch(c, h->from, now);
+        }
+    } else if (r->has_vote && swim_member_find(c->swim, h->from, &sender)) {
+        membership_votes_received(c, (struct vote_voter){ h->from, h->nonce }, r, now);
+    }
+    ring_entries_clear(r->used);
+    ring_entries_clear(r->voted);
+    *r = (struct membership_rings){ .used = r->used, .voted = r->voted };
+}
+
+enum membership_packet
 membership_packet_take(struct membership *c, enum membership_way way,
                        const struct cluster_addr *from, struct slice bytes, usec_t now)
 {
     bool state = way != MEMBERSHIP_DATAGRAM;
     struct gossip_codec_reader r;
     struct swim_event ev = { .kind = state ? SWIM_STATE : SWIM_PACKET, .addr = *from };
+    bool is_vote;
 
     if (!packet_open(c, state, &r, bytes, from, now)) {
-        return false;
+        return MEMBERSHIP_PACKET_REJECTED;
     }
-    if (!packet_read(c, &r, state ? 3 * CLUSTER_MEMBERS_MAX + 4 : GOSSIP_PACKET_MAX)) {
+    if (!packet_read(c, &r, state ? 4 * CLUSTER_MEMBERS_MAX + 8 : GOSSIP_PACKET_MAX)) {
         metric_add(c->metrics, M_GOSSIP_BAD, 1);
         note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
-        return false;
+        return MEMBERSHIP_PACKET_REJECTED;
     }
     if (way == MEMBERSHIP_SECRET && c->crypto) {
         /* A connection proves that this run is current. Other nodes learn it by gossip. */
@@ -328,12 +401,13 @@ membership_packet_take(struct membership *c, enum membership_way way,
         metric_add(c->metrics, M_CLUSTER_SYNCS, 1);
         c->joined = true;
     }
-    c->got_only_votes = packet_is_vote(c);
+    is_vote = packet_is_vote(c);
     packet_sort(c, way, &r.header, from, now);
     ev.from = r.header.from;
     ev.message = c->message.items;
     ev.count = c->message.count;
     membership_swim_step(c, &ev, now);
     membership_majority_received(c, r.header.from, now);
-    return true;
+    packet_rings_take(c, state, &r.header, now);
+    return is_vote ? MEMBERSHIP_PACKET_VOTE : MEMBERSHIP_PACKET_TAKEN;
 }

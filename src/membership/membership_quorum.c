@@ -1,11 +1,11 @@
 /*
- * membership_quorum.c - runs cluster/consensus.h while any member has keys at level quorum.
+ * membership_quorum.c - holds a lease (cluster/consensus.h) while any member has quorum keys.
  *
  * It tells the workers through the views which keys are agreed, and through struct node until when
  * the lease lasts. Every message names the sender's version clock, and the receiver follows it. A
  * write that an old primary could not finish therefore loses against all writes of the next one.
  *
- * While a member does not support leases, consensus runs among the others and has no effect.
+ * There are no leases while the cluster uses facts.
  */
 #include "base/hash.h"
 #include "cluster/consensus.h"
@@ -20,6 +20,10 @@
 /* Commands wait this long, and are refused afterwards. */
 #define LEASE_WAIT (400 * USEC_PER_MSEC)
 #define EPOCH_WAIT USEC_PER_SEC /* longer than the lease of a node that has vanished */
+
+/* A node that has resynced waits for a settled ring, so that it can serve quorum keys at once. */
+#define SETTLE_WAIT  USEC_PER_SEC
+#define SETTLE_EVERY (20 * USEC_PER_MSEC)
 
 #define REFUSAL_LASTS USEC_PER_SEC /* a member declared dead within this time has ended */
 #define MEMBERS_EVERY USEC_PER_SEC /* without a lease: checks for unknown voters */
@@ -50,7 +54,7 @@ membership_quorum_refused(struct membership *c, node_id id, usec_t now)
 {
     struct refusal *r = refusal_find(c, id);
 
-    if (!c->quorum.consensus) {
+    if (!c->quorum.tracks) {
         return;
     }
     c->view_stale |= !r;
@@ -63,9 +67,9 @@ membership_quorum_refused(struct membership *c, node_id id, usec_t now)
 void
 membership_quorum_died(struct membership *c, const struct member_info *m)
 {
-    struct swim_tcp *probe = quorum_status_is_voter(c->view, c->self.id) && !refusal_find(c, m->id)
-                                 ? membership_list_add(c, &c->tcp, sizeof *probe)
-                                 : NULL;
+    bool is_due = c->view->quorum.is_used && quorum_status_is_voter(c->view, c->self.id) &&
+                  !refusal_find(c, m->id);
+    struct swim_tcp *probe = is_due ? membership_list_add(c, &c->tcp, sizeof *probe) : NULL;
 
     if (probe) {
         *probe = (struct swim_tcp){ .id = m->id, .addr = m->addr };
@@ -90,18 +94,6 @@ refusals_sweep(struct membership *c, const struct view *v, usec_t now)
     c->quorum.refusals.count = kept;
 }
 
-static bool
-node_is_known(const struct view_node *n)
-{
-    return n->info.addr.port != 0;
-}
-
-static bool
-node_lacks_leases(const struct view_node *n)
-{
-    return node_is_known(n) && (n->info.features & CLUSTER_LEASES) == 0;
-}
-
 static enum plan_state
 node_state(const struct membership *c, const struct view_node *n)
 {
@@ -117,7 +109,7 @@ static size_t
 former_voters_add(const struct membership *c, struct plan_member *all, size_t count, usec_t now)
 {
     bool gives_up = c->quorum.lapsed_at != 0 && now - c->quorum.lapsed_at > UNKNOWN_WAIT;
-    const struct vote_ring *r = &consensus_status(c->quorum.consensus)->ring;
+    const struct vote_ring *r = &consensus_status(c->votes.consensus)->ring;
 
     for (unsigned i = 0; i < r->voter_count; i++) {
         node_id id = r->voter[i].id;
@@ -149,20 +141,18 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
     }
     refusals_sweep(c, v, now);
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (!node_lacks_leases(n)) {
-            all[count++] = (struct plan_member){
-                .id = n->info.id,
-                .run = n->info.nonce,
-                .zone = hash_bytes(n->info.zone, strlen(n->info.zone)),
-                .state = node_state(c, n),
-                .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
-                .is_stopping = n->info.phase >= PHASE_DRAINING,
-                .serves = n->serving,
-            };
-        }
+        all[count++] = (struct plan_member){
+            .id = n->info.id,
+            .run = n->info.nonce,
+            .zone = hash_bytes(n->info.zone, strlen(n->info.zone)),
+            .state = node_state(c, n),
+            .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
+            .is_stopping = n->info.phase >= PHASE_DRAINING,
+            .serves = n->serving,
+        };
     }
     count = former_voters_add(c, all, count, now);
-    ok = consensus_set_members(c->quorum.consensus, (struct plan_members){ all, count },
+    ok = consensus_set_members(c->votes.consensus, (struct plan_members){ all, count },
                                v->ring_digest) == ERR_OK;
     free(all);
     c->quorum.members_next = now + MEMBERS_EVERY;
@@ -184,22 +174,7 @@ node_may_have_records(const void *arg, uint16_t index)
                                        node_state(a->c, n) == PLAN_ABSENT);
 }
 
-/* -- messages ---------------------------------------------------------------------------------- */
-
-static void
-message_send(void *arg, node_id to, const struct vote_message *m)
-{
-    struct membership *c = arg;
-    struct vote_message vote = *m;
-    struct gossip_message message = { .kind = GOSSIP_VOTE, .vote = &vote };
-    struct swim_member member;
-
-    if (swim_member_find(c->swim, to, &member) && member.info->addr.port != 0) {
-        vote.version = c->node ? store_version_at(c->node->store, c->quorum.now) : 0;
-        membership_packet_send(
-            c, &(struct swim_send){ .addr = member.info->addr, .message = &message, .count = 1 });
-    }
-}
+/* -- version clocks ---------------------------------------------------------------------------- */
 
 /* Follows the clock of an earlier message. The time of the call that received it may be older than
  * the message, which would make every clock seem ahead. */
@@ -218,28 +193,15 @@ clock_follow(struct membership *c, usec_t now)
 }
 
 void
-membership_quorum_received(struct membership *c, struct vote_voter from,
-                           const struct vote_message *m, usec_t now)
+membership_quorum_on_version(struct membership *c, uint64_t version, usec_t now)
 {
     struct membership_quorum *q = &c->quorum;
-    struct swim_member member;
 
-    if (!c->view->quorum.is_used || !swim_member_find(c->swim, from.id, &member)) {
-        return;
-    }
     clock_follow(c, now);
-    if (c->node && m->version > q->version && store_is_ahead(c->node->store, m->version, now)) {
-        q->version = m->version;
+    if (c->view->quorum.is_used && c->node && version > q->version &&
+        store_is_ahead(c->node->store, version, now)) {
+        q->version = version;
         q->version_at = now;
-    }
-    q->now = now;
-    consensus_receive(q->consensus, from, m, now);
-    /* Gossip can take seconds to reach the last node, and the next epoch waits for that. */
-    if (m->kind == VOTE_ASK && m->digest != 0 && m->digest != c->view->ring_digest &&
-        now >= c->differs_next && now - c->ring_changed_at > MEMBERSHIP_DIFFERS_EVERY &&
-        !c->view->minority) {
-        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
-        membership_call(c, &member.info->addr);
     }
 }
 
@@ -248,9 +210,7 @@ membership_quorum_received(struct membership *c, struct vote_voter from,
 void
 membership_quorum_doubt(struct membership *c)
 {
-    if (c->quorum.consensus) {
-        consensus_doubt(c->quorum.consensus);
-    }
+    consensus_doubt(c->votes.consensus);
 }
 
 static void
@@ -263,20 +223,21 @@ since_update(usec_t *since, bool holds, usec_t now)
 static void
 state_update(struct membership *c, struct view_quorum *state, usec_t now)
 {
-    const struct consensus_status *s = consensus_status(c->quorum.consensus);
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
     struct membership_quorum *q = &c->quorum;
-    bool is_needed = state->is_used && c->self.phase != PHASE_JOINING;
+    bool is_needed = state->is_used && state->has_leases && c->self.phase != PHASE_JOINING;
 
     state->is_agreed = s->is_agreed && s->is_verified;
     if (state->is_agreed || !s->is_verified || s->doubts != state->doubts) {
         memset(state->agreed, state->is_agreed ? 0xff : 0, sizeof state->agreed);
     }
+    state->is_waiting &= !state->is_agreed;
     if (s->is_settled) {
         memset(state->moved, 0, sizeof state->moved);
     }
     state->is_settled = s->is_settled;
     state->doubts = s->doubts;
-    state->ring = s->ring;
+    state->ring = state->has_leases ? s->ring : (struct vote_ring){ .generation = 0 };
     since_update(&q->lapsed_at, is_needed && now >= s->lease_until, now);
     since_update(&q->pending_at,
                  is_needed && (!state->is_agreed || q->lapsed_at != 0 || !c->agreed), now);
@@ -290,49 +251,76 @@ state_update(struct membership *c, struct view_quorum *state, usec_t now)
     }
 }
 
-static void
-features_read(struct view *v)
+static bool
+quorum_is_used(const struct view *v)
 {
-    v->quorum.has_leases = true;
-    v->quorum.is_used = false;
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        bool is_live = n->state < MEMBER_DEAD;
-
-        v->quorum.has_leases &= !node_lacks_leases(n) || (!is_live && !n->in_ring);
-        v->quorum.is_used |= is_live && (n->info.features & CLUSTER_QUORUM) != 0;
+        if (n->state < MEMBER_DEAD && (n->info.features & CLUSTER_QUORUM) != 0) {
+            return true;
+        }
     }
+    return false;
+}
+
+static bool
+self_is_settled(const struct membership *c)
+{
+    return c->self.phase != PHASE_JOINING && !c->misses_some && !c->ring_missed &&
+           !c->view->past_lost && !(c->was_away && c->unverified);
 }
 
 bool
 membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
 {
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
     struct membership_quorum *q = &c->quorum;
-    struct consensus_config config = { .self = { .id = c->self.id, .run = c->self.nonce },
-                                       .send = message_send,
-                                       .arg = c };
 
     v->quorum = c->view->quorum;
-    features_read(v);
-    if (v->quorum.is_used && !q->consensus) {
-        q->consensus = consensus_new(&config, now);
-    }
-    if (!q->consensus) {
-        return !v->quorum.is_used;
-    }
-    if (c->view->quorum.ring.generation == 0) { /* it has not followed the views so far */
-        memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned);
-    }
+    v->quorum.has_leases = !c->by_facts;
+    v->quorum.is_used = quorum_is_used(v);
     if (!members_tell(c, v, now)) {
         return false;
     }
-    if (view_quorum_follow(v, c->view)) {
-        consensus_doubt(q->consensus); /* a returning owner may still have to offer its records */
+    if (v->ring_digest != c->view->ring_digest) {
+        v->quorum.follows = s->follows == c->view->ring_digest && v->ring_digest == s->ring.digest;
+        if (v->quorum.follows && c->takes_over && !view_is_serving(c->view) && self_is_settled(c)) {
+            consensus_vouch(c->votes.consensus);
+        }
+    }
+    if (v->quorum.is_used && (!q->tracks || c->view->quorum.ring.generation == 0)) {
+        memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned); /* its past is unknown */
+        q->tracks = true;
+    }
+    if (q->tracks && view_quorum_follow(v, c->view)) {
+        consensus_doubt(c->votes.consensus); /* a returning owner may have to offer its records */
     }
     q->holds_ring = v->quorum.is_used && v->quorum.has_leases &&
                     view_quorum_awaits(v, node_may_have_records, &(struct absence){ c, v });
     q->pending_at = view_is_serving(c->view) ? q->pending_at : 0;
     state_update(c, &v->quorum, now);
     return true;
+}
+
+void
+membership_quorum_on_handover(struct membership *c, struct view *v)
+{
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
+
+    if (v->quorum.follows && s->is_verified && s->doubts == v->quorum.doubts) {
+        memset(v->quorum.agreed, 0xff, sizeof v->quorum.agreed);
+    }
+}
+
+bool
+membership_quorum_delays_takeover(struct membership *c, usec_t now)
+{
+    bool delays = c->view->quorum.is_used && c->view->quorum.has_leases &&
+                  !c->view->quorum.is_settled && now < c->agree_since + SETTLE_WAIT;
+
+    if (delays) {
+        membership_wake_by(c, now + SETTLE_EVERY);
+    }
+    return delays;
 }
 
 static bool
@@ -370,7 +358,7 @@ changes_note(struct membership *c)
     bool lacks_lease = state->lacks_lease && state->has_leases;
     struct membership_event *n;
 
-    if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.digest != 0 &&
+    if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.generation != 0 &&
         membership_note_add(c, MEMBERSHIP_EPOCH) != NULL) {
         q->noted_ring = state->ring;
     }
@@ -389,7 +377,7 @@ static void
 lease_publish(struct membership *c)
 {
     struct membership_quorum *q = &c->quorum;
-    const struct consensus_status *s = consensus_status(q->consensus);
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
 
     if (q->doubts != s->doubts && c->view->quorum.doubts == s->doubts) {
         q->doubts = s->doubts;
@@ -415,33 +403,31 @@ membership_quorum_announce(struct membership *c, usec_t now)
 }
 
 void
-membership_quorum_step(struct membership *c, usec_t now)
+membership_quorum_report(struct membership *c, struct consensus_report *report, usec_t now)
 {
     struct membership_quorum *q = &c->quorum;
     const struct view *v = c->view;
-    struct view_quorum state;
-    struct consensus_report report = {
-        .is_applied = q->seen >= v->ring_number,
-        .is_settled = c->self.phase != PHASE_JOINING && !c->misses_some && !c->ring_missed &&
-                      !v->past_lost && !(c->was_away && c->unverified),
-        .may_found = c->majority == MEMBERSHIP_MAJORITY_YES,
-    };
 
-    if (!q->consensus) {
-        return;
-    }
-    clock_follow(c, now);
     if (q->step != membership_clock_wall(c, 0)) { /* the machine may have been suspended */
         q->step = membership_clock_wall(c, 0);
-        consensus_drop_lease(q->consensus);
+        consensus_drop_lease(c->votes.consensus);
     }
-    if (v->quorum.is_used && !c->left) {
-        if (v->quorum.lacks_lease && now >= q->members_next) {
-            (void)members_tell(c, v, now); /* if out of memory, a later step retries */
-        }
-        q->now = now;
-        membership_wake_by(c, consensus_step(q->consensus, &report, now));
+    if (v->quorum.lacks_lease && now >= q->members_next) {
+        (void)members_tell(c, v, now); /* if out of memory, a later step retries */
     }
+    report->uses_leases = v->quorum.is_used;
+    report->applied = q->seen >= v->ring_number && !c->left ? c->view_ring_digest : 0;
+    report->is_settled = self_is_settled(c);
+    report->is_waiting = v->quorum.is_waiting;
+}
+
+void
+membership_quorum_step(struct membership *c, usec_t now)
+{
+    const struct view *v = c->view;
+    struct view_quorum state;
+
+    clock_follow(c, now);
     state = v->quorum;
     state_update(c, &state, now);
     if (state_is_same(&state, &v->quorum) || view_replace(c, &state)) {
@@ -456,13 +442,12 @@ membership_quorum_votes(const struct membership *c, node_id id)
     const struct view_quorum *state = &c->view->quorum;
 
     return !state->is_used || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
-           consensus_status(c->quorum.consensus)->has_lost_votes ||
+           consensus_status(c->votes.consensus)->has_lost_votes ||
            quorum_status_is_voter(c->view, id);
 }
 
 void
 membership_quorum_fini(struct membership *c)
 {
-    consensus_free(c->quorum.consensus);
     free(c->quorum.refusals.items);
 }

@@ -57,9 +57,8 @@ former_read(struct membership *c, struct slice saved_ring)
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        if (m.kind == GOSSIP_RING && m.op.stamp >= 0 && m.op.stamp <= RING_STAMP_MAX) {
-            (void)ring_entries_merge(c->former, &m.op);
-        } else if (m.kind == GOSSIP_DIGEST && m.digest > 0 && m.digest < (uint64_t)c->whole_at) {
+        if (!membership_rings_add(c, &c->former, &m) && m.kind == GOSSIP_DIGEST && m.digest > 0 &&
+            m.digest < (uint64_t)c->whole_at) {
             c->whole_at = (usec_t)m.digest;
         }
     }
@@ -74,10 +73,10 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
     c->whole_at = saved_ring.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
     c->sure_until = until;
     former_read(c, saved_ring);
-    if (ring_entries_find(c->former, c->self.id)) {
+    if (ring_entries_find(c->former.used, c->self.id)) {
         c->restore_until = now + RESTORE_WAIT;
         /* announced while it joins */
-        c->self.ring_digest = ring_entries_digest(c->former);
+        c->self.ring_digest = ring_entries_digest(c->former.used);
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
 }
@@ -86,7 +85,7 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
 static bool
 ring_entry_held(const struct ring_entry *op)
 {
-    return (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
+    return (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) && op->weight > 0;
 }
 
 /* Finds a node that makes the saved ring obsolete; returns false if there is none. Such a node
@@ -98,13 +97,13 @@ find_running_node(const struct membership *c, struct cluster_addr *ret)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_entry *was = ring_entries_find(c->former, m.info->id);
+        const struct ring_entry *was = ring_entries_find(c->former.used, m.info->id);
 
         if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) &&
             m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
             (!was || was->run == m.info->nonce ||
              (!ring_entry_held(was) && m.info->phase != PHASE_SYNCING) ||
-             (!is_known && m.info->ring_digest == c->digest))) {
+             (!is_known && (membership_is_voted(c) || m.info->ring_digest == c->digest)))) {
             *ret = m.info->addr;
             return true;
         }
@@ -119,8 +118,8 @@ all_are_back(const struct membership *c, bool *ret_same)
     struct swim_member m;
 
     *ret_same = true;
-    for (size_t i = 0; i < ring_entries_count(c->former); i++) {
-        const struct ring_entry *op = ring_entries_at(c->former, i);
+    for (size_t i = 0; i < ring_entries_count(c->former.used); i++) {
+        const struct ring_entry *op = ring_entries_at(c->former.used, i);
 
         if (!ring_entry_held(op) || op->node == c->self.id) {
             continue;
@@ -129,7 +128,7 @@ all_are_back(const struct membership *c, bool *ret_same)
             m.info->phase != PHASE_JOINING || m.info->nonce == op->run) {
             return false;
         }
-        *ret_same &= m.info->ring_digest == ring_entries_digest(c->former);
+        *ret_same &= m.info->ring_digest == ring_entries_digest(c->former.used);
     }
     return true;
 }
@@ -150,7 +149,7 @@ all_went_back(const struct membership *c)
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
-        const struct ring_entry *was = ring_entries_find(c->former, op->node);
+        const struct ring_entry *was = ring_entries_find(c->former.used, op->node);
 
         if (ring_entry_held(op) && op->node != c->self.id &&
             (!ring_entry_held(was) || !swim_member_find(c->swim, op->node, &m) ||
@@ -187,7 +186,7 @@ restore_ask(struct membership *c, const struct cluster_addr *peer, usec_t now)
 static bool
 has_company(const struct membership *c)
 {
-    return c->joined && ring_entries_count(c->former) == 0;
+    return c->joined && ring_entries_count(c->former.used) == 0;
 }
 
 void
@@ -206,7 +205,7 @@ static enum membership_restore
 former_look(struct membership *c, usec_t now)
 {
     struct cluster_addr peer;
-    const struct ring_entry *own = ring_entries_find(c->former, c->self.id);
+    const struct ring_entry *own = ring_entries_find(c->former.used, c->self.id);
     const struct ring_entry *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
 
@@ -221,7 +220,7 @@ former_look(struct membership *c, usec_t now)
         return MEMBERSHIP_RESTORE_NOT;
     }
     if (is && !membership_others_serve(c) &&
-        (!back || c->digest != ring_entries_digest(c->former))) {
+        (!back || c->digest != ring_entries_digest(c->former.used))) {
         return MEMBERSHIP_RESTORE_NOT; /* another node has given up waiting */
     }
     if (back && same && ring_entry_held(own)) {
@@ -230,12 +229,17 @@ former_look(struct membership *c, usec_t now)
     return back ? restore_wait(c, now) : MEMBERSHIP_RESTORE_WAIT;
 }
 
-/* Merges the saved ring into the current one. */
+/* Uses the saved ring if it is the later one, and tells the other nodes. */
 static void
 former_tell(struct membership *c, usec_t now)
 {
-    for (size_t i = 0; i < ring_entries_count(c->former); i++) {
-        membership_ring_learn(c, ring_entries_at(c->former, i), now);
+    struct swim_member m;
+
+    membership_rings_learn(c, &c->former, now);
+    for (size_t i = 1; !c->former_told && swim_member_at(c->swim, i, &m); i++) {
+        if (m.state == MEMBER_ALIVE && m.info->ring_digest != c->digest) {
+            membership_call(c, &m.info->addr);
+        }
     }
     c->former_told = true;
     membership_majority_step(c, now);
@@ -246,7 +250,7 @@ static enum membership_restore
 outage_look(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c),
-                            *was = ring_entries_find(c->former, c->self.id);
+                            *was = ring_entries_find(c->former.used, c->self.id);
     struct cluster_addr peer;
 
     if (membership_others_serve(c) && find_running_node(c, &peer)) {
@@ -262,7 +266,7 @@ outage_look(struct membership *c, usec_t now)
     if (now < c->restore_until) {
         return MEMBERSHIP_RESTORE_WAIT;
     }
-    return membership_entry_is_serving(own) && own->run == was->run ? MEMBERSHIP_RESTORE_ALL
+    return cluster_entry_is_serving(own) && own->run == was->run ? MEMBERSHIP_RESTORE_ALL
                                                                     : MEMBERSHIP_RESTORE_NOT;
 }
 
@@ -282,8 +286,9 @@ membership_restore_look(struct membership *c, usec_t now)
         result = now < c->shut_until    ? MEMBERSHIP_RESTORE_WAIT
                  : c->restore_until != 0 ? outage_look(c, now)
                                          : result;
-    } else if (result == MEMBERSHIP_RESTORE_ALL) {
+    } else if (result == MEMBERSHIP_RESTORE_ALL && !c->former_told) {
         former_tell(c, now);
+        c->restore_until = now;
     }
     if (result == MEMBERSHIP_RESTORE_WAIT) {
         membership_wake_by(c, now < c->restore_until ? c->restore_until : c->shut_until);

@@ -5,10 +5,8 @@
 /* For the profile "lan"; see membership_scale(). */
 #define FORGET_EVERY   USEC_PER_SEC       /* between checks for dead members to remove */
 #define FORGET_SPREAD  (4 * USEC_PER_SEC) /* random extra delay on all nodes but one */
-#define TELL_QUIET     (300 * USEC_PER_MSEC) /* without changes, before the digest is announced */
-#define TELL_EVERY     (2 * USEC_PER_SEC)
 #define TAKEN_FOR      (5 * USEC_PER_SEC) /* must exceed RESYNC_EVERY */
-#define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between checks for members with another ring */
+#define RESYNC_EVERY   (3 * USEC_PER_SEC) /* between checks for missed broadcasts */
 
 /* A node of the ring that is unknown to gossip. */
 struct absent {
@@ -26,16 +24,6 @@ membership_ring_announce(struct membership *c, usec_t now)
 }
 
 /* -- ring entries ------------------------------------------------------------------------------ */
-
-static void
-ring_spread(struct membership *c, const struct ring_entry *op)
-{
-    struct gossip_message m = { .kind = GOSSIP_RING, .op = *op };
-
-    if (swim_spread(c->swim, &m)) {
-        metric_add(c->metrics, M_MALLOC_FAILS, 1); /* push/pull will deliver it */
-    }
-}
 
 /* Reports a placement or replica count that differs from the settings. */
 static void
@@ -98,43 +86,39 @@ static bool
 ring_entry_is_noted(const struct ring_entry *was, const struct ring_entry *op)
 {
     if (op->kind == RING_ENTRY_REMOVED) {
-        return was->kind == RING_ENTRY_MEMBER;
+        return was->kind == RING_ENTRY_MEMBER && op->proposer != 0; /* 0: another ring lacks it */
     }
     return was->state != RING_LEAVING || op->state != RING_REPLACED;
 }
 
-/* Merges an entry, and gossips it if it is new. */
+/* Acts on a changed entry. settled: it is the only change since the last barrier and view. */
 static void
-ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
+entry_changed(struct membership *c, const struct ring_entry *before, const struct ring_entry *op,
+              bool settled, usec_t now)
 {
-    const struct ring_entry *old = ring_entries_find(c->ops, op->node);
-    struct ring_entry before = old ? *old : (struct ring_entry){ .client_port = 0 };
-    struct membership_event *n = NULL;
-    bool settled = membership_is_settled(c);
+    struct membership_event *n =
+        ring_entry_is_noted(before, op) ? membership_note_add(c, MEMBERSHIP_RING) : NULL;
 
-    if (!ring_entries_merge(c->ops, op)) {
-        return;
-    }
-    if (ring_entry_is_noted(&before, op)) {
-        n = membership_note_add(c, MEMBERSHIP_RING);
-    }
     if (n) {
         n->op = *op;
         n->from = op->proposer;
-        n->on = before.kind == RING_ENTRY_MEMBER && before.run == op->run;
+        n->on = before->kind == RING_ENTRY_MEMBER && before->run == op->run;
         n->info.id = op->node;
-        n->info.client_port = before.client_port;
-        memcpy(n->info.host, before.host, sizeof before.host);
+        n->info.client_port = before->client_port;
+        memcpy(n->info.host, before->host, sizeof before->host);
     }
-    c->digest = ring_entries_digest(c->ops);
+    if (before->kind == RING_ENTRY_MEMBER && op->kind == RING_ENTRY_REMOVED &&
+        before->state != RING_JOINING && op->proposer == c->self.id && op->node != c->self.id) {
+        metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
+    }
     c->ring_changed_at = now;
     c->takes_over = false;
-    membership_anti_entropy_on_entry(c, &before, op, now);
+    membership_anti_entropy_on_entry(c, before, op, now);
     /* With replicas = 1, only a leaving node hands its keys over. */
     if (c->self.phase == PHASE_UP &&
-        (ring_entry_ends_lost(&before, op) || ring_entry_rescales(c, &before, op) ||
-         (ring_entry_deposes(c, &before, op) &&
-          (membership_replicas(c) > 1 || before.state == RING_LEAVING)))) {
+        (ring_entry_ends_lost(before, op) || ring_entry_rescales(c, before, op) ||
+         (ring_entry_deposes(c, before, op) &&
+          (membership_replicas(c) > 1 || before->state == RING_LEAVING)))) {
         membership_agree_begin(c, now);
         c->takes_over = settled;
         c->agree_cause = op->node;
@@ -142,9 +126,103 @@ ring_take(struct membership *c, const struct ring_entry *op, usec_t now)
     }
     c->view_stale = true;
     c->members_moved = true;
-    ring_spread(c, op);
     if (op->kind == RING_ENTRY_PLACEMENT) {
         placement_check(c, op);
+    }
+}
+
+bool
+membership_ring_merge(struct membership *c, const struct ring_entry *op, usec_t now)
+{
+    const struct ring_entry *old = ring_entries_find(c->ops, op->node);
+    struct ring_entry before = old ? *old : (struct ring_entry){ .client_port = 0 };
+    bool settled = membership_is_settled(c);
+
+    if (!ring_entries_merge(c->ops, op)) {
+        metric_add(c->metrics, M_CLUSTER_REFUSED, !old && op->kind != RING_ENTRY_REMOVED);
+        return false;
+    }
+    c->digest = ring_entries_digest(c->ops);
+    entry_changed(c, &before, op, settled, now);
+    if (op->node == c->self.id) {
+        membership_self_on_entry(c, settled, now);
+    }
+    return true;
+}
+
+/* Walks through the entries that differ between two rings. */
+struct ring_diff {
+    const struct ring_entries *before, *after;
+    uint32_t                   i, k;
+    struct ring_entry          was, is; /* kind 0, or RING_ENTRY_REMOVED: that ring has none */
+};
+
+static bool
+ring_diff_next(struct ring_diff *d)
+{
+    while (d->i < ring_entries_count(d->before) || d->k < ring_entries_count(d->after)) {
+        const struct ring_entry *was =
+            d->i < ring_entries_count(d->before) ? ring_entries_at(d->before, d->i) : NULL;
+        const struct ring_entry *is =
+            d->k < ring_entries_count(d->after) ? ring_entries_at(d->after, d->k) : NULL;
+
+        if (was && is && was->node != is->node) {
+            *(was->node < is->node ? &is : &was) = NULL;
+        }
+        d->i += was != NULL;
+        d->k += is != NULL;
+        if (was && (is ? ring_entry_is_same(was, is) : was->kind != RING_ENTRY_MEMBER)) {
+            continue;
+        }
+        d->was = was ? *was : (struct ring_entry){ .client_port = 0 };
+        d->is = is ? *is : (struct ring_entry){ .kind = RING_ENTRY_REMOVED, .node = d->was.node };
+        return true;
+    }
+    return false;
+}
+
+void
+membership_ring_replace(struct membership *c, struct ring_entries *next, usec_t now)
+{
+    struct ring_entries *before = c->ops;
+    struct ring_diff d = { .before = before, .after = next }, counted = d;
+    bool was_settled = membership_is_settled(c), is_own = false, goes_back = false;
+    unsigned count = 0;
+
+    while (count < 2 && ring_diff_next(&counted)) {
+        count++;
+    }
+    c->ops = next;
+    c->digest = ring_entries_digest(next);
+    while (ring_diff_next(&d)) {
+        entry_changed(c, &d.was, &d.is, was_settled && count == 1, now);
+        is_own |= d.is.node == c->self.id;
+        goes_back |= d.was.kind != 0 && d.is.stamp <= d.was.stamp;
+    }
+    ring_entries_free(before);
+    if (is_own) {
+        membership_self_on_entry(c, was_settled && count == 1, now);
+    }
+    if (goes_back) {
+        /* The two rings have different histories: other nodes have served the same keys. */
+        membership_anti_entropy_request(c, true, now);
+    }
+    if (count > 0) {
+        /* Quorum keys wait until all nodes use the ring. */
+        usec_t at = was_settled && c->view->quorum.is_used ? now : c->view_soon;
+
+        c->view_next = at < c->view_next ? at : c->view_next;
+    }
+}
+
+/* Requests an entry that replaces the current one. */
+static void
+ring_request(struct membership *c, const struct ring_entry *op, usec_t now)
+{
+    if (c->by_facts) {
+        membership_facts_take(c, op, now);
+    } else {
+        membership_votes_request(c, op, now);
     }
 }
 
@@ -157,20 +235,7 @@ membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now)
     if (old && old->stamp >= op.stamp) {
         op.stamp = old->stamp + 1;
     }
-    ring_take(c, &op, now);
-}
-
-void
-membership_ring_learn(struct membership *c, const struct ring_entry *op, usec_t now)
-{
-    bool possible = op->stamp >= 0 && op->stamp <= RING_STAMP_MAX;
-
-    if (possible) {
-        ring_take(c, op, now);
-    }
-    if (!possible || (op->kind != RING_ENTRY_REMOVED && !ring_entries_find(c->ops, op->node))) {
-        metric_add(c->metrics, M_CLUSTER_REFUSED, 1); /* or there are too many members */
-    }
+    ring_request(c, &op, now);
 }
 
 /* -- failover ---------------------------------------------------------------------------------- */
@@ -183,11 +248,8 @@ membership_replicas(const struct membership *c)
     return op ? op->replicas : (unsigned)c->settings->cluster.replicas;
 }
 
-/*
- * Changes the ring state of an unresponsive node. Every node derives the identical entry, so no
- * coordination is needed. The stamp rises only slightly, so that an entry that the node itself
- * proposes in a majority wins.
- */
+/* Changes the ring state of an unresponsive node. Every node derives the identical entry. The stamp
+ * rises only slightly, so that an entry that the node itself requests meanwhile wins. */
 static void
 entry_conclude(struct membership *c, const struct ring_entry *was, enum ring_state state,
                usec_t now)
@@ -197,7 +259,7 @@ entry_conclude(struct membership *c, const struct ring_entry *was, enum ring_sta
     op.state = (uint8_t)state;
     op.stamp += MEMBERSHIP_VERDICT_STEP;
     op.proposer = op.node;
-    ring_take(c, &op, now);
+    ring_request(c, &op, now);
 }
 
 usec_t
@@ -225,7 +287,7 @@ restarted_step(struct membership *c, usec_t now)
         const struct ring_entry *op = ring_entries_find(c->ops, c->view->node[i].info.id);
         struct swim_member m;
 
-        if (c->view->node[i].place == RING_SYNCING_DISPUTED && membership_entry_is_serving(op) &&
+        if (c->view->node[i].place == RING_SYNCING_DISPUTED && cluster_entry_is_serving(op) &&
             swim_member_find(c->swim, op->node, &m) && m.info->nonce > op->run) {
             entry_conclude(c, op, RING_SYNCING, now);
         }
@@ -284,7 +346,7 @@ depose_step(struct membership *c, usec_t now)
             membership_wake_by(c, said + MEMBERSHIP_NEWS_FRESH);
             continue; /* its entry is newer than its death: it is coming back */
         }
-        if (membership_entry_is_serving(op) || membership_entry_is_disputed(op)) {
+        if (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) {
             entry_conclude(c, op, RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
@@ -346,9 +408,8 @@ membership_ring_gone(struct membership *c, node_id id, usec_t now)
     return m.state == MEMBER_DEAD || m.state == MEMBER_LEFT ? m.since : INT64_MAX;
 }
 
-/* True if this node has the lowest id of all live nodes. It removes dead nodes first. */
-static bool
-self_is_first(const struct membership *c)
+bool
+membership_self_is_lowest(const struct membership *c)
 {
     struct swim_member m;
 
@@ -368,17 +429,49 @@ membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t no
     membership_ring_propose(c, op, now);
 }
 
-void
-membership_ring_forget(struct membership *c, node_id id, usec_t now)
+/* Requests the change for a node that an operator has given up. Returns false if none is due. */
+static bool
+given_up_request(struct membership *c, node_id id, usec_t now)
 {
     const struct ring_entry *op = ring_entries_find(c->ops, id);
 
+    if (!op || op->kind != RING_ENTRY_MEMBER || membership_ring_gone(c, id, now) == INT64_MAX) {
+        return false;
+    }
     if (membership_replicas(c) < 2) {
         membership_ring_remove(c, id, membership_clock_wall(c, now), now);
-        metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     } else if (op->state != RING_REPLACED) {
         entry_conclude(c, op, RING_REPLACED, now);
+    } else {
+        return false;
     }
+    return true;
+}
+
+static void
+given_up_step(struct membership *c, usec_t now)
+{
+    node_id *id = c->given_up.items;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < c->given_up.count; i++) {
+        if (given_up_request(c, id[i], now)) {
+            id[kept++] = id[i];
+        }
+    }
+    c->given_up.count = kept;
+}
+
+err_t
+membership_ring_forget(struct membership *c, node_id id)
+{
+    node_id *added = membership_list_add(c, &c->given_up, sizeof *added);
+
+    if (!added) {
+        return ERR_NOMEM;
+    }
+    *added = id;
+    return ERR_OK;
 }
 
 /* Removes replaced nodes once re-replication is complete. Until then only the next ring assigns
@@ -396,7 +489,6 @@ lost_step(struct membership *c, usec_t now)
         if (op->kind == RING_ENTRY_MEMBER && op->state == RING_REPLACED &&
             membership_ring_gone(c, op->node, now) != INT64_MAX) {
             membership_ring_remove(c, op->node, 0, now);
-            metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
         }
     }
 }
@@ -418,7 +510,7 @@ forget_step(struct membership *c, usec_t now)
     }
     c->forget_next = now + membership_scale(c, FORGET_EVERY);
     membership_wake_by(c, c->forget_next);
-    after += self_is_first(c) ? 0 : c->forget_spread;
+    after += membership_self_is_lowest(c) ? 0 : c->forget_spread;
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
         usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
@@ -438,37 +530,11 @@ forget_step(struct membership *c, usec_t now)
 
         membership_ring_remove(c, id,
                                ring_entries_find(c->ops, id)->stamp + MEMBERSHIP_VERDICT_STEP, now);
-        metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     }
     free(gone.items);
 }
 
 /* -- ring reconciliation ----------------------------------------------------------------------- */
-
-/* Scales a duration with the cluster size, since gossip takes longer in a larger cluster. */
-static usec_t
-membership_timeout(const struct membership *c, usec_t lan, size_t members)
-{
-    return membership_scale(c, lan) * (usec_t)(1 + swim_alive(c->swim) / members);
-}
-
-/* Announces the ring digest once it is stable, since that costs a broadcast from every node. */
-static void
-tell_step(struct membership *c, usec_t now)
-{
-    usec_t at = c->ring_changed_at + membership_scale(c, TELL_QUIET);
-
-    if (c->self.ring_digest == c->digest || c->self.phase == PHASE_JOINING) {
-        return;
-    }
-    at = at < c->tell_next ? c->tell_next : at;
-    if (now < at) {
-        membership_wake_by(c, at);
-        return;
-    }
-    c->tell_next = now + membership_timeout(c, TELL_EVERY, 50);
-    membership_ring_announce(c, now);
-}
 
 void
 membership_ring_taken(struct membership *c, usec_t now)
@@ -476,12 +542,24 @@ membership_ring_taken(struct membership *c, usec_t now)
     c->taken_until = now + membership_scale(c, TAKEN_FOR);
 }
 
-/* Starts a push/pull with a random member that has had another ring for a while. During an id
- * conflict any member will do, to see if the conflict persists. */
+/* True if this node may have missed a broadcast of the member. */
+static bool
+member_may_be_ahead(const struct membership *c, const struct member_info *m, usec_t now)
+{
+    if (c->by_facts) {
+        return m->ring_digest != c->digest &&
+               now - c->ring_changed_at >= membership_timeout(c, RESYNC_EVERY, 100);
+    }
+    /* A join or drain waits for it. */
+    return c->self.phase != PHASE_UP && c->view->next_ring_id != c->view->ring_id &&
+           m->ready != c->view->next_ring_id;
+}
+
+/* Starts a push/pull with a random one of those members. During an id conflict any member will do,
+ * to see if the conflict persists. */
 static void
 resync_step(struct membership *c, usec_t now)
 {
-    usec_t patience = membership_timeout(c, RESYNC_EVERY, 100);
     bool taken = now < c->taken_until;
     struct cluster_addr chosen = { .port = 0 };
     uint64_t others = 0;
@@ -491,14 +569,11 @@ resync_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->resync_next);
         return;
     }
-    c->resync_next = now + patience;
+    c->resync_next = now + membership_timeout(c, RESYNC_EVERY, 100);
     membership_wake_by(c, c->resync_next);
-    if (!taken && now < c->ring_changed_at + patience) {
-        return;
-    }
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         if (m.state == MEMBER_ALIVE && m.info->phase != PHASE_JOINING &&
-            (taken || m.info->ring_digest != c->digest) && rng_below(&c->rng, ++others) == 0) {
+            (taken || member_may_be_ahead(c, m.info, now)) && rng_below(&c->rng, ++others) == 0) {
             chosen = m.info->addr;
         }
     }
@@ -512,11 +587,12 @@ resync_step(struct membership *c, usec_t now)
 void
 membership_ring_step(struct membership *c, usec_t now)
 {
+    given_up_step(c, now);
     restarted_step(c, now);
     depose_step(c, now);
     lost_step(c, now);
     forget_step(c, now);
-    tell_step(c, now);
+    membership_facts_step(c, now);
     resync_step(c, now);
 }
 

@@ -40,7 +40,7 @@ membership_others_serve(const struct membership *c)
         const struct ring_entry *op = ring_entries_at(c->ops, i);
         struct swim_member m;
 
-        if (membership_entry_is_serving(op) && op->node != c->self.id && op->weight > 0 &&
+        if (cluster_entry_is_serving(op) && op->node != c->self.id && op->weight > 0 &&
             swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD &&
             m.info->nonce <= op->run) {
             return true;
@@ -74,7 +74,7 @@ others_may_serve(struct membership *c, usec_t now)
     for (size_t i = 0; now < until && i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
 
-        if ((membership_entry_is_serving(op) || membership_entry_is_disputed(op)) &&
+        if ((cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) &&
             op->node != c->self.id && op->weight > 0) {
             membership_wake_by(c, until);
             return true;
@@ -128,6 +128,11 @@ membership_others_ready(const struct membership *c)
             return false;
         }
     }
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        if (n->serving && n->state == MEMBER_DEAD) {
+            return false; /* its failover is due, and may leave keys without an owner */
+        }
+    }
     return true;
 }
 
@@ -169,27 +174,68 @@ entry_make(const struct membership *c, enum ring_state state, usec_t now)
 }
 
 void
-membership_self_propose(struct membership *c, enum member_phase phase, enum ring_state state,
+membership_self_propose(struct membership *c, enum membership_change change, enum ring_state state,
                         usec_t now)
 {
-    c->self.phase = (uint8_t)phase;
-    membership_ring_propose(c, entry_make(c, state, now), now);
-    membership_agree_lead(c, now);
-    membership_ring_announce(c, now);
+    c->change = change;
+    c->change_to = state;
+    if (change == MEMBERSHIP_CHANGE_REMOVE) {
+        membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
+    } else {
+        membership_ring_propose(c, entry_make(c, state, now), now);
+    }
 }
 
-/* Starts a full resync: every record may be outdated or belong to another node. */
+/* Enters the phase that follows a change. A stop may have begun since the request. */
 static void
-entry_resync(struct membership *c, enum ring_state state, usec_t now)
+change_apply(struct membership *c, enum membership_change change, usec_t now)
 {
-    if (c->self.phase == PHASE_UP) {
-        membership_contact_lost(c, now);
+    bool is_stopping = c->self.phase == PHASE_DRAINING;
+
+    if (change == MEMBERSHIP_CHANGE_RESYNC && !is_stopping) {
+        if (c->self.phase == PHASE_UP) {
+            membership_contact_lost(c, now);
+        }
+        c->self.phase = PHASE_SYNCING;
+        c->misses_some = false;
+        membership_anti_entropy_request(c, false, now);
+        c->told_from = membership_self_entry(c)->stamp;
+    } else if (change == MEMBERSHIP_CHANGE_CATCH_UP) {
+        c->caught_up = c->copied;
+    } else if (change == MEMBERSHIP_CHANGE_SERVE || change == MEMBERSHIP_CHANGE_TAKE_OVER) {
+        c->defend_next = c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
+        c->self.phase = is_stopping ? PHASE_DRAINING : PHASE_UP;
     }
-    c->self.phase = PHASE_SYNCING;
-    c->misses_some = false;
-    membership_anti_entropy_request(c, false, now);
-    membership_self_propose(c, PHASE_SYNCING, state, now);
-    c->told_from = membership_self_entry(c) ? membership_self_entry(c)->stamp : now;
+    if (change == MEMBERSHIP_CHANGE_TAKE_OVER && !c->caught_up) {
+        membership_anti_entropy_request(c, true, now); /* it has missed updates meanwhile */
+    }
+    c->has_drained |= change == MEMBERSHIP_CHANGE_DRAINED;
+}
+
+void
+membership_self_on_entry(struct membership *c, bool settled, usec_t now)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+    enum membership_change change = c->change;
+
+    c->change = MEMBERSHIP_CHANGE_NONE;
+    if (!own || own->stamp < c->told_from) {
+        c->told_from = 0; /* a draft or series was discarded */
+    }
+    if (change == MEMBERSHIP_CHANGE_NONE ||
+        (change == MEMBERSHIP_CHANGE_REMOVE
+             ? own != NULL
+             : !own || own->state != c->change_to || own->run != c->self.nonce)) {
+        return;
+    }
+    change_apply(c, change, now);
+    membership_agree_lead(c, now);
+    /* A drain moves no key yet. Before a takeover, all nodes have confirmed the ring. */
+    c->takes_over =
+        settled && (change == MEMBERSHIP_CHANGE_GIVE_UP || change == MEMBERSHIP_CHANGE_TAKE_OVER);
+    if (change != MEMBERSHIP_CHANGE_REMOVE) {
+        membership_ring_announce(c, now);
+    }
 }
 
 /* True if this node may have the only copies of quorum keys. A joining node is not in the current
@@ -217,7 +263,13 @@ state_for_resync(const struct membership *c)
 static void
 entry_serve(struct membership *c, usec_t now)
 {
-    membership_self_propose(c, PHASE_UP, RING_UP, now);
+    membership_self_propose(c, MEMBERSHIP_CHANGE_SERVE, RING_UP, now);
+}
+
+static void
+entry_resync(struct membership *c, usec_t now)
+{
+    membership_self_propose(c, MEMBERSHIP_CHANGE_RESYNC, state_for_resync(c), now);
 }
 
 /* -- joining ----------------------------------------------------------------------------------- */
@@ -273,7 +325,7 @@ join_step(struct membership *c, usec_t now)
          membership_replicas(c) == 1 && !c->holds_records)) {
         entry_serve(c, now);
     } else {
-        entry_resync(c, state_for_resync(c), now);
+        entry_resync(c, now);
     }
 }
 
@@ -289,7 +341,7 @@ sync_step(struct membership *c, usec_t now)
     }
     if (!own || own->run != c->self.nonce ||
         (own->state != RING_JOINING && own->state != RING_SYNCING)) {
-        entry_resync(c, state_for_resync(c), now); /* other nodes changed its entry meanwhile */
+        entry_resync(c, now); /* other nodes changed its entry meanwhile */
     } else if (!membership_others_serve(c)) {
         if (self_is_first(c) && !others_may_serve(c, now)) {
             entry_serve(c, now);
@@ -299,13 +351,11 @@ sync_step(struct membership *c, usec_t now)
                (own->state == RING_JOINING &&
                 (c->majority != MEMBERSHIP_MAJORITY_YES || c->quorum.holds_ring))) {
         return;
-    } else if (c->caught_up) {
-        entry_serve(c, now);
-        c->takes_over = true; /* all nodes have just confirmed the ring before */
-    } else {
+    } else if (!c->caught_up) {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
-        c->caught_up = true;
-        membership_self_propose(c, PHASE_SYNCING, (enum ring_state)own->state, now);
+        membership_self_propose(c, MEMBERSHIP_CHANGE_CATCH_UP, (enum ring_state)own->state, now);
+    } else if (!membership_quorum_delays_takeover(c, now)) {
+        membership_self_propose(c, MEMBERSHIP_CHANGE_TAKE_OVER, RING_UP, now);
     }
 }
 
@@ -343,11 +393,10 @@ keep_step(struct membership *c, usec_t now)
     }
     if (c->self.weight > 0 && !serving && !entry_is_disputed(c, own, now) &&
         (!own || own->run <= c->self.nonce)) {
-        entry_resync(c, state_for_resync(c), now);
+        entry_resync(c, now);
     } else if (now < c->defend_next) {
         membership_wake_by(c, c->defend_next);
     } else {
-        c->defend_next = now + membership_scale(c, DEFEND_EVERY);
         entry_serve(c, now);
     }
 }

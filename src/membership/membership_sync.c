@@ -9,7 +9,7 @@
 static uint64_t
 members_digest(const struct membership *c)
 {
-    return swim_digest(c->swim) + membership_dead_digest(c);
+    return swim_digest(c->swim) + membership_dead_digest(c) + membership_votes_digest(c);
 }
 
 /* -- receiving --------------------------------------------------------------------------------- */
@@ -121,17 +121,34 @@ state_add(const struct gossip_message *m, struct buf *out)
 }
 
 static bool
-state_add_ring(const struct ring_entries *ops, struct buf *out)
+state_add_entries(const struct ring_entries *ops, enum gossip_kind kind, struct buf *out)
 {
-    struct gossip_message m;
-
     for (size_t i = 0; i < ring_entries_count(ops); i++) {
-        m = (struct gossip_message){ .kind = GOSSIP_RING, .op = *ring_entries_at(ops, i) };
+        struct gossip_message m = { .kind = kind, .op = *ring_entries_at(ops, i) };
+
         if (!state_add(&m, out)) {
             return false;
         }
     }
     return true;
+}
+
+/* Appends the entries in use, and the agreed ring that they are, or are a draft of. */
+static bool
+state_add_ring(const struct membership *c, const struct ring_entries *used, struct buf *out)
+{
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    struct vote_message vote = { .kind = VOTE_NEWS,
+                                 .ring = s->ring,
+                                 .number = c->votes.draft +
+                                           (ring_entries_digest(used) != c->digest) };
+
+    if (!state_add_entries(used, GOSSIP_RING, out)) {
+        return false;
+    }
+    return !membership_is_voted(c) ||
+           (state_add(&(struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote }, out) &&
+            (vote.number == 0 || state_add_entries(s->entries, GOSSIP_VOTED, out)));
 }
 
 static bool
@@ -150,7 +167,7 @@ state_add_all(struct membership *c, struct buf *out)
             return false;
         }
     }
-    return state_add_ring(c->ops, out);
+    return state_add_ring(c, c->ops, out);
 }
 
 /* Appends the header. */
@@ -179,7 +196,7 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
                                        .digest = (uint64_t)membership_clock_past(c, c->whole_at) };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
-    bool ok = ops && state_open(c, out) && state_add_ring(ops, out) &&
+    bool ok = ops && state_open(c, out) && state_add_ring(c, ops, out) &&
               (!c->degraded || state_add(&degraded, out));
 
     ring_entries_free(ops);

@@ -65,7 +65,7 @@ view_instruct(struct membership *c, struct view *v)
     bool serving = v->self != VIEW_NO_NODE && v->node[v->self].serving;
     bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (serving && view_gains(v));
 
-    v->waits = serving && (!c->agreed || c->self.phase == PHASE_JOINING);
+    v->waits = serving && (!c->agreed || c->self.phase < PHASE_UP);
     if (v->waits && c->takes_over) {
         view_take_over(v, c->view->before ? c->view->before : c->view);
     }

@@ -299,6 +299,7 @@ put_body(char *p, const struct gossip_message *m)
         }
         break;
     case GOSSIP_RING:
+    case GOSSIP_VOTED:
         p = put_op(p, &m->op);
         break;
     case GOSSIP_DIGEST:
@@ -446,6 +447,7 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         m->refused = m->kind == GOSSIP_SUSPECT && get(in, 1) != 0;
         break;
     case GOSSIP_RING:
+    case GOSSIP_VOTED:
         get_op(in, &m->op);
         break;
     case GOSSIP_DIGEST:
@@ -481,7 +483,8 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
             return GOSSIP_CODEC_MALFORMED;
         }
         r->rest = slice_from(in.rest, (size_t)len);
-        if (type < GOSSIP_PING || type > GOSSIP_VOTE) {
+        if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) && type != GOSSIP_VOTE &&
+            type != GOSSIP_VOTED) {
             continue;
         }
         in.rest.len = (size_t)len;

@@ -1,4 +1,5 @@
 #include "proto/vote_codec.h"
+#include "types/cluster.h"
 
 /* No voters stand for no ring. */
 static char *
@@ -8,6 +9,8 @@ put_vote_ring(char *p, const struct vote_ring *r)
         return put(p, 0, 1);
     }
     p = put(p, r->voter_count, 1);
+    p = put(p, r->peak, 4);
+    p = put(p, r->cluster, 8);
     p = put(p, r->generation, 8);
     p = put(p, r->founded, 8);
     p = put(p, r->epoch, 8);
@@ -30,12 +33,14 @@ get_vote_ring(struct input *in, struct vote_ring *ret)
         return;
     }
     ret->voter_count = (uint8_t)count;
+    ret->peak = (uint32_t)get(in, 4);
+    ret->cluster = get(in, 8);
     ret->generation = get(in, 8);
     ret->founded = get(in, 8);
     ret->epoch = get(in, 8);
     ret->digest = get(in, 8);
     in->bad |= ret->generation == 0 || ret->generation >= VOTE_NUMBER_MAX ||
-               ret->epoch >= VOTE_NUMBER_MAX;
+               ret->epoch >= VOTE_NUMBER_MAX || ret->peak > CLUSTER_MEMBERS_MAX;
     for (unsigned i = 0; i < count; i++) {
         ret->voter[i].id = get(in, 8);
         ret->voter[i].run = get(in, 8);
@@ -62,6 +67,7 @@ vote_codec_read(struct input *in, struct vote_message *ret)
     uint64_t kind = get(in, 1);
 
     ret->kind = kind < VOTE_KINDS ? (enum vote_kind)kind : VOTE_NEWS;
+    ret->changes = NULL;
     ret->flags = (uint8_t)get(in, 1);
     ret->number = get(in, 8);
     ret->digest = get(in, 8);

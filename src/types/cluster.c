@@ -104,7 +104,7 @@ info_size(const struct member_info *i)
 static size_t
 vote_ring_size(const struct vote_ring *r)
 {
-    return 1 + (r->generation == 0 ? 0 : 4 * 8 + (size_t)r->voter_count * 16);
+    return 1 + (r->generation == 0 ? 0 : 4 + 5 * 8 + (size_t)r->voter_count * 16);
 }
 
 size_t
@@ -128,6 +128,7 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_DEAD:
         return TLV + 8 + 8 + 8;
     case GOSSIP_RING:
+    case GOSSIP_VOTED:
         return TLV + 1 + 8 + 8 + 8 + 2 + 2 + 1 + 1 + 1 + 8 + 1 + strlen(m->op.host) + 1 +
                strlen(m->op.zone);
     case GOSSIP_DIGEST:

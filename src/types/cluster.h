@@ -58,11 +58,12 @@ enum cluster_gap {
 #define CLUSTER_OFFERS       2u
 /* it announces name and release; nodes of 0.1.0 relay this bit but drop those fields */
 #define CLUSTER_NAMED        4u
-#define CLUSTER_LEASES       8u  /* it takes part in cluster/consensus.h */
+/* 8u is retired */
 /* it notices short pauses of its process, so it may be declared dead within a second */
 #define CLUSTER_PAUSES       16u
 #define CLUSTER_QUORUM       32u /* it has keys at level quorum */
 #define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
+#define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
 
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {
@@ -114,8 +115,8 @@ const char *cluster_phase_text(unsigned phase);
 
 enum ring_placement { RING_NATIVE, RING_KETAMA_WEIGHTED, RING_KETAMA_OAT };
 
-/* The ring is a function of the set of its entries. Of two entries for the same node, or for the
- * placement, the greater (stamp, proposer) wins. */
+/* The ring is a function of the set of its entries: one for each node, and one for the placement.
+ * An entry replaces another of the same node if its (stamp, proposer) is greater. */
 enum ring_entry_kind {
     RING_ENTRY_MEMBER = 1, /* node is in the ring, with host, port, weight and zone */
     RING_ENTRY_REMOVED,    /* node is not in the ring */
@@ -150,6 +151,30 @@ struct ring_entry {
     char                 zone[CLUSTER_ZONE_MAX + 1];
 };
 
+/* True if the entry makes its node a primary. NULL is allowed. */
+static inline bool
+cluster_entry_is_serving(const struct ring_entry *op)
+{
+    return op && op->kind == RING_ENTRY_MEMBER &&
+           (op->state == RING_UP || op->state == RING_LEAVING);
+}
+
+/* True if the entry's node owns keys, and so counts for a majority. NULL is allowed. */
+static inline bool
+cluster_entry_votes(const struct ring_entry *op)
+{
+    return op && op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
+           op->state != RING_REPLACED;
+}
+
+#define RING_CHANGES_MAX 7u /* of one epoch; they fit a datagram beside any vote */
+
+/* The entries that turn one ring into the next, sorted by node. */
+struct ring_changes {
+    unsigned          count;
+    struct ring_entry at[RING_CHANGES_MAX];
+};
+
 /* -- gossip ------------------------------------------------------------------------------------ */
 
 /* SWIM: Das, Gupta, Motivala 2002; NACK and the buddy rule: Lifeguard, Dadgar et al. 2018. */
@@ -162,7 +187,8 @@ enum gossip_kind {
     GOSSIP_SUSPECT,  /* id, incarnation; from: the reporting node */
     GOSSIP_DEAD,     /* likewise; from == id: it left */
     GOSSIP_RING,     /* op */
-    GOSSIP_DIGEST,   /* digest, ring_digest: summary of the sender's state */
+    GOSSIP_DIGEST,   /* digest, ring_digest: summary of the sender's state; in a datagram, only
+                        of its agreed ring */
     GOSSIP_AGREE,    /* seq, ring_digest: ring barrier request */
     GOSSIP_AGREED,   /* seq, ring_digest: all threads of the sender have applied this ring */
     GOSSIP_KEYS,     /* stamp, digest of the sender's key ring: starts each encrypted datagram;
@@ -171,7 +197,10 @@ enum gossip_kind {
                         how long. Only in a full state */
     GOSSIP_CLOCK,    /* stamp: the sender's time of day; digest: its store_lead(); refused: it has
                         refused copies; id: the receiver if their clocks differ, else 0 */
-    GOSSIP_VOTE,     /* vote; only to nodes with CLUSTER_LEASES, one in a datagram */
+    /* 15 is retired */
+    GOSSIP_VOTE = 16, /* vote; one in a packet */
+    GOSSIP_VOTED,    /* op: in a datagram, one of the vote's changes; in a state, an entry of the
+                        agreed ring, if the GOSSIP_RING entries are a draft */
 };
 
 struct gossip_message {

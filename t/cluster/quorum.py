@@ -227,13 +227,13 @@ def shows(node, name, quorum, **wanted):
 
 def shown_with_two_nodes():
     """Unused, served, and both sides of a cut: only one has the deciding vote."""
+    epoch = "epoch N of generation N; voters: n0, n1"
     with Machines(2, http="127.0.0.1:0", node_id="n%d") as c:
-        shows(c.node(0), "without quorum keys", "unused", epoch=0, voting=[], lease=False,
-              in_sync="all", ring=["no epoch: no key has level quorum"])
+        shows(c.node(0), "without quorum keys", "unused", voting=["n0", "n1"], lease=False,
+              in_sync="all", ring=[epoch])
         for node in c.running():
             node.once(b"config set write_level=quorum\r\n")
         await_voters(c)
-        epoch = "epoch N of generation N; voters: n0, n1"
         shows(c.node(0), "with them", "served", voting=["n0", "n1"], lease=True, in_sync="all",
               majority=True, cluster_lease=1, cluster_voter=1, cluster_voters=2, ring=[epoch])
         ring = json.loads(c.node(0).ctl("ring", "--json")[1])

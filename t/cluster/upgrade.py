@@ -45,7 +45,7 @@ def rolling(disks=False, write_level="all", **settings):
                 upgrade(c, index)
             if write_level == "quorum" and index < 2:
                 tap.is_(c.node(0).ctl("ring")[1].splitlines()[4:],
-                        ["no epoch until all nodes are upgraded"], "leases wait for the last node")
+                        ["no epoch until all members can vote"], "leases wait for the last node")
         c.expect(values, "all keys are there")
         tap.is_(c.node(0).ctl("sync-status", "--wait", "30")[0], 0, "sync-status")
         c.quorum_is("served" if write_level == "quorum" else "unused")

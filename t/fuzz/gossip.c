@@ -48,6 +48,7 @@ check_message(const struct gossip_message *m)
         assert(m->id != 0 && m->from != 0);
         break;
     case GOSSIP_RING:
+    case GOSSIP_VOTED:
         assert(m->op.kind >= RING_ENTRY_MEMBER && m->op.kind <= RING_ENTRY_PLACEMENT);
         assert((m->op.node == 0) == (m->op.kind == RING_ENTRY_PLACEMENT));
         assert(m->op.state <= RING_REPLACED_DISPUTED);

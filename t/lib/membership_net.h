@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/rng.h"
 #include "membership/membership.h"
+#include "old_release.h"
 #include "proto/gossip_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -43,6 +44,7 @@ struct one {
     usec_t              wake;
     bool                compared; /* it had to compare its copies */
     bool                rejoined; /* it has copied its keys before it served them */
+    bool                is_old;   /* its next run acts as release 0.1.0 */
     bool                has_disk; /* it has its records in its next run, */
     struct buf          facts;    /* ... with these */
     usec_t              works_at; /* when its threads adopt the view */
@@ -64,7 +66,7 @@ static struct world {
     bool           cut[NODES][NODES]; /* nothing comes through */
     unsigned       states, whole_states; /* that were sent in push/pull */
     bool           refuses;           /* machines without a node refuse connections */
-    bool           no_facts;          /* datagrams with ring entries are lost */
+    enum gossip_kind lost;            /* datagrams with such a message are lost; 0: none */
     bool           deaf[NODES];       /* no datagram comes to it */
     int            keys[NODES];       /* nodes with different keys reject each other */
     struct flight *flights;           /* in the order of their time */
@@ -98,7 +100,7 @@ id_of(int i)
 }
 
 static inline bool
-has_facts(struct slice packet)
+has_message(struct slice packet, enum gossip_kind kind)
 {
     struct gossip_codec_reader r;
     struct gossip_message m;
@@ -106,7 +108,7 @@ has_facts(struct slice packet)
     cr_assert(
         eq(int, gossip_codec_open(&r, packet, gossip_codec_label("magpie")), GOSSIP_CODEC_OK));
     while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
-        if (m.kind == GOSSIP_RING) {
+        if (m.kind == kind) {
             return true;
         }
     }
@@ -119,7 +121,7 @@ fly(enum flight_kind kind, int from, int to, struct slice bytes)
     struct flight *f, **at = &world.flights;
 
     if (to < 0 || world.cut[from][to] || (kind == DATAGRAM && world.deaf[to]) ||
-        (kind == DATAGRAM && world.no_facts && has_facts(bytes))) {
+        (kind == DATAGRAM && world.lost != 0 && has_message(bytes, world.lost))) {
         return;
     }
     f = calloc(1, sizeof *f);
@@ -338,6 +340,9 @@ start(int i)
     config.seed = rng_next(&world.rng);
     n->control = membership_new(&config, world.now);
     cr_assert(n->control != NULL);
+    if (n->is_old) {
+        old_release_act(n->control, world.now);
+    }
     if (n->has_disk) {
         membership_has_data(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
     }
@@ -420,6 +425,16 @@ cluster(int count)
     for (int i = 0; i < count; i++) {
         world.node[i].compared = world.node[i].rejoined = false;
     }
+}
+
+/* The same with nodes of release 0.1.0. */
+static inline void
+cluster_of_old_nodes(int count)
+{
+    for (int i = 0; i < count; i++) {
+        world.node[i].is_old = true;
+    }
+    cluster(count);
 }
 
 /* The same, each key on two of them. */

@@ -91,6 +91,8 @@ move_is_one(struct transition m, unsigned workers)
     case MOVE_SWEEP:
     case MOVE_OFFER:
     case MOVE_VERDICT:
+    case MOVE_VOTE:
+    case MOVE_FOLLOW:
     case MOVE_TIMEOUT:
     case MOVE_EVICT:
     case MOVE_EXIT:
@@ -368,7 +370,8 @@ option(int argc, char **argv, const char *name, unsigned long otherwise)
 
 /*
  * --states N: state limit per scenario; --ways N: random walks per scenario; --scene N: only this
- * scenario; --rules 0: skip the mutants; --seed N: of the first walk.
+ * scenario; --rules 0: skip the mutants; --seed N: of the first walk; --facts 1: without voters,
+ * as during an upgrade, and without the mutants.
  */
 int
 main(int argc, char **argv)
@@ -379,6 +382,7 @@ main(int argc, char **argv)
     uint64_t seed = option(argc, argv, "--seed", 1);
     bool good = true;
 
+    model.facts = option(argc, argv, "--facts", 0) != 0;
     for (unsigned i = 0; i < SCENES; i++) {
         if (only != SCENES && only != i) {
             continue;
@@ -386,7 +390,7 @@ main(int argc, char **argv)
         good = (states == 0 || look(&scenes[i], states, true, 32)) && good;
         good = (ways == 0 || random_walk(&scenes[i], ways, seed, true)) && good;
     }
-    if (only == SCENES && option(argc, argv, "--rules", 1)) {
+    if (only == SCENES && !model.facts && option(argc, argv, "--rules", 1)) {
         good = look_without() && good;
     }
     return good ? 0 : 1;

@@ -15,7 +15,7 @@
 #define RANKS_MAX 512
 
 enum group { STAMPS, INCARNATIONS = STAMPS + MODEL_NODES + 1, VIEWS = INCARNATIONS + MODEL_NODES,
-             ROUNDS = VIEWS + MODEL_NODES };
+             ROUNDS = VIEWS + MODEL_NODES, EPOCHS = ROUNDS + MODEL_NODES };
 
 struct paper {
     uint16_t word[WORDS_MAX];
@@ -122,16 +122,31 @@ put_view(struct paper *p, int i, const struct view *v)
 }
 
 static void
+put_entry(struct paper *p, const struct ring_entry *op)
+{
+    put_rank(p, STAMPS + (unsigned)(op->node == 0 ? MODEL_NODES : op->node - MODEL_ID),
+             (uint64_t)op->stamp);
+    put(p, op->node << 8 | (uint64_t)op->kind << 4 | op->state);
+    put(p, op->proposer << 8 | op->run);
+}
+
+static void
+put_ring(struct paper *p, uint64_t epoch, const struct ring_entries *entries)
+{
+    put_rank(p, EPOCHS, epoch);
+    for (size_t k = 0; k < ring_entries_count(entries); k++) {
+        put_entry(p, ring_entries_at(entries, k));
+    }
+}
+
+static void
 put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
-    for (size_t k = 0; k < ring_entries_count(c->ops); k++) {
-        const struct ring_entry *op = ring_entries_at(c->ops, k);
-
-        put_rank(p, STAMPS + (unsigned)(op->node == 0 ? MODEL_NODES : op->node - MODEL_ID),
-                 (uint64_t)op->stamp);
-        put(p, op->node << 8 | (uint64_t)op->kind << 4 | op->state);
-        put(p, op->proposer << 8 | op->run);
+    put_ring(p, c->votes.ring.epoch, c->ops);
+    for (unsigned k = 0; k < c->votes.request.count; k++) {
+        put_entry(p, &c->votes.request.at[k]);
     }
+    put(p, (uint64_t)c->votes.request.count << 8 | c->change);
     put(p, (uint64_t)c->joined | (uint64_t)c->leaving << 1 | (uint64_t)c->ring_missed << 2 |
                (uint64_t)c->leaves_for_good << 3 | (uint64_t)c->left << 4 |
                (uint64_t)c->majority << 5 | (uint64_t)c->copied << 7 |
@@ -218,6 +233,7 @@ world_hash(const struct world *w)
             put_digest(&p, w->agreed[i][j]);
         }
     }
+    put_ring(&p, w->voters.status.ring.epoch, w->voters.status.entries);
     put_ranks(&p);
     put(&p, (uint64_t)w->left.writes << 12 | (uint64_t)w->left.kills << 9 |
                 (uint64_t)w->left.starts << 6 | (uint64_t)w->left.burials << 3 | w->left.rests);
@@ -388,6 +404,8 @@ transition_print(struct transition m, FILE *out)
         [MOVE_OFFER] = { " offers or revives its unverified records" },
         [MOVE_VERDICT] = { " gets the verdict DROP" },
         [MOVE_PONG] = { " answers the poll of ", "" },
+        [MOVE_VOTE] = { "'s request is decided" },
+        [MOVE_FOLLOW] = { " learns of the latest ring" },
         [MOVE_TIMEOUT] = { "'s poll times out" },
         [MOVE_EVICT] = { " evicts its record" },
         [MOVE_KILL] = { " crashes" },

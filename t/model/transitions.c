@@ -7,21 +7,35 @@
 
 /* -- gossip ------------------------------------------------------------------------------------ */
 
+/* membership_write_state(): writes a node's ring, and returns the number of messages. */
+static size_t
+ring_write(const struct node *n, struct vote_message *vote, struct gossip_message *m)
+{
+    size_t count = 0;
+
+    for (; count < ring_entries_count(n->control.ops); count++) {
+        m[count] = (struct gossip_message){ .kind = GOSSIP_RING,
+                                            .op = *ring_entries_at(n->control.ops, count) };
+    }
+    if (membership_is_voted(&n->control)) {
+        *vote = consensus_news(&n->consensus);
+        m[count++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = vote };
+    }
+    return count;
+}
+
 static bool
 do_talk(struct world *w, int i, int j)
 {
     const struct node *from = w->node[i], *was = w->node[j];
-    struct gossip_message m[MODEL_NODES + 1];
+    struct gossip_message m[MODEL_NODES + 2];
+    struct vote_message vote;
     struct swim swim = was->swim;
-    size_t count = ring_entries_count(from->control.ops);
+    size_t count = ring_write(from, &vote, m);
     bool news = swim_model_gossip(&from->swim, &swim);
 
     if (!news && from->control.digest == was->control.digest && was->control.joined) {
         return false;
-    }
-    for (size_t k = 0; k < count; k++) {
-        m[k] = (struct gossip_message){ .kind = GOSSIP_RING,
-                                        .op = *ring_entries_at(from->control.ops, k) };
     }
     world_own(w, j)->swim = swim;
     node_hear(w, j, i, true, m, count);
@@ -33,7 +47,7 @@ static bool
 do_ask(struct world *w, int i, int j)
 {
     const struct membership *c = &w->node[i]->control;
-    const struct ring_entry *cause = ring_entries_find(c->ops, c->agree_cause);
+    const struct ring_entry *cause = model.facts ? ring_entries_find(c->ops, c->agree_cause) : NULL;
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
     const struct membership *theirs = &w->node[j]->control;
@@ -51,6 +65,9 @@ do_ask(struct world *w, int i, int j)
     }
     if (cause) {
         m[1].op = *cause;
+    } else if (theirs->joined) {
+        consensus_learn(&world_own(w, j)->consensus, &c->votes.ring, c->ops, 0);
+        node_control(w, j);
     }
     node_hear(w, j, i, false, m, cause ? 2 : 1);
     return true;
@@ -80,6 +97,41 @@ do_pong(struct world *w, int i, int j)
         return false;
     }
     node_hear(w, j, i, false, &(struct gossip_message){ .kind = GOSSIP_ACK }, 1);
+    return true;
+}
+
+/* -- voters ------------------------------------------------------------------------------------ */
+
+/* The voters decide the request of node i. Mutant RULE_COPY: a failover is merely disputed. */
+static bool
+do_vote(struct world *w, int i)
+{
+    const struct membership *c = &w->node[i]->control;
+    struct ring_changes changes = c->votes.request;
+
+    if (changes.count == 0 || c->digest != w->voters.status.ring.digest) {
+        return false;
+    }
+    for (struct ring_entry *op = changes.at; op < changes.at + changes.count; op++) {
+        if (model.without == RULE_COPY && op->node != c->self.id && op->state == RING_SYNCING) {
+            op->state = RING_SYNCING_DISPUTED;
+        }
+    }
+    consensus_model_decide(&w->voters, &changes);
+    return true;
+}
+
+static bool
+do_follow(struct world *w, int i)
+{
+    if (!w->node[i]->control.joined && w->node[i]->control.self.phase == PHASE_JOINING) {
+        return false; /* the voters do not know of it */
+    }
+    if (w->node[i]->consensus.status.ring.epoch == w->voters.status.ring.epoch) {
+        return false;
+    }
+    world_own(w, i)->consensus = w->voters;
+    node_control(w, i);
     return true;
 }
 
@@ -211,6 +263,10 @@ transition_apply(struct world *w, struct transition m)
         return n->runs && worker_verdict(w, m.i);
     case MOVE_PONG:
         return both && do_pong(w, m.i, m.j);
+    case MOVE_VOTE:
+        return n->runs && do_vote(w, m.i);
+    case MOVE_FOLLOW:
+        return n->runs && do_follow(w, m.i);
     case MOVE_TIMEOUT:
         return n->runs && do_timeout(w, m.i);
     case MOVE_WRITE:

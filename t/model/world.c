@@ -4,6 +4,7 @@
  * Each call behaves as if all regular timers were due, but no timeout had expired.
  */
 #include "world.h"
+#include "old_release.h"
 #include "proto/gossip_codec.h"
 #include "settings/settings.h"
 #include <assert.h>
@@ -130,6 +131,11 @@ world_time(const struct world *w)
             latest = stamp > latest ? stamp : latest;
         }
     }
+    for (size_t k = 0; k < ring_entries_count(w->voters.status.entries); k++) {
+        usec_t stamp = ring_entries_at(w->voters.status.entries, k)->stamp;
+
+        latest = stamp > latest ? stamp : latest;
+    }
     return latest + 1000;
 }
 
@@ -142,7 +148,7 @@ control_due(struct membership *c, usec_t now)
     c->resync_next = c->forget_next = c->differs_next = c->poll_next = LATER;
     c->agree_next = 0;
     c->rest_open = 0; /* a stopping node decides by what it has heard so far */
-    c->agree_since = c->poll_since = now;
+    c->agree_since = c->poll_since = c->votes.request_at = now;
 }
 
 /* Applies the output of a membership call. */
@@ -180,17 +186,6 @@ control_break(struct membership *c)
         c->agreed = true;
         c->view_stale = true;
     }
-}
-
-/* Mutant RULE_COPY: treats being declared dead as merely disputed. */
-static struct gossip_message
-message_break(const struct membership *c, struct gossip_message m)
-{
-    if (model.without == RULE_COPY && m.kind == GOSSIP_RING && m.op.node == c->self.id &&
-        m.op.state == RING_SYNCING && m.op.run == c->self.nonce) {
-        m.op.state = RING_SYNCING_DISPUTED;
-    }
-    return m;
 }
 
 /* applied_view_update(): true if records sent under an older ring are still in flight. */
@@ -273,9 +268,7 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
     usec_t now = world_time(w);
 
     for (size_t k = 0; k < count; k++) {
-        struct gossip_message one = message_break(&n->control, m[k]);
-
-        len += gossip_codec_write(&one, bytes + len, sizeof bytes - len);
+        len += gossip_codec_write(&m[k], bytes + len, sizeof bytes - len);
     }
     control_due(&n->control, now);
     control_break(&n->control);
@@ -316,7 +309,13 @@ node_start(struct world *w, int i, bool alone)
     snprintf(config.self.host, sizeof config.self.host, "n%d", i);
     c = membership_new(&config, MODEL_START);
     assert(c);
+    if (model.facts) {
+        old_release_act(c, MODEL_START);
+    }
     n->control = *c;
+    n->consensus = *c->votes.consensus;
+    n->control.votes.consensus = &n->consensus;
+    consensus_free(c->votes.consensus);
     n->swim = *c->swim;
     n->control.swim = &n->swim;
     n->control.join_until = LATER;
@@ -338,6 +337,9 @@ node_start(struct world *w, int i, bool alone)
     n->record = n->told = n->drop = n->purged = n->learned = n->missed = 0;
     n->missed_live = false;
     node_control(w, i);
+    if (alone) {
+        w->voters = n->consensus;
+    }
 }
 
 /* Ends the process. Its records in flight may still arrive. */
@@ -356,7 +358,8 @@ node_end(struct node *n)
         sight_use(&n->lives[k], NULL);
     }
     ring_entries_free(c->ops);
-    ring_entries_free(c->former);
+    membership_rings_fini(&c->former);
+    membership_rings_fini(&c->rings);
     buf_free(&c->bytes);
     struct membership_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
                                         &c->note, &c->message, &c->info, &c->polled,
@@ -400,10 +403,11 @@ node_copy(const struct node *was)
     c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
     c->neighbours = ids_copy(c, &was->control.neighbours, c->neighbours.count);
     c->polled = ids_copy(c, &was->control.polled, c->polled.count);
-    c->former = ring_entries_new(); /* no modelled node restarts with records */
-    c->ops = ring_entries_new();
-    for (size_t i = 0; i < ring_entries_count(was->control.ops); i++) {
-        (void)ring_entries_merge(c->ops, ring_entries_at(was->control.ops, i));
+    c->votes.consensus = &n->consensus;
+    c->ops = ring_entries_copy(was->control.ops, NULL);
+    /* No modelled node restarts with records. */
+    if (!c->ops || !membership_rings_init(&c->former) || !membership_rings_init(&c->rings)) {
+        abort();
     }
     n->made->users++;
     for (unsigned k = 0; k < model.workers; k++) {
@@ -495,9 +499,13 @@ struct world *
 world_new(unsigned nodes, unsigned first, unsigned second, unsigned third)
 {
     struct world *w = calloc(1, sizeof *w);
+    struct consensus *first_voters;
 
     assert(w);
     settings_init();
+    first_voters = consensus_new(NULL, 0);
+    w->voters = *first_voters;
+    consensus_free(first_voters);
     for (int i = 0; i < MODEL_NODES; i++) {
         (void)world_own(w, i);
     }

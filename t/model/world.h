@@ -5,6 +5,7 @@
  * key. Worlds share nodes copy-on-write.
  */
 #pragma once
+#include "consensus_model.h"
 #include "membership/membership_impl.h"
 #include "swim_model.h"
 #include <stdio.h>
@@ -48,6 +49,7 @@ struct node {
     uint8_t       run;
     struct membership control; /* owns its lists */
     struct swim   swim;
+    struct consensus consensus;
     struct sight *made;              /* the newest view */
     struct sight *lives[WORKERS_MAX]; /* each worker's current view */
     struct track  track[WORKERS_MAX][MODEL_NODES];
@@ -80,6 +82,7 @@ struct budget {
 
 struct world {
     struct node       *node[MODEL_NODES];
+    struct consensus   voters;   /* the latest ring */
     uint64_t           agreed[MODEL_NODES][MODEL_NODES]; /* digest of an AGREED in flight */
     struct budget      left;
     uint8_t            version;  /* the latest version written */
@@ -114,6 +117,7 @@ enum rule {
 struct model {
     unsigned    workers;
     bool        all;     /* write_level all; else one */
+    bool        facts;   /* the nodes act as release 0.1.0, without voters */
     bool        gaps;    /* a primary may have missed writes: only the final state is checked */
     bool        merges;  /* no node ends, so the latest write wins even if it is evicted */
     enum rule   without;
@@ -126,6 +130,7 @@ enum move_kind {
     /* Spontaneous transitions. */
     MOVE_TALK, MOVE_ASK, MOVE_AGREED, MOVE_ADOPT, MOVE_SWEEP, MOVE_EFFECT, MOVE_GIVE_UP, MOVE_PULL,
     MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP, MOVE_OFFER, MOVE_VERDICT, MOVE_PONG,
+    MOVE_VOTE, MOVE_FOLLOW,
     /* Transitions limited by the budget. */
     MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT, MOVE_EVICT,
     MOVES

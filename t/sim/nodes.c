@@ -15,10 +15,10 @@
  * A flush_all that replies OK while a live node is declared dead is counted, but is no failure.
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
- *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum] [--plant WORD] [--plan] [--trace]
- *              [--watch KEY] [--shrink | --hunt | --failover | --planted [--page FILE]]
+ *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--plant WORD] [--plan]
+ *              [--trace] [--watch KEY] [--shrink | --hunt | --failover | --planted [--page FILE]]
  *
- * --quorum changes the plan for the checks of exactness.h.
+ * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
  * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
@@ -165,6 +165,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
 
             one.cuts = strstr(line, " --cuts") != NULL;
             one.quorum = strstr(line, " --quorum") != NULL;
+            one.upgrade = strstr(line, " --upgrade") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
         }
@@ -199,6 +200,7 @@ run_check(const struct run_options *w)
 
         one.cuts = seed % 3 == 0;
         one.quorum = seed % 5 == 0;
+        one.upgrade = seed % 7 == 0;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
@@ -265,9 +267,10 @@ option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
-                                         "--failover" };
+                                         "--failover", "--upgrade" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
-                            &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover };
+                            &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
+                            &w->upgrade };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

@@ -109,7 +109,7 @@ def views(c):
     tap.ok(ranges and ranges[0]["first"] == 0 and ranges[-1]["last"] == 4095 and
            all(a["last"] + 1 == b["first"] for a, b in zip(ranges, ranges[1:])),
            "its ranges are the whole ring", ranges[:3])
-    tap.is_(ctl("ring")[1].splitlines()[4:], [b"no epoch: no key has level quorum"],
+    tap.is_([line.split()[0] for line in ctl("ring")[1].splitlines()[4:]], [b"epoch"],
             "ring is a table and a line")
     where = parsed(ctl("where", "some:key", "--json"), "where --json")
     holders = [h["client"] for h in where.get("holders", [])]

@@ -258,11 +258,7 @@ epoch_print(struct slice cluster)
     unsigned long long generation = stat_query_number(cluster, "generation");
     const char *before = "; voters: ";
 
-    if (slice_is(keys, "unused")) {
-        puts("no epoch: no key has level quorum");
-    } else if (slice_is(keys, "mixed")) {
-        puts("no epoch until all nodes are upgraded");
-    } else if (generation > 0) {
+    if (generation > 0) {
         printf("epoch %llu of generation %llu",
                (unsigned long long)stat_query_number(cluster, "epoch"), generation);
         for (; voter_next(&rest, &id, &name); before = ", ") {
@@ -270,10 +266,12 @@ epoch_print(struct slice cluster)
         }
         putchar('\n');
     } else if (keys.len > 0) {
-        puts("no epoch yet");
+        puts("no epoch until all members can vote");
     }
     if (slice_is(keys, "waiting")) {
-        puts("quorum keys wait for the next epoch");
+        puts("quorum keys wait until all nodes use this epoch");
+    } else if (slice_is(keys, "unused") && slice_is(stat_rows_find(cluster, "majority"), "no")) {
+        puts("no majority here: no node joins or is replaced");
     } else if (!slice_is(keys, "refused")) {
         return;
     } else if (slice_is(stat_rows_find(cluster, "majority"), "no")) {
@@ -281,7 +279,7 @@ epoch_print(struct slice cluster)
     } else if (!slice_is(orphaned, "0.0000")) {
         puts("some quorum keys are refused: only dead nodes have them");
     } else if (slice_is(stat_rows_find(cluster, "epoch_pending"), "yes")) {
-        puts("some quorum keys are refused until the next epoch");
+        puts("some quorum keys are refused until all nodes use this epoch");
     } else {
         puts("some quorum keys are refused: too few of their replicas are alive");
     }

@@ -266,6 +266,23 @@ quorum_log(const struct view *v, const struct membership_event *n)
     }
 }
 
+static void
+votes_log(const struct membership_event *n)
+{
+    if (n->kind == MEMBERSHIP_STALLED) {
+        log_line(LOG_LEVEL_WARNING, "cluster: the voters are alive but do not answer; check for a "
+                 "firewall that drops UDP");
+    } else if (n->kind == MEMBERSHIP_MERGED) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster; this node joins it "
+                 "with its records");
+    } else if (n->on) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: not all members can vote; gossip changes the ring, as "
+                 "in release 0.1.0");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: all members can vote; the voters decide the ring");
+    }
+}
+
 void
 cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
@@ -300,6 +317,11 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_NO_LEASE:
     case MEMBERSHIP_ORPHANED:
         quorum_log(membership_view(c), n);
+        return;
+    case MEMBERSHIP_FACTS:
+    case MEMBERSHIP_STALLED:
+    case MEMBERSHIP_MERGED:
+        votes_log(n);
         return;
     case MEMBERSHIP_OUTAGE:
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "

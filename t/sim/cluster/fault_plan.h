@@ -71,6 +71,7 @@ struct plan {
     bool forgets;           /* dead nodes are removed from the ring after a few seconds */
     bool loud;              /* peer_error=error */
     bool fixed;             /* no gossip: static membership */
+    bool upgrades;          /* some processes lack voters, as release 0.1.0 does */
     usec_t until;           /* clients stop sending at this time */
     /* Set by plan_draw_cuts(). */
     bool cuts;              /* the plan has network partitions */

@@ -21,6 +21,10 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (w->quorum) {
         plan_make_exact(p, seed);
     }
+    p->upgrades = w->upgrade && !w->quorum;
+    if (p->upgrades && p->level == WRITE_LEVEL_QUORUM) {
+        p->level = WRITE_LEVEL_ALL; /* quorum needs voters */
+    }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
             (w->skip >> i & 1) != 0 || (w->fixed && p->fault[i].kind >= FAULT_LEAVE);
@@ -53,6 +57,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->fixed, " --fixed")
     WORD(w->cuts, " --cuts")
     WORD(w->quorum, " --quorum")
+    WORD(w->upgrade, " --upgrade")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {
         WORD(w->skip >> i & 1, "%s%u", (w->skip & ((1u << i) - 1)) ? "," : " --skip ", i)

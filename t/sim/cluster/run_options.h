@@ -15,6 +15,7 @@ struct run_options {
     bool plan, trace, fixed, quiet;
     bool cuts; /* plan_draw_cuts() */
     bool quorum; /* plan_make_exact() */
+    bool upgrade; /* plan.upgrades */
 };
 
 void run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p);

@@ -5,6 +5,7 @@
 #include "membership/gossip_crypto.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
+#include "old_release.h"
 #include "node/core/reply_writer.h"
 #include "node/node_setup.h"
 #include "node/peer/link.h"
@@ -390,7 +391,6 @@ host_adopt(struct host *h, struct view *v)
 static void
 host_take_note(struct host *h, const struct membership_event *n)
 {
-    h->notes[n->kind % 16]++;
     switch (n->kind) {
     case MEMBERSHIP_MEMBER:
         sim_trace(h->world, "node %u: member %u, change %d", h->index, site_of(&n->info.addr),
@@ -411,6 +411,15 @@ host_take_note(struct host *h, const struct membership_event *n)
         sim_trace(h->world, "node %u: epoch %" PRIu64 ".%" PRIu64, h->index,
                   membership_view(h->control)->quorum.ring.generation,
                   membership_view(h->control)->quorum.ring.epoch);
+        break;
+    case MEMBERSHIP_FACTS:
+        sim_trace(h->world, "node %u: uses facts: %d", h->index, n->on);
+        break;
+    case MEMBERSHIP_STALLED:
+        sim_trace(h->world, "node %u: gives up the votes", h->index);
+        break;
+    case MEMBERSHIP_MERGED:
+        sim_trace(h->world, "node %u: joins another cluster", h->index);
         break;
     case MEMBERSHIP_NO_LEASE:
         sim_trace(h->world, "node %u: lacks a lease: %d", h->index, n->on);
@@ -692,6 +701,10 @@ host_start_control(struct host *h)
     snprintf(config.self.host, sizeof config.self.host, "10.0.0.%u", h->index + 1);
     h->control = membership_new(&config, host_now(h));
     sim_need(h->control);
+    if (h->may_be_old && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0) {
+        sim_trace(h->world, "node %u: acts as release 0.1.0", h->index);
+        old_release_act(h->control, host_now(h));
+    }
     if (h->disk.until > 0) {
         membership_has_data(h->control, h->disk.until, slice_of(former->ptr, former->len),
                             host_now(h));

@@ -74,6 +74,7 @@ struct host {
     usec_t offset;
     double drift;    /* clock drift, as a fraction */
     usec_t slowness; /* largest delay of a loop iteration */
+    bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
     bool has_disk;     /* it keeps its records across restarts */
     struct disk disk;
     struct keyring keys; /* its keyring file; count 0: no encryption */
@@ -103,7 +104,6 @@ struct host {
     unsigned packet_count;
     uint64_t ring_digest; /* of the newest view */
     uint64_t view_number;
-    uint64_t notes[16]; /* membership events, by kind */
 };
 
 void host_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned index,

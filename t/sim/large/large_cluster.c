@@ -468,9 +468,25 @@ info_release(void *arg, const struct member_info *info)
     (void)info;
 }
 
-/* Gives it the members. */
+/* Returns the agreed ring for those entries, in which the lowest ids vote. */
+static struct vote_ring
+ring_make(const struct large_cluster *c, unsigned running)
+{
+    const struct membership *m = c->node[0].control;
+    struct vote_ring r = { .peak = running, .generation = 1, .epoch = 1, .digest = m->digest };
+
+    for (; r.voter_count < VOTERS_MAX && r.voter_count < running; r.voter_count++) {
+        const struct ring_entry *op = ring_entries_at(m->ops, 1u + r.voter_count);
+
+        r.voter[r.voter_count] = (struct vote_voter){ .id = op->node, .run = op->run };
+    }
+    return r;
+}
+
+/* Gives it the members and the agreed ring. */
 static void
-node_introduce(struct large_cluster *c, struct membership *m, const struct swim_event *state)
+node_introduce(struct large_cluster *c, struct membership *m, const struct swim_event *state,
+               const struct vote_ring *ring)
 {
     struct swim_config config = m->swim->config;
     struct swim_out out;
@@ -485,7 +501,9 @@ node_introduce(struct large_cluster *c, struct membership *m, const struct swim_
     view_free(m->view);
     m->view = NULL;
     need(membership_view_init(m) ? m : NULL);
-    m->view_stale = c->at_quorum; /* the next view starts the consensus */
+    m->view_stale = true; /* the next view tells the consensus of the members */
+    consensus_learn(m->votes.consensus, ring, m->ops, c->now);
+    m->votes.ring = *ring;
 }
 
 void
@@ -516,7 +534,9 @@ large_cluster_init(struct large_cluster *c, unsigned count, unsigned running, ui
         node_place(c, c->node[i].control, running);
     }
     for (unsigned i = 0; i < running; i++) {
-        node_introduce(c, c->node[i].control, &state);
+        struct vote_ring ring = ring_make(c, running);
+
+        node_introduce(c, c->node[i].control, &state, &ring);
         node_wake(c, i);
     }
     free(alive);

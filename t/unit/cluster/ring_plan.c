@@ -30,6 +30,23 @@ members_of(const char *states, const char *zones)
     return (struct plan_members){ member, count };
 }
 
+/* The caller frees the result with ring_entries_free(). */
+static struct ring_entries *
+entries_of(struct plan_members all)
+{
+    struct ring_entries *entries = ring_entries_new();
+
+    for (size_t i = 0; i < all.count; i++) {
+        struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
+                                 .node = all.at[i].id,
+                                 .weight = 1,
+                                 .state = all.at[i].is_placed ? RING_UP : RING_JOINING };
+
+        cr_assert(ring_entries_merge(entries, &op));
+    }
+    return entries;
+}
+
 /* A digit for each voter. */
 static struct vote_ring
 ring_of(const char *voters)
@@ -61,13 +78,34 @@ Test(ring_plan, next_voters_are_running_spread_over_zones_and_stable)
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         struct vote_ring before = ring_of(row[i].before), after = ring_of(row[i].after);
         struct plan_members all = members_of(row[i].states, row[i].zones);
-        struct vote_ring next = ring_plan_next(&before, all, 99);
-        struct vote_ring again = ring_plan_next(&next, all, 99);
+        struct ring_entries *entries = entries_of(all);
+        struct vote_ring next = ring_plan_next(&before, all, entries);
+        struct vote_ring again = ring_plan_next(&next, all, entries);
 
         cr_expect(ring_plan_has_same_voters(&next, &after), "%s", row[i].why);
         cr_expect(ring_plan_has_same_voters(&again, &after), "%s: twice", row[i].why);
-        cr_expect(next.epoch == 8 && next.digest == 99);
+        cr_expect(next.epoch == 8 && next.digest == ring_entries_digest(entries));
+        cr_expect(eq(u32, next.peak, (uint32_t)all.count));
+        ring_entries_free(entries);
     }
+}
+
+Test(ring_plan, owners_change_only_in_an_epoch_without_other_changes)
+{
+    struct ring_entries *entries = entries_of(members_of("lll--", NULL));
+    struct ring_entry join = { .kind = RING_ENTRY_MEMBER, .node = 4, .stamp = 1 };
+    struct ring_entry removal = { .kind = RING_ENTRY_REMOVED, .node = 2, .stamp = 1 };
+    struct ring_entry failover = { .kind = RING_ENTRY_MEMBER, .node = 1, .stamp = 1,
+                                   .state = RING_SYNCING };
+    struct ring_changes next = { .count = 0 };
+
+    ring_plan_request(&next, entries, &join);
+    ring_plan_request(&next, entries, &removal);
+    cr_expect(eq(uint, next.count, 2));
+    ring_plan_request(&next, entries, &failover);
+    ring_plan_request(&next, entries, &join);
+    cr_expect(next.count == 1 && next.at[0].node == 1, "the failover comes first");
+    ring_entries_free(entries);
 }
 
 Test(ring_plan, any_two_majorities_share_a_voter)
@@ -100,18 +138,20 @@ Test(ring_plan, votes_are_lost_only_with_processes_known_to_have_ended)
     }
 }
 
-Test(ring_plan, later_generation_then_older_series_then_higher_epoch_stays)
+Test(ring_plan, larger_then_older_cluster_then_later_generation_then_older_series_stays)
 {
     static const struct vote_ring rising[] = {
         { .generation = 0 },
+        { .cluster = 3, .generation = 8, .founded = 9, .epoch = 90 },
         { .generation = 1, .founded = 9, .epoch = 50 },
         { .generation = 1, .founded = 5, .epoch = 1 },
         { .generation = 1, .founded = 5, .epoch = 2 },
         { .generation = 2, .founded = 20, .epoch = 1 },
+        { .peak = 2, .cluster = 30, .generation = 1, .founded = 30, .epoch = 1 },
     };
 
-    for (int a = 0; a < 5; a++) {
-        for (int b = 0; b < 5; b++) {
+    for (int a = 0; a < 7; a++) {
+        for (int b = 0; b < 7; b++) {
             cr_expect(eq(int, ring_plan_order(&rising[a], &rising[b]), (a > b) - (a < b)));
         }
     }

@@ -259,9 +259,9 @@ Test(membership, refused_links)
 static void
 pass_until_deposed(void)
 {
-    world.deaf[0] = true;
+    world.lost = GOSSIP_AGREED;
     pass(20 * MSEC);
-    world.deaf[0] = false;
+    world.lost = 0;
 }
 
 Test(membership, takeover_waits_for_ack_of_a_stopping_primary)
@@ -324,7 +324,7 @@ Test(membership, barrier_does_not_wait_for_a_restarted_node)
     cluster_with_copies(3);
     stop(1);
     start(1);
-    world.deaf[0] = true; /* so that waiting for every node would take long */
+    world.lost = GOSSIP_AGREED; /* so that a barrier would take long */
     seeds(1, 0, 1);
     for (int i = 0; i < 100; i++) {
         pass(MSEC / 10);

@@ -164,7 +164,7 @@ Test(membership_dead, entry_of_unknown_member_is_removed_too)
     for (int i = 0; i < 3; i++) {
         set(i, "auto_forget", "60s");
     }
-    cluster(3);
+    cluster_of_old_nodes(3);
     struct membership_out out;
     struct gossip_message m = { .kind = GOSSIP_RING };
     struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),

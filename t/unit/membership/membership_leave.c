@@ -646,6 +646,7 @@ Test(membership_leave, drain_outranks_the_doubts_of_an_old_minority)
     struct membership_out out;
     struct ring_entry doubt;
 
+    world.node[1].is_old = true;
     cluster_with_copies(3);
     doubt = *membership_self_entry(world.node[0].control);
     doubt.state = RING_SYNCING_DISPUTED;
@@ -653,7 +654,7 @@ Test(membership_leave, drain_outranks_the_doubts_of_an_old_minority)
     world.node[1].copies_late = true;
     membership_leave(world.node[0].control, true, world.now, &out);
     obey(0, &out);
-    membership_ring_learn(world.node[0].control, &doubt, world.now);
+    membership_facts_take(world.node[0].control, &doubt, world.now);
     pass(SEC);
     cr_expect(eq(int, own_entry(0), RING_LEAVING));
 }

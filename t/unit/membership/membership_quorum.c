@@ -63,7 +63,6 @@ Test(membership_quorum, nothing_is_sent_until_a_member_has_quorum_keys)
     pass(10 * SEC);
     idle = world.node[1].packets;
     cr_expect(lt(uint, idle, 60), "probes and their answers");
-    cr_expect(eq(u64, state_of_node(1)->ring.generation, 0));
     set(2, "write_level", "quorum");
     world.node[2].wake = world.now;
     pass(250 * MSEC);
@@ -140,8 +139,8 @@ Test(membership_quorum, change_pauses_only_the_keys_of_that_node)
     for (unsigned g = 0; g < CLUSTER_PARTITIONS; g++) {
         agreed += view_quorum_has(state_of_node(0)->agreed, g);
     }
-    cr_expect(agreed > CLUSTER_PARTITIONS * 4 / 10 && agreed < CLUSTER_PARTITIONS * 6 / 10,
-              "the node had half of the keys: %u", agreed);
+    cr_expect(agreed > CLUSTER_PARTITIONS * 8 / 10 && agreed < CLUSTER_PARTITIONS * 9 / 10,
+              "the node was the primary of a sixth: %u", agreed);
     pass(SEC);
     cr_expect(is_ready(0));
 }
@@ -369,11 +368,18 @@ news_send(struct vote_ring ring)
 
 Test(membership_quorum, ring_with_unknown_voters_is_replaced)
 {
+    struct vote_ring ring;
+
     quorum_cluster(3, "3");
-    news_send((struct vote_ring){ VOTE_NUMBER_MAX - 1, 1, 1, 1, 1, { { 7, 7 } } });
+    ring = state_of_node(0)->ring;
+    ring.voter_count = 1;
+    ring.voter[0] = (struct vote_voter){ 7, 7 };
+    ring.generation = VOTE_NUMBER_MAX - 1;
+    news_send(ring);
     pass(5 * SEC);
     expect_all_ready();
-    news_send((struct vote_ring){ 5, 1, 1, 1, 1, { { 7, 7 } } });
+    ring.generation = 5;
+    news_send(ring);
     pass(5 * SEC);
     cr_assert(state_of_node(2)->lacks_lease);
     pass(30 * SEC);

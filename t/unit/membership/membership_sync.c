@@ -109,7 +109,7 @@ Test(membership_sync, outdated_node_receives_missing_state)
 {
     struct buf b = { 0 };
 
-    cluster(3);
+    cluster_of_old_nodes(3);
     pass(20 * SEC);
     whisper(1, 70);
     cr_expect(eq(sz, said_by(0, true, 1, &b).len, DIGEST_LEN));
@@ -127,7 +127,7 @@ Test(membership_sync, node_with_newer_state_syncs_again)
     for (int both = 0; both < 2; both++) {
         struct buf b = { 0 };
 
-        cluster(3);
+        cluster_of_old_nodes(3);
         pass(20 * SEC);
         whisper(0, 70);
         if (both) {

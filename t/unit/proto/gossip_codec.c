@@ -48,8 +48,9 @@ static const struct vote_message vote_full = {
     .digest = UINT64_MAX - 1,
     .accepted = 17,
     .version = UINT64_MAX - 2,
-    .ring = { 1, 2, 3, 4, 5, { { 1, 9 }, { 2, 8 }, { 3, 7 }, { 4, 6 }, { UINT64_MAX, 5 } } },
-    .value = { VOTE_NUMBER_MAX - 1, UINT64_MAX, VOTE_NUMBER_MAX - 1, 0, 1, { { 7, 0 } } },
+    .ring = { 6, 7, 1, 2, 3, 4, 5, { { 1, 9 }, { 2, 8 }, { 3, 7 }, { 4, 6 }, { UINT64_MAX, 5 } } },
+    .value = { CLUSTER_MEMBERS_MAX, UINT64_MAX, VOTE_NUMBER_MAX - 1, UINT64_MAX,
+               VOTE_NUMBER_MAX - 1, 0, 1, { { 7, 0 } } },
 };
 
 /* One of every kind, with all that it can hold, and some with as little. */
@@ -90,7 +91,7 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
                 .host = "10.0.0.1",
                 .zone = "z" },
     };
-    m[n++] = (struct gossip_message){ .kind = GOSSIP_RING,
+    m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTED,
                                       .op = { .kind = RING_ENTRY_REMOVED, .node = 4 } };
     m[n++] = (struct gossip_message){
         .kind = GOSSIP_RING,
@@ -415,7 +416,7 @@ Test(gossip_codec, unknown_messages_are_skipped)
         size_t n = gossip_codec_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
-        packet_tlv(&p, GOSSIP_VOTE + 1, body, 40);
+        packet_tlv(&p, i % 2 ? GOSSIP_VOTED + 1 : GOSSIP_CLOCK + 1, body, 40);
     }
     cr_assert(
         eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
@@ -564,10 +565,11 @@ Test(gossip_codec, invalid_votes_are_malformed)
         const char         *why;
     } row[] = {
         { { .number = VOTE_NUMBER_MAX }, "the next ballot would overflow" },
-        { { .ring = { VOTE_NUMBER_MAX, 0, 0, 0, 1, { { 1, 1 } } } }, "so would the generation" },
-        { { .value = { 1, 0, VOTE_NUMBER_MAX, 0, 1, { { 1, 1 } } } }, "and the epoch" },
-        { { .ring = { 1, 0, 1, 0, 2, { { 1, 1 }, { 1, 2 } } } }, "one node would vote twice" },
-        { { .ring = { 1, 0, 1, 0, 1, { { 0, 1 } } } }, "0 is no node" },
+        { { .ring = { 1, 1, VOTE_NUMBER_MAX, 0, 0, 0, 1, { { 1, 1 } } } }, "and the generation" },
+        { { .value = { 1, 1, 1, 0, VOTE_NUMBER_MAX, 0, 1, { { 1, 1 } } } }, "and the epoch" },
+        { { .ring = { UINT32_MAX, 1, 1, 0, 1, 0, 1, { { 1, 1 } } } }, "no cluster is so large" },
+        { { .ring = { 1, 1, 1, 0, 1, 0, 2, { { 1, 1 }, { 1, 2 } } } }, "a node would vote twice" },
+        { { .ring = { 1, 1, 1, 0, 1, 0, 1, { { 0, 1 } } } }, "0 is no node" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {

@@ -1,0 +1,191 @@
+/*
+ * membership_facts.c - gossips ring entries one by one, as release 0.1.0 does.
+ *
+ * That release has no voters. While such a node is alive or in the ring, every node merges single
+ * entries ("facts") by their stamps instead of following an agreed ring. So does a node with a
+ * saved ring of that release. Once all members can vote and have had the same entries for a while,
+ * those become the first ring of a new series.
+ *
+ * That release also runs, slowly, where a firewall drops UDP. Votes do not. A node whose requests
+ * get no decision therefore acts as that release for a while, unless quorum keys need the voters.
+ *
+ * Nothing else needs this file, or the code that tests by_facts.
+ */
+#include "membership/membership_impl.h"
+
+/* For the profile "lan"; see membership_scale(). */
+#define TELL_QUIET  (300 * USEC_PER_MSEC) /* without changes, before the digest is announced */
+#define TELL_EVERY  (2 * USEC_PER_SEC)
+#define VOTE_QUIET  (3 * USEC_PER_SEC)  /* without changes, before the voters take over */
+#define VOTE_LATEST (30 * USEC_PER_SEC) /* the same if a member still has other entries */
+
+/* See membership_scale_up(). */
+#define STALL_MAX   (5 * USEC_PER_SEC)   /* of a request, while the voters are alive */
+#define STALL_RETRY (600 * USEC_PER_SEC) /* then it tries the votes again */
+
+void
+membership_facts_take(struct membership *c, const struct ring_entry *op, usec_t now)
+{
+    if (membership_ring_merge(c, op, now) &&
+        swim_spread(c->swim, &(struct gossip_message){ .kind = GOSSIP_RING, .op = *op })) {
+        metric_add(c->metrics, M_MALLOC_FAILS, 1); /* push/pull will deliver it */
+    }
+}
+
+/* -- the choice between facts and votes -------------------------------------------------------- */
+
+static bool
+member_needs_facts(const struct membership *c, const struct swim_member *m)
+{
+    const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
+
+    return (m->info->features & CLUSTER_VOTES) == 0 && m->info->addr.port != 0 &&
+           (m->state < MEMBER_DEAD || (op && op->kind == RING_ENTRY_MEMBER));
+}
+
+static bool
+facts_are_needed(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+        if (member_needs_facts(c, &m)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+facts_use(struct membership *c, bool on)
+{
+    struct membership_event *n = membership_note_add(c, MEMBERSHIP_FACTS);
+
+    if (n) {
+        n->on = on;
+    }
+    c->view_stale = true;
+    c->by_facts = on;
+    c->votes.request.count = 0;
+    c->votes.draft = 0;
+    c->votes.stalled_at = 0;
+    c->votes.ring = (struct vote_ring){ .generation = 0 }; /* so it follows the next one */
+}
+
+void
+membership_facts_on_member(struct membership *c, const struct swim_member *m)
+{
+    if (!c->by_facts && member_needs_facts(c, m)) {
+        facts_use(c, true);
+    }
+}
+
+/* True if an agreed ring ends the use of facts. That of a smaller cluster does not. */
+static bool
+ring_ends_facts(const struct membership *c, const struct vote_ring *r)
+{
+    return ring_plan_order(r, &consensus_status(c->votes.consensus)->ring) >= 0 &&
+           r->peak >= ring_plan_size(c->ops) && !facts_are_needed(c);
+}
+
+bool
+membership_facts_heard(struct membership *c, const struct membership_rings *heard, bool is_whole,
+                       usec_t now)
+{
+    const struct vote_ring *r = &heard->vote.ring;
+
+    if (!c->by_facts && r->generation == 0 && (is_whole || !membership_is_voted(c)) &&
+        ring_plan_size(heard->used) > consensus_status(c->votes.consensus)->ring.peak) {
+        facts_use(c, true);
+    } else if (c->by_facts && is_whole && r->generation != 0 && ring_ends_facts(c, r)) {
+        facts_use(c, false);
+    }
+    for (size_t i = 0; c->by_facts && i < ring_entries_count(heard->used); i++) {
+        membership_facts_take(c, ring_entries_at(heard->used, i), now);
+    }
+    return c->by_facts;
+}
+
+bool
+membership_facts_may_end(const struct membership *c)
+{
+    return !c->by_facts || !facts_are_needed(c);
+}
+
+/* -- steps ------------------------------------------------------------------------------------- */
+
+/* Announces the ring digest once it is stable, since that costs a broadcast from every node. */
+static void
+tell_step(struct membership *c, usec_t now)
+{
+    usec_t at = c->ring_changed_at + membership_scale(c, TELL_QUIET);
+
+    if (c->self.ring_digest == c->digest || c->self.phase == PHASE_JOINING) {
+        return;
+    }
+    at = at < c->tell_next ? c->tell_next : at;
+    if (now < at) {
+        membership_wake_by(c, at);
+        return;
+    }
+    c->tell_next = now + membership_timeout(c, TELL_EVERY, 50);
+    membership_ring_announce(c, now);
+}
+
+/* True if all live members have announced this node's entries. */
+static bool
+facts_are_shared(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (m.state < MEMBER_DEAD && m.info->ring_digest != c->digest) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Gives up the votes if they do not get through, and takes them up again later. */
+static void
+stall_step(struct membership *c, usec_t now)
+{
+    bool is_used = c->view->quorum.is_used;
+    bool gives_up = !c->by_facts && !is_used && c->votes.stalled_at != 0 &&
+                    now - c->votes.stalled_at > membership_scale_up(c, STALL_MAX);
+    struct swim_member m;
+
+    if (!gives_up && (c->votes_again == 0 || (now < c->votes_again && !is_used))) {
+        return;
+    }
+    c->votes_again = gives_up ? now + STALL_RETRY : 0;
+    c->self.features ^= CLUSTER_VOTES;
+    membership_announce(c, now);
+    if (gives_up) {
+        (void)membership_note_add(c, MEMBERSHIP_STALLED);
+        facts_use(c, true);
+    }
+    for (size_t i = 1; gives_up && swim_member_at(c->swim, i, &m); i++) {
+        if (m.state == MEMBER_ALIVE) {
+            membership_call(c, &m.info->addr);
+        }
+    }
+}
+
+void
+membership_facts_step(struct membership *c, usec_t now)
+{
+    usec_t quiet = now - c->ring_changed_at;
+
+    stall_step(c, now);
+    if (!c->by_facts) {
+        return;
+    }
+    tell_step(c, now);
+    if (quiet >= membership_scale(c, VOTE_QUIET) && c->self.phase == PHASE_UP && !c->view_stale &&
+        membership_majority_decides(c, now) && membership_self_is_lowest(c) &&
+        !facts_are_needed(c) && (facts_are_shared(c) || quiet >= VOTE_LATEST) &&
+        membership_votes_found(c, NULL, now)) {
+        facts_use(c, false);
+    }
+}

@@ -1,0 +1,277 @@
+/*
+ * membership_votes.c - keeps this node on the ring that the voters decide (cluster/consensus.h).
+ *
+ * A change of an entry is a request to the voters. It takes effect with the ring that contains it.
+ * Any change of the ring drops the open requests; the steps that made them decide anew.
+ *
+ * A node that is cut off from the voters applies its requests to a draft: a copy of the last agreed
+ * ring that only such nodes use. The higher draft replaces the lower one as a whole. Every draft is
+ * discarded when the voters are back, unless it has become the first ring of a new series.
+ */
+#include "base/hash.h"
+#include "membership/membership_impl.h"
+#include "node/core/node.h"
+#include "store/store_replication.h"
+
+#define REQUEST_LASTS (200 * USEC_PER_MSEC) /* then the steps have to repeat it */
+#define DRAFT_WAIT    (100 * USEC_PER_MSEC) /* for the voters, which may be alive after all */
+
+static const struct consensus_status *
+status_of(const struct membership *c)
+{
+    return consensus_status(c->votes.consensus);
+}
+
+/* -- messages ---------------------------------------------------------------------------------- */
+
+/* Writes a vote and its changes. Returns the number of messages. */
+static size_t
+messages_make(const struct vote_message *vote, struct gossip_message ret[MEMBERSHIP_VOTE_MAX])
+{
+    size_t count = 0;
+
+    ret[count++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = vote };
+    for (unsigned i = 0; vote->changes && i < vote->changes->count; i++) {
+        ret[count++] = (struct gossip_message){ .kind = GOSSIP_VOTED, .op = vote->changes->at[i] };
+    }
+    return count;
+}
+
+static void
+message_send(void *arg, node_id to, const struct vote_message *m)
+{
+    struct membership *c = arg;
+    struct vote_message vote = *m;
+    struct gossip_message message[MEMBERSHIP_VOTE_MAX];
+    struct swim_member member;
+
+    if (swim_member_find(c->swim, to, &member) && member.info->addr.port != 0) {
+        vote.version = c->node ? store_version_at(c->node->store, c->votes.now) : 0;
+        membership_packet_send(c, &(struct swim_send){ .addr = member.info->addr,
+                                                       .message = message,
+                                                       .count = messages_make(&vote, message) });
+    }
+}
+
+static void
+ring_fetch(void *arg, node_id from)
+{
+    struct membership *c = arg;
+
+    membership_fetch(c, from, c->votes.now);
+}
+
+size_t
+membership_votes_news(const struct membership *c, struct vote_message *vote,
+                      struct gossip_message ret[MEMBERSHIP_VOTE_MAX])
+{
+    *vote = consensus_news(c->votes.consensus);
+    return messages_make(vote, ret);
+}
+
+uint64_t
+membership_votes_digest(const struct membership *c)
+{
+    const struct vote_ring *r = &status_of(c)->ring;
+    uint64_t part[4] = { r->founded, r->epoch, c->votes.draft, c->digest };
+
+    return membership_is_voted(c) ? hash_bytes(part, sizeof part) | 1 : 0;
+}
+
+/* -- the ring in use --------------------------------------------------------------------------- */
+
+static bool
+self_is_cut_off(const struct membership *c)
+{
+    return c->majority == MEMBERSHIP_MAJORITY_NO || !status_of(c)->has_majority;
+}
+
+/* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
+static void
+ring_use(struct membership *c, const struct ring_entries *entries,
+         const struct ring_changes *changes, uint64_t draft, usec_t now)
+{
+    struct ring_entries *copy = ring_entries_copy(entries, changes);
+
+    if (!copy) {
+        metric_add(c->metrics, M_MALLOC_FAILS, 1);
+        membership_wake_by(c, now + USEC_PER_SEC);
+        return;
+    }
+    if (c->votes.ring.generation != 0 && c->votes.ring.cluster != status_of(c)->ring.cluster) {
+        (void)membership_note_add(c, MEMBERSHIP_MERGED);
+    }
+    c->votes.ring = status_of(c)->ring;
+    c->votes.draft = draft;
+    c->votes.stalled_at = 0;
+    if (ring_entries_digest(copy) != c->digest) {
+        c->votes.request.count = 0;
+    }
+    membership_ring_replace(c, copy, now);
+}
+
+/* Moves on to the agreed ring if it is new, or the voters are back. */
+static void
+ring_follow(struct membership *c, usec_t now)
+{
+    const struct consensus_status *s = status_of(c);
+    bool is_back = c->votes.draft != 0 && c->majority == MEMBERSHIP_MAJORITY_YES &&
+                   s->has_majority && !c->view_stale;
+
+    if (is_back || ring_plan_order(&s->ring, &c->votes.ring) != 0) {
+        ring_use(c, s->entries, NULL, 0, now);
+    }
+}
+
+void
+membership_votes_request(struct membership *c, const struct ring_entry *op, usec_t now)
+{
+    struct ring_changes *request = &c->votes.request;
+    const struct ring_entry *open = ring_changes_find(request, op->node);
+
+    if (request->count == 0) {
+        c->votes.request_at = now;
+    }
+    if (!open || open->kind != op->kind || open->state != op->state) {
+        (void)ring_changes_add(request, op); /* else after the next change */
+    }
+}
+
+void
+membership_votes_expire(struct membership *c, usec_t now)
+{
+    if (now - c->votes.request_at >= REQUEST_LASTS) {
+        c->votes.request.count = 0;
+    }
+}
+
+/* -- rings of other nodes ---------------------------------------------------------------------- */
+
+void
+membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now)
+{
+    const struct vote_message *vote = &heard->vote;
+    uint64_t digest = ring_entries_digest(heard->used);
+
+    consensus_learn(c->votes.consensus, &vote->ring, vote->number != 0 ? heard->voted : heard->used,
+                    now);
+    if (vote->number != 0 && vote->number < VOTE_NUMBER_MAX - 1 && self_is_cut_off(c) &&
+        ring_plan_order(&vote->ring, &status_of(c)->ring) == 0 &&
+        (ring_plan_order(&vote->ring, &c->votes.ring) != 0 || vote->number > c->votes.draft ||
+         (vote->number == c->votes.draft && digest > c->digest))) {
+        ring_use(c, heard->used, NULL, vote->number, now);
+    }
+    ring_follow(c, now);
+}
+
+void
+membership_votes_received(struct membership *c, struct vote_voter from,
+                          const struct membership_rings *heard, usec_t now)
+{
+    struct vote_message vote = heard->vote;
+    struct ring_changes changes = { .count = 0 };
+
+    for (size_t i = 0; i < ring_entries_count(heard->voted); i++) {
+        (void)ring_changes_add(&changes, ring_entries_at(heard->voted, i));
+    }
+    vote.changes = &changes;
+    c->votes.now = now;
+    membership_quorum_on_version(c, vote.version, now);
+    consensus_receive(c->votes.consensus, from, &vote, now);
+    ring_follow(c, now);
+}
+
+/* -- steps ------------------------------------------------------------------------------------- */
+
+bool
+membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now)
+{
+    struct ring_entries *first = ring_entries_copy(c->ops, changes);
+    bool ok;
+
+    c->votes.now = now;
+    ok = first && consensus_found(c->votes.consensus, first, now);
+    ring_entries_free(first);
+    metric_add(c->metrics, M_MALLOC_FAILS, !ok);
+    if (ok) {
+        membership_wake_by(c, now + 1); /* to tell the other nodes */
+        ring_follow(c, now);
+    }
+    return ok;
+}
+
+/* Starts a cluster. Of nodes that start together, the first does, and the others join it. */
+static void
+start_step(struct membership *c, usec_t now)
+{
+    if (c->votes.request.count == 0) {
+        return;
+    }
+    if (now >= c->join_until || membership_self_is_lowest(c)) {
+        (void)membership_votes_found(c, &c->votes.request, now);
+    } else {
+        membership_wake_by(c, c->join_until);
+    }
+}
+
+static void
+draft_step(struct membership *c, usec_t now)
+{
+    usec_t at = c->votes.request_at + (c->votes.draft != 0 ? 0 : DRAFT_WAIT);
+
+    if (c->votes.request.count == 0 || !self_is_cut_off(c) || status_of(c)->is_founding ||
+        c->view_stale) {
+        return;
+    }
+    if (now < at) {
+        membership_wake_by(c, at);
+        return;
+    }
+    ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);
+}
+
+void
+membership_votes_step(struct membership *c, usec_t now)
+{
+    struct membership_votes *v = &c->votes;
+    bool is_current = !c->view_stale && membership_majority_decides(c, now);
+    /* A node that waits for the others after a restart may not have the latest ring yet. */
+    bool is_entering = c->self.phase != PHASE_JOINING || v->request.count > 0;
+    struct consensus_report report = {
+        .request = v->draft == 0 ? &v->request : NULL,
+        .founds = is_entering && is_current ? c->ops : NULL,
+    };
+
+    if (c->by_facts) {
+        return;
+    }
+    if (v->request.count > 0) {
+        membership_wake_by(c, v->request_at + REQUEST_LASTS);
+    }
+    if (status_of(c)->ring.generation == 0) {
+        start_step(c, now);
+        return;
+    }
+    if (v->request.count == 0 || self_is_cut_off(c) || membership_is_late(c, now)) {
+        v->stalled_at = 0;
+    } else if (v->stalled_at == 0) {
+        v->stalled_at = now;
+    }
+    membership_quorum_report(c, &report, now);
+    v->now = now;
+    membership_wake_by(c, consensus_step(v->consensus, &report, now));
+    ring_follow(c, now);
+    draft_step(c, now);
+}
+
+bool
+membership_votes_init(struct membership *c, usec_t now)
+{
+    struct consensus_config config = { .self = { .id = c->self.id, .run = c->self.nonce },
+                                       .send = message_send,
+                                       .fetch = ring_fetch,
+                                       .arg = c };
+
+    c->votes.consensus = consensus_new(&config, now);
+    return c->votes.consensus != NULL;
+}
