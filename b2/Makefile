@@ -253,6 +253,7 @@ am__EXEEXT_6 = t/unit/admin/admin$(EXEEXT) \
 	t/unit/node/peer/link_stats$(EXEEXT) \
 	t/unit/node/peer/sendq$(EXEEXT) t/unit/node/replay$(EXEEXT) \
 	t/unit/node/replication/handoff$(EXEEXT) \
+	t/unit/node/replication/repair$(EXEEXT) \
 	t/unit/node/replication/replica_apply$(EXEEXT) \
 	t/unit/node/replication/replica_heat$(EXEEXT) \
 	t/unit/node/replication/quorum$(EXEEXT) \
@@ -550,8 +551,10 @@ am_libnode_a_OBJECTS =  \
 	src/node/peer/libnode_a-sendq.$(OBJEXT) \
 	src/node/replication/libnode_a-handoff.$(OBJEXT) \
 	src/node/replication/libnode_a-handoff_server.$(OBJEXT) \
+	src/node/replication/libnode_a-missed_writes.$(OBJEXT) \
 	src/node/replication/libnode_a-ownership.$(OBJEXT) \
 	src/node/replication/libnode_a-quorum.$(OBJEXT) \
+	src/node/replication/libnode_a-repair.$(OBJEXT) \
 	src/node/replication/libnode_a-replica_apply.$(OBJEXT) \
 	src/node/replication/libnode_a-replica_heat.$(OBJEXT) \
 	src/node/replication/libnode_a-replica_wait.$(OBJEXT) \
@@ -1573,6 +1576,11 @@ t_unit_node_replication_quorum_SOURCES =  \
 t_unit_node_replication_quorum_OBJECTS =  \
 	t/unit/node/replication/quorum.$(OBJEXT)
 t_unit_node_replication_quorum_DEPENDENCIES = $(am__DEPENDENCIES_21)
+t_unit_node_replication_repair_SOURCES =  \
+	t/unit/node/replication/repair.c
+t_unit_node_replication_repair_OBJECTS =  \
+	t/unit/node/replication/repair.$(OBJEXT)
+t_unit_node_replication_repair_DEPENDENCIES = $(am__DEPENDENCIES_21)
 t_unit_node_replication_replica_apply_SOURCES =  \
 	t/unit/node/replication/replica_apply.c
 t_unit_node_replication_replica_apply_OBJECTS =  \
@@ -2164,8 +2172,10 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	src/node/peer/$(DEPDIR)/link_stats.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-handoff.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po \
+	src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-ownership.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-quorum.Po \
+	src/node/replication/$(DEPDIR)/libnode_a-repair.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po \
@@ -2454,6 +2464,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	t/unit/node/peer/$(DEPDIR)/sendq.Po \
 	t/unit/node/replication/$(DEPDIR)/handoff.Po \
 	t/unit/node/replication/$(DEPDIR)/quorum.Po \
+	t/unit/node/replication/$(DEPDIR)/repair.Po \
 	t/unit/node/replication/$(DEPDIR)/replica_apply.Po \
 	t/unit/node/replication/$(DEPDIR)/replica_heat.Po \
 	t/unit/node/replication/$(DEPDIR)/replicate.Po \
@@ -2639,6 +2650,7 @@ SOURCES = $(libadmin_a_SOURCES) $(nodist_libadmin_a_SOURCES) \
 	t/unit/node/peer/sendq.c t/unit/node/replay.c \
 	t/unit/node/replication/handoff.c \
 	t/unit/node/replication/quorum.c \
+	t/unit/node/replication/repair.c \
 	t/unit/node/replication/replica_apply.c \
 	t/unit/node/replication/replica_heat.c \
 	t/unit/node/replication/replicate.c \
@@ -2785,6 +2797,7 @@ DIST_SOURCES = $(libadmin_a_SOURCES) $(libbase_a_SOURCES) \
 	t/unit/node/peer/sendq.c t/unit/node/replay.c \
 	t/unit/node/replication/handoff.c \
 	t/unit/node/replication/quorum.c \
+	t/unit/node/replication/repair.c \
 	t/unit/node/replication/replica_apply.c \
 	t/unit/node/replication/replica_heat.c \
 	t/unit/node/replication/replicate.c \
@@ -3635,10 +3648,14 @@ libnode_a_SOURCES = \
 	src/node/replication/handoff.h \
 	src/node/replication/handoff_server.c \
 	src/node/replication/handoff_server.h \
+	src/node/replication/missed_writes.c \
+	src/node/replication/missed_writes.h \
 	src/node/replication/ownership.c \
 	src/node/replication/ownership.h \
 	src/node/replication/quorum.c \
 	src/node/replication/quorum.h \
+	src/node/replication/repair.c \
+	src/node/replication/repair.h \
 	src/node/replication/replica_apply.c \
 	src/node/replication/replica_apply.h \
 	src/node/replication/replica_heat.c \
@@ -4271,6 +4288,7 @@ UNIT_TESTS = \
 	t/unit/node/peer/sendq \
 	t/unit/node/replay \
 	t/unit/node/replication/handoff \
+	t/unit/node/replication/repair \
 	t/unit/node/replication/replica_apply \
 	t/unit/node/replication/replica_heat \
 	t/unit/node/replication/quorum \
@@ -4568,6 +4586,7 @@ t_unit_node_peer_link_stats_LDADD = $(NODE_UNIT)
 t_unit_node_peer_sendq_LDADD = $(NODE_UNIT)
 t_unit_node_replay_LDADD = $(NODE_UNIT)
 t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
+t_unit_node_replication_repair_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_quorum_LDADD = $(NODE_UNIT)
@@ -5921,10 +5940,16 @@ src/node/replication/libnode_a-handoff.$(OBJEXT):  \
 src/node/replication/libnode_a-handoff_server.$(OBJEXT):  \
 	src/node/replication/$(am__dirstamp) \
 	src/node/replication/$(DEPDIR)/$(am__dirstamp)
+src/node/replication/libnode_a-missed_writes.$(OBJEXT):  \
+	src/node/replication/$(am__dirstamp) \
+	src/node/replication/$(DEPDIR)/$(am__dirstamp)
 src/node/replication/libnode_a-ownership.$(OBJEXT):  \
 	src/node/replication/$(am__dirstamp) \
 	src/node/replication/$(DEPDIR)/$(am__dirstamp)
 src/node/replication/libnode_a-quorum.$(OBJEXT):  \
+	src/node/replication/$(am__dirstamp) \
+	src/node/replication/$(DEPDIR)/$(am__dirstamp)
+src/node/replication/libnode_a-repair.$(OBJEXT):  \
 	src/node/replication/$(am__dirstamp) \
 	src/node/replication/$(DEPDIR)/$(am__dirstamp)
 src/node/replication/libnode_a-replica_apply.$(OBJEXT):  \
@@ -7997,6 +8022,13 @@ t/unit/node/replication/quorum.$(OBJEXT):  \
 t/unit/node/replication/quorum$(EXEEXT): $(t_unit_node_replication_quorum_OBJECTS) $(t_unit_node_replication_quorum_DEPENDENCIES) $(EXTRA_t_unit_node_replication_quorum_DEPENDENCIES) t/unit/node/replication/$(am__dirstamp)
 	@rm -f t/unit/node/replication/quorum$(EXEEXT)
 	$(AM_V_CCLD)$(LINK) $(t_unit_node_replication_quorum_OBJECTS) $(t_unit_node_replication_quorum_LDADD) $(LIBS)
+t/unit/node/replication/repair.$(OBJEXT):  \
+	t/unit/node/replication/$(am__dirstamp) \
+	t/unit/node/replication/$(DEPDIR)/$(am__dirstamp)
+
+t/unit/node/replication/repair$(EXEEXT): $(t_unit_node_replication_repair_OBJECTS) $(t_unit_node_replication_repair_DEPENDENCIES) $(EXTRA_t_unit_node_replication_repair_DEPENDENCIES) t/unit/node/replication/$(am__dirstamp)
+	@rm -f t/unit/node/replication/repair$(EXEEXT)
+	$(AM_V_CCLD)$(LINK) $(t_unit_node_replication_repair_OBJECTS) $(t_unit_node_replication_repair_LDADD) $(LIBS)
 t/unit/node/replication/replica_apply.$(OBJEXT):  \
 	t/unit/node/replication/$(am__dirstamp) \
 	t/unit/node/replication/$(DEPDIR)/$(am__dirstamp)
@@ -8869,8 +8901,10 @@ include src/node/peer/$(DEPDIR)/libnode_a-sendq.Po # am--include-marker
 include src/node/peer/$(DEPDIR)/link_stats.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-handoff.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po # am--include-marker
+include src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-ownership.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-quorum.Po # am--include-marker
+include src/node/replication/$(DEPDIR)/libnode_a-repair.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po # am--include-marker
@@ -9196,6 +9230,7 @@ include t/unit/node/peer/$(DEPDIR)/link_stats.Po # am--include-marker
 include t/unit/node/peer/$(DEPDIR)/sendq.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/handoff.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/quorum.Po # am--include-marker
+include t/unit/node/replication/$(DEPDIR)/repair.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/replica_apply.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/replica_heat.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/replicate.Po # am--include-marker
@@ -12197,6 +12232,20 @@ src/node/replication/libnode_a-handoff_server.obj: src/node/replication/handoff_
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-handoff_server.obj `if test -f 'src/node/replication/handoff_server.c'; then $(CYGPATH_W) 'src/node/replication/handoff_server.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/handoff_server.c'; fi`
 
+src/node/replication/libnode_a-missed_writes.o: src/node/replication/missed_writes.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-missed_writes.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo -c -o src/node/replication/libnode_a-missed_writes.o `test -f 'src/node/replication/missed_writes.c' || echo '$(srcdir)/'`src/node/replication/missed_writes.c
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
+#	$(AM_V_CC)source='src/node/replication/missed_writes.c' object='src/node/replication/libnode_a-missed_writes.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-missed_writes.o `test -f 'src/node/replication/missed_writes.c' || echo '$(srcdir)/'`src/node/replication/missed_writes.c
+
+src/node/replication/libnode_a-missed_writes.obj: src/node/replication/missed_writes.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-missed_writes.obj -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo -c -o src/node/replication/libnode_a-missed_writes.obj `if test -f 'src/node/replication/missed_writes.c'; then $(CYGPATH_W) 'src/node/replication/missed_writes.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/missed_writes.c'; fi`
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
+#	$(AM_V_CC)source='src/node/replication/missed_writes.c' object='src/node/replication/libnode_a-missed_writes.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-missed_writes.obj `if test -f 'src/node/replication/missed_writes.c'; then $(CYGPATH_W) 'src/node/replication/missed_writes.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/missed_writes.c'; fi`
+
 src/node/replication/libnode_a-ownership.o: src/node/replication/ownership.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-ownership.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-ownership.Tpo -c -o src/node/replication/libnode_a-ownership.o `test -f 'src/node/replication/ownership.c' || echo '$(srcdir)/'`src/node/replication/ownership.c
 	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-ownership.Tpo src/node/replication/$(DEPDIR)/libnode_a-ownership.Po
@@ -12224,6 +12273,20 @@ src/node/replication/libnode_a-quorum.obj: src/node/replication/quorum.c
 #	$(AM_V_CC)source='src/node/replication/quorum.c' object='src/node/replication/libnode_a-quorum.obj' libtool=no \
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-quorum.obj `if test -f 'src/node/replication/quorum.c'; then $(CYGPATH_W) 'src/node/replication/quorum.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/quorum.c'; fi`
+
+src/node/replication/libnode_a-repair.o: src/node/replication/repair.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-repair.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo -c -o src/node/replication/libnode_a-repair.o `test -f 'src/node/replication/repair.c' || echo '$(srcdir)/'`src/node/replication/repair.c
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo src/node/replication/$(DEPDIR)/libnode_a-repair.Po
+#	$(AM_V_CC)source='src/node/replication/repair.c' object='src/node/replication/libnode_a-repair.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-repair.o `test -f 'src/node/replication/repair.c' || echo '$(srcdir)/'`src/node/replication/repair.c
+
+src/node/replication/libnode_a-repair.obj: src/node/replication/repair.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-repair.obj -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo -c -o src/node/replication/libnode_a-repair.obj `if test -f 'src/node/replication/repair.c'; then $(CYGPATH_W) 'src/node/replication/repair.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/repair.c'; fi`
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo src/node/replication/$(DEPDIR)/libnode_a-repair.Po
+#	$(AM_V_CC)source='src/node/replication/repair.c' object='src/node/replication/libnode_a-repair.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-repair.obj `if test -f 'src/node/replication/repair.c'; then $(CYGPATH_W) 'src/node/replication/repair.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/repair.c'; fi`
 
 src/node/replication/libnode_a-replica_apply.o: src/node/replication/replica_apply.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-replica_apply.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Tpo -c -o src/node/replication/libnode_a-replica_apply.o `test -f 'src/node/replication/replica_apply.c' || echo '$(srcdir)/'`src/node/replication/replica_apply.c
@@ -15920,6 +15983,13 @@ t/unit/node/replication/handoff.log: t/unit/node/replication/handoff$(EXEEXT)
 	--log-file $$b.log --trs-file $$b.trs \
 	$(am__common_driver_flags) $(AM_LOG_DRIVER_FLAGS) $(LOG_DRIVER_FLAGS) -- $(LOG_COMPILE) \
 	"$$tst" $(AM_TESTS_FD_REDIRECT)
+t/unit/node/replication/repair.log: t/unit/node/replication/repair$(EXEEXT)
+	@p='t/unit/node/replication/repair$(EXEEXT)'; \
+	b='t/unit/node/replication/repair'; \
+	$(am__check_pre) $(LOG_DRIVER) --test-name "$$f" \
+	--log-file $$b.log --trs-file $$b.trs \
+	$(am__common_driver_flags) $(AM_LOG_DRIVER_FLAGS) $(LOG_DRIVER_FLAGS) -- $(LOG_COMPILE) \
+	"$$tst" $(AM_TESTS_FD_REDIRECT)
 t/unit/node/replication/replica_apply.log: t/unit/node/replication/replica_apply$(EXEEXT)
 	@p='t/unit/node/replication/replica_apply$(EXEEXT)'; \
 	b='t/unit/node/replication/replica_apply'; \
@@ -17381,8 +17451,10 @@ distclean: distclean-am
 	-rm -f src/node/peer/$(DEPDIR)/link_stats.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-ownership.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-quorum.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-repair.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po
@@ -17708,6 +17780,7 @@ distclean: distclean-am
 	-rm -f t/unit/node/peer/$(DEPDIR)/sendq.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/handoff.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/quorum.Po
+	-rm -f t/unit/node/replication/$(DEPDIR)/repair.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_apply.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_heat.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replicate.Po
@@ -18129,8 +18202,10 @@ maintainer-clean: maintainer-clean-am
 	-rm -f src/node/peer/$(DEPDIR)/link_stats.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-ownership.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-quorum.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-repair.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po
@@ -18456,6 +18531,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f t/unit/node/peer/$(DEPDIR)/sendq.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/handoff.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/quorum.Po
+	-rm -f t/unit/node/replication/$(DEPDIR)/repair.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_apply.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_heat.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replicate.Po

@@ -174,6 +174,7 @@ struct membership_progress {
     uint64_t copied;  /* view->copies, once the resync is complete */
     uint64_t gap;     /* enum cluster_gap; the driver clears it */
     uint64_t unverified; /* not 0: the store has unverified records */
+    uint64_t dropped_at; /* second of the last write that a live replica missed; 0: none */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
 };
 void membership_report_progress(struct membership *c, const struct membership_progress *work,

@@ -173,6 +173,8 @@ struct membership {
     bool   leaves_for_good, left;
     bool   has_drained;   /* its drain has ended while other nodes still drain */
     bool   offers_last;   /* it has begun to offer records that no other node may have */
+    bool   offers_dropped; /* ... or those that a replica has missed */
+    usec_t dropped_at;    /* membership_progress.dropped_at */
     bool   rests;         /* it has announced a temporary stop, and still serves */
     unsigned resting;     /* other nodes that had announced one at the last check */
     unsigned rest_asks;   /* times the others were polled since */

@@ -24,6 +24,8 @@
 #define REST_ASK  (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
 #define REST_ASKS 2u                     /* polls for each wait */
 
+#define DROP_NOTICED (20 * USEC_PER_SEC) /* then the replica has announced that it compares */
+
 /* -- cluster shutdown -------------------------------------------------------------------------- */
 
 static bool
@@ -247,6 +249,20 @@ last_offers_are_due(struct membership *c, usec_t now)
     return c->offers_last && c->misses_some;
 }
 
+/* True while it offers writes that a replica has missed, and may not have fetched in time. */
+static bool
+dropped_offers_are_due(struct membership *c, usec_t now)
+{
+    if (c->dropped_at == 0 || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
+        return false;
+    }
+    if (!c->offers_dropped && now - c->dropped_at < DROP_NOTICED) {
+        c->offers_dropped = true;
+        membership_anti_entropy_request(c, false, now);
+    }
+    return c->offers_dropped && c->misses_some;
+}
+
 /* True if another node stops and may yet drain.  The next ring would then change again, and its
  * new primaries would lack the keys that this node had left to that one. */
 static bool
@@ -308,26 +324,19 @@ hand_over_step(struct membership *c, usec_t now)
         return;
     }
     own = membership_self_entry(c);
-    if (c->leaves_for_good && last_offers_are_due(c, now)) {
-        membership_wake_by(c, c->leave_until);
-        return;
-    }
-    if (c->leaves_for_good && own && !(drain_is_done(c) && membership_others_drain(c))) {
-        drain_step(c, (enum ring_state)own->state, now);
-        return;
-    }
-    if (own && own->state == RING_SYNCING && (c->agreed || !c->is_routine) && entry_can_go(c) &&
-        !membership_majority_remains(c)) {
+    if (!c->leaves_for_good && own && own->state == RING_SYNCING && (c->agreed || !c->is_routine) &&
+        entry_can_go(c) && !membership_majority_remains(c)) {
         /* It has learned too late that others stop too, and must not count as a voter. */
         membership_self_propose(c, MEMBERSHIP_CHANGE_RETIRE, RING_REPLACED, now);
-        return;
-    }
-    if (!c->leaves_for_good && last_offers_are_due(c, now)) {
+    } else if (last_offers_are_due(c, now)) {
         membership_wake_by(c, c->leave_until);
-        return;
-    }
-    if (c->agreed && c->applied_digest == c->digest) {
-        /* its own workers have stopped serving too */
+    } else if (c->leaves_for_good && own && !(drain_is_done(c) && membership_others_drain(c))) {
+        drain_step(c, (enum ring_state)own->state, now);
+    } else if (!c->agreed || c->applied_digest != c->digest) {
+        return; /* its own workers have to stop serving too */
+    } else if (dropped_offers_are_due(c, now)) {
+        membership_wake_by(c, c->leave_until);
+    } else {
         c->left = true;
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }

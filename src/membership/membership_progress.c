@@ -24,4 +24,5 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         ret->seen = seen < ret->seen ? seen : ret->seen;
         ret->copied = copied < ret->copied ? copied : ret->copied;
     }
+    ret->dropped_at = atomic_load_explicit(&n->dropped_at, memory_order_acquire); /* as of those */
 }

@@ -118,14 +118,28 @@ move_is_one(struct transition m, unsigned workers)
 struct world *
 initial_state_build(const struct initial_state *c)
 {
+    static const struct initial_state *built_for;
+    static struct world *built; /* a random walk starts from it twice */
     struct world *w;
 
     model.workers = c->workers;
     model.all = c->all;
-    model.gaps = (c->left.drops > 0 && c->left.starts + c->left.burials + c->left.drains > 0) ||
+    model.gaps = (c->left.drops > 0 && c->left.starts + c->left.burials + c->left.rests > 0) ||
                  (c->left.burials > 1 && !c->all);
-    model.merges = c->left.kills + c->left.rests + c->left.drains == 0;
-    w = world_new(c->nodes, c->first, c->second, c->third);
+    model.merges = c->left.kills + c->left.rests == 0;
+    model.exits_whole = c->left.rests == 1 && c->left.kills + c->left.burials == 0;
+    if (built_for != c) {
+        enum rule without = model.without;
+
+        if (built) {
+            world_free(built);
+        }
+        model.without = RULE_NONE;
+        built = world_new(c->nodes, c->first, c->second, c->third);
+        built_for = c;
+        model.without = without;
+    }
+    w = world_copy(built);
     w->left = c->left;
     model.wrong[0] = '\0';
     return w;
@@ -308,8 +322,8 @@ static const struct initial_state scenes[] = {
       { .writes = 1, .drops = 1, .kills = 1, .evictions = 1 } },
     { "two evictions while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
       { .writes = 1, .starts = 1, .drops = 1, .evictions = 2 } },
-    { "evictions while records are dropped and a node leaves", 2, 0, 1, 0, 1, false,
-      { .writes = 1, .drops = 1, .drains = 1, .evictions = 2 } },
+    { "evictions while records are dropped and a node stops", 2, 0, 1, 0, 1, false,
+      { .writes = 1, .drops = 1, .rests = 1, .evictions = 2 } },
     /* 35 */
     { "evictions while records are dropped and a node is declared dead", 2, 0, 1, 0, 1, false,
       { .writes = 1, .drops = 1, .burials = 1, .evictions = 2 } },
@@ -317,6 +331,8 @@ static const struct initial_state scenes[] = {
       { .writes = 2, .burials = 1, .evictions = 2 } },
     { "evictions while records are dropped twice and a node joins", 2, 0, 1, 2, 1, false,
       { .writes = 2, .starts = 1, .drops = 2, .evictions = 3 } },
+    { "a node stops while records are dropped", 2, 0, 1, 0, 1, false,
+      { .writes = 2, .drops = 1, .rests = 1 } },
 };
 #define SCENES (sizeof scenes / sizeof scenes[0])
 

@@ -153,7 +153,8 @@ put_control(struct paper *p, const struct membership *c, const struct swim *s)
                (uint64_t)c->takes_over << 8 | (uint64_t)c->agreed << 9 |
                (uint64_t)c->view_stale << 10 | (uint64_t)c->caught_up << 11 |
                (uint64_t)c->misses_some << 12 | (uint64_t)c->self.phase << 13);
-    put(p, (uint64_t)c->had_gap | (uint64_t)c->offers_last << 1 | (uint64_t)c->has_drained << 2);
+    put(p, (uint64_t)c->had_gap | (uint64_t)c->offers_last << 1 | (uint64_t)c->has_drained << 2 |
+               (uint64_t)c->offers_dropped << 3);
     put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);
@@ -237,7 +238,7 @@ world_hash(const struct world *w)
     put_ranks(&p);
     put(&p, (uint64_t)w->left.writes << 12 | (uint64_t)w->left.kills << 9 |
                 (uint64_t)w->left.starts << 6 | (uint64_t)w->left.burials << 3 | w->left.rests);
-    put(&p, (uint64_t)w->left.drains << 12 | (uint64_t)w->left.timeouts << 8 | w->left.drops);
+    put(&p, (uint64_t)w->left.timeouts << 8 | w->left.drops);
     put(&p, (uint64_t)w->left.evictions << 8 | w->evicted);
     put(&p, w->forgets);
     put(&p, (uint64_t)w->version << 8 | w->floor);

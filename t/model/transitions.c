@@ -102,22 +102,16 @@ do_pong(struct world *w, int i, int j)
 
 /* -- voters ------------------------------------------------------------------------------------ */
 
-/* The voters decide the request of node i. Mutant RULE_COPY: a failover is merely disputed. */
+/* The voters decide the request of node i. */
 static bool
 do_vote(struct world *w, int i)
 {
     const struct membership *c = &w->node[i]->control;
-    struct ring_changes changes = c->votes.request;
 
-    if (changes.count == 0 || c->digest != w->voters.status.ring.digest) {
+    if (c->votes.request.count == 0 || c->digest != w->voters.status.ring.digest) {
         return false;
     }
-    for (struct ring_entry *op = changes.at; op < changes.at + changes.count; op++) {
-        if (model.without == RULE_COPY && op->node != c->self.id && op->state == RING_SYNCING) {
-            op->state = RING_SYNCING_DISPUTED;
-        }
-    }
-    consensus_model_decide(&w->voters, &changes);
+    consensus_model_decide(&w->voters, &c->votes.request);
     return true;
 }
 
@@ -150,6 +144,17 @@ do_end(struct world *w, int i)
         }
     }
     world_forget(w, i);
+    return true;
+}
+
+/* A peaceful stop loses no write, unless the last replica ends with it. */
+static bool
+do_exit(struct world *w, int i)
+{
+    uint8_t floor = w->floor;
+
+    do_end(w, i);
+    w->floor = model.exits_whole ? floor : w->floor;
     return true;
 }
 
@@ -213,7 +218,7 @@ do_rest(struct world *w, int i, bool for_good)
     struct membership_out out;
     struct node *n = world_own(w, i);
 
-    --*(w->left.rests > 0 ? &w->left.rests : &w->left.drains);
+    w->left.rests--;
     membership_leave(&n->control, for_good, world_time(w), &out);
     if (out.view) {
         struct sight *s = calloc(1, sizeof *s);
@@ -252,7 +257,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_PAGE:
         return n->runs && worker_page(w, m.i, m.j, m.w);
     case MOVE_EXIT:
-        return n->runs && n->control.left && do_end(w, m.i);
+        return n->runs && n->control.left && do_exit(w, m.i);
     case MOVE_MISS:
         return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
     case MOVE_GAP:
@@ -278,8 +283,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_BURY:
         return both && do_bury(w, m.i, m.j);
     case MOVE_REST:
-        return n->runs && (w->left.rests > 0 || (w->left.drains > 0 && m.j)) &&
-               !n->control.leaving && do_rest(w, m.i, m.j);
+        return n->runs && w->left.rests > 0 && !n->control.leaving && do_rest(w, m.i, m.j);
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&
                (w->left.drops--, worker_drop(w, m.i, m.j, m.w), true);

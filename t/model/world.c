@@ -177,7 +177,8 @@ control_obey(struct world *w, int i, const struct membership_out *out)
     assert(n->control.view == n->made->view);
 }
 
-/* Mutants RULE_AGREE and RULE_TOLD: skip the ring barrier. */
+/* Mutants RULE_AGREE and RULE_TOLD: skip the ring barrier. RULE_COPY: a node that was declared dead
+ * asks to serve again at once. */
 static void
 control_break(struct membership *c)
 {
@@ -185,6 +186,11 @@ control_break(struct membership *c)
                        (model.without == RULE_TOLD && c->self.phase == PHASE_SYNCING))) {
         c->agreed = true;
         c->view_stale = true;
+    }
+    if (model.without == RULE_COPY && c->self.phase == PHASE_UP &&
+        c->change == MEMBERSHIP_CHANGE_RESYNC) {
+        c->votes.request.count = 0;
+        membership_self_propose(c, MEMBERSHIP_CHANGE_SERVE, RING_UP, c->agree_since + 1);
     }
 }
 
@@ -210,7 +216,9 @@ node_works(struct node *n)
                                         .swept = n->swept,
                                         .copied = UINT64_MAX,
                                         .gap = n->gap,
-                                        .unverified = n->hidden };
+                                        .unverified = n->hidden,
+                                        .dropped_at = n->missed_live ? MODEL_START / USEC_PER_SEC
+                                                                     : 0 };
 
     for (unsigned k = 0; k < model.workers; k++) {
         uint64_t number = worker_owes(n, k) ? 0 : n->lives[k]->view->number;
@@ -240,6 +248,7 @@ node_control(struct world *w, int i)
         control_due(c, now);
         control_break(c);
         membership_report_progress(c, &work, now, &out);
+        control_break(c);
         control_obey(w, i, &out);
         if (digest == c->digest && view == c->view && phase == c->self.phase &&
             agreed == c->agreed && copied == c->copied && !c->view_stale) {

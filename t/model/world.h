@@ -77,7 +77,6 @@ struct commit_wait {
 /* How many writes and faults of each kind remain. */
 struct budget {
     uint8_t writes, kills, starts, burials, rests, drops, timeouts, evictions;
-    uint8_t drains; /* like rests, but only for good */
 };
 
 struct world {
@@ -120,6 +119,7 @@ struct model {
     bool        facts;   /* the nodes act as release 0.1.0, without voters */
     bool        gaps;    /* a primary may have missed writes: only the final state is checked */
     bool        merges;  /* no node ends, so the latest write wins even if it is evicted */
+    bool        exits_whole; /* one node stops, and none fails */
     enum rule   without;
     uint64_t    hash;    /* of the key */
     char        wrong[200]; /* the first violated invariant; "": none */

@@ -71,6 +71,10 @@ missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_c
     if (cause == MISSED_WRITES_APART && v->orphans && !key_is_owned(v, r->key, hash)) {
         return;
     }
+    if (cause == MISSED_WRITES_DROPPED) {
+        atomic_store_explicit(&w->node->dropped_at, (uint64_t)(w->now / USEC_PER_SEC),
+                              memory_order_release);
+    }
     was = atomic_load_explicit(entry, memory_order_relaxed);
     do {
         /* The nodes that a minority skips may serve all the time. */
