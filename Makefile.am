@@ -270,6 +270,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
 	src/membership/membership_dead.c \
+	src/membership/membership_entries.c \
 	src/membership/membership_facts.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \
@@ -282,6 +283,8 @@ libnode_a_SOURCES = \
 	src/membership/membership_restore.c \
 	src/membership/membership_ring.c \
 	src/membership/membership_self.c \
+	src/membership/membership_setup.c \
+	src/membership/membership_state.h \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
 	src/membership/membership_votes.c \
@@ -1506,6 +1509,10 @@ t_model_leases_LDFLAGS = \
 	-Wl,--wrap=voter_on_prepare,--wrap=voter_conflicts,--wrap=voter_grant \
 	-Wl,--wrap=voter_next_epoch,--wrap=lease_granted,--wrap=ring_plan_is_majority
 t_model_leases_LDADD = $(NODE_LIBS)
+t_model_leases_SOURCES = \
+	t/model/leases.c \
+	t/model/leases_node.c \
+	t/model/leases_world.h
 
 t_model_places_LDFLAGS = -Wl,--wrap=ring_new,--wrap=view_gains,--wrap=view_has_orphans
 t_model_places_LDADD = $(NODE_LIBS)

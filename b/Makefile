@@ -253,6 +253,7 @@ am__EXEEXT_6 = t/unit/admin/admin$(EXEEXT) \
 	t/unit/node/peer/link_stats$(EXEEXT) \
 	t/unit/node/peer/sendq$(EXEEXT) t/unit/node/replay$(EXEEXT) \
 	t/unit/node/replication/handoff$(EXEEXT) \
+	t/unit/node/replication/repair$(EXEEXT) \
 	t/unit/node/replication/replica_apply$(EXEEXT) \
 	t/unit/node/replication/replica_heat$(EXEEXT) \
 	t/unit/node/replication/quorum$(EXEEXT) \
@@ -485,6 +486,7 @@ am_libnode_a_OBJECTS =  \
 	src/membership/libnode_a-membership_barrier.$(OBJEXT) \
 	src/membership/libnode_a-membership_clock.$(OBJEXT) \
 	src/membership/libnode_a-membership_dead.$(OBJEXT) \
+	src/membership/libnode_a-membership_entries.$(OBJEXT) \
 	src/membership/libnode_a-membership_facts.$(OBJEXT) \
 	src/membership/libnode_a-membership_keys.$(OBJEXT) \
 	src/membership/libnode_a-membership_leave.$(OBJEXT) \
@@ -495,6 +497,7 @@ am_libnode_a_OBJECTS =  \
 	src/membership/libnode_a-membership_restore.$(OBJEXT) \
 	src/membership/libnode_a-membership_ring.$(OBJEXT) \
 	src/membership/libnode_a-membership_self.$(OBJEXT) \
+	src/membership/libnode_a-membership_setup.$(OBJEXT) \
 	src/membership/libnode_a-membership_sync.$(OBJEXT) \
 	src/membership/libnode_a-membership_view.$(OBJEXT) \
 	src/membership/libnode_a-membership_votes.$(OBJEXT) \
@@ -550,8 +553,10 @@ am_libnode_a_OBJECTS =  \
 	src/node/peer/libnode_a-sendq.$(OBJEXT) \
 	src/node/replication/libnode_a-handoff.$(OBJEXT) \
 	src/node/replication/libnode_a-handoff_server.$(OBJEXT) \
+	src/node/replication/libnode_a-missed_writes.$(OBJEXT) \
 	src/node/replication/libnode_a-ownership.$(OBJEXT) \
 	src/node/replication/libnode_a-quorum.$(OBJEXT) \
+	src/node/replication/libnode_a-repair.$(OBJEXT) \
 	src/node/replication/libnode_a-replica_apply.$(OBJEXT) \
 	src/node/replication/libnode_a-replica_heat.$(OBJEXT) \
 	src/node/replication/libnode_a-replica_wait.$(OBJEXT) \
@@ -893,8 +898,9 @@ am_t_fuzz_trace_OBJECTS = t/fuzz/replay.$(OBJEXT) \
 	t/fuzz/trace.$(OBJEXT)
 t_fuzz_trace_OBJECTS = $(am_t_fuzz_trace_OBJECTS)
 t_fuzz_trace_DEPENDENCIES = $(am__DEPENDENCIES_5)
-t_model_leases_SOURCES = t/model/leases.c
-t_model_leases_OBJECTS = t/model/leases.$(OBJEXT)
+am_t_model_leases_OBJECTS = t/model/leases.$(OBJEXT) \
+	t/model/leases_node.$(OBJEXT)
+t_model_leases_OBJECTS = $(am_t_model_leases_OBJECTS)
 t_model_leases_DEPENDENCIES = $(am__DEPENDENCIES_9)
 t_model_leases_LINK = $(CCLD) $(AM_CFLAGS) $(CFLAGS) \
 	$(t_model_leases_LDFLAGS) $(LDFLAGS) -o $@
@@ -1573,6 +1579,11 @@ t_unit_node_replication_quorum_SOURCES =  \
 t_unit_node_replication_quorum_OBJECTS =  \
 	t/unit/node/replication/quorum.$(OBJEXT)
 t_unit_node_replication_quorum_DEPENDENCIES = $(am__DEPENDENCIES_21)
+t_unit_node_replication_repair_SOURCES =  \
+	t/unit/node/replication/repair.c
+t_unit_node_replication_repair_OBJECTS =  \
+	t/unit/node/replication/repair.$(OBJEXT)
+t_unit_node_replication_repair_DEPENDENCIES = $(am__DEPENDENCIES_21)
 t_unit_node_replication_replica_apply_SOURCES =  \
 	t/unit/node/replication/replica_apply.c
 t_unit_node_replication_replica_apply_OBJECTS =  \
@@ -2081,6 +2092,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_clock.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_dead.Po \
+	src/membership/$(DEPDIR)/libnode_a-membership_entries.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_facts.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_keys.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_leave.Po \
@@ -2091,6 +2103,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_restore.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_ring.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_self.Po \
+	src/membership/$(DEPDIR)/libnode_a-membership_setup.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_sync.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_view.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_votes.Po \
@@ -2164,8 +2177,10 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	src/node/peer/$(DEPDIR)/link_stats.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-handoff.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po \
+	src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-ownership.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-quorum.Po \
+	src/node/replication/$(DEPDIR)/libnode_a-repair.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po \
 	src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po \
@@ -2287,6 +2302,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	t/lib/$(DEPDIR)/split_input.Po \
 	t/model/$(DEPDIR)/consensus_model.Po \
 	t/model/$(DEPDIR)/explore.Po t/model/$(DEPDIR)/leases.Po \
+	t/model/$(DEPDIR)/leases_node.Po \
 	t/model/$(DEPDIR)/random_walk.Po t/model/$(DEPDIR)/state.Po \
 	t/model/$(DEPDIR)/swim_model.Po \
 	t/model/$(DEPDIR)/transitions.Po \
@@ -2454,6 +2470,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	t/unit/node/peer/$(DEPDIR)/sendq.Po \
 	t/unit/node/replication/$(DEPDIR)/handoff.Po \
 	t/unit/node/replication/$(DEPDIR)/quorum.Po \
+	t/unit/node/replication/$(DEPDIR)/repair.Po \
 	t/unit/node/replication/$(DEPDIR)/replica_apply.Po \
 	t/unit/node/replication/$(DEPDIR)/replica_heat.Po \
 	t/unit/node/replication/$(DEPDIR)/replicate.Po \
@@ -2556,7 +2573,7 @@ SOURCES = $(libadmin_a_SOURCES) $(nodist_libadmin_a_SOURCES) \
 	$(t_fuzz_sealed_SOURCES) $(t_fuzz_serve_SOURCES) \
 	$(t_fuzz_session_SOURCES) $(t_fuzz_settings_SOURCES) \
 	$(t_fuzz_strangers_SOURCES) $(t_fuzz_text_SOURCES) \
-	$(t_fuzz_trace_SOURCES) t/model/leases.c \
+	$(t_fuzz_trace_SOURCES) $(t_model_leases_SOURCES) \
 	$(t_model_places_SOURCES) $(t_sim_disk_SOURCES) \
 	$(t_sim_members_SOURCES) $(t_sim_nodes_SOURCES) \
 	$(t_sim_scale_SOURCES) $(t_sim_sessions_SOURCES) \
@@ -2639,6 +2656,7 @@ SOURCES = $(libadmin_a_SOURCES) $(nodist_libadmin_a_SOURCES) \
 	t/unit/node/peer/sendq.c t/unit/node/replay.c \
 	t/unit/node/replication/handoff.c \
 	t/unit/node/replication/quorum.c \
+	t/unit/node/replication/repair.c \
 	t/unit/node/replication/replica_apply.c \
 	t/unit/node/replication/replica_heat.c \
 	t/unit/node/replication/replicate.c \
@@ -2702,7 +2720,7 @@ DIST_SOURCES = $(libadmin_a_SOURCES) $(libbase_a_SOURCES) \
 	$(t_fuzz_serve_SOURCES) $(t_fuzz_session_SOURCES) \
 	$(t_fuzz_settings_SOURCES) $(t_fuzz_strangers_SOURCES) \
 	$(t_fuzz_text_SOURCES) $(t_fuzz_trace_SOURCES) \
-	t/model/leases.c $(t_model_places_SOURCES) \
+	$(t_model_leases_SOURCES) $(t_model_places_SOURCES) \
 	$(t_sim_disk_SOURCES) $(t_sim_members_SOURCES) \
 	$(t_sim_nodes_SOURCES) $(t_sim_scale_SOURCES) \
 	$(t_sim_sessions_SOURCES) t/stress/compressor.c \
@@ -2785,6 +2803,7 @@ DIST_SOURCES = $(libadmin_a_SOURCES) $(libbase_a_SOURCES) \
 	t/unit/node/peer/sendq.c t/unit/node/replay.c \
 	t/unit/node/replication/handoff.c \
 	t/unit/node/replication/quorum.c \
+	t/unit/node/replication/repair.c \
 	t/unit/node/replication/replica_apply.c \
 	t/unit/node/replication/replica_heat.c \
 	t/unit/node/replication/replicate.c \
@@ -3524,6 +3543,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
 	src/membership/membership_dead.c \
+	src/membership/membership_entries.c \
 	src/membership/membership_facts.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \
@@ -3536,6 +3556,8 @@ libnode_a_SOURCES = \
 	src/membership/membership_restore.c \
 	src/membership/membership_ring.c \
 	src/membership/membership_self.c \
+	src/membership/membership_setup.c \
+	src/membership/membership_state.h \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
 	src/membership/membership_votes.c \
@@ -3635,10 +3657,14 @@ libnode_a_SOURCES = \
 	src/node/replication/handoff.h \
 	src/node/replication/handoff_server.c \
 	src/node/replication/handoff_server.h \
+	src/node/replication/missed_writes.c \
+	src/node/replication/missed_writes.h \
 	src/node/replication/ownership.c \
 	src/node/replication/ownership.h \
 	src/node/replication/quorum.c \
 	src/node/replication/quorum.h \
+	src/node/replication/repair.c \
+	src/node/replication/repair.h \
 	src/node/replication/replica_apply.c \
 	src/node/replication/replica_apply.h \
 	src/node/replication/replica_heat.c \
@@ -4271,6 +4297,7 @@ UNIT_TESTS = \
 	t/unit/node/peer/sendq \
 	t/unit/node/replay \
 	t/unit/node/replication/handoff \
+	t/unit/node/replication/repair \
 	t/unit/node/replication/replica_apply \
 	t/unit/node/replication/replica_heat \
 	t/unit/node/replication/quorum \
@@ -4568,6 +4595,7 @@ t_unit_node_peer_link_stats_LDADD = $(NODE_UNIT)
 t_unit_node_peer_sendq_LDADD = $(NODE_UNIT)
 t_unit_node_replay_LDADD = $(NODE_UNIT)
 t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
+t_unit_node_replication_repair_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_quorum_LDADD = $(NODE_UNIT)
@@ -4657,6 +4685,11 @@ t_model_leases_LDFLAGS = \
 	-Wl,--wrap=voter_next_epoch,--wrap=lease_granted,--wrap=ring_plan_is_majority
 
 t_model_leases_LDADD = $(NODE_LIBS)
+t_model_leases_SOURCES = \
+	t/model/leases.c \
+	t/model/leases_node.c \
+	t/model/leases_world.h
+
 t_model_places_LDFLAGS = -Wl,--wrap=ring_new,--wrap=view_gains,--wrap=view_has_orphans
 t_model_places_LDADD = $(NODE_LIBS)
 t_model_places_SOURCES = \
@@ -5688,6 +5721,9 @@ src/membership/libnode_a-membership_clock.$(OBJEXT):  \
 src/membership/libnode_a-membership_dead.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
+src/membership/libnode_a-membership_entries.$(OBJEXT):  \
+	src/membership/$(am__dirstamp) \
+	src/membership/$(DEPDIR)/$(am__dirstamp)
 src/membership/libnode_a-membership_facts.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
@@ -5716,6 +5752,9 @@ src/membership/libnode_a-membership_ring.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
 src/membership/libnode_a-membership_self.$(OBJEXT):  \
+	src/membership/$(am__dirstamp) \
+	src/membership/$(DEPDIR)/$(am__dirstamp)
+src/membership/libnode_a-membership_setup.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
 src/membership/libnode_a-membership_sync.$(OBJEXT):  \
@@ -5921,10 +5960,16 @@ src/node/replication/libnode_a-handoff.$(OBJEXT):  \
 src/node/replication/libnode_a-handoff_server.$(OBJEXT):  \
 	src/node/replication/$(am__dirstamp) \
 	src/node/replication/$(DEPDIR)/$(am__dirstamp)
+src/node/replication/libnode_a-missed_writes.$(OBJEXT):  \
+	src/node/replication/$(am__dirstamp) \
+	src/node/replication/$(DEPDIR)/$(am__dirstamp)
 src/node/replication/libnode_a-ownership.$(OBJEXT):  \
 	src/node/replication/$(am__dirstamp) \
 	src/node/replication/$(DEPDIR)/$(am__dirstamp)
 src/node/replication/libnode_a-quorum.$(OBJEXT):  \
+	src/node/replication/$(am__dirstamp) \
+	src/node/replication/$(DEPDIR)/$(am__dirstamp)
+src/node/replication/libnode_a-repair.$(OBJEXT):  \
 	src/node/replication/$(am__dirstamp) \
 	src/node/replication/$(DEPDIR)/$(am__dirstamp)
 src/node/replication/libnode_a-replica_apply.$(OBJEXT):  \
@@ -6762,6 +6807,8 @@ t/model/$(DEPDIR)/$(am__dirstamp):
 	@$(MKDIR_P) t/model/$(DEPDIR)
 	@: > t/model/$(DEPDIR)/$(am__dirstamp)
 t/model/leases.$(OBJEXT): t/model/$(am__dirstamp) \
+	t/model/$(DEPDIR)/$(am__dirstamp)
+t/model/leases_node.$(OBJEXT): t/model/$(am__dirstamp) \
 	t/model/$(DEPDIR)/$(am__dirstamp)
 
 t/model/leases$(EXEEXT): $(t_model_leases_OBJECTS) $(t_model_leases_DEPENDENCIES) $(EXTRA_t_model_leases_DEPENDENCIES) t/model/$(am__dirstamp)
@@ -7997,6 +8044,13 @@ t/unit/node/replication/quorum.$(OBJEXT):  \
 t/unit/node/replication/quorum$(EXEEXT): $(t_unit_node_replication_quorum_OBJECTS) $(t_unit_node_replication_quorum_DEPENDENCIES) $(EXTRA_t_unit_node_replication_quorum_DEPENDENCIES) t/unit/node/replication/$(am__dirstamp)
 	@rm -f t/unit/node/replication/quorum$(EXEEXT)
 	$(AM_V_CCLD)$(LINK) $(t_unit_node_replication_quorum_OBJECTS) $(t_unit_node_replication_quorum_LDADD) $(LIBS)
+t/unit/node/replication/repair.$(OBJEXT):  \
+	t/unit/node/replication/$(am__dirstamp) \
+	t/unit/node/replication/$(DEPDIR)/$(am__dirstamp)
+
+t/unit/node/replication/repair$(EXEEXT): $(t_unit_node_replication_repair_OBJECTS) $(t_unit_node_replication_repair_DEPENDENCIES) $(EXTRA_t_unit_node_replication_repair_DEPENDENCIES) t/unit/node/replication/$(am__dirstamp)
+	@rm -f t/unit/node/replication/repair$(EXEEXT)
+	$(AM_V_CCLD)$(LINK) $(t_unit_node_replication_repair_OBJECTS) $(t_unit_node_replication_repair_LDADD) $(LIBS)
 t/unit/node/replication/replica_apply.$(OBJEXT):  \
 	t/unit/node/replication/$(am__dirstamp) \
 	t/unit/node/replication/$(DEPDIR)/$(am__dirstamp)
@@ -8786,6 +8840,7 @@ include src/membership/$(DEPDIR)/libnode_a-membership_anti_entropy.Po # am--incl
 include src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_clock.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_dead.Po # am--include-marker
+include src/membership/$(DEPDIR)/libnode_a-membership_entries.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_facts.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_keys.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_leave.Po # am--include-marker
@@ -8796,6 +8851,7 @@ include src/membership/$(DEPDIR)/libnode_a-membership_quorum.Po # am--include-ma
 include src/membership/$(DEPDIR)/libnode_a-membership_restore.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_ring.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_self.Po # am--include-marker
+include src/membership/$(DEPDIR)/libnode_a-membership_setup.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_sync.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_view.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_votes.Po # am--include-marker
@@ -8869,8 +8925,10 @@ include src/node/peer/$(DEPDIR)/libnode_a-sendq.Po # am--include-marker
 include src/node/peer/$(DEPDIR)/link_stats.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-handoff.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po # am--include-marker
+include src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-ownership.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-quorum.Po # am--include-marker
+include src/node/replication/$(DEPDIR)/libnode_a-repair.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po # am--include-marker
 include src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po # am--include-marker
@@ -9012,6 +9070,7 @@ include t/lib/$(DEPDIR)/split_input.Po # am--include-marker
 include t/model/$(DEPDIR)/consensus_model.Po # am--include-marker
 include t/model/$(DEPDIR)/explore.Po # am--include-marker
 include t/model/$(DEPDIR)/leases.Po # am--include-marker
+include t/model/$(DEPDIR)/leases_node.Po # am--include-marker
 include t/model/$(DEPDIR)/random_walk.Po # am--include-marker
 include t/model/$(DEPDIR)/state.Po # am--include-marker
 include t/model/$(DEPDIR)/swim_model.Po # am--include-marker
@@ -9196,6 +9255,7 @@ include t/unit/node/peer/$(DEPDIR)/link_stats.Po # am--include-marker
 include t/unit/node/peer/$(DEPDIR)/sendq.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/handoff.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/quorum.Po # am--include-marker
+include t/unit/node/replication/$(DEPDIR)/repair.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/replica_apply.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/replica_heat.Po # am--include-marker
 include t/unit/node/replication/$(DEPDIR)/replicate.Po # am--include-marker
@@ -11287,6 +11347,20 @@ src/membership/libnode_a-membership_dead.obj: src/membership/membership_dead.c
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_dead.obj `if test -f 'src/membership/membership_dead.c'; then $(CYGPATH_W) 'src/membership/membership_dead.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_dead.c'; fi`
 
+src/membership/libnode_a-membership_entries.o: src/membership/membership_entries.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_entries.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo -c -o src/membership/libnode_a-membership_entries.o `test -f 'src/membership/membership_entries.c' || echo '$(srcdir)/'`src/membership/membership_entries.c
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
+#	$(AM_V_CC)source='src/membership/membership_entries.c' object='src/membership/libnode_a-membership_entries.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_entries.o `test -f 'src/membership/membership_entries.c' || echo '$(srcdir)/'`src/membership/membership_entries.c
+
+src/membership/libnode_a-membership_entries.obj: src/membership/membership_entries.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_entries.obj -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo -c -o src/membership/libnode_a-membership_entries.obj `if test -f 'src/membership/membership_entries.c'; then $(CYGPATH_W) 'src/membership/membership_entries.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_entries.c'; fi`
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
+#	$(AM_V_CC)source='src/membership/membership_entries.c' object='src/membership/libnode_a-membership_entries.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_entries.obj `if test -f 'src/membership/membership_entries.c'; then $(CYGPATH_W) 'src/membership/membership_entries.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_entries.c'; fi`
+
 src/membership/libnode_a-membership_facts.o: src/membership/membership_facts.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_facts.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_facts.Tpo -c -o src/membership/libnode_a-membership_facts.o `test -f 'src/membership/membership_facts.c' || echo '$(srcdir)/'`src/membership/membership_facts.c
 	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_facts.Tpo src/membership/$(DEPDIR)/libnode_a-membership_facts.Po
@@ -11426,6 +11500,20 @@ src/membership/libnode_a-membership_self.obj: src/membership/membership_self.c
 #	$(AM_V_CC)source='src/membership/membership_self.c' object='src/membership/libnode_a-membership_self.obj' libtool=no \
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_self.obj `if test -f 'src/membership/membership_self.c'; then $(CYGPATH_W) 'src/membership/membership_self.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_self.c'; fi`
+
+src/membership/libnode_a-membership_setup.o: src/membership/membership_setup.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_setup.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo -c -o src/membership/libnode_a-membership_setup.o `test -f 'src/membership/membership_setup.c' || echo '$(srcdir)/'`src/membership/membership_setup.c
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
+#	$(AM_V_CC)source='src/membership/membership_setup.c' object='src/membership/libnode_a-membership_setup.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_setup.o `test -f 'src/membership/membership_setup.c' || echo '$(srcdir)/'`src/membership/membership_setup.c
+
+src/membership/libnode_a-membership_setup.obj: src/membership/membership_setup.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_setup.obj -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo -c -o src/membership/libnode_a-membership_setup.obj `if test -f 'src/membership/membership_setup.c'; then $(CYGPATH_W) 'src/membership/membership_setup.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_setup.c'; fi`
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
+#	$(AM_V_CC)source='src/membership/membership_setup.c' object='src/membership/libnode_a-membership_setup.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_setup.obj `if test -f 'src/membership/membership_setup.c'; then $(CYGPATH_W) 'src/membership/membership_setup.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_setup.c'; fi`
 
 src/membership/libnode_a-membership_sync.o: src/membership/membership_sync.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_sync.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_sync.Tpo -c -o src/membership/libnode_a-membership_sync.o `test -f 'src/membership/membership_sync.c' || echo '$(srcdir)/'`src/membership/membership_sync.c
@@ -12197,6 +12285,20 @@ src/node/replication/libnode_a-handoff_server.obj: src/node/replication/handoff_
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-handoff_server.obj `if test -f 'src/node/replication/handoff_server.c'; then $(CYGPATH_W) 'src/node/replication/handoff_server.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/handoff_server.c'; fi`
 
+src/node/replication/libnode_a-missed_writes.o: src/node/replication/missed_writes.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-missed_writes.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo -c -o src/node/replication/libnode_a-missed_writes.o `test -f 'src/node/replication/missed_writes.c' || echo '$(srcdir)/'`src/node/replication/missed_writes.c
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
+#	$(AM_V_CC)source='src/node/replication/missed_writes.c' object='src/node/replication/libnode_a-missed_writes.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-missed_writes.o `test -f 'src/node/replication/missed_writes.c' || echo '$(srcdir)/'`src/node/replication/missed_writes.c
+
+src/node/replication/libnode_a-missed_writes.obj: src/node/replication/missed_writes.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-missed_writes.obj -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo -c -o src/node/replication/libnode_a-missed_writes.obj `if test -f 'src/node/replication/missed_writes.c'; then $(CYGPATH_W) 'src/node/replication/missed_writes.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/missed_writes.c'; fi`
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Tpo src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
+#	$(AM_V_CC)source='src/node/replication/missed_writes.c' object='src/node/replication/libnode_a-missed_writes.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-missed_writes.obj `if test -f 'src/node/replication/missed_writes.c'; then $(CYGPATH_W) 'src/node/replication/missed_writes.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/missed_writes.c'; fi`
+
 src/node/replication/libnode_a-ownership.o: src/node/replication/ownership.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-ownership.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-ownership.Tpo -c -o src/node/replication/libnode_a-ownership.o `test -f 'src/node/replication/ownership.c' || echo '$(srcdir)/'`src/node/replication/ownership.c
 	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-ownership.Tpo src/node/replication/$(DEPDIR)/libnode_a-ownership.Po
@@ -12224,6 +12326,20 @@ src/node/replication/libnode_a-quorum.obj: src/node/replication/quorum.c
 #	$(AM_V_CC)source='src/node/replication/quorum.c' object='src/node/replication/libnode_a-quorum.obj' libtool=no \
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-quorum.obj `if test -f 'src/node/replication/quorum.c'; then $(CYGPATH_W) 'src/node/replication/quorum.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/quorum.c'; fi`
+
+src/node/replication/libnode_a-repair.o: src/node/replication/repair.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-repair.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo -c -o src/node/replication/libnode_a-repair.o `test -f 'src/node/replication/repair.c' || echo '$(srcdir)/'`src/node/replication/repair.c
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo src/node/replication/$(DEPDIR)/libnode_a-repair.Po
+#	$(AM_V_CC)source='src/node/replication/repair.c' object='src/node/replication/libnode_a-repair.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-repair.o `test -f 'src/node/replication/repair.c' || echo '$(srcdir)/'`src/node/replication/repair.c
+
+src/node/replication/libnode_a-repair.obj: src/node/replication/repair.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-repair.obj -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo -c -o src/node/replication/libnode_a-repair.obj `if test -f 'src/node/replication/repair.c'; then $(CYGPATH_W) 'src/node/replication/repair.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/repair.c'; fi`
+	$(AM_V_at)$(am__mv) src/node/replication/$(DEPDIR)/libnode_a-repair.Tpo src/node/replication/$(DEPDIR)/libnode_a-repair.Po
+#	$(AM_V_CC)source='src/node/replication/repair.c' object='src/node/replication/libnode_a-repair.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/node/replication/libnode_a-repair.obj `if test -f 'src/node/replication/repair.c'; then $(CYGPATH_W) 'src/node/replication/repair.c'; else $(CYGPATH_W) '$(srcdir)/src/node/replication/repair.c'; fi`
 
 src/node/replication/libnode_a-replica_apply.o: src/node/replication/replica_apply.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/node/replication/libnode_a-replica_apply.o -MD -MP -MF src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Tpo -c -o src/node/replication/libnode_a-replica_apply.o `test -f 'src/node/replication/replica_apply.c' || echo '$(srcdir)/'`src/node/replication/replica_apply.c
@@ -15920,6 +16036,13 @@ t/unit/node/replication/handoff.log: t/unit/node/replication/handoff$(EXEEXT)
 	--log-file $$b.log --trs-file $$b.trs \
 	$(am__common_driver_flags) $(AM_LOG_DRIVER_FLAGS) $(LOG_DRIVER_FLAGS) -- $(LOG_COMPILE) \
 	"$$tst" $(AM_TESTS_FD_REDIRECT)
+t/unit/node/replication/repair.log: t/unit/node/replication/repair$(EXEEXT)
+	@p='t/unit/node/replication/repair$(EXEEXT)'; \
+	b='t/unit/node/replication/repair'; \
+	$(am__check_pre) $(LOG_DRIVER) --test-name "$$f" \
+	--log-file $$b.log --trs-file $$b.trs \
+	$(am__common_driver_flags) $(AM_LOG_DRIVER_FLAGS) $(LOG_DRIVER_FLAGS) -- $(LOG_COMPILE) \
+	"$$tst" $(AM_TESTS_FD_REDIRECT)
 t/unit/node/replication/replica_apply.log: t/unit/node/replication/replica_apply$(EXEEXT)
 	@p='t/unit/node/replication/replica_apply$(EXEEXT)'; \
 	b='t/unit/node/replication/replica_apply'; \
@@ -17298,6 +17421,7 @@ distclean: distclean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_clock.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_dead.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_facts.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_keys.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_leave.Po
@@ -17308,6 +17432,7 @@ distclean: distclean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_restore.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_ring.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_self.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_sync.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_view.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_votes.Po
@@ -17381,8 +17506,10 @@ distclean: distclean-am
 	-rm -f src/node/peer/$(DEPDIR)/link_stats.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-ownership.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-quorum.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-repair.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po
@@ -17524,6 +17651,7 @@ distclean: distclean-am
 	-rm -f t/model/$(DEPDIR)/consensus_model.Po
 	-rm -f t/model/$(DEPDIR)/explore.Po
 	-rm -f t/model/$(DEPDIR)/leases.Po
+	-rm -f t/model/$(DEPDIR)/leases_node.Po
 	-rm -f t/model/$(DEPDIR)/random_walk.Po
 	-rm -f t/model/$(DEPDIR)/state.Po
 	-rm -f t/model/$(DEPDIR)/swim_model.Po
@@ -17708,6 +17836,7 @@ distclean: distclean-am
 	-rm -f t/unit/node/peer/$(DEPDIR)/sendq.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/handoff.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/quorum.Po
+	-rm -f t/unit/node/replication/$(DEPDIR)/repair.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_apply.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_heat.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replicate.Po
@@ -18046,6 +18175,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_clock.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_dead.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_facts.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_keys.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_leave.Po
@@ -18056,6 +18186,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_restore.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_ring.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_self.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_sync.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_view.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_votes.Po
@@ -18129,8 +18260,10 @@ maintainer-clean: maintainer-clean-am
 	-rm -f src/node/peer/$(DEPDIR)/link_stats.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-handoff_server.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-missed_writes.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-ownership.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-quorum.Po
+	-rm -f src/node/replication/$(DEPDIR)/libnode_a-repair.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_apply.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_heat.Po
 	-rm -f src/node/replication/$(DEPDIR)/libnode_a-replica_wait.Po
@@ -18272,6 +18405,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f t/model/$(DEPDIR)/consensus_model.Po
 	-rm -f t/model/$(DEPDIR)/explore.Po
 	-rm -f t/model/$(DEPDIR)/leases.Po
+	-rm -f t/model/$(DEPDIR)/leases_node.Po
 	-rm -f t/model/$(DEPDIR)/random_walk.Po
 	-rm -f t/model/$(DEPDIR)/state.Po
 	-rm -f t/model/$(DEPDIR)/swim_model.Po
@@ -18456,6 +18590,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f t/unit/node/peer/$(DEPDIR)/sendq.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/handoff.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/quorum.Po
+	-rm -f t/unit/node/replication/$(DEPDIR)/repair.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_apply.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replica_heat.Po
 	-rm -f t/unit/node/replication/$(DEPDIR)/replicate.Po

@@ -486,6 +486,7 @@ am_libnode_a_OBJECTS =  \
 	src/membership/libnode_a-membership_barrier.$(OBJEXT) \
 	src/membership/libnode_a-membership_clock.$(OBJEXT) \
 	src/membership/libnode_a-membership_dead.$(OBJEXT) \
+	src/membership/libnode_a-membership_entries.$(OBJEXT) \
 	src/membership/libnode_a-membership_facts.$(OBJEXT) \
 	src/membership/libnode_a-membership_keys.$(OBJEXT) \
 	src/membership/libnode_a-membership_leave.$(OBJEXT) \
@@ -496,6 +497,7 @@ am_libnode_a_OBJECTS =  \
 	src/membership/libnode_a-membership_restore.$(OBJEXT) \
 	src/membership/libnode_a-membership_ring.$(OBJEXT) \
 	src/membership/libnode_a-membership_self.$(OBJEXT) \
+	src/membership/libnode_a-membership_setup.$(OBJEXT) \
 	src/membership/libnode_a-membership_sync.$(OBJEXT) \
 	src/membership/libnode_a-membership_view.$(OBJEXT) \
 	src/membership/libnode_a-membership_votes.$(OBJEXT) \
@@ -896,8 +898,9 @@ am_t_fuzz_trace_OBJECTS = t/fuzz/replay.$(OBJEXT) \
 	t/fuzz/trace.$(OBJEXT)
 t_fuzz_trace_OBJECTS = $(am_t_fuzz_trace_OBJECTS)
 t_fuzz_trace_DEPENDENCIES = $(am__DEPENDENCIES_5)
-t_model_leases_SOURCES = t/model/leases.c
-t_model_leases_OBJECTS = t/model/leases.$(OBJEXT)
+am_t_model_leases_OBJECTS = t/model/leases.$(OBJEXT) \
+	t/model/leases_node.$(OBJEXT)
+t_model_leases_OBJECTS = $(am_t_model_leases_OBJECTS)
 t_model_leases_DEPENDENCIES = $(am__DEPENDENCIES_9)
 t_model_leases_LINK = $(CCLD) $(AM_CFLAGS) $(CFLAGS) \
 	$(t_model_leases_LDFLAGS) $(LDFLAGS) -o $@
@@ -2089,6 +2092,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_clock.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_dead.Po \
+	src/membership/$(DEPDIR)/libnode_a-membership_entries.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_facts.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_keys.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_leave.Po \
@@ -2099,6 +2103,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_restore.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_ring.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_self.Po \
+	src/membership/$(DEPDIR)/libnode_a-membership_setup.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_sync.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_view.Po \
 	src/membership/$(DEPDIR)/libnode_a-membership_votes.Po \
@@ -2297,6 +2302,7 @@ am__depfiles_remade = doc/$(DEPDIR)/doc_tables-tables.Po \
 	t/lib/$(DEPDIR)/split_input.Po \
 	t/model/$(DEPDIR)/consensus_model.Po \
 	t/model/$(DEPDIR)/explore.Po t/model/$(DEPDIR)/leases.Po \
+	t/model/$(DEPDIR)/leases_node.Po \
 	t/model/$(DEPDIR)/random_walk.Po t/model/$(DEPDIR)/state.Po \
 	t/model/$(DEPDIR)/swim_model.Po \
 	t/model/$(DEPDIR)/transitions.Po \
@@ -2567,7 +2573,7 @@ SOURCES = $(libadmin_a_SOURCES) $(nodist_libadmin_a_SOURCES) \
 	$(t_fuzz_sealed_SOURCES) $(t_fuzz_serve_SOURCES) \
 	$(t_fuzz_session_SOURCES) $(t_fuzz_settings_SOURCES) \
 	$(t_fuzz_strangers_SOURCES) $(t_fuzz_text_SOURCES) \
-	$(t_fuzz_trace_SOURCES) t/model/leases.c \
+	$(t_fuzz_trace_SOURCES) $(t_model_leases_SOURCES) \
 	$(t_model_places_SOURCES) $(t_sim_disk_SOURCES) \
 	$(t_sim_members_SOURCES) $(t_sim_nodes_SOURCES) \
 	$(t_sim_scale_SOURCES) $(t_sim_sessions_SOURCES) \
@@ -2714,7 +2720,7 @@ DIST_SOURCES = $(libadmin_a_SOURCES) $(libbase_a_SOURCES) \
 	$(t_fuzz_serve_SOURCES) $(t_fuzz_session_SOURCES) \
 	$(t_fuzz_settings_SOURCES) $(t_fuzz_strangers_SOURCES) \
 	$(t_fuzz_text_SOURCES) $(t_fuzz_trace_SOURCES) \
-	t/model/leases.c $(t_model_places_SOURCES) \
+	$(t_model_leases_SOURCES) $(t_model_places_SOURCES) \
 	$(t_sim_disk_SOURCES) $(t_sim_members_SOURCES) \
 	$(t_sim_nodes_SOURCES) $(t_sim_scale_SOURCES) \
 	$(t_sim_sessions_SOURCES) t/stress/compressor.c \
@@ -3537,6 +3543,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
 	src/membership/membership_dead.c \
+	src/membership/membership_entries.c \
 	src/membership/membership_facts.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \
@@ -3549,6 +3556,8 @@ libnode_a_SOURCES = \
 	src/membership/membership_restore.c \
 	src/membership/membership_ring.c \
 	src/membership/membership_self.c \
+	src/membership/membership_setup.c \
+	src/membership/membership_state.h \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
 	src/membership/membership_votes.c \
@@ -4676,6 +4685,11 @@ t_model_leases_LDFLAGS = \
 	-Wl,--wrap=voter_next_epoch,--wrap=lease_granted,--wrap=ring_plan_is_majority
 
 t_model_leases_LDADD = $(NODE_LIBS)
+t_model_leases_SOURCES = \
+	t/model/leases.c \
+	t/model/leases_node.c \
+	t/model/leases_world.h
+
 t_model_places_LDFLAGS = -Wl,--wrap=ring_new,--wrap=view_gains,--wrap=view_has_orphans
 t_model_places_LDADD = $(NODE_LIBS)
 t_model_places_SOURCES = \
@@ -5707,6 +5721,9 @@ src/membership/libnode_a-membership_clock.$(OBJEXT):  \
 src/membership/libnode_a-membership_dead.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
+src/membership/libnode_a-membership_entries.$(OBJEXT):  \
+	src/membership/$(am__dirstamp) \
+	src/membership/$(DEPDIR)/$(am__dirstamp)
 src/membership/libnode_a-membership_facts.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
@@ -5735,6 +5752,9 @@ src/membership/libnode_a-membership_ring.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
 src/membership/libnode_a-membership_self.$(OBJEXT):  \
+	src/membership/$(am__dirstamp) \
+	src/membership/$(DEPDIR)/$(am__dirstamp)
+src/membership/libnode_a-membership_setup.$(OBJEXT):  \
 	src/membership/$(am__dirstamp) \
 	src/membership/$(DEPDIR)/$(am__dirstamp)
 src/membership/libnode_a-membership_sync.$(OBJEXT):  \
@@ -6787,6 +6807,8 @@ t/model/$(DEPDIR)/$(am__dirstamp):
 	@$(MKDIR_P) t/model/$(DEPDIR)
 	@: > t/model/$(DEPDIR)/$(am__dirstamp)
 t/model/leases.$(OBJEXT): t/model/$(am__dirstamp) \
+	t/model/$(DEPDIR)/$(am__dirstamp)
+t/model/leases_node.$(OBJEXT): t/model/$(am__dirstamp) \
 	t/model/$(DEPDIR)/$(am__dirstamp)
 
 t/model/leases$(EXEEXT): $(t_model_leases_OBJECTS) $(t_model_leases_DEPENDENCIES) $(EXTRA_t_model_leases_DEPENDENCIES) t/model/$(am__dirstamp)
@@ -8818,6 +8840,7 @@ include src/membership/$(DEPDIR)/libnode_a-membership_anti_entropy.Po # am--incl
 include src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_clock.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_dead.Po # am--include-marker
+include src/membership/$(DEPDIR)/libnode_a-membership_entries.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_facts.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_keys.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_leave.Po # am--include-marker
@@ -8828,6 +8851,7 @@ include src/membership/$(DEPDIR)/libnode_a-membership_quorum.Po # am--include-ma
 include src/membership/$(DEPDIR)/libnode_a-membership_restore.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_ring.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_self.Po # am--include-marker
+include src/membership/$(DEPDIR)/libnode_a-membership_setup.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_sync.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_view.Po # am--include-marker
 include src/membership/$(DEPDIR)/libnode_a-membership_votes.Po # am--include-marker
@@ -9046,6 +9070,7 @@ include t/lib/$(DEPDIR)/split_input.Po # am--include-marker
 include t/model/$(DEPDIR)/consensus_model.Po # am--include-marker
 include t/model/$(DEPDIR)/explore.Po # am--include-marker
 include t/model/$(DEPDIR)/leases.Po # am--include-marker
+include t/model/$(DEPDIR)/leases_node.Po # am--include-marker
 include t/model/$(DEPDIR)/random_walk.Po # am--include-marker
 include t/model/$(DEPDIR)/state.Po # am--include-marker
 include t/model/$(DEPDIR)/swim_model.Po # am--include-marker
@@ -11322,6 +11347,20 @@ src/membership/libnode_a-membership_dead.obj: src/membership/membership_dead.c
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_dead.obj `if test -f 'src/membership/membership_dead.c'; then $(CYGPATH_W) 'src/membership/membership_dead.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_dead.c'; fi`
 
+src/membership/libnode_a-membership_entries.o: src/membership/membership_entries.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_entries.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo -c -o src/membership/libnode_a-membership_entries.o `test -f 'src/membership/membership_entries.c' || echo '$(srcdir)/'`src/membership/membership_entries.c
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
+#	$(AM_V_CC)source='src/membership/membership_entries.c' object='src/membership/libnode_a-membership_entries.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_entries.o `test -f 'src/membership/membership_entries.c' || echo '$(srcdir)/'`src/membership/membership_entries.c
+
+src/membership/libnode_a-membership_entries.obj: src/membership/membership_entries.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_entries.obj -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo -c -o src/membership/libnode_a-membership_entries.obj `if test -f 'src/membership/membership_entries.c'; then $(CYGPATH_W) 'src/membership/membership_entries.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_entries.c'; fi`
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_entries.Tpo src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
+#	$(AM_V_CC)source='src/membership/membership_entries.c' object='src/membership/libnode_a-membership_entries.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_entries.obj `if test -f 'src/membership/membership_entries.c'; then $(CYGPATH_W) 'src/membership/membership_entries.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_entries.c'; fi`
+
 src/membership/libnode_a-membership_facts.o: src/membership/membership_facts.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_facts.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_facts.Tpo -c -o src/membership/libnode_a-membership_facts.o `test -f 'src/membership/membership_facts.c' || echo '$(srcdir)/'`src/membership/membership_facts.c
 	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_facts.Tpo src/membership/$(DEPDIR)/libnode_a-membership_facts.Po
@@ -11461,6 +11500,20 @@ src/membership/libnode_a-membership_self.obj: src/membership/membership_self.c
 #	$(AM_V_CC)source='src/membership/membership_self.c' object='src/membership/libnode_a-membership_self.obj' libtool=no \
 #	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
 #	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_self.obj `if test -f 'src/membership/membership_self.c'; then $(CYGPATH_W) 'src/membership/membership_self.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_self.c'; fi`
+
+src/membership/libnode_a-membership_setup.o: src/membership/membership_setup.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_setup.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo -c -o src/membership/libnode_a-membership_setup.o `test -f 'src/membership/membership_setup.c' || echo '$(srcdir)/'`src/membership/membership_setup.c
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
+#	$(AM_V_CC)source='src/membership/membership_setup.c' object='src/membership/libnode_a-membership_setup.o' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_setup.o `test -f 'src/membership/membership_setup.c' || echo '$(srcdir)/'`src/membership/membership_setup.c
+
+src/membership/libnode_a-membership_setup.obj: src/membership/membership_setup.c
+	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_setup.obj -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo -c -o src/membership/libnode_a-membership_setup.obj `if test -f 'src/membership/membership_setup.c'; then $(CYGPATH_W) 'src/membership/membership_setup.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_setup.c'; fi`
+	$(AM_V_at)$(am__mv) src/membership/$(DEPDIR)/libnode_a-membership_setup.Tpo src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
+#	$(AM_V_CC)source='src/membership/membership_setup.c' object='src/membership/libnode_a-membership_setup.obj' libtool=no \
+#	DEPDIR=$(DEPDIR) $(CCDEPMODE) $(depcomp) \
+#	$(AM_V_CC_no)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -c -o src/membership/libnode_a-membership_setup.obj `if test -f 'src/membership/membership_setup.c'; then $(CYGPATH_W) 'src/membership/membership_setup.c'; else $(CYGPATH_W) '$(srcdir)/src/membership/membership_setup.c'; fi`
 
 src/membership/libnode_a-membership_sync.o: src/membership/membership_sync.c
 	$(AM_V_CC)$(CC) $(DEFS) $(DEFAULT_INCLUDES) $(INCLUDES) $(AM_CPPFLAGS) $(CPPFLAGS) $(libnode_a_CFLAGS) $(CFLAGS) -MT src/membership/libnode_a-membership_sync.o -MD -MP -MF src/membership/$(DEPDIR)/libnode_a-membership_sync.Tpo -c -o src/membership/libnode_a-membership_sync.o `test -f 'src/membership/membership_sync.c' || echo '$(srcdir)/'`src/membership/membership_sync.c
@@ -17368,6 +17421,7 @@ distclean: distclean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_clock.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_dead.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_facts.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_keys.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_leave.Po
@@ -17378,6 +17432,7 @@ distclean: distclean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_restore.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_ring.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_self.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_sync.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_view.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_votes.Po
@@ -17596,6 +17651,7 @@ distclean: distclean-am
 	-rm -f t/model/$(DEPDIR)/consensus_model.Po
 	-rm -f t/model/$(DEPDIR)/explore.Po
 	-rm -f t/model/$(DEPDIR)/leases.Po
+	-rm -f t/model/$(DEPDIR)/leases_node.Po
 	-rm -f t/model/$(DEPDIR)/random_walk.Po
 	-rm -f t/model/$(DEPDIR)/state.Po
 	-rm -f t/model/$(DEPDIR)/swim_model.Po
@@ -18119,6 +18175,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_barrier.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_clock.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_dead.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_entries.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_facts.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_keys.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_leave.Po
@@ -18129,6 +18186,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_restore.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_ring.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_self.Po
+	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_setup.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_sync.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_view.Po
 	-rm -f src/membership/$(DEPDIR)/libnode_a-membership_votes.Po
@@ -18347,6 +18405,7 @@ maintainer-clean: maintainer-clean-am
 	-rm -f t/model/$(DEPDIR)/consensus_model.Po
 	-rm -f t/model/$(DEPDIR)/explore.Po
 	-rm -f t/model/$(DEPDIR)/leases.Po
+	-rm -f t/model/$(DEPDIR)/leases_node.Po
 	-rm -f t/model/$(DEPDIR)/random_walk.Po
 	-rm -f t/model/$(DEPDIR)/state.Po
 	-rm -f t/model/$(DEPDIR)/swim_model.Po

@@ -9,7 +9,6 @@
 #define LOST_DELAY    (20 * USEC_PER_MSEC)  /* for the answers of nodes with a later epoch */
 #define FETCH_TIME    (500 * USEC_PER_MSEC)
 #define NEWS_BATCH    64u /* datagrams in a millisecond */
-#define JUMP_MAX      (UINT64_C(1) << 40)
 
 /* -- sending ----------------------------------------------------------------------------------- */
 
@@ -47,7 +46,7 @@ consensus_news(const struct consensus *c)
                                   .changes = &c->last };
 }
 
-/* Tells all members of the ring. Those whose entries have changed come first. */
+/* Tells all members of the ring. Those with a changed entry come first. */
 static void
 news_begin(struct consensus *c)
 {
@@ -131,21 +130,13 @@ ring_follow(struct consensus *c, const struct vote_ring *r, const struct ring_ch
     return true;
 }
 
-/* False for numbers so high that few would be left for later generations or epochs. */
-static bool
-ring_is_plausible(const struct consensus *c, const struct vote_ring *r)
-{
-    return r->generation < c->status.ring.generation + JUMP_MAX &&
-           r->epoch < c->status.ring.epoch + JUMP_MAX;
-}
-
 void
 consensus_learn(struct consensus *c, const struct vote_ring *r, const struct ring_entries *entries,
                 usec_t now)
 {
     struct ring_entries *copy;
 
-    if (ring_is_plausible(c, r) && ring_plan_order(r, &c->status.ring) > 0 &&
+    if (ring_plan_is_plausible(r, &c->status.ring) && ring_plan_order(r, &c->status.ring) > 0 &&
         ring_entries_digest(entries) == r->digest &&
         (copy = ring_entries_copy(entries, NULL)) != NULL) {
         ring_adopt(c, *r, copy, NULL, now);
@@ -193,10 +184,11 @@ consensus_set_members(struct consensus *c, struct plan_members all, uint64_t dig
 /* -- a new series ------------------------------------------------------------------------------ */
 
 bool
-consensus_found(struct consensus *c, const struct ring_entries *entries, usec_t now)
+consensus_found(struct consensus *c, const struct vote_ring *after,
+                const struct ring_entries *entries, usec_t now)
 {
     struct ring_entries *copy = ring_entries_copy(entries, NULL);
-    struct vote_ring first = c->status.ring;
+    struct vote_ring first = *after;
 
     if (!copy || first.generation + 1 >= VOTE_NUMBER_MAX || first.epoch + 1 >= VOTE_NUMBER_MAX) {
         ring_entries_free(copy);
@@ -256,7 +248,7 @@ found_step(struct consensus *c, const struct consensus_report *report, usec_t no
     if (now < at) {
         return at;
     }
-    return consensus_found(c, report->founds, now) ? INT64_MAX : now + FOUND_DELAY;
+    return consensus_found(c, &s->ring, report->founds, now) ? INT64_MAX : now + FOUND_DELAY;
 }
 
 /* -- requests ---------------------------------------------------------------------------------- */
@@ -371,22 +363,29 @@ ballot_step(struct consensus *c, usec_t now)
     return b->next + delay;
 }
 
-/* Makes the requests the ballot's value. Returns false if out of memory. */
+/* Makes the requests the ballot's value. Returns false if nothing would change, or if out of
+ * memory. */
 static bool
 ballot_plan(struct consensus *c)
 {
+    const struct vote_ring *r = &c->status.ring;
     struct ring_entries *next = ring_entries_copy(c->entries, &c->requests);
+    struct ballot *b = &c->ballot;
 
-    if (next) {
-        c->ballot.changes = c->requests;
-        c->ballot.value = ring_plan_next(&c->status.ring, c->voter.members, next);
+    if (!next) {
+        return false;
     }
+    b->changes = c->requests;
+    b->value = ring_plan_next(r, c->voter.members, next);
     ring_entries_free(next);
-    return next != NULL;
+    if (b->value.digest == r->digest) {
+        c->requests.count = 0; /* they are invalid, or older than the entries */
+    }
+    return b->value.digest != r->digest || !ring_plan_has_same_voters(&b->value, r);
 }
 
 static void
-on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
+on_promise(struct consensus *c, int voter, const struct vote_message *m)
 {
     struct ballot *b = &c->ballot;
 
@@ -400,7 +399,7 @@ on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t 
         b->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
     }
     if (ring_plan_is_majority(&c->status.ring, b->promises) &&
-        (b->accepted != 0 || (ballot_is_due(c, now) && ballot_plan(c)))) {
+        (b->accepted != 0 || ballot_plan(c))) {
         b->state = BALLOT_ACCEPTING;
         consensus_send_to_voters(c, (struct vote_message){ .kind = VOTE_ACCEPT,
                                                            .number = b->number,
@@ -430,7 +429,7 @@ value_is_valid(const struct consensus *c, const struct vote_message *m)
 {
     struct ring_entries *next = ring_entries_copy(c->entries, m->changes);
     bool is_valid = next && ring_entries_digest(next) == m->value.digest &&
-                    ring_is_next(c, &m->value) && ring_plan_order(&m->value, &c->status.ring) > 0;
+                    ring_is_next(c, &m->value);
 
     ring_entries_free(next);
     return is_valid;
@@ -443,11 +442,11 @@ on_vote(struct consensus *c, int voter, const struct vote_message *m, usec_t now
     node_id from = c->status.ring.voter[voter].id;
     struct vote_message answer;
 
-    if (m->number >= c->voter.promised + JUMP_MAX) {
+    if (m->number >= c->voter.promised + RING_PLAN_JUMP_MAX) {
         return;
     }
     if (m->kind == VOTE_PROMISE && (m->accepted == 0 || value_is_valid(c, m))) {
-        on_promise(c, voter, m, now);
+        on_promise(c, voter, m);
     } else if (m->kind == VOTE_ACCEPTED) {
         on_accepted(c, voter, m, now);
     } else if ((m->kind == VOTE_PREPARE && voter_on_prepare(&c->voter, m, &answer)) ||
@@ -468,7 +467,8 @@ consensus_receive(struct consensus *c, struct vote_voter from, const struct vote
 {
     int order = ring_plan_order(&m->ring, &c->status.ring), voter;
 
-    if (!ring_is_plausible(c, &m->ring) || (order > 0 && !ring_catch_up(c, from.id, m, now))) {
+    if (!ring_plan_is_plausible(&m->ring, &c->status.ring) ||
+        (order > 0 && !ring_catch_up(c, from.id, m, now))) {
         return;
     }
     if (order < 0) {

@@ -47,8 +47,10 @@ void consensus_free(struct consensus *c);
  * use. Fails only with ERR_NOMEM; the caller must not use the entries then. */
 MUST_CHECK err_t consensus_set_members(struct consensus *c, struct plan_members all,
                                        uint64_t digest);
-/* Starts a series of epochs with a copy of these entries. Returns false if out of memory. */
-bool consensus_found(struct consensus *c, const struct ring_entries *entries, usec_t now);
+/* Starts a series of epochs with a copy of these entries. It replaces the ring `after`, which is
+ * not earlier than this node's. Returns false if out of memory. */
+bool consensus_found(struct consensus *c, const struct vote_ring *after,
+                     const struct ring_entries *entries, usec_t now);
 /* Takes a copy of another node's ring if it is later, and the entries have its digest. */
 void consensus_learn(struct consensus *c, const struct vote_ring *r,
                      const struct ring_entries *entries, usec_t now);

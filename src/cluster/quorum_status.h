@@ -8,9 +8,9 @@
 
 enum quorum_status_keys {
     QUORUM_STATUS_UNUSED,  /* no member has such keys */
-    QUORUM_STATUS_MIXED,   /* a member does not support leases */
+    QUORUM_STATUS_MIXED,   /* the cluster uses facts, which have no leases */
     QUORUM_STATUS_SERVED,
-    QUORUM_STATUS_WAITING, /* some or all wait for a lease or an epoch */
+    QUORUM_STATUS_WAITING, /* some or all wait for a lease, or for other nodes */
     QUORUM_STATUS_REFUSED, /* some or all */
 };
 

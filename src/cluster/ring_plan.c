@@ -24,11 +24,8 @@ ring_plan_find(struct plan_members all, node_id id)
 int
 ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
 {
-    if (a->peak != b->peak || a->generation == 0 || b->generation == 0) {
-        return order_of(a->peak + (a->generation != 0), b->peak + (b->generation != 0));
-    }
-    if (a->cluster != b->cluster) {
-        return order_of(b->cluster, a->cluster);
+    if (a->cluster != b->cluster && a->generation != 0 && b->generation != 0) {
+        return a->peak != b->peak ? order_of(a->peak, b->peak) : order_of(b->cluster, a->cluster);
     }
     if (a->generation != b->generation) {
         return order_of(a->generation, b->generation);

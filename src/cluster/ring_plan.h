@@ -58,10 +58,20 @@ bool ring_plan_has_majority(const struct vote_ring *r, struct plan_members all);
 /* True if so many voters have ended that there can be no next epoch. */
 bool ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all);
 
+#define RING_PLAN_JUMP_MAX (UINT64_C(1) << 40)
+
+/* False for numbers so far above the known ones that few would be left for later rings. */
+static inline bool
+ring_plan_is_plausible(const struct vote_ring *r, const struct vote_ring *known)
+{
+    return r->generation < known->generation + RING_PLAN_JUMP_MAX &&
+           r->epoch < known->epoch + RING_PLAN_JUMP_MAX;
+}
+
 static inline bool
 ring_plan_is_same_series(const struct vote_ring *a, const struct vote_ring *b)
 {
-    return a->generation == b->generation && a->founded == b->founded;
+    return a->cluster == b->cluster && a->generation == b->generation && a->founded == b->founded;
 }
 
 /*

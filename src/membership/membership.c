@@ -1,16 +1,11 @@
 #include "membership/membership.h"
 #include "membership/membership_impl.h"
-#include "proto/gossip_codec.h"
-#include "settings/write_level.h"
 #include <assert.h>
 #include <string.h>
 
-/* The first incarnation is the start time in this unit, so that it exceeds those of the previous
- * run. Each announcement takes one, and a node makes a few in its first second. */
-#define INCARNATION_UNIT (USEC_PER_SEC / 16)
-#define ROUTINE_FROM     64u /* members; with more, most calls skip the steps that visit all */
-#define ROUTINE_MAX      (USEC_PER_SEC / 2) /* ... but for no longer than this */
-#define ROUNDS_MAX       4u /* of the steps in one call; a single voter decides at once */
+#define ROUTINE_FROM 64u /* members; with more, most calls skip the steps that visit all */
+#define ROUTINE_MAX  (USEC_PER_SEC / 2) /* ... but for no longer than this */
+#define ROUNDS_MAX   4u /* of the steps in one call; a single voter decides at once */
 
 /* -- output of swim ---------------------------------------------------------------------------- */
 
@@ -290,7 +285,8 @@ static bool
 call_is_routine(const struct membership *c, usec_t now)
 {
     return swim_alive(c->swim) > ROUTINE_FROM && !c->view_stale && now < c->ring_wake &&
-           c->votes.request.count == 0 && now - c->ring_ran < ROUTINE_MAX && membership_majority_decides(c, now);
+           c->votes.request.count == 0 && now - c->ring_ran < ROUTINE_MAX &&
+           membership_majority_decides(c, now);
 }
 
 static void
@@ -541,105 +537,4 @@ membership_find(const struct membership *c, node_id id)
         return m.info;
     }
     return i != VIEW_NO_NODE ? &c->view->node[i].info : NULL;
-}
-
-/* -- construction ------------------------------------------------------------------------------ */
-
-static void
-self_init(struct membership *c, const struct member_info *given, usec_t now)
-{
-    const struct settings_cluster *set = &c->settings->cluster;
-
-    c->self = *given;
-    c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
-    c->self.weight = (uint16_t)set->weight;
-    c->self.phase = PHASE_JOINING;
-    c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
-                        (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
-    c->self.version_min = CLUSTER_VERSION_MIN;
-    c->self.version_max = CLUSTER_VERSION;
-    c->self.keys = c->crypto ? keyring_digest(gossip_crypto_keyring(c->crypto)) : 0;
-    c->digest = ring_entries_digest(c->ops);
-    c->self.ring_ops = ring_entries_count(c->ops);
-    c->self.ring_digest = c->digest;
-    memcpy(c->self.zone, set->zone, strnlen(set->zone, CLUSTER_ZONE_MAX));
-}
-
-static struct swim *
-swim_make(struct membership *c, usec_t now)
-{
-    struct swim_config s;
-
-    swim_config_defaults(&s);
-    s.self = c->self;
-    s.seed = rng_next(&c->rng);
-    s.probe_interval = membership_scale(c, s.probe_interval);
-    s.probe_timeout = membership_scale(c, s.probe_timeout);
-    s.silence = membership_scale_up(c, s.silence);
-    s.gossip_interval = membership_scale(c, s.gossip_interval);
-    s.sync_interval = membership_scale(c, s.sync_interval);
-    s.rejoin_interval = membership_scale(c, s.rejoin_interval);
-    return swim_new(&s, now);
-}
-
-struct membership *
-membership_new(const struct membership_config *config, usec_t now)
-{
-    struct membership *c = calloc(1, sizeof *c);
-
-    assert(config->settings && config->metrics && config->self.id != 0);
-    if (!c) {
-        return NULL;
-    }
-    c->settings = config->settings;
-    c->metrics = config->metrics;
-    c->node = config->node;
-    c->heartbeat = config->heartbeat;
-    rng_init(&c->rng, config->seed);
-    c->label = gossip_codec_label(c->settings->cluster.cluster_name);
-    c->ops = ring_entries_new();
-    if (c->ops && membership_rings_init(&c->former) && membership_rings_init(&c->rings) &&
-        membership_keys_init(c, config)) {
-        self_init(c, &config->self, now);
-        c->swim = swim_make(c, now);
-    }
-    if (!c->swim || !membership_votes_init(c, now) || !membership_view_init(c)) {
-        membership_free(c);
-        return NULL;
-    }
-    membership_ring_init(c, now);
-    membership_self_init(c, now);
-    c->members_moved = c->keys_told = true;
-    return c;
-}
-
-void
-membership_free(struct membership *c)
-{
-    if (!c) {
-        return;
-    }
-    if (!c->view_given) {
-        view_free(c->view);
-    }
-    membership_quorum_fini(c);
-    gossip_crypto_free(c->crypto);
-    swim_free(c->swim);
-    ring_entries_free(c->ops);
-    membership_rings_fini(&c->former);
-    membership_rings_fini(&c->rings);
-    consensus_free(c->votes.consensus);
-    buf_free(&c->bytes);
-    free(c->absent.items);
-    free(c->given_up.items);
-    free(c->polled.items);
-    free(c->agreed_by.items);
-    free(c->neighbours.items);
-    free(c->send.items);
-    free(c->sync.items);
-    free(c->tcp.items);
-    free(c->note.items);
-    free(c->message.items);
-    free(c->info.items);
-    free(c);
 }

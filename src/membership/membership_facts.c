@@ -4,12 +4,13 @@
  * That release has no voters. While such a node is alive or in the ring, every node merges single
  * entries ("facts") by their stamps instead of following an agreed ring. So does a node with a
  * saved ring of that release. Once all members can vote and have had the same entries for a while,
- * those become the first ring of a new series.
+ * those become the first ring of a new series. Facts thus replace the series in which they began,
+ * and any later series replaces them. States name that series, with VOTE_FACTS.
  *
- * That release also runs, slowly, where a firewall drops UDP. Votes do not. A node whose requests
- * get no decision therefore acts as that release for a while, unless quorum keys need the voters.
+ * That release also runs, slowly, where a firewall drops UDP. Votes do not. A node that gets no
+ * decision therefore acts as that release for a while, unless quorum keys need the voters.
  *
- * Nothing else needs this file, or the code that tests by_facts.
+ * A release without these two uses needs neither this file nor the code that tests by_facts.
  */
 #include "membership/membership_impl.h"
 
@@ -26,7 +27,7 @@
 void
 membership_facts_take(struct membership *c, const struct ring_entry *op, usec_t now)
 {
-    if (membership_ring_merge(c, op, now) &&
+    if (membership_entries_merge(c, op, now) &&
         swim_spread(c->swim, &(struct gossip_message){ .kind = GOSSIP_RING, .op = *op })) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1); /* push/pull will deliver it */
     }
@@ -56,11 +57,23 @@ facts_are_needed(const struct membership *c)
     return false;
 }
 
+/* Notes a ring that facts have replaced on some node. */
+static void
+replaced_note(struct membership *c, const struct vote_ring *r)
+{
+    if (ring_plan_is_plausible(r, &c->replaced) && ring_plan_order(r, &c->replaced) > 0) {
+        c->replaced = *r;
+    }
+}
+
 static void
 facts_use(struct membership *c, bool on)
 {
     struct membership_event *n = membership_note_add(c, MEMBERSHIP_FACTS);
 
+    if (on) {
+        replaced_note(c, &consensus_status(c->votes.consensus)->ring);
+    }
     if (n) {
         n->on = on;
     }
@@ -80,30 +93,42 @@ membership_facts_on_member(struct membership *c, const struct swim_member *m)
     }
 }
 
-/* True if an agreed ring ends the use of facts. That of a smaller cluster does not. */
+/* True if an agreed ring wins over facts that have replaced another. A smaller cluster does not. */
 static bool
-ring_ends_facts(const struct membership *c, const struct vote_ring *r)
+ring_ends_facts(const struct vote_ring *r, const struct vote_ring *replaced,
+                const struct ring_entries *facts)
 {
-    return ring_plan_order(r, &consensus_status(c->votes.consensus)->ring) >= 0 &&
-           r->peak >= ring_plan_size(c->ops) && !facts_are_needed(c);
+    return ring_plan_order(r, replaced) > 0 && !ring_plan_is_same_series(r, replaced) &&
+           r->peak >= ring_plan_size(facts);
 }
 
 bool
 membership_facts_heard(struct membership *c, const struct membership_rings *heard, bool is_whole,
                        usec_t now)
 {
+    const struct vote_ring *own = &consensus_status(c->votes.consensus)->ring;
     const struct vote_ring *r = &heard->vote.ring;
+    bool are_facts = !heard->has_vote || (heard->vote.flags & VOTE_FACTS) != 0;
 
-    if (!c->by_facts && r->generation == 0 && (is_whole || !membership_is_voted(c)) &&
-        ring_plan_size(heard->used) > consensus_status(c->votes.consensus)->ring.peak) {
+    if (are_facts && !c->by_facts && ring_entries_count(heard->used) > 0 &&
+        (is_whole ? !ring_ends_facts(own, r, heard->used) : own->generation == 0)) {
         facts_use(c, true);
-    } else if (c->by_facts && is_whole && r->generation != 0 && ring_ends_facts(c, r)) {
-        facts_use(c, false);
+    }
+    if (c->by_facts && is_whole && !are_facts && ring_ends_facts(r, &c->replaced, c->ops) &&
+        !facts_are_needed(c)) {
+        consensus_learn(c->votes.consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,
+                        now);
+        if (ring_plan_order(own, r) == 0) {
+            facts_use(c, false);
+        }
+    }
+    if (c->by_facts && is_whole) {
+        replaced_note(c, r);
     }
     for (size_t i = 0; c->by_facts && i < ring_entries_count(heard->used); i++) {
         membership_facts_take(c, ring_entries_at(heard->used, i), now);
     }
-    return c->by_facts;
+    return c->by_facts || are_facts;
 }
 
 bool

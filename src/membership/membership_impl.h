@@ -1,260 +1,12 @@
 /*
- * membership_impl.h - declares the state and functions that the membership_*.c files share.
+ * membership_impl.h - declares the functions that the membership_*.c files share.
  *
  * Tested in t/unit/membership and in the simulator (t/sim).
  */
 #pragma once
-#include "base/rng.h"
-#include "cluster/consensus.h"
-#include "cluster/ring.h"
-#include "cluster/swim.h"
-#include "membership/gossip_crypto.h"
 #include "membership/membership.h"
+#include "membership/membership_state.h"
 #include <stdlib.h>
-
-/* A growable array of any element type. */
-struct membership_list {
-    void  *items;
-    size_t count, cap;
-};
-
-/* minimum interval of events that unauthenticated senders can trigger */
-#define MEMBERSHIP_NOTE_EVERY (10 * USEC_PER_SEC)
-/* minimum interval of push/pulls triggered by a differing ring or key ring */
-#define MEMBERSHIP_DIFFERS_EVERY (20 * USEC_PER_MSEC)
-#define MEMBERSHIP_ASKED_MAX 16 /* digest exchanges tracked; others get no follow-up */
-
-#define MEMBERSHIP_NEWS_FRESH (2 * USEC_PER_SEC) /* gossip reaches all nodes in this time */
-/* added to a ring entry's stamp when the majority replaces the entry */
-#define MEMBERSHIP_VERDICT_STEP 64
-
-enum membership_majority {
-    MEMBERSHIP_MAJORITY_YES,
-    MEMBERSHIP_MAJORITY_POLLING,
-    MEMBERSHIP_MAJORITY_NO
-};
-
-/* Where a ring barrier sends its next requests. */
-enum membership_ask {
-    MEMBERSHIP_ASK_ALL,
-    MEMBERSHIP_ASK_NEIGHBOURS,
-    MEMBERSHIP_ASK_LATER, /* to all, once the neighbours have answered */
-};
-#define MEMBERSHIP_ASKERS_MAX 64u /* further nodes have to repeat their request */
-
-#define MEMBERSHIP_SKEWS_MAX 8 /* members with clock skew that are tracked at once */
-
-/* A member with a clock skew above max_clock_ahead. */
-struct membership_skew {
-    node_id id;      /* 0: the slot is free */
-    usec_t  ahead;   /* its time of day minus this node's */
-    bool    refuses; /* it has refused replicated records */
-    usec_t  send_next, warn_next;
-};
-
-struct membership_clock {
-    struct membership_skew skew[MEMBERSHIP_SKEWS_MAX];
-    usec_t                 refused_at; /* the last refusal that was seen */
-    usec_t                 repair_next, warn_next;
-};
-
-static inline bool
-membership_addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
-{
-    return memcmp(a, b, sizeof *a) == 0;
-}
-
-/* See membership_votes.c. */
-struct membership_votes {
-    struct consensus   *consensus;
-    struct vote_ring    ring;    /* the agreed ring that the entries in use come from */
-    uint64_t            draft;   /* how often they have been changed without the voters */
-    struct ring_changes request; /* open */
-    usec_t              request_at;
-    usec_t              stalled_at; /* since when live voters owe it a decision; 0: they do not */
-    usec_t              now;     /* of the current call */
-};
-
-#define MEMBERSHIP_VOTE_MAX (1 + RING_CHANGES_MAX) /* gossip messages of one vote */
-
-/* The rings in a packet, or in the saved ring. */
-struct membership_rings {
-    bool                 has_vote;
-    struct vote_message  vote;  /* zero if there is none */
-    struct ring_entries *used;  /* its GOSSIP_RING messages */
-    struct ring_entries *voted; /* its GOSSIP_VOTED messages */
-};
-
-/* Why this node changes its own ring entry. */
-enum membership_change {
-    MEMBERSHIP_CHANGE_NONE,
-    MEMBERSHIP_CHANGE_RESYNC,    /* every record may be outdated or belong to another node */
-    MEMBERSHIP_CHANGE_CATCH_UP,  /* the resync is complete; one more barrier follows */
-    MEMBERSHIP_CHANGE_TAKE_OVER, /* it serves after that barrier */
-    MEMBERSHIP_CHANGE_SERVE,     /* it serves what it has */
-    MEMBERSHIP_CHANGE_GIVE_UP,   /* it begins to drain, or hands its keys over for a stop */
-    MEMBERSHIP_CHANGE_DRAINED,   /* it stops serving while other nodes still drain */
-    MEMBERSHIP_CHANGE_RETIRE,    /* it does not count for the majority any more */
-    MEMBERSHIP_CHANGE_REMOVE,
-};
-
-/* See membership_quorum.c. */
-struct membership_quorum {
-    bool                   tracks;     /* the groups of keys: a member has had some at quorum */
-    struct membership_list refusals;   /* struct refusal */
-    usec_t                 members_next;
-    usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
-    usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
-    usec_t                 step;       /* of the time of day, at its last question */
-    usec_t                 lease_until; /* as the workers know it */
-    uint64_t               doubts, doubt_view; /* their number, and the first view with it */
-    uint64_t               seen;       /* membership_progress.seen */
-    uint64_t               version;    /* another node's clock, to follow; 0: none */
-    usec_t                 version_at;
-    bool                   holds_ring; /* absent nodes have the only records of quorum keys */
-    bool                   noted_lack, noted_hold;
-    struct vote_ring       noted_ring;
-};
-
-#define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
-
-struct membership {
-    struct node            *node;   /* may be NULL */
-    struct heartbeat       *heartbeat; /* may be NULL */
-    usec_t                  paused; /* its last pause that was handled */
-    struct membership_clock clock;
-    struct membership_votes  votes;
-    struct membership_quorum quorum;
-    const struct settings  *settings;
-    struct metrics         *metrics;
-    struct rng              rng;
-    struct swim            *swim;
-    struct ring_entries    *ops;
-    struct member_info      self;   /* as last passed to swim */
-    uint16_t                label;
-    uint64_t                sequence;   /* of the packet sent last */
-    bool                    joined;     /* another node's full state was received */
-    bool                    leaving;
-    bool                    isolated;
-    usec_t                  join_until;
-    usec_t                  taken_until; /* until then, another live node is assumed to have this
-                                            id */
-    bool                    taken;       /* now < taken_until */
-    /* The ring. */
-    uint64_t digest; /* of all ring entries */
-    bool     by_facts; /* see membership_facts.c */
-    usec_t   votes_again; /* it has given up the votes until then; 0: it has not */
-    usec_t ring_changed_at, tell_next, resync_next, forget_next, defend_next;
-    usec_t forget_spread;
-    usec_t due;         /* the last wake_at given to the driver */
-    bool   ring_missed; /* the next view marks all replicas as unverified */
-    struct membership_list absent;   /* struct absent */
-    struct membership_list given_up; /* node_id: by an operator, but still in the ring */
-    /* Whether it reaches a majority. */
-    enum membership_majority majority;
-    bool   minority_noted;           /* in the log and the metric */
-    usec_t poll_since, poll_next;
-    usec_t minority_until;       /* it skips dead nodes in its views until then, and deposes none */
-    struct membership_list polled;   /* node_id: heard from since the last suspicion */
-    uint64_t skipped;                /* digest of the nodes that it skips */
-    /* Whether records may be missing or old. */
-    usec_t whole_at;                 /* when all members were last there, and this node in sync */
-    usec_t degraded_last;            /* when that was last not so */
-    usec_t informed_until;           /* it has got every flush_all up to this time, */
-    bool   informed;                 /* ... or up to now */
-    usec_t grown_at; /* struct view */
-    bool   degraded, keeps_deletions, was_away; /* struct view */
-    bool   had_gap;                  /* its unverified records may predate missed updates */
-    bool   unverified;               /* the store has such records */
-    uint64_t compare_round;
-    /* This node's ring entry. */
-    enum membership_change change; /* requested, and not in the ring yet */
-    enum ring_state        change_to;
-    bool   leaves_for_good, left;
-    bool   has_drained;   /* its drain has ended while other nodes still drain */
-    bool   offers_last;   /* it has begun to offer records that no other node may have */
-    bool   offers_dropped; /* ... or those that a replica has missed */
-    usec_t dropped_at;    /* membership_progress.dropped_at */
-    bool   rests;         /* it has announced a temporary stop, and still serves */
-    unsigned resting;     /* other nodes that had announced one at the last check */
-    unsigned rest_asks;   /* times the others were polled since */
-    unsigned rest_open;   /* answers that the last poll still lacks, */
-    struct cluster_addr rest_polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
-    usec_t leave_until;
-    usec_t slept_until;   /* after a pause of the process: being declared dead is justified */
-    bool   holds_records; /* it started with the records of its last run */
-    usec_t told_from;     /* stamp of the ring entry that began the resync */
-    usec_t heard;         /* time of the last packet from any node */
-    usec_t silence;       /* start of the last long period without packets */
-    usec_t silence_end;
-    usec_t sure_until;    /* it has received all writes up to this time */
-    struct membership_rings former; /* of its last run, if it has that run's records */
-    usec_t restore_until; /* end of the wait for the nodes of that ring; 0: not waiting */
-    bool   former_told;   /* former has been merged into the ring */
-    usec_t shut_until;    /* locked out: it starts no cluster until then; 0: not locked out */
-    usec_t restore_ask;   /* earliest time to request a running node's ring again */
-    uint64_t copy_round;  /* incremented to restart the resync */
-    bool   copied;        /* the resync for the current view is complete */
-    bool   caught_up;     /* the barrier after the resync has begun; it drains writes in flight */
-    bool   misses_some;   /* it serves, but its replicas have missed updates */
-    /* The ring barrier. */
-    bool     agreed;
-    bool     takes_over;     /* it goes on serving its keys.  Unless it drains, only the former
-                                primaries of its new keys have to agree */
-    enum membership_ask    agree_stage;
-    struct membership_list neighbours; /* node_id */
-    node_id  agree_cause;    /* the node of the ring entry that has begun it */
-    uint32_t agree_seq;
-    usec_t   agree_since, agree_next;
-    uint64_t agree_digest;   /* the ring digest to confirm */
-    struct membership_list agreed_by; /* node_id, the first agree_count of them */
-    size_t   agree_count;
-    uint64_t applied_digest; /* digest of the ring that all threads of this node have applied */
-    struct gossip_message    question;   /* another node's pending barrier request */
-    struct cluster_addr      questioner; /* port 0: there is none */
-    struct cluster_addr      asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
-    unsigned                 asker_count;
-    /* Keys. */
-    struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
-    /* id of the key that decrypted the current packet; 0: plaintext */
-    uint64_t              opened_by;
-    bool                  keys_new;  /* the driver has not seen the key ring yet */
-    bool                  keys_told; /* the others know whether this node has saved it */
-    bool     tell_ready;     /* self.ready has to be announced */
-    /* Views. */
-    struct view *view;             /* the latest; owned by the driver once view_given */
-    uint64_t     view_ring_digest; /* digest of the shared ring entries that it was built from */
-    bool         view_given;       /* to the driver */
-    bool         view_stale;
-    usec_t       view_next;        /* earliest time for the next view */
-    usec_t       view_soon;        /* the same after a member has died */
-    /* Rate limits of events. */
-    usec_t sealed_next, foreign_next, bad_next, conflict_next, accused_next, refused_next;
-    usec_t differs_next;  /* see MEMBERSHIP_DIFFERS_EVERY */
-    bool   members_moved; /* the gauges need an update */
-    /* Output of the current call. */
-    struct buf  bytes;  /* the datagrams, concatenated */
-    struct membership_list send;     /* struct membership_datagram */
-    struct membership_list sync;     /* struct cluster_addr */
-    struct membership_list tcp;      /* struct swim_tcp */
-    struct membership_list note;     /* struct membership_event */
-    usec_t      wake_at;     /* of all timers except swim's */
-    usec_t      swim_wake;
-    usec_t      ring_ran, ring_wake; /* the steps of majority and ring: last time, next timer */
-    bool        is_routine;  /* this call leaves out the steps that visit all members */
-    usec_t      swim_now;    /* of its last step */
-    /* Push/pull. */
-    /* peers that were sent only a digest; port 0: none */
-    struct cluster_addr    asked[MEMBERSHIP_ASKED_MAX];
-    unsigned               asked_next;  /* to be overwritten */
-    struct cluster_addr    tell;        /* gets the full state next time; port 0: none */
-    bool                   digest_came; /* the last state had a digest, and awaits its reply */
-    uint64_t               their_digest, their_ring_digest;
-    /* Contents of the current packet. */
-    struct membership_list message; /* struct gossip_message */
-    struct membership_list info;    /* struct member_info */
-    struct membership_rings rings;
-};
 
 /* -- membership.c ------------------------------------------------------------------------------ */
 
@@ -264,7 +16,7 @@ void membership_swim_step(struct membership *c, const struct swim_event *ev, use
 void membership_announce(struct membership *c, usec_t now);
 /* Requests a push/pull with that address. */
 void membership_call(struct membership *c, const struct cluster_addr *addr);
-/* The same with a member whose ring differs, at a limited rate. */
+/* The same with a member that has another ring, at a limited rate. */
 void membership_fetch(struct membership *c, node_id id, usec_t now);
 
 /* -- membership_packet.c ----------------------------------------------------------------------- */
@@ -354,12 +106,15 @@ void membership_view_take(struct membership *c, struct view *v);
 /* True if the member differs from the view in a field that workers use. */
 bool membership_view_cares(const struct membership *c, const struct member_info *m);
 
-/* -- membership_ring.c ------------------------------------------------------------------------- */
+/* -- membership_entries.c ---------------------------------------------------------------------- */
 
 /* Uses these entries from now on; takes ownership of them. */
-void membership_ring_replace(struct membership *c, struct ring_entries *next, usec_t now);
+void membership_entries_replace(struct membership *c, struct ring_entries *next, usec_t now);
 /* Changes one entry if op is later. Returns false if it is not. */
-bool membership_ring_merge(struct membership *c, const struct ring_entry *op, usec_t now);
+bool membership_entries_merge(struct membership *c, const struct ring_entry *op, usec_t now);
+
+/* -- membership_ring.c ------------------------------------------------------------------------- */
+
 /* Removes a node from the ring. The stamp is raised above that of the old entry. */
 void membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t now);
 /* Gives up a dead node on an operator's request. */
@@ -414,7 +169,8 @@ void membership_votes_step(struct membership *c, usec_t now);
 /* Merges an entry, and gossips it if it is new. */
 void membership_facts_take(struct membership *c, const struct ring_entry *op, usec_t now);
 void membership_facts_on_member(struct membership *c, const struct swim_member *m);
-/* Returns true if this node uses facts, and has merged the entries. is_whole: of a state. */
+/* Merges the entries if this node uses facts. Returns false if they are for the voters' code.
+ * is_whole: of a state. */
 bool membership_facts_heard(struct membership *c, const struct membership_rings *heard,
                             bool is_whole, usec_t now);
 /* False while a member needs facts. */

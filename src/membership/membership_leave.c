@@ -24,6 +24,7 @@
 #define REST_ASK  (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
 #define REST_ASKS 2u                     /* polls for each wait */
 
+#define CHANGE_WAIT  (10 * USEC_PER_SEC) /* for the voters; see membership_scale_up() */
 #define DROP_NOTICED (20 * USEC_PER_SEC) /* then the replica has announced that it compares */
 
 /* -- cluster shutdown -------------------------------------------------------------------------- */
@@ -310,6 +311,13 @@ drain_is_done(const struct membership *c)
     return c->leaves_for_good && own && own->state == RING_REPLACED;
 }
 
+static void
+leave_end(struct membership *c, usec_t now)
+{
+    c->left = true;
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
+}
+
 /* Finishes once no other node depends on this one. */
 static void
 hand_over_step(struct membership *c, usec_t now)
@@ -337,8 +345,7 @@ hand_over_step(struct membership *c, usec_t now)
     } else if (dropped_offers_are_due(c, now)) {
         membership_wake_by(c, c->leave_until);
     } else {
-        c->left = true;
-        membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
+        leave_end(c, now);
     }
 }
 
@@ -439,5 +446,9 @@ membership_leave_step(struct membership *c, usec_t now)
         rest_step(c, now);
     } else {
         hand_over_step(c, now);
+    }
+    if (!c->left && ring_changes_find(&c->votes.request, c->self.id) &&
+        now - c->change_at > membership_scale_up(c, CHANGE_WAIT)) {
+        leave_end(c, now); /* the others treat it like a crash */
     }
 }

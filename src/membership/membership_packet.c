@@ -135,7 +135,7 @@ membership_rings_add(struct membership *c, struct membership_rings *r,
 void
 membership_rings_learn(struct membership *c, const struct membership_rings *r, usec_t now)
 {
-    if (!membership_facts_heard(c, r, true, now) && r->has_vote) {
+    if (!membership_facts_heard(c, r, true, now)) {
         membership_votes_learn(c, r, now);
     }
 }
@@ -368,7 +368,7 @@ packet_rings_take(struct membership *c, bool state, const struct gossip_codec_he
         if (r->has_vote && membership_facts_may_end(c)) {
             membership_fetch(c, h->from, now);
         }
-    } else if (r->has_vote && swim_member_find(c->swim, h->from, &sender)) {
+    } else if (swim_member_find(c->swim, h->from, &sender)) {
         membership_votes_received(c, (struct vote_voter){ h->from, h->nonce }, r, now);
     }
     ring_entries_clear(r->used);

@@ -177,6 +177,8 @@ void
 membership_self_propose(struct membership *c, enum membership_change change, enum ring_state state,
                         usec_t now)
 {
+    c->change_at = c->change == change && now - c->change_last < USEC_PER_SEC ? c->change_at : now;
+    c->change_last = now;
     c->change = change;
     c->change_to = state;
     if (change == MEMBERSHIP_CHANGE_REMOVE) {

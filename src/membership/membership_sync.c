@@ -138,15 +138,18 @@ static bool
 state_add_ring(const struct membership *c, const struct ring_entries *used, struct buf *out)
 {
     const struct consensus_status *s = consensus_status(c->votes.consensus);
-    struct vote_message vote = { .kind = VOTE_NEWS,
-                                 .ring = s->ring,
-                                 .number = c->votes.draft +
-                                           (ring_entries_digest(used) != c->digest) };
+    struct vote_message vote = { .kind = VOTE_NEWS, .flags = VOTE_FACTS, .ring = c->replaced };
 
+    if (!c->by_facts) {
+        vote = (struct vote_message){ .kind = VOTE_NEWS,
+                                      .ring = s->ring,
+                                      .digest = ring_entries_digest(used) };
+        vote.number = c->votes.draft + (vote.digest != c->digest);
+    }
     if (!state_add_entries(used, GOSSIP_RING, out)) {
         return false;
     }
-    return !membership_is_voted(c) ||
+    return vote.ring.generation == 0 ||
            (state_add(&(struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote }, out) &&
             (vote.number == 0 || state_add_entries(s->entries, GOSSIP_VOTED, out)));
 }

@@ -107,7 +107,7 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     if (ring_entries_digest(copy) != c->digest) {
         c->votes.request.count = 0;
     }
-    membership_ring_replace(c, copy, now);
+    membership_entries_replace(c, copy, now);
 }
 
 /* Moves on to the agreed ring if it is new, or the voters are back. */
@@ -155,8 +155,8 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
 
     consensus_learn(c->votes.consensus, &vote->ring, vote->number != 0 ? heard->voted : heard->used,
                     now);
-    if (vote->number != 0 && vote->number < VOTE_NUMBER_MAX - 1 && self_is_cut_off(c) &&
-        ring_plan_order(&vote->ring, &status_of(c)->ring) == 0 &&
+    if (vote->number != 0 && vote->number < VOTE_NUMBER_MAX / 2 && vote->digest == digest &&
+        self_is_cut_off(c) && ring_plan_order(&vote->ring, &status_of(c)->ring) == 0 &&
         (ring_plan_order(&vote->ring, &c->votes.ring) != 0 || vote->number > c->votes.draft ||
          (vote->number == c->votes.draft && digest > c->digest))) {
         ring_use(c, heard->used, NULL, vote->number, now);
@@ -190,7 +190,7 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
     bool ok;
 
     c->votes.now = now;
-    ok = first && consensus_found(c->votes.consensus, first, now);
+    ok = first && consensus_found(c->votes.consensus, &c->replaced, first, now);
     ring_entries_free(first);
     metric_add(c->metrics, M_MALLOC_FAILS, !ok);
     if (ok) {

@@ -32,7 +32,7 @@ struct vote_ring {
 enum vote_kind {
     VOTE_NEWS,     /* names the sender's ring. changes: since the epoch before; VOTE_CLEAR: most
                       voters have sent that in the epoch before. In a state, number: of the
-                      sender's draft, or 0 */
+                      sender's draft, or 0; digest: of the entries in use */
     VOTE_ASK,      /* requests a lease. number: the question; digest: of the agreed entries that
                       all threads of the sender use, or 0; flags */
     VOTE_GRANT,    /* number: the question; flags */
@@ -49,6 +49,7 @@ enum vote_kind {
 #define VOTE_SETTLED 1u /* the node has no records left to compare; in a grant, no node has */
 #define VOTE_WAITING 2u /* some of the node's keys wait for the flags of a grant */
 #define VOTE_CLEAR   4u /* no lease from this voter is in use with an earlier ring */
+#define VOTE_FACTS   8u /* in a state: the entries have been gossiped one by one since that ring */
 
 struct vote_message {
     enum vote_kind             kind;

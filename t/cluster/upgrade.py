@@ -36,6 +36,16 @@ def upgrade(c, index):
     c.synced()
 
 
+def voters_decide(c, wanted=True):
+    """Waits until all nodes of this build follow an agreed ring, or none does."""
+    def generations():
+        return [stats["generation"] != "0" for stats in
+                (node.cluster() for node in c.running()) if "generation" in stats]
+
+    tap.ok(wait_until(lambda: set(generations()) == {wanted}, AGREE),
+           "the voters decide the ring" if wanted else "gossip changes the ring", generations())
+
+
 def rolling(disks=False, write_level="all", **settings):
     """Upgrades node by node, while a client of another node reads and writes."""
     with Machines(3, program=OLD, disks=disks, write_level=write_level, **settings) as c:
@@ -43,9 +53,10 @@ def rolling(disks=False, write_level="all", **settings):
         for index in range(3):
             with Verifier(c.node((index + 1) % 3), values):
                 upgrade(c, index)
-            if write_level == "quorum" and index < 2:
+                voters_decide(c, index == 2)
+            if index < 2:
                 tap.is_(c.node(0).ctl("ring")[1].splitlines()[4:],
-                        ["no epoch until all members can vote"], "leases wait for the last node")
+                        ["no epoch until all members can vote"], "ring says why")
         c.expect(values, "all keys are there")
         tap.is_(c.node(0).ctl("sync-status", "--wait", "30")[0], 0, "sync-status")
         c.quorum_is("served" if write_level == "quorum" else "unused")
@@ -59,6 +70,20 @@ def rolling_at_quorum():
 def rolling_with_disks():
     """Each node also reads the data directory of the release."""
     rolling(disks=True)
+
+
+def rollback():
+    """An empty node of the release replaces one of this build, and is upgraded again."""
+    with Machines(3, write_level="all") as c:
+        values = fill(c)
+        c.program = OLD
+        upgrade(c, 2)  # without load: a node of the release may refuse writes as it takes over
+        voters_decide(c, False)
+        c.program = PROGRAM
+        with Verifier(c.node(0), values):
+            upgrade(c, 2)
+            voters_decide(c)
+        c.expect(values, "all keys are there")
 
 
 def mixed(fault):
@@ -121,6 +146,7 @@ def whole_restart():
                 c.restart(index)
             c.synced()
             c.expect(values, "all keys are there after " + end.__name__)
+            voters_decide(c)
 
 
 def mixed_names():
@@ -147,5 +173,5 @@ def mixed_names():
 if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
-    run([rolling, rolling_at_quorum, rolling_with_disks, mixed_kill, mixed_cut, mixed_flush,
-         mixed_names, whole_restart], sys.argv[1:])
+    run([rolling, rolling_at_quorum, rolling_with_disks, rollback, mixed_kill, mixed_cut,
+         mixed_flush, mixed_names, whole_restart], sys.argv[1:])

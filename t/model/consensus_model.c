@@ -62,8 +62,10 @@ consensus_free(struct consensus *c)
 }
 
 bool
-consensus_found(struct consensus *c, const struct ring_entries *entries, usec_t now)
+consensus_found(struct consensus *c, const struct vote_ring *after,
+                const struct ring_entries *entries, usec_t now)
 {
+    (void)after;
     (void)now;
     ring_set(c, 1, ring_entries_copy(entries, NULL));
     return true;

@@ -119,6 +119,7 @@ struct world *
 initial_state_build(const struct initial_state *c)
 {
     static const struct initial_state *built_for;
+    static bool built_facts;
     static struct world *built; /* a random walk starts from it twice */
     struct world *w;
 
@@ -128,7 +129,7 @@ initial_state_build(const struct initial_state *c)
                  (c->left.burials > 1 && !c->all);
     model.merges = c->left.kills + c->left.rests == 0;
     model.exits_whole = c->left.rests == 1 && c->left.kills + c->left.burials == 0;
-    if (built_for != c) {
+    if (built_for != c || built_facts != model.facts) {
         enum rule without = model.without;
 
         if (built) {
@@ -137,6 +138,7 @@ initial_state_build(const struct initial_state *c)
         model.without = RULE_NONE;
         built = world_new(c->nodes, c->first, c->second, c->third);
         built_for = c;
+        built_facts = model.facts;
         model.without = without;
     }
     w = world_copy(built);
@@ -345,23 +347,24 @@ look_without(void)
         unsigned    scene;
         uint64_t    seed; /* of a walk that has detected it; the search goes on from there */
     } rule[RULES] = {
-        [RULE_AGREE] = { "no ring barrier", 2, 65 },
-        [RULE_COPY] = { "a node declared dead continues without a resync", 2, 1 },
-        [RULE_REFUSE] = { "records from a former primary are accepted", 2, 1 },
-        [RULE_TOLD] = { "a page is read before all workers replicate to the requester", 6, 2838 },
+        [RULE_AGREE] = { "no ring barrier", 2, 96 },
+        [RULE_COPY] = { "a node declared dead continues without a resync", 2, 33 },
+        [RULE_REFUSE] = { "records from a former primary are accepted", 2, 550 },
+        [RULE_TOLD] = { "a page is read before all workers replicate to the requester", 6, 6686 },
         [RULE_TOMBSTONES] = { "deletions leave no tombstone", 3, 1 },
-        [RULE_OFFERS] = { "unverified records are dropped without offers", 3, 1 },
+        [RULE_OFFERS] = { "unverified records are dropped without offers", 3, 101 },
         [RULE_FLOORS] = { "an eviction leaves no floor", 25, 1 },
-        [RULE_COVERS] = { "a floor does not apply to records in transit", 26, 1411 },
-        [RULE_LEARN] = { "a resync brings no floors", 31, 1 },
-        [RULE_MISSED] = { "floors spare a node that has only missed updates", 32, 1 },
-        [RULE_REPAIR] = { "a new primary is not repaired after missed writes", 33, 1051 },
-        [RULE_REPAIR_NEWER] = { "a missed write waits for the handoff", 25, 65 },
-        [RULE_REPAIR_AWAY] = { "a node that rejoins repairs no primary", 25, 14 },
+        [RULE_COVERS] = { "a floor does not apply to records in transit", 26, 5855 },
+        [RULE_LEARN] = { "a resync brings no floors", 31, 4114 },
+        [RULE_MISSED] = { "floors spare a node that has only missed updates", 32, 1345 },
+        [RULE_REPAIR] = { "a new primary is not repaired after missed writes", 33, 1657 },
+        [RULE_REPAIR_NEWER] = { "a missed write waits for the handoff", 25, 269 },
+        [RULE_REPAIR_AWAY] = { "a node that rejoins repairs no primary", 25, 21 },
     };
     bool good = true;
 
     for (unsigned r = 1; r < RULES; r++) {
+        model.facts = r == RULE_TOLD; /* with votes, its walks are too long to be found */
         printf("mutant (%s), must fail: ", rule[r].text);
         model.without = (enum rule)r;
         if (random_walk(&scenes[rule[r].scene], 20000, rule[r].seed, false)) {

@@ -19,9 +19,8 @@
 #include <string.h>
 
 /* Default sizes, and the limits for them. */
-#define NODES            70u
-#define DELAY_MAX        (5 * USEC_PER_MSEC)
-#define QUORUM_DELAY_MAX (10 * USEC_PER_MSEC)
+#define NODES     70u
+#define DELAY_MAX (5 * USEC_PER_MSEC)
 #ifdef MAGPIE_SANITIZERS
 #define QUORUM_NODES 20u
 #else
@@ -226,9 +225,7 @@ change_measure(enum change change)
            (double)delay[1] / 1e3, (double)delay[0] / 1e3, seconds,
            (c->sent.datagrams - datagrams) / c->count, (bytes_sent() - bytes) / c->count / 1000);
     fflush(stdout);
-    return moved > 0 && sim.two_max == 0 &&
-           (c->at_quorum ? delay[0] <= QUORUM_DELAY_MAX && delay[1] <= QUORUM_DELAY_MAX
-                         : delay[0] == 0 && delay[1] <= DELAY_MAX);
+    return moved > 0 && sim.two_max == 0 && delay[0] == 0 && delay[1] <= DELAY_MAX;
 }
 
 static const char page_text[] =
@@ -239,13 +236,12 @@ static const char page_text[] =
     "simulation, so the figures vary. `make check` runs 70 nodes without that, and allows 5 ms.\n\n"
     "One node changes at a time. Commands for each partition that loses its primary start at "
     "random other nodes. Their delay is the time until the attempt that succeeds. Traffic includes "
-    "idle gossip. Most of it is every node announcing its new ring digest, which is rate-limited: "
-    "the next row may count it.\n\n";
+    "idle gossip. At a join or drain, most of it is every node announcing that its copy is "
+    "complete.\n\n";
 
 static const char quorum_text[] =
-    "\nAt level `quorum`, with three replicas, an epoch waits for every node. So the delay grows "
-    "with the cluster, and includes the partitions of which the node is only a replica. `make "
-    "check` runs 120 nodes, and allows 10 ms.\n\n";
+    "\nAt level `quorum`, with three replicas, every node also renews a lease. `make check` runs "
+    "120 nodes, with the same limit.\n\n";
 
 /* Prints what the data links cost, calculated from a view as node/peer/peers.c uses it. */
 static void

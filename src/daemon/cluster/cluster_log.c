@@ -218,6 +218,23 @@ seal_text(const struct membership_event *n, char out[SEAL_TEXT_MAX])
 }
 
 static void
+packet_log(const struct membership_event *n)
+{
+    char place[NODE_ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
+
+    node_addr_print(&n->addr, place);
+    if (n->kind == MEMBERSHIP_FOREIGN_PACKET) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: packet from %s belongs to another cluster or version; ignored", place);
+    } else if (n->kind == MEMBERSHIP_MALFORMED_PACKET) {
+        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s is malformed; ignored", place);
+    } else {
+        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s %s; ignored", place,
+                 seal_text(n, seal));
+    }
+}
+
+static void
 clock_log(const struct membership_event *n)
 {
     char name[NAME_MAX_BYTES];
@@ -286,8 +303,6 @@ votes_log(const struct membership_event *n)
 void
 cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
-    char place[NODE_ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
-
     switch (n->kind) {
     case MEMBERSHIP_MEMBER:
         member_log(c, n);
@@ -332,17 +347,9 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
                  "drains and leaves the ring");
         return;
     case MEMBERSHIP_FOREIGN_PACKET:
-        log_line(LOG_LEVEL_WARNING,
-                 "cluster: packet from %s belongs to another cluster or version; ignored",
-                 node_addr_print(&n->addr, place));
-        return;
     case MEMBERSHIP_MALFORMED_PACKET:
-        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s is malformed; ignored",
-                 node_addr_print(&n->addr, place));
-        return;
     case MEMBERSHIP_UNREADABLE_PACKET:
-        log_line(LOG_LEVEL_WARNING, "cluster: packet from %s %s; ignored",
-                 node_addr_print(&n->addr, place), seal_text(n, seal));
+        packet_log(n);
         return;
     case MEMBERSHIP_KEYS:
         log_line(LOG_LEVEL_INFO, "cluster: keys changed%s; encrypting with key %016llx",

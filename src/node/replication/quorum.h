@@ -2,7 +2,7 @@
  * quorum.h - decides whether a primary may execute a command at level quorum.
  *
  * It needs a lease, an agreed ring for the key (cluster/consensus.h), and links to more than half
- * of the key's replicas. While members do not support leases, a majority by gossip counts instead.
+ * of the key's replicas. While the cluster has no voters, a majority by gossip counts instead.
  *
  * All calls: the worker's thread, with a view. Tested in t/unit/node/replication/quorum.c.
  */
@@ -12,7 +12,7 @@
 
 enum quorum_verdict {
     QUORUM_SERVE,
-    QUORUM_WAIT, /* a lease or the next epoch is expected within a second */
+    QUORUM_WAIT, /* a lease, or the end of another one, is expected within a second */
     QUORUM_REFUSE,
 };
 

@@ -22,8 +22,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
         plan_make_exact(p, seed);
     }
     p->upgrades = w->upgrade && !w->quorum;
-    if (p->upgrades && p->level == WRITE_LEVEL_QUORUM) {
-        p->level = WRITE_LEVEL_ALL; /* quorum needs voters */
+    if (p->upgrades) { /* neither quorum nor a merge after evictions is exact beside 0.1.0 */
+        p->level = p->level == WRITE_LEVEL_QUORUM ? WRITE_LEVEL_ALL : p->level;
+        p->small_memory = false;
     }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =

@@ -145,7 +145,7 @@ Test(ring_plan, larger_then_older_cluster_then_later_generation_then_older_serie
         { .cluster = 3, .generation = 8, .founded = 9, .epoch = 90 },
         { .generation = 1, .founded = 9, .epoch = 50 },
         { .generation = 1, .founded = 5, .epoch = 1 },
-        { .generation = 1, .founded = 5, .epoch = 2 },
+        { .peak = 1, .generation = 1, .founded = 5, .epoch = 2 },
         { .generation = 2, .founded = 20, .epoch = 1 },
         { .peak = 2, .cluster = 30, .generation = 1, .founded = 30, .epoch = 1 },
     };

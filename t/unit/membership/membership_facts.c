@@ -165,15 +165,44 @@ Test(membership_facts, voters_take_over_the_same_ring_after_the_last_upgrade)
     }
 }
 
+/* The first node founds the next series, and has forgotten the last one. */
 Test(membership_facts, downgraded_node_brings_the_facts_back)
 {
-    cluster_with_copies(3);
-    expect_voted(3, true);
+    for (int i = 0; i < 2; i++) {
+        cluster_with_copies(3);
+        set(0, "join", "somewhere");
+        expect_voted(3, true);
+        restart_as(i, true);
+        expect_voted(3, false);
+        restart_as(i, false);
+        expect_voted(3, true);
+        cr_expect(eq(u64, world.node[2].view->quorum.ring.generation, 2));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_facts, ring_from_before_the_facts_does_not_come_back)
+{
+    cluster_with_copies(5);
+    for (int i = 0; i < 4; i++) {
+        world.cut[i][4] = world.cut[4][i] = true;
+    }
     restart_as(1, true);
-    expect_voted(3, false);
-    restart_as(1, false);
-    expect_voted(3, true);
-    cr_expect(eq(u64, world.node[2].view->quorum.ring.generation, 2));
+    stop(1);
+    world.node[1].is_old = false;
+    start_again(1);
+    pass(SEC);
+    cr_assert(is_voted(4) && !is_voted(2) && !shown(2, 4)->serving);
+    world.node[4].copies_late = true;
+    memset(world.cut, 0, sizeof world.cut);
+    for (int i = 0; i < 2000; i++) {
+        pass(10 * MSEC);
+        cr_assert(not(shown(2, 4)->serving));
+    }
+    world.node[4].copies_late = false;
+    pass(10 * SEC);
+    expect_voted(5, true);
 }
 
 /* It may run behind a partition, and change the ring there. */
@@ -254,6 +283,8 @@ Test(membership_facts, quorum_keys_keep_the_voters_even_if_they_do_not_answer)
     world.lost = GOSSIP_VOTE;
     membership_leave(world.node[2].control, true, world.now, &out);
     obey(2, &out);
-    pass(30 * SEC);
+    pass(9 * SEC);
     expect_voted(3, true);
+    pass(2 * SEC);
+    cr_expect(membership_has_left(world.node[2].control), "a stop does not wait forever");
 }

@@ -129,12 +129,39 @@ Test(membership_votes, request_based_on_an_earlier_ring_is_dropped)
     pass(10 * SEC);
     cr_assert(not(shown(0, 2)->serving));
     world.node[0].noted[MEMBERSHIP_RING] = 0;
-    world.lost = GOSSIP_PING_REQ;
     consensus_receive(world.node[0].control->votes.consensus,
                       (struct vote_voter){ id_of(0), world.node[0].self.nonce }, &late, world.now);
     world.node[0].wake = world.now;
     pass(SEC);
     cr_expect(zero(uint, world.node[0].noted[MEMBERSHIP_RING]));
+}
+
+Test(membership_votes, request_that_changes_nothing_starts_no_epoch)
+{
+    struct ring_changes changes = { .count = 0 };
+    struct vote_message same = { .kind = VOTE_REQUEST, .changes = &changes };
+
+    cluster(2);
+    same.ring = *ring_of(0);
+    cr_assert(ring_changes_add(&changes, membership_self_entry(world.node[1].control)));
+    consensus_receive(world.node[0].control->votes.consensus,
+                      (struct vote_voter){ id_of(1), world.node[1].self.nonce }, &same, world.now);
+    world.node[0].wake = world.now;
+    pass(SEC);
+    cr_expect(eq(u64, ring_of(0)->epoch, same.ring.epoch));
+}
+
+Test(membership_votes, largest_vote_fits_one_datagram)
+{
+    struct vote_ring ring = { .generation = 1, .voter_count = VOTERS_MAX };
+    struct gossip_message vote = { .kind = GOSSIP_VOTE,
+                                   .vote = &(struct vote_message){ .ring = ring, .value = ring } };
+    struct gossip_message change = { .kind = GOSSIP_VOTED };
+
+    memset(change.op.host, 'h', CLUSTER_HOST_MAX);
+    memset(change.op.zone, 'z', CLUSTER_ZONE_MAX);
+    cr_expect(le(sz, gossip_size(&vote) + RING_CHANGES_MAX * gossip_size(&change),
+                 GOSSIP_PACKET_MAX - GOSSIP_OVERHEAD));
 }
 
 Test(membership_votes, more_changes_than_fit_one_epoch_take_several)
@@ -148,8 +175,6 @@ Test(membership_votes, more_changes_than_fit_one_epoch_take_several)
     for (node_id id = 1; id <= 3 * RING_CHANGES_MAX; id++) {
         struct ring_entry op = { .kind = RING_ENTRY_MEMBER, .node = id, .state = RING_JOINING };
 
-        memset(op.host, 'h', CLUSTER_HOST_MAX); /* the largest entries must fit a datagram */
-        memset(op.zone, 'z', CLUSTER_ZONE_MAX);
         membership_ring_propose(c, op, world.now);
         if (id % RING_CHANGES_MAX == 0) {
             world.node[1].wake = world.now;

@@ -1,0 +1,117 @@
+/*
+ * leases_world.h - defines the nodes and the network of t/model/leases.c.
+ */
+#pragma once
+#include "base/rng.h"
+#include "cluster/consensus.h"
+#include "cluster/voter.h"
+
+#define NODES        7u
+#define KEYS         3u
+#define QUEUE        2048u
+#define EPOCHS       4096u
+#define MSEC         USEC_PER_MSEC
+
+#define MUTANTS(X)                                                                                 \
+    X(NONE, "none")                                                                                \
+    X(DRIFT, "clock rates differ by more than the voters allow for")                               \
+    X(EARLY, "voters do not wait for the end of a lease")                                          \
+    X(FROM_ANSWER, "a lease counts from the answer")                                               \
+    X(REOPEN, "a voter grants leases after it has accepted a ring")                                \
+    X(FORGETFUL, "new voters do not wait for earlier leases")                                      \
+    X(LAST_ONLY, "voters wait only for the primaries of the last epoch")                           \
+    X(AMNESIA, "a restarted voter keeps its name")                                                 \
+    X(ONE_SHORT, "one vote less than a majority is enough")                                        \
+    X(OWN_VALUE, "a proposer ignores an accepted ring")                                            \
+    X(WIDE, "a node serves keys that its new entries give to another")                             \
+    X(HASTY, "a hand-over is enough although the ring before was not clear")                       \
+    X(LEFT_OUT, "a node that missed an epoch serves as before")
+
+#define X(name, text) MUTANT_##name,
+enum mutant { MUTANTS(X) MUTANT_COUNT };
+#undef X
+
+struct model_node {
+    struct consensus   *consensus; /* NULL: the process has ended */
+    uint64_t            run;
+    double              rate;
+    usec_t              wake_at, paused_until;
+    usec_t              view_at, applied_at; /* when its view, and then its workers, follow */
+    uint64_t            digest;      /* of the agreed entries that its view is built from */
+    unsigned            serving;     /* a bit for each node that serves in that view */
+    unsigned            absent;      /* a bit for each node that it takes for dead */
+    unsigned            skipped;     /* those of them that its view leaves out */
+    unsigned            keys;        /* a bit for each key that is agreed; see view_quorum.h */
+    unsigned            keys_in_use; /* by its workers, until applied_at */
+    unsigned            served;      /* the nodes that served before, if consensus_status.follows */
+    bool                has_skipped; /* in its view */
+    uint64_t            doubts;
+    struct ring_changes request;
+    uint64_t            base;        /* digest of the entries that the request is for */
+};
+
+struct packet {
+    usec_t              at;
+    unsigned            to;
+    struct vote_voter   from;
+    bool                is_whole; /* it stands for a fetched ring */
+    struct vote_message message;
+    struct ring_changes changes;
+};
+
+struct epoch {
+    struct vote_ring     ring;
+    struct ring_entries *entries;
+};
+
+struct world {
+    struct rng        rng;
+    enum mutant       mutant;
+    usec_t            now;
+    unsigned          count;
+    unsigned          loss, late; /* percent */
+    usec_t            until; /* of the next fault */
+    unsigned          cut[NODES];
+    struct model_node node[NODES];
+    struct packet     queue[QUEUE];
+    unsigned          queued;
+    struct epoch      epoch[EPOCHS];
+    unsigned          epochs;
+    bool              is_healed, is_hastened;
+    const char       *fault;
+    uint64_t          events, decided;
+};
+extern struct world world;
+
+static inline unsigned
+pick(unsigned below)
+{
+    return (unsigned)rng_below(&world.rng, below);
+}
+
+static inline usec_t
+node_clock(const struct model_node *n)
+{
+    return 1000 * USEC_PER_SEC + (usec_t)((double)world.now * n->rate);
+}
+
+/* Returns NODES if no node serves. */
+static inline unsigned
+primary_of(unsigned serving, unsigned key)
+{
+    for (unsigned i = 0; i < world.count; i++) {
+        if (serving >> (2 * key + i) % world.count & 1) {
+            return (2 * key + i) % world.count;
+        }
+    }
+    return NODES;
+}
+
+/* True if the node's workers may execute commands of the key now. */
+bool node_serves(unsigned i, unsigned key);
+void node_start(unsigned i);
+void node_learn(unsigned i, unsigned absent);
+void node_request(struct model_node *n, unsigned serving, unsigned placed);
+void node_receive(struct model_node *n, struct packet *p);
+/* Runs the node's timers, and checks the invariants. */
+void node_step(unsigned i);
