@@ -224,6 +224,7 @@ libcluster_a_SOURCES = \
 	src/cluster/broadcast_queue.h \
 	src/cluster/consensus.c \
 	src/cluster/consensus.h \
+	src/cluster/consensus_ballot.c \
 	src/cluster/consensus_impl.h \
 	src/cluster/consensus_lease.c \
 	src/cluster/ketama.c \
@@ -1506,7 +1507,7 @@ SIM_TESTS = $(MODEL_TESTS) \
 
 # Control itself, with a swim of its own; of few nodes there are few rings, which are made once.
 t_model_leases_LDFLAGS = \
-	-Wl,--wrap=voter_on_prepare,--wrap=voter_conflicts,--wrap=voter_grant \
+	-Wl,--wrap=voter_answer,--wrap=voter_conflicts,--wrap=voter_grant \
 	-Wl,--wrap=voter_next_epoch,--wrap=lease_granted,--wrap=ring_plan_is_majority
 t_model_leases_LDADD = $(NODE_LIBS)
 t_model_leases_SOURCES = \

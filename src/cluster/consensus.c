@@ -46,9 +46,8 @@ consensus_news(const struct consensus *c)
                                   .changes = &c->last };
 }
 
-/* Tells all members of the ring. Those with a changed entry come first. */
-static void
-news_begin(struct consensus *c)
+void
+consensus_announce(struct consensus *c)
 {
     for (unsigned i = 0; i < c->last.count; i++) {
         const struct plan_member *m = ring_plan_find(c->voter.members, c->last.at[i].node);
@@ -87,12 +86,6 @@ voters_count(struct consensus *c)
     c->checks_voters = true;
 }
 
-static bool
-ring_is_next(const struct consensus *c, const struct vote_ring *r)
-{
-    return ring_plan_is_same_series(r, &c->status.ring) && r->epoch == c->status.ring.epoch + 1;
-}
-
 /* Takes ownership of the entries. changes: NULL if they are not known. */
 static void
 ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries,
@@ -101,7 +94,7 @@ ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries
     struct consensus_status *s = &c->status;
 
     c->last = changes ? *changes : (struct ring_changes){ .count = 0 };
-    consensus_lease_on_ring(c, &r, ring_is_next(c, &r), now);
+    consensus_lease_on_ring(c, &r, consensus_is_next(c, &r), now);
     if (r.digest != s->ring.digest) {
         c->requests.count = 0;
     }
@@ -115,10 +108,9 @@ ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries
     voters_count(c);
 }
 
-/* Adopts a ring if the changes lead to its entries. NULL is allowed for none. */
-static bool
-ring_follow(struct consensus *c, const struct vote_ring *r, const struct ring_changes *changes,
-            usec_t now)
+bool
+consensus_follow(struct consensus *c, const struct vote_ring *r, const struct ring_changes *changes,
+                 usec_t now)
 {
     struct ring_entries *entries = ring_entries_copy(c->entries, changes);
 
@@ -152,10 +144,10 @@ ring_catch_up(struct consensus *c, node_id from, const struct vote_message *m, u
                                          : m->kind == VOTE_NEWS ? m->changes
                                                                 : NULL;
 
-    if (m->kind == VOTE_NEWS && (m->flags & VOTE_CLEAR) != 0 && ring_is_next(c, &m->ring)) {
+    if (m->kind == VOTE_NEWS && (m->flags & VOTE_CLEAR) != 0 && consensus_is_next(c, &m->ring)) {
         c->holder.is_clear = true; /* the sender has learned that before this node */
     }
-    if (ring_follow(c, &m->ring, changes, now)) {
+    if (consensus_follow(c, &m->ring, changes, now)) {
         return true;
     }
     c->behind_until = now + FETCH_TIME;
@@ -200,7 +192,7 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
     first.voter_count = 1;
     first.voter[0] = c->config.self;
     ring_adopt(c, ring_plan_next(&first, c->voter.members, copy), copy, NULL, now);
-    news_begin(c);
+    consensus_announce(c);
     return true;
 }
 
@@ -240,7 +232,7 @@ found_step(struct consensus *c, const struct consensus_report *report, usec_t no
         return INT64_MAX;
     }
     if (c->ringless_at == 0 && rank < VOTERS_MAX) {
-        news_begin(c); /* a node with a later ring answers */
+        consensus_announce(c); /* a node with a later ring answers */
     }
     c->ringless_at = c->ringless_at != 0 ? c->ringless_at : now;
     at = c->ringless_at + rank * FOUND_DELAY + LOST_DELAY;
@@ -288,177 +280,6 @@ on_request(struct consensus *c, const struct vote_message *m, usec_t now)
     }
 }
 
-/* -- Paxos ------------------------------------------------------------------------------------- */
-
-int
-consensus_rank(const struct consensus *c)
-{
-    int rank = 0;
-
-    for (int i = consensus_self_index(c); i-- > 0;) {
-        const struct vote_voter *v = &c->status.ring.voter[i];
-        const struct plan_member *m = ring_plan_find(c->voter.members, v->id);
-
-        rank += m && m->state == PLAN_LIVE && m->run == v->run;
-    }
-    return rank;
-}
-
-/* Returns the time that a ballot gets. It outgrows any round trip that allows a lease. */
-static usec_t
-ballot_pause(const struct consensus *c)
-{
-    return 4 * consensus_retry_time(c->ballot.tries);
-}
-
-static void
-ballot_begin(struct consensus *c, usec_t now)
-{
-    struct ballot *b = &c->ballot;
-    uint64_t highest = b->number > c->voter.promised ? b->number : c->voter.promised;
-
-    *b = (struct ballot){ .state = BALLOT_PREPARING,
-                          .number = (highest / 8 + 1) * 8 + (uint64_t)consensus_self_index(c),
-                          .next = now + ballot_pause(c),
-                          .tries = b->tries + (b->tries < UINT8_MAX) };
-    consensus_send_to_voters(c, (struct vote_message){ .kind = VOTE_PREPARE, .number = b->number });
-}
-
-/* True if the next ring would differ, or a decision may be open. */
-static bool
-ballot_is_due(struct consensus *c, usec_t now)
-{
-    const struct vote_ring *r = &c->status.ring;
-
-    if (now >= c->requests_until) {
-        c->requests.count = 0;
-    }
-    if (c->requests.count > 0 || c->voter.accepted != 0) {
-        return true;
-    }
-    if (c->checks_voters) {
-        struct vote_ring next = ring_plan_next(r, c->voter.members, c->entries);
-
-        c->checks_voters = !ring_plan_has_same_voters(&next, r);
-    }
-    return c->checks_voters;
-}
-
-static usec_t
-ballot_step(struct consensus *c, usec_t now)
-{
-    struct ballot *b = &c->ballot;
-    usec_t delay;
-
-    if (consensus_self_index(c) < 0 || c->status.ring.epoch + 1 >= VOTE_NUMBER_MAX ||
-        !ballot_is_due(c, now)) {
-        b->next = 0;
-        return INT64_MAX;
-    }
-    delay = consensus_rank(c) * CONSENSUS_RANK_DELAY;
-    b->next = b->next != 0 ? b->next : now;
-    if (now >= b->next + delay) {
-        ballot_begin(c, now);
-    }
-    return b->next + delay;
-}
-
-/* Makes the requests the ballot's value. Returns false if nothing would change, or if out of
- * memory. */
-static bool
-ballot_plan(struct consensus *c)
-{
-    const struct vote_ring *r = &c->status.ring;
-    struct ring_entries *next = ring_entries_copy(c->entries, &c->requests);
-    struct ballot *b = &c->ballot;
-
-    if (!next) {
-        return false;
-    }
-    b->changes = c->requests;
-    b->value = ring_plan_next(r, c->voter.members, next);
-    ring_entries_free(next);
-    if (b->value.digest == r->digest) {
-        c->requests.count = 0; /* they are invalid, or older than the entries */
-    }
-    return b->value.digest != r->digest || !ring_plan_has_same_voters(&b->value, r);
-}
-
-static void
-on_promise(struct consensus *c, int voter, const struct vote_message *m)
-{
-    struct ballot *b = &c->ballot;
-
-    if (b->state != BALLOT_PREPARING || m->number != b->number) {
-        return;
-    }
-    b->promises |= 1u << voter;
-    if (m->accepted > b->accepted) {
-        b->accepted = m->accepted;
-        b->value = m->value;
-        b->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
-    }
-    if (ring_plan_is_majority(&c->status.ring, b->promises) &&
-        (b->accepted != 0 || ballot_plan(c))) {
-        b->state = BALLOT_ACCEPTING;
-        consensus_send_to_voters(c, (struct vote_message){ .kind = VOTE_ACCEPT,
-                                                           .number = b->number,
-                                                           .value = b->value,
-                                                           .changes = &b->changes });
-    }
-}
-
-static void
-on_accepted(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
-{
-    struct ballot *b = &c->ballot;
-
-    if (b->state != BALLOT_ACCEPTING || m->number != b->number) {
-        return;
-    }
-    b->accepts |= 1u << voter;
-    if (ring_plan_is_majority(&c->status.ring, b->accepts) &&
-        ring_follow(c, &b->value, &b->changes, now)) {
-        news_begin(c);
-    }
-}
-
-/* True if the message proposes a successor of this ring. A wrong digest would block the epoch. */
-static bool
-value_is_valid(const struct consensus *c, const struct vote_message *m)
-{
-    struct ring_entries *next = ring_entries_copy(c->entries, m->changes);
-    bool is_valid = next && ring_entries_digest(next) == m->value.digest &&
-                    ring_is_next(c, &m->value);
-
-    ring_entries_free(next);
-    return is_valid;
-}
-
-/* Handles a message of this epoch from the voter with that index. */
-static void
-on_vote(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
-{
-    node_id from = c->status.ring.voter[voter].id;
-    struct vote_message answer;
-
-    if (m->number >= c->voter.promised + RING_PLAN_JUMP_MAX) {
-        return;
-    }
-    if (m->kind == VOTE_PROMISE && (m->accepted == 0 || value_is_valid(c, m))) {
-        on_promise(c, voter, m);
-    } else if (m->kind == VOTE_ACCEPTED) {
-        on_accepted(c, voter, m, now);
-    } else if ((m->kind == VOTE_PREPARE && voter_on_prepare(&c->voter, m, &answer)) ||
-               (m->kind == VOTE_ACCEPT && value_is_valid(c, m) &&
-                voter_on_accept(&c->voter, m, &answer))) {
-        consensus_send(c, from, answer);
-        if (from != c->config.self.id) { /* the other proposer gets time to finish */
-            c->ballot.next = now + ballot_pause(c) + CONSENSUS_RANK_DELAY;
-        }
-    }
-}
-
 /* -- entry points ------------------------------------------------------------------------------ */
 
 void
@@ -480,7 +301,7 @@ consensus_receive(struct consensus *c, struct vote_voter from, const struct vote
     } else if (m->kind == VOTE_ASK || m->kind == VOTE_GRANT || m->kind == VOTE_REMIND) {
         consensus_lease_receive(c, from, m, now);
     } else if (order >= 0 && voter >= 0 && consensus_self_index(c) >= 0) {
-        on_vote(c, voter, m, now);
+        consensus_ballot_receive(c, voter, m, now);
     }
 }
 
@@ -511,7 +332,7 @@ consensus_step(struct consensus *c, const struct consensus_report *report, usec_
         if (report->uses_leases) {
             at = consensus_earlier(at, consensus_lease_step(c, report, now));
         }
-        at = c->own_count > 0 ? at : consensus_earlier(at, ballot_step(c, now));
+        at = c->own_count > 0 ? at : consensus_earlier(at, consensus_ballot_step(c, now));
     } while (c->own_count > 0);
     assert(at > now);
     return at;

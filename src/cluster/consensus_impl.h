@@ -1,5 +1,5 @@
 /*
- * consensus_impl.h - declares what consensus.c (epochs) and consensus_lease.c (leases) share.
+ * consensus_impl.h - declares what the consensus*.c files share.
  */
 #pragma once
 #include "cluster/consensus.h"
@@ -19,8 +19,12 @@ struct ballot {
     uint64_t            accepted;          /* highest ballot in the promises */
     struct vote_ring    value;
     struct ring_changes changes;
-    usec_t              next; /* of the first voter's next ballot; 0: none is planned */
+    usec_t              due_at;  /* since when it has had a reason for a ballot; 0: it has none */
+    usec_t              send_at; /* to repeat its last message */
     unsigned            tries;
+    uint64_t            rival;   /* the highest ballot of another voter */
+    usec_t              yield_until;
+    unsigned            yields;
 };
 
 /* This node as the holder of a lease. */
@@ -85,8 +89,21 @@ struct consensus {
 
 void consensus_send(struct consensus *c, node_id to, struct vote_message m);
 void consensus_send_to_voters(struct consensus *c, struct vote_message m);
+/* Adopts a ring if the changes lead to its entries. NULL is allowed for none. */
+bool consensus_follow(struct consensus *c, const struct vote_ring *r,
+                      const struct ring_changes *changes, usec_t now);
+/* Tells all members of the ring. Those with a changed entry come first. */
+void consensus_announce(struct consensus *c);
+
+/* -- consensus_ballot.c ------------------------------------------------------------------------ */
+
 /* Returns how many live voters come before this one. */
 int consensus_rank(const struct consensus *c);
+/* Handles a message of this epoch from the voter with that index. This node votes too. */
+void consensus_ballot_receive(struct consensus *c, int voter, const struct vote_message *m,
+                              usec_t now);
+/* Returns the time of the next step. */
+usec_t consensus_ballot_step(struct consensus *c, usec_t now);
 
 /* -- consensus_lease.c ------------------------------------------------------------------------- */
 
@@ -119,6 +136,12 @@ static inline int
 consensus_self_index(const struct consensus *c)
 {
     return ring_plan_voter(&c->status.ring, c->config.self.id, c->config.self.run);
+}
+
+static inline bool
+consensus_is_next(const struct consensus *c, const struct vote_ring *r)
+{
+    return ring_plan_is_same_series(r, &c->status.ring) && r->epoch == c->status.ring.epoch + 1;
 }
 
 static inline bool

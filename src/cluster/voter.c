@@ -137,30 +137,19 @@ voter_member_state(const struct voter *v, size_t i, uint64_t digest)
 
 /* -- Paxos ------------------------------------------------------------------------------------- */
 
-bool
-voter_on_prepare(struct voter *v, const struct vote_message *m, struct vote_message *ret)
+struct vote_message
+voter_answer(struct voter *v, const struct vote_message *m)
 {
-    if (m->number <= v->promised) {
-        return false;
+    v->promised = m->number > v->promised ? m->number : v->promised;
+    if (m->kind == VOTE_ACCEPT && m->number == v->promised) {
+        v->accepted = m->number;
+        v->value = m->value;
+        v->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
+        return (struct vote_message){ .kind = VOTE_ACCEPTED, .number = m->number };
     }
-    v->promised = m->number;
-    *ret = (struct vote_message){ .kind = VOTE_PROMISE,
-                                  .number = m->number,
+    return (struct vote_message){ .kind = VOTE_PROMISE,
+                                  .number = v->promised,
                                   .accepted = v->accepted,
                                   .value = v->value,
                                   .changes = &v->changes };
-    return true;
-}
-
-bool
-voter_on_accept(struct voter *v, const struct vote_message *m, struct vote_message *ret)
-{
-    if (m->number == 0 || m->number < v->promised) {
-        return false;
-    }
-    v->promised = v->accepted = m->number;
-    v->value = m->value;
-    v->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
-    *ret = (struct vote_message){ .kind = VOTE_ACCEPTED, .number = m->number };
-    return true;
 }

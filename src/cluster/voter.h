@@ -74,7 +74,6 @@ enum voter_member {
 /* Tells whether the i-th member may have records that a primary lacks. */
 enum voter_member voter_member_state(const struct voter *v, size_t i, uint64_t digest);
 
-/* Answers a VOTE_PREPARE or VOTE_ACCEPT of this epoch. Returns false if there is no answer. The
- * answer borrows from v. */
-bool voter_on_prepare(struct voter *v, const struct vote_message *m, struct vote_message *ret);
-bool voter_on_accept(struct voter *v, const struct vote_message *m, struct vote_message *ret);
+/* Answers a VOTE_PREPARE or VOTE_ACCEPT of this epoch. A lower ballot gets the promise for the
+ * highest one. The answer borrows from v. */
+struct vote_message voter_answer(struct voter *v, const struct vote_message *m);

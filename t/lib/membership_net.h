@@ -65,6 +65,7 @@ static struct world {
     struct one     node[NODES];
     bool           cut[NODES][NODES]; /* nothing comes through */
     unsigned       states, whole_states; /* that were sent in push/pull */
+    usec_t         delay;             /* of every datagram, beyond the usual */
     bool           refuses;           /* machines without a node refuse connections */
     enum gossip_kind lost;            /* datagrams with such a message are lost; 0: none */
     bool           deaf[NODES];       /* no datagram comes to it */
@@ -131,7 +132,7 @@ fly(enum flight_kind kind, int from, int to, struct slice bytes)
         world.states++;
         world.whole_states += bytes.len > DIGEST_LEN;
     }
-    f->at = world.now + (kind == DATAGRAM ? MSEC / 2 : MSEC);
+    f->at = world.now + (kind == DATAGRAM ? MSEC / 2 + world.delay : MSEC);
     cr_assert(buf_add(&f->bytes, bytes.ptr, bytes.len));
     while (*at && (*at)->at <= f->at) {
         at = &(*at)->next;

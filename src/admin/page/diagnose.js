@@ -271,7 +271,7 @@ function* minority({ cluster, nodes }) {
         patience: isUsed ? 0 : 3000,
         what:
             "No majority here: this node reaches too few " +
-            (voters.length > 0 ? `of the voters (${voters.join(", ")}). ` : "nodes. ") +
+            (isUsed && voters.length > 0 ? `of the voters (${voters.join(", ")}). ` : "nodes. ") +
             (isUsed
                 ? "It refuses quorum keys and serves the others."
                 : "It serves clients, but replaces no node."),

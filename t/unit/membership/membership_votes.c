@@ -113,6 +113,16 @@ Test(membership_votes, deaf_first_voter_delays_a_change_by_one_rank)
     cr_expect(eq(int, shown(1, 4)->place, RING_LEAVING));
 }
 
+Test(membership_votes, slow_links_only_delay_a_decision)
+{
+    cluster_with_copies(5);
+    world.delay = 250 * MSEC;
+    world.node[3].copies_late = true; /* so the drain does not end */
+    leave(4, true);
+    pass(3 * SEC);
+    cr_expect(eq(int, shown(1, 4)->place, RING_LEAVING));
+}
+
 /* The node has decided by a ring in which it was up. */
 Test(membership_votes, request_based_on_an_earlier_ring_is_dropped)
 {

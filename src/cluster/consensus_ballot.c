@@ -1,0 +1,224 @@
+/*
+ * consensus_ballot.c - decides the next ring among the voters, by one round of Paxos.
+ *
+ * The first live voter proposes at once, each further one a little later. A proposer repeats its
+ * messages until a higher ballot replaces its own, so slow links only delay it. It then leaves the
+ * other proposer time to finish, and twice as long each time.
+ */
+#include "cluster/consensus_impl.h"
+
+#define YIELD_MIN       (400 * USEC_PER_MSEC)
+#define YIELD_DOUBLINGS 3u
+
+int
+consensus_rank(const struct consensus *c)
+{
+    int rank = 0;
+
+    for (int i = consensus_self_index(c); i-- > 0;) {
+        const struct vote_voter *v = &c->status.ring.voter[i];
+        const struct plan_member *m = ring_plan_find(c->voter.members, v->id);
+
+        rank += m && m->state == PLAN_LIVE && m->run == v->run;
+    }
+    return rank;
+}
+
+/* Sends the message of the ballot's current phase. */
+static void
+ballot_send(struct consensus *c, usec_t now)
+{
+    struct ballot *b = &c->ballot;
+    struct vote_message m = { .kind = VOTE_PREPARE, .number = b->number };
+
+    if (b->state == BALLOT_ACCEPTING) {
+        m.kind = VOTE_ACCEPT;
+        m.value = b->value;
+        m.changes = &b->changes;
+    }
+    b->send_at = now + consensus_retry_time(b->tries);
+    b->tries += b->tries < UINT8_MAX;
+    consensus_send_to_voters(c, m);
+}
+
+static void
+ballot_begin(struct consensus *c, usec_t now)
+{
+    struct ballot *b = &c->ballot;
+    uint64_t highest = b->number > b->rival ? b->number : b->rival;
+
+    b->state = BALLOT_PREPARING;
+    b->number = (highest / 8 + 1) * 8 + (uint64_t)consensus_self_index(c);
+    b->promises = b->accepts = b->tries = 0;
+    b->accepted = 0;
+    ballot_send(c, now);
+}
+
+/* Gives way to a higher ballot of another voter. */
+static void
+ballot_yield(struct consensus *c, uint64_t number, usec_t now)
+{
+    struct ballot *b = &c->ballot;
+
+    if (number > b->rival && number > b->number) {
+        b->state = BALLOT_NONE;
+        b->rival = number;
+        b->yield_until = now + (YIELD_MIN << b->yields);
+        b->yields += b->yields < YIELD_DOUBLINGS;
+    }
+}
+
+static bool
+rival_is_live(const struct consensus *c)
+{
+    const struct vote_ring *r = &c->status.ring;
+    unsigned index = (unsigned)(c->ballot.rival % 8);
+    const struct plan_member *m =
+        index < r->voter_count ? ring_plan_find(c->voter.members, r->voter[index].id) : NULL;
+
+    return m && m->state == PLAN_LIVE && m->run == r->voter[index].run;
+}
+
+/* True if the next ring would differ, or a decision may be open. */
+static bool
+ballot_is_due(struct consensus *c, usec_t now)
+{
+    const struct vote_ring *r = &c->status.ring;
+
+    if (now >= c->requests_until) {
+        c->requests.count = 0;
+    }
+    if (c->requests.count > 0 || c->voter.accepted != 0) {
+        return true;
+    }
+    if (c->checks_voters) {
+        struct vote_ring next = ring_plan_next(r, c->voter.members, c->entries);
+
+        c->checks_voters = !ring_plan_has_same_voters(&next, r);
+    }
+    return c->checks_voters;
+}
+
+usec_t
+consensus_ballot_step(struct consensus *c, usec_t now)
+{
+    struct ballot *b = &c->ballot;
+    usec_t at;
+
+    if (consensus_self_index(c) < 0 || c->status.ring.epoch + 1 >= VOTE_NUMBER_MAX) {
+        return INT64_MAX;
+    }
+    if (b->state != BALLOT_NONE) {
+        if (now >= b->send_at) {
+            ballot_send(c, now);
+        }
+        return b->send_at;
+    }
+    if (!ballot_is_due(c, now)) {
+        b->due_at = 0;
+        return INT64_MAX;
+    }
+    b->due_at = b->due_at != 0 ? b->due_at : now;
+    at = b->yield_until > b->due_at && rival_is_live(c) ? b->yield_until : b->due_at;
+    at += consensus_rank(c) * CONSENSUS_RANK_DELAY;
+    if (now < at) {
+        return at;
+    }
+    ballot_begin(c, now);
+    return b->send_at;
+}
+
+/* Makes the requests the ballot's value. Returns false if nothing would change, or if out of
+ * memory. */
+static bool
+ballot_plan(struct consensus *c)
+{
+    const struct vote_ring *r = &c->status.ring;
+    struct ring_entries *next = ring_entries_copy(c->entries, &c->requests);
+    struct ballot *b = &c->ballot;
+
+    if (!next) {
+        return false;
+    }
+    b->changes = c->requests;
+    b->value = ring_plan_next(r, c->voter.members, next);
+    ring_entries_free(next);
+    if (b->value.digest == r->digest) {
+        c->requests.count = 0; /* they are invalid, or older than the entries */
+    }
+    return b->value.digest != r->digest || !ring_plan_has_same_voters(&b->value, r);
+}
+
+static void
+on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
+{
+    struct ballot *b = &c->ballot;
+
+    if (b->state != BALLOT_PREPARING || m->number != b->number) {
+        return;
+    }
+    b->promises |= 1u << voter;
+    if (m->accepted > b->accepted) {
+        b->accepted = m->accepted;
+        b->value = m->value;
+        b->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
+    }
+    if (!ring_plan_is_majority(&c->status.ring, b->promises)) {
+        return;
+    }
+    if (b->accepted != 0 || ballot_plan(c)) {
+        b->state = BALLOT_ACCEPTING;
+        b->tries = 0;
+        ballot_send(c, now);
+    } else {
+        b->state = BALLOT_NONE;
+        b->due_at = now + CONSENSUS_RETRY_MIN;
+    }
+}
+
+static void
+on_accepted(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
+{
+    struct ballot *b = &c->ballot;
+
+    if (b->state != BALLOT_ACCEPTING || m->number != b->number) {
+        return;
+    }
+    b->accepts |= 1u << voter;
+    if (ring_plan_is_majority(&c->status.ring, b->accepts) &&
+        consensus_follow(c, &b->value, &b->changes, now)) {
+        consensus_announce(c);
+    }
+}
+
+/* True if the message proposes a successor of this ring. A wrong digest would block the epoch. */
+static bool
+value_is_valid(const struct consensus *c, const struct vote_message *m)
+{
+    struct ring_entries *next = ring_entries_copy(c->entries, m->changes);
+    bool is_valid = next && ring_entries_digest(next) == m->value.digest &&
+                    consensus_is_next(c, &m->value);
+
+    ring_entries_free(next);
+    return is_valid;
+}
+
+void
+consensus_ballot_receive(struct consensus *c, int voter, const struct vote_message *m, usec_t now)
+{
+    bool has_value = m->kind == VOTE_ACCEPT || (m->kind == VOTE_PROMISE && m->accepted != 0);
+
+    if (m->kind < VOTE_PREPARE || m->number == 0 ||
+        m->number >= c->voter.promised + RING_PLAN_JUMP_MAX ||
+        (has_value && !value_is_valid(c, m))) {
+        return;
+    }
+    ballot_yield(c, m->number, now);
+    if (m->kind == VOTE_PROMISE) {
+        on_promise(c, voter, m, now);
+    } else if (m->kind == VOTE_ACCEPTED) {
+        on_accepted(c, voter, m, now);
+    } else {
+        consensus_send(c, c->status.ring.voter[voter].id, voter_answer(&c->voter, m));
+    }
+}
