@@ -176,6 +176,11 @@ __wrap_membership_self_step(struct membership *c, usec_t now)
 {
     __real_membership_self_step(c, now);
     c->agreed = c->agreed || mutant_triggers(MUTANT_HASTY, 1);
+    /* The voters tell all nodes at once. A slow former primary is what the barrier is for. */
+    if (run_current && run_current->mutant == MUTANT_HASTY && c->view_stale &&
+        view_is_serving(c->view) && !cluster_entry_is_serving(membership_self_entry(c))) {
+        c->view_next = c->ring_changed_at + 50 * USEC_PER_MSEC;
+    }
 }
 
 /* Evicts the newest copies of a key that another node has an older copy of. Memory pressure alone

@@ -99,7 +99,7 @@ run_executed(struct run *r, const struct worker *w, const struct command *c, uin
                  h->index, o->executor);
     }
     o->executor = h->index;
-    o->executor_started = h->started_at;
+    o->executor_started = h->up_at;
     o->in_minority = w->view && w->view->minority;
     o->owed_to = owed_to(r, w, c);
 }

@@ -139,7 +139,7 @@ op_begin(struct user *u, enum req_kind kind, unsigned key)
     if (u->config.large > 0 && pick(u, 12) == 0) {
         wanted_len = pick(u, u->config.large);
     }
-    u->history->op[number].host_started = u->config.host[u->at]->started_at;
+    u->history->op[number].host_started = u->config.host[u->at]->up_at;
     u->history->op[number].is_plain = o.kind == REQ_GET || u->speaks == USER_BINARY;
     u->history->op[number].length = value_length(&o, number, wanted_len);
     u->asked++;

@@ -496,6 +496,7 @@ host_obey(struct host *h, const struct membership_out *out)
     if (!h->is_up && membership_phase(h->control) != PHASE_JOINING) {
         sim_trace(h->world, "node %u: is up", h->index);
         h->is_up = true;
+        h->up_at = h->world->now;
     }
     timer_hasten(h->world, &main->wake, host_when(h, out->wake_at));
     for (size_t i = 0; i < syncs; i++) {
@@ -730,7 +731,7 @@ host_start(struct host *h)
     h->offset = (usec_t)rng_below(&h->rng, 2 * (uint64_t)h->offset_max + 1) - h->offset_max;
     h->running = true;
     h->leaving = h->has_left = false;
-    h->able_at = h->started_at = h->world->now;
+    h->able_at = h->up_at = h->started_at = h->world->now;
     h->view_number = 0;
     h->work = (struct membership_progress){ 0 };
     h->is_up = false;
