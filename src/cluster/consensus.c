@@ -196,11 +196,11 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
     return true;
 }
 
-/* Returns how many members would found a ring before this one, or -1 if it does not. Of two nodes
+/* Returns how long this node waits before it founds a ring, or -1 if it founds none. Of two nodes
  * each takes itself for the majority. With leases, one that is alone yields to an absent one before
  * it. */
-static int
-founder_rank(const struct consensus *c, bool uses_leases)
+static usec_t
+founder_delay(const struct consensus *c, bool uses_leases)
 {
     bool is_alone = true, yields = false;
     int rank = 0;
@@ -213,7 +213,10 @@ founder_rank(const struct consensus *c, bool uses_leases)
         yields |= is_before && m->state == PLAN_ABSENT;
         rank += is_before && m->state == PLAN_LIVE && rank < VOTERS_MAX;
     }
-    return uses_leases && is_alone && yields ? -1 : rank;
+    if (is_alone) {
+        return uses_leases && yields ? -1 : 0;
+    }
+    return LOST_DELAY + rank * FOUND_DELAY;
 }
 
 /* Starts a series of epochs if the voters cannot go on. */
@@ -223,19 +226,18 @@ found_step(struct consensus *c, const struct consensus_report *report, usec_t no
     struct consensus_status *s = &c->status;
     bool is_due = report->founds && s->ring.generation != 0 &&
                   (report->uses_leases ? s->has_lost_votes : !s->has_majority);
-    int rank = is_due ? founder_rank(c, report->uses_leases) : -1;
-    usec_t at;
+    usec_t delay = is_due ? founder_delay(c, report->uses_leases) : -1, at;
 
-    s->is_founding = rank >= 0;
-    if (rank < 0) {
+    s->is_founding = delay >= 0;
+    if (delay < 0) {
         c->ringless_at = 0;
         return INT64_MAX;
     }
-    if (c->ringless_at == 0 && rank < VOTERS_MAX) {
+    if (c->ringless_at == 0 && delay < VOTERS_MAX * FOUND_DELAY) {
         consensus_announce(c); /* a node with a later ring answers */
     }
     c->ringless_at = c->ringless_at != 0 ? c->ringless_at : now;
-    at = c->ringless_at + rank * FOUND_DELAY + LOST_DELAY;
+    at = c->ringless_at + delay;
     at = at > c->behind_until ? at : c->behind_until;
     if (now < at) {
         return at;
