@@ -7,7 +7,7 @@
  * the node joins and whether there are keys. The attackers have those keys too.
  */
 #include "membership/gossip_crypto.h"
-#include "membership/membership.h"
+#include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
 
 #include <assert.h>
@@ -34,6 +34,7 @@ struct script {
     struct keyring ring;                  /* empty: nothing is sealed */
     struct gossip_crypto *crypto[OTHERS + 1]; /* of each other node, made when it speaks */
     uint64_t sequence;
+    uint64_t question; /* number of the last vote that the node has sent */
 };
 
 /* -- what the input says ----------------------------------------------------------------------- */
@@ -94,6 +95,7 @@ info_take(struct script *s)
         .phase = (uint8_t)(bits >> 3 & 3),
         .version_min = CLUSTER_VERSION,
         .version_max = CLUSTER_VERSION,
+        .features = (bits & 128 ? 0 : CLUSTER_VOTES) | (id % 4 == 3 ? CLUSTER_QUORUM : 0),
         .ring_ops = membership_view(s->control)->count,
         .ring_digest = bits & 32 ? number_take(s) : membership_view(s->control)->ring_digest,
         .ready = bits & 64 ? membership_view(s->control)->next_ring_id : 0,
@@ -170,6 +172,69 @@ message_put(struct script *s, char *out, size_t size)
     return gossip_codec_write(&m, out, size);
 }
 
+/* Returns the node's ring or a neighbouring one, with the digest that the changes lead to. */
+static struct vote_ring
+ring_take(struct script *s, const struct ring_changes *changes)
+{
+    const struct consensus_status *own = consensus_status(s->control->votes.consensus);
+    struct ring_entries *entries = ring_entries_copy(own->entries, changes);
+    struct vote_ring r = own->ring;
+    uint8_t bits = byte_take(s), voters = bits & 4 || r.voter_count == 0 ? byte_take(s) : 0;
+
+    assert(entries);
+    r.epoch += bits & 1;
+    r.digest = bits & 2 ? ring_entries_digest(entries) : r.digest;
+    r.generation += bits & 8 ? number_take(s) : r.generation == 0;
+    r.cluster += bits & 16 ? number_take(s) : 0;
+    r.peak += bits & 32 ? byte_take(s) : 0;
+    r.epoch += bits & 64 ? number_take(s) : 0;
+    r.voter_count = voters != 0 ? 0 : r.voter_count;
+    for (node_id id = SELF; id <= SELF + OTHERS && r.voter_count < VOTERS_MAX; id++) {
+        if (voters >> (id - SELF) & 1) {
+            r.voter[r.voter_count++] = (struct vote_voter){ id, (uint64_t)START + id };
+        }
+    }
+    r.generation = r.voter_count > 0 ? r.generation : 0;
+    ring_entries_free(entries);
+    return r;
+}
+
+/* Writes a vote with its changes, or with the whole ring that they lead to. Returns the length. */
+static size_t
+vote_put(struct script *s, char *out, size_t size)
+{
+    const struct consensus *own = s->control->votes.consensus;
+    uint8_t bits = byte_take(s);
+    struct ring_changes changes = { .count = 0 };
+    struct vote_message vote = { .kind = (enum vote_kind)(byte_take(s) % VOTE_KINDS),
+                                 .flags = bits >> 4 };
+    struct ring_entries *whole;
+    size_t len;
+
+    for (unsigned i = 0; i < bits % 4u; i++) {
+        struct ring_entry op = op_take(s);
+
+        (void)ring_changes_add(&changes, &op);
+    }
+    vote.number = bits & 8 ? s->question : number_take(s);
+    vote.accepted = number_take(s);
+    vote.ring = ring_take(s, &changes);
+    vote.value = ring_take(s, &changes);
+    whole = ring_entries_copy(consensus_status(own)->entries, &changes);
+    assert(whole);
+    vote.digest = ring_entries_digest(whole);
+    len = gossip_codec_write(&(struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote }, out,
+                             size);
+    for (unsigned i = 0; i < (bits & 4 ? ring_entries_count(whole) : changes.count); i++) {
+        struct gossip_message m = { .kind = bits & 4 ? GOSSIP_RING : GOSSIP_VOTED,
+                                    .op = bits & 4 ? *ring_entries_at(whole, i) : changes.at[i] };
+
+        len += gossip_codec_write(&m, out + len, size - len);
+    }
+    ring_entries_free(whole);
+    return len;
+}
+
 /* Encrypts a packet with the first key, as its sender would. Returns the length. */
 static size_t
 packet_seal(struct script *s, node_id from, char *out, size_t len)
@@ -203,7 +268,10 @@ packet_make(struct script *s, node_id from, bool sealed, char out[GOSSIP_PACKET_
         s->in = slice_from(s->in, n);
         len += n;
     }
-    for (unsigned i = 0; count < 0xe0 && i <= count % 8; i++) {
+    if (count >= 0xa0 && count < 0xe0) {
+        len += vote_put(s, out + len, room - len);
+    }
+    for (unsigned i = 0; count < 0xa0 && i <= count % 8; i++) {
         len += message_put(s, out + len, room - len);
     }
     return sealed ? packet_seal(s, from, out, len) : len;
@@ -231,7 +299,14 @@ obey(struct script *s, const struct membership_out *out)
     }
     assert(out->send_count <= SENDS_MAX);
     for (size_t i = 0; i < out->send_count; i++) {
+        struct gossip_codec_reader r;
+        struct gossip_message m;
+
         assert(out->send[i].bytes.len <= GOSSIP_PACKET_MAX);
+        if (gossip_codec_open(&r, out->send[i].bytes, s->control->label) == GOSSIP_CODEC_OK &&
+            gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK && m.kind == GOSSIP_VOTE) {
+            s->question = m.vote->number;
+        }
     }
     if (out->view) {
         assert(!s->view || out->view->number > s->view->number);
@@ -278,8 +353,8 @@ static void
 event_bring(struct script *s, uint8_t what, struct membership_out *out)
 {
     const struct view *v = membership_view(s->control);
-    struct membership_progress work = { .adopted = v->number, .swept = v->held_number,
-                                        .copied = v->copies };
+    struct membership_progress work = { .seen = v->number, .adopted = v->number,
+                                        .swept = v->held_number, .copied = v->copies };
     node_id id = id_take(s);
 
     switch (what % 8) {
