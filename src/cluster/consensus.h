@@ -57,7 +57,7 @@ void consensus_learn(struct consensus *c, const struct vote_ring *r,
 /* Reports that this node may lack acknowledged writes. */
 void consensus_doubt(struct consensus *c);
 /* Reports that this node, which begins to serve, has received all writes of the ring before. It is
- * then verified if that ring was settled. Call after consensus_set_members(). */
+ * then verified if that ring was settled. */
 void consensus_vouch(struct consensus *c);
 /* Ends the lease and the open questions, since the clock may have stood still. */
 void consensus_drop_lease(struct consensus *c);

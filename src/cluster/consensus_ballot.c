@@ -197,7 +197,7 @@ value_is_valid(const struct consensus *c, const struct vote_message *m)
 {
     struct ring_entries *next = ring_entries_copy(c->entries, m->changes);
     bool is_valid = next && ring_entries_digest(next) == m->value.digest &&
-                    consensus_is_next(c, &m->value);
+                    consensus_is_next(c, &m->value) && m->value.peak >= c->status.ring.peak;
 
     ring_entries_free(next);
     return is_valid;

@@ -37,7 +37,7 @@ struct holder {
     unsigned            clears;      /* a bit for each voter that has sent VOTE_CLEAR */
     bool                is_clear;    /* most have, in this epoch or one with the same entries */
     bool                was_clear;   /* in the epoch before */
-    bool                was_settled; /* with the entries before */
+    bool                was_settled; /* with the entries before, and no doubt has followed */
     bool                is_reminded; /* since the last question */
     usec_t              ask_at;      /* of the last question */
     usec_t              news_at;     /* of the next one, if it is new; else 0 */

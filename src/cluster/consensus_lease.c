@@ -26,6 +26,7 @@ consensus_doubt(struct consensus *c)
     c->status.doubts += c->status.is_verified;
     c->status.is_verified = false;
     c->holder.doubted = c->holder.lease.asked;
+    c->holder.was_settled = false;
 }
 
 void

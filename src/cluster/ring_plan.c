@@ -24,8 +24,14 @@ ring_plan_find(struct plan_members all, node_id id)
 int
 ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
 {
-    if (a->cluster != b->cluster && a->generation != 0 && b->generation != 0) {
-        return a->peak != b->peak ? order_of(a->peak, b->peak) : order_of(b->cluster, a->cluster);
+    if (a->generation == 0 || b->generation == 0) {
+        return order_of(a->generation, b->generation);
+    }
+    if (a->peak != b->peak) {
+        return order_of(a->peak, b->peak);
+    }
+    if (a->cluster != b->cluster) {
+        return order_of(b->cluster, a->cluster);
     }
     if (a->generation != b->generation) {
         return order_of(a->generation, b->generation);
@@ -176,7 +182,7 @@ ring_plan_size(const struct ring_entries *entries)
     uint32_t size = 0;
 
     for (size_t i = 0; i < ring_entries_count(entries); i++) {
-        size += ring_entries_at(entries, i)->kind == RING_ENTRY_MEMBER;
+        size += entry_owns(ring_entries_at(entries, i));
     }
     return size;
 }

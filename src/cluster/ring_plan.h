@@ -45,7 +45,7 @@ struct vote_ring ring_plan_next(const struct vote_ring *r, struct plan_members a
  */
 void ring_plan_request(struct ring_changes *next, const struct ring_entries *entries,
                        const struct ring_entry *op);
-/* Returns the number of nodes that the entries list. */
+/* Returns the number of nodes in the current ring. Only a majority lets it grow. */
 uint32_t ring_plan_size(const struct ring_entries *entries);
 
 /* Returns the index of a process among the voters, or -1. */
@@ -75,8 +75,7 @@ ring_plan_is_same_series(const struct vote_ring *a, const struct vote_ring *b)
 }
 
 /*
- * Returns > 0 if a replaces b, 0 if they are the same. Of two clusters, the one that has had more
- * nodes stays, else the older one. Within a cluster the later generation stays, else the older
- * series, else the later epoch.
+ * Returns > 0 if a replaces b, 0 if they are the same. The ring that has had more nodes stays, else
+ * that of the older cluster, else the later generation, the older series and the later epoch.
  */
 int ring_plan_order(const struct vote_ring *a, const struct vote_ring *b);

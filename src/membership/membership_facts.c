@@ -177,6 +177,7 @@ stall_step(struct membership *c, usec_t now)
 {
     bool is_used = c->view->quorum.is_used;
     bool gives_up = !c->by_facts && !is_used && c->votes.stalled_at != 0 &&
+                    !membership_is_late(c, now) &&
                     now - c->votes.stalled_at > membership_scale_up(c, STALL_MAX);
     struct swim_member m;
 

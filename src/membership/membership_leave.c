@@ -211,7 +211,6 @@ entry_give_up(struct membership *c, usec_t now)
         c->leaves_for_good = true;
         (void)membership_note_add(c, MEMBERSHIP_DRAINS);
     }
-    c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
     /* A temporary stop is a failover without the delay of failure detection. */
     membership_self_propose(c, MEMBERSHIP_CHANGE_GIVE_UP,
                             c->leaves_for_good ? RING_LEAVING : RING_SYNCING, now);
@@ -447,7 +446,7 @@ membership_leave_step(struct membership *c, usec_t now)
     } else {
         hand_over_step(c, now);
     }
-    if (!c->left && ring_changes_find(&c->votes.request, c->self.id) &&
+    if (!c->left && c->change != MEMBERSHIP_CHANGE_NONE && c->change_last == now &&
         now - c->change_at > membership_scale_up(c, CHANGE_WAIT)) {
         leave_end(c, now); /* the others treat it like a crash */
     }

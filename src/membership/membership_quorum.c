@@ -283,9 +283,6 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
     }
     if (v->ring_digest != c->view->ring_digest) {
         v->quorum.follows = s->follows == c->view->ring_digest && v->ring_digest == s->ring.digest;
-        if (v->quorum.follows && c->takes_over && !view_is_serving(c->view) && self_is_settled(c)) {
-            consensus_vouch(c->votes.consensus);
-        }
     }
     if (v->quorum.is_used && (!q->tracks || c->view->quorum.ring.generation == 0)) {
         memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned); /* its past is unknown */
@@ -306,6 +303,9 @@ membership_quorum_on_handover(struct membership *c, struct view *v)
 {
     const struct consensus_status *s = consensus_status(c->votes.consensus);
 
+    if (v->quorum.follows && !view_is_serving(c->view->before) && self_is_settled(c)) {
+        consensus_vouch(c->votes.consensus);
+    }
     if (v->quorum.follows && s->is_verified && s->doubts == v->quorum.doubts) {
         memset(v->quorum.agreed, 0xff, sizeof v->quorum.agreed);
     }

@@ -202,6 +202,8 @@ change_apply(struct membership *c, enum membership_change change, usec_t now)
         c->misses_some = false;
         membership_anti_entropy_request(c, false, now);
         c->told_from = membership_self_entry(c)->stamp;
+    } else if (change == MEMBERSHIP_CHANGE_GIVE_UP) {
+        c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
     } else if (change == MEMBERSHIP_CHANGE_CATCH_UP) {
         c->caught_up = c->copied;
     } else if (change == MEMBERSHIP_CHANGE_SERVE || change == MEMBERSHIP_CHANGE_TAKE_OVER) {

@@ -230,6 +230,20 @@ draft_step(struct membership *c, usec_t now)
     ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);
 }
 
+static bool
+voter_is_suspect(const struct membership *c)
+{
+    const struct vote_ring *r = &status_of(c)->ring;
+    struct swim_member m;
+
+    for (unsigned i = 0; i < r->voter_count; i++) {
+        if (swim_member_find(c->swim, r->voter[i].id, &m) && m.state == MEMBER_SUSPECT) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 membership_votes_step(struct membership *c, usec_t now)
 {
@@ -252,7 +266,8 @@ membership_votes_step(struct membership *c, usec_t now)
         start_step(c, now);
         return;
     }
-    if (v->request.count == 0 || self_is_cut_off(c) || membership_is_late(c, now)) {
+    if (v->request.count == 0 || self_is_cut_off(c) || voter_is_suspect(c) ||
+        membership_is_late(c, now)) {
         v->stalled_at = 0;
     } else if (v->stalled_at == 0) {
         v->stalled_at = now;

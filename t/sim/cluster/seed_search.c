@@ -102,6 +102,7 @@ static const char page_text[] = PAGE_HEADING
     "- At `all` and `quorum` the required replicas store a write before it is acknowledged.\n"
     "- After the last fault, the last acknowledged write is readable and all replicas are "
     "equal.\n"
+    "- Voters decide every ring, unless a node of 0.1.0 takes part.\n"
     "- Operations are linearizable while the ring is stable.\n"
     "- A primary accepts no replication of its key from another node. A record older than its "
     "tombstone does not reappear.\n"

@@ -85,7 +85,7 @@ Test(ring_plan, next_voters_are_running_spread_over_zones_and_stable)
         cr_expect(ring_plan_has_same_voters(&next, &after), "%s", row[i].why);
         cr_expect(ring_plan_has_same_voters(&again, &after), "%s: twice", row[i].why);
         cr_expect(next.epoch == 8 && next.digest == ring_entries_digest(entries));
-        cr_expect(eq(u32, next.peak, (uint32_t)all.count));
+        cr_expect(eq(sz, next.peak, all.count - (strchr(row[i].states, '-') != NULL)));
         ring_entries_free(entries);
     }
 }
@@ -145,13 +145,14 @@ Test(ring_plan, larger_then_older_cluster_then_later_generation_then_older_serie
         { .cluster = 3, .generation = 8, .founded = 9, .epoch = 90 },
         { .generation = 1, .founded = 9, .epoch = 50 },
         { .generation = 1, .founded = 5, .epoch = 1 },
-        { .peak = 1, .generation = 1, .founded = 5, .epoch = 2 },
+        { .generation = 1, .founded = 5, .epoch = 2 },
         { .generation = 2, .founded = 20, .epoch = 1 },
+        { .peak = 1, .generation = 1, .founded = 5, .epoch = 3 },
         { .peak = 2, .cluster = 30, .generation = 1, .founded = 30, .epoch = 1 },
     };
 
-    for (int a = 0; a < 7; a++) {
-        for (int b = 0; b < 7; b++) {
+    for (int a = 0; a < 8; a++) {
+        for (int b = 0; b < 8; b++) {
             cr_expect(eq(int, ring_plan_order(&rising[a], &rising[b]), (a > b) - (a < b)));
         }
     }

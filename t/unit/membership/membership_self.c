@@ -73,7 +73,7 @@ static unsigned
 keys_alone(const struct view *v)
 {
     unsigned alone = 0;
-    char text[16];
+    char text[256];
 
     for (int k = 0; k < 200; k++) {
         struct slice key = slice_of(text, (size_t)snprintf(text, sizeof text, "key%d", k));

@@ -256,6 +256,42 @@ Test(membership_votes, either_of_two_nodes_goes_on_alone)
     }
 }
 
+Test(membership_votes, lone_node_of_a_later_generation_joins_the_ring_that_has_grown)
+{
+    cluster_with_copies(2);
+    partition("abaa");
+    pass(10 * SEC);
+    cr_assert(gt(u64, ring_of(1)->generation, ring_of(0)->generation));
+    for (int i = 2; i < 4; i++) {
+        start(i);
+        seeds(i, 0, 1);
+    }
+    pass(90 * SEC);
+    cr_assert(serving(2) && serving(3));
+    world.node[2].rejoined = false;
+    partition("");
+    pass(60 * SEC);
+    expect_one_ring(4);
+    cr_expect(world.node[1].rejoined && !world.node[2].rejoined && !world.node[0].rejoined);
+}
+
+Test(membership_votes, stop_that_has_waited_for_a_resync_ends_without_the_votes)
+{
+    set(0, "write_level", "quorum");
+    set(1, "drain_timeout", "5s");
+    cluster_with_copies(3);
+    stop(2);
+    world.node[2].copies_late = true;
+    start_again(2);
+    pass(2 * SEC);
+    world.lost = GOSSIP_VOTE;
+    leave(1, false);
+    pass(4 * SEC);
+    cr_assert(not(membership_has_left(world.node[1].control)));
+    pass(14 * SEC);
+    cr_expect(membership_has_left(world.node[1].control));
+}
+
 Test(membership_votes, restart_of_all_nodes_continues_the_saved_cluster)
 {
     struct vote_ring before;
