@@ -136,12 +136,47 @@ replicas_are_urgent(const struct membership *c)
            membership_quorum_is_lost(c, false);
 }
 
+/* True if a node of the view serves, and is not dead by the latest gossip. */
+static bool
+node_goes_on(const struct membership *c, const struct view_node *n)
+{
+    struct swim_member m;
+
+    return n->serving && swim_member_find(c->swim, n->info.id, &m) && m.state < MEMBER_DEAD;
+}
+
+/* True if a failover would leave keys to a fallback node, which the next epoch would take them from
+ * again. Its writes of that moment could outrank later ones of their next primary. */
+static bool
+failover_leaves_orphans(const struct membership *c)
+{
+    const struct view *v = c->view;
+    unsigned out = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        out += n->in_ring && !node_goes_on(c, n);
+    }
+    for (size_t i = 0; out >= v->replicas && i < ring_points(v->ring); i++) {
+        uint16_t owner[CLUSTER_OWNERS_MAX];
+        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner);
+
+        while (count > 0 && !node_goes_on(c, &v->node[owner[count - 1]])) {
+            count--;
+        }
+        if (count == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Deposes dead nodes: the next replica of each key becomes its primary. Starts re-replication
  * after rereplicate_after, or at once if it is urgent. */
 static void
 depose_step(struct membership *c, usec_t now)
 {
     usec_t after = SETTINGS_LIVE(c->settings->cluster.rereplicate_after);
+    int leaves_orphans = -1; /* not known yet */
 
     if (!membership_majority_decides(c, now) || c->self.phase == PHASE_JOINING) {
         return;
@@ -158,13 +193,16 @@ depose_step(struct membership *c, usec_t now)
             membership_wake_by(c, said + MEMBERSHIP_NEWS_FRESH);
             continue; /* its entry is newer than its death: it is coming back */
         }
+        if (leaves_orphans < 0 && op->state != RING_REPLACED) {
+            leaves_orphans = after != 0 && failover_leaves_orphans(c);
+        }
         if (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) {
-            entry_conclude(c, op, RING_SYNCING, now);
+            entry_conclude(c, op, leaves_orphans ? RING_REPLACED : RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
         } else if (op->state == RING_REPLACED || after == 0) {
             continue;
-        } else if (now - since >= after || replicas_are_urgent(c)) {
+        } else if (now - since >= after || leaves_orphans || replicas_are_urgent(c)) {
             entry_conclude(c, op, RING_REPLACED, now);
         } else {
             membership_wake_by(c, since + after);

@@ -198,6 +198,19 @@ Test(membership_votes, more_changes_than_fit_one_epoch_take_several)
     cr_expect(ge(u64, ring_of(0)->epoch, epoch + 6));
 }
 
+Test(membership_votes, keys_that_lose_all_owners_go_to_their_next_owner_in_one_epoch)
+{
+    cluster_with_copies(5);
+    stop(3);
+    pass(10 * SEC);
+    stop(4);
+    for (int i = 0; i < 20000; i++) {
+        pass(MSEC / 2);
+        cr_assert(shown(0, 4)->serving || !shown(0, 4)->in_next, "no fallback node serves them");
+    }
+    agree(3, 3);
+}
+
 /* -- drafts ------------------------------------------------------------------------------------ */
 
 Test(membership_votes, minority_changes_only_a_draft_which_the_heal_discards)
