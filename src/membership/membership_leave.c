@@ -281,6 +281,16 @@ others_are_undecided(const struct membership *c)
     return false;
 }
 
+/* True if quorum keys of this node could go to a dead one, which has not copied them. With more
+ * replicas, a drain has dead nodes replaced unless the ring is held. */
+static bool
+quorum_holds_drain(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    return c->quorum.holds_ring || (v->quorum.is_used && v->replicas == 1 && v->orphans);
+}
+
 /*
  * Takes this node off the ring once its keys are copied. While others still drain, it only stops
  * serving and leaves its removal to the remaining nodes: the removal would make the draining ones
@@ -289,8 +299,8 @@ others_are_undecided(const struct membership *c)
 static void
 drain_step(struct membership *c, enum ring_state state, usec_t now)
 {
-    bool ready =
-        c->agreed && !c->view_stale && membership_others_ready(c) && !others_are_undecided(c);
+    bool ready = c->agreed && !c->view_stale && membership_others_ready(c) &&
+                 !others_are_undecided(c) && !quorum_holds_drain(c);
 
     if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
         membership_wake_by(c, c->leave_until);

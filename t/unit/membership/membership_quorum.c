@@ -246,6 +246,22 @@ Test(membership_quorum, replaced_node_that_returns_keeps_its_keys_orphaned_until
     expect_all_ready();
 }
 
+Test(membership_quorum, drain_waits_for_a_dead_node_that_is_to_get_its_keys)
+{
+    struct membership_out out;
+
+    quorum_cluster(3, "1");
+    partition("aab");
+    pass(10 * SEC);
+    membership_leave(world.node[0].control, true, world.now, &out);
+    obey(0, &out);
+    pass(20 * SEC);
+    cr_expect(shown(1, 0)->serving);
+    partition("");
+    pass(20 * SEC);
+    cr_expect(membership_has_left(world.node[0].control));
+}
+
 Test(membership_quorum, forgotten_voters_lose_their_votes)
 {
     struct membership_out out;
