@@ -26,7 +26,8 @@ def node_without_reachable_seeds_reports_it():
         with Node(1, "--cluster=yes", LOCAL, "--cluster-port=%d" % port) as second:
             tap.ok(first.logs("other members found"), "and that it is not any more",
                    first.stderr())
-            tap.is_(second.stderr(), "", "the first node of a cluster logs nothing")
+            tap.ok(second.logs("met a larger or older cluster"), "the younger cluster joins")
+            tap.is_(len(second.stderr().splitlines()), 1, "and its node logs nothing else")
 
 
 def seed_of_another_cluster_is_reported():

@@ -129,9 +129,10 @@ def tables_fit_the_terminal(c):
         screen.wait(r"^magpie>$", "there is a prompt")
         for line in "SET a 1", "touch a 5", "del a", "flush":
             tap.is_(shown(line), ["OK"], "is confirmed")
-        for line, count in ("nodes", 4), ("ring", 5), ("top --count 1", 6):
+        for line, count in ("nodes", 4), ("ring", 6), ("top --count 1", 6):
             lines = shown(line)
             tap.ok(len(lines) == count, "has no wrapped line", lines)
+        tap.is_(shown("ring")[5], "  %s, %s" % (LONG % 1, LONG % 2), "voters wrap between names")
         tap.is_([line.split()[1:] for line in shown("stats node --all") if line[:4] == "NAME"],
                 [[LONG % 0, LONG % 1], [LONG % 2]], "stats --all goes on in a second table")
 

@@ -249,22 +249,35 @@ voter_next(struct slice *rest, struct slice *ret_id, struct slice *ret_name)
     return false;
 }
 
+/* Prints the epoch and the voters, in lines of at most 80 columns. */
+static void
+voters_print(struct slice cluster)
+{
+    struct slice rest = cluster, id, name;
+    const char *before = "; voters:";
+    int column = printf("epoch %llu of generation %llu",
+                        (unsigned long long)stat_query_number(cluster, "epoch"),
+                        (unsigned long long)stat_query_number(cluster, "generation"));
+
+    for (; voter_next(&rest, &id, &name); before = ",") {
+        column += printf("%s", before);
+        if (column + 2 + (int)name.len > 80) {
+            column = printf("\n ") - 1;
+        }
+        column += printf(" %.*s", (int)name.len, name.ptr);
+    }
+    putchar('\n');
+}
+
 /* Prints the epoch, the voters and any trouble with quorum keys. 0.1.0 reports none of these. */
 static void
 epoch_print(struct slice cluster)
 {
-    struct slice keys = stat_rows_find(cluster, "quorum"), rest = cluster, id, name;
+    struct slice keys = stat_rows_find(cluster, "quorum");
     struct slice orphaned = stat_rows_find(cluster, "orphaned");
-    unsigned long long generation = stat_query_number(cluster, "generation");
-    const char *before = "; voters: ";
 
-    if (generation > 0) {
-        printf("epoch %llu of generation %llu",
-               (unsigned long long)stat_query_number(cluster, "epoch"), generation);
-        for (; voter_next(&rest, &id, &name); before = ", ") {
-            printf("%s%.*s", before, (int)name.len, name.ptr);
-        }
-        putchar('\n');
+    if (stat_query_number(cluster, "generation") > 0) {
+        voters_print(cluster);
     } else if (keys.len > 0) {
         puts("no epoch until all members can vote");
     }
