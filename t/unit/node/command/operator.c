@@ -333,7 +333,7 @@ Test(operator, sees_the_state_of_quorum_keys)
         unsigned    dead;
         const char *row[5];
     } rows[] = {
-        { 0, 1, 1, 0, 0, 1, 0, { "quorum unused", "epoch 0", "in_sync all", "orphaned 0.0000" } },
+        { 0, 1, 1, 0, 0, 1, 0, { "quorum unused", "epoch 7", "in_sync all", "orphaned 0.0000" } },
         { 1, 0, 0, 1, 1, 0, 0, { "quorum mixed", "voters 0", "in_sync all", "majority yes" } },
         { 1, 1, 1, 0, 0, 0, 0, { "quorum served", "epoch 7", "in_sync all", "lease yes",
                                  "0000000000000002:voter yes" } },
@@ -359,6 +359,9 @@ Test(operator, sees_the_state_of_quorum_keys)
             .is_overdue = rows[i].is_overdue, .orphaned = { rows[i].orphaned },
             .ring = { .generation = 1, .epoch = 7, .voter_count = 1, .voter = { { .id = 2 } } },
         };
+        if (!rows[i].has_leases) {
+            f.view->quorum.ring = (struct vote_ring){ .generation = 0 }; /* as with facts */
+        }
         for (size_t k = 0; k < 5 && rows[i].row[k]; k++) {
             cr_expect(shows(&f, rows[i].row[k]), "row %zu: %s", i, rows[i].row[k]);
         }
