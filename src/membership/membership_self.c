@@ -325,7 +325,7 @@ join_step(struct membership *c, usec_t now)
         placement_propose(c, now);
     }
     if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||
-        (membership_self_entry(c) && membership_self_entry(c)->state != RING_LEAVING &&
+        (node_is_in_ring(c, c->self.id) && membership_self_entry(c)->state != RING_LEAVING &&
          membership_replicas(c) == 1 && !c->holds_records)) {
         entry_serve(c, now);
     } else {

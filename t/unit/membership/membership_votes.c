@@ -211,6 +211,18 @@ Test(membership_votes, keys_that_lose_all_owners_go_to_their_next_owner_in_one_e
     agree(3, 3);
 }
 
+Test(membership_votes, only_replica_that_restarts_while_it_joins_copies_again)
+{
+    cluster(2);
+    world.node[2].copies_late = true;
+    start_again(2);
+    pass(SEC);
+    stop(2);
+    start_again(2);
+    pass(SEC);
+    cr_expect(eq(int, shown(0, 2)->place, RING_JOINING));
+}
+
 /* -- drafts ------------------------------------------------------------------------------------ */
 
 Test(membership_votes, minority_changes_only_a_draft_which_the_heal_discards)
