@@ -202,9 +202,13 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
 static usec_t
 founder_delay(const struct consensus *c, bool uses_leases)
 {
+    const struct plan_member *self = ring_plan_find(c->voter.members, c->config.self.id);
     bool is_alone = true, yields = false;
     int rank = 0;
 
+    if (!self || self->state != PLAN_LIVE) {
+        return -1; /* it has left, so its own vote would be lost too */
+    }
     for (size_t i = 0; i < c->voter.members.count; i++) {
         const struct plan_member *m = &c->voter.members.at[i];
         bool is_before = m->id < c->config.self.id;
@@ -242,7 +246,9 @@ found_step(struct consensus *c, const struct consensus_report *report, usec_t no
     if (now < at) {
         return at;
     }
-    return consensus_found(c, &s->ring, report->founds, now) ? INT64_MAX : now + FOUND_DELAY;
+    (void)consensus_found(c, &s->ring, report->founds, now);
+    c->behind_until = now + FOUND_DELAY; /* in case that has failed, or has not helped */
+    return c->behind_until;
 }
 
 /* -- requests ---------------------------------------------------------------------------------- */

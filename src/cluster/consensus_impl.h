@@ -78,7 +78,7 @@ struct consensus {
     struct ballot           ballot;
     /* As a founder. */
     usec_t                  ringless_at; /* since when there are no voters; 0: there are */
-    usec_t                  behind_until; /* it has heard of a later ring, and founds none */
+    usec_t                  behind_until; /* it founds no ring until then */
     struct holder           holder;
     struct grantor          grantor;
     struct own_message      own[CONSENSUS_OWN_MAX];
