@@ -109,8 +109,9 @@ def views(c):
     tap.ok(ranges and ranges[0]["first"] == 0 and ranges[-1]["last"] == 4095 and
            all(a["last"] + 1 == b["first"] for a, b in zip(ranges, ranges[1:])),
            "its ranges are the whole ring", ranges[:3])
-    tap.is_([line.split()[0] for line in ctl("ring")[1].splitlines()[4:]], [b"epoch"],
-            "ring is a table and a line")
+    below = b" ".join(ctl("ring")[1].splitlines()[4:]).split()
+    tap.is_((below[0], below[5], len(below)), (b"epoch", b"voters:", 9),
+            "ring is a table, the epoch and three voters")
     where = parsed(ctl("where", "some:key", "--json"), "where --json")
     holders = [h["client"] for h in where.get("holders", [])]
     c.node(0).once(b"set some:key 0 0 1\r\nx\r\n")
