@@ -132,7 +132,6 @@ def full_log_file_is_rotated():
                     "--log-file=" + path) as s, s.conn() as c:
             for i in range(500):
                 c.ask(b"get %s%d\r\n" % (HOSTILE, i))
-            tap.ok(wait_until(lambda: b"499" in read(path)), "all is written")
         names = sorted(os.listdir(place))
         tap.is_(names, ["log", "log.1", "log.2"], "so many files are kept")
         files = [read(os.path.join(place, name)) for name in names]
@@ -142,6 +141,15 @@ def full_log_file_is_rotated():
                "each line is an object")
         asked = [int(n) for row in rows for n in re.findall(r"(\d+)\"$", row["message"])]
         tap.is_(asked, list(range(500 - len(asked), 500)), "and none is missing")
+
+
+def stop_logs_pending_commands():
+    """A worker logs a few commands per iteration.  A stop must not drop the others."""
+    with Server("-vv", "-t", "1", "-A") as s, s.conn() as c:
+        c.send(b"".join(b"mg %d q\r\n" % i for i in range(1000)) + b"shutdown\r\n")
+        s.wait()
+        logged = [int(n) for n in re.findall(r'"mg (\d+) q"', s.stderr())]
+    tap.ok(logged == list(range(1000)), "a stop logs all commands", "%d of 1000" % len(logged))
 
 
 def reopened_log_counts_its_size():
@@ -263,7 +271,8 @@ def all_tracepoints_are_in_the_program():
 if __name__ == "__main__":
     program_exists()
     tap.run([latency, hotkeys, hot_keys_count_every_protocol, belongs_to_its_user,
-             hup_reopens_the_log, full_log_file_is_rotated, reopened_log_counts_its_size,
-             full_disk_drops_whole_log_lines, stderr_lines_have_time_and_level,
-             crash_report_reaches_the_log, slow_command_is_logged, blocked_log_delays_no_client,
+             hup_reopens_the_log, full_log_file_is_rotated, stop_logs_pending_commands,
+             reopened_log_counts_its_size, full_disk_drops_whole_log_lines,
+             stderr_lines_have_time_and_level, crash_report_reaches_the_log,
+             slow_command_is_logged, blocked_log_delays_no_client,
              all_tracepoints_are_in_the_program])

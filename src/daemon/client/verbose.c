@@ -9,8 +9,8 @@
 #define LINE_ROOM     4096 /* bytes; a watcher's lines are shorter */
 #define LINES_MAX     64   /* per loop iteration, as this worker's clients wait meanwhile */
 
-void
-verbose_end(struct verbose *v)
+static void
+verbose_off(struct verbose *v)
 {
     watcher_free(v->watcher);
     v->watcher = NULL;
@@ -70,7 +70,7 @@ verbose_turn(struct verbose *v, struct node *n, unsigned worker, int64_t verbosi
     unsigned lines = 0;
 
     if (verbosity < VERBOSE_LEVEL) {
-        verbose_end(v);
+        verbose_off(v);
         return false;
     }
     if (v->watcher == NULL) {
@@ -80,4 +80,13 @@ verbose_turn(struct verbose *v, struct node *n, unsigned worker, int64_t verbosi
         lines++;
     }
     return lines == LINES_MAX;
+}
+
+void
+verbose_end(struct verbose *v)
+{
+    while (v->watcher != NULL && line_take(v->watcher)) {
+        continue;
+    }
+    verbose_off(v);
 }

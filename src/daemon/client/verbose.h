@@ -4,7 +4,7 @@
  * The log is an ordinary watcher of raw commands, which one worker reads after each loop iteration.
  * Lines that arrive too fast are dropped and counted.
  *
- * All calls: that worker's thread.  Tested in t/system/process.py.
+ * Called in that worker's thread.  Tested in t/system/process.py and inside.py.
  */
 #pragma once
 #include "node/core/node.h"
@@ -21,5 +21,5 @@ struct verbose {
 /* Starts or stops logging according to verbosity, and writes a batch of lines.  Returns true if
  * more may be pending.  worker: its index. */
 bool verbose_turn(struct verbose *v, struct node *n, unsigned worker, int64_t verbosity);
-/* Stops logging.  Idempotent. */
+/* Logs all pending lines and stops logging.  Any thread, after all workers have stopped. */
 void verbose_end(struct verbose *v);

@@ -295,7 +295,6 @@ thread_main(void *arg)
     client_conns_fini(&t->clients);
     udp_stop(&t->udp);
     link_io_fini(&t->links); /* after the sessions that wait for links */
-    verbose_end(&t->verbose);
     panic_thread_stop();
     return NULL;
 }
