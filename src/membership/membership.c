@@ -112,7 +112,7 @@ membership_swim_step(struct membership *c, const struct swim_event *ev, usec_t n
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
     }
     for (size_t i = 0; i < out.send_count; i++) {
-        membership_packet_send(c, &out.send[i]);
+        membership_packet_seal(c, &out.send[i], membership_keys_first(c));
     }
     for (size_t i = 0; i < out.sync_count; i++) {
         membership_call(c, &out.sync[i]);
@@ -135,7 +135,7 @@ membership_announce(struct membership *c, usec_t now)
 {
     struct member_info said = c->self;
 
-    said.phase = c->rests ? PHASE_DRAINING : said.phase;
+    said.phase = c->stop.stage == STOP_ANNOUNCED ? PHASE_DRAINING : said.phase;
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &said }, now);
 }
 
@@ -237,7 +237,7 @@ steps_run(struct membership *c, usec_t now)
         c->tell_ready = false;
         membership_ring_announce(c, now); /* other nodes may be waiting for it */
     }
-    membership_agree_answer(c);
+    membership_barrier_answer(c);
     membership_barrier_ask(c, now);
 }
 
@@ -376,11 +376,11 @@ membership_report_progress(struct membership *c, const struct membership_progres
     }
     if (work->gap != 0) {
         /* it may be taking over the keys that missed updates */
-        membership_anti_entropy_request(c, !c->agreed, now);
+        membership_anti_entropy_request(c, membership_barrier_is_open(c), now);
         c->had_gap |= (work->gap & GAP_MISSED) != 0;
     }
     c->unverified = work->unverified != 0;
-    c->dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
+    c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
     if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
         v = view_copy(c->view, c->view->number + 1);
     }
@@ -424,7 +424,7 @@ membership_locked_out(struct membership *c, usec_t now, struct membership_out *o
 bool
 membership_is_locked_out(const struct membership *c)
 {
-    return c->self.phase == PHASE_JOINING && c->shut_until != 0;
+    return c->self.phase == PHASE_JOINING && c->restore.locked_until != 0;
 }
 
 void
@@ -458,7 +458,7 @@ membership_leave(struct membership *c, bool for_good, usec_t now, struct members
 {
     membership_begin(c);
     for_good = for_good || c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_YES;
-    if (!c->leaving || (for_good && !c->leaves_for_good && !c->left)) {
+    if (c->stop.stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED) && !c->stop.is_done) {
         membership_leave_begin(c, for_good, now);
     }
     membership_finish(c, now, out);
@@ -467,21 +467,22 @@ membership_leave(struct membership *c, bool for_good, usec_t now, struct members
 bool
 membership_has_left(const struct membership *c)
 {
-    return c->left;
+    return c->stop.is_done;
 }
 
 err_t
 membership_remove_dead(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    const struct ring_entry *op = ring_entries_find(c->ops, id);
     err_t e = ERR_OK;
 
     membership_begin(c);
-    if (id == 0 || !op || op->kind != RING_ENTRY_MEMBER) {
+    if (!membership_entry(c, id)) {
         e = membership_dead_forget(c, id, now) ? ERR_OK : ERR_UNKNOWN;
     } else if (id == c->self.id || membership_ring_gone(c, id, now) == INT64_MAX) {
         e = ERR_DENIED;
-    } else if ((e = membership_ring_forget(c, id)) == ERR_OK) {
+    } else if (!membership_list_put(c, &c->given_up, id)) {
+        e = ERR_NOMEM;
+    } else {
         (void)membership_dead_forget(c, id, now);
     }
     membership_finish(c, now, out);

@@ -117,7 +117,8 @@ node_is_informed(const struct membership *c)
             return false;
         }
     }
-    return (c->joined || c->settings->cluster.join[0] == '\0') && c->agreed && !c->misses_some;
+    return (c->joined || c->settings->cluster.join[0] == '\0') &&
+           !membership_barrier_is_open(c) && !c->misses_some;
 }
 
 void

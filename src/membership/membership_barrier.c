@@ -8,40 +8,30 @@
 #include "membership/membership_impl.h"
 
 /* For the profile "lan"; see membership_scale(). */
-#define AGREE_EVERY (5 * USEC_PER_MSEC) /* retry interval */
-#define AGREE_EACH  ((usec_t)100)       /* more for each node asked: time to handle its answer */
-#define AGREE_MAX   USEC_PER_SEC        /* timeout */
+#define ASK_EVERY (5 * USEC_PER_MSEC) /* retry interval */
+#define ASK_EACH  ((usec_t)100)       /* more for each node asked: time to handle its answer */
+#define WAIT_MAX  USEC_PER_SEC        /* timeout */
 
 void
-membership_agree_begin(struct membership *c, usec_t now)
+membership_barrier_begin(struct membership *c, node_id cause, bool takes_over, usec_t now)
 {
-    c->agreed = c->takes_over = false;
-    c->agree_since = now;
-    c->agree_next = now;
-    c->agree_count = c->neighbours.count = 0;
-    c->agree_cause = c->self.id;
-    c->agree_stage = MEMBERSHIP_ASK_ALL;
-}
+    struct membership_barrier *b = &c->barrier;
 
-static void
-neighbour_add(struct membership *c, uint16_t index)
-{
-    node_id id = c->view->node[index].info.id, *added;
-
-    if (!membership_list_has(&c->neighbours, c->neighbours.count, id) &&
-        (added = membership_list_add(c, &c->neighbours, sizeof *added)) != NULL) {
-        *added = id;
-    }
+    b->state = takes_over ? BARRIER_TAKES_OVER : BARRIER_SUSPENDS;
+    b->ask = BARRIER_ASK_ALL;
+    b->cause = cause;
+    b->since = b->ask_at = now;
+    b->confirmed.count = b->neighbours.count = 0;
 }
 
 void
-membership_agree_lead(struct membership *c, usec_t now)
+membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
 {
     const struct view *v = c->view;
 
-    membership_agree_begin(c, now);
+    membership_barrier_begin(c, c->self.id, takes_over, now);
     c->view_next = now;
-    c->agree_stage = MEMBERSHIP_ASK_NEIGHBOURS;
+    c->barrier.ask = BARRIER_ASK_NEIGHBOURS;
     for (size_t i = 0; i < ring_points(v->ring); i++) {
         uint32_t at = ring_position_at(v->ring, i);
         uint16_t owner[VIEW_REPLICAS_MAX];
@@ -53,52 +43,52 @@ membership_agree_lead(struct membership *c, usec_t now)
             moves |= owner[k] == v->self;
         }
         for (unsigned k = 0; moves && k < count; k++) {
-            neighbour_add(c, owner[k]);
+            (void)membership_list_put(c, &c->barrier.neighbours, v->node[owner[k]].info.id);
         }
     }
 }
 
 /* Sends a barrier request with the change that has caused it, which the member may lack. */
 static void
-agree_ask(struct membership *c, const struct swim_member *m)
+request_send(struct membership *c, const struct swim_member *m)
 {
-    const struct ring_entry *cause = ring_entries_find(c->ops, c->agree_cause);
+    const struct ring_entry *cause = ring_entries_find(c->ops, c->barrier.cause);
     struct gossip_message message[1 + MEMBERSHIP_VOTE_MAX] = {
-        { .kind = GOSSIP_AGREE, .seq = ++c->agree_seq, .ring_digest = c->digest },
+        { .kind = GOSSIP_AGREE, .seq = ++c->barrier.seq, .ring_digest = c->digest },
     };
-    struct swim_send s = { .addr = m->info->addr, .message = message, .count = 1 };
     struct vote_message news;
+    size_t count = 1;
 
     if (membership_is_voted(c)) {
-        s.count += membership_votes_news(c, &news, message + 1);
+        count += membership_votes_news(c, &news, message + 1);
     } else if (cause) {
-        message[s.count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
+        message[count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
     }
-    membership_packet_send(c, &s);
+    membership_send(c, &m->info->addr, message, count);
 }
 
 static bool
-agree_has(const struct membership *c, node_id id)
+has_confirmed(const struct membership *c, node_id id)
 {
-    return membership_list_has(&c->agreed_by, c->agree_count, id);
+    return membership_list_has(&c->barrier.confirmed, id);
 }
 
 /* True if the member can have served a key. */
 static bool
-agree_needs(const struct membership *c, const struct swim_member *m)
+must_confirm(const struct membership *c, const struct swim_member *m)
 {
     /* After an outage, a node that still seems to be starting may have begun to serve as well. */
     return m->state < MEMBER_DEAD &&
-           (m->info->phase != PHASE_JOINING || (c->former_told && c->was_away)) &&
+           (m->info->phase != PHASE_JOINING || (c->restore.is_told && c->was_away)) &&
            m->info->phase != PHASE_LEFT;
 }
 
 /* Finds the next member that has not confirmed.  *cursor starts at 0. */
 static bool
-agree_next_open(const struct membership *c, size_t *cursor, struct swim_member *ret)
+unconfirmed_next(const struct membership *c, size_t *cursor, struct swim_member *ret)
 {
     const struct view *v = c->view;
-    bool former_only = c->takes_over && c->self.phase == PHASE_UP &&
+    bool former_only = c->barrier.state == BARRIER_TAKES_OVER && c->self.phase == PHASE_UP &&
                        c->view_ring_digest == c->digest && v->waits;
 
     while (former_only ? *cursor < v->count : swim_member_at(c->swim, *cursor + 1, ret)) {
@@ -106,7 +96,7 @@ agree_next_open(const struct membership *c, size_t *cursor, struct swim_member *
 
         if ((!former_only ||
              (v->node[i].hands_over && swim_member_find(c->swim, v->node[i].info.id, ret))) &&
-            agree_needs(c, ret) && !agree_has(c, ret->info->id)) {
+            must_confirm(c, ret) && !has_confirmed(c, ret->info->id)) {
             return true;
         }
     }
@@ -114,67 +104,59 @@ agree_next_open(const struct membership *c, size_t *cursor, struct swim_member *
 }
 
 void
-membership_agree_heard(struct membership *c, node_id from, uint64_t digest)
+membership_barrier_heard(struct membership *c, node_id from, uint64_t digest)
 {
-    node_id *id;
-
-    if (c->agreed || digest != c->digest || agree_has(c, from)) {
-        return;
-    }
-    c->agreed_by.count = c->agree_count;
-    id = membership_list_add(c, &c->agreed_by, sizeof *id);
-    if (id) {
-        *id = from;
-        c->agree_count++;
+    if (membership_barrier_is_open(c) && digest == c->digest) {
+        (void)membership_list_put(c, &c->barrier.confirmed, from);
     }
 }
 
 void
-membership_agree_asked(struct membership *c, const struct gossip_message *m,
-                       const struct cluster_addr *from)
+membership_barrier_asked(struct membership *c, const struct gossip_message *m,
+                         const struct cluster_addr *from)
 {
-    if (m->ring_digest != c->question.ring_digest) {
-        c->asker_count = 0;
-    } else if (c->questioner.port != 0 && !membership_addr_is(&c->questioner, from) &&
-               c->asker_count < MEMBERSHIP_ASKERS_MAX) {
-        c->asker[c->asker_count++] = c->questioner;
+    struct membership_barrier *b = &c->barrier;
+
+    if (m->ring_digest != b->question.ring_digest) {
+        b->asker_count = 0;
+    } else if (b->questioner.port != 0 && !membership_addr_is(&b->questioner, from) &&
+               b->asker_count < MEMBERSHIP_ASKERS_MAX) {
+        b->asker[b->asker_count++] = b->questioner;
     }
-    c->question = *m;
-    c->questioner = *from;
+    b->question = *m;
+    b->questioner = *from;
 }
 
 void
-membership_agree_answer(struct membership *c)
+membership_barrier_answer(struct membership *c)
 {
-    struct gossip_message answer = { .kind = GOSSIP_AGREED, .seq = c->question.seq,
+    struct membership_barrier *b = &c->barrier;
+    struct gossip_message answer = { .kind = GOSSIP_AGREED, .seq = b->question.seq,
                                      .ring_digest = c->digest };
 
-    if (c->questioner.port == 0) {
+    if (b->questioner.port == 0) {
         return;
     }
-    if (c->question.ring_digest != c->digest) {
+    if (b->question.ring_digest != c->digest) {
         if (c->sync.count == 0) {
-            membership_call(c, &c->questioner); /* the rings differ; the sender will retry */
+            membership_call(c, &b->questioner); /* the rings differ; the sender will retry */
         }
     } else if (c->applied_digest != c->digest) {
         return;
     } else {
-        for (unsigned i = 0; i <= c->asker_count; i++) {
-            struct swim_send s = { .addr = i < c->asker_count ? c->asker[i] : c->questioner,
-                                   .message = &answer, .count = 1 };
-
-            membership_packet_send(c, &s);
+        for (unsigned i = 0; i <= b->asker_count; i++) {
+            membership_send(c, i < b->asker_count ? &b->asker[i] : &b->questioner, &answer, 1);
         }
     }
-    c->questioner.port = 0;
-    c->asker_count = 0;
+    b->questioner.port = 0;
+    b->asker_count = 0;
 }
 
 /* A syncing node can wait longer, since other nodes serve its keys. */
 static usec_t
-agree_max(const struct membership *c)
+barrier_timeout(const struct membership *c)
 {
-    return c->self.phase == PHASE_SYNCING ? 10 * AGREE_MAX : AGREE_MAX;
+    return c->self.phase == PHASE_SYNCING ? 10 * WAIT_MAX : WAIT_MAX;
 }
 
 /* True if all former primaries have confirmed. The barrier does not wait for dead ones. */
@@ -184,7 +166,7 @@ handover_is_confirmed(const struct membership *c)
     const struct view *v = c->view;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        if (v->node[i].hands_over && !agree_has(c, v->node[i].info.id)) {
+        if (v->node[i].hands_over && !has_confirmed(c, v->node[i].info.id)) {
             return false;
         }
     }
@@ -193,12 +175,12 @@ handover_is_confirmed(const struct membership *c)
 
 /* Lets the workers serve.  Copying a view is much faster than building one. */
 static void
-agree_end(struct membership *c, bool all, usec_t now)
+barrier_end(struct membership *c, bool all, usec_t now)
 {
-    bool is_current = all && c->takes_over && !c->view_stale;
+    bool is_current = all && c->barrier.state == BARRIER_TAKES_OVER && !c->view_stale;
     struct view *v = is_current ? view_copy(c->view, c->view->number + 1) : NULL;
 
-    c->agreed = true;
+    c->barrier.state = BARRIER_PASSED;
     c->view_next = now;
     if (v && handover_is_confirmed(c)) {
         membership_quorum_on_handover(c, v);
@@ -213,27 +195,27 @@ agree_end(struct membership *c, bool all, usec_t now)
 void
 membership_barrier_step(struct membership *c, usec_t now)
 {
-    bool is_late = now - c->agree_since > membership_scale(c, agree_max(c));
+    bool is_late = now - c->barrier.since > membership_scale(c, barrier_timeout(c));
     bool all = true, rival = false;
     struct swim_member m;
 
-    if (c->questioner.port != 0 && c->question.ring_digest == c->digest &&
+    if (c->barrier.questioner.port != 0 && c->barrier.question.ring_digest == c->digest &&
         c->view_ring_digest != c->digest) {
         c->view_next = now;
     }
-    if (c->agreed) {
+    if (!membership_barrier_is_open(c)) {
         return;
     }
-    if (c->agree_digest != c->digest) {
-        c->agree_digest = c->digest;
-        c->agree_count = 0;
+    if (c->barrier.digest != c->digest) {
+        c->barrier.digest = c->digest;
+        c->barrier.confirmed.count = 0;
     }
-    for (size_t at = 0; (all || is_late) && agree_next_open(c, &at, &m);) {
+    for (size_t at = 0; (all || is_late) && unconfirmed_next(c, &at, &m);) {
         all = false;
         rival |= cluster_entry_is_serving(ring_entries_find(c->ops, m.info->id));
     }
     if (all || is_late) {
-        agree_end(c, all, now);
+        barrier_end(c, all, now);
         metric_add(c->metrics, M_CLUSTER_DISAGREED, !all);
         if (rival && c->self.phase == PHASE_UP) {
             /* two nodes may serve a key for a while */
@@ -249,14 +231,13 @@ neighbours_ask(struct membership *c, bool send)
     unsigned open = 0;
     struct swim_member m;
 
-    for (size_t i = 0; i < c->neighbours.count; i++) {
-        node_id id = ((const node_id *)c->neighbours.items)[i];
+    for (size_t i = 0; i < c->barrier.neighbours.count; i++) {
+        node_id id = ((const node_id *)c->barrier.neighbours.items)[i];
 
-        if (id != c->self.id && !agree_has(c, id) && swim_member_find(c->swim, id, &m) &&
-            m.state < MEMBER_DEAD) {
+        if (id != c->self.id && !has_confirmed(c, id) && membership_find_live(c, id, &m)) {
             open++;
             if (send) {
-                agree_ask(c, &m);
+                request_send(c, &m);
             }
         }
     }
@@ -269,20 +250,20 @@ membership_barrier_ask(struct membership *c, usec_t now)
     usec_t asked = 0;
     struct swim_member m;
 
-    if (c->agreed) {
+    if (!membership_barrier_is_open(c)) {
         return;
     }
-    if (c->agree_stage == MEMBERSHIP_ASK_NEIGHBOURS) {
-        c->agree_stage = MEMBERSHIP_ASK_LATER;
-        c->agree_next = now + AGREE_EVERY + AGREE_EACH * neighbours_ask(c, true);
+    if (c->barrier.ask == BARRIER_ASK_NEIGHBOURS) {
+        c->barrier.ask = BARRIER_ASK_LATER;
+        c->barrier.ask_at = now + ASK_EVERY + ASK_EACH * neighbours_ask(c, true);
     }
-    if (now >= c->agree_next ||
-        (c->agree_stage == MEMBERSHIP_ASK_LATER && neighbours_ask(c, false) == 0)) {
-        for (size_t at = 0; agree_next_open(c, &at, &m); asked++) {
-            agree_ask(c, &m);
+    if (now >= c->barrier.ask_at ||
+        (c->barrier.ask == BARRIER_ASK_LATER && neighbours_ask(c, false) == 0)) {
+        for (size_t at = 0; unconfirmed_next(c, &at, &m); asked++) {
+            request_send(c, &m);
         }
-        c->agree_stage = MEMBERSHIP_ASK_ALL;
-        c->agree_next = now + AGREE_EVERY + AGREE_EACH * asked;
+        c->barrier.ask = BARRIER_ASK_ALL;
+        c->barrier.ask_at = now + ASK_EVERY + ASK_EACH * asked;
     }
-    membership_wake_by(c, c->agree_next);
+    membership_wake_by(c, c->barrier.ask_at);
 }

@@ -61,7 +61,7 @@ clock_send(struct membership *c, const struct member_info *to, usec_t now)
     struct gossip_message m = membership_clock_message(c, now);
 
     m.id = skew_find(c, to->id) ? to->id : 0;
-    membership_packet_send(c, &(struct swim_send){ .addr = to->addr, .message = &m, .count = 1 });
+    membership_send(c, &to->addr, &m, 1);
 }
 
 static void
@@ -158,8 +158,7 @@ repair_step(struct membership *c, bool is_behind, usec_t now)
             clock_note(c, MEMBERSHIP_FUTURE, &c->self, atomic_load(&k->refused_ahead));
         }
     }
-    if (now < c->clock.repair_next) {
-        membership_wake_by(c, c->clock.repair_next);
+    if (!membership_is_due(c, c->clock.repair_next, now)) {
     } else if (!is_behind) {
         c->clock.repair_next = now + REPAIR_EVERY;
         atomic_fetch_or(&c->node->gap, GAP_MISSED);

@@ -26,12 +26,9 @@ ring_entry_deposes(const struct membership *c, const struct ring_entry *was,
 {
     struct swim_member m;
 
-    return op->node != c->self.id && was->kind == RING_ENTRY_MEMBER &&
-           (was->state == RING_UP || was->state == RING_LEAVING) &&
-           (op->kind != RING_ENTRY_MEMBER ||
-            (op->state != RING_UP && op->state != RING_LEAVING && op->run == was->run)) &&
-           swim_member_find(c->swim, op->node, &m) &&
-           (m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT);
+    return cluster_entry_is_serving(was) && !cluster_entry_is_serving(op) &&
+           (op->kind != RING_ENTRY_MEMBER || op->run == was->run) && op->node != c->self.id &&
+           membership_find_live(c, op->node, &m);
 }
 
 /* True if the entry removes a replaced node, which can move keys between live primaries. */
@@ -91,16 +88,16 @@ entry_changed(struct membership *c, const struct ring_entry *before, const struc
         metric_add(c->metrics, M_CLUSTER_FORGOTTEN, 1);
     }
     c->ring_changed_at = now;
-    c->takes_over = false;
+    if (c->barrier.state == BARRIER_TAKES_OVER) {
+        c->barrier.state = BARRIER_SUSPENDS;
+    }
     membership_anti_entropy_on_entry(c, before, op, now);
     /* With replicas = 1, only a leaving node hands its keys over. */
     if (c->self.phase == PHASE_UP &&
         (ring_entry_ends_lost(before, op) || ring_entry_rescales(c, before, op) ||
          (ring_entry_deposes(c, before, op) &&
           (membership_replicas(c) > 1 || before->state == RING_LEAVING)))) {
-        membership_agree_begin(c, now);
-        c->takes_over = settled;
-        c->agree_cause = op->node;
+        membership_barrier_begin(c, op->node, settled, now);
         c->view_next = settled ? now : c->view_next; /* many changes at once share a view */
     }
     c->view_stale = true;

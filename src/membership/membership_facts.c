@@ -38,10 +38,8 @@ membership_facts_take(struct membership *c, const struct ring_entry *op, usec_t 
 static bool
 member_needs_facts(const struct membership *c, const struct swim_member *m)
 {
-    const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
-
     return (m->info->features & CLUSTER_VOTES) == 0 && m->info->addr.port != 0 &&
-           (m->state < MEMBER_DEAD || (op && op->kind == RING_ENTRY_MEMBER));
+           (m->state < MEMBER_DEAD || membership_entry(c, m->info->id));
 }
 
 static bool
@@ -61,24 +59,21 @@ facts_are_needed(const struct membership *c)
 static void
 replaced_note(struct membership *c, const struct vote_ring *r)
 {
-    if (ring_plan_is_plausible(r, &c->replaced) && ring_plan_order(r, &c->replaced) > 0) {
-        c->replaced = *r;
+    if (ring_plan_is_plausible(r, &c->facts.replaced) &&
+        ring_plan_order(r, &c->facts.replaced) > 0) {
+        c->facts.replaced = *r;
     }
 }
 
 static void
 facts_use(struct membership *c, bool on)
 {
-    struct membership_event *n = membership_note_add(c, MEMBERSHIP_FACTS);
-
+    (void)membership_note(c, MEMBERSHIP_FACTS, on);
     if (on) {
         replaced_note(c, &consensus_status(c->votes.consensus)->ring);
     }
-    if (n) {
-        n->on = on;
-    }
     c->view_stale = true;
-    c->by_facts = on;
+    c->facts.in_use = on;
     c->votes.request.count = 0;
     c->votes.draft = 0;
     c->votes.stalled_at = 0;
@@ -88,7 +83,7 @@ facts_use(struct membership *c, bool on)
 void
 membership_facts_on_member(struct membership *c, const struct swim_member *m)
 {
-    if (!c->by_facts && member_needs_facts(c, m)) {
+    if (!c->facts.in_use && member_needs_facts(c, m)) {
         facts_use(c, true);
     }
 }
@@ -110,31 +105,31 @@ membership_facts_heard(struct membership *c, const struct membership_rings *hear
     const struct vote_ring *r = &heard->vote.ring;
     bool are_facts = !heard->has_vote || (heard->vote.flags & VOTE_FACTS) != 0;
 
-    if (are_facts && !c->by_facts && ring_entries_count(heard->used) > 0 &&
+    if (are_facts && !c->facts.in_use && ring_entries_count(heard->used) > 0 &&
         (is_whole ? !ring_ends_facts(own, r, heard->used) : own->generation == 0)) {
         facts_use(c, true);
     }
-    if (c->by_facts && is_whole && !are_facts && ring_ends_facts(r, &c->replaced, c->ops) &&
-        !facts_are_needed(c)) {
+    if (c->facts.in_use && is_whole && !are_facts &&
+        ring_ends_facts(r, &c->facts.replaced, c->ops) && !facts_are_needed(c)) {
         consensus_learn(c->votes.consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,
                         now);
         if (ring_plan_order(own, r) == 0) {
             facts_use(c, false);
         }
     }
-    if (c->by_facts && is_whole) {
+    if (c->facts.in_use && is_whole) {
         replaced_note(c, r);
     }
-    for (size_t i = 0; c->by_facts && i < ring_entries_count(heard->used); i++) {
+    for (size_t i = 0; c->facts.in_use && i < ring_entries_count(heard->used); i++) {
         membership_facts_take(c, ring_entries_at(heard->used, i), now);
     }
-    return c->by_facts || are_facts;
+    return c->facts.in_use || are_facts;
 }
 
 bool
 membership_facts_may_end(const struct membership *c)
 {
-    return !c->by_facts || !facts_are_needed(c);
+    return !c->facts.in_use || !facts_are_needed(c);
 }
 
 /* -- steps ------------------------------------------------------------------------------------- */
@@ -148,12 +143,11 @@ tell_step(struct membership *c, usec_t now)
     if (c->self.ring_digest == c->digest || c->self.phase == PHASE_JOINING) {
         return;
     }
-    at = at < c->tell_next ? c->tell_next : at;
-    if (now < at) {
-        membership_wake_by(c, at);
+    at = at < c->facts.tell_next ? c->facts.tell_next : at;
+    if (!membership_is_due(c, at, now)) {
         return;
     }
-    c->tell_next = now + membership_timeout(c, TELL_EVERY, 50);
+    c->facts.tell_next = now + membership_timeout(c, TELL_EVERY, 50);
     membership_ring_announce(c, now);
 }
 
@@ -176,15 +170,15 @@ static void
 stall_step(struct membership *c, usec_t now)
 {
     bool is_used = c->view->quorum.is_used;
-    bool gives_up = !c->by_facts && !is_used && c->votes.stalled_at != 0 &&
+    bool gives_up = !c->facts.in_use && !is_used && c->votes.stalled_at != 0 &&
                     !membership_is_late(c, now) &&
                     now - c->votes.stalled_at > membership_scale_up(c, STALL_MAX);
     struct swim_member m;
 
-    if (!gives_up && (c->votes_again == 0 || (now < c->votes_again && !is_used))) {
+    if (!gives_up && (c->facts.votes_again == 0 || (now < c->facts.votes_again && !is_used))) {
         return;
     }
-    c->votes_again = gives_up ? now + STALL_RETRY : 0;
+    c->facts.votes_again = gives_up ? now + STALL_RETRY : 0;
     c->self.features ^= CLUSTER_VOTES;
     membership_announce(c, now);
     if (gives_up) {
@@ -204,7 +198,7 @@ membership_facts_step(struct membership *c, usec_t now)
     usec_t quiet = now - c->ring_changed_at;
 
     stall_step(c, now);
-    if (!c->by_facts) {
+    if (!c->facts.in_use) {
         return;
     }
     tell_step(c, now);

@@ -22,7 +22,8 @@ void membership_fetch(struct membership *c, node_id id, usec_t now);
 /* -- membership_packet.c ----------------------------------------------------------------------- */
 
 /* Sends the messages in one or more datagrams. */
-void membership_packet_send(struct membership *c, const struct swim_send *s);
+void membership_send(struct membership *c, const struct cluster_addr *to,
+                     const struct gossip_message *message, size_t count);
 /* The same, encrypted with the key of that id; 0: plaintext. */
 void membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t key);
 enum membership_way {
@@ -117,8 +118,6 @@ bool membership_entries_merge(struct membership *c, const struct ring_entry *op,
 
 /* Removes a node from the ring. The stamp is raised above that of the old entry. */
 void membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t now);
-/* Gives up a dead node on an operator's request. */
-MUST_CHECK err_t membership_ring_forget(struct membership *c, node_id id);
 /* Returns since when a node of the ring has been dead, left or unknown; else INT64_MAX. */
 usec_t membership_ring_gone(struct membership *c, node_id id, usec_t now);
 /* The same, but only if failover is due. A node unknown to gossip gets a grace period. */
@@ -234,10 +233,8 @@ void membership_anti_entropy_step(struct membership *c, usec_t now);
 void membership_self_init(struct membership *c, usec_t now);
 /* Advances this node through its phases: joining, resync, serving, leaving. */
 void membership_self_step(struct membership *c, usec_t now);
-/* Returns this node's ring entry, or NULL if it is not in the ring. */
-const struct ring_entry *membership_self_entry(const struct membership *c);
-/* Requests a change of this node's entry. c->change is set until the entry has changed. */
-void membership_self_propose(struct membership *c, enum membership_change change,
+/* Requests a change of this node's entry. c->change.kind is set until the entry has changed. */
+void membership_self_propose(struct membership *c, enum change_kind change,
                              enum ring_state state, usec_t now);
 /* This node's entry has changed. settled: nothing else has, since the last barrier and view. */
 void membership_self_on_entry(struct membership *c, bool settled, usec_t now);
@@ -251,17 +248,18 @@ bool membership_others_ready(const struct membership *c);
 
 /* -- membership_barrier.c ---------------------------------------------------------------------- */
 
-/* Suspends serving until all other live nodes have applied the current ring. */
-void membership_agree_begin(struct membership *c, usec_t now);
+/* Suspends serving until all other live nodes have applied the current ring. cause: the node whose
+ * entry has changed. takes_over: only its new keys wait. */
+void membership_barrier_begin(struct membership *c, node_id cause, bool takes_over, usec_t now);
 /* The same after a change of this node's entry.  Call before the next view is built. */
-void membership_agree_lead(struct membership *c, usec_t now);
+void membership_barrier_lead(struct membership *c, bool takes_over, usec_t now);
 /* Handles a barrier request. */
-void membership_agree_asked(struct membership *c, const struct gossip_message *m,
+void membership_barrier_asked(struct membership *c, const struct gossip_message *m,
                             const struct cluster_addr *from);
 /* Another node has applied the ring with this digest. */
-void membership_agree_heard(struct membership *c, node_id from, uint64_t digest);
+void membership_barrier_heard(struct membership *c, node_id from, uint64_t digest);
 /* Answers the pending barrier request once this node has applied the ring. */
-void membership_agree_answer(struct membership *c);
+void membership_barrier_answer(struct membership *c);
 /* Ends the barrier when all live nodes have confirmed, or it times out. */
 void membership_barrier_step(struct membership *c, usec_t now);
 /* Sends the barrier requests that are due.  Call after the view is built: it says which are. */
@@ -285,12 +283,12 @@ void membership_contact(struct membership *c, usec_t now);
  * estimate costs extra values, too late a one an extra request. */
 void membership_contact_lost(struct membership *c, usec_t now);
 
-enum membership_restore {
-    MEMBERSHIP_RESTORE_NOT,  /* resync from the serving nodes, if any */
-    MEMBERSHIP_RESTORE_WAIT, /* undecided; a timer is set */
-    MEMBERSHIP_RESTORE_ALL,  /* serve the restored records */
+enum restore_result {
+    RESTORE_NOT,  /* resync from the serving nodes, if any */
+    RESTORE_WAIT, /* undecided; a timer is set */
+    RESTORE_ALL,  /* serve the restored records */
 };
-enum membership_restore membership_restore_look(struct membership *c, usec_t now);
+enum restore_result membership_restore_look(struct membership *c, usec_t now);
 /* See membership_locked_out(). */
 void membership_restore_shut(struct membership *c, usec_t now);
 
@@ -312,18 +310,46 @@ membership_is_late(const struct membership *c, usec_t now)
 
 /* -- helpers ----------------------------------------------------------------------------------- */
 
+static inline bool
+membership_barrier_is_open(const struct membership *c)
+{
+    return c->barrier.state != BARRIER_PASSED;
+}
+
+/* Returns a node's ring entry, or NULL if it is not in the ring. */
+static inline const struct ring_entry *
+membership_entry(const struct membership *c, node_id id)
+{
+    const struct ring_entry *op = ring_entries_find(c->ops, id);
+
+    return op && op->kind == RING_ENTRY_MEMBER ? op : NULL;
+}
+
+static inline const struct ring_entry *
+membership_self_entry(const struct membership *c)
+{
+    return membership_entry(c, c->self.id);
+}
+
+/* Finds a member. Returns false unless it is alive or suspected. */
+static inline bool
+membership_find_live(const struct membership *c, node_id id, struct swim_member *ret)
+{
+    return swim_member_find(c->swim, id, ret) && ret->state < MEMBER_DEAD;
+}
+
 /* True if no barrier is open, and the view has the current ring. */
 static inline bool
 membership_is_settled(const struct membership *c)
 {
-    return c->agreed && !c->view->waits && c->view_ring_digest == c->digest;
+    return !membership_barrier_is_open(c) && !c->view->waits && c->view_ring_digest == c->digest;
 }
 
 /* True if this node follows an agreed ring. */
 static inline bool
 membership_is_voted(const struct membership *c)
 {
-    return !c->by_facts && consensus_status(c->votes.consensus)->ring.generation != 0;
+    return !c->facts.in_use && consensus_status(c->votes.consensus)->ring.generation != 0;
 }
 
 /* True if only a minority claims that the node does not serve. */
@@ -334,11 +360,11 @@ membership_entry_is_disputed(const struct ring_entry *op)
            (op->state == RING_SYNCING_DISPUTED || op->state == RING_REPLACED_DISPUTED);
 }
 
-/* True if id is among the first count items of a list of node_id. */
+/* True if a list of node_id has id. */
 static inline bool
-membership_list_has(const struct membership_list *l, size_t count, node_id id)
+membership_list_has(const struct membership_list *l, node_id id)
 {
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < l->count; i++) {
         if (((const node_id *)l->items)[i] == id) {
             return true;
         }
@@ -362,6 +388,18 @@ membership_list_add(struct membership *c, struct membership_list *l, size_t size
         l->cap = cap;
     }
     return (char *)l->items + size * l->count++;
+}
+
+/* Adds id to a list of node_id, unless it is there. Returns false if out of memory. */
+static inline bool
+membership_list_put(struct membership *c, struct membership_list *l, node_id id)
+{
+    node_id *added = membership_list_has(l, id) ? &id : membership_list_add(c, l, sizeof id);
+
+    if (added) {
+        *added = id;
+    }
+    return added != NULL;
 }
 
 /* Scales a duration of the profile "lan" to this node's gossip_profile. */
@@ -401,6 +439,16 @@ membership_wake_by(struct membership *c, usec_t at)
     }
 }
 
+/* True if the time has come. Otherwise it asks for a call at that time. */
+static inline bool
+membership_is_due(struct membership *c, usec_t at, usec_t now)
+{
+    if (now < at) {
+        membership_wake_by(c, at);
+    }
+    return now >= at;
+}
+
 /* Appends an event. Returns NULL if out of memory; only the report is lost then. */
 static inline struct membership_event *
 membership_note_add(struct membership *c, enum membership_event_kind kind)
@@ -411,4 +459,16 @@ membership_note_add(struct membership *c, enum membership_event_kind kind)
         *n = (struct membership_event){ .kind = kind };
     }
     return n;
+}
+
+/* The same for an event that has no field but "on". Returns false if out of memory. */
+static inline bool
+membership_note(struct membership *c, enum membership_event_kind kind, bool on)
+{
+    struct membership_event *n = membership_note_add(c, kind);
+
+    if (n) {
+        n->on = on;
+    }
+    return n != NULL;
 }

@@ -20,9 +20,9 @@
 #include "membership/membership_impl.h"
 
 /* For the profile "lan"; see membership_scale(). */
-#define REST_WAIT (1000 * USEC_PER_MSEC) /* for the next node to announce its stop */
-#define REST_ASK  (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
-#define REST_ASKS 2u                     /* polls for each wait */
+#define STOP_WAIT (1000 * USEC_PER_MSEC) /* for the next node to announce its stop */
+#define POLL_LEAD (150 * USEC_PER_MSEC)  /* poll this long after its start and before its end */
+#define POLLS_MAX 2u                     /* polls for each wait */
 
 #define CHANGE_WAIT  (10 * USEC_PER_SEC) /* for the voters; see membership_scale_up() */
 #define DROP_NOTICED (20 * USEC_PER_SEC) /* then the replica has announced that it compares */
@@ -37,7 +37,7 @@ keeps_records(const struct membership *c)
 
 /* True if the member has announced a temporary stop. */
 static bool
-member_rests(const struct membership *c, const struct swim_member *m)
+member_stops(const struct membership *c, const struct swim_member *m)
 {
     const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
 
@@ -46,20 +46,19 @@ member_rests(const struct membership *c, const struct swim_member *m)
 
 /* Counts the other live nodes that own keys (*ret_all), and returns how many of them stop. */
 static unsigned
-count_resting(const struct membership *c, unsigned *ret_all)
+count_stopping(const struct membership *c, unsigned *ret_all)
 {
-    unsigned all = 0, resting = 0;
+    unsigned all = 0, stopping = 0;
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && m.info->weight > 0 &&
-            m.info->phase != PHASE_JOINING) {
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_JOINING) {
             all++;
-            resting += member_rests(c, &m);
+            stopping += member_stops(c, &m);
         }
     }
     *ret_all = all;
-    return resting;
+    return stopping;
 }
 
 bool
@@ -67,8 +66,9 @@ membership_leave_is_shutdown(const struct membership *c, const struct swim_membe
 {
     unsigned all;
 
-    return member_rests(c, m) && ((c->leaving && !c->leaves_for_good) ||
-                                  (c->self.weight == 0 && count_resting(c, &all) == all));
+    return member_stops(c, m) &&
+           (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING ||
+            (c->self.weight == 0 && count_stopping(c, &all) == all));
 }
 
 /* -- handover ---------------------------------------------------------------------------------- */
@@ -102,7 +102,7 @@ others_can_keep(const struct membership *c)
 static bool
 transfer_may_go_on(const struct membership *c, usec_t now)
 {
-    return now < c->leave_until && others_can_keep(c);
+    return now < c->stop.until && others_can_keep(c);
 }
 
 /* True if this node may have the last copy of keys that other nodes are still resyncing: too
@@ -139,7 +139,7 @@ static bool
 offers_are_due(const struct membership *c)
 {
     return c->unverified && membership_self_entry(c) && membership_others_serve(c) &&
-           (c->leaves_for_good || !keeps_records(c));
+           (c->stop.stage == STOP_DRAINING || !keeps_records(c));
 }
 
 /* True if other nodes still need its records, as after a restart that was not awaited. */
@@ -158,7 +158,7 @@ node_stays(const struct membership *c, node_id id)
     struct swim_member m;
 
     return id != c->self.id && cluster_entry_is_serving(op) && op->state == RING_UP &&
-           op->weight > 0 && swim_member_find(c->swim, id, &m) && m.state < MEMBER_DEAD &&
+           op->weight > 0 && membership_find_live(c, id, &m) &&
            m.info->phase != PHASE_DRAINING && m.info->nonce <= op->run;
 }
 
@@ -205,26 +205,25 @@ entry_give_up(struct membership *c, usec_t now)
     if (!entry_is_kept(c) || !membership_others_serve(c)) {
         return false;
     }
-    if (!c->leaves_for_good && now < c->leave_until && entry_can_go(c) &&
+    if (c->stop.stage == STOP_KEEPING && now < c->stop.until && entry_can_go(c) &&
         (has_last_copies(c) || !membership_majority_remains(c) ||
          membership_quorum_is_lost(c, true))) {
-        c->leaves_for_good = true;
+        c->stop.stage = STOP_DRAINING;
         (void)membership_note_add(c, MEMBERSHIP_DRAINS);
     }
     /* A temporary stop is a failover without the delay of failure detection. */
-    membership_self_propose(c, MEMBERSHIP_CHANGE_GIVE_UP,
-                            c->leaves_for_good ? RING_LEAVING : RING_SYNCING, now);
+    membership_self_propose(c, CHANGE_GIVE_UP,
+                            c->stop.stage == STOP_DRAINING ? RING_LEAVING : RING_SYNCING, now);
     return true;
 }
 
 static void
 hand_over(struct membership *c, bool for_good, usec_t now)
 {
-    c->rests = false;
-    c->leaves_for_good = for_good;
-    c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
+    c->stop.stage = for_good ? STOP_DRAINING : STOP_KEEPING;
+    c->stop.until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
     c->self.phase = PHASE_DRAINING;
-    if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change != MEMBERSHIP_CHANGE_NONE) {
+    if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change.kind != CHANGE_NONE) {
         membership_ring_announce(c, now);
     }
 }
@@ -236,31 +235,31 @@ last_offers_are_due(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
     bool is_deposed =
-        own && !cluster_entry_is_serving(own) && own->state != RING_JOINING && !c->has_drained;
-    bool may_have = c->leaves_for_good ? is_deposed : own && c->view->fallback;
+        own && !cluster_entry_is_serving(own) && own->state != RING_JOINING && !c->stop.has_drained;
+    bool may_have = c->stop.stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
 
     if (!may_have || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
         return false;
     }
-    if ((c->leaves_for_good || c->view->orphans) && !c->offers_last) {
-        c->offers_last = true;
+    if ((c->stop.stage == STOP_DRAINING || c->view->orphans) && !c->stop.offers_last) {
+        c->stop.offers_last = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->offers_last && c->misses_some;
+    return c->stop.offers_last && c->misses_some;
 }
 
 /* True while it offers writes that a replica has missed, and may not have fetched in time. */
 static bool
 dropped_offers_are_due(struct membership *c, usec_t now)
 {
-    if (c->dropped_at == 0 || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
+    if (c->stop.dropped_at == 0 || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
         return false;
     }
-    if (!c->offers_dropped && now - c->dropped_at < DROP_NOTICED) {
-        c->offers_dropped = true;
+    if (!c->stop.offers_dropped && now - c->stop.dropped_at < DROP_NOTICED) {
+        c->stop.offers_dropped = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->offers_dropped && c->misses_some;
+    return c->stop.offers_dropped && c->misses_some;
 }
 
 /* True if another node stops and may yet drain.  The next ring would then change again, and its
@@ -299,15 +298,15 @@ quorum_holds_drain(const struct membership *c)
 static void
 drain_step(struct membership *c, enum ring_state state, usec_t now)
 {
-    bool ready = c->agreed && !c->view_stale && membership_others_ready(c) &&
+    bool ready = !membership_barrier_is_open(c) && !c->view_stale && membership_others_ready(c) &&
                  !others_are_undecided(c) && !quorum_holds_drain(c);
 
     if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
-        membership_wake_by(c, c->leave_until);
+        membership_wake_by(c, c->stop.until);
     } else if (state == RING_LEAVING && membership_others_drain(c)) {
-        membership_self_propose(c, MEMBERSHIP_CHANGE_DRAINED, RING_REPLACED, now);
+        membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
     } else {
-        membership_self_propose(c, MEMBERSHIP_CHANGE_REMOVE, state, now);
+        membership_self_propose(c, CHANGE_REMOVE, state, now);
     }
 }
 
@@ -317,13 +316,13 @@ drain_is_done(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
 
-    return c->leaves_for_good && own && own->state == RING_REPLACED;
+    return c->stop.stage == STOP_DRAINING && own && own->state == RING_REPLACED;
 }
 
 static void
 leave_end(struct membership *c, usec_t now)
 {
-    c->left = true;
+    c->stop.is_done = true;
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
 }
 
@@ -334,25 +333,27 @@ hand_over_step(struct membership *c, usec_t now)
     const struct ring_entry *own;
 
     if (!drain_is_done(c) && entry_is_needed(c, now)) {
-        membership_wake_by(c, c->leave_until);
+        membership_wake_by(c, c->stop.until);
         return;
     }
-    if (entry_give_up(c, now) && c->change != MEMBERSHIP_CHANGE_NONE) {
+    if (entry_give_up(c, now) && c->change.kind != CHANGE_NONE) {
         return;
     }
     own = membership_self_entry(c);
-    if (!c->leaves_for_good && own && own->state == RING_SYNCING && (c->agreed || !c->is_routine) &&
-        entry_can_go(c) && !membership_majority_remains(c)) {
+    if (c->stop.stage == STOP_KEEPING && own && own->state == RING_SYNCING &&
+        (!membership_barrier_is_open(c) || !c->is_routine) && entry_can_go(c) &&
+        !membership_majority_remains(c)) {
         /* It has learned too late that others stop too, and must not count as a voter. */
-        membership_self_propose(c, MEMBERSHIP_CHANGE_RETIRE, RING_REPLACED, now);
+        membership_self_propose(c, CHANGE_RETIRE, RING_REPLACED, now);
     } else if (last_offers_are_due(c, now)) {
-        membership_wake_by(c, c->leave_until);
-    } else if (c->leaves_for_good && own && !(drain_is_done(c) && membership_others_drain(c))) {
+        membership_wake_by(c, c->stop.until);
+    } else if (c->stop.stage == STOP_DRAINING && own &&
+               !(drain_is_done(c) && membership_others_drain(c))) {
         drain_step(c, (enum ring_state)own->state, now);
-    } else if (!c->agreed || c->applied_digest != c->digest) {
+    } else if (membership_barrier_is_open(c) || c->applied_digest != c->digest) {
         return; /* its own workers have to stop serving too */
     } else if (dropped_offers_are_due(c, now)) {
-        membership_wake_by(c, c->leave_until);
+        membership_wake_by(c, c->stop.until);
     } else {
         leave_end(c, now);
     }
@@ -363,10 +364,9 @@ hand_over_step(struct membership *c, usec_t now)
 void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
-    c->leaving = true;
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
-        c->rests = true;
-        c->leave_until = now + membership_scale(c, REST_WAIT);
+        c->stop.stage = STOP_ANNOUNCED;
+        c->stop.until = now + membership_scale(c, STOP_WAIT);
         membership_ring_announce(c, now);
     } else {
         hand_over(c, for_good || stop_is_for_good(c), now);
@@ -376,19 +376,19 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 /* Polls the nodes that have not announced a stop. Gossip can miss a node, which would leave the
  * saved rings different. There is little time: a node exits once it has all announcements. */
 static void
-ask_others(struct membership *c)
+poll_send(struct membership *c)
 {
     struct swim_member m;
 
-    c->rest_open = 0;
-    memset(c->rest_polled, 0, sizeof c->rest_polled);
+    c->stop.unanswered = 0;
+    memset(c->stop.polled, 0, sizeof c->stop.polled);
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state != MEMBER_ALIVE || member_rests(c, &m)) {
+        if (m.state != MEMBER_ALIVE || member_stops(c, &m)) {
             continue;
         }
         membership_call(c, &m.info->addr);
-        if (c->rest_open < MEMBERSHIP_POLLED_MAX) { /* rest_step() counts only key owners */
-            c->rest_polled[c->rest_open++] = m.info->addr;
+        if (c->stop.unanswered < MEMBERSHIP_POLLED_MAX) { /* the limit counted only key owners */
+            c->stop.polled[c->stop.unanswered++] = m.info->addr;
         }
     }
 }
@@ -397,67 +397,67 @@ ask_others(struct membership *c)
 void
 membership_leave_answered(struct membership *c, const struct cluster_addr *from)
 {
-    for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->rest_open > 0; i++) {
-        if (membership_addr_is(&c->rest_polled[i], from)) {
-            c->rest_polled[i].port = 0;
-            c->rest_open--;
+    for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->stop.unanswered > 0; i++) {
+        if (membership_addr_is(&c->stop.polled[i], from)) {
+            c->stop.polled[i].port = 0;
+            c->stop.unanswered--;
         }
     }
 }
 
 /* Returns the time of the next poll. */
 static usec_t
-rest_ask_at(const struct membership *c)
+poll_time(const struct membership *c)
 {
-    usec_t first = keeps_records(c) ? REST_WAIT - REST_ASK : REST_WAIT;
+    usec_t first = keeps_records(c) ? STOP_WAIT - POLL_LEAD : STOP_WAIT;
 
-    return c->leave_until - membership_scale(c, c->rest_asks == 0 ? first : REST_ASK);
+    return c->stop.until - membership_scale(c, c->stop.polls == 0 ? first : POLL_LEAD);
 }
 
 /* Runs while this node has announced its stop and still serves. */
 static void
-rest_step(struct membership *c, usec_t now)
+announced_step(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    unsigned all, resting = count_resting(c, &all);
-    bool answered = resting == all || (c->rest_asks > 0 && c->rest_open == 0);
+    unsigned all, stopping = count_stopping(c, &all);
+    bool answered = stopping == all || (c->stop.polls > 0 && c->stop.unanswered == 0);
 
-    if (keeps_records(c) && own && own->state == RING_UP && resting == all) {
-        c->left = true; /* no SWIM_LEAVE: it serves until the process ends */
+    if (keeps_records(c) && own && own->state == RING_UP && stopping == all) {
+        c->stop.is_done = true; /* no SWIM_LEAVE: it serves until the process ends */
         return;
     }
-    if (keeps_records(c) && resting > c->resting) { /* the next one may follow */
-        c->leave_until = now + membership_scale(c, REST_WAIT);
-        c->rest_asks = 0;
+    if (keeps_records(c) && stopping > c->stop.others) { /* the next one may follow */
+        c->stop.until = now + membership_scale(c, STOP_WAIT);
+        c->stop.polls = 0;
     }
-    c->resting = resting;
-    if (!own || own->state != RING_UP || now >= c->leave_until || (answered && !keeps_records(c))) {
+    c->stop.others = stopping;
+    if (!own || own->state != RING_UP || now >= c->stop.until || (answered && !keeps_records(c))) {
         hand_over(c, stop_is_for_good(c), now);
         return;
     }
-    if (c->rest_asks < REST_ASKS && now >= rest_ask_at(c)) {
-        c->rest_asks++;
-        c->rest_open = all;
-        if (all - resting <= MEMBERSHIP_POLLED_MAX) {
-            ask_others(c);
+    if (c->stop.polls < POLLS_MAX && now >= poll_time(c)) {
+        c->stop.polls++;
+        c->stop.unanswered = all;
+        if (all - stopping <= MEMBERSHIP_POLLED_MAX) {
+            poll_send(c);
         }
     }
-    membership_wake_by(c, c->rest_asks < REST_ASKS ? rest_ask_at(c) : c->leave_until);
+    membership_wake_by(c, c->stop.polls < POLLS_MAX ? poll_time(c) : c->stop.until);
 }
 
 void
 membership_leave_step(struct membership *c, usec_t now)
 {
-    if (c->left) {
+    if (c->stop.is_done) {
         return;
     }
-    if (c->rests) {
-        rest_step(c, now);
+    if (c->stop.stage == STOP_ANNOUNCED) {
+        announced_step(c, now);
     } else {
         hand_over_step(c, now);
     }
-    if (!c->left && c->change != MEMBERSHIP_CHANGE_NONE && c->change_last == now &&
-        now - c->change_at > membership_scale_up(c, CHANGE_WAIT)) {
+    if (!c->stop.is_done && c->change.kind != CHANGE_NONE && c->change.last_at == now &&
+        now - c->change.first_at > membership_scale_up(c, CHANGE_WAIT)) {
         leave_end(c, now); /* the others treat it like a crash */
     }
 }

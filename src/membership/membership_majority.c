@@ -75,11 +75,10 @@ majority_is_here(const struct membership *c, enum vote which)
         if (!ring_entry_votes(c, op)) {
             continue;
         }
-        here = swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD;
+        here = membership_find_live(c, op->node, &m);
         if (here && which == VOTE_HEARD) {
-            here = voters > POLL_VOTERS
-                       ? m.state == MEMBER_ALIVE
-                       : membership_list_has(&c->polled, c->polled.count, op->node);
+            here = voters > POLL_VOTERS ? m.state == MEMBER_ALIVE
+                                        : membership_list_has(&c->majority.heard, op->node);
         }
         if (which == VOTE_STAYING) {
             here = here && op->node != c->self.id && m.info->phase != PHASE_DRAINING;
@@ -104,11 +103,11 @@ membership_majority_remains(const struct membership *c)
 void
 membership_majority_poll(struct membership *c, usec_t now)
 {
-    c->polled.count = 0;
-    c->poll_next = now;
-    if (c->majority == MEMBERSHIP_MAJORITY_YES) {
-        c->majority = MEMBERSHIP_MAJORITY_POLLING;
-        c->poll_since = now;
+    c->majority.heard.count = 0;
+    c->majority.poll_next = now;
+    if (c->majority.state == MAJORITY_YES) {
+        c->majority.state = MAJORITY_POLLING;
+        c->majority.poll_since = now;
     }
 }
 
@@ -116,18 +115,13 @@ void
 membership_majority_received(struct membership *c, node_id from, usec_t now)
 {
     struct swim_member m;
-    node_id *id;
 
-    if (membership_majority_decides(c, now) ||
-        membership_list_has(&c->polled, c->polled.count, from) ||
+    if (membership_majority_decides(c, now) || membership_list_has(&c->majority.heard, from) ||
         !swim_member_find(c->swim, from, &m)) {
         return;
     }
-    id = membership_list_add(c, &c->polled, sizeof *id);
-    if (id) {
-        *id = from;
-    }
-    if (m.state == MEMBER_DEAD || c->skipped != 0) {
+    (void)membership_list_put(c, &c->majority.heard, from);
+    if (m.state == MEMBER_DEAD || c->majority.skipped != 0) {
         membership_call(c, &m.info->addr); /* the partition has healed */
     }
 }
@@ -143,52 +137,47 @@ poll_send(struct membership *c)
 
         if (m.state != MEMBER_LEFT && m.info->addr.port != 0 &&
             ring_entry_votes(c, ring_entries_find(c->ops, m.info->id)) &&
-            (m.state == MEMBER_DEAD ||
-             !membership_list_has(&c->polled, c->polled.count, m.info->id))) {
-            membership_packet_send(
-                c, &(struct swim_send){ .addr = m.info->addr, .message = &ping, .count = 1 });
+            (m.state == MEMBER_DEAD || !membership_list_has(&c->majority.heard, m.info->id))) {
+            membership_send(c, &m.info->addr, &ping, 1);
         }
     }
 }
 
-static enum membership_majority
+static enum majority_state
 majority_judge(const struct membership *c, usec_t now)
 {
     if (!majority_is_here(c, VOTE_ALL)) {
-        return MEMBERSHIP_MAJORITY_NO;
+        return MAJORITY_NO;
     }
-    if (c->majority == MEMBERSHIP_MAJORITY_YES || majority_is_here(c, VOTE_HEARD)) {
-        return MEMBERSHIP_MAJORITY_YES;
+    if (c->majority.state == MAJORITY_YES || majority_is_here(c, VOTE_HEARD)) {
+        return MAJORITY_YES;
     }
-    return now - c->poll_since < membership_scale(c, POLL_MAX) ? c->majority
-                                                               : MEMBERSHIP_MAJORITY_NO;
+    return now - c->majority.poll_since < membership_scale(c, POLL_MAX) ? c->majority.state
+                                                                        : MAJORITY_NO;
 }
 
 static void
-majority_set(struct membership *c, enum membership_majority is)
+majority_set(struct membership *c, enum majority_state is)
 {
     /* A node that has just started may know the ring before it knows the members. */
-    bool minority = is == MEMBERSHIP_MAJORITY_NO && c->self.phase != PHASE_JOINING;
+    bool minority = is == MAJORITY_NO && c->self.phase != PHASE_JOINING;
 
-    if (minority != c->minority_noted) {
-        struct membership_event *n =
-            c->leaving ? NULL : membership_note_add(c, MEMBERSHIP_MINORITY);
-
-        if (n) {
-            n->on = minority;
+    if (minority != c->majority.is_noted) {
+        if (c->stop.stage == STOP_NONE) {
+            (void)membership_note(c, MEMBERSHIP_MINORITY, minority);
         }
         metric_set(c->metrics, M_CLUSTER_MINORITY,
                    minority || quorum_status_lacks_majority(c->view));
-        c->minority_noted = minority;
+        c->majority.is_noted = minority;
     }
-    c->view_stale |= (is == MEMBERSHIP_MAJORITY_NO) != (c->majority == MEMBERSHIP_MAJORITY_NO);
-    c->majority = is;
+    c->view_stale |= (is == MAJORITY_NO) != (c->majority.state == MAJORITY_NO);
+    c->majority.state = is;
 }
 
 bool
 membership_majority_decides(const struct membership *c, usec_t now)
 {
-    return c->majority == MEMBERSHIP_MAJORITY_YES && now >= c->minority_until;
+    return c->majority.state == MAJORITY_YES && now >= c->majority.skips_until;
 }
 
 /* -- the views of a minority ------------------------------------------------------------------- */
@@ -202,13 +191,13 @@ member_is_silent(const struct membership *c, node_id id, usec_t now)
 
     return swim_member_find(c->swim, id, &m) && m.state == MEMBER_SUSPECT &&
            now - m.since > membership_scale(c, SILENT_MIN) &&
-           !membership_list_has(&c->polled, c->polled.count, id);
+           !membership_list_has(&c->majority.heard, id);
 }
 
 static bool
 ring_entry_is_skipped(struct membership *c, const struct ring_entry *op, usec_t now)
 {
-    return now < c->minority_until && cluster_entry_is_serving(op) &&
+    return now < c->majority.skips_until && cluster_entry_is_serving(op) &&
            membership_replicas(c) > 1 &&
            (membership_ring_dead(c, op, now) != INT64_MAX || member_is_silent(c, op->node, now));
 }
@@ -237,29 +226,29 @@ membership_majority_step(struct membership *c, usec_t now)
 {
     uint64_t skipped = 0;
 
-    c->poll_since = membership_is_late(c, now) ? now : c->poll_since;
+    c->majority.poll_since = membership_is_late(c, now) ? now : c->majority.poll_since;
     majority_set(c, majority_judge(c, now));
-    if (c->majority == MEMBERSHIP_MAJORITY_NO ||
-        (c->majority == MEMBERSHIP_MAJORITY_POLLING && c->skipped != 0)) {
+    if (c->majority.state == MAJORITY_NO ||
+        (c->majority.state == MAJORITY_POLLING && c->majority.skipped != 0)) {
         /* When the first nodes are back, the others declared dead may be about to follow. */
-        c->minority_until = now + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+        c->majority.skips_until = now + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
     }
     if (!membership_majority_decides(c, now)) {
-        if (now >= c->poll_next) {
-            c->poll_next =
+        if (now >= c->majority.poll_next) {
+            c->majority.poll_next =
                 now +
-                membership_scale(c, c->majority == MEMBERSHIP_MAJORITY_NO ? POLL_MAX : POLL_EVERY);
+                membership_scale(c, c->majority.state == MAJORITY_NO ? POLL_MAX : POLL_EVERY);
             if (voters_count(c) <= POLL_VOTERS) {
                 poll_send(c);
             }
         }
-        membership_wake_by(c, c->poll_next);
+        membership_wake_by(c, c->majority.poll_next);
     }
-    for (size_t i = 0; now < c->minority_until && i < ring_entries_count(c->ops); i++) {
+    for (size_t i = 0; now < c->majority.skips_until && i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
 
         skipped += ring_entry_is_skipped(c, op, now) ? op->node : 0;
     }
-    c->view_stale |= skipped != c->skipped;
-    c->skipped = skipped;
+    c->view_stale |= skipped != c->majority.skipped;
+    c->majority.skipped = skipped;
 }

@@ -50,9 +50,12 @@ packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, ui
 }
 
 void
-membership_packet_send(struct membership *c, const struct swim_send *s)
+membership_send(struct membership *c, const struct cluster_addr *to,
+                const struct gossip_message *message, size_t count)
 {
-    membership_packet_seal(c, s, membership_keys_first(c));
+    struct swim_send s = { .addr = *to, .message = message, .count = count };
+
+    membership_packet_seal(c, &s, membership_keys_first(c));
 }
 
 void
@@ -309,7 +312,7 @@ self_is_taken(const struct membership *c, const struct gossip_message *m)
 {
     return m->info->id == c->self.id && m->info->nonce < c->self.nonce &&
            memcmp(&m->info->addr, &c->self.addr, sizeof c->self.addr) != 0 &&
-           (m->state == MEMBER_ALIVE || m->state == MEMBER_SUSPECT);
+           m->state < MEMBER_DEAD;
 }
 
 /* Dispatches the messages. Leaves those for swim in c->message, and the rings in c->rings. */
@@ -334,9 +337,9 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
                 membership_fetch(c, from, now);
             }
         } else if (m[i].kind == GOSSIP_AGREED) {
-            membership_agree_heard(c, from, m[i].ring_digest);
+            membership_barrier_heard(c, from, m[i].ring_digest);
         } else if (m[i].kind == GOSSIP_AGREE) {
-            membership_agree_asked(c, &m[i], addr);
+            membership_barrier_asked(c, &m[i], addr);
         } else if (m[i].kind == GOSSIP_CLOCK) {
             membership_clock_received(c, from, &m[i], now);
         } else if (m[i].kind == GOSSIP_KEYS) {

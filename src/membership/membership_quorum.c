@@ -226,6 +226,7 @@ state_update(struct membership *c, struct view_quorum *state, usec_t now)
     const struct consensus_status *s = consensus_status(c->votes.consensus);
     struct membership_quorum *q = &c->quorum;
     bool is_needed = state->is_used && state->has_leases && c->self.phase != PHASE_JOINING;
+    bool is_pending;
 
     state->is_agreed = s->is_agreed && s->is_verified;
     if (state->is_agreed || !s->is_verified || s->doubts != state->doubts) {
@@ -239,8 +240,8 @@ state_update(struct membership *c, struct view_quorum *state, usec_t now)
     state->doubts = s->doubts;
     state->ring = state->has_leases ? s->ring : (struct vote_ring){ .generation = 0 };
     since_update(&q->lapsed_at, is_needed && now >= s->lease_until, now);
-    since_update(&q->pending_at,
-                 is_needed && (!state->is_agreed || q->lapsed_at != 0 || !c->agreed), now);
+    is_pending = !state->is_agreed || q->lapsed_at != 0 || membership_barrier_is_open(c);
+    since_update(&q->pending_at, is_needed && is_pending, now);
     state->lacks_lease = q->lapsed_at != 0 && now - q->lapsed_at >= LEASE_WAIT;
     state->is_overdue = q->pending_at != 0 && now - q->pending_at >= EPOCH_WAIT;
     if (is_needed && !state->lacks_lease) {
@@ -276,7 +277,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
     struct membership_quorum *q = &c->quorum;
 
     v->quorum = c->view->quorum;
-    v->quorum.has_leases = !c->by_facts;
+    v->quorum.has_leases = !c->facts.in_use;
     v->quorum.is_used = quorum_is_used(v);
     if (!members_tell(c, v, now)) {
         return false;
@@ -315,7 +316,7 @@ bool
 membership_quorum_delays_takeover(struct membership *c, usec_t now)
 {
     bool delays = c->view->quorum.is_used && c->view->quorum.has_leases &&
-                  !c->view->quorum.is_settled && now < c->agree_since + SETTLE_WAIT;
+                  !c->view->quorum.is_settled && now < c->barrier.since + SETTLE_WAIT;
 
     if (delays) {
         membership_wake_by(c, now + SETTLE_EVERY);
@@ -356,19 +357,17 @@ changes_note(struct membership *c)
     struct membership_quorum *q = &c->quorum;
     const struct view_quorum *state = &c->view->quorum;
     bool lacks_lease = state->lacks_lease && state->has_leases;
-    struct membership_event *n;
 
     if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.generation != 0 &&
         membership_note_add(c, MEMBERSHIP_EPOCH) != NULL) {
         q->noted_ring = state->ring;
     }
-    if (lacks_lease != q->noted_lack && !c->leaving &&
-        (n = membership_note_add(c, MEMBERSHIP_NO_LEASE)) != NULL) {
-        n->on = q->noted_lack = lacks_lease;
+    if (lacks_lease != q->noted_lack && c->stop.stage == STOP_NONE &&
+        membership_note(c, MEMBERSHIP_NO_LEASE, lacks_lease)) {
+        q->noted_lack = lacks_lease;
     }
-    if (q->holds_ring != q->noted_hold &&
-        (n = membership_note_add(c, MEMBERSHIP_ORPHANED)) != NULL) {
-        n->on = q->noted_hold = q->holds_ring;
+    if (q->holds_ring != q->noted_hold && membership_note(c, MEMBERSHIP_ORPHANED, q->holds_ring)) {
+        q->noted_hold = q->holds_ring;
     }
 }
 
@@ -416,7 +415,7 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
         (void)members_tell(c, v, now); /* if out of memory, a later step retries */
     }
     report->uses_leases = v->quorum.is_used;
-    report->applied = q->seen >= v->ring_number && !c->left ? c->view_ring_digest : 0;
+    report->applied = q->seen >= v->ring_number && !c->stop.is_done ? c->view_ring_digest : 0;
     report->is_settled = self_is_settled(c);
     report->is_waiting = v->quorum.is_waiting;
 }

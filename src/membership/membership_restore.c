@@ -4,18 +4,18 @@
  * If another node serves, this one resyncs from it. Otherwise it waits for the primaries of its
  * last run. If all are back with the same ring, no failover has happened, and each resumes at once.
  *
- * After RESTORE_WAIT, or if their rings differ, the nodes that are back merge their rings. The
+ * After OTHERS_WAIT, or if their rings differ, the nodes that are back merge their rings. The
  * resulting primaries have the latest records and serve them; the others resync and offer theirs.
  *
  * A locked-out node knows that others are running. It waits until it reaches one. With records it
- * waits SHUT_WAIT more, since the node that rejects it may have newer ones.
+ * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
  */
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
 #include <assert.h>
 
-#define RESTORE_WAIT (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
-#define SHUT_WAIT    (600 * USEC_PER_SEC) /* for an operator to fix the keys */
+#define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
+#define LOCKED_WAIT  (600 * USEC_PER_SEC) /* for an operator to fix the keys */
 
 /* For the profile "lan"; see membership_scale(). */
 #define LAST_WAIT    (3 * USEC_PER_SEC)  /* once all are back: for one to start serving */
@@ -57,8 +57,8 @@ former_read(struct membership *c, struct slice saved_ring)
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        if (!membership_rings_add(c, &c->former, &m) && m.kind == GOSSIP_DIGEST && m.digest > 0 &&
-            m.digest < (uint64_t)c->whole_at) {
+        if (!membership_rings_add(c, &c->restore.saved, &m) && m.kind == GOSSIP_DIGEST &&
+            m.digest > 0 && m.digest < (uint64_t)c->whole_at) {
             c->whole_at = (usec_t)m.digest;
         }
     }
@@ -69,14 +69,14 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
 {
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
-    c->holds_records = true;
+    c->restore.has_records = true;
     c->whole_at = saved_ring.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
     c->sure_until = until;
     former_read(c, saved_ring);
-    if (ring_entries_find(c->former.used, c->self.id)) {
-        c->restore_until = now + RESTORE_WAIT;
+    if (ring_entries_find(c->restore.saved.used, c->self.id)) {
+        c->restore.until = now + OTHERS_WAIT;
         /* announced while it joins */
-        c->self.ring_digest = ring_entries_digest(c->former.used);
+        c->self.ring_digest = ring_entries_digest(c->restore.saved.used);
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &c->self }, now);
     }
 }
@@ -97,10 +97,9 @@ find_running_node(const struct membership *c, struct cluster_addr *ret)
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_entry *was = ring_entries_find(c->former.used, m.info->id);
+        const struct ring_entry *was = ring_entries_find(c->restore.saved.used, m.info->id);
 
-        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) &&
-            m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
+        if (m.state < MEMBER_DEAD && m.info->phase != PHASE_JOINING && m.info->weight > 0 &&
             (!was || was->run == m.info->nonce ||
              (!ring_entry_held(was) && m.info->phase != PHASE_SYNCING) ||
              (!is_known && (membership_is_voted(c) || m.info->ring_digest == c->digest)))) {
@@ -118,8 +117,8 @@ all_are_back(const struct membership *c, bool *ret_same)
     struct swim_member m;
 
     *ret_same = true;
-    for (size_t i = 0; i < ring_entries_count(c->former.used); i++) {
-        const struct ring_entry *op = ring_entries_at(c->former.used, i);
+    for (size_t i = 0; i < ring_entries_count(c->restore.saved.used); i++) {
+        const struct ring_entry *op = ring_entries_at(c->restore.saved.used, i);
 
         if (!ring_entry_held(op) || op->node == c->self.id) {
             continue;
@@ -128,7 +127,7 @@ all_are_back(const struct membership *c, bool *ret_same)
             m.info->phase != PHASE_JOINING || m.info->nonce == op->run) {
             return false;
         }
-        *ret_same &= m.info->ring_digest == ring_entries_digest(c->former.used);
+        *ret_same &= m.info->ring_digest == ring_entries_digest(c->restore.saved.used);
     }
     return true;
 }
@@ -138,7 +137,7 @@ membership_restore_wait(const struct membership *c, usec_t now)
 {
     bool same;
 
-    return c->restore_until > now && !all_are_back(c, &same) ? c->restore_until - now : 0;
+    return c->restore.until > now && !all_are_back(c, &same) ? c->restore.until - now : 0;
 }
 
 /* True if all primaries of the current ring are former primaries that have restarted. */
@@ -149,7 +148,7 @@ all_went_back(const struct membership *c)
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
-        const struct ring_entry *was = ring_entries_find(c->former.used, op->node);
+        const struct ring_entry *was = ring_entries_find(c->restore.saved.used, op->node);
 
         if (ring_entry_held(op) && op->node != c->self.id &&
             (!ring_entry_held(was) || !swim_member_find(c->swim, op->node, &m) ||
@@ -161,22 +160,22 @@ all_went_back(const struct membership *c)
 }
 
 /* Waits for at most LAST_WAIT more. */
-static enum membership_restore
+static enum restore_result
 restore_wait(struct membership *c, usec_t now)
 {
     usec_t until = now + membership_scale(c, LAST_WAIT);
 
-    c->restore_until = c->restore_until > until ? until : c->restore_until;
-    return MEMBERSHIP_RESTORE_WAIT;
+    c->restore.until = c->restore.until > until ? until : c->restore.until;
+    return RESTORE_WAIT;
 }
 
 /* Requests a node's ring, which may arrive later than its member info. Entering the ring before
  * that would take over its keys without their data. */
-static enum membership_restore
+static enum restore_result
 restore_ask(struct membership *c, const struct cluster_addr *peer, usec_t now)
 {
-    if (now >= c->restore_ask) {
-        c->restore_ask = now + membership_scale(c, ASK_EVERY);
+    if (now >= c->restore.ask_at) {
+        c->restore.ask_at = now + membership_scale(c, ASK_EVERY);
         membership_call(c, peer);
     }
     return restore_wait(c, now);
@@ -186,47 +185,47 @@ restore_ask(struct membership *c, const struct cluster_addr *peer, usec_t now)
 static bool
 has_company(const struct membership *c)
 {
-    return c->joined && ring_entries_count(c->former.used) == 0;
+    return c->joined && ring_entries_count(c->restore.saved.used) == 0;
 }
 
 void
 membership_restore_shut(struct membership *c, usec_t now)
 {
-    if (has_company(c) || (c->joined && c->shut_until != 0)) {
+    if (has_company(c) || (c->joined && c->restore.locked_until != 0)) {
         return;
     }
-    c->shut_until = now + SHUT_WAIT;
-    if (c->restore_until != 0) {
-        c->restore_until = c->shut_until; /* the former primaries may be locking it out */
+    c->restore.locked_until = now + LOCKED_WAIT;
+    if (c->restore.until != 0) {
+        c->restore.until = c->restore.locked_until; /* the former primaries may be locking it out */
     }
 }
 
-static enum membership_restore
+static enum restore_result
 former_look(struct membership *c, usec_t now)
 {
     struct cluster_addr peer;
-    const struct ring_entry *own = ring_entries_find(c->former.used, c->self.id);
+    const struct ring_entry *own = ring_entries_find(c->restore.saved.used, c->self.id);
     const struct ring_entry *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
 
-    if (now >= c->restore_until) {
-        return MEMBERSHIP_RESTORE_NOT;
+    if (now >= c->restore.until) {
+        return RESTORE_NOT;
     }
     if (find_running_node(c, &peer)) {
-        return membership_others_serve(c) ? MEMBERSHIP_RESTORE_NOT : restore_ask(c, &peer, now);
+        return membership_others_serve(c) ? RESTORE_NOT : restore_ask(c, &peer, now);
     }
     if (is && (!ring_entry_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
                is->run != own->run)) {
-        return MEMBERSHIP_RESTORE_NOT;
+        return RESTORE_NOT;
     }
     if (is && !membership_others_serve(c) &&
-        (!back || c->digest != ring_entries_digest(c->former.used))) {
-        return MEMBERSHIP_RESTORE_NOT; /* another node has given up waiting */
+        (!back || c->digest != ring_entries_digest(c->restore.saved.used))) {
+        return RESTORE_NOT; /* another node has given up waiting */
     }
     if (back && same && ring_entry_held(own)) {
-        return MEMBERSHIP_RESTORE_ALL;
+        return RESTORE_ALL;
     }
-    return back ? restore_wait(c, now) : MEMBERSHIP_RESTORE_WAIT;
+    return back ? restore_wait(c, now) : RESTORE_WAIT;
 }
 
 /* Uses the saved ring if it is the later one, and tells the other nodes. */
@@ -235,63 +234,62 @@ former_tell(struct membership *c, usec_t now)
 {
     struct swim_member m;
 
-    membership_rings_learn(c, &c->former, now);
-    for (size_t i = 1; !c->former_told && swim_member_at(c->swim, i, &m); i++) {
+    membership_rings_learn(c, &c->restore.saved, now);
+    for (size_t i = 1; !c->restore.is_told && swim_member_at(c->swim, i, &m); i++) {
         if (m.state == MEMBER_ALIVE && m.info->ring_digest != c->digest) {
             membership_call(c, &m.info->addr);
         }
     }
-    c->former_told = true;
+    c->restore.is_told = true;
     membership_majority_step(c, now);
 }
 
 /* No other node serves, and this one has waited long enough. */
-static enum membership_restore
+static enum restore_result
 outage_look(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c),
-                            *was = ring_entries_find(c->former.used, c->self.id);
+                            *was = ring_entries_find(c->restore.saved.used, c->self.id);
     struct cluster_addr peer;
 
     if (membership_others_serve(c) && find_running_node(c, &peer)) {
-        return MEMBERSHIP_RESTORE_NOT;
+        return RESTORE_NOT;
     }
-    if (!c->former_told) {
-        if (now >= c->restore_until) {
+    if (!c->restore.is_told) {
+        if (now >= c->restore.until) {
             (void)membership_note_add(c, MEMBERSHIP_OUTAGE);
         }
         former_tell(c, now);
-        c->restore_until = now + membership_scale(c, MERGE_WAIT);
+        c->restore.until = now + membership_scale(c, MERGE_WAIT);
     }
-    if (now < c->restore_until) {
-        return MEMBERSHIP_RESTORE_WAIT;
+    if (now < c->restore.until) {
+        return RESTORE_WAIT;
     }
-    return cluster_entry_is_serving(own) && own->run == was->run ? MEMBERSHIP_RESTORE_ALL
-                                                                    : MEMBERSHIP_RESTORE_NOT;
+    return cluster_entry_is_serving(own) && own->run == was->run ? RESTORE_ALL : RESTORE_NOT;
 }
 
-enum membership_restore
+enum restore_result
 membership_restore_look(struct membership *c, usec_t now)
 {
-    enum membership_restore result;
+    enum restore_result result;
 
-    if (c->shut_until != 0 && !c->joined) {
+    if (c->restore.locked_until != 0 && !c->joined) {
         /* the rejecting node may be down just now, to get new keys */
         membership_restore_shut(c, now);
     } else if (has_company(c)) {
-        c->shut_until = 0;
+        c->restore.locked_until = 0;
     }
-    result = c->former_told ? outage_look(c, now) : former_look(c, now);
-    if (result == MEMBERSHIP_RESTORE_NOT && !membership_others_serve(c)) {
-        result = now < c->shut_until    ? MEMBERSHIP_RESTORE_WAIT
-                 : c->restore_until != 0 ? outage_look(c, now)
-                                         : result;
-    } else if (result == MEMBERSHIP_RESTORE_ALL && !c->former_told) {
+    result = c->restore.is_told ? outage_look(c, now) : former_look(c, now);
+    if (result == RESTORE_NOT && !membership_others_serve(c)) {
+        result = now < c->restore.locked_until ? RESTORE_WAIT
+                 : c->restore.until != 0       ? outage_look(c, now)
+                                               : result;
+    } else if (result == RESTORE_ALL && !c->restore.is_told) {
         former_tell(c, now);
-        c->restore_until = now;
+        c->restore.until = now;
     }
-    if (result == MEMBERSHIP_RESTORE_WAIT) {
-        membership_wake_by(c, now < c->restore_until ? c->restore_until : c->shut_until);
+    if (result == RESTORE_WAIT) {
+        membership_wake_by(c, now < c->restore.until ? c->restore.until : c->restore.locked_until);
     }
     return result;
 }

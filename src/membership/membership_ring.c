@@ -31,7 +31,7 @@ membership_ring_announce(struct membership *c, usec_t now)
 static void
 ring_request(struct membership *c, const struct ring_entry *op, usec_t now)
 {
-    if (c->by_facts) {
+    if (c->facts.in_use) {
         membership_facts_take(c, op, now);
     } else {
         membership_votes_request(c, op, now);
@@ -142,7 +142,7 @@ node_goes_on(const struct membership *c, const struct view_node *n)
 {
     struct swim_member m;
 
-    return n->serving && swim_member_find(c->swim, n->info.id, &m) && m.state < MEMBER_DEAD;
+    return n->serving && membership_find_live(c, n->info.id, &m);
 }
 
 /* True if a failover would leave keys to a fallback node, which the next epoch would take them from
@@ -264,7 +264,7 @@ membership_self_is_lowest(const struct membership *c)
     struct swim_member m;
 
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && m.info->id < c->self.id) {
+        if (m.state < MEMBER_DEAD && m.info->id < c->self.id) {
             return false;
         }
     }
@@ -283,9 +283,9 @@ membership_ring_remove(struct membership *c, node_id id, usec_t stamp, usec_t no
 static bool
 given_up_request(struct membership *c, node_id id, usec_t now)
 {
-    const struct ring_entry *op = ring_entries_find(c->ops, id);
+    const struct ring_entry *op = membership_entry(c, id);
 
-    if (!op || op->kind != RING_ENTRY_MEMBER || membership_ring_gone(c, id, now) == INT64_MAX) {
+    if (!op || membership_ring_gone(c, id, now) == INT64_MAX) {
         return false;
     }
     if (membership_replicas(c) < 2) {
@@ -310,18 +310,6 @@ given_up_step(struct membership *c, usec_t now)
         }
     }
     c->given_up.count = kept;
-}
-
-err_t
-membership_ring_forget(struct membership *c, node_id id)
-{
-    node_id *added = membership_list_add(c, &c->given_up, sizeof *added);
-
-    if (!added) {
-        return ERR_NOMEM;
-    }
-    *added = id;
-    return ERR_OK;
 }
 
 /* Removes replaced nodes once re-replication is complete. Until then only the next ring assigns
@@ -350,12 +338,8 @@ forget_step(struct membership *c, usec_t now)
     usec_t after = SETTINGS_LIVE(c->settings->cluster.remove_dead_after);
     struct membership_list gone = { 0 }; /* node_id: the set must not change while it is read */
 
-    if (after == 0 || c->leaving || c->self.phase != PHASE_UP ||
-        !membership_majority_decides(c, now)) {
-        return;
-    }
-    if (now < c->forget_next) {
-        membership_wake_by(c, c->forget_next);
+    if (after == 0 || c->stop.stage != STOP_NONE || c->self.phase != PHASE_UP ||
+        !membership_majority_decides(c, now) || !membership_is_due(c, c->forget_next, now)) {
         return;
     }
     c->forget_next = now + membership_scale(c, FORGET_EVERY);
@@ -366,10 +350,9 @@ forget_step(struct membership *c, usec_t now)
         usec_t since = op->kind == RING_ENTRY_MEMBER && op->node != c->self.id
                            ? membership_ring_gone(c, op->node, now)
                            : INT64_MAX;
-        node_id *id = since < now - after ? membership_list_add(c, &gone, sizeof *id) : NULL;
 
-        if (id) {
-            *id = op->node;
+        if (since < now - after) {
+            (void)membership_list_put(c, &gone, op->node);
         }
     }
     absent_sweep(c);
@@ -396,7 +379,7 @@ membership_ring_taken(struct membership *c, usec_t now)
 static bool
 member_may_be_ahead(const struct membership *c, const struct member_info *m, usec_t now)
 {
-    if (c->by_facts) {
+    if (c->facts.in_use) {
         return m->ring_digest != c->digest &&
                now - c->ring_changed_at >= membership_timeout(c, RESYNC_EVERY, 100);
     }
@@ -415,8 +398,7 @@ resync_step(struct membership *c, usec_t now)
     uint64_t others = 0;
     struct swim_member m;
 
-    if (now < c->resync_next) {
-        membership_wake_by(c, c->resync_next);
+    if (!membership_is_due(c, c->resync_next, now)) {
         return;
     }
     c->resync_next = now + membership_timeout(c, RESYNC_EVERY, 100);

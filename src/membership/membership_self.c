@@ -23,26 +23,25 @@
 #define STAMP_UNASKED(now) ((now) < YEAR_2100 ? (YEAR_2100 - (now)) / 1024 : 0)
 #define YEAR_2100          (4102444800 * USEC_PER_SEC)
 
-const struct ring_entry *
-membership_self_entry(const struct membership *c)
-{
-    const struct ring_entry *op = ring_entries_find(c->ops, c->self.id);
-
-    return op && op->kind == RING_ENTRY_MEMBER ? op : NULL;
-}
-
 /* -- others ------------------------------------------------------------------------------------ */
+
+/* True if the entry is of another node, whose process still runs. */
+static bool
+other_runs(const struct membership *c, const struct ring_entry *op)
+{
+    struct swim_member m;
+
+    return op->node != c->self.id && membership_find_live(c, op->node, &m) &&
+           m.info->nonce <= op->run;
+}
 
 bool
 membership_others_serve(const struct membership *c)
 {
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
-        struct swim_member m;
 
-        if (cluster_entry_is_serving(op) && op->node != c->self.id && op->weight > 0 &&
-            swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD &&
-            m.info->nonce <= op->run) {
+        if (cluster_entry_is_serving(op) && op->weight > 0 && other_runs(c, op)) {
             return true;
         }
     }
@@ -54,11 +53,8 @@ membership_others_drain(const struct membership *c)
 {
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
-        struct swim_member m;
 
-        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_LEAVING && op->node != c->self.id &&
-            swim_member_find(c->swim, op->node, &m) && m.state < MEMBER_DEAD &&
-            m.info->nonce <= op->run) {
+        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_LEAVING && other_runs(c, op)) {
             return true;
         }
     }
@@ -87,9 +83,9 @@ others_may_serve(struct membership *c, usec_t now)
 static bool
 node_is_in_ring(const struct membership *c, node_id id)
 {
-    const struct ring_entry *op = ring_entries_find(c->ops, id);
+    const struct ring_entry *op = membership_entry(c, id);
 
-    return op && op->kind == RING_ENTRY_MEMBER && op->state != RING_JOINING;
+    return op && op->state != RING_JOINING;
 }
 
 /* True if this node starts serving when no node does; the others then resync from it. Live nodes
@@ -103,7 +99,7 @@ self_is_first(const struct membership *c)
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         bool has = node_is_in_ring(c, m.info->id);
 
-        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && m.info->weight > 0 &&
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 &&
             m.info->phase != PHASE_JOINING && (has != in_ring ? has : m.info->id < c->self.id)) {
             return false;
         }
@@ -120,10 +116,9 @@ membership_others_ready(const struct membership *c)
         return true;
     }
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        const struct ring_entry *op = ring_entries_find(c->ops, m.info->id);
+        const struct ring_entry *op = membership_entry(c, m.info->id);
 
-        if ((m.state == MEMBER_ALIVE || m.state == MEMBER_SUSPECT) && op &&
-            op->kind == RING_ENTRY_MEMBER && op->state != RING_LEAVING && op->weight > 0 &&
+        if (m.state < MEMBER_DEAD && op && op->state != RING_LEAVING && op->weight > 0 &&
             m.info->ready != c->view->next_ring_id) {
             return false;
         }
@@ -146,7 +141,7 @@ entry_stamp(const struct membership *c, enum ring_state state, usec_t now)
 {
     usec_t wall = membership_clock_wall(c, now);
 
-    if (c->majority == MEMBERSHIP_MAJORITY_NO) {
+    if (c->majority.state == MAJORITY_NO) {
         return 0;
     }
     if (state == RING_LEAVING) {
@@ -174,14 +169,16 @@ entry_make(const struct membership *c, enum ring_state state, usec_t now)
 }
 
 void
-membership_self_propose(struct membership *c, enum membership_change change, enum ring_state state,
+membership_self_propose(struct membership *c, enum change_kind change, enum ring_state state,
                         usec_t now)
 {
-    c->change_at = c->change == change && now - c->change_last < USEC_PER_SEC ? c->change_at : now;
-    c->change_last = now;
-    c->change = change;
-    c->change_to = state;
-    if (change == MEMBERSHIP_CHANGE_REMOVE) {
+    bool repeats = c->change.kind == change && now - c->change.last_at < USEC_PER_SEC;
+
+    c->change.first_at = repeats ? c->change.first_at : now;
+    c->change.last_at = now;
+    c->change.kind = change;
+    c->change.state = state;
+    if (change == CHANGE_REMOVE) {
         membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
     } else {
         membership_ring_propose(c, entry_make(c, state, now), now);
@@ -190,11 +187,11 @@ membership_self_propose(struct membership *c, enum membership_change change, enu
 
 /* Enters the phase that follows a change. A stop may have begun since the request. */
 static void
-change_apply(struct membership *c, enum membership_change change, usec_t now)
+change_apply(struct membership *c, enum change_kind change, usec_t now)
 {
     bool is_stopping = c->self.phase == PHASE_DRAINING;
 
-    if (change == MEMBERSHIP_CHANGE_RESYNC && !is_stopping) {
+    if (change == CHANGE_RESYNC && !is_stopping) {
         if (c->self.phase == PHASE_UP) {
             membership_contact_lost(c, now);
         }
@@ -202,42 +199,41 @@ change_apply(struct membership *c, enum membership_change change, usec_t now)
         c->misses_some = false;
         membership_anti_entropy_request(c, false, now);
         c->told_from = membership_self_entry(c)->stamp;
-    } else if (change == MEMBERSHIP_CHANGE_GIVE_UP) {
-        c->leave_until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
-    } else if (change == MEMBERSHIP_CHANGE_CATCH_UP) {
+    } else if (change == CHANGE_GIVE_UP) {
+        c->stop.until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
+    } else if (change == CHANGE_CATCH_UP) {
         c->caught_up = c->copied;
-    } else if (change == MEMBERSHIP_CHANGE_SERVE || change == MEMBERSHIP_CHANGE_TAKE_OVER) {
+    } else if (change == CHANGE_SERVE || change == CHANGE_TAKE_OVER) {
         c->defend_next = c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
         c->self.phase = is_stopping ? PHASE_DRAINING : PHASE_UP;
     }
-    if (change == MEMBERSHIP_CHANGE_TAKE_OVER && !c->caught_up) {
+    if (change == CHANGE_TAKE_OVER && !c->caught_up) {
         membership_anti_entropy_request(c, true, now); /* it has missed updates meanwhile */
     }
-    c->has_drained |= change == MEMBERSHIP_CHANGE_DRAINED;
+    c->stop.has_drained |= change == CHANGE_DRAINED;
 }
 
 void
 membership_self_on_entry(struct membership *c, bool settled, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    enum membership_change change = c->change;
+    enum change_kind change = c->change.kind;
 
-    c->change = MEMBERSHIP_CHANGE_NONE;
+    c->change.kind = CHANGE_NONE;
     if (!own || own->stamp < c->told_from) {
         c->told_from = 0; /* a draft or series was discarded */
     }
-    if (change == MEMBERSHIP_CHANGE_NONE ||
-        (change == MEMBERSHIP_CHANGE_REMOVE
+    if (change == CHANGE_NONE ||
+        (change == CHANGE_REMOVE
              ? own != NULL
-             : !own || own->state != c->change_to || own->run != c->self.nonce)) {
+             : !own || own->state != c->change.state || own->run != c->self.nonce)) {
         return;
     }
     change_apply(c, change, now);
-    membership_agree_lead(c, now);
     /* A drain moves no key yet. Before a takeover, all nodes have confirmed the ring. */
-    c->takes_over =
-        settled && (change == MEMBERSHIP_CHANGE_GIVE_UP || change == MEMBERSHIP_CHANGE_TAKE_OVER);
-    if (change != MEMBERSHIP_CHANGE_REMOVE) {
+    membership_barrier_lead(c, settled && (change == CHANGE_GIVE_UP || change == CHANGE_TAKE_OVER),
+                            now);
+    if (change != CHANGE_REMOVE) {
         membership_ring_announce(c, now);
     }
 }
@@ -247,7 +243,7 @@ membership_self_on_entry(struct membership *c, bool settled, usec_t now)
 static bool
 quorum_keys_may_wait(const struct membership *c, const struct ring_entry *own)
 {
-    return c->view->quorum.is_used && (own->run == c->self.nonce || c->holds_records);
+    return c->view->quorum.is_used && (own->run == c->self.nonce || c->restore.has_records);
 }
 
 /* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
@@ -267,13 +263,13 @@ state_for_resync(const struct membership *c)
 static void
 entry_serve(struct membership *c, usec_t now)
 {
-    membership_self_propose(c, MEMBERSHIP_CHANGE_SERVE, RING_UP, now);
+    membership_self_propose(c, CHANGE_SERVE, RING_UP, now);
 }
 
 static void
 entry_resync(struct membership *c, usec_t now)
 {
-    membership_self_propose(c, MEMBERSHIP_CHANGE_RESYNC, state_for_resync(c), now);
+    membership_self_propose(c, CHANGE_RESYNC, state_for_resync(c), now);
 }
 
 /* -- joining ----------------------------------------------------------------------------------- */
@@ -298,22 +294,19 @@ join_step(struct membership *c, usec_t now)
 {
     bool alone = c->settings->cluster.join[0] == '\0';
 
-    if (!alone && !c->joined && now < c->join_until) {
-        membership_wake_by(c, c->join_until);
+    if (!alone && !c->joined && !membership_is_due(c, c->join_until, now)) {
         return;
     }
-    if (now < c->taken_until) {
-        /* Another live node has this id. */
-        membership_wake_by(c, c->taken_until);
-        return;
+    if (!membership_is_due(c, c->taken_until, now)) {
+        return; /* another live node has this id */
     }
     switch (membership_restore_look(c, now)) {
-    case MEMBERSHIP_RESTORE_ALL:
+    case RESTORE_ALL:
         entry_serve(c, now);
         return;
-    case MEMBERSHIP_RESTORE_WAIT:
+    case RESTORE_WAIT:
         return;
-    case MEMBERSHIP_RESTORE_NOT:
+    case RESTORE_NOT:
         break;
     }
     if (!alone && now < c->join_until && membership_self_entry(c) && !membership_others_serve(c)) {
@@ -326,7 +319,7 @@ join_step(struct membership *c, usec_t now)
     }
     if (c->self.weight == 0 || (!membership_others_serve(c) && !membership_self_entry(c)) ||
         (node_is_in_ring(c, c->self.id) && membership_self_entry(c)->state != RING_LEAVING &&
-         membership_replicas(c) == 1 && !c->holds_records)) {
+         membership_replicas(c) == 1 && !c->restore.has_records)) {
         entry_serve(c, now);
     } else {
         entry_resync(c, now);
@@ -350,16 +343,16 @@ sync_step(struct membership *c, usec_t now)
         if (self_is_first(c) && !others_may_serve(c, now)) {
             entry_serve(c, now);
         }
-    } else if (!c->copied || !c->agreed || c->applied_digest != c->digest ||
+    } else if (!c->copied || membership_barrier_is_open(c) || c->applied_digest != c->digest ||
                !membership_others_ready(c) || c->view_stale ||
                (own->state == RING_JOINING &&
-                (c->majority != MEMBERSHIP_MAJORITY_YES || c->quorum.holds_ring))) {
+                (c->majority.state != MAJORITY_YES || c->quorum.holds_ring))) {
         return;
     } else if (!c->caught_up) {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
-        membership_self_propose(c, MEMBERSHIP_CHANGE_CATCH_UP, (enum ring_state)own->state, now);
+        membership_self_propose(c, CHANGE_CATCH_UP, (enum ring_state)own->state, now);
     } else if (!membership_quorum_delays_takeover(c, now)) {
-        membership_self_propose(c, MEMBERSHIP_CHANGE_TAKE_OVER, RING_UP, now);
+        membership_self_propose(c, CHANGE_TAKE_OVER, RING_UP, now);
     }
 }
 
@@ -378,7 +371,7 @@ static bool
 entry_is_disputed(const struct membership *c, const struct ring_entry *own, usec_t now)
 {
     return membership_entry_is_disputed(own) && own->run == c->self.nonce && now > c->slept_until &&
-           now >= c->minority_until;
+           now >= c->majority.skips_until;
 }
 
 /* Keeps this node's entry correct. Resyncs if other nodes have removed or deposed it, since they
@@ -389,18 +382,13 @@ keep_step(struct membership *c, usec_t now)
     const struct ring_entry *own = membership_self_entry(c);
     bool serving = own && own->state == RING_UP && own->run == c->self.nonce;
 
-    if (serving && ring_entry_fits(c, own)) {
-        return;
-    }
-    if (now < c->taken_until) {
+    if ((serving && ring_entry_fits(c, own)) || now < c->taken_until) {
         return;
     }
     if (c->self.weight > 0 && !serving && !entry_is_disputed(c, own, now) &&
         (!own || own->run <= c->self.nonce)) {
         entry_resync(c, now);
-    } else if (now < c->defend_next) {
-        membership_wake_by(c, c->defend_next);
-    } else {
+    } else if (membership_is_due(c, c->defend_next, now)) {
         entry_serve(c, now);
     }
 }
@@ -435,7 +423,8 @@ membership_self_step(struct membership *c, usec_t now)
     if (self_was_paused(c, now) || membership_is_late(c, now)) {
         c->slept_until = now + SLEPT_TIME;
         if (c->self.phase == PHASE_UP) {
-            membership_agree_begin(c, now); /* a failover may have happened meanwhile */
+            /* A failover may have happened meanwhile. */
+            membership_barrier_begin(c, c->self.id, false, now);
         } else if (c->self.phase == PHASE_SYNCING) {
             membership_anti_entropy_request(c, false, now); /* it may have missed updates */
         }
@@ -448,14 +437,12 @@ membership_self_step(struct membership *c, usec_t now)
         sync_step(c, now);
         break;
     case PHASE_UP:
-        if (c->rests) {
-            membership_leave_step(c, now);
-        } else {
-            keep_step(c, now);
-        }
-        break;
     case PHASE_DRAINING:
-        membership_leave_step(c, now);
+        if (c->stop.stage == STOP_NONE) {
+            keep_step(c, now);
+        } else {
+            membership_leave_step(c, now);
+        }
         break;
     case PHASE_LEFT:
         break;
@@ -467,6 +454,5 @@ void
 membership_self_init(struct membership *c, usec_t now)
 {
     c->join_until = now + JOIN_WAIT;
-    c->agreed = true;
     c->heard = c->whole_at = now;
 }

@@ -64,7 +64,7 @@ membership_new(const struct membership_config *config, usec_t now)
     rng_init(&c->rng, config->seed);
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
-    if (c->ops && membership_rings_init(&c->former) && membership_rings_init(&c->rings) &&
+    if (c->ops && membership_rings_init(&c->restore.saved) && membership_rings_init(&c->rings) &&
         membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
@@ -92,15 +92,15 @@ membership_free(struct membership *c)
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);
-    membership_rings_fini(&c->former);
+    membership_rings_fini(&c->restore.saved);
     membership_rings_fini(&c->rings);
     consensus_free(c->votes.consensus);
     buf_free(&c->bytes);
     free(c->absent.items);
     free(c->given_up.items);
-    free(c->polled.items);
-    free(c->agreed_by.items);
-    free(c->neighbours.items);
+    free(c->majority.heard.items);
+    free(c->barrier.confirmed.items);
+    free(c->barrier.neighbours.items);
     free(c->send.items);
     free(c->sync.items);
     free(c->tcp.items);

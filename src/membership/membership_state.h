@@ -22,25 +22,10 @@ struct membership_list {
 #define MEMBERSHIP_NOTE_EVERY (10 * USEC_PER_SEC)
 /* minimum interval of push/pulls triggered by a differing ring or key ring */
 #define MEMBERSHIP_DIFFERS_EVERY (20 * USEC_PER_MSEC)
-#define MEMBERSHIP_ASKED_MAX 16 /* digest exchanges tracked; others get no follow-up */
 
 #define MEMBERSHIP_NEWS_FRESH (2 * USEC_PER_SEC) /* gossip reaches all nodes in this time */
 /* added to a ring entry's stamp when the majority replaces the entry */
 #define MEMBERSHIP_VERDICT_STEP 64
-
-enum membership_majority {
-    MEMBERSHIP_MAJORITY_YES,
-    MEMBERSHIP_MAJORITY_POLLING,
-    MEMBERSHIP_MAJORITY_NO
-};
-
-/* Where a ring barrier sends its next requests. */
-enum membership_ask {
-    MEMBERSHIP_ASK_ALL,
-    MEMBERSHIP_ASK_NEIGHBOURS,
-    MEMBERSHIP_ASK_LATER, /* to all, once the neighbours have answered */
-};
-#define MEMBERSHIP_ASKERS_MAX 64u /* further nodes have to repeat their request */
 
 #define MEMBERSHIP_SKEWS_MAX 8 /* members with clock skew that are tracked at once */
 
@@ -86,16 +71,119 @@ struct membership_rings {
 };
 
 /* Why this node changes its own ring entry. */
-enum membership_change {
-    MEMBERSHIP_CHANGE_NONE,
-    MEMBERSHIP_CHANGE_RESYNC,    /* every record may be outdated or belong to another node */
-    MEMBERSHIP_CHANGE_CATCH_UP,  /* the resync is complete; one more barrier follows */
-    MEMBERSHIP_CHANGE_TAKE_OVER, /* it serves after that barrier */
-    MEMBERSHIP_CHANGE_SERVE,     /* it serves what it has */
-    MEMBERSHIP_CHANGE_GIVE_UP,   /* it begins to drain, or hands its keys over for a stop */
-    MEMBERSHIP_CHANGE_DRAINED,   /* it stops serving while other nodes still drain */
-    MEMBERSHIP_CHANGE_RETIRE,    /* it does not count for the majority any more */
-    MEMBERSHIP_CHANGE_REMOVE,
+enum change_kind {
+    CHANGE_NONE,
+    CHANGE_RESYNC,    /* every record may be outdated or belong to another node */
+    CHANGE_CATCH_UP,  /* the resync is complete; one more barrier follows */
+    CHANGE_TAKE_OVER, /* it serves after that barrier */
+    CHANGE_SERVE,     /* it serves what it has */
+    CHANGE_GIVE_UP,   /* it begins to drain, or hands its keys over for a stop */
+    CHANGE_DRAINED,   /* it stops serving while other nodes still drain */
+    CHANGE_RETIRE,    /* it does not count for the majority any more */
+    CHANGE_REMOVE,
+};
+
+/* A change that is requested, and not in the ring yet. See membership_self.c. */
+struct membership_change {
+    enum change_kind kind;
+    enum ring_state  state;
+    usec_t           first_at, last_at; /* of its requests */
+};
+
+enum barrier_state {
+    BARRIER_PASSED,
+    BARRIER_SUSPENDS,   /* this node serves no key */
+    BARRIER_TAKES_OVER, /* it goes on serving its keys. Unless it drains, only the former
+                           primaries of its new keys have to confirm */
+};
+
+/* Where the next requests go. */
+enum barrier_ask {
+    BARRIER_ASK_ALL,
+    BARRIER_ASK_NEIGHBOURS,
+    BARRIER_ASK_LATER, /* to all, once the neighbours have answered */
+};
+#define MEMBERSHIP_ASKERS_MAX 64u /* further nodes have to repeat their request */
+
+/* See membership_barrier.c. */
+struct membership_barrier {
+    enum barrier_state     state;
+    enum barrier_ask       ask;
+    node_id                cause;  /* the node of the ring entry that has begun it */
+    uint32_t               seq;
+    usec_t                 since, ask_at;
+    uint64_t               digest; /* of the ring to confirm */
+    struct membership_list neighbours, confirmed; /* node_id */
+    /* The pending request of other nodes. */
+    struct gossip_message  question;
+    struct cluster_addr    questioner;                   /* port 0: there is none */
+    struct cluster_addr    asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
+    unsigned               asker_count;
+};
+
+/* A stop only moves down this list, and can end in any stage. */
+enum stop_stage {
+    STOP_NONE,
+    STOP_ANNOUNCED, /* it still serves, and finds out which other nodes stop */
+    STOP_KEEPING,   /* replicas take its keys over; it keeps its place in the ring */
+    STOP_DRAINING,  /* it leaves the ring once other nodes have copied its keys */
+};
+#define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
+
+/* See membership_leave.c. */
+struct membership_stop {
+    enum stop_stage     stage;
+    usec_t              until;          /* timeout of the stage */
+    bool                is_done;
+    bool                has_drained;    /* its drain has ended while other nodes still drain */
+    bool                offers_last;    /* it offers records that no other node may have */
+    bool                offers_dropped; /* ... or those that a replica has missed */
+    usec_t              dropped_at;     /* membership_progress.dropped_at */
+    unsigned            others;         /* nodes that had announced a stop at the last check */
+    unsigned            polls;          /* times the other nodes were polled since */
+    unsigned            unanswered;     /* answers that the last poll still lacks, */
+    struct cluster_addr polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
+};
+
+enum majority_state { MAJORITY_YES, MAJORITY_POLLING, MAJORITY_NO };
+
+/* See membership_majority.c. */
+struct membership_majority {
+    enum majority_state    state;
+    bool                   is_noted; /* a minority, in the log and the metric */
+    usec_t                 poll_since, poll_next;
+    struct membership_list heard;       /* node_id: since the last suspicion */
+    usec_t                 skips_until; /* its views skip dead nodes, and it deposes none */
+    uint64_t               skipped;     /* digest of those nodes */
+};
+
+/* See membership_restore.c. */
+struct membership_restore {
+    bool                    has_records;  /* of its last run */
+    struct membership_rings saved;        /* by that run */
+    bool                    is_told;      /* it has given the saved ring to the other nodes */
+    usec_t                  until;        /* end of the wait for its nodes; 0: not waiting */
+    usec_t                  locked_until; /* it starts no cluster until then; 0: not locked out */
+    usec_t                  ask_at;       /* earliest time to request a running node's ring */
+};
+
+/* See membership_facts.c. */
+struct membership_facts {
+    bool             in_use;
+    struct vote_ring replaced;    /* the latest agreed ring that facts have replaced */
+    usec_t           votes_again; /* it has given up the votes until then; 0: it has not */
+    usec_t           tell_next;
+};
+
+#define MEMBERSHIP_ASKED_MAX 16 /* digest exchanges tracked; others get no follow-up */
+
+/* Push/pull; see membership_sync.c. */
+struct membership_exchange {
+    struct cluster_addr asked[MEMBERSHIP_ASKED_MAX]; /* were sent only a digest; port 0: none */
+    unsigned            asked_next;                  /* to be overwritten */
+    struct cluster_addr tell;       /* gets the full state next time; port 0: none */
+    bool                has_digest; /* the last state had these, and awaits its reply: */
+    uint64_t            digest, ring_digest;
 };
 
 /* See membership_quorum.c. */
@@ -116,15 +204,10 @@ struct membership_quorum {
     struct vote_ring       noted_ring;
 };
 
-#define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
-
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
     usec_t                  paused; /* its last pause that was handled */
-    struct membership_clock clock;
-    struct membership_votes  votes;
-    struct membership_quorum quorum;
     const struct settings  *settings;
     struct metrics         *metrics;
     struct rng              rng;
@@ -134,30 +217,30 @@ struct membership {
     uint16_t                label;
     uint64_t                sequence;   /* of the packet sent last */
     bool                    joined;     /* another node's full state was received */
-    bool                    leaving;
     bool                    isolated;
     usec_t                  join_until;
     usec_t                  taken_until; /* until then, another live node is assumed to have this
                                             id */
     bool                    taken;       /* now < taken_until */
+    /* Each of these belongs to one file. */
+    struct membership_barrier  barrier;
+    struct membership_change   change;
+    struct membership_clock    clock;
+    struct membership_exchange exchange;
+    struct membership_facts    facts;
+    struct membership_majority majority;
+    struct membership_quorum   quorum;
+    struct membership_restore  restore;
+    struct membership_stop     stop;
+    struct membership_votes    votes;
     /* The ring. */
     uint64_t digest; /* of all ring entries */
-    bool     by_facts; /* see membership_facts.c */
-    struct vote_ring replaced; /* the latest agreed ring that facts have replaced */
-    usec_t   votes_again; /* it has given up the votes until then; 0: it has not */
-    usec_t ring_changed_at, tell_next, resync_next, forget_next, defend_next;
+    usec_t ring_changed_at, resync_next, forget_next, defend_next;
     usec_t forget_spread;
     usec_t due;         /* the last wake_at given to the driver */
     bool   ring_missed; /* the next view marks all replicas as unverified */
     struct membership_list absent;   /* struct absent */
     struct membership_list given_up; /* node_id: by an operator, but still in the ring */
-    /* Whether it reaches a majority. */
-    enum membership_majority majority;
-    bool   minority_noted;           /* in the log and the metric */
-    usec_t poll_since, poll_next;
-    usec_t minority_until;       /* it skips dead nodes in its views until then, and deposes none */
-    struct membership_list polled;   /* node_id: heard from since the last suspicion */
-    uint64_t skipped;                /* digest of the nodes that it skips */
     /* Whether records may be missing or old. */
     usec_t whole_at;                 /* when all members were last there, and this node in sync */
     usec_t degraded_last;            /* when that was last not so */
@@ -169,53 +252,16 @@ struct membership {
     bool   unverified;               /* the store has such records */
     uint64_t compare_round;
     /* This node's ring entry. */
-    enum membership_change change; /* requested, and not in the ring yet */
-    enum ring_state        change_to;
-    usec_t                 change_at, change_last; /* of its first and its last request */
-    bool   leaves_for_good, left;
-    bool   has_drained;   /* its drain has ended while other nodes still drain */
-    bool   offers_last;   /* it has begun to offer records that no other node may have */
-    bool   offers_dropped; /* ... or those that a replica has missed */
-    usec_t dropped_at;    /* membership_progress.dropped_at */
-    bool   rests;         /* it has announced a temporary stop, and still serves */
-    unsigned resting;     /* other nodes that had announced one at the last check */
-    unsigned rest_asks;   /* times the others were polled since */
-    unsigned rest_open;   /* answers that the last poll still lacks, */
-    struct cluster_addr rest_polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
-    usec_t leave_until;
     usec_t slept_until;   /* after a pause of the process: being declared dead is justified */
-    bool   holds_records; /* it started with the records of its last run */
     usec_t told_from;     /* stamp of the ring entry that began the resync */
     usec_t heard;         /* time of the last packet from any node */
     usec_t silence;       /* start of the last long period without packets */
     usec_t silence_end;
     usec_t sure_until;    /* it has received all writes up to this time */
-    struct membership_rings former; /* of its last run, if it has that run's records */
-    usec_t restore_until; /* end of the wait for the nodes of that ring; 0: not waiting */
-    bool   former_told;   /* former has been merged into the ring */
-    usec_t shut_until;    /* locked out: it starts no cluster until then; 0: not locked out */
-    usec_t restore_ask;   /* earliest time to request a running node's ring again */
     uint64_t copy_round;  /* incremented to restart the resync */
     bool   copied;        /* the resync for the current view is complete */
     bool   caught_up;     /* the barrier after the resync has begun; it drains writes in flight */
     bool   misses_some;   /* it serves, but its replicas have missed updates */
-    /* The ring barrier. */
-    bool     agreed;
-    bool     takes_over;     /* it goes on serving its keys.  Unless it drains, only the former
-                                primaries of its new keys have to agree */
-    enum membership_ask    agree_stage;
-    struct membership_list neighbours; /* node_id */
-    node_id  agree_cause;    /* the node of the ring entry that has begun it */
-    uint32_t agree_seq;
-    usec_t   agree_since, agree_next;
-    uint64_t agree_digest;   /* the ring digest to confirm */
-    struct membership_list agreed_by; /* node_id, the first agree_count of them */
-    size_t   agree_count;
-    uint64_t applied_digest; /* digest of the ring that all threads of this node have applied */
-    struct gossip_message    question;   /* another node's pending barrier request */
-    struct cluster_addr      questioner; /* port 0: there is none */
-    struct cluster_addr      asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
-    unsigned                 asker_count;
     /* Keys. */
     struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
     /* id of the key that decrypted the current packet; 0: plaintext */
@@ -226,6 +272,7 @@ struct membership {
     /* Views. */
     struct view *view;             /* the latest; owned by the driver once view_given */
     uint64_t     view_ring_digest; /* digest of the shared ring entries that it was built from */
+    uint64_t     applied_digest;   /* the same of the view that all threads have applied */
     bool         view_given;       /* to the driver */
     bool         view_stale;
     usec_t       view_next;        /* earliest time for the next view */
@@ -245,13 +292,6 @@ struct membership {
     usec_t      ring_ran, ring_wake; /* the steps of majority and ring: last time, next timer */
     bool        is_routine;  /* this call leaves out the steps that visit all members */
     usec_t      swim_now;    /* of its last step */
-    /* Push/pull. */
-    /* peers that were sent only a digest; port 0: none */
-    struct cluster_addr    asked[MEMBERSHIP_ASKED_MAX];
-    unsigned               asked_next;  /* to be overwritten */
-    struct cluster_addr    tell;        /* gets the full state next time; port 0: none */
-    bool                   digest_came; /* the last state had a digest, and awaits its reply */
-    uint64_t               their_digest, their_ring_digest;
     /* Contents of the current packet. */
     struct membership_list message; /* struct gossip_message */
     struct membership_list info;    /* struct member_info */

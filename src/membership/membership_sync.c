@@ -1,10 +1,13 @@
+/*
+ * membership_sync.c - writes push/pull states and the saved ring.
+ *
+ * Push/pull with a live member starts with a digest. A node that is joining, or contacts a lost
+ * member, sends its full state at once.
+ */
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
 #include <assert.h>
 #include <string.h>
-
-/* Push/pull with a live member starts with a digest. A node that is joining, or contacts a lost
- * member, sends its full state at once. */
 
 static uint64_t
 members_digest(const struct membership *c)
@@ -17,33 +20,33 @@ members_digest(const struct membership *c)
 void
 membership_sync_begin(struct membership *c)
 {
-    c->digest_came = false;
+    c->exchange.has_digest = false;
 }
 
 void
 membership_sync_digest(struct membership *c, const struct gossip_message *m)
 {
     assert(m->kind == GOSSIP_DIGEST);
-    c->digest_came = true;
-    c->their_digest = m->digest;
-    c->their_ring_digest = m->ring_digest;
+    c->exchange.has_digest = true;
+    c->exchange.digest = m->digest;
+    c->exchange.ring_digest = m->ring_digest;
 }
 
 /* True if the peer has the same state. A peer omits the digest to request the full state. */
 static bool
 is_same(const struct membership *c)
 {
-    return c->digest_came && c->their_digest == members_digest(c) &&
-           c->their_ring_digest == c->digest;
+    return c->exchange.has_digest && c->exchange.digest == members_digest(c) &&
+           c->exchange.ring_digest == c->digest;
 }
 
-/* Removes addr from c->asked. Returns true if it had been sent only a digest. */
+/* Removes addr from c->exchange.asked. Returns true if it had been sent only a digest. */
 static bool
 asked_take(struct membership *c, const struct cluster_addr *addr)
 {
     for (unsigned i = 0; i < MEMBERSHIP_ASKED_MAX; i++) {
-        if (membership_addr_is(&c->asked[i], addr)) {
-            c->asked[i] = (struct cluster_addr){ .port = 0 };
+        if (membership_addr_is(&c->exchange.asked[i], addr)) {
+            c->exchange.asked[i] = (struct cluster_addr){ .port = 0 };
             return true;
         }
     }
@@ -53,15 +56,10 @@ asked_take(struct membership *c, const struct cluster_addr *addr)
 void
 membership_sync_answered(struct membership *c, const struct cluster_addr *from)
 {
-    struct cluster_addr *again;
-
-    /* At most once: the follow-up sends the full state and is not entered in c->asked. */
+    /* At most once: the follow-up sends the full state and is not entered in c->exchange.asked. */
     if (asked_take(c, from) && !is_same(c)) {
-        again = membership_list_add(c, &c->sync, sizeof *again);
-        if (again) {
-            *again = *from;
-            c->tell = *from;
-        }
+        membership_call(c, from);
+        c->exchange.tell = *from;
     }
     membership_sync_begin(c);
 }
@@ -93,15 +91,15 @@ is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
         membership_sync_begin(c);
         return !same;
     }
-    tell = membership_addr_is(&c->tell, to);
+    tell = membership_addr_is(&c->exchange.tell, to);
     (void)asked_take(c, to); /* an earlier exchange failed */
     if (tell) {
-        c->tell = (struct cluster_addr){ .port = 0 };
+        c->exchange.tell = (struct cluster_addr){ .port = 0 };
     }
     if (tell || c->taken || c->self.phase == PHASE_JOINING || !is_alive_at(c, to)) {
         return true;
     }
-    c->asked[c->asked_next++ % MEMBERSHIP_ASKED_MAX] = *to;
+    c->exchange.asked[c->exchange.asked_next++ % MEMBERSHIP_ASKED_MAX] = *to;
     return false;
 }
 
@@ -138,9 +136,10 @@ static bool
 state_add_ring(const struct membership *c, const struct ring_entries *used, struct buf *out)
 {
     const struct consensus_status *s = consensus_status(c->votes.consensus);
-    struct vote_message vote = { .kind = VOTE_NEWS, .flags = VOTE_FACTS, .ring = c->replaced };
+    struct vote_message vote = { .kind = VOTE_NEWS, .flags = VOTE_FACTS,
+                                 .ring = c->facts.replaced };
 
-    if (!c->by_facts) {
+    if (!c->facts.in_use) {
         vote = (struct vote_message){ .kind = VOTE_NEWS,
                                       .ring = s->ring,
                                       .digest = ring_entries_digest(used) };

@@ -29,10 +29,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
 static bool
 member_shows(const struct membership *c, const struct swim_member *m)
 {
-    const struct ring_entry *op = ring_entries_find(c->ops, m->info->id);
-
-    return m->state != MEMBER_LEFT || m->info->id == c->self.id ||
-           (op && op->kind == RING_ENTRY_MEMBER);
+    return m->state != MEMBER_LEFT || m->info->id == c->self.id || membership_entry(c, m->info->id);
 }
 
 /* Returns NULL if out of memory. */
@@ -65,12 +62,12 @@ view_instruct(struct membership *c, struct view *v)
     bool serving = v->self != VIEW_NO_NODE && v->node[v->self].serving;
     bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (serving && view_gains(v));
 
-    v->waits = serving && (!c->agreed || c->self.phase < PHASE_UP);
-    if (v->waits && c->takes_over) {
+    v->waits = serving && (membership_barrier_is_open(c) || c->self.phase < PHASE_UP);
+    if (v->waits && c->barrier.state == BARRIER_TAKES_OVER) {
         view_take_over(v, c->view->before ? c->view->before : c->view);
     }
     v->told_from = c->told_from;
-    v->minority = c->majority == MEMBERSHIP_MAJORITY_NO || c->skipped != 0;
+    v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
     v->degraded_at = c->degraded ? c->whole_at : 0;
     v->grown_at = c->grown_at;
     v->was_away = c->was_away;
@@ -83,7 +80,7 @@ view_instruct(struct membership *c, struct view *v)
     }
     c->copy_round += !c->view || c->view->next_ring_id != v->next_ring_id;
     v->lacks = c->self.ready != v->next_ring_id;
-    v->copies = v->lacks && c->agreed && !view_has_past(v) ? c->copy_round : 0;
+    v->copies = v->lacks && !membership_barrier_is_open(c) && !view_has_past(v) ? c->copy_round : 0;
     v->copies_all = c->misses_some;
     if (v->lacks) {
         /* If the ring change is reverted, the data for the old ring has missed updates. */
@@ -112,7 +109,7 @@ quorum_metrics_set(struct membership *c, const struct view *v)
     metric_set(c->metrics, M_CLUSTER_LEASE, s.has_lease);
     metric_set(c->metrics, M_CLUSTER_ORPHANED, s.orphaned);
     metric_set(c->metrics, M_CLUSTER_MINORITY,
-               c->minority_noted || quorum_status_lacks_majority(v));
+               c->majority.is_noted || quorum_status_lacks_majority(v));
 }
 
 void
@@ -161,11 +158,7 @@ membership_view_step(struct membership *c, usec_t now)
     struct ring_entries *local;
     struct view *v;
 
-    if (!c->view_stale) {
-        return;
-    }
-    if (now < c->view_next) {
-        membership_wake_by(c, c->view_next);
+    if (!c->view_stale || !membership_is_due(c, c->view_next, now)) {
         return;
     }
     membership_dead_keep(c, now);
@@ -180,7 +173,7 @@ membership_view_step(struct membership *c, usec_t now)
         return;
     }
     v->orphans = view_has_orphans(v);
-    if (v->orphans != c->view->orphans || !c->agreed) {
+    if (v->orphans != c->view->orphans || membership_barrier_is_open(c)) {
         membership_wake_by(c, now + 1);
     }
     membership_anti_entropy_on_view(c, v, now);

@@ -47,9 +47,7 @@ message_send(void *arg, node_id to, const struct vote_message *m)
 
     if (swim_member_find(c->swim, to, &member) && member.info->addr.port != 0) {
         vote.version = c->node ? store_version_at(c->node->store, c->votes.now) : 0;
-        membership_packet_send(c, &(struct swim_send){ .addr = member.info->addr,
-                                                       .message = message,
-                                                       .count = messages_make(&vote, message) });
+        membership_send(c, &member.info->addr, message, messages_make(&vote, message));
     }
 }
 
@@ -83,7 +81,7 @@ membership_votes_digest(const struct membership *c)
 static bool
 self_is_cut_off(const struct membership *c)
 {
-    return c->majority == MEMBERSHIP_MAJORITY_NO || !status_of(c)->has_majority;
+    return c->majority.state == MAJORITY_NO || !status_of(c)->has_majority;
 }
 
 /* Uses a copy of these entries, with the changes. draft: 0 if they are the agreed ones. */
@@ -115,7 +113,7 @@ static void
 ring_follow(struct membership *c, usec_t now)
 {
     const struct consensus_status *s = status_of(c);
-    bool is_back = c->votes.draft != 0 && c->majority == MEMBERSHIP_MAJORITY_YES &&
+    bool is_back = c->votes.draft != 0 && c->majority.state == MAJORITY_YES &&
                    s->has_majority && !c->view_stale;
 
     if (is_back || ring_plan_order(&s->ring, &c->votes.ring) != 0) {
@@ -190,7 +188,7 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
     bool ok;
 
     c->votes.now = now;
-    ok = first && consensus_found(c->votes.consensus, &c->replaced, first, now);
+    ok = first && consensus_found(c->votes.consensus, &c->facts.replaced, first, now);
     ring_entries_free(first);
     metric_add(c->metrics, M_MALLOC_FAILS, !ok);
     if (ok) {
@@ -204,13 +202,9 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
 static void
 start_step(struct membership *c, usec_t now)
 {
-    if (c->votes.request.count == 0) {
-        return;
-    }
-    if (now >= c->join_until || membership_self_is_lowest(c)) {
+    if (c->votes.request.count > 0 &&
+        (membership_self_is_lowest(c) || membership_is_due(c, c->join_until, now))) {
         (void)membership_votes_found(c, &c->votes.request, now);
-    } else {
-        membership_wake_by(c, c->join_until);
     }
 }
 
@@ -219,15 +213,10 @@ draft_step(struct membership *c, usec_t now)
 {
     usec_t at = c->votes.request_at + (c->votes.draft != 0 ? 0 : DRAFT_WAIT);
 
-    if (c->votes.request.count == 0 || !self_is_cut_off(c) || status_of(c)->is_founding ||
-        c->view_stale) {
-        return;
+    if (c->votes.request.count > 0 && self_is_cut_off(c) && !status_of(c)->is_founding &&
+        !c->view_stale && membership_is_due(c, at, now)) {
+        ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);
     }
-    if (now < at) {
-        membership_wake_by(c, at);
-        return;
-    }
-    ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);
 }
 
 static bool
@@ -256,7 +245,7 @@ membership_votes_step(struct membership *c, usec_t now)
         .founds = is_entering && is_current ? c->ops : NULL,
     };
 
-    if (c->by_facts) {
+    if (c->facts.in_use) {
         return;
     }
     if (v->request.count > 0) {

@@ -520,3 +520,15 @@ start_again(int i)
     start(i);
     seeds(i, 0, 3);
 }
+
+/* Nodes with different letters cannot talk. */
+static inline void
+partition(const char *side)
+{
+    memset(world.cut, 0, sizeof world.cut);
+    for (size_t i = 0; side[i] != '\0'; i++) {
+        for (size_t k = 0; side[k] != '\0'; k++) {
+            world.cut[i][k] = side[i] != side[k];
+        }
+    }
+}

@@ -118,6 +118,15 @@ mesh_views(struct mesh *m, unsigned i, const bool in[MESH_MAX], const bool then[
     view_free(before);
 }
 
+void
+mesh_settle_and_sweep(struct mesh *m)
+{
+    mesh_settle(m);
+    for (unsigned i = 0; i < m->count; i++) {
+        (void)mesh_sweep(m, i);
+    }
+}
+
 bool
 mesh_sweep(struct mesh *m, unsigned i)
 {

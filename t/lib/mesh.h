@@ -58,6 +58,8 @@ bool mesh_sweep(struct mesh *m, unsigned i);
 node_id mesh_id(unsigned i);
 /* Gives all nodes the same view, with the members and ring states as currently set. */
 void mesh_settle(struct mesh *m);
+/* The same, followed by mesh_sweep() on all nodes. */
+void mesh_settle_and_sweep(struct mesh *m);
 /* Returns a key's primary in the view of node i. */
 unsigned mesh_owner(struct mesh *m, unsigned i, const char *key);
 /* Writes into out the n-th key that begins with prefix and is owned by this node. */

@@ -9,6 +9,6 @@ static inline void
 old_release_act(struct membership *c, usec_t now)
 {
     c->self.features &= ~(uint64_t)CLUSTER_VOTES;
-    c->by_facts = true;
+    c->facts.in_use = true;
     membership_announce(c, now);
 }

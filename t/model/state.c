@@ -142,41 +142,43 @@ put_ring(struct paper *p, uint64_t epoch, const struct ring_entries *entries)
 static void
 put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
+    const bool flags[] = {
+        c->joined, c->ring_missed, c->copied, c->caught_up, c->view_stale, c->misses_some,
+        c->had_gap, c->stop.is_done, c->stop.has_drained, c->stop.offers_last,
+        c->stop.offers_dropped,
+    };
+
     put_ring(p, c->votes.ring.epoch, c->ops);
     for (unsigned k = 0; k < c->votes.request.count; k++) {
         put_entry(p, &c->votes.request.at[k]);
     }
-    put(p, (uint64_t)c->votes.request.count << 8 | c->change);
-    put(p, (uint64_t)c->joined | (uint64_t)c->leaving << 1 | (uint64_t)c->ring_missed << 2 |
-               (uint64_t)c->leaves_for_good << 3 | (uint64_t)c->left << 4 |
-               (uint64_t)c->majority << 5 | (uint64_t)c->copied << 7 |
-               (uint64_t)c->takes_over << 8 | (uint64_t)c->agreed << 9 |
-               (uint64_t)c->view_stale << 10 | (uint64_t)c->caught_up << 11 |
-               (uint64_t)c->misses_some << 12 | (uint64_t)c->self.phase << 13);
-    put(p, (uint64_t)c->had_gap | (uint64_t)c->offers_last << 1 | (uint64_t)c->has_drained << 2 |
-               (uint64_t)c->offers_dropped << 3);
+    put(p, (uint64_t)c->votes.request.count << 8 | c->change.kind);
+    put(p, c->stop.stage << 12 | c->majority.state << 8 | c->barrier.state << 4 | c->self.phase);
+    for (size_t k = 0; k < sizeof flags / sizeof *flags; k++) {
+        put(p, flags[k]);
+    }
     put_rank(p, STAMPS + (unsigned)(c->self.id - MODEL_ID), (uint64_t)c->told_from);
     put_digest(p, c->self.ready);
     put_digest(p, c->digest);
     put_digest(p, c->applied_digest);
-    put_digest(p, c->agreed ? 0 : c->agree_digest);
-    for (size_t k = 0; !c->agreed && k < c->agree_count; k++) {
-        put(p, ((const node_id *)c->agreed_by.items)[k]);
+    put_digest(p, !membership_barrier_is_open(c) ? 0 : c->barrier.digest);
+    for (size_t k = 0; membership_barrier_is_open(c) && k < c->barrier.confirmed.count; k++) {
+        put(p, ((const node_id *)c->barrier.confirmed.items)[k]);
     }
-    put(p, c->agreed ? 0 : c->agree_cause);
-    put(p, c->questioner.port);
-    for (unsigned k = 0; k < c->asker_count; k++) {
-        put(p, c->asker[k].port);
+    put(p, !membership_barrier_is_open(c) ? 0 : c->barrier.cause);
+    put(p, c->barrier.questioner.port);
+    for (unsigned k = 0; k < c->barrier.asker_count; k++) {
+        put(p, c->barrier.asker[k].port);
     }
-    put_digest(p, c->questioner.port != 0 ? c->question.ring_digest : 0);
+    put_digest(p, c->barrier.questioner.port != 0 ? c->barrier.question.ring_digest : 0);
     for (unsigned k = 0; k < MODEL_NODES; k++) {
         const struct member_info *m = &s->info[k];
 
         put_rank(p, INCARNATIONS + k, m->incarnation);
         put(p, m->nonce << 8 | (uint64_t)m->phase << 4 | s->state[k]);
         put_digest(p, m->ready);
-        put(p, c->majority != MEMBERSHIP_MAJORITY_YES &&
-                   membership_list_has(&c->polled, c->polled.count, m->id));
+        put(p, c->majority.state != MAJORITY_YES &&
+                   membership_list_has(&c->majority.heard, m->id));
     }
 }
 
@@ -445,7 +447,8 @@ world_print(const struct world *w, FILE *out)
             continue;
         }
         fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->control.self.phase],
-                n->control.agreed ? "" : " waits", n->hidden ? " hidden" : "", n->record, w->floor);
+                membership_barrier_is_open(&n->control) ? " waits" : "",
+                n->hidden ? " hidden" : "", n->record, w->floor);
         if (n->purged != 0 || n->learned != 0) {
             fprintf(out, " floors %u, learned %u;", n->purged, n->learned);
         }

@@ -42,26 +42,23 @@ do_talk(struct world *w, int i, int j)
     return true;
 }
 
-/* agree_ask() */
+/* request_send() of membership_barrier.c */
 static bool
 do_ask(struct world *w, int i, int j)
 {
     const struct membership *c = &w->node[i]->control;
-    const struct ring_entry *cause = model.facts ? ring_entries_find(c->ops, c->agree_cause) : NULL;
+    const struct ring_entry *cause =
+        model.facts ? ring_entries_find(c->ops, c->barrier.cause) : NULL;
     struct gossip_message m[2] = { { .kind = GOSSIP_AGREE, .seq = 1, .ring_digest = c->digest },
                                    { .kind = GOSSIP_RING } };
     const struct membership *theirs = &w->node[j]->control;
+    const struct membership_barrier *b = &theirs->barrier;
 
-    if (c->agreed || w->node[i]->swim.info[j].id == 0 ||
-        w->node[i]->swim.state[j] != MEMBER_ALIVE ||
-        w->agreed[j][i] == c->digest ||
-        (theirs->questioner.port == i + 1 && theirs->question.ring_digest == c->digest)) {
+    if (!membership_barrier_is_open(c) || w->node[i]->swim.info[j].id == 0 ||
+        w->node[i]->swim.state[j] != MEMBER_ALIVE || w->agreed[j][i] == c->digest ||
+        (b->questioner.port == i + 1 && b->question.ring_digest == c->digest) ||
+        membership_list_has(&c->barrier.confirmed, MODEL_ID + (unsigned)j)) {
         return false;
-    }
-    for (size_t k = 0; k < c->agree_count; k++) {
-        if (((const node_id *)c->agreed_by.items)[k] == MODEL_ID + (unsigned)j) {
-            return false;
-        }
     }
     if (cause) {
         m[1].op = *cause;
@@ -92,8 +89,8 @@ do_pong(struct world *w, int i, int j)
 {
     const struct membership *c = &w->node[j]->control;
 
-    if (c->majority == MEMBERSHIP_MAJORITY_YES || c->swim->info[i].id == 0 ||
-        membership_list_has(&c->polled, c->polled.count, MODEL_ID + (unsigned)i)) {
+    if (c->majority.state == MAJORITY_YES || c->swim->info[i].id == 0 ||
+        membership_list_has(&c->majority.heard, MODEL_ID + (unsigned)i)) {
         return false;
     }
     node_hear(w, j, i, false, &(struct gossip_message){ .kind = GOSSIP_ACK }, 1);
@@ -201,12 +198,12 @@ do_timeout(struct world *w, int i)
 {
     struct membership *c;
 
-    if (w->left.timeouts == 0 || w->node[i]->control.majority != MEMBERSHIP_MAJORITY_POLLING) {
+    if (w->left.timeouts == 0 || w->node[i]->control.majority.state != MAJORITY_POLLING) {
         return false;
     }
     w->left.timeouts--;
     c = &world_own(w, i)->control;
-    c->majority = MEMBERSHIP_MAJORITY_NO;
+    c->majority.state = MAJORITY_NO;
     c->view_stale = true;
     node_control(w, i);
     return true;
@@ -257,7 +254,7 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_PAGE:
         return n->runs && worker_page(w, m.i, m.j, m.w);
     case MOVE_EXIT:
-        return n->runs && n->control.left && do_exit(w, m.i);
+        return n->runs && n->control.stop.is_done && do_exit(w, m.i);
     case MOVE_MISS:
         return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
     case MOVE_GAP:
@@ -283,7 +280,8 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_BURY:
         return both && do_bury(w, m.i, m.j);
     case MOVE_REST:
-        return n->runs && w->left.rests > 0 && !n->control.leaving && do_rest(w, m.i, m.j);
+        return n->runs && w->left.rests > 0 && n->control.stop.stage == STOP_NONE &&
+               do_rest(w, m.i, m.j);
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&
                (w->left.drops--, worker_drop(w, m.i, m.j, m.w), true);

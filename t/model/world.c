@@ -143,12 +143,12 @@ world_time(const struct world *w)
 static void
 control_due(struct membership *c, usec_t now)
 {
-    c->due = c->view_next = c->view_soon = c->defend_next = c->tell_next = 0;
-    c->ring_changed_at = c->minority_until = c->slept_until = c->taken_until = 0;
-    c->resync_next = c->forget_next = c->differs_next = c->poll_next = LATER;
-    c->agree_next = 0;
-    c->rest_open = 0; /* a stopping node decides by what it has heard so far */
-    c->agree_since = c->poll_since = c->votes.request_at = now;
+    c->due = c->view_next = c->view_soon = c->defend_next = c->facts.tell_next = 0;
+    c->ring_changed_at = c->majority.skips_until = c->slept_until = c->taken_until = 0;
+    c->resync_next = c->forget_next = c->differs_next = c->majority.poll_next = LATER;
+    c->barrier.ask_at = 0;
+    c->stop.unanswered = 0; /* a stopping node decides by what it has heard so far */
+    c->barrier.since = c->majority.poll_since = c->votes.request_at = now;
 }
 
 /* Applies the output of a membership call. */
@@ -182,15 +182,15 @@ control_obey(struct world *w, int i, const struct membership_out *out)
 static void
 control_break(struct membership *c)
 {
-    if (!c->agreed && (model.without == RULE_AGREE ||
+    if (membership_barrier_is_open(c) && (model.without == RULE_AGREE ||
                        (model.without == RULE_TOLD && c->self.phase == PHASE_SYNCING))) {
-        c->agreed = true;
+        c->barrier.state = BARRIER_PASSED;
         c->view_stale = true;
     }
     if (model.without == RULE_COPY && c->self.phase == PHASE_UP &&
-        c->change == MEMBERSHIP_CHANGE_RESYNC) {
+        c->change.kind == CHANGE_RESYNC) {
         c->votes.request.count = 0;
-        membership_self_propose(c, MEMBERSHIP_CHANGE_SERVE, RING_UP, c->agree_since + 1);
+        membership_self_propose(c, CHANGE_SERVE, RING_UP, c->barrier.since + 1);
     }
 }
 
@@ -241,7 +241,7 @@ node_control(struct world *w, int i)
         uint64_t digest = c->digest;
         const struct view *view = c->view;
         enum member_phase phase = (enum member_phase)c->self.phase;
-        bool agreed = c->agreed, copied = c->copied;
+        bool agreed = !membership_barrier_is_open(c), copied = c->copied;
         struct membership_out out;
         usec_t now = world_time(w);
 
@@ -251,7 +251,7 @@ node_control(struct world *w, int i)
         control_break(c);
         control_obey(w, i, &out);
         if (digest == c->digest && view == c->view && phase == c->self.phase &&
-            agreed == c->agreed && copied == c->copied && !c->view_stale) {
+            agreed == !membership_barrier_is_open(c) && copied == c->copied && !c->view_stale) {
             break;
         }
     }
@@ -367,12 +367,12 @@ node_end(struct node *n)
         sight_use(&n->lives[k], NULL);
     }
     ring_entries_free(c->ops);
-    membership_rings_fini(&c->former);
+    membership_rings_fini(&c->restore.saved);
     membership_rings_fini(&c->rings);
     buf_free(&c->bytes);
-    struct membership_list *lists[] = { &c->absent, &c->agreed_by, &c->send, &c->sync, &c->tcp,
-                                        &c->note, &c->message, &c->info, &c->polled,
-                                        &c->neighbours };
+    struct membership_list *lists[] = { &c->absent, &c->send, &c->sync, &c->tcp, &c->note,
+                                        &c->message, &c->info, &c->majority.heard,
+                                        &c->barrier.confirmed, &c->barrier.neighbours };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
@@ -381,11 +381,11 @@ node_end(struct node *n)
 }
 
 static struct membership_list
-ids_copy(struct membership *c, const struct membership_list *was, size_t count)
+ids_copy(struct membership *c, const struct membership_list *was)
 {
     struct membership_list ret = { 0 };
 
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < was->count; i++) {
         *(node_id *)membership_list_add(c, &ret, sizeof(node_id)) =
             ((const node_id *)was->items)[i];
     }
@@ -409,13 +409,13 @@ node_copy(const struct node *was)
     c->bytes = (struct buf){ 0 };
     c->absent = c->send = c->sync = c->tcp = c->note = c->message = c->info =
         (struct membership_list){ 0 };
-    c->agreed_by = ids_copy(c, &was->control.agreed_by, c->agree_count);
-    c->neighbours = ids_copy(c, &was->control.neighbours, c->neighbours.count);
-    c->polled = ids_copy(c, &was->control.polled, c->polled.count);
+    c->barrier.confirmed = ids_copy(c, &was->control.barrier.confirmed);
+    c->barrier.neighbours = ids_copy(c, &was->control.barrier.neighbours);
+    c->majority.heard = ids_copy(c, &was->control.majority.heard);
     c->votes.consensus = &n->consensus;
     c->ops = ring_entries_copy(was->control.ops, NULL);
     /* No modelled node restarts with records. */
-    if (!c->ops || !membership_rings_init(&c->former) || !membership_rings_init(&c->rings)) {
+    if (!c->ops || !membership_rings_init(&c->restore.saved) || !membership_rings_init(&c->rings)) {
         abort();
     }
     n->made->users++;

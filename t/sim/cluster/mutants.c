@@ -175,7 +175,9 @@ void
 __wrap_membership_self_step(struct membership *c, usec_t now)
 {
     __real_membership_self_step(c, now);
-    c->agreed = c->agreed || mutant_triggers(MUTANT_HASTY, 1);
+    if (membership_barrier_is_open(c) && mutant_triggers(MUTANT_HASTY, 1)) {
+        c->barrier.state = BARRIER_PASSED;
+    }
     /* The voters tell all nodes at once. A slow former primary is what the barrier is for. */
     if (run_current && run_current->mutant == MUTANT_HASTY && c->view_stale &&
         view_is_serving(c->view) && !cluster_entry_is_serving(membership_self_entry(c))) {

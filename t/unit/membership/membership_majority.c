@@ -5,17 +5,6 @@
 
 TestSuite(membership_majority, .init = setup, .fini = teardown);
 
-/* Nodes with different letters cannot talk. */
-static void
-partition(const char *side)
-{
-    for (size_t i = 0; side[i] != '\0'; i++) {
-        for (size_t k = 0; side[k] != '\0'; k++) {
-            world.cut[i][k] = side[i] != side[k];
-        }
-    }
-}
-
 static void
 heal(void)
 {
@@ -32,7 +21,7 @@ in_minority(int i)
     return minority;
 }
 
-/* The partition outlasts replace_after and auto_forget.  A capital letter is a majority. */
+/* The partition outlasts rereplicate_after and remove_dead_after.  Capitals are a majority. */
 static void
 partition_check(const char *side)
 {

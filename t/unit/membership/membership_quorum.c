@@ -20,18 +20,6 @@ quorum_cluster(int count, const char *replicas)
     cluster(count);
 }
 
-/* Nodes with different letters cannot talk. */
-static void
-partition(const char *side)
-{
-    memset(world.cut, 0, sizeof world.cut);
-    for (size_t i = 0; side[i] != '\0'; i++) {
-        for (size_t k = 0; side[k] != '\0'; k++) {
-            world.cut[i][k] = side[i] != side[k];
-        }
-    }
-}
-
 static const struct view_quorum *
 state_of_node(int i)
 {

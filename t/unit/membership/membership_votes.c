@@ -17,18 +17,6 @@ draft_of(int i)
     return world.node[i].control->votes.draft;
 }
 
-/* Nodes with different letters cannot talk. */
-static void
-partition(const char *side)
-{
-    memset(world.cut, 0, sizeof world.cut);
-    for (size_t i = 0; side[i] != '\0'; i++) {
-        for (size_t k = 0; side[k] != '\0'; k++) {
-            world.cut[i][k] = side[i] != side[k];
-        }
-    }
-}
-
 /* Checks that all running nodes serve by the agreed ring, and by no draft. */
 static void
 expect_one_ring(unsigned count)

@@ -23,15 +23,6 @@ static char         name[64];
 static struct slice key;
 static uint64_t     hash;
 
-static void
-settle(void)
-{
-    mesh_settle(&m);
-    for (unsigned i = 0; i < NODES; i++) {
-        (void)mesh_sweep(&m, i);
-    }
-}
-
 /* The nodes may have missed writes since second 100, and it is second 200. */
 static void
 begin(void)
@@ -41,14 +32,14 @@ begin(void)
     mesh_init(&m, NODES, NULL);
     m.replicas = 2;
     m.degraded_at = DRIVE_START + 100 * SEC;
-    settle();
+    mesh_settle_and_sweep(&m);
     do {
         mesh_key(&m, PRIMARY, "key", n++, name);
         key = slice_of(name, strlen(name));
         hash = store_hash(key);
     } while (view_holds(m.node[OTHER].worker->view, key, hash));
     mesh_wait(&m, 200 * SEC);
-    settle(); /* after such a pause a worker waits for a new view */
+    mesh_settle_and_sweep(&m); /* after such a pause a worker waits for a new view */
 }
 
 static void
@@ -198,7 +189,7 @@ Test(handoff, primary_with_another_ring_refuses_the_offer)
     cr_expect_gt(drive_metric(&m.node[OTHER], M_OFFERS_SENT), 1);
     cr_expect(visible(PRIMARY) == 0 && unverified(OTHER) == 1);
     m.place[REPLICA] = RING_UP;
-    settle();
+    mesh_settle_and_sweep(&m);
     pass(SEC);
     cr_expect(settled_on(150));
 }
@@ -228,7 +219,7 @@ Test(handoff, flush_of_either_node_applies)
     store_flush_below(m.node[OTHER].worker->ctx, 0, version(180));
     m.place[OTHER] = RING_SYNCING;
     m.copies = 1;
-    settle();
+    mesh_settle_and_sweep(&m);
     pass(SEC);
     cr_expect_eq(visible(PRIMARY), 0, "an empty offer carries the flush");
 }
@@ -299,10 +290,10 @@ Test(handoff, primary_compares_if_its_successor_has_not_heard_of_a_gap)
 {
     m.held[PRIMARY][REPLICA] = true;
     m.wire[PRIMARY][REPLICA].link->gap = GAP_MISSED;
-    settle();
+    mesh_settle_and_sweep(&m);
     cr_expect_not(m.node[PRIMARY].node->gap, "no key has moved");
     m.place[PRIMARY] = RING_SYNCING;
-    settle();
+    mesh_settle_and_sweep(&m);
     cr_expect(m.node[PRIMARY].node->gap);
     cr_expect_not(m.node[OTHER].node->gap);
 }
@@ -392,7 +383,7 @@ replica_learns_floors(void)
     }
     m.place[REPLICA] = RING_SYNCING;
     m.copies = 1;
-    settle();
+    mesh_settle_and_sweep(&m);
     pass(SEC);
     cr_assert_eq(m.node[REPLICA].worker->copied, 1);
     for (unsigned at = 0; store_next_purged(m.node[REPLICA].worker->ctx, &at, &first, &floor);) {
@@ -401,7 +392,7 @@ replica_learns_floors(void)
     cr_expect_eq(floors, STORE_PARTS);
     m.place[REPLICA] = RING_UP;
     m.place[PRIMARY] = RING_SYNCING;
-    settle();
+    mesh_settle_and_sweep(&m);
 }
 
 Test(handoff, learned_floors_outdate_offers_of_a_node_that_was_away)

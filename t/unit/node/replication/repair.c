@@ -21,15 +21,6 @@ static struct mesh m;
 static char        key[64];
 
 static void
-settle(void)
-{
-    mesh_settle(&m);
-    for (unsigned i = 0; i < NODES; i++) {
-        (void)mesh_sweep(&m, i);
-    }
-}
-
-static void
 pass(usec_t time)
 {
     for (; time > 0; time -= 5 * MSEC) {
@@ -61,7 +52,7 @@ begin_with(bool is_ketama)
     m.replicas = 2;
     m.is_ketama = is_ketama;
     mesh_wait(&m, 100 * SEC);
-    settle();
+    mesh_settle_and_sweep(&m);
     key_next(&(unsigned){ 0 });
 }
 
@@ -148,7 +139,7 @@ take_over(bool was_away)
     m.was_away[FORMER] = was_away;
     m.compares[FORMER] = true;
     m.copies++;
-    settle();
+    mesh_settle_and_sweep(&m);
 }
 
 static void
@@ -204,7 +195,7 @@ Test(repair, older_value_goes_if_a_node_that_rejoins_has_evicted_its_write)
     set(FORMER, 'a', 1, 0);
     m.dead[NEXT] = true;
     m.place[NEXT] = RING_SYNCING;
-    settle();
+    mesh_settle_and_sweep(&m);
     set(FORMER, 'b', 1, 0);
     evict();
     m.dead[NEXT] = false;
@@ -281,7 +272,7 @@ Test(repair, writes_for_a_dead_node_count_only_if_the_writer_rejoins)
 {
     m.dead[NEXT] = true;
     m.place[NEXT] = RING_SYNCING;
-    settle();
+    mesh_settle_and_sweep(&m);
     set(FORMER, 'a', 1, 0);
     m.dead[NEXT] = false;
     m.place[NEXT] = RING_UP;
@@ -298,7 +289,7 @@ Test(repair, replica_that_stays_one_is_not_repaired)
         pass(25 * SEC);
         write_is_lost();
         m.compares[FORMER] = true;
-        settle();
+        mesh_settle_and_sweep(&m);
         cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0, "ketama %u", n);
     }
 }
@@ -309,10 +300,10 @@ Test(repair, missed_writes_are_forgotten_after_a_quiet_takeover)
     m.degraded_at = DRIVE_START + 90 * SEC;
     write_is_lost();
     m.place[FORMER] = RING_REPLACED;
-    settle();
+    mesh_settle_and_sweep(&m);
     pass(25 * SEC);
     m.compares[FORMER] = true;
-    settle();
+    mesh_settle_and_sweep(&m);
     cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0);
 }
 
