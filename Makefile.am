@@ -764,6 +764,7 @@ libctl_a_SOURCES = \
 	src/ctl/commands/cmd_key_list.c \
 	src/ctl/commands/cmd_keys.c \
 	src/ctl/commands/cmd_shell.c \
+	src/ctl/commands/cmd_stats.c \
 	src/ctl/commands/cmd_status.c \
 	src/ctl/commands/cmd_sync_status.c \
 	src/ctl/commands/cmd_top.c \

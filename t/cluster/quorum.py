@@ -22,7 +22,8 @@ from cluster import AGREE  # noqa: E402
 from machines import Load, Machines, Verifier, read, records, run, write  # noqa: E402
 from server import wait_until  # noqa: E402
 
-QUICK = ["cut_with_three_replicas", "primary_killed", "shown_with_two_nodes", "shown_with_orphans"]
+QUICK = ["cut_with_three_replicas", "primary_killed", "shown_with_two_nodes",
+         "shown_with_too_few_nodes", "shown_with_orphans"]
 QUORUM = {"write_level": "quorum", "replicas": 3}
 COUNTERS = list(records(b"counter", 40))
 ENOUGH = 20  # requests of a client that show a state
@@ -247,10 +248,21 @@ def shown_with_two_nodes():
         code, text = other.ctl("sync-status")
         tap.ok(code == 1 and "n%d reaches no majority of the voters" % other.index in text,
                "sync-status says why it fails", text)
+        c.until(lambda: re.search(r"warning +no majority here.*\ndead .*check the network",
+                                  other.ctl("status")[1]), "status advises no forget")
         shows(decider, "with it, but with one replica", "refused", majority=True, lease=True,
               cluster_minority=0, orphaned=0)
         c.heal()
         shows(other, "after the cut", "served", majority=True, cluster_minority=0, in_sync="all")
+
+
+def shown_with_too_few_nodes():
+    """One node has all records, but is no quorum of three replicas."""
+    with Machines(1, **QUORUM) as c:
+        c.until(lambda: "all quorum keys are refused" in c.node(0).ctl("status")[1],
+                "status reports a node that is no quorum")
+        code, text = c.node(0).ctl("sync-status", "--wait", "10")
+        tap.ok(code == 0 and "quorum keys are refused" in text, "sync-status warns of it", text)
 
 
 def shown_with_orphans():
@@ -269,5 +281,6 @@ def shown_with_orphans():
 
 if __name__ == "__main__":
     run([cut_with_three_replicas, cut_with_two_replicas, primary_paused, primary_killed,
-         level_switched, rolling_restart, join, shown_with_two_nodes, shown_with_orphans],
+         level_switched, rolling_restart, join, shown_with_two_nodes, shown_with_too_few_nodes,
+         shown_with_orphans],
         [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -31,7 +31,7 @@ struct answer {
     char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
     char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
     char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
-    char     pending[WORD_MAX], majority[WORD_MAX];
+    char     pending[WORD_MAX], majority[WORD_MAX], quorum[WORD_MAX];
     struct member *member;
     size_t   members;
 };
@@ -97,7 +97,7 @@ row_take(struct answer *a, struct slice row)
         { "copied_records", a->records }, { "copied_bytes", a->bytes },
         { "clock_skew", a->skew }, { "clock_peer", a->skew_peer },
         { "clock_refusals", a->refusals },
-        { "epoch_pending", a->pending }, { "majority", a->majority },
+        { "epoch_pending", a->pending }, { "majority", a->majority }, { "quorum", a->quorum },
     };
     const char *blank = memchr(row.ptr, ' ', row.len);
     struct slice name = slice_of(row.ptr, blank ? (size_t)(blank - row.ptr) : row.len);
@@ -334,6 +334,10 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
 
         printf("in sync: %zu nodes, each key on %zu\n", r.first.members,
                replicas < r.first.members ? replicas : r.first.members);
+        if (says(r.first.quorum, "refused")) {
+            fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
+                  stderr);
+        }
     } else if (!e) {
         struct slice rest = stat_query_of(&r.report), name, client, problem;
 

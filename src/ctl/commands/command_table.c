@@ -78,7 +78,7 @@ const struct subcommand command_table_rows[] = {
     { "where", "Monitor", 1, 1, SUBCOMMAND_BASE64, false, WORDS_ANY, " KEY",
       "show a key's primary and replicas", cmd_cluster_where },
     { "stats", "Monitor", 0, 1, SUBCOMMAND_ALL, false, WORDS_STATS, " [NAME] [--all]",
-      "show statistics; NAME: settings, items, slabs, cluster, latency, ...", cmd_status_stats },
+      "show statistics; NAME: settings, items, slabs, cluster, latency, ...", cmd_stats_run },
     { "top", "Monitor", 0, 0, SUBCOMMAND_EVERY | SUBCOMMAND_COUNT, false, WORDS_ANY,
       " [OPTION]...", "show the live load of each node", cmd_top_run },
     { "watch", "Monitor", 0, 9, SUBCOMMAND_COUNT, false, WORDS_LOGS, " [LOG]... [--count N]",

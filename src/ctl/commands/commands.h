@@ -31,6 +31,8 @@ MUST_CHECK err_t cmd_cluster_remove(struct subcommand_call *c, const char *name,
 
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
+/* Returns a sentence if those rows report no majority, or trouble with quorum keys; else NULL. */
+const char *cmd_cluster_trouble(struct slice cluster);
 /* Reads the rows of "stats node". Leaves *ret empty if the server has none. */
 MUST_CHECK err_t cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d);
 
@@ -103,10 +105,13 @@ err_t cmd_shell_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
  * otherwise the exit code of the last failed line. */
 enum subcommand_exit cmd_shell_loop(struct subcommand_session *s);
 
+/* -- cmd_stats.c ------------------------------------------------------------------------------- */
+
+err_t cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
 /* -- cmd_status.c ------------------------------------------------------------------------------ */
 
 err_t cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-err_t cmd_status_stats(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret,
                          struct err_detail *d);
 
