@@ -1101,6 +1101,7 @@ UNIT_TESTS = \
 	t/unit/membership/membership_quorum \
 	t/unit/membership/membership_restore \
 	t/unit/membership/membership_self \
+	t/unit/membership/membership_series \
 	t/unit/membership/membership_sync \
 	t/unit/membership/membership_votes \
 	t/unit/membership/replay_window \
@@ -1388,6 +1389,7 @@ t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_quorum_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_series_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_sync_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_votes_LDADD = $(NODE_UNIT)
 t_unit_membership_replay_window_LDADD = $(NODE_UNIT)

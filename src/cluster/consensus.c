@@ -98,6 +98,9 @@ ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries
     if (r.digest != s->ring.digest) {
         c->requests.count = 0;
     }
+    if (r.cluster != s->ring.cluster) {
+        c->rank_min = 0;
+    }
     ring_entries_free(c->entries);
     s->entries = c->entries = entries;
     s->ring = r;
@@ -133,6 +136,16 @@ consensus_learn(struct consensus *c, const struct vote_ring *r, const struct rin
         (copy = ring_entries_copy(entries, NULL)) != NULL) {
         ring_adopt(c, *r, copy, NULL, now);
     }
+}
+
+bool
+consensus_outrank(struct consensus *c, const struct vote_ring *r)
+{
+    if (!c->status.has_majority || r->rank >= CLUSTER_MEMBERS_MAX) {
+        return false;
+    }
+    c->rank_min = r->rank < c->rank_min ? c->rank_min : r->rank + 1;
+    return true;
 }
 
 /* Tries to reach the later ring of a message. Returns false if that takes another exchange. */
@@ -223,13 +236,21 @@ founder_delay(const struct consensus *c, bool uses_leases)
     return LOST_DELAY + rank * FOUND_DELAY;
 }
 
+/* True if no node can serve quorum keys in this series. Before voters end, they may pass their
+ * votes on to absent nodes, in epochs that this node has missed. */
+static bool
+series_has_ended(const struct consensus *c)
+{
+    return c->status.has_lost_votes && !ring_plan_absent_may_serve(c->entries, c->voter.members);
+}
+
 /* Starts a series of epochs if the voters cannot go on. */
 static usec_t
 found_step(struct consensus *c, const struct consensus_report *report, usec_t now)
 {
     struct consensus_status *s = &c->status;
     bool is_due = report->founds && s->ring.generation != 0 &&
-                  (report->uses_leases ? s->has_lost_votes : !s->has_majority);
+                  (report->uses_leases ? series_has_ended(c) : !s->has_majority);
     usec_t delay = is_due ? founder_delay(c, report->uses_leases) : -1, at;
 
     s->is_founding = delay >= 0;
@@ -319,6 +340,7 @@ consensus_step(struct consensus *c, const struct consensus_report *report, usec_
     uint64_t base = c->status.ring.digest;
     usec_t at;
 
+    c->withholds = report->withholds;
     do {
         while (c->own_count > 0) {
             struct own_message own = c->own[--c->own_count];

@@ -18,8 +18,9 @@
  *   reported that they had no records left to compare.
  *
  * If most voters end, their votes are lost. A node of the majority then founds a new series of
- * epochs. Without leases it does so as soon as they are dead. The guarantees hold within a series,
- * and across series if its nodes know of each other.
+ * epochs. With leases it waits until too few nodes are absent to serve a key. Without them it does
+ * so as soon as most voters are dead. The guarantees hold within a series, and across series if its
+ * nodes know of each other.
  *
  * Uses no clock, socket or random device. One owner thread. t/model/leases.c runs it under faults.
  */
@@ -54,6 +55,9 @@ bool consensus_found(struct consensus *c, const struct vote_ring *after,
 /* Takes a copy of another node's ring if it is later, and the entries have its digest. */
 void consensus_learn(struct consensus *c, const struct vote_ring *r,
                      const struct ring_entries *entries, usec_t now);
+/* Makes this cluster's ring replace r, the higher ring of another cluster, if this node is a voter.
+ * Returns false if the voters cannot decide that. */
+bool consensus_outrank(struct consensus *c, const struct vote_ring *r);
 /* Reports that this node may lack acknowledged writes. */
 void consensus_doubt(struct consensus *c);
 /* Reports that this node, which begins to serve, has received all writes of the ring before. It is
@@ -72,6 +76,7 @@ struct consensus_report {
     const struct ring_changes *request; /* to the agreed entries; NULL: none */
     const struct ring_entries *founds;  /* for a new series; NULL: it reaches no majority */
     bool                       uses_leases;
+    bool                       withholds;  /* as a voter it grants none */
     uint64_t                   applied;    /* digest of the entries that all its threads use */
     bool                       is_settled; /* it has no records left to compare */
     bool                       is_waiting; /* some of its keys wait until it is agreed */

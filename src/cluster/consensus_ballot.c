@@ -88,7 +88,7 @@ ballot_is_due(struct consensus *c, usec_t now)
     if (now >= c->requests_until) {
         c->requests.count = 0;
     }
-    if (c->requests.count > 0 || c->voter.accepted != 0) {
+    if (c->requests.count > 0 || c->voter.accepted != 0 || c->rank_min > r->rank) {
         return true;
     }
     if (c->checks_voters) {
@@ -142,11 +142,13 @@ ballot_plan(struct consensus *c)
     }
     b->changes = c->requests;
     b->value = ring_plan_next(r, c->voter.members, next);
+    b->value.rank = b->value.rank > c->rank_min ? b->value.rank : c->rank_min;
     ring_entries_free(next);
     if (b->value.digest == r->digest) {
         c->requests.count = 0; /* they are invalid, or older than the entries */
     }
-    return b->value.digest != r->digest || !ring_plan_has_same_voters(&b->value, r);
+    return b->value.digest != r->digest || b->value.rank != r->rank ||
+           !ring_plan_has_same_voters(&b->value, r);
 }
 
 static void
@@ -197,7 +199,7 @@ value_is_valid(const struct consensus *c, const struct vote_message *m)
 {
     struct ring_entries *next = ring_entries_copy(c->entries, m->changes);
     bool is_valid = next && ring_entries_digest(next) == m->value.digest &&
-                    consensus_is_next(c, &m->value) && m->value.peak >= c->status.ring.peak;
+                    consensus_is_next(c, &m->value) && m->value.rank >= c->status.ring.rank;
 
     ring_entries_free(next);
     return is_valid;

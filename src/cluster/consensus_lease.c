@@ -224,7 +224,8 @@ on_ask(struct consensus *c, struct vote_voter from, const struct vote_message *m
         g->flags &= (uint8_t)~VOTE_SETTLED;
     }
     g->has_news |= g->flags != (VOTE_CLEAR | VOTE_SETTLED);
-    if (is_current && m->digest == c->status.ring.digest && voter_grant(&c->voter, from.id, now)) {
+    if (is_current && m->digest == c->status.ring.digest && !c->withholds &&
+        voter_grant(&c->voter, from.id, now)) {
         grant_send(c, from.id, m->number);
     }
 }

@@ -27,8 +27,8 @@ ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
     if (a->generation == 0 || b->generation == 0) {
         return order_of(a->generation, b->generation);
     }
-    if (a->peak != b->peak) {
-        return order_of(a->peak, b->peak);
+    if (a->rank != b->rank) {
+        return order_of(a->rank, b->rank);
     }
     if (a->cluster != b->cluster) {
         return order_of(b->cluster, a->cluster);
@@ -94,6 +94,21 @@ ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all)
         left |= (unsigned)!has_ended << i;
     }
     return !ring_plan_is_majority(r, left);
+}
+
+bool
+ring_plan_absent_may_serve(const struct ring_entries *entries, struct plan_members all)
+{
+    const struct ring_entry *placement = ring_entries_find(entries, 0);
+    unsigned absent = 0;
+
+    for (size_t i = 0; i < all.count; i++) {
+        const struct plan_member *m = &all.at[i];
+        const struct ring_entry *op = ring_entries_find(entries, m->id);
+
+        absent += m->state == PLAN_ABSENT && op && op->kind == RING_ENTRY_MEMBER && op->weight > 0;
+    }
+    return placement && 2 * absent > placement->replicas;
 }
 
 /* -- the next entries -------------------------------------------------------------------------- */
@@ -197,7 +212,7 @@ ring_plan_next(const struct vote_ring *r, struct plan_members all,
 
     next.epoch++;
     next.digest = ring_entries_digest(entries);
-    next.peak = size > r->peak ? size : r->peak;
+    next.rank = size > r->rank ? size : r->rank;
     while (chosen.count < VOTERS_MAX && choice_add(r, &chosen, all)) {
     }
     memset(next.voter, 0, sizeof next.voter);

@@ -57,6 +57,8 @@ bool ring_plan_is_majority(const struct vote_ring *r, unsigned voters);
 bool ring_plan_has_majority(const struct vote_ring *r, struct plan_members all);
 /* True if so many voters have ended that there can be no next epoch. */
 bool ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all);
+/* True if enough nodes of the ring are absent to be the quorum of a key. */
+bool ring_plan_absent_may_serve(const struct ring_entries *entries, struct plan_members all);
 
 #define RING_PLAN_JUMP_MAX (UINT64_C(1) << 40)
 
@@ -75,7 +77,7 @@ ring_plan_is_same_series(const struct vote_ring *a, const struct vote_ring *b)
 }
 
 /*
- * Returns > 0 if a replaces b, 0 if they are the same. The ring that has had more nodes stays, else
+ * Returns > 0 if a replaces b, 0 if they are the same. The ring with the higher rank stays, else
  * that of the older cluster, else the later generation, the older series and the later epoch.
  */
 int ring_plan_order(const struct vote_ring *a, const struct vote_ring *b);

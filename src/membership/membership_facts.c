@@ -94,7 +94,7 @@ ring_ends_facts(const struct vote_ring *r, const struct vote_ring *replaced,
                 const struct ring_entries *facts)
 {
     return ring_plan_order(r, replaced) > 0 && !ring_plan_is_same_series(r, replaced) &&
-           r->peak >= ring_plan_size(facts);
+           r->rank >= ring_plan_size(facts);
 }
 
 bool

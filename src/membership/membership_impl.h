@@ -248,8 +248,8 @@ bool membership_others_ready(const struct membership *c);
 
 /* -- membership_barrier.c ---------------------------------------------------------------------- */
 
-/* Suspends serving until all other live nodes have applied the current ring. cause: the node whose
- * entry has changed. takes_over: only its new keys wait. */
+/* Suspends serving until all other live nodes have applied the current ring. cause: the node with
+ * the changed entry. takes_over: only its new keys wait. */
 void membership_barrier_begin(struct membership *c, node_id cause, bool takes_over, usec_t now);
 /* The same after a change of this node's entry.  Call before the next view is built. */
 void membership_barrier_lead(struct membership *c, bool takes_over, usec_t now);

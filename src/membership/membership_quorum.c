@@ -5,7 +5,8 @@
  * the lease lasts. Every message names the sender's version clock, and the receiver follows it. A
  * write that an old primary could not finish therefore loses against all writes of the next one.
  *
- * There are no leases while the cluster uses facts.
+ * Without leases, most nodes may go on in another series than most voters. The first leases
+ * therefore need both majorities. There are no leases while the cluster uses facts.
  */
 #include "base/hash.h"
 #include "cluster/consensus.h"
@@ -282,6 +283,10 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
     if (!members_tell(c, v, now)) {
         return false;
     }
+    if (v->quorum.is_used && !c->view->quorum.is_used && c->self.phase != PHASE_JOINING) {
+        membership_majority_poll(c, now); /* a partition may not have been noticed yet */
+        membership_wake_by(c, now + 1);
+    }
     if (v->ring_digest != c->view->ring_digest) {
         v->quorum.follows = s->follows == c->view->ring_digest && v->ring_digest == s->ring.digest;
     }
@@ -414,7 +419,11 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     if (v->quorum.lacks_lease && now >= q->members_next) {
         (void)members_tell(c, v, now); /* if out of memory, a later step retries */
     }
+    q->has_begun |= (c->self.phase != PHASE_JOINING && c->majority.state == MAJORITY_YES) ||
+                    now < consensus_status(c->votes.consensus)->lease_until;
+    q->has_begun &= v->quorum.is_used;
     report->uses_leases = v->quorum.is_used;
+    report->withholds = !q->has_begun;
     report->applied = q->seen >= v->ring_number && !c->stop.is_done ? c->view_ring_digest : 0;
     report->is_settled = self_is_settled(c);
     report->is_waiting = v->quorum.is_waiting;
@@ -440,7 +449,7 @@ membership_quorum_votes(const struct membership *c, node_id id)
 {
     const struct view_quorum *state = &c->view->quorum;
 
-    return !state->is_used || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
+    return !c->quorum.has_begun || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
            consensus_status(c->votes.consensus)->has_lost_votes ||
            quorum_status_is_voter(c->view, id);
 }

@@ -25,7 +25,7 @@
 
 /* -- others ------------------------------------------------------------------------------------ */
 
-/* True if the entry is of another node, whose process still runs. */
+/* True if the entry is of a running process of another node. */
 static bool
 other_runs(const struct membership *c, const struct ring_entry *op)
 {

@@ -145,14 +145,46 @@ membership_votes_expire(struct membership *c, usec_t now)
 
 /* -- rings of other nodes ---------------------------------------------------------------------- */
 
+/* Counts the processes of a ring that still run. */
+static unsigned
+running_count(const struct membership *c, const struct ring_entries *entries)
+{
+    unsigned count = 0;
+
+    for (size_t i = 0; i < ring_entries_count(entries); i++) {
+        const struct ring_entry *op = ring_entries_at(entries, i);
+        struct swim_member m;
+
+        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
+                 membership_find_live(c, op->node, &m) && m.info->nonce == op->run;
+    }
+    return count;
+}
+
+/* True if this cluster stays although the other has the higher ring. What remains of a large
+ * cluster must not take over a healthy one. A single node may just have restarted. */
+static bool
+cluster_stays(struct membership *c, const struct vote_ring *r, const struct ring_entries *entries)
+{
+    const struct consensus_status *s = status_of(c);
+
+    return r->cluster != s->ring.cluster && ring_plan_order(r, &s->ring) > 0 &&
+           running_count(c, s->entries) > 1 &&
+           running_count(c, s->entries) > running_count(c, entries) &&
+           consensus_outrank(c->votes.consensus, r);
+}
+
 void
 membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now)
 {
     const struct vote_message *vote = &heard->vote;
+    const struct ring_entries *agreed = vote->number != 0 ? heard->voted : heard->used;
     uint64_t digest = ring_entries_digest(heard->used);
 
-    consensus_learn(c->votes.consensus, &vote->ring, vote->number != 0 ? heard->voted : heard->used,
-                    now);
+    if (cluster_stays(c, &vote->ring, agreed)) {
+        return;
+    }
+    consensus_learn(c->votes.consensus, &vote->ring, agreed, now);
     if (vote->number != 0 && vote->number < VOTE_NUMBER_MAX / 2 && vote->digest == digest &&
         self_is_cut_off(c) && ring_plan_order(&vote->ring, &status_of(c)->ring) == 0 &&
         (ring_plan_order(&vote->ring, &c->votes.ring) != 0 || vote->number > c->votes.draft ||

@@ -9,7 +9,7 @@ put_vote_ring(char *p, const struct vote_ring *r)
         return put(p, 0, 1);
     }
     p = put(p, r->voter_count, 1);
-    p = put(p, r->peak, 4);
+    p = put(p, r->rank, 4);
     p = put(p, r->cluster, 8);
     p = put(p, r->generation, 8);
     p = put(p, r->founded, 8);
@@ -33,14 +33,14 @@ get_vote_ring(struct input *in, struct vote_ring *ret)
         return;
     }
     ret->voter_count = (uint8_t)count;
-    ret->peak = (uint32_t)get(in, 4);
+    ret->rank = (uint32_t)get(in, 4);
     ret->cluster = get(in, 8);
     ret->generation = get(in, 8);
     ret->founded = get(in, 8);
     ret->epoch = get(in, 8);
     ret->digest = get(in, 8);
     in->bad |= ret->generation == 0 || ret->generation >= VOTE_NUMBER_MAX ||
-               ret->epoch >= VOTE_NUMBER_MAX || ret->peak > CLUSTER_MEMBERS_MAX;
+               ret->epoch >= VOTE_NUMBER_MAX || ret->rank > CLUSTER_MEMBERS_MAX;
     for (unsigned i = 0; i < count; i++) {
         ret->voter[i].id = get(in, 8);
         ret->voter[i].run = get(in, 8);

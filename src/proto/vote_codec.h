@@ -2,7 +2,7 @@
  * vote_codec.h - encodes and decodes the body of a GOSSIP_VOTE.
  *
  * The body is {kind u8, flags u8, number, digest, accepted, version (8 each), ring, value}. A ring
- * is {voters u8}, and unless that is 0, {peak u32}, {cluster, generation, founded, epoch, digest
+ * is {voters u8}, and unless that is 0, {rank u32}, {cluster, generation, founded, epoch, digest
  * (8 each)} and {id (8), run (8)} for each voter by ascending id. An unknown kind is read as
  * VOTE_NEWS.
  */

@@ -18,7 +18,8 @@ struct vote_voter {
 
 /* Names an agreed ring. The ring is replaced as a whole, never merged. */
 struct vote_ring {
-    uint32_t          peak;    /* the most nodes that a ring of this cluster has had */
+    uint32_t          rank;    /* never falls: the most nodes that this cluster has had, or more
+                                  than the rank of a smaller cluster that it has met */
     uint64_t          cluster; /* `founded` of its first series */
     /* These two name a series of epochs. */
     uint64_t          generation; /* 1 + the number of series that lost their voters; 0: no ring */

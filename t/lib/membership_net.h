@@ -15,7 +15,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#ifndef NODES
 #define NODES 6
+#endif
 #define MSEC  USEC_PER_MSEC
 #define SEC   USEC_PER_SEC
 #define DIGEST_LEN (GOSSIP_CODEC_HEADER + 3 + 16) /* bytes of a state that is no more than that */

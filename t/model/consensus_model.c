@@ -104,6 +104,14 @@ consensus_set_members(struct consensus *c, struct plan_members all, uint64_t dig
     return ERR_OK;
 }
 
+bool
+consensus_outrank(struct consensus *c, const struct vote_ring *r)
+{
+    (void)c;
+    (void)r;
+    return false;
+}
+
 void
 consensus_doubt(struct consensus *c)
 {

@@ -215,7 +215,7 @@ world_found(void)
         (void)ring_entries_merge(entries, &op);
     }
     world.epoch[world.epochs++] = (struct epoch){
-        .ring = { .peak = world.count, .generation = 1, .digest = ring_entries_digest(entries),
+        .ring = { .rank = world.count, .generation = 1, .digest = ring_entries_digest(entries),
                   .voter_count = 1, .voter = { { 1, 1 } } },
         .entries = entries,
     };

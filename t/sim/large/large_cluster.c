@@ -473,7 +473,7 @@ static struct vote_ring
 ring_make(const struct large_cluster *c, unsigned running)
 {
     const struct membership *m = c->node[0].control;
-    struct vote_ring r = { .peak = running, .generation = 1, .epoch = 1, .digest = m->digest };
+    struct vote_ring r = { .rank = running, .generation = 1, .epoch = 1, .digest = m->digest };
 
     for (; r.voter_count < VOTERS_MAX && r.voter_count < running; r.voter_count++) {
         const struct ring_entry *op = ring_entries_at(m->ops, 1u + r.voter_count);

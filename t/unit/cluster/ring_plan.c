@@ -85,7 +85,7 @@ Test(ring_plan, next_voters_are_running_spread_over_zones_and_stable)
         cr_expect(ring_plan_has_same_voters(&next, &after), "%s", row[i].why);
         cr_expect(ring_plan_has_same_voters(&again, &after), "%s: twice", row[i].why);
         cr_expect(next.epoch == 8 && next.digest == ring_entries_digest(entries));
-        cr_expect(eq(sz, next.peak, all.count - (strchr(row[i].states, '-') != NULL)));
+        cr_expect(eq(sz, next.rank, all.count - (strchr(row[i].states, '-') != NULL)));
         ring_entries_free(entries);
     }
 }
@@ -147,8 +147,8 @@ Test(ring_plan, larger_then_older_cluster_then_later_generation_then_older_serie
         { .generation = 1, .founded = 5, .epoch = 1 },
         { .generation = 1, .founded = 5, .epoch = 2 },
         { .generation = 2, .founded = 20, .epoch = 1 },
-        { .peak = 1, .generation = 1, .founded = 5, .epoch = 3 },
-        { .peak = 2, .cluster = 30, .generation = 1, .founded = 30, .epoch = 1 },
+        { .rank = 1, .generation = 1, .founded = 5, .epoch = 3 },
+        { .rank = 2, .cluster = 30, .generation = 1, .founded = 30, .epoch = 1 },
     };
 
     for (int a = 0; a < 8; a++) {
