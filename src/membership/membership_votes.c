@@ -145,7 +145,7 @@ membership_votes_expire(struct membership *c, usec_t now)
 
 /* -- rings of other nodes ---------------------------------------------------------------------- */
 
-/* Counts the processes of a ring that still run. */
+/* Counts the processes of a ring that still run. An isolated node suspects the others for long. */
 static unsigned
 running_count(const struct membership *c, const struct ring_entries *entries)
 {
@@ -156,7 +156,8 @@ running_count(const struct membership *c, const struct ring_entries *entries)
         struct swim_member m;
 
         count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
-                 membership_find_live(c, op->node, &m) && m.info->nonce == op->run;
+                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
+                 m.info->nonce == op->run;
     }
     return count;
 }

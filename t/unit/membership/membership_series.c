@@ -127,14 +127,16 @@ Test(membership_series, voters_in_a_minority_grant_no_first_lease)
 Test(membership_series, cluster_with_more_running_nodes_stays)
 {
     static const struct {
-        int         left; /* of five nodes; the other cluster has three */
+        int         left;  /* of five nodes; the other cluster has three */
+        int         since; /* seconds */
         bool        drains, is_taken_over;
         const char *why;
     } rows[] = {
-        { 1, false, false, "a survivor has no majority" },
-        { 1, true, false, "the cluster has shrunk" },
-        { 3, true, true, "a tie: it has had more nodes" },
-        { 4, false, true, "it is larger" },
+        { 1, 90, false, false, "a survivor has no majority" },
+        { 1, 10, false, false, "it only suspects the others yet" },
+        { 1, 90, true, false, "the cluster has shrunk" },
+        { 3, 90, true, true, "a tie: it has had more nodes" },
+        { 4, 90, false, true, "it is larger" },
     };
 
     for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
@@ -157,7 +159,7 @@ Test(membership_series, cluster_with_more_running_nodes_stays)
             start(i);
             seeds(i, 5, 8);
         }
-        pass(90 * SEC);
+        pass(rows[k].since * SEC);
         world.node[6].rejoined = false;
         seeds(0, 5, 6);
         pass(60 * SEC);
