@@ -239,9 +239,10 @@ founder_delay(const struct consensus *c, bool uses_leases)
 /* True if no node can serve quorum keys in this series. Before voters end, they may pass their
  * votes on to absent nodes, in epochs that this node has missed. */
 static bool
-series_has_ended(const struct consensus *c)
+series_has_ended(const struct consensus *c, const struct consensus_report *report)
 {
-    return c->status.has_lost_votes && !ring_plan_absent_may_serve(c->entries, c->voter.members);
+    return c->status.has_lost_votes &&
+           (report->is_restored || !ring_plan_absent_may_serve(c->entries, c->voter.members));
 }
 
 /* Starts a series of epochs if the voters cannot go on. */
@@ -250,7 +251,7 @@ found_step(struct consensus *c, const struct consensus_report *report, usec_t no
 {
     struct consensus_status *s = &c->status;
     bool is_due = report->founds && s->ring.generation != 0 &&
-                  (report->uses_leases ? series_has_ended(c) : !s->has_majority);
+                  (report->uses_leases ? series_has_ended(c, report) : !s->has_majority);
     usec_t delay = is_due ? founder_delay(c, report->uses_leases) : -1, at;
 
     s->is_founding = delay >= 0;

@@ -18,9 +18,9 @@
  *   reported that they had no records left to compare.
  *
  * If most voters end, their votes are lost. A node of the majority then founds a new series of
- * epochs. With leases it waits until too few nodes are absent to serve a key. Without them it does
- * so as soon as most voters are dead. The guarantees hold within a series, and across series if its
- * nodes know of each other.
+ * epochs. With leases it waits until too few nodes are absent to serve a key, except after an
+ * outage. Without them it does so as soon as most voters are dead. The guarantees hold within a
+ * series, and across series if its nodes know of each other.
  *
  * Uses no clock, socket or random device. One owner thread. t/model/leases.c runs it under faults.
  */
@@ -75,6 +75,7 @@ struct vote_message consensus_news(const struct consensus *c);
 struct consensus_report {
     const struct ring_changes *request; /* to the agreed entries; NULL: none */
     const struct ring_entries *founds;  /* for a new series; NULL: it reaches no majority */
+    bool                       is_restored; /* its ring is the latest that most nodes have saved */
     bool                       uses_leases;
     bool                       withholds;  /* as a voter it grants none */
     uint64_t                   applied;    /* digest of the entries that all its threads use */

@@ -145,7 +145,7 @@ membership_votes_expire(struct membership *c, usec_t now)
 
 /* -- rings of other nodes ---------------------------------------------------------------------- */
 
-/* Counts the processes of a ring that still run. An isolated node suspects the others for long. */
+/* Counts the nodes of a ring that run. An isolated node suspects the others for long. */
 static unsigned
 running_count(const struct membership *c, const struct ring_entries *entries)
 {
@@ -156,8 +156,7 @@ running_count(const struct membership *c, const struct ring_entries *entries)
         struct swim_member m;
 
         count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 &&
-                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE &&
-                 m.info->nonce == op->run;
+                 swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_ALIVE;
     }
     return count;
 }
@@ -276,6 +275,7 @@ membership_votes_step(struct membership *c, usec_t now)
     struct consensus_report report = {
         .request = v->draft == 0 ? &v->request : NULL,
         .founds = is_entering && is_current ? c->ops : NULL,
+        .is_restored = c->restore.is_told && c->self.phase == PHASE_JOINING,
     };
 
     if (c->facts.in_use) {

@@ -75,30 +75,65 @@ Test(membership_series, lost_votes_start_no_series_while_absent_nodes_may_serve)
     }
 }
 
-Test(membership_series, restarted_majority_gets_leases_once_one_node_is_absent)
+Test(membership_series, restarted_voters_get_leases_once_only_one_node_is_absent)
 {
     struct membership_out out;
 
     set_all("replicas", "3");
     set_all("write_level", "quorum");
-    for (int i = 0; i < 5; i++) {
-        world.node[i].has_disk = true;
-    }
     cluster(5);
-    set(0, "join", "somewhere");
-    for (int i = 0; i < 5; i++) {
-        stop(i);
-    }
-    for (int i = 0; i < 3; i++) {
-        start_again(i);
-    }
-    pass(40 * SEC);
-    cr_assert(serving(0) && serving(1) && serving(2));
+    stop(3);
+    stop(4);
+    restart(1);
+    restart(2);
+    pass(30 * SEC);
     expect_no_second_lease(0, 1, false);
     cr_assert(zero(int, membership_remove_dead(world.node[1].control, id_of(4), world.now, &out)));
     obey(1, &out);
     pass(10 * SEC);
     cr_expect(has_lease(0) && has_lease(1) && has_lease(2));
+}
+
+/* They have compared their saved rings, so they have missed no epoch. */
+Test(membership_series, most_nodes_go_on_after_an_outage)
+{
+    set_all("replicas", "3");
+    set_all("write_level", "quorum");
+    for (int i = 0; i < NODES; i++) {
+        world.node[i].has_disk = true;
+    }
+    cluster(NODES);
+    set(0, "join", "somewhere");
+    for (int i = 0; i < NODES; i++) {
+        stop(i);
+    }
+    for (int i = 0; i < NODES - 2; i++) {
+        start_again(i);
+    }
+    pass(35 * SEC);
+    for (int i = 0; i < NODES - 2; i++) {
+        cr_expect(serving(i) && has_lease(i) && !world.node[i].rejoined, "node %d", i);
+    }
+}
+
+Test(membership_series, seeds_that_restart_empty_rejoin_the_node_with_the_data)
+{
+    set_all("replicas", "3");
+    set_all("write_level", "quorum");
+    cluster(3);
+    set(0, "join", "somewhere");
+    stop(0);
+    stop(1);
+    partition("aab");
+    pass(SEC);
+    for (int i = 0; i < 2; i++) {
+        start(i);
+        seeds(i, 0, 2);
+    }
+    pass(2 * SEC);
+    cr_assert(serving(0) && serving(1));
+    expect_heal(3);
+    cr_expect(not(world.node[2].rejoined));
 }
 
 /* Without leases, most nodes go on without most voters. */
