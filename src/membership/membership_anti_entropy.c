@@ -48,10 +48,13 @@ void
 membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                  const struct ring_entry *is, usec_t now)
 {
+    /* A node that knows of no primary serves with the lowest stamp. Voters would refuse that. */
+    bool is_unaware =
+        c->facts.in_use && !cluster_entry_is_serving(was) && is->stamp == was->stamp + 1;
     /* A node that serves without a visible resync comes from another cluster or an outage. */
     bool uncopied = cluster_entry_is_serving(is) && is->weight > 0 &&
                     (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
-                     was->state > RING_SYNCING);
+                     was->state > RING_SYNCING || is_unaware);
     bool failed = cluster_entry_is_serving(was) && !cluster_entry_is_serving(is) &&
                   was->weight > 0 &&
                   ((is->kind == RING_ENTRY_MEMBER && is->run != was->run) ||
