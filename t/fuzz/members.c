@@ -186,7 +186,7 @@ ring_take(struct script *s, const struct ring_changes *changes)
     r.digest = bits & 2 ? ring_entries_digest(entries) : r.digest;
     r.generation += bits & 8 ? number_take(s) : r.generation == 0;
     r.cluster += bits & 16 ? number_take(s) : 0;
-    r.peak += bits & 32 ? byte_take(s) : 0;
+    r.rank += bits & 32 ? byte_take(s) : 0;
     r.epoch += bits & 64 ? number_take(s) : 0;
     r.voter_count = voters != 0 ? 0 : r.voter_count;
     for (node_id id = SELF; id <= SELF + OTHERS && r.voter_count < VOTERS_MAX; id++) {
