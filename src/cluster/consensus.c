@@ -236,8 +236,8 @@ founder_delay(const struct consensus *c, bool uses_leases)
     return LOST_DELAY + rank * FOUND_DELAY;
 }
 
-/* True if no node can serve quorum keys in this series. Before voters end, they may pass their
- * votes on to absent nodes, in epochs that this node has missed. */
+/* True if this series seems unable to serve quorum keys. That is no proof: before voters end, they
+ * may pass their votes on to absent nodes, in epochs that this node has missed. */
 static bool
 series_has_ended(const struct consensus *c, const struct consensus_report *report)
 {

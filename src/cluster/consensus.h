@@ -75,9 +75,9 @@ struct vote_message consensus_news(const struct consensus *c);
 struct consensus_report {
     const struct ring_changes *request; /* to the agreed entries; NULL: none */
     const struct ring_entries *founds;  /* for a new series; NULL: it reaches no majority */
-    bool                       is_restored; /* its ring is the latest that most nodes have saved */
+    bool                       is_restored; /* it has offered its saved ring after an outage */
     bool                       uses_leases;
-    bool                       withholds;  /* as a voter it grants none */
+    bool                       withholds;  /* as a voter it grants no lease */
     uint64_t                   applied;    /* digest of the entries that all its threads use */
     bool                       is_settled; /* it has no records left to compare */
     bool                       is_waiting; /* some of its keys wait until it is agreed */

@@ -76,7 +76,7 @@ struct consensus {
     usec_t                  requests_until;
     bool                    checks_voters; /* the members have changed since it did */
     uint32_t                rank_min;      /* of the next ring; see consensus_outrank() */
-    bool                    withholds;     /* consensus_report */
+    bool                    withholds;     /* leases; from the last consensus_report */
     struct ballot           ballot;
     /* As a founder. */
     usec_t                  ringless_at; /* since when there are no voters; 0: there are */

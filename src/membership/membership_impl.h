@@ -255,7 +255,7 @@ void membership_barrier_begin(struct membership *c, node_id cause, bool takes_ov
 void membership_barrier_lead(struct membership *c, bool takes_over, usec_t now);
 /* Handles a barrier request. */
 void membership_barrier_asked(struct membership *c, const struct gossip_message *m,
-                            const struct cluster_addr *from);
+                              const struct cluster_addr *from);
 /* Another node has applied the ring with this digest. */
 void membership_barrier_heard(struct membership *c, node_id from, uint64_t digest);
 /* Answers the pending barrier request once this node has applied the ring. */

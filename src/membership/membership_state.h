@@ -189,7 +189,7 @@ struct membership_exchange {
 /* See membership_quorum.c. */
 struct membership_quorum {
     bool                   tracks;     /* the groups of keys: a member has had some at quorum */
-    bool                   has_begun;  /* most nodes are known to use this series for leases */
+    bool                   has_begun;  /* it has reached most nodes, or had a lease */
     struct membership_list refusals;   /* struct refusal */
     usec_t                 members_next;
     usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
