@@ -227,6 +227,7 @@ libcluster_a_SOURCES = \
 	src/cluster/consensus_ballot.c \
 	src/cluster/consensus_impl.h \
 	src/cluster/consensus_lease.c \
+	src/cluster/consensus_save.c \
 	src/cluster/ketama.c \
 	src/cluster/ketama.h \
 	src/cluster/lease.c \
@@ -271,6 +272,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
 	src/membership/membership_dead.c \
+	src/membership/membership_disk.c \
 	src/membership/membership_entries.c \
 	src/membership/membership_facts.c \
 	src/membership/membership_impl.h \
@@ -714,6 +716,8 @@ magpied_SOURCES = \
 	src/daemon/persist/snapshot_scan.h \
 	src/daemon/persist/snapshot_thread.c \
 	src/daemon/persist/snapshot_thread.h \
+	src/daemon/persist/vote_file.c \
+	src/daemon/persist/vote_file.h \
 	src/daemon/persist/wal_errors.c \
 	src/daemon/persist/wal_thread.c \
 	src/daemon/persist/wal_thread.h \
@@ -1077,6 +1081,7 @@ UNIT_TESTS = \
 	t/unit/daemon/peer/link_io \
 	t/unit/daemon/peer/peer_dial \
 	t/unit/daemon/persist/recovery_apply \
+	t/unit/daemon/persist/vote_file \
 	t/unit/daemon/persist/wal_thread \
 	t/unit/daemon/persist/wal_writer \
 	t/unit/disk/datadir \
@@ -1094,6 +1099,7 @@ UNIT_TESTS = \
 	t/unit/membership/gossip_crypto \
 	t/unit/membership/membership \
 	t/unit/membership/membership_dead \
+	t/unit/membership/membership_disk \
 	t/unit/membership/membership_facts \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
@@ -1350,6 +1356,13 @@ t_unit_daemon_persist_recovery_apply_SOURCES = \
 	src/daemon/persist/snapshot_scan.c \
 	src/daemon/persist/snapshot_scan.h \
 	t/unit/daemon/persist/recovery_apply.c
+t_unit_daemon_persist_vote_file_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
+t_unit_daemon_persist_vote_file_SOURCES = \
+	src/daemon/os/thread.c \
+	src/daemon/os/thread.h \
+	src/daemon/persist/vote_file.c \
+	src/daemon/persist/vote_file.h \
+	t/unit/daemon/persist/vote_file.c
 t_unit_daemon_persist_wal_thread_LDADD = libtest.a libdisk.a $(NODE_LIBS) $(CRITERION_LIBS)
 t_unit_daemon_persist_wal_thread_SOURCES = \
 	src/daemon/os/thread.c \
@@ -1382,6 +1395,7 @@ t_unit_disk_wal_LDADD = $(DISK_UNIT)
 t_unit_membership_gossip_crypto_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_dead_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_disk_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_facts_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)

@@ -86,10 +86,9 @@ voters_count(struct consensus *c)
     c->checks_voters = true;
 }
 
-/* Takes ownership of the entries. changes: NULL if they are not known. */
-static void
-ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries,
-           const struct ring_changes *changes, usec_t now)
+void
+consensus_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries,
+                const struct ring_changes *changes, usec_t now)
 {
     struct consensus_status *s = &c->status;
 
@@ -100,6 +99,9 @@ ring_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries
     }
     if (r.cluster != s->ring.cluster) {
         c->rank_min = 0;
+    }
+    if (!ring_plan_is_same_series(&r, &s->ring)) {
+        consensus_save_on_change(c, now);
     }
     ring_entries_free(c->entries);
     s->entries = c->entries = entries;
@@ -121,7 +123,7 @@ consensus_follow(struct consensus *c, const struct vote_ring *r, const struct ri
         ring_entries_free(entries);
         return false;
     }
-    ring_adopt(c, *r, entries, changes, now);
+    consensus_adopt(c, *r, entries, changes, now);
     return true;
 }
 
@@ -134,7 +136,7 @@ consensus_learn(struct consensus *c, const struct vote_ring *r, const struct rin
     if (ring_plan_is_plausible(r, &c->status.ring) && ring_plan_order(r, &c->status.ring) > 0 &&
         ring_entries_digest(entries) == r->digest &&
         (copy = ring_entries_copy(entries, NULL)) != NULL) {
-        ring_adopt(c, *r, copy, NULL, now);
+        consensus_adopt(c, *r, copy, NULL, now);
     }
 }
 
@@ -203,8 +205,8 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
                     (hash_bytes(&c->config.self, sizeof c->config.self) & 0xfffff);
     first.cluster = first.generation++ == 0 ? first.founded : first.cluster;
     first.voter_count = 1;
-    first.voter[0] = c->config.self;
-    ring_adopt(c, ring_plan_next(&first, c->voter.members, copy), copy, NULL, now);
+    first.voter[0] = (struct vote_voter){ c->config.self.id, c->status.voter_run };
+    consensus_adopt(c, ring_plan_next(&first, c->voter.members, copy), copy, NULL, now);
     consensus_announce(c);
     return true;
 }
@@ -325,7 +327,7 @@ consensus_receive(struct consensus *c, struct vote_voter from, const struct vote
     if (order < 0) {
         consensus_send(c, from.id, consensus_news(c));
     }
-    voter = ring_plan_voter(&c->status.ring, from.id, from.run);
+    voter = ring_plan_voter(&c->status.ring, from.id);
     if (m->kind == VOTE_REQUEST) {
         on_request(c, m, now);
     } else if (m->kind == VOTE_ASK || m->kind == VOTE_GRANT || m->kind == VOTE_REMIND) {
@@ -342,6 +344,7 @@ consensus_step(struct consensus *c, const struct consensus_report *report, usec_
     usec_t at;
 
     c->withholds = report->withholds;
+    consensus_save_step(c, report, now);
     do {
         while (c->own_count > 0) {
             struct own_message own = c->own[--c->own_count];
@@ -365,6 +368,7 @@ consensus_step(struct consensus *c, const struct consensus_report *report, usec_
         }
         at = c->own_count > 0 ? at : consensus_earlier(at, consensus_ballot_step(c, now));
     } while (c->own_count > 0);
+    at = consensus_earlier(at, consensus_save_timeout(c));
     assert(at > now);
     return at;
 }
@@ -387,6 +391,7 @@ consensus_new(const struct consensus_config *config, usec_t now)
     c->config = *config;
     c->status.entries = c->entries;
     c->status.has_lost_votes = true;
+    c->status.voter_run = config->self.run;
     c->holder.ask_at = now - LEASE_RENEW;
     lease_init(&c->holder.lease, config->self.run);
     return c;

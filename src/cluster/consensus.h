@@ -17,10 +17,11 @@
  * - The node is verified: it has served in every epoch since the nodes that serve or join last
  *   reported that they had no records left to compare.
  *
- * If most voters end, their votes are lost. A node of the majority then founds a new series of
- * epochs. With leases it waits until too few nodes are absent to serve a key, except after an
- * outage. Without them it does so as soon as most voters are dead. The guarantees hold within a
- * series, and across series if its nodes know of each other.
+ * While leases are in use, a node with a disk saves each vote before it sends it, and goes on with
+ * its votes after a restart. If most voters end without that, a node of the majority founds a new
+ * series of epochs. With leases it waits until too few nodes are absent to serve a key, except
+ * after an outage. Without them it does so as soon as most voters are dead. The guarantees hold
+ * within a series, and across series if its nodes know of each other.
  *
  * Uses no clock, socket or random device. One owner thread. t/model/leases.c runs it under faults.
  */
@@ -71,12 +72,27 @@ void consensus_receive(struct consensus *c, struct vote_voter from, const struct
 /* Returns a VOTE_NEWS, with which a node of the epoch before can follow. It borrows from c. */
 struct vote_message consensus_news(const struct consensus *c);
 
+/* Returns the votes to save for consensus_status.save, with the status's entries and voter_run.
+ * They borrow from c. Without a ring, they only replace the saved ones. */
+struct vote_message consensus_votes(const struct consensus *c);
+/* Takes the name of saved votes. Call consensus_resume() or consensus_give_up_votes() before any
+ * function that gives this node a ring. */
+void consensus_claim(struct consensus *c, uint64_t voter_run);
+/* Goes on with the saved votes and their ring. Takes ownership of the entries. */
+void consensus_resume(struct consensus *c, const struct vote_message *votes,
+                      struct ring_entries *entries, usec_t now);
+/* Takes a new voter_run, as after a restart without a disk. */
+void consensus_give_up_votes(struct consensus *c, usec_t now);
+
 /* The state of the node, for consensus_step(). */
 struct consensus_report {
     const struct ring_changes *request; /* to the agreed entries; NULL: none */
     const struct ring_entries *founds;  /* for a new series; NULL: it reaches no majority */
     bool                       is_restored; /* it has offered its saved ring after an outage */
     bool                       uses_leases;
+    bool                       saves;      /* its votes */
+    uint64_t                   saved;      /* the last consensus_status.save that is on the disk */
+    bool                       is_late;    /* the process has been paused */
     bool                       withholds;  /* as a voter it grants no lease */
     uint64_t                   applied;    /* digest of the entries that all its threads use */
     bool                       is_settled; /* it has no records left to compare */
@@ -88,6 +104,8 @@ usec_t consensus_step(struct consensus *c, const struct consensus_report *report
 struct consensus_status {
     struct vote_ring           ring;
     const struct ring_entries *entries;      /* of that ring */
+    uint64_t                   voter_run;    /* under which this node votes */
+    uint64_t                   save;         /* rises when consensus_votes() has to be saved */
     bool                       has_majority; /* enough voters are alive */
     bool                       has_lost_votes;
     bool                       is_founding;  /* this node or another is about to found a series */

@@ -16,10 +16,7 @@ consensus_rank(const struct consensus *c)
     int rank = 0;
 
     for (int i = consensus_self_index(c); i-- > 0;) {
-        const struct vote_voter *v = &c->status.ring.voter[i];
-        const struct plan_member *m = ring_plan_find(c->voter.members, v->id);
-
-        rank += m && m->state == PLAN_LIVE && m->run == v->run;
+        rank += ring_plan_voter_is_live(&c->status.ring, (unsigned)i, c->voter.members);
     }
     return rank;
 }
@@ -47,6 +44,7 @@ ballot_begin(struct consensus *c, usec_t now)
     struct ballot *b = &c->ballot;
     uint64_t highest = b->number > b->rival ? b->number : b->rival;
 
+    highest = highest > c->voter.promised ? highest : c->voter.promised; /* before a restart */
     b->state = BALLOT_PREPARING;
     b->number = (highest / 8 + 1) * 8 + (uint64_t)consensus_self_index(c);
     b->promises = b->accepts = b->tries = 0;
@@ -71,12 +69,18 @@ ballot_yield(struct consensus *c, uint64_t number, usec_t now)
 static bool
 rival_is_live(const struct consensus *c)
 {
-    const struct vote_ring *r = &c->status.ring;
-    unsigned index = (unsigned)(c->ballot.rival % 8);
-    const struct plan_member *m =
-        index < r->voter_count ? ring_plan_find(c->voter.members, r->voter[index].id) : NULL;
+    return ring_plan_voter_is_live(&c->status.ring, (unsigned)(c->ballot.rival % 8),
+                                   c->voter.members);
+}
 
-    return m && m->state == PLAN_LIVE && m->run == r->voter[index].run;
+/* Answers the proposers as soon as the votes are saved. */
+static void
+answers_send(struct consensus *c)
+{
+    for (unsigned *owed = &c->ballot.owed; *owed != 0 && !consensus_save_holds(c);) {
+        consensus_send(c, c->status.ring.voter[__builtin_ctz(*owed)].id, voter_answer(&c->voter));
+        *owed &= *owed - 1;
+    }
 }
 
 /* True if the next ring would differ, or a decision may be open. */
@@ -108,6 +112,7 @@ consensus_ballot_step(struct consensus *c, usec_t now)
     if (consensus_self_index(c) < 0 || c->status.ring.epoch + 1 >= VOTE_NUMBER_MAX) {
         return INT64_MAX;
     }
+    answers_send(c);
     if (b->state != BALLOT_NONE) {
         if (now >= b->send_at) {
             ballot_send(c, now);
@@ -165,7 +170,9 @@ on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t 
         b->value = m->value;
         b->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
     }
-    if (!ring_plan_is_majority(&c->status.ring, b->promises)) {
+    /* Its own saved promise keeps it from using the number for another value after a restart. */
+    if (!ring_plan_is_majority(&c->status.ring, b->promises) ||
+        (b->promises >> consensus_self_index(c) & 1) == 0) {
         return;
     }
     if (b->accepted != 0 || ballot_plan(c)) {
@@ -221,6 +228,10 @@ consensus_ballot_receive(struct consensus *c, int voter, const struct vote_messa
     } else if (m->kind == VOTE_ACCEPTED) {
         on_accepted(c, voter, m, now);
     } else {
-        consensus_send(c, c->status.ring.voter[voter].id, voter_answer(&c->voter, m));
+        if (voter_vote(&c->voter, m)) {
+            consensus_save_on_change(c, now);
+        }
+        c->ballot.owed |= 1u << voter;
+        answers_send(c);
     }
 }

@@ -25,6 +25,20 @@ struct ballot {
     uint64_t            rival;   /* the highest ballot of another voter */
     usec_t              yield_until;
     unsigned            yields;
+    unsigned            owed;    /* as an acceptor: a bit for each voter that awaits an answer */
+};
+
+enum save_state {
+    SAVE_OFF,    /* the disk has no votes under this node's name */
+    SAVE_ON,
+    SAVE_ENDING, /* they are being overwritten */
+};
+
+struct save {
+    enum save_state state;
+    uint64_t        done;    /* consensus_report.saved */
+    usec_t          open_at; /* since when it waits for the disk */
+    usec_t          paused_until;
 };
 
 /* This node as the holder of a lease. */
@@ -78,6 +92,7 @@ struct consensus {
     uint32_t                rank_min;      /* of the next ring; see consensus_outrank() */
     bool                    withholds;     /* leases; from the last consensus_report */
     struct ballot           ballot;
+    struct save             save;
     /* As a founder. */
     usec_t                  ringless_at; /* since when there are no voters; 0: there are */
     usec_t                  behind_until; /* it founds no ring until then */
@@ -91,6 +106,9 @@ struct consensus {
 
 void consensus_send(struct consensus *c, node_id to, struct vote_message m);
 void consensus_send_to_voters(struct consensus *c, struct vote_message m);
+/* Takes ownership of the entries. changes: NULL if they are not known. */
+void consensus_adopt(struct consensus *c, struct vote_ring r, struct ring_entries *entries,
+                     const struct ring_changes *changes, usec_t now);
 /* Adopts a ring if the changes lead to its entries. NULL is allowed for none. */
 bool consensus_follow(struct consensus *c, const struct vote_ring *r,
                       const struct ring_changes *changes, usec_t now);
@@ -119,6 +137,16 @@ void consensus_lease_receive(struct consensus *c, struct vote_voter from,
 /* Returns the time of the next step. */
 usec_t consensus_lease_step(struct consensus *c, const struct consensus_report *report, usec_t now);
 
+/* -- consensus_save.c -------------------------------------------------------------------------- */
+
+/* Call when the votes or the series have changed. */
+void consensus_save_on_change(struct consensus *c, usec_t now);
+/* True while this node's votes must not be sent. */
+bool consensus_save_holds(const struct consensus *c);
+void consensus_save_step(struct consensus *c, const struct consensus_report *report, usec_t now);
+/* Returns when it stops waiting for the disk, or INT64_MAX. */
+usec_t consensus_save_timeout(const struct consensus *c);
+
 /* -- helpers ----------------------------------------------------------------------------------- */
 
 static inline usec_t
@@ -133,11 +161,14 @@ consensus_retry_time(unsigned tries)
     return tries < 6 ? CONSENSUS_RETRY_MIN << tries : LEASE_RENEW;
 }
 
-/* Returns this node's index among the voters, or -1. */
+/* Returns this node's index among the voters, or -1. Only with an index does it send votes or
+ * grants, so their receivers need not know the run of its votes. */
 static inline int
 consensus_self_index(const struct consensus *c)
 {
-    return ring_plan_voter(&c->status.ring, c->config.self.id, c->config.self.run);
+    int i = ring_plan_voter(&c->status.ring, c->config.self.id);
+
+    return i >= 0 && c->status.ring.voter[i].run == c->status.voter_run ? i : -1;
 }
 
 static inline bool

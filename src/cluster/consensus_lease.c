@@ -108,7 +108,7 @@ ask_stranger(struct consensus *c)
     for (size_t i = 0; i < all.count; i++) {
         const struct plan_member *m = &all.at[++c->holder.stranger % all.count];
 
-        if (consensus_is_other(c, m) && ring_plan_voter(&c->status.ring, m->id, m->run) < 0) {
+        if (consensus_is_other(c, m) && !ring_plan_is_voter(&c->status.ring, m)) {
             consensus_send(c, m->id, c->holder.asked);
             return;
         }
@@ -311,7 +311,7 @@ consensus_lease_receive(struct consensus *c, struct vote_voter from, const struc
                         usec_t now)
 {
     bool is_current = ring_plan_order(&m->ring, &c->status.ring) == 0;
-    int voter = is_current ? ring_plan_voter(&c->status.ring, from.id, from.run) : -1;
+    int voter = is_current ? ring_plan_voter(&c->status.ring, from.id) : -1;
 
     if (m->kind == VOTE_ASK) {
         on_ask(c, from, m, is_current, now);

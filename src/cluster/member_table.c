@@ -37,6 +37,7 @@ member_table_share_update(const struct member_table *r, const struct member_info
     memcpy(whole.name, old->name, sizeof whole.name); /* for every run: the id is its hash */
     if (old->nonce == info->nonce) {
         memcpy(whole.release, old->release, sizeof whole.release);
+        whole.voter_run = old->voter_run;
     }
     return member_table_share(r, &whole);
 }

@@ -43,14 +43,36 @@ ring_plan_order(const struct vote_ring *a, const struct vote_ring *b)
 /* -- votes ------------------------------------------------------------------------------------- */
 
 int
-ring_plan_voter(const struct vote_ring *r, node_id id, uint64_t run)
+ring_plan_voter(const struct vote_ring *r, node_id id)
 {
     for (int i = 0; i < r->voter_count; i++) {
-        if (r->voter[i].id == id && r->voter[i].run == run) {
+        if (r->voter[i].id == id) {
             return i;
         }
     }
     return -1;
+}
+
+static uint64_t
+voter_run_of(const struct plan_member *m)
+{
+    return m->voter_run != 0 ? m->voter_run : m->run;
+}
+
+bool
+ring_plan_is_voter(const struct vote_ring *r, const struct plan_member *m)
+{
+    int i = ring_plan_voter(r, m->id);
+
+    return i >= 0 && r->voter[i].run == voter_run_of(m);
+}
+
+bool
+ring_plan_voter_is_live(const struct vote_ring *r, unsigned i, struct plan_members all)
+{
+    const struct plan_member *m = i < r->voter_count ? ring_plan_find(all, r->voter[i].id) : NULL;
+
+    return m && m->state == PLAN_LIVE && voter_run_of(m) == r->voter[i].run;
 }
 
 bool
@@ -74,11 +96,18 @@ ring_plan_has_majority(const struct vote_ring *r, struct plan_members all)
     unsigned live = 0;
 
     for (unsigned i = 0; i < r->voter_count; i++) {
-        const struct plan_member *m = ring_plan_find(all, r->voter[i].id);
-
-        live |= (unsigned)(m && m->state == PLAN_LIVE && m->run == r->voter[i].run) << i;
+        live |= (unsigned)ring_plan_voter_is_live(r, i, all) << i;
     }
     return ring_plan_is_majority(r, live);
+}
+
+static bool
+member_has_lost_votes(const struct plan_member *m, uint64_t voter_run)
+{
+    if (m->state == PLAN_ENDED && (m->voter_run == 0 || m->is_given_up)) {
+        return true;
+    }
+    return m->state == PLAN_LIVE ? voter_run_of(m) != voter_run : voter_run_of(m) > voter_run;
 }
 
 bool
@@ -88,10 +117,8 @@ ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all)
 
     for (unsigned i = 0; i < r->voter_count; i++) {
         const struct plan_member *m = ring_plan_find(all, r->voter[i].id);
-        bool has_ended = m && (m->state == PLAN_ENDED || m->run > r->voter[i].run ||
-                               (m->state == PLAN_LIVE && m->run != r->voter[i].run));
 
-        left |= (unsigned)!has_ended << i;
+        left |= (unsigned)(!m || !member_has_lost_votes(m, r->voter[i].run)) << i;
     }
     return !ring_plan_is_majority(r, left);
 }
@@ -161,7 +188,7 @@ voter_score(const struct vote_ring *r, const struct choice *chosen, const struct
         }
         other_zones -= chosen->at[i]->zone == m->zone;
     }
-    return health * 16 + other_zones * 2 + (ring_plan_voter(r, m->id, m->run) >= 0);
+    return health * 16 + other_zones * 2 + ring_plan_is_voter(r, m);
 }
 
 /* Adds the best member, keeping the order of ids. Returns false if there is none. */
@@ -218,7 +245,7 @@ ring_plan_next(const struct vote_ring *r, struct plan_members all,
     memset(next.voter, 0, sizeof next.voter);
     next.voter_count = (uint8_t)chosen.count;
     for (unsigned i = 0; i < chosen.count; i++) {
-        next.voter[i] = (struct vote_voter){ .id = chosen.at[i]->id, .run = chosen.at[i]->run };
+        next.voter[i] = (struct vote_voter){ chosen.at[i]->id, voter_run_of(chosen.at[i]) };
     }
     if (!ring_plan_has_majority(&next, all)) { /* they could not decide the epoch after it */
         next.voter_count = r->voter_count;

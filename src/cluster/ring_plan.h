@@ -16,9 +16,11 @@ enum plan_state {
 struct plan_member {
     node_id         id;
     uint64_t        run;
+    uint64_t        voter_run; /* under which it saves its votes; 0: they end with its run */
     uint64_t        zone; /* a hash */
     enum plan_state state;
     bool            is_placed; /* has a place in the ring, and is not being replaced */
+    bool            is_given_up; /* has left or is forgotten, and has lost its place */
     bool            is_stopping;
     bool            serves;
 };
@@ -48,14 +50,19 @@ void ring_plan_request(struct ring_changes *next, const struct ring_entries *ent
 /* Returns the number of nodes in the current ring. Only a majority lets it grow. */
 uint32_t ring_plan_size(const struct ring_entries *entries);
 
-/* Returns the index of a process among the voters, or -1. */
-int ring_plan_voter(const struct vote_ring *r, node_id id, uint64_t run);
+/* Returns the index of a node among the voters, or -1. Its votes may be those of another run. */
+int ring_plan_voter(const struct vote_ring *r, node_id id);
+/* True if the member has the votes of one of the voters. */
+bool ring_plan_is_voter(const struct vote_ring *r, const struct plan_member *m);
+/* True if the member with the votes of the i-th voter is alive. */
+bool ring_plan_voter_is_live(const struct vote_ring *r, unsigned i, struct plan_members all);
 bool ring_plan_has_same_voters(const struct vote_ring *a, const struct vote_ring *b);
 /* True if the voters, a bit for each index, are more than half, or half with the first. */
 bool ring_plan_is_majority(const struct vote_ring *r, unsigned voters);
 /* True if the voters that are alive can decide the next epoch. */
 bool ring_plan_has_majority(const struct vote_ring *r, struct plan_members all);
-/* True if so many voters have ended that there can be no next epoch. */
+/* True if so many voters have lost their votes that there can be no next epoch. Saved votes are
+ * lost only when their node returns without them, or is given up. */
 bool ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all);
 /* True if enough nodes of the ring are absent to be the quorum of a key. */
 bool ring_plan_absent_may_serve(const struct ring_entries *entries, struct plan_members all);

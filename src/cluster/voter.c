@@ -137,19 +137,48 @@ voter_member_state(const struct voter *v, size_t i, uint64_t digest)
 
 /* -- Paxos ------------------------------------------------------------------------------------- */
 
-struct vote_message
-voter_answer(struct voter *v, const struct vote_message *m)
+static void
+value_take(struct voter *v, uint64_t ballot, const struct vote_message *m)
 {
-    v->promised = m->number > v->promised ? m->number : v->promised;
-    if (m->kind == VOTE_ACCEPT && m->number == v->promised) {
-        v->accepted = m->number;
-        v->value = m->value;
-        v->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
-        return (struct vote_message){ .kind = VOTE_ACCEPTED, .number = m->number };
+    v->accepted = ballot;
+    v->value = m->value;
+    v->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
+}
+
+bool
+voter_vote(struct voter *v, const struct vote_message *m)
+{
+    bool promises = m->number > v->promised;
+    bool accepts = m->kind == VOTE_ACCEPT && m->number >= v->promised && m->number > v->accepted;
+
+    v->promised = promises ? m->number : v->promised;
+    if (accepts) {
+        value_take(v, m->number, m);
     }
+    return promises || accepts;
+}
+
+struct vote_message
+voter_promise(const struct voter *v)
+{
     return (struct vote_message){ .kind = VOTE_PROMISE,
                                   .number = v->promised,
                                   .accepted = v->accepted,
                                   .value = v->value,
                                   .changes = &v->changes };
+}
+
+struct vote_message
+voter_answer(const struct voter *v)
+{
+    struct vote_message accepted = { .kind = VOTE_ACCEPTED, .number = v->accepted };
+
+    return v->accepted == v->promised ? accepted : voter_promise(v);
+}
+
+void
+voter_resume(struct voter *v, const struct vote_message *promise)
+{
+    v->promised = promise->number;
+    value_take(v, promise->accepted, promise);
 }

@@ -5,8 +5,8 @@
  * ring. Every majority that grants a lease shares a voter with every majority that decides a ring.
  * So a lease on an earlier ring ends soon after the decision, unless its holder has moved on.
  *
- * Every node keeps this state, since any may become a voter. Votes are not saved: a restarted
- * process is another voter.
+ * Every node keeps this state, since any may become a voter. Leases are never saved: a restarted
+ * voter assumes that it has just granted all of them.
  */
 #pragma once
 #include "base/err.h"
@@ -74,6 +74,10 @@ enum voter_member {
 /* Tells whether the i-th member may have records that a primary lacks. */
 enum voter_member voter_member_state(const struct voter *v, size_t i, uint64_t digest);
 
-/* Answers a VOTE_PREPARE or VOTE_ACCEPT of this epoch. A lower ballot gets the promise for the
- * highest one. The answer borrows from v. */
-struct vote_message voter_answer(struct voter *v, const struct vote_message *m);
+/* Handles a VOTE_PREPARE or VOTE_ACCEPT of this epoch. Returns true if the votes have changed. */
+bool voter_vote(struct voter *v, const struct vote_message *m);
+/* Returns the answer to the highest ballot; lower ones get it too. It borrows from v. */
+struct vote_message voter_answer(const struct voter *v);
+/* Return all votes as a VOTE_PROMISE that borrows from v, and restore them from one. */
+struct vote_message voter_promise(const struct voter *v);
+void voter_resume(struct voter *v, const struct vote_message *promise);

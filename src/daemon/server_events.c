@@ -278,6 +278,7 @@ server_events_loaded(struct server *srv)
         } else {
             ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
         }
+        cluster_io_use_votes(srv->gossip, persist_votes(srv->persist));
     }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;

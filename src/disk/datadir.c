@@ -62,7 +62,7 @@ struct census {
     uint64_t below;         /* input: a segment number */
     uint64_t before;        /* the highest segment number under `below` */
     uint64_t bytes, aside;
-    bool has_owner;
+    bool has_owner, has_ring;
     bool current, behind; /* these files exist */
     char foreign[DATADIR_NAME_MAX]; /* name of a foreign file, or "" */
 };
@@ -87,8 +87,10 @@ census_count(void *arg, const char *name, uint64_t bytes)
         c->current = true;
     } else if (strcmp(name, "behind") == 0) {
         c->behind = true;
+    } else if (strncmp(name, DATADIR_RING, strlen(DATADIR_RING)) == 0) {
+        c->has_ring = true;
     } else if (log == 0 && snapshot == 0 && !name_is_temporary(name) &&
-               strncmp(name, "facts", strlen("facts")) != 0 && name[0] != '.') {
+               strncmp(name, DATADIR_VOTES, strlen(DATADIR_VOTES)) != 0 && name[0] != '.') {
         snprintf(c->foreign, sizeof c->foreign, "%s", name);
     }
 }
@@ -321,7 +323,9 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
         /* Leftover files are harmless. */
         (void)datadir_clean(ret, 0, NULL);
     }
-    return e == ERR_OK && node == 0 ? datadir_write_ring(ret, (struct slice){ 0 }, d) : e;
+    return e == ERR_OK && c.has_ring && node == 0
+               ? datadir_write_state(ret, DATADIR_RING, (struct slice){ 0 }, d)
+               : e;
 }
 
 struct cleanup {
@@ -434,30 +438,30 @@ datadir_sync(struct datadir *dir, struct err_detail *d)
                       : ERR_OK;
 }
 
-/* -- ring file --------------------------------------------------------------------------------- */
+/* -- cluster state ----------------------------------------------------------------------------- */
 
 err_t
-datadir_write_ring(struct datadir *dir, struct slice facts, struct err_detail *d)
+datadir_write_state(struct datadir *dir, const char *name, struct slice bytes, struct err_detail *d)
 {
     struct vfs *v = dir->vfs;
 
-    if (facts.len > 0) {
-        return file_replace(v, "facts", facts, d);
+    if (bytes.len > 0) {
+        return file_replace(v, name, bytes, d);
     }
-    int error = v->ops->remove(v, "facts");
-    error = error == ENOENT ? 0 : error != 0 ? error : v->ops->sync_names(v);
-    return error != 0 ? err_set(d, ERR_IO, "cannot remove %.150s/facts: %s", v->path,
+    int error = v->ops->remove(v, name);
+    error = error != 0 && error != ENOENT ? error : v->ops->sync_names(v);
+    return error != 0 ? err_set(d, ERR_IO, "cannot remove %.150s/%s: %s", v->path, name,
                                 strerror(error))
                       : ERR_OK;
 }
 
 err_t
-datadir_read_ring(struct datadir *dir, struct buf *out, struct err_detail *d)
+datadir_read_state(struct datadir *dir, const char *name, struct buf *out, struct err_detail *d)
 {
     struct vfs *v = dir->vfs;
     struct vfs_file *f = NULL;
     size_t got = 0;
-    int error = v->ops->open(v, "facts", VFS_READ, &f);
+    int error = v->ops->open(v, name, VFS_READ, &f);
 
     if (error == ENOENT) {
         return ERR_OK;
@@ -471,7 +475,7 @@ datadir_read_ring(struct datadir *dir, struct buf *out, struct err_detail *d)
         out->len += error == 0 ? got : 0;
     } while (error == 0 && got == RING_FILE_STEP && out->len < RING_FILE_MAX);
     v->ops->close(f);
-    return error != 0 ? err_set(d, ERR_IO, "cannot read %.150s/facts: %s", v->path,
+    return error != 0 ? err_set(d, ERR_IO, "cannot read %.150s/%s: %s", v->path, name,
                                 strerror(error))
                       : ERR_OK;
 }

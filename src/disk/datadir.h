@@ -6,6 +6,7 @@
  *     snapshot.000000000015    everything from before segment 15
  *     current, or behind       empty; "behind" while the log lacks changes, so data may be stale
  *     facts                    a cluster member's ring entries: daemon/persist/ring_file.h
+ *     votes                    its votes, with keys at level quorum: daemon/persist/vote_file.h
  *     *.new                    incomplete; removed at the next start
  *     aside-*                  folders of unusable files: quarantine.h
  *
@@ -72,10 +73,15 @@ MUST_CHECK err_t datadir_set_behind(struct datadir *dir, bool behind, struct err
 /* If the disk is full, removes all snapshots and the segments before this one, to make room for
  * the next snapshot. The directory must be marked as behind. Any thread. */
 void datadir_make_room(struct datadir *dir, uint64_t segment);
-/* Replaces the ring file "facts"; an empty slice removes it. */
-MUST_CHECK err_t datadir_write_ring(struct datadir *dir, struct slice facts, struct err_detail *d);
-/* Appends the ring file's content, if the file exists. */
-MUST_CHECK err_t datadir_read_ring(struct datadir *dir, struct buf *out, struct err_detail *d);
+/* The files with a cluster member's state. One thread for each. */
+#define DATADIR_RING  "facts"
+#define DATADIR_VOTES "votes"
+/* Replaces and syncs such a file; an empty slice removes it. */
+MUST_CHECK err_t datadir_write_state(struct datadir *dir, const char *name, struct slice bytes,
+                                     struct err_detail *d);
+/* Reads such a file into an empty buffer, if it exists. */
+MUST_CHECK err_t datadir_read_state(struct datadir *dir, const char *name, struct buf *out,
+                                    struct err_detail *d);
 /* Quarantines all segments and snapshots (quarantine_take()) and clears the "behind" mark; an
  * interrupted call leaves it set. After ERR_FORMAT, call datadir_open() again. */
 MUST_CHECK err_t datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,

@@ -178,7 +178,7 @@ count_members(struct membership *c)
 static void
 membership_begin(struct membership *c)
 {
-    c->bytes.len = 0;
+    c->bytes.len = c->disk.bytes.len = 0;
     c->send.count = c->sync.count = c->tcp.count = c->note.count = 0;
     c->wake_at = INT64_MAX;
     c->is_routine = false;
@@ -232,6 +232,7 @@ steps_run(struct membership *c, usec_t now)
         }
         c->is_routine = false;
     }
+    membership_disk_step(c, now);
     membership_quorum_step(c, now);
     if (c->tell_ready) {
         c->tell_ready = false;
@@ -263,6 +264,8 @@ output_fill(struct membership *c, struct membership_out *out)
         .note_count = c->note.count,
         .view = c->view_given ? NULL : c->view,
         .keys = c->keys_new ? gossip_crypto_keyring(c->crypto) : NULL,
+        .votes = slice_of(c->disk.bytes.ptr, c->disk.bytes.len),
+        .votes_number = c->disk.given,
         .wake_at = c->wake_at < c->swim_wake ? c->wake_at : c->swim_wake,
     };
     c->view_given = true;
@@ -323,6 +326,7 @@ membership_datagram(struct membership *c, const struct cluster_addr *from, struc
         membership_votes_step(c, now);
         if (c->digest == digest) {
             membership_wake_by(c, c->due);
+            membership_disk_step(c, now);
             membership_quorum_step(c, now);
             output_fill(c, out);
             return;
@@ -363,6 +367,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
 
     membership_begin(c);
     c->quorum.seen = work->seen;
+    c->disk.saved = work->votes_saved;
     if (work->adopted >= c->view->number) {
         c->applied_digest = c->view_ring_digest;
     }

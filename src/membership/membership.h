@@ -46,6 +46,7 @@ enum membership_event_kind {
     MEMBERSHIP_EPOCH,             /* the view has a new agreed ring */
     MEMBERSHIP_FACTS,             /* it began (on) or ceased (!on) to gossip single ring entries */
     MEMBERSHIP_STALLED,           /* its requests get no decision, so it uses facts */
+    MEMBERSHIP_SLOW_DISK,         /* its votes were not saved in time, so it has given them up */
     MEMBERSHIP_MERGED,            /* the ring of another cluster has replaced this node's */
     MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
@@ -95,6 +96,8 @@ struct membership_out {
     size_t                            note_count;
     struct view                      *view; /* a new view, owned by the driver, or NULL */
     const struct keyring             *keys; /* a new key ring to save, or NULL */
+    struct slice                      votes; /* to save, unless empty; then report this number */
+    uint64_t                          votes_number;
     usec_t                            wake_at;
 };
 
@@ -106,6 +109,9 @@ struct membership_out {
  * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
+/* Reports that the driver saves membership_out.votes. saved_votes: the last that it has saved, or
+ * empty. Call before the first membership_tick(), and after membership_has_data(), if at all. */
+void membership_has_disk(struct membership *c, struct slice saved_votes, usec_t now);
 /* Right after membership_has_data(): the longest wait for the other nodes of that run; 0: none. */
 usec_t membership_restore_wait(const struct membership *c, usec_t now);
 void membership_tick(struct membership *c, usec_t now, struct membership_out *out);
@@ -176,6 +182,7 @@ struct membership_progress {
     uint64_t unverified; /* not 0: the store has unverified records */
     uint64_t dropped_at; /* second of the last write that a live replica missed; 0: none */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
+    uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);

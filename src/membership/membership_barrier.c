@@ -60,7 +60,8 @@ request_send(struct membership *c, const struct swim_member *m)
     size_t count = 1;
 
     if (membership_is_voted(c)) {
-        count += membership_votes_news(c, &news, message + 1);
+        news = consensus_news(c->votes.consensus);
+        count += membership_votes_messages(&news, message + 1);
     } else if (cause) {
         message[count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
     }

@@ -109,6 +109,9 @@ membership_facts_heard(struct membership *c, const struct membership_rings *hear
         (is_whole ? !ring_ends_facts(own, r, heard->used) : own->generation == 0)) {
         facts_use(c, true);
     }
+    if (c->facts.in_use) {
+        membership_disk_discard(c, now);
+    }
     if (c->facts.in_use && is_whole && !are_facts &&
         ring_ends_facts(r, &c->facts.replaced, c->ops) && !facts_are_needed(c)) {
         consensus_learn(c->votes.consensus, r, heard->vote.number != 0 ? heard->voted : heard->used,

@@ -46,6 +46,9 @@ void membership_rings_fini(struct membership_rings *r);
 /* Adds a message if it describes a ring. Returns false if it does not. */
 bool membership_rings_add(struct membership *c, struct membership_rings *r,
                           const struct gossip_message *m);
+/* Returns the vote, with the changes that it brings. They are stored in *room. */
+struct vote_message membership_rings_vote(const struct membership_rings *r,
+                                          struct ring_changes *room);
 /* Applies the rings of a state, or the saved ones. */
 void membership_rings_learn(struct membership *c, const struct membership_rings *r, usec_t now);
 
@@ -72,6 +75,14 @@ bool membership_dead_message(const struct swim_member *m, usec_t now, struct gos
 void membership_dead_keep(struct membership *c, usec_t now);
 /* Stops counting a member as dead, on all nodes.  Returns false if it is not dead. */
 bool membership_dead_forget(struct membership *c, node_id id, usec_t now);
+
+/* -- membership_disk.c ------------------------------------------------------------------------- */
+
+/* Go on with the saved votes, or give them up. Call one before this node gets its first ring. */
+void membership_disk_resume(struct membership *c, usec_t now);
+void membership_disk_discard(struct membership *c, usec_t now);
+/* Encodes the votes if they have to be saved. Call after membership_votes_step(). */
+void membership_disk_step(struct membership *c, usec_t now);
 
 /* -- membership_keys.c ------------------------------------------------------------------------- */
 
@@ -155,9 +166,9 @@ void membership_votes_received(struct membership *c, struct vote_voter from,
 void membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now);
 /* Starts a series with the entries in use and these changes. Returns false if out of memory. */
 bool membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now);
-/* Writes the messages of a VOTE_NEWS, which point to *vote. Returns their number. */
-size_t membership_votes_news(const struct membership *c, struct vote_message *vote,
-                             struct gossip_message ret[MEMBERSHIP_VOTE_MAX]);
+/* Writes the messages of a vote and its changes, which point to *vote. Returns their number. */
+size_t membership_votes_messages(const struct vote_message *vote,
+                                 struct gossip_message ret[MEMBERSHIP_VOTE_MAX]);
 /* Returns a digest of the agreed ring and the draft in use; 0 if there is no agreed ring. */
 uint64_t membership_votes_digest(const struct membership *c);
 /* Call after membership_view_step(). It may replace the ring. */
@@ -193,6 +204,9 @@ struct ring_entries *membership_majority_entries(struct membership *c, usec_t no
 
 /* -- membership_quorum.c ----------------------------------------------------------------------- */
 
+/* True if dead nodes have to stay in the draft. Without their entries, nodes that restart would not
+ * know that they are absent, and might found a series beside theirs. */
+bool membership_quorum_keeps_dead(const struct membership *c);
 void membership_quorum_fini(struct membership *c);
 /* Tells the other nodes if this one has begun or ceased to use the level quorum. */
 void membership_quorum_announce(struct membership *c, usec_t now);
@@ -300,6 +314,8 @@ void membership_sync_begin(struct membership *c);
 void membership_sync_digest(struct membership *c, const struct gossip_message *m);
 /* After merging a reply: requests another exchange if the digests still differ. */
 void membership_sync_answered(struct membership *c, const struct cluster_addr *from);
+/* Appends this node's votes (membership_disk.c). Returns false if out of memory. */
+MUST_CHECK bool membership_sync_write_votes(struct membership *c, struct buf *out);
 
 /* True if the driver calls so late that the process must have been paused. */
 static inline bool

@@ -135,6 +135,19 @@ membership_rings_add(struct membership *c, struct membership_rings *r,
     return true;
 }
 
+struct vote_message
+membership_rings_vote(const struct membership_rings *r, struct ring_changes *room)
+{
+    struct vote_message vote = r->vote;
+
+    room->count = 0;
+    for (size_t i = 0; i < ring_entries_count(r->voted); i++) {
+        (void)ring_changes_add(room, ring_entries_at(r->voted, i));
+    }
+    vote.changes = room;
+    return vote;
+}
+
 void
 membership_rings_learn(struct membership *c, const struct membership_rings *r, usec_t now)
 {

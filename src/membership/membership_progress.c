@@ -14,6 +14,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
         .unverified = store_unverified(n->store) > 0,
         .uses_quorum = write_level_uses_quorum(n->settings),
+        .votes_saved = atomic_load_explicit(&n->votes_saved, memory_order_acquire),
     };
     for (unsigned i = 0; i < n->worker_count; i++) {
         uint64_t seen = atomic_load_explicit(&n->workers[i]->view_seen, memory_order_acquire);

@@ -145,9 +145,11 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
         all[count++] = (struct plan_member){
             .id = n->info.id,
             .run = n->info.nonce,
+            .voter_run = n->info.voter_run,
             .zone = hash_bytes(n->info.zone, strlen(n->info.zone)),
             .state = node_state(c, n),
             .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
+            .is_given_up = n->state == MEMBER_LEFT && (!n->in_ring || n->place == RING_REPLACED),
             .is_stopping = n->info.phase >= PHASE_DRAINING,
             .serves = n->serving,
         };
@@ -253,11 +255,13 @@ state_update(struct membership *c, struct view_quorum *state, usec_t now)
     }
 }
 
+/* A dead node of the ring counts: it may hold a lease behind a partition. */
 static bool
 quorum_is_used(const struct view *v)
 {
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->state < MEMBER_DEAD && (n->info.features & CLUSTER_QUORUM) != 0) {
+        if ((n->state < MEMBER_DEAD || (n->state == MEMBER_DEAD && n->in_ring)) &&
+            (n->info.features & CLUSTER_QUORUM) != 0) {
             return true;
         }
     }
@@ -452,6 +456,13 @@ membership_quorum_votes(const struct membership *c, node_id id)
     return !c->quorum.has_begun || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
            consensus_status(c->votes.consensus)->has_lost_votes ||
            quorum_status_is_voter(c->view, id);
+}
+
+bool
+membership_quorum_keeps_dead(const struct membership *c)
+{
+    return c->view->quorum.is_used && c->view->quorum.has_leases &&
+           consensus_status(c->votes.consensus)->has_lost_votes;
 }
 
 void

@@ -287,6 +287,7 @@ membership_restore_look(struct membership *c, usec_t now)
     } else if (result == RESTORE_ALL && !c->restore.is_told) {
         former_tell(c, now);
         c->restore.until = now;
+        result = outage_look(c, now); /* its votes may have brought a later ring */
     }
     if (result == RESTORE_WAIT) {
         membership_wake_by(c, now < c->restore.until ? c->restore.until : c->restore.locked_until);

@@ -318,7 +318,8 @@ static void
 lost_step(struct membership *c, usec_t now)
 {
     if (c->self.phase != PHASE_UP || c->view_stale || c->self.ready != c->view->next_ring_id ||
-        !membership_others_ready(c) || membership_others_drain(c) || c->quorum.holds_ring) {
+        !membership_others_ready(c) || membership_others_drain(c) || c->quorum.holds_ring ||
+        membership_quorum_keeps_dead(c)) {
         return;
     }
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
@@ -339,7 +340,8 @@ forget_step(struct membership *c, usec_t now)
     struct membership_list gone = { 0 }; /* node_id: the set must not change while it is read */
 
     if (after == 0 || c->stop.stage != STOP_NONE || c->self.phase != PHASE_UP ||
-        !membership_majority_decides(c, now) || !membership_is_due(c, c->forget_next, now)) {
+        !membership_majority_decides(c, now) || membership_quorum_keeps_dead(c) ||
+        !membership_is_due(c, c->forget_next, now)) {
         return;
     }
     c->forget_next = now + membership_scale(c, FORGET_EVERY);

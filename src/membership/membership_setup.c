@@ -65,7 +65,7 @@ membership_new(const struct membership_config *config, usec_t now)
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
     if (c->ops && membership_rings_init(&c->restore.saved) && membership_rings_init(&c->rings) &&
-        membership_keys_init(c, config)) {
+        membership_rings_init(&c->disk.votes) && membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
     }
@@ -94,6 +94,8 @@ membership_free(struct membership *c)
     ring_entries_free(c->ops);
     membership_rings_fini(&c->restore.saved);
     membership_rings_fini(&c->rings);
+    membership_rings_fini(&c->disk.votes);
+    buf_free(&c->disk.bytes);
     consensus_free(c->votes.consensus);
     buf_free(&c->bytes);
     free(c->absent.items);

@@ -70,6 +70,14 @@ struct membership_rings {
     struct ring_entries *voted; /* its GOSSIP_VOTED messages */
 };
 
+/* See membership_disk.c. */
+struct membership_disk {
+    struct membership_rings votes;        /* of its last run */
+    bool                    may_resume;   /* they are valid, and not in use yet */
+    uint64_t                given, saved; /* consensus_status.save: to the driver, and by it */
+    struct buf              bytes;        /* output of the current call */
+};
+
 /* Why this node changes its own ring entry. */
 enum change_kind {
     CHANGE_NONE,
@@ -227,6 +235,7 @@ struct membership {
     struct membership_barrier  barrier;
     struct membership_change   change;
     struct membership_clock    clock;
+    struct membership_disk     disk;
     struct membership_exchange exchange;
     struct membership_facts    facts;
     struct membership_majority majority;

@@ -1,5 +1,5 @@
 /*
- * membership_sync.c - writes push/pull states and the saved ring.
+ * membership_sync.c - writes push/pull states, the saved ring and the saved votes.
  *
  * Push/pull with a live member starts with a digest. A node that is joining, or contacts a lost
  * member, sends its full state at once.
@@ -174,13 +174,13 @@ state_add_all(struct membership *c, struct buf *out)
 
 /* Appends the header. */
 static bool
-state_open(struct membership *c, struct buf *out)
+state_open(struct membership *c, uint64_t run, struct buf *out)
 {
     struct gossip_codec_header h = {
         .label = c->label,
         .version = GOSSIP_CODEC_FORMAT,
         .from = c->self.id,
-        .nonce = c->self.nonce,
+        .nonce = run,
         .sequence = ++c->sequence,
     };
 
@@ -198,10 +198,26 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
                                        .digest = (uint64_t)membership_clock_past(c, c->whole_at) };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
-    bool ok = ops && state_open(c, out) && state_add_ring(c, ops, out) &&
+    bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
               (!c->degraded || state_add(&degraded, out));
 
     ring_entries_free(ops);
+    return ok;
+}
+
+bool
+membership_sync_write_votes(struct membership *c, struct buf *out)
+{
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
+    struct vote_message votes = consensus_votes(c->votes.consensus);
+    struct gossip_message message[MEMBERSHIP_VOTE_MAX];
+    size_t count = votes.ring.generation != 0 ? membership_votes_messages(&votes, message) : 0;
+    bool ok = state_open(c, s->voter_run, out) &&
+              (count == 0 || state_add_entries(s->entries, GOSSIP_RING, out));
+
+    for (size_t i = 0; i < count; i++) {
+        ok = ok && state_add(&message[i], out);
+    }
     return ok;
 }
 
@@ -219,7 +235,7 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
     bool whole = is_whole(c, calls, to);
 
     assert(whole || !unsure);
-    if (!state_open(c, out) || (!unsure && !state_add(&digest, out)) ||
+    if (!state_open(c, c->self.nonce, out) || (!unsure && !state_add(&digest, out)) ||
         (whole && !state_add_all(c, out))) {
         return false;
     }

@@ -20,7 +20,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            old->nonce != m->nonce || old->client_port != m->client_port ||
            old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
            old->version_max != m->version_max || old->features != m->features ||
-           old->keys != m->keys ||
+           old->keys != m->keys || old->voter_run != m->voter_run ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
            strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
 }

@@ -24,9 +24,9 @@ status_of(const struct membership *c)
 
 /* -- messages ---------------------------------------------------------------------------------- */
 
-/* Writes a vote and its changes. Returns the number of messages. */
-static size_t
-messages_make(const struct vote_message *vote, struct gossip_message ret[MEMBERSHIP_VOTE_MAX])
+size_t
+membership_votes_messages(const struct vote_message *vote,
+                          struct gossip_message ret[MEMBERSHIP_VOTE_MAX])
 {
     size_t count = 0;
 
@@ -47,7 +47,8 @@ message_send(void *arg, node_id to, const struct vote_message *m)
 
     if (swim_member_find(c->swim, to, &member) && member.info->addr.port != 0) {
         vote.version = c->node ? store_version_at(c->node->store, c->votes.now) : 0;
-        membership_send(c, &member.info->addr, message, messages_make(&vote, message));
+        membership_send(c, &member.info->addr, message,
+                        membership_votes_messages(&vote, message));
     }
 }
 
@@ -57,14 +58,6 @@ ring_fetch(void *arg, node_id from)
     struct membership *c = arg;
 
     membership_fetch(c, from, c->votes.now);
-}
-
-size_t
-membership_votes_news(const struct membership *c, struct vote_message *vote,
-                      struct gossip_message ret[MEMBERSHIP_VOTE_MAX])
-{
-    *vote = consensus_news(c->votes.consensus);
-    return messages_make(vote, ret);
 }
 
 uint64_t
@@ -181,6 +174,7 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     const struct ring_entries *agreed = vote->number != 0 ? heard->voted : heard->used;
     uint64_t digest = ring_entries_digest(heard->used);
 
+    membership_disk_resume(c, now);
     if (cluster_stays(c, &vote->ring, agreed)) {
         return;
     }
@@ -198,14 +192,11 @@ void
 membership_votes_received(struct membership *c, struct vote_voter from,
                           const struct membership_rings *heard, usec_t now)
 {
-    struct vote_message vote = heard->vote;
-    struct ring_changes changes = { .count = 0 };
+    struct ring_changes changes;
+    struct vote_message vote = membership_rings_vote(heard, &changes);
 
-    for (size_t i = 0; i < ring_entries_count(heard->voted); i++) {
-        (void)ring_changes_add(&changes, ring_entries_at(heard->voted, i));
-    }
-    vote.changes = &changes;
     c->votes.now = now;
+    membership_disk_resume(c, now);
     membership_quorum_on_version(c, vote.version, now);
     consensus_receive(c->votes.consensus, from, &vote, now);
     ring_follow(c, now);
@@ -220,6 +211,7 @@ membership_votes_found(struct membership *c, const struct ring_changes *changes,
     bool ok;
 
     c->votes.now = now;
+    membership_disk_discard(c, now);
     ok = first && consensus_found(c->votes.consensus, &c->facts.replaced, first, now);
     ring_entries_free(first);
     metric_add(c->metrics, M_MALLOC_FAILS, !ok);
@@ -276,6 +268,8 @@ membership_votes_step(struct membership *c, usec_t now)
         .request = v->draft == 0 ? &v->request : NULL,
         .founds = is_entering && is_current ? c->ops : NULL,
         .is_restored = c->restore.is_told && c->self.phase == PHASE_JOINING,
+        .saved = c->disk.saved,
+        .is_late = membership_is_late(c, now),
     };
 
     if (c->facts.in_use) {
@@ -295,6 +289,7 @@ membership_votes_step(struct membership *c, usec_t now)
         v->stalled_at = now;
     }
     membership_quorum_report(c, &report, now);
+    report.saves = c->self.voter_run != 0 && report.uses_leases;
     v->now = now;
     membership_wake_by(c, consensus_step(v->consensus, &report, now));
     ring_follow(c, now);

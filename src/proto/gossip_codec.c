@@ -100,11 +100,11 @@ put_info(char *p, const struct member_info *i)
     p = put_text(p, i->host);
     p = put_text(p, i->zone);
     p = put(p, i->keys, 4);
-    if (i->name[0] != '\0' || i->release[0] != '\0') {
+    if (i->name[0] != '\0' || i->release[0] != '\0' || i->voter_run != 0) {
         p = put_text(p, i->name);
         p = put_text(p, i->release);
     }
-    return p;
+    return i->voter_run != 0 ? put(p, i->voter_run, 8) : p;
 }
 
 static void
@@ -130,6 +130,7 @@ get_info(struct input *in, struct member_info *ret)
     if ((ret->features & CLUSTER_NAMED) != 0 && in->rest.len > 0) {
         get_text(in, ret->name, CLUSTER_NODE_MAX);
         get_text(in, ret->release, CLUSTER_RELEASE_MAX);
+        ret->voter_run = in->rest.len >= 8 ? get(in, 8) : 0;
     }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;
 }

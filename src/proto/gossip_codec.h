@@ -13,7 +13,8 @@
  * state follows, or nothing.
  *
  * Texts (host, zone, name, release) must be printable ASCII without spaces and "|", so they are
- * safe to print.  Name and release end a member's info, and are optional; see CLUSTER_NAMED.
+ * safe to print.  Name, release and voter_run end a member's info, and are optional; see
+ * CLUSTER_NAMED.
  *
  * No allocation: the caller owns all buffers.
  */

@@ -95,10 +95,10 @@ addr_size(const struct cluster_addr *a)
 static size_t
 info_size(const struct member_info *i)
 {
-    size_t names = strlen(i->name) + strlen(i->release);
+    size_t optional = strlen(i->name) + strlen(i->release) + (i->voter_run != 0 ? 8 : 0);
 
     return 8 + 8 + 8 + addr_size(&i->addr) + 2 + 2 + 2 + 1 + 1 + 1 + 8 + 4 + 8 + 8 + 1 +
-           strlen(i->host) + 1 + strlen(i->zone) + 4 + (names > 0 ? 1 + 1 + names : 0);
+           strlen(i->host) + 1 + strlen(i->zone) + 4 + (optional > 0 ? 1 + 1 + optional : 0);
 }
 
 static size_t

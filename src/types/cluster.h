@@ -87,6 +87,7 @@ struct member_info {
     uint32_t            keys;        /* digest of its key ring; 0: it has none */
     char                name[CLUSTER_NODE_MAX + 1];       /* its node_id; empty: none or unknown */
     char                release[CLUSTER_RELEASE_MAX + 1]; /* Magpie's version; empty: unknown */
+    uint64_t            voter_run;   /* under which it saves its votes; 0: it has no disk */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */
@@ -100,7 +101,7 @@ const char *cluster_name_of_id(const char *given, char out[CLUSTER_NODE_MAX + 1]
 const char *cluster_member_name(const struct member_info *m, char out[CLUSTER_NAME_MAX]);
 /* Returns the member's version of Magpie, or "-" if it is unknown. */
 const char *cluster_member_release(const struct member_info *m);
-/* True if an older node has relayed the info without name and release. */
+/* True if an older node has relayed the info without name, release and voter_run. */
 static inline bool
 cluster_member_is_stripped(const struct member_info *m)
 {

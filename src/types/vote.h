@@ -10,10 +10,10 @@
 
 struct ring_changes;
 
-/* A process. Its votes end with it. */
+/* A process. In a ring, the votes that it has begun: they end with it unless they are saved. */
 struct vote_voter {
     uint64_t id;  /* node_id */
-    uint64_t run; /* member_info.nonce */
+    uint64_t run; /* member_info.nonce; in a ring member_info.voter_run, unless that is 0 */
 };
 
 /* Names an agreed ring. The ring is replaced as a whole, never merged. */

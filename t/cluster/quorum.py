@@ -22,8 +22,8 @@ from cluster import AGREE  # noqa: E402
 from machines import Load, Machines, Verifier, read, records, run, write  # noqa: E402
 from server import wait_until  # noqa: E402
 
-QUICK = ["cut_with_three_replicas", "primary_killed", "shown_with_two_nodes",
-         "shown_with_too_few_nodes", "shown_with_orphans"]
+QUICK = ["cut_with_three_replicas", "primary_killed", "voters_killed_in_a_cut",
+         "shown_with_two_nodes", "shown_with_too_few_nodes", "shown_with_orphans"]
 QUORUM = {"write_level": "quorum", "replicas": 3}
 COUNTERS = list(records(b"counter", 40))
 ENOUGH = 20  # requests of a client that show a state
@@ -164,6 +164,28 @@ def primary_killed():
         c.restart(0)
 
 
+def voters_killed_in_a_cut():
+    """With data directories, the majority is killed and goes on with its votes."""
+    with Machines(5, disks=True, fsync="always", **QUORUM) as c:
+        await_voters(c)
+        values = fill(c, records(b"key", 200))
+        c.cut([0, 1, 2], [3, 4])
+        c.apart([0, 1, 2])
+        generation = c.node(0).cluster()["generation"]
+        for index in 1, 2:
+            c.kill(index)
+        for index in 1, 2:
+            c.restart(index)
+        later = records(b"later", 200)
+        c.until(lambda: write(c.node(1), later), "the majority acknowledges writes again")
+        tap.is_(c.node(1).cluster()["generation"], generation, "no votes are lost")
+        tap.is_(write(c.node(3), dict.fromkeys(list(later)[:5], b"x")), {}, "the minority refuses")
+        c.heal()
+        c.synced()
+        c.quorum_is("served")
+        c.expect(values, "all keys are there")
+
+
 # -- planned changes -----------------------------------------------------------------------------
 
 def level_switched():
@@ -281,6 +303,6 @@ def shown_with_orphans():
 
 if __name__ == "__main__":
     run([cut_with_three_replicas, cut_with_two_replicas, primary_paused, primary_killed,
-         level_switched, rolling_restart, join, shown_with_two_nodes, shown_with_too_few_nodes,
-         shown_with_orphans],
+         voters_killed_in_a_cut, level_switched, rolling_restart, join, shown_with_two_nodes,
+         shown_with_too_few_nodes, shown_with_orphans],
         [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

@@ -4,7 +4,8 @@
  *
  * The input is a script, see step_run(): datagrams and full states, with well-formed but possibly
  * false messages or any bytes; time; and other evidence about peers. The first byte selects whether
- * the node joins and whether there are keys. The attackers have those keys too.
+ * the node joins, has keys, and has a disk. The attackers have those keys too. A node with a disk
+ * can restart, with its saved ring and votes damaged.
  */
 #include "membership/gossip_crypto.h"
 #include "membership/membership_impl.h"
@@ -35,6 +36,9 @@ struct script {
     struct gossip_crypto *crypto[OTHERS + 1]; /* of each other node, made when it speaks */
     uint64_t sequence;
     uint64_t question; /* number of the last vote that the node has sent */
+    bool has_disk;
+    struct buf saved_ring, votes;
+    uint64_t votes_saved;
 };
 
 /* -- what the input says ----------------------------------------------------------------------- */
@@ -95,9 +99,11 @@ info_take(struct script *s)
         .phase = (uint8_t)(bits >> 3 & 3),
         .version_min = CLUSTER_VERSION,
         .version_max = CLUSTER_VERSION,
-        .features = (bits & 128 ? 0 : CLUSTER_VOTES) | (id % 4 == 3 ? CLUSTER_QUORUM : 0),
+        .features = (bits & 128 ? 0 : CLUSTER_VOTES | CLUSTER_NAMED) |
+                    (id % 4 == 3 ? CLUSTER_QUORUM : 0),
         .ring_ops = membership_view(s->control)->count,
         .ring_digest = bits & 32 ? number_take(s) : membership_view(s->control)->ring_digest,
+        .voter_run = id % 2 == 0 ? (uint64_t)START + id : 0,
         .ready = bits & 64 ? membership_view(s->control)->next_ring_id : 0,
     };
 
@@ -308,6 +314,11 @@ obey(struct script *s, const struct membership_out *out)
             s->question = m.vote->number;
         }
     }
+    if (out->votes.len > 0) {
+        s->votes.len = 0;
+        assert(s->has_disk && buf_add(&s->votes, out->votes.ptr, out->votes.len));
+        s->votes_saved = out->votes_number;
+    }
     if (out->view) {
         assert(!s->view || out->view->number > s->view->number);
         view_free(s->view);
@@ -354,7 +365,8 @@ event_bring(struct script *s, uint8_t what, struct membership_out *out)
 {
     const struct view *v = membership_view(s->control);
     struct membership_progress work = { .seen = v->number, .adopted = v->number,
-                                        .swept = v->held_number, .copied = v->copies };
+                                        .swept = v->held_number, .copied = v->copies,
+                                        .votes_saved = s->votes_saved };
     node_id id = id_take(s);
 
     switch (what % 8) {
@@ -386,6 +398,58 @@ event_bring(struct script *s, uint8_t what, struct membership_out *out)
 }
 
 static void
+node_start(struct script *s)
+{
+    struct membership_config config = {
+        .settings = &s->settings,
+        .metrics = &s->metrics,
+        .self = { .id = SELF, .nonce = (uint64_t)s->now + SELF, .addr = addr_of(SELF),
+                  .client_port = 11211, .workers = 2, .host = "10.0.0.100" },
+        .keys = s->ring.count > 0 ? &s->ring : NULL,
+        .seed = 7,
+    };
+    struct membership_out out;
+
+    s->control = membership_new(&config, s->now);
+    assert(s->control);
+    if (s->saved_ring.len > 0) {
+        membership_has_data(s->control, s->now, slice_of(s->saved_ring.ptr, s->saved_ring.len),
+                            s->now);
+    }
+    if (s->has_disk) {
+        membership_has_disk(s->control, slice_of(s->votes.ptr, s->votes.len), s->now);
+    }
+    membership_tick(s->control, s->now, &out);
+    obey(s, &out);
+}
+
+static void
+file_damage(struct script *s, struct buf *file)
+{
+    for (unsigned changes = byte_take(s) % 4; changes > 0 && file->len > 0; changes--) {
+        size_t at = byte_take(s);
+
+        at = (at << 8 | byte_take(s)) % file->len;
+        file->ptr[at] = (char)byte_take(s);
+    }
+}
+
+static void
+node_restart(struct script *s)
+{
+    s->saved_ring.len = 0;
+    assert(membership_write_ring(s->control, &s->saved_ring));
+    file_damage(s, &s->saved_ring);
+    file_damage(s, &s->votes);
+    membership_free(s->control);
+    view_free(s->view);
+    s->view = NULL;
+    s->votes_saved = 0;
+    s->now += USEC_PER_SEC;
+    node_start(s);
+}
+
+static void
 step_run(struct script *s)
 {
     char bytes[GOSSIP_PACKET_MAX];
@@ -395,6 +459,10 @@ step_run(struct script *s)
     struct membership_out out;
     size_t len;
 
+    if (s->has_disk && what % 64 == 6) {
+        node_restart(s);
+        return;
+    }
     switch (what % 8) {
     case 0:
     case 1:
@@ -422,28 +490,16 @@ static void
 script_begin(struct script *s, struct slice in)
 {
     static const uint8_t key[KEYRING_KEY] = { 1 };
-    struct membership_config config = {
-        .settings = &s->settings,
-        .metrics = &s->metrics,
-        .self = { .id = SELF, .nonce = (uint64_t)START + SELF, .addr = addr_of(SELF),
-                  .client_port = 11211, .workers = 2, .host = "10.0.0.100" },
-        .seed = 7,
-    };
-    struct membership_out out;
     uint8_t what;
 
     *s = (struct script){ .in = in, .now = START };
     what = byte_take(s);
     settings_defaults(&s->settings);
     assert(!settings_set(&s->settings, what & 1 ? "join" : "cluster", "yes", NULL));
-    if (what & 2) {
-        assert(!keyring_install(&s->ring, key, START));
-        config.keys = &s->ring;
-    }
-    s->control = membership_new(&config, s->now);
-    assert(s->control);
-    membership_tick(s->control, s->now, &out);
-    obey(s, &out);
+    assert(!(what & 2) || !keyring_install(&s->ring, key, START));
+    s->has_disk = what & 4;
+    assert(!s->has_disk || !settings_set(&s->settings, "write_level", "quorum", NULL));
+    node_start(s);
 }
 
 int
@@ -459,5 +515,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     membership_free(s.control);
     view_free(s.view);
     ring_spread(&s, &s.ring);
+    buf_free(&s.saved_ring);
+    buf_free(&s.votes);
     return 0;
 }

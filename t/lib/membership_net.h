@@ -49,6 +49,9 @@ struct one {
     bool                is_old;   /* its next run acts as release 0.1.0 */
     bool                has_disk; /* it has its records in its next run, */
     struct buf          facts;    /* ... with these */
+    struct buf          votes;    /* ... and these */
+    uint64_t            votes_saved;
+    bool                disk_hangs; /* it saves no votes */
     usec_t              works_at; /* when its threads adopt the view */
     bool           copies_late; /* it does not come to an end with copying */
     bool           sweeps_late; /* nor with removing strays */
@@ -180,6 +183,12 @@ obey(int i, const struct membership_out *out)
             n->changed[out->note[k].change]++;
         }
     }
+    if (out->votes.len > 0 && !n->disk_hangs) {
+        n->votes.len = 0;
+        cr_assert(buf_add(&n->votes, out->votes.ptr, out->votes.len));
+        n->votes_saved = out->votes_number;
+        n->works_at = world.now + MSEC / 10;
+    }
     if (out->view) {
         cr_assert(n->view == NULL || out->view->number > n->view->number);
         view_free(n->view);
@@ -271,7 +280,8 @@ work(int i, struct membership_out *out)
                                         .adopted = v->number,
                                         .swept = n->sweeps_late ? 0 : v->held_number,
                                         .copied = n->copies_late ? 0 : v->copies,
-                                        .unverified = n->offers_late };
+                                        .unverified = n->offers_late,
+                                        .votes_saved = n->votes_saved };
 
     if (n->works_at <= world.now) {
         membership_report_progress(n->control, &done, world.now, out);
@@ -338,6 +348,10 @@ start(int i)
     n->self = (struct member_info){ .id = id_of(i), .nonce = (uint64_t)world.now + (uint64_t)i,
                                     .addr = addr_of(i), .client_port = 11211, .workers = 2 };
     snprintf(n->self.host, sizeof n->self.host, "10.0.0.%d", i + 1);
+    if (n->has_disk && !n->is_old) { /* its voter_run follows these */
+        n->self.features = CLUSTER_NAMED;
+        strcpy(n->self.release, "0.2.0");
+    }
     config.self = n->self;
     config.node = n->node;
     config.seed = rng_next(&world.rng);
@@ -349,6 +363,10 @@ start(int i)
     if (n->has_disk) {
         membership_has_data(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
     }
+    if (n->has_disk && !n->is_old) {
+        membership_has_disk(n->control, slice_of(n->votes.ptr, n->votes.len), world.now);
+    }
+    n->votes_saved = 0;
     membership_tick(n->control, world.now, &out);
     obey(i, &out);
 }
@@ -409,6 +427,7 @@ teardown(void)
     for (int i = 0; i < NODES; i++) {
         stop(i);
         buf_free(&world.node[i].facts);
+        buf_free(&world.node[i].votes);
     }
 }
 

@@ -7,7 +7,8 @@
  *
  * - An epoch has one ring.
  * - A requested entry takes effect only in the ring after the one that it is based on.
- * - Within a series of epochs, at most one node may serve a key at any time.
+ * - Within a series of epochs, at most one node may serve a key at any time. If all nodes have
+ *   disks, that holds without exception.
  * - After the last fault every key is served, under one ring.
  *
  * Each mutant breaks one rule, and must be detected.
@@ -34,8 +35,8 @@ struct world world;
 
 /* -- mutants, by the linker's --wrap ----------------------------------------------------------- */
 
-struct vote_message __real_voter_answer(struct voter *v, const struct vote_message *m);
-struct vote_message __wrap_voter_answer(struct voter *v, const struct vote_message *m);
+struct vote_message __real_voter_answer(const struct voter *v);
+struct vote_message __wrap_voter_answer(const struct voter *v);
 bool __real_voter_conflicts(const struct voter *v, size_t i, uint64_t digest, usec_t now);
 bool __wrap_voter_conflicts(const struct voter *v, size_t i, uint64_t digest, usec_t now);
 bool __real_voter_grant(struct voter *v, node_id id, usec_t now);
@@ -48,9 +49,9 @@ bool __real_ring_plan_is_majority(const struct vote_ring *r, unsigned voters);
 bool __wrap_ring_plan_is_majority(const struct vote_ring *r, unsigned voters);
 
 struct vote_message
-__wrap_voter_answer(struct voter *v, const struct vote_message *m)
+__wrap_voter_answer(const struct voter *v)
 {
-    struct vote_message answer = __real_voter_answer(v, m);
+    struct vote_message answer = __real_voter_answer(v);
 
     answer.accepted = world.mutant == MUTANT_OWN_VALUE ? 0 : answer.accepted;
     return answer;
@@ -134,6 +135,26 @@ gossip_spread(unsigned side)
     }
 }
 
+/* Ends some processes, or starts all that have ended behind a cut of their own. */
+static void
+outage_toggle(void)
+{
+    unsigned ended = 0, ending = pick(1u << world.count);
+
+    for (unsigned i = 0; i < world.count; i++) {
+        ended |= (unsigned)(world.node[i].consensus == NULL) << i;
+    }
+    network_cut(ended);
+    for (unsigned i = 0; i < world.count; i++) {
+        if (ended >> i & 1) {
+            node_start(i);
+        } else if (ended == 0 && ending >> i & 1) {
+            consensus_free(world.node[i].consensus);
+            world.node[i].consensus = NULL;
+        }
+    }
+}
+
 static void
 fault_inject(void)
 {
@@ -152,8 +173,11 @@ fault_inject(void)
         node_start(i);
     } else if (kind == 4) {
         node_learn(i, pick(1u << world.count));
+        n->saves ^= world.disks == DISKS_SOME && n->disk.voter_run != 0;
     } else if (kind < 8) {
         network_cut(0);
+    } else if (kind == 8 && world.disks != DISKS_NONE) {
+        outage_toggle();
     }
     for (unsigned sides = pick(8) == 0 ? 0 : 1 + pick(2); sides > 0; sides--) {
         gossip_spread(~world.cut[pick(world.count)]);
@@ -216,7 +240,7 @@ world_found(void)
     }
     world.epoch[world.epochs++] = (struct epoch){
         .ring = { .rank = world.count, .generation = 1, .digest = ring_entries_digest(entries),
-                  .voter_count = 1, .voter = { { 1, 1 } } },
+                  .voter_count = 1, .voter = { { 1, RUN_STEP } } },
         .entries = entries,
     };
 }
@@ -234,11 +258,15 @@ world_begin(uint64_t seed)
     world.count = 2 + pick(NODES - 1);
     world.loss = pick(3) == 0 ? 10 : pick(4) == 0 ? 30 : 0;
     world.late = pick(3) == 0 ? 20 : pick(4) == 0 ? 70 : 1;
+    world.disks = (enum disks)pick(3);
     memset(world.cut, 0, sizeof world.cut);
     world_found();
     for (unsigned i = 0; i < NODES; i++) {
         consensus_free(world.node[i].consensus);
         world.node[i] = (struct model_node){ .rate = pick(2) ? 1 + drift : 1 - drift };
+        if (world.disks == DISKS_ALL || (world.disks == DISKS_SOME && pick(3) != 0)) {
+            world.node[i].disk.voter_run = RUN_STEP;
+        }
     }
 }
 
@@ -263,6 +291,7 @@ world_try(uint64_t seed)
 {
     world_begin(seed);
     world_heal();
+    world_run(world.disks == DISKS_ALL ? 100 * MSEC : 0); /* all save their names */
     for (unsigned faults = 10 + pick(40); faults > 0 && !world.fault; faults--) {
         world_run(pick(3) == 0 ? pick(30 * MSEC) : pick(1500 * MSEC));
         fault_inject();

@@ -81,8 +81,9 @@ exclusion_check(unsigned i)
     for (unsigned key = 0; key < KEYS; key++) {
         for (unsigned j = 0; j < world.count && node_serves(i, key); j++) {
             if (j != i && node_serves(j, key) &&
-                ring_plan_is_same_series(&consensus_status(world.node[i].consensus)->ring,
-                                         &consensus_status(world.node[j].consensus)->ring)) {
+                (world.disks == DISKS_ALL ||
+                 ring_plan_is_same_series(&consensus_status(world.node[i].consensus)->ring,
+                                          &consensus_status(world.node[j].consensus)->ring))) {
                 world.fault = "two nodes serve a key";
             }
         }
@@ -177,6 +178,9 @@ node_view(unsigned i)
         all[j] = (struct plan_member){
             .id = j + 1,
             .run = world.node[j].run,
+            .voter_run = has_ended && world.mutant == MUTANT_WRITTEN_OFF
+                             ? 0
+                             : world.node[j].disk.voter_run,
             .state = has_ended ? PLAN_ENDED : n->absent >> j & 1 ? PLAN_ABSENT : PLAN_LIVE,
             .is_placed = cluster_entry_votes(op),
             .serves = cluster_entry_is_serving(op) && (n->skipped >> j & 1) == 0,
@@ -236,6 +240,46 @@ node_handed_keys(unsigned i)
     return keys & node_own_keys(i);
 }
 
+/* Ends the write that is due. Returns the last save that is synced. */
+static uint64_t
+disk_sync(struct model_node *n)
+{
+    struct model_disk *d = &n->disk;
+
+    if (d->sync_at != 0 && world.now >= d->sync_at) {
+        d->synced = d->next;
+        d->sync_at = 0;
+        n->saved = d->synced.number;
+        world_hasten();
+    }
+    return world.mutant == MUTANT_UNSAVED ? n->given : n->saved;
+}
+
+/* Begins the write that the node asks for, and tells the others of a new name. */
+static void
+disk_write(struct model_node *n)
+{
+    const struct consensus_status *s = consensus_status(n->consensus);
+    struct model_disk *d = &n->disk;
+    bool hangs = world.disks == DISKS_SOME && !world.is_healed && pick(30) == 0;
+
+    if (n->given != s->save) {
+        n->given = s->save;
+        d->next = (struct saved_votes){ .number = s->save, .voter_run = s->voter_run,
+                                        .votes = consensus_votes(n->consensus) };
+        d->next.changes = d->next.votes.changes ? *d->next.votes.changes : d->next.changes;
+        d->sync_at = world.now + 1 + pick((hangs ? 4000 : pick(4) == 0 ? 60 : 3) * MSEC);
+        n->wake_at = world.now + 1;
+    }
+    n->wake_at = d->sync_at != 0 && d->sync_at < n->wake_at ? d->sync_at : n->wake_at;
+    if (d->voter_run != 0 && d->voter_run != s->voter_run) {
+        d->voter_run = s->voter_run;
+        for (unsigned j = 0; j < world.count; j++) {
+            world.node[j].wake_at = world.node[j].view_at = world.now + 1;
+        }
+    }
+}
+
 /* As membership_votes_step() and membership_quorum_step(). */
 void
 node_step(unsigned i)
@@ -252,8 +296,12 @@ node_step(unsigned i)
         node_request(n, ~0u, ~0u);
     }
     report.request = n->base == s->ring.digest ? &n->request : NULL;
-    report.founds = 2 * (unsigned)__builtin_popcount(n->absent) < world.count ? s->entries : NULL;
+    if (2 * (unsigned)__builtin_popcount(n->absent) < world.count) {
+        report.founds = epoch_find(&s->ring)->entries; /* a step may free s->entries */
+    }
     report.applied = world.now >= n->applied_at ? n->digest : 0;
+    report.saves = n->saves;
+    report.saved = disk_sync(n);
     report.is_waiting = n->keys != node_own_keys(i);
     left = consensus_step(n->consensus, &report, node_clock(n)) - node_clock(n);
     if (n->digest != s->ring.digest && n->view_at == INT64_MAX) {
@@ -263,6 +311,7 @@ node_step(unsigned i)
     n->wake_at = world.now < n->applied_at && n->applied_at < n->wake_at ? n->applied_at
                                                                          : n->wake_at;
     n->wake_at = n->view_at < n->wake_at ? n->view_at : n->wake_at;
+    disk_write(n);
     if ((!s->is_verified || s->doubts != n->doubts) && world.mutant != MUTANT_LEFT_OUT) {
         n->keys = n->keys_in_use = 0;
     }
@@ -288,20 +337,45 @@ node_learn(unsigned i, unsigned absent)
     }
 }
 
-/* Starts a process with any earlier ring, as from a disk. */
+/* As membership_disk_resume(). */
+static void
+node_resume(struct model_node *n)
+{
+    struct saved_votes *saved = &n->disk.synced;
+    struct ring_entries *entries = ring_entries_copy(epoch_find(&saved->votes.ring)->entries, NULL);
+
+    assert(entries);
+    saved->votes.changes = &saved->changes;
+    if (world.mutant == MUTANT_UNRESUMED) {
+        saved->votes.number = saved->votes.accepted = 0;
+    }
+    consensus_claim(n->consensus, saved->voter_run);
+    consensus_resume(n->consensus, &saved->votes, entries, node_clock(n));
+}
+
+/* Starts a process with its saved votes, and any earlier ring. */
 void
 node_start(unsigned i)
 {
     struct model_node *n = &world.node[i];
     const struct epoch *saved = &world.epoch[pick(world.epochs)];
     struct consensus_config config = { .send = node_send, .fetch = node_fetch, .arg = n };
+    bool keeps_run = world.mutant == MUTANT_AMNESIA && n->run != 0;
 
     consensus_free(n->consensus);
-    *n = (struct model_node){ .run = n->run + (world.mutant != MUTANT_AMNESIA || n->run == 0),
-                              .rate = n->rate };
+    *n = (struct model_node){ .run = n->run + (keeps_run ? 0 : RUN_STEP), .rate = n->rate,
+                              .disk = n->disk, .saves = n->disk.voter_run != 0 };
     config.self = (struct vote_voter){ i + 1, n->run };
     n->consensus = consensus_new(&config, node_clock(n));
     assert(n->consensus);
+    if (n->disk.sync_at != 0 && pick(2) == 0) {
+        n->disk.synced = n->disk.next;
+    }
+    n->disk.sync_at = 0;
+    if (n->disk.synced.votes.ring.generation != 0) {
+        node_resume(n);
+    }
+    n->disk.voter_run = n->saves ? consensus_status(n->consensus)->voter_run : 0;
     consensus_learn(n->consensus, &saved->ring, saved->entries, node_clock(n));
     node_learn(i, world.cut[i]);
 }

@@ -10,6 +10,7 @@
 #define KEYS         3u
 #define QUEUE        2048u
 #define EPOCHS       4096u
+#define RUN_STEP     1000u /* leaves room for new names */
 #define MSEC         USEC_PER_MSEC
 
 #define MUTANTS(X)                                                                                 \
@@ -21,6 +22,9 @@
     X(FORGETFUL, "new voters do not wait for earlier leases")                                      \
     X(LAST_ONLY, "voters wait only for the primaries of the last epoch")                           \
     X(AMNESIA, "a restarted voter keeps its name")                                                 \
+    X(UNSAVED, "a voter answers before its votes are saved")                                       \
+    X(UNRESUMED, "a restarted voter has its ring but not its votes")                               \
+    X(WRITTEN_OFF, "the saved votes of an ended process count as lost")                            \
     X(ONE_SHORT, "one vote less than a majority is enough")                                        \
     X(OWN_VALUE, "a proposer ignores an accepted ring")                                            \
     X(WIDE, "a node serves keys that its new entries give to another")                             \
@@ -31,9 +35,32 @@
 enum mutant { MUTANTS(X) MUTANT_COUNT };
 #undef X
 
+/* What consensus_votes() has returned. */
+struct saved_votes {
+    uint64_t            number, voter_run;
+    struct vote_message votes;
+    struct ring_changes changes;
+};
+
+/* Outlasts the process. */
+struct model_disk {
+    struct saved_votes synced, next;
+    usec_t             sync_at; /* of next; 0: it is not being written */
+    uint64_t           voter_run; /* of the last process; 0: the node has no disk */
+};
+
+enum disks {
+    DISKS_NONE,
+    DISKS_SOME, /* they may hang, and nodes may cease to save */
+    DISKS_ALL,  /* no votes are lost */
+};
+
 struct model_node {
     struct consensus   *consensus; /* NULL: the process has ended */
     uint64_t            run;
+    struct model_disk   disk;
+    bool                saves;
+    uint64_t            given, saved; /* consensus_status.save: to the disk, and by it */
     double              rate;
     usec_t              wake_at, paused_until;
     usec_t              view_at, applied_at; /* when its view, and then its workers, follow */
@@ -67,6 +94,7 @@ struct epoch {
 struct world {
     struct rng        rng;
     enum mutant       mutant;
+    enum disks        disks;
     usec_t            now;
     unsigned          count;
     unsigned          loss, late; /* percent */

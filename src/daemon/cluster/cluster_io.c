@@ -7,6 +7,7 @@
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/node_addr.h"
+#include "daemon/persist/vote_file.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
 #include "node/stats/watch.h"
@@ -95,6 +96,9 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 {
     if (out->keys != NULL) {
         cluster_io_keys_take(g, out->keys);
+    }
+    if (out->votes.len > 0) {
+        vote_file_save(g->votes, out->votes, out->votes_number);
     }
     if (out->view != NULL) {
         ring_report(g, out->view);
@@ -345,6 +349,13 @@ cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring)
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
                  "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));
     }
+}
+
+void
+cluster_io_use_votes(struct cluster_io *g, struct vote_file *votes)
+{
+    g->votes = votes;
+    membership_has_disk(g->membership, vote_file_last(votes), clock_now());
 }
 
 void

@@ -21,6 +21,7 @@ struct loop;
 struct node;
 struct settings;
 struct peer_auth;
+struct vote_file;
 struct worker_threads;
 
 /* True if the settings enable clustering. */
@@ -60,6 +61,9 @@ void cluster_io_recovers(struct cluster_io *g);
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  Call before cluster_io_start(). */
 void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring);
+/* Saves the node's votes in that file, and resumes its last ones.  Stores the pointer.  Call after
+ * cluster_io_holds(), if at all, and before cluster_io_start(). */
+void cluster_io_use_votes(struct cluster_io *g, struct vote_file *votes);
 /* Starts gossip.  Stores workers, which receive views and incoming data links. */
 void cluster_io_start(struct cluster_io *g, struct worker_threads *workers);
 /*

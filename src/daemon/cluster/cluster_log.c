@@ -289,6 +289,9 @@ votes_log(const struct membership_event *n)
     if (n->kind == MEMBERSHIP_STALLED) {
         log_line(LOG_LEVEL_WARNING, "cluster: the voters are alive but do not answer; check for a "
                  "firewall that drops UDP");
+    } else if (n->kind == MEMBERSHIP_SLOW_DISK) {
+        log_line(LOG_LEVEL_WARNING, "cluster: votes not saved within 2 s, check the disk; this "
+                 "node votes without saving for at least a minute");
     } else if (n->kind == MEMBERSHIP_MERGED) {
         log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster; this node joins it "
                  "with its records");
@@ -335,6 +338,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         return;
     case MEMBERSHIP_FACTS:
     case MEMBERSHIP_STALLED:
+    case MEMBERSHIP_SLOW_DISK:
     case MEMBERSHIP_MERGED:
         votes_log(n);
         return;

@@ -4,6 +4,7 @@
 #include "daemon/persist/recovery.h"
 #include "daemon/persist/ring_file.h"
 #include "daemon/persist/snapshot_thread.h"
+#include "daemon/persist/vote_file.h"
 #include "daemon/persist/wal_thread.h"
 #include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
@@ -23,6 +24,7 @@ struct persist {
     struct recovery_scan_sum sum; /* summary of the recovered data */
     struct ring_file        *ring;
     struct buf               last_ring; /* of the last run */
+    struct vote_file        *votes;     /* NULL: standalone */
     struct wal_thread       *writer;
     struct snapshot_thread  *snapshots;
 };
@@ -75,7 +77,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
     }
     if (!e) {
-        e = datadir_read_ring(&p->dir, &p->last_ring, d);
+        e = datadir_read_state(&p->dir, DATADIR_RING, &p->last_ring, d);
         p->ring = ring_file_new(&p->dir);
     }
     if (!e && p->ring == NULL) {
@@ -105,6 +107,15 @@ persist_on_news(void *arg)
     struct persist *p = arg;
 
     p->config.changed(p->config.arg);
+}
+
+static void
+persist_on_votes(void *arg, uint64_t number)
+{
+    struct persist *p = arg;
+
+    atomic_store_explicit(&p->config.node->votes_saved, number, memory_order_release);
+    persist_on_news(p);
 }
 
 /* Uses at most one thread per CPU. */
@@ -145,10 +156,14 @@ persist_serve(struct persist *p, struct worker_threads *workers, struct err_deta
         .stop = persist_on_news, .arg = p,
     };
     struct snapshot_thread_config snapshots = { .node = p->config.node, .dir = &p->dir };
+    struct vote_file_config votes = { .dir = &p->dir, .saved = persist_on_votes, .arg = p };
     struct buf notes = { 0 };
     err_t e = recovery_end(&p->recovery, &p->sum, &notes, d);
 
     writer.notes = slice_of(notes.ptr, notes.len);
+    if (!e && p->config.id != 0) {
+        e = vote_file_open(&votes, &p->votes, d);
+    }
     if (!e) {
         e = wal_thread_start(&writer, &p->writer, d);
     }
@@ -190,6 +205,12 @@ persist_set_ring(struct persist *p, struct slice ring)
     }
 }
 
+struct vote_file *
+persist_votes(struct persist *p)
+{
+    return p->votes;
+}
+
 void
 persist_wake(struct persist *p)
 {
@@ -219,6 +240,7 @@ persist_close(struct persist *p)
     }
     (void)recovery_end(&p->recovery, &p->sum, &notes, &d); /* if stopped during recovery */
     buf_free(&notes);
+    vote_file_close(p->votes);
     snapshot_thread_stop(p->snapshots, !persist_wants_stop(p));
     wal_thread_stop(p->writer);
     persist_free(p);

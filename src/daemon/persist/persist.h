@@ -13,13 +13,15 @@
 struct node;
 struct persist;
 struct settings;
+struct vote_file;
 struct worker_threads;
 
 struct persist_config {
     struct node *node;    /* not owned */
     node_id      id;      /* of a cluster's node, else 0 */
     const char  *name;    /* node_id, "" if it has none; not owned */
-    /* persist_is_ready() or persist_wants_stop() may have become true.  Any thread. */
+    /* persist_is_ready(), persist_wants_stop() or node->votes_saved may have changed.  Any
+     * thread. */
     void       (*changed)(void *arg);
     void        *arg;
 };
@@ -47,6 +49,8 @@ bool persist_wants_stop(const struct persist *p);
  * allows NULL for p. */
 struct slice persist_last_ring(const struct persist *p);
 void persist_set_ring(struct persist *p, struct slice ring);
+/* Returns the votes of a cluster's node, after persist_serve().  Not owned. */
+struct vote_file *persist_votes(struct persist *p);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
 void persist_wake(struct persist *p);
 /* Call when the workers have stopped.  Stops waking them and syncs their changes, if the disk

@@ -72,7 +72,7 @@ ring_file_write(struct ring_file *f, struct err_detail *d)
     err_t e = ERR_OK;
 
     if (bytes.len > 0) {
-        e = datadir_write_ring(f->dir, slice_of(bytes.ptr, bytes.len), d);
+        e = datadir_write_state(f->dir, DATADIR_RING, slice_of(bytes.ptr, bytes.len), d);
     }
     buf_free(&bytes);
     return e;

@@ -107,6 +107,7 @@ struct node {
     _Atomic uint8_t       gap;        /* enum cluster_gap: this node must resync */
     _Atomic(usec_t)       lease_until; /* steady time; see node/replication/quorum.h */
     _Atomic(usec_t)       lease_step;  /* clock_step() when the lease was granted */
+    _Atomic uint64_t      votes_saved; /* for struct membership_progress */
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
     _Atomic int           request;    /* enum node_request */

@@ -82,8 +82,26 @@ disk_read(const struct disk *d, struct store_ctx *c)
 }
 
 void
+disk_votes_begin(struct disk *d, struct slice votes, uint64_t number)
+{
+    d->next_votes.len = 0;
+    sim_need(buf_add(&d->next_votes, votes.ptr, votes.len));
+    d->votes_number = number;
+}
+
+uint64_t
+disk_votes_sync(struct disk *d)
+{
+    d->votes.len = 0;
+    sim_need(buf_add(&d->votes, d->next_votes.ptr, d->next_votes.len));
+    return d->votes_number;
+}
+
+void
 disk_fini(struct disk *d)
 {
+    buf_free(&d->votes);
+    buf_free(&d->next_votes);
     buf_free(&d->records);
     buf_free(&d->floors);
     buf_free(&d->facts);

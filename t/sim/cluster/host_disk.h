@@ -1,5 +1,5 @@
 /*
- * host_disk.h - stores a snapshot of a node's records, which the node loads when it restarts.
+ * host_disk.h - stores a node's votes and a snapshot of its records, for its next run.
  */
 #pragma once
 #include "base/buf.h"
@@ -12,6 +12,8 @@ struct disk {
     struct buf floors; /* pairs of a hash and a version: store_next_purged() */
     struct buf records;
     struct buf facts; /* ring entries: membership_write_ring() */
+    struct buf votes, next_votes; /* membership_out.votes: synced, and being written */
+    uint64_t votes_number;        /* of the latter */
     uint64_t flushed; /* versions up to this one are flushed */
     usec_t until; /* time of the snapshot, by the node's clock; 0: empty */
 };
@@ -20,4 +22,8 @@ struct disk {
 void disk_write(struct disk *d, struct store_ctx *c, usec_t now);
 /* Loads the snapshot into a new store. */
 void disk_read(const struct disk *d, struct store_ctx *c);
+/* Begins to write votes, in place of any that are being written. */
+void disk_votes_begin(struct disk *d, struct slice votes, uint64_t number);
+/* Ends that write. Returns its number. */
+uint64_t disk_votes_sync(struct disk *d);
 void disk_fini(struct disk *d);

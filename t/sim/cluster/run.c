@@ -145,6 +145,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
         h->seeds = p->nodes;
         h->fixed = p->fixed ? p->nodes : 0;
         h->has_disk = p->disks;
+        h->disk_is_busy = !plan_is_strict(p) && p->faults > 1;
         h->may_be_old = p->upgrades;
         h->weight = p->weights ? 1 + i % 3 : 1;
         if (p->clocks) {

@@ -421,6 +421,9 @@ host_take_note(struct host *h, const struct membership_event *n)
     case MEMBERSHIP_STALLED:
         sim_trace(h->world, "node %u: gives up the votes", h->index);
         break;
+    case MEMBERSHIP_SLOW_DISK:
+        sim_trace(h->world, "node %u: gives up its saved votes", h->index);
+        break;
     case MEMBERSHIP_MERGED:
         sim_trace(h->world, "node %u: joins another cluster", h->index);
         break;
@@ -457,6 +460,16 @@ host_take_note(struct host *h, const struct membership_event *n)
     }
 }
 
+/* A sync takes up to 5 ms. Now and then the disk is busy, and rarely it hangs. */
+static usec_t
+host_sync_time(struct host *h)
+{
+    uint64_t kind = h->disk_is_busy ? rng_below(&h->rng, 100) : UINT64_MAX;
+    uint64_t msec = kind == 0 ? 4000 : kind < 10 ? 200 : 5;
+
+    return 1 + (usec_t)rng_below(&h->rng, msec * USEC_PER_MSEC);
+}
+
 void
 host_obey(struct host *h, const struct membership_out *out)
 {
@@ -466,6 +479,10 @@ host_obey(struct host *h, const struct membership_out *out)
 
     if (out->keys) {
         h->keys = *out->keys;
+    }
+    if (out->votes.len > 0) {
+        disk_votes_begin(&h->disk, out->votes, out->votes_number);
+        timer_hasten(h->world, &h->votes_synced, h->world->now + host_sync_time(h));
     }
     /* Copy first: connecting calls into membership, which invalidates *out. */
     for (size_t i = 0; i < syncs; i++) {
@@ -593,6 +610,15 @@ host_on_left(void *arg)
     h->disk_is_whole = false;
 }
 
+static void
+host_on_votes_synced(void *arg)
+{
+    struct host *h = arg;
+
+    atomic_store(&h->node->votes_saved, disk_votes_sync(&h->disk));
+    loop_hurry(&h->loop[0]);
+}
+
 void
 host_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned index,
           const struct host_ops *ops)
@@ -609,6 +635,7 @@ host_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned i
     }
     timer_init(&h->maintenance, host_on_upkeep, h);
     timer_init(&h->leave, host_on_left, h);
+    timer_init(&h->votes_synced, host_on_votes_synced, h);
     h->packets_last = &h->packets;
     p->site[index] = (struct site){
         .powered = true, .datagram = host_on_datagram, .accept = host_on_accept, .arg = h
@@ -688,6 +715,7 @@ host_start_control(struct host *h)
     struct cluster_addr seed[SITES_MAX];
     struct membership_out out = { 0 };
     const struct buf *former = &h->disk.facts;
+    bool is_old = h->may_be_old && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0;
     struct membership_config config = {
         .settings = &h->settings,
         .metrics = &h->node->shared,
@@ -703,14 +731,22 @@ host_start_control(struct host *h)
     };
 
     snprintf(config.self.host, sizeof config.self.host, "10.0.0.%u", h->index + 1);
+    if (h->has_disk && !is_old) { /* its voter_run follows these */
+        config.self.features = CLUSTER_NAMED;
+        strcpy(config.self.release, "0.2.0");
+    }
     h->control = membership_new(&config, host_now(h));
     sim_need(h->control);
-    if (h->may_be_old && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0) {
+    if (is_old) {
         sim_trace(h->world, "node %u: acts as release 0.1.0", h->index);
         old_release_act(h->control, host_now(h));
     }
     if (h->disk.until > 0) {
         membership_has_data(h->control, h->disk.until, slice_of(former->ptr, former->len),
+                            host_now(h));
+    }
+    if (h->has_disk && !is_old) {
+        membership_has_disk(h->control, slice_of(h->disk.votes.ptr, h->disk.votes.len),
                             host_now(h));
     }
     membership_tick(h->control, host_now(h), &out);
@@ -811,6 +847,7 @@ host_crash(struct host *h, bool silent)
     }
     timer_stop(h->world, &h->maintenance);
     timer_stop(h->world, &h->leave);
+    timer_stop(h->world, &h->votes_synced);
     host_drop_packets(h);
     membership_free(h->control);
     h->control = NULL;

@@ -76,6 +76,7 @@ struct host {
     usec_t slowness; /* largest delay of a loop iteration */
     bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
     bool has_disk;     /* it keeps its records across restarts */
+    bool disk_is_busy; /* some syncs of its votes are slow */
     struct disk disk;
     struct keyring keys; /* its keyring file; count 0: no encryption */
     usec_t disk_next;  /* time of the next snapshot */
@@ -92,7 +93,7 @@ struct host {
     struct membership *control;
     struct metrics control_metrics;
     struct store_ctx *upkeep_ctx;
-    struct timer maintenance, leave;
+    struct timer maintenance, leave, votes_synced;
     struct ownership_cursor strays;
     struct membership_progress work; /* as last reported to membership */
     bool is_up;     /* it has finished joining and accepts clients */

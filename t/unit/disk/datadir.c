@@ -134,7 +134,7 @@ Test(datadir, another_name_is_refused)
 Test(datadir, standalone_node_drops_saved_ring_entries)
 {
     cr_assert(eq(int, open_as(7), ERR_OK));
-    cr_assert(eq(int, datadir_write_ring(&dir, SLICE("facts"), &detail), ERR_OK));
+    cr_assert(eq(int, datadir_write_state(&dir, DATADIR_RING, SLICE("facts"), &detail), ERR_OK));
     cr_assert(eq(int, open_as(7), ERR_OK));
     cr_expect(eq(i64, disk_size(&disk, "facts"), 5));
     cr_assert(eq(int, open_as(0), ERR_OK));

@@ -159,6 +159,44 @@ Test(membership_series, voters_in_a_minority_grant_no_first_lease)
     }
 }
 
+Test(membership_series, cut_during_the_rollout_of_quorum_gives_one_side_leases)
+{
+    set_all("replicas", "3");
+    cluster(7);
+    for (int i = 0; i < 3; i++) {
+        set(i, "write_level", "quorum");
+        world.node[i].wake = world.now;
+    }
+    pass(3 * SEC);
+    partition("aaabbbb");
+    pass(20 * SEC);
+    set_all("write_level", "quorum");
+    expect_no_second_lease(0, 3, true);
+    expect_heal(7);
+}
+
+/* The votes of nodes 2 to 4 have passed to the absent nodes, which restarts must not hide. */
+Test(membership_series, absent_nodes_stay_in_the_draft_of_restarted_voters)
+{
+    set_all("replicas", "3");
+    set_all("write_level", "quorum");
+    set_all("remove_dead_after", "10s");
+    cluster(5);
+    partition("aaabb");
+    pass(5 * SEC);
+    restart(3);
+    restart(4);
+    partition("aabbb");
+    restart(2);
+    pass(120 * SEC);
+    cr_expect(eq(uint, places(3), 5));
+    for (int i = 2; i < 5; i++) {
+        restart(i);
+    }
+    pass(60 * SEC);
+    expect_no_second_lease(0, 3, true);
+}
+
 Test(membership_series, cluster_with_more_running_nodes_stays)
 {
     static const struct {

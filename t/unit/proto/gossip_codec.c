@@ -399,6 +399,24 @@ Test(gossip_codec, name_and_release_are_optional)
     check_message(&m, &read);
 }
 
+Test(gossip_codec, voter_run_follows_the_names)
+{
+    struct member_info info = info_plain();
+    struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info, .id = info.id }, read;
+    struct gossip_codec_reader r;
+    struct packet p;
+    char body[512];
+
+    info.features = CLUSTER_NAMED;
+    info.voter_run = UINT64_C(0x0102030405060708);
+    packet_begin(&p);
+    packet_tlv(&p, GOSSIP_ALIVE, body + 3, gossip_codec_write(&m, body, sizeof body) - 3);
+    cr_assert(
+        eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
+    cr_assert(eq(int, gossip_codec_next(&r, &read), GOSSIP_CODEC_OK));
+    cr_expect(eq(u64, read.info->voter_run, info.voter_run));
+}
+
 /* A later version adds messages and fields. */
 Test(gossip_codec, unknown_messages_are_skipped)
 {

@@ -1,0 +1,149 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/persist/vote_file.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "base/panic.h"
+#include "daemon/os/thread.h"
+
+#include <endian.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define RETRY_EVERY USEC_PER_SEC
+
+struct vote_file {
+    struct vote_file_config config;
+    struct buf              last;
+    struct thread_worker    thread; /* its lock protects the next two */
+    struct buf              next;   /* empty: the file is to be removed */
+    uint64_t                number;
+    bool                    has_failed; /* the thread's: its last write, which was logged */
+};
+
+static uint64_t
+checksum(const char *bytes, size_t len)
+{
+    return htole64(hash_bytes(bytes, len));
+}
+
+static void
+last_read(struct vote_file *f)
+{
+    struct err_detail d = { "" };
+    struct buf *b = &f->last;
+    uint64_t sum = 0;
+    err_t e = datadir_read_state(f->config.dir, DATADIR_VOTES, b, &d);
+
+    if (!e && b->len > sizeof sum) {
+        b->len -= sizeof sum;
+        memcpy(&sum, b->ptr + b->len, sizeof sum);
+    }
+    if (!e && b->len > 0 && sum != checksum(b->ptr, b->len)) {
+        e = err_set(&d, ERR_CORRUPT, "%.150s/votes is damaged", f->config.dir->vfs->path);
+    }
+    if (e) {
+        b->len = 0;
+        log_line(LOG_LEVEL_WARNING, "disk: %s; this node's earlier votes are lost", d.text);
+    }
+}
+
+/* Returns false if the file may still have older votes. */
+static bool
+votes_write(struct vote_file *f, struct slice bytes)
+{
+    struct err_detail d = { "" };
+    err_t e = datadir_write_state(f->config.dir, DATADIR_VOTES, bytes, &d);
+
+    if (e && !f->has_failed) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s; a restart would lose this node's votes", d.text);
+    }
+    f->has_failed = e != ERR_OK;
+    return !e || !datadir_write_state(f->config.dir, DATADIR_VOTES, (struct slice){ 0 }, NULL);
+}
+
+static void *
+votes_main(void *arg)
+{
+    struct vote_file *f = arg;
+    struct buf bytes = { 0 };
+    uint64_t taken = 0, saved = 0;
+
+    (void)pthread_setname_np(pthread_self(), "mp-votes");
+    panic_thread_start();
+    pthread_mutex_lock(&f->thread.lock);
+    while (!f->thread.stop) {
+        if (taken != f->number) {
+            buf_free(&bytes);
+            bytes = f->next;
+            f->next = (struct buf){ 0 };
+            taken = f->number;
+        }
+        if (saved == taken) {
+            pthread_cond_wait(&f->thread.changed, &f->thread.lock);
+            continue;
+        }
+        pthread_mutex_unlock(&f->thread.lock);
+        if (votes_write(f, slice_of(bytes.ptr, bytes.len))) {
+            saved = taken;
+            f->config.saved(f->config.arg, saved);
+        }
+        pthread_mutex_lock(&f->thread.lock);
+        if (saved != taken && !f->thread.stop) {
+            thread_cond_wait(&f->thread.changed, &f->thread.lock, RETRY_EVERY);
+        }
+    }
+    pthread_mutex_unlock(&f->thread.lock);
+    buf_free(&bytes);
+    panic_thread_stop();
+    return NULL;
+}
+
+err_t
+vote_file_open(const struct vote_file_config *config, struct vote_file **ret, struct err_detail *d)
+{
+    struct vote_file *f = calloc(1, sizeof *f);
+
+    if (f == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the data directory");
+    }
+    f->config = *config;
+    if (!thread_worker_start(&f->thread, votes_main, f)) {
+        free(f);
+        return err_set(d, ERR_NOMEM, "cannot start the thread that saves votes");
+    }
+    last_read(f);
+    *ret = f;
+    return ERR_OK;
+}
+
+struct slice
+vote_file_last(const struct vote_file *f)
+{
+    return slice_of(f->last.ptr, f->last.len);
+}
+
+void
+vote_file_save(struct vote_file *f, struct slice votes, uint64_t number)
+{
+    uint64_t sum = checksum(votes.ptr, votes.len);
+
+    pthread_mutex_lock(&f->thread.lock);
+    f->next.len = 0;
+    if (!buf_add(&f->next, votes.ptr, votes.len) || !buf_add(&f->next, &sum, sizeof sum)) {
+        f->next.len = 0;
+    }
+    f->number = number;
+    pthread_mutex_unlock(&f->thread.lock);
+    thread_worker_wake(&f->thread);
+}
+
+void
+vote_file_close(struct vote_file *f)
+{
+    if (f != NULL) {
+        thread_worker_stop(&f->thread);
+        buf_free(&f->last);
+        buf_free(&f->next);
+        free(f);
+    }
+}

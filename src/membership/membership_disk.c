@@ -1,0 +1,100 @@
+/*
+ * membership_disk.c - encodes this node's votes for the data directory, and resumes them.
+ *
+ * The saved votes are a gossip state. Its nonce is the run under which the node votes. It has the
+ * entries of an agreed ring, a VOTE_PROMISE that names that ring, and the accepted changes. A state
+ * without them means that there are no votes.
+ *
+ * The votes are resumed only when the node learns of a ring. Until then it has to appear without
+ * one, as membership_restore.c expects.
+ */
+#include "membership/membership_impl.h"
+#include "proto/gossip_codec.h"
+#include <assert.h>
+
+static const struct consensus_status *
+status_of(const struct membership *c)
+{
+    return consensus_status(c->votes.consensus);
+}
+
+/* True if the votes are whole, and of the cluster of the saved ring. A run of 0.1.0, or without a
+ * cluster, replaces only that ring. */
+static bool
+votes_are_valid(const struct membership *c, const struct gossip_codec_header *h)
+{
+    const struct vote_message *vote = &c->disk.votes.vote, *last = &c->restore.saved.vote;
+
+    return h->from == c->self.id && h->nonce != 0 && h->nonce < VOTE_NUMBER_MAX &&
+           vote->ring.generation != 0 && vote->accepted <= vote->number &&
+           vote->ring.digest == ring_entries_digest(c->disk.votes.used) &&
+           ring_plan_is_plausible(&vote->ring, &last->ring) && last->ring.generation != 0 &&
+           last->ring.cluster == vote->ring.cluster && (last->flags & VOTE_FACTS) == 0;
+}
+
+void
+membership_has_disk(struct membership *c, struct slice saved_votes, usec_t now)
+{
+    struct gossip_codec_reader r;
+    struct gossip_message m;
+    enum gossip_codec_result result = gossip_codec_open(&r, saved_votes, c->label);
+
+    assert(c->due == 0);
+    while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
+        (void)membership_rings_add(c, &c->disk.votes, &m);
+    }
+    c->disk.may_resume = result == GOSSIP_CODEC_END && votes_are_valid(c, &r.header);
+    if (c->disk.may_resume) {
+        consensus_claim(c->votes.consensus, r.header.nonce);
+    }
+    c->self.voter_run = status_of(c)->voter_run;
+    membership_announce(c, now);
+}
+
+void
+membership_disk_resume(struct membership *c, usec_t now)
+{
+    struct ring_changes changes;
+    struct vote_message votes;
+
+    if (c->disk.may_resume) {
+        c->disk.may_resume = false;
+        votes = membership_rings_vote(&c->disk.votes, &changes);
+        consensus_resume(c->votes.consensus, &votes, c->disk.votes.used, now);
+        c->disk.votes.used = NULL;
+    }
+}
+
+void
+membership_disk_discard(struct membership *c, usec_t now)
+{
+    if (c->disk.may_resume) {
+        c->disk.may_resume = false;
+        consensus_give_up_votes(c->votes.consensus, now);
+    }
+}
+
+void
+membership_disk_step(struct membership *c, usec_t now)
+{
+    const struct consensus_status *s = status_of(c);
+
+    if (c->self.voter_run != 0 && c->self.voter_run != s->voter_run) {
+        c->self.voter_run = s->voter_run;
+        membership_announce(c, now);
+        c->view_stale = true;
+        membership_wake_by(c, now + 1);
+        if (s->ring.generation != 0 && c->disk.saved != c->disk.given) {
+            (void)membership_note_add(c, MEMBERSHIP_SLOW_DISK);
+        }
+    }
+    if (c->disk.given == s->save) {
+        return;
+    }
+    if (membership_sync_write_votes(c, &c->disk.bytes)) {
+        c->disk.given = s->save;
+    } else {
+        c->disk.bytes.len = 0;
+        metric_add(c->metrics, M_MALLOC_FAILS, 1);
+    }
+}

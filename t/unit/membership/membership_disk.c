@@ -1,0 +1,190 @@
+/*
+ * membership_disk.c - tests that voters with data directories keep their votes through restarts.
+ */
+#define NODES 8
+#include "membership_net.h"
+
+TestSuite(membership_disk, .init = setup, .fini = teardown);
+
+static const struct consensus_status *
+status(int i)
+{
+    return consensus_status(world.node[i].control->votes.consensus);
+}
+
+static bool
+has_lease(int i)
+{
+    return status(i)->lease_until > world.now;
+}
+
+static void
+set_level(const char *level)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "write_level", level);
+        world.node[i].wake = world.now;
+    }
+}
+
+static void
+cluster_with_disks(int count, const char *level)
+{
+    for (int i = 0; i < NODES; i++) {
+        set(i, "replicas", "3");
+        world.node[i].has_disk = true;
+    }
+    set_level(level);
+    world.refuses = true;
+    cluster(count);
+    set(0, "join", "somewhere");
+}
+
+static void
+start_all(int from, int to)
+{
+    for (int i = from; i < to; i++) {
+        start(i);
+        seeds(i, 0, NODES);
+    }
+}
+
+static void
+stop_all(int from, int to)
+{
+    for (int i = from; i < to; i++) {
+        stop(i);
+    }
+}
+
+static void
+expect_leases(int from, int to, bool have, uint64_t generation)
+{
+    for (int i = from; i < to; i++) {
+        cr_expect(eq(int, has_lease(i), have), "node %d", i);
+        cr_expect(eq(u64, status(i)->ring.generation, generation), "node %d", i);
+    }
+}
+
+static void
+forget(int at, int node)
+{
+    struct membership_out out;
+
+    cr_assert(zero(int,
+                   membership_remove_dead(world.node[at].control, id_of(node), world.now, &out)));
+    obey(at, &out);
+}
+
+Test(membership_disk, most_voters_restart_during_a_cut_and_keep_the_majority)
+{
+    cluster_with_disks(5, "quorum");
+    partition("aaabb");
+    pass(20 * SEC);
+    stop_all(1, 3);
+    start_all(1, 3);
+    pass(10 * SEC);
+    expect_leases(0, 3, true, 1);
+    expect_leases(3, 5, false, 1);
+}
+
+Test(membership_disk, no_series_starts_while_ended_voters_may_restart_behind_a_cut)
+{
+    cluster_with_disks(NODES, "quorum");
+    stop_all(0, 3);
+    pass(90 * SEC);
+    partition("aaabbbbb");
+    start_all(0, 3);
+    pass(60 * SEC);
+    expect_leases(3, NODES, false, 1);
+    partition("");
+    pass(60 * SEC);
+    agree(NODES, NODES);
+    expect_leases(0, NODES, true, 1);
+}
+
+Test(membership_disk, forgotten_voters_are_not_awaited)
+{
+    cluster_with_disks(NODES, "quorum");
+    stop_all(0, 3);
+    pass(20 * SEC);
+    for (int i = 0; i < 3; i++) {
+        forget(4, i);
+    }
+    pass(20 * SEC);
+    expect_leases(3, NODES, true, 2);
+    start_all(0, 3);
+    pass(60 * SEC);
+    agree(NODES, NODES);
+    expect_leases(0, NODES, true, 2);
+}
+
+Test(membership_disk, whole_cluster_goes_on_with_its_series_if_it_has_saved_votes)
+{
+    static const struct {
+        const char *level, *later;
+        bool        is_damaged;
+        uint64_t    generation;
+        const char *why;
+    } rows[] = {
+        { "quorum", "quorum", false, 1, "the votes are saved" },
+        { "quorum", "quorum", true, 2, "they are cut short" },
+        { "all", "all", false, 2, "without leases they are not saved" },
+        { "quorum", "all", false, 2, "outdated votes are overwritten" },
+        { "all", "quorum", false, 1, "saving begins at run time" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        cluster_with_disks(3, rows[k].level);
+        set_level(rows[k].later);
+        pass(5 * SEC);
+        stop_all(0, 3);
+        for (int i = 0; i < 3; i++) {
+            world.node[i].votes.len -= rows[k].is_damaged;
+            world.node[i].rejoined = false;
+        }
+        start_all(0, 3);
+        pass(10 * SEC);
+        agree(3, 3);
+        cr_expect(eq(u64, status(0)->ring.generation, rows[k].generation), "%s", rows[k].why);
+        cr_expect(not(world.node[0].rejoined || world.node[2].rejoined), "%s", rows[k].why);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_disk, failover_waits_for_hanging_disks_only_briefly)
+{
+    cluster_with_disks(3, "quorum");
+    world.node[0].disk_hangs = world.node[1].disk_hangs = true;
+    stop(2);
+    for (int i = 0; state_at(0, 2) != MEMBER_DEAD; i++) {
+        cr_assert(lt(int, i, 1000));
+        pass(10 * MSEC);
+    }
+    pass(SEC);
+    cr_expect(eq(uint, acting(0), 3), "no vote is sent before it is saved");
+    pass(3 * SEC);
+    cr_expect(eq(uint, acting(0), 2));
+    cr_expect(has_lease(0) && has_lease(1));
+    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_SLOW_DISK], 1));
+}
+
+Test(membership_disk, votes_are_not_resumed_after_a_run_of_the_old_release)
+{
+    uint64_t voter_run;
+
+    cluster_with_disks(3, "quorum");
+    voter_run = status(0)->voter_run;
+    for (int is_old = 1; is_old >= 0; is_old--) {
+        stop_all(0, 3);
+        for (int i = 0; i < 3; i++) {
+            world.node[i].is_old = is_old;
+        }
+        start_all(0, 3);
+        pass(20 * SEC);
+    }
+    agree(3, 3);
+    cr_expect(ne(u64, status(0)->voter_run, voter_run));
+    cr_expect(has_lease(0) && has_lease(1) && has_lease(2));
+}
