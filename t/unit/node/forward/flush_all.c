@@ -60,7 +60,7 @@ got(unsigned i, const char *text)
 static bool
 on_key(unsigned i, const char *before, const char *after, const char *reply)
 {
-    char text[128];
+    char text[256];
 
     snprintf(text, sizeof text, "%s %s%s\r\n", before, key[i], after);
     say(i, text);
