@@ -360,6 +360,7 @@ libnode_a_SOURCES = \
 	src/node/forward/forward_coalesce.h \
 	src/node/forward/forward_retry.c \
 	src/node/forward/forward_retry.h \
+	src/node/forward/forward_stall.h \
 	src/node/forward/link_handlers.c \
 	src/node/forward/link_handlers.h \
 	src/node/forward/peer_server.c \

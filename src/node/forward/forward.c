@@ -4,6 +4,7 @@
 #include "node/core/worker.h"
 #include "node/forward/forward_coalesce.h"
 #include "node/forward/forward_retry.h"
+#include "node/forward/forward_stall.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
@@ -88,7 +89,7 @@ frame_command(struct client *d, struct link *l, const struct command *c, enum pe
     if (slot && forward_coalesce_try(d, l, c, room, n, slot)) {
         return true;
     }
-    link_add(l, n + inlined, slot);
+    link_add(l, n + inlined, slot)->timeouts = d->timeouts;
     metric_add(&w->metrics, M_FORWARDED, 1);
     return true;
 }
@@ -101,7 +102,7 @@ forward_command(struct client *d, uint16_t target, const struct command *c, enum
     struct link *l = peers_at(w->peers, target);
     struct replyq_segment *slot;
 
-    if (!l || !link_allow(l, w->now)) {
+    if (!l || (d->timeouts > 0 && forward_stall_skips(d, l)) || !link_allow(l, w->now)) {
         store_drop(w->ctx, item);
         return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
     }
@@ -251,6 +252,7 @@ forward_fail(struct request *r, enum reply_code why)
     if (d && r->kind == REQUEST_FLUSH) {
         d->flush_failed = true;
     }
+    forward_stall_note(r);
     forward_end(r);
 }
 
@@ -285,6 +287,7 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     one->deadline = r->deadline;
     one->asked = r->asked;
     one->is_unsure = r->is_unsure;
+    one->timeouts = r->timeouts;
     one->slot[0] = r->slot[i];
     one->count = 1;
     one->missing = 1;

@@ -6,6 +6,7 @@
 #include "node/core/upload.h"
 #include "node/forward/flush_all.h"
 #include "node/forward/forward.h"
+#include "node/forward/forward_stall.h"
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
 #include "node/peer/peers.h"
@@ -556,6 +557,7 @@ dispatch_told(struct client *d)
 {
     if (d->worker->peers) {
         forward_batch_end(d->worker);
+        forward_stall_end_turn(d);
     }
     if (d->worker->node->wal) {
         wal_wait_end_turn(d);

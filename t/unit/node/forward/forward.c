@@ -458,6 +458,64 @@ Test(forward, silent_peer_times_out)
     end();
 }
 
+/* Sends a get of 400 keys of all other nodes, then of `last`. Returns how long its reply takes. */
+static usec_t
+multiget_time(const char *last)
+{
+    struct buf line = { 0 };
+    usec_t began = m.node[0].now;
+    char key[64];
+
+    cr_assert(buf_printf(&line, "get"));
+    for (unsigned i = 0; i < 400; i++) {
+        mesh_key(&m, 1 + i / 100 % (m.count - 1), "k", i, key);
+        cr_assert(buf_printf(&line, " %s", key));
+    }
+    cr_assert(buf_printf(&line, " %s\r\n", last));
+    d.got.len = 0;
+    cr_assert(drive_turn(&d, line.ptr, line.len, DRIVE_ALL, DRIVE_ALL) == line.len);
+    for (int i = 0; i < 1000; i++) {
+        mesh_wait(&m, 10 * USEC_PER_MSEC);
+        if (d.got.len >= 5 && memcmp(d.got.ptr + d.got.len - 5, "END\r\n", 5) == 0) {
+            break;
+        }
+    }
+    buf_free(&line);
+    return m.node[0].now - began;
+}
+
+/* Its keys are sent in several rounds, because their replies might be large. */
+Test(forward, multiget_on_an_isolated_node_takes_two_timeouts_at_most)
+{
+    mesh_init(&m, 5, (const char *const[]){ "peer_timeout=250ms", NULL });
+    mesh_client(&m, 0, &d);
+    mesh_key(&m, 0, "own", 0, own);
+    mesh_key(&m, 4, "far", 0, far);
+    ring_settle();
+    says(keyed("set %o 0 0 1\r\no\r\n"), "STORED\r\n");
+    m.held[0][1] = m.held[0][2] = m.held[0][3] = m.held[0][4] = true;
+    cr_expect(lt(i64, multiget_time(own), 600 * USEC_PER_MSEC));
+    cr_expect(slice_is(slice_of(d.got.ptr, d.got.len), keyed("VALUE %o 0 1\r\no\r\nEND\r\n")));
+    m.held[0][4] = false;
+    says(keyed("set %f 0 0 1\r\nf\r\n"), "STORED\r\n"); /* new input starts afresh */
+    end();
+}
+
+Test(forward, multiget_waits_once_for_a_silent_peer_and_asks_the_others)
+{
+    struct drive other;
+
+    begin(NULL);
+    mesh_client(&m, 2, &other);
+    mesh_say(&m, &other, keyed("set %f 0 0 1\r\nf\r\n"), strlen(far) + 15, DRIVE_ALL);
+    drive_fini(&other);
+    ring_settle();
+    m.held[0][1] = true;
+    cr_expect(lt(i64, multiget_time(far), 350 * USEC_PER_MSEC));
+    cr_expect(slice_is(slice_of(d.got.ptr, d.got.len), keyed("VALUE %f 0 1\r\nf\r\nEND\r\n")));
+    end();
+}
+
 /* Returns what node 0 reports about node 1, or -1. */
 static int
 evidence(void)

@@ -372,9 +372,6 @@ Test(udp_session_remote, silent_peer_times_out)
     mesh_wait(&m, 200 * USEC_PER_MSEC);
     cr_expect(eq(u32, sent_count, 0));
     mesh_wait(&m, 60 * USEC_PER_MSEC);
-    cr_expect(eq(u32, sent_count, 1));
-    cr_expect(udp_session_is_waiting(mail), "the set");
-    mesh_wait(&m, 260 * USEC_PER_MSEC);
     cr_assert(eq(u32, sent_count, 3));
     cr_expect(eq(str, sent[0].data, "END\r\n"));
     cr_expect(eq(int, strncmp(sent[1].data, "SERVER_ERROR", 12), 0), "%s", sent[1].data);
