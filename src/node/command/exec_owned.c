@@ -1,9 +1,7 @@
 #include "node/command/exec_owned.h"
-#include "cluster/view.h"
 #include "node/command/execute.h"
 #include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
-#include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
 
@@ -12,9 +10,13 @@ static bool
 owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
 {
     struct worker *w = x->worker;
+    bool is_unsure = tried_at != 0 && !op_is_read(c->op);
 
     if (w->view && !replica_wait_begin(x, c)) {
         r->code = replica_wait_no_quorum(x, c);
+        if (r->code == RPL_NO_QUORUM && is_unsure) {
+            r->code = RPL_PEER_TIMEOUT; /* another primary may have executed it */
+        }
         return false;
     }
     if (c->op != OP_FLUSH_ALL) {
@@ -23,56 +25,47 @@ owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
     if (x->request != 0 && execute_repeated(x, c, r)) {
         return false;
     }
-    if (tried_at != 0 && !op_is_read(c->op) &&
-        request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
+    if (is_unsure && request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
         r->code = RPL_PEER_TIMEOUT; /* the record may include the first attempt */
         return false;
     }
     return !w->node->wal || !wal_wait_reject(w, c, r);
 }
 
-/* True if a replica of the key is running, but does not serve yet. */
+/* True if the reply says that a write has changed nothing, because of the key's state. */
 static bool
-replica_is_resyncing(const struct view *v, const struct command *c)
+reply_denies_write(const struct command *c, const struct reply *r)
 {
-    uint16_t replica[VIEW_REPLICAS_MAX];
-
-    for (unsigned i = view_replicas(v, c->key, c->hash, replica); i-- > 0;) {
-        if (!v->node[replica[i]].serving && !view_node_is_out(&v->node[replica[i]])) {
-            return true;
-        }
+    switch (r->code) {
+    case RPL_NOT_FOUND:
+    case RPL_NOT_STORED:
+    case RPL_EXISTS:
+    case RPL_NON_NUMERIC:
+    case RPL_OVERFLOW:
+        return true;
+    case RPL_HIT:
+    case RPL_MISS:
+        return op_kind(c->op) == KIND_STORE; /* Redis: SET with GET, and NX or XX */
+    default:
+        return false;
     }
-    return false;
 }
 
 /*
- * Deletes the key on all replicas if a retry has found it absent. The first attempt may have
- * changed an unacknowledged value that only other nodes have; that result must not return. Only at
- * quorum does this node have every acknowledged write of its cluster. It keeps no tombstone, which
- * would delete the key of another cluster when the two meet. A replica that had the key
- * offers its tombstone to this node.
- *
- * The retry fails instead while a replica resyncs. That replica has the last copy of an
- * acknowledged write if all the others have lost theirs.
+ * Reports an unknown outcome if a retry at level quorum has changed nothing. The first attempt may
+ * have succeeded on an unacknowledged write that this node lacks. Clients may have read its result,
+ * and it may yet arrive here. A delete of an absent key is replicated, and so keeps its reply.
  */
 static void
-retry_confirm_absent(struct exec_ctx *x, const struct command *c, struct reply *r)
+retry_check_reply(const struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    struct store_txn t;
-
-    if (x->acks.level != WRITE_LEVEL_QUORUM || x->acks.count > 0 || op_is_read(c->op) ||
-        c->op == OP_FLUSH_ALL) {
+    if (x->acks.level != WRITE_LEVEL_QUORUM || x->acks.count > 0 || !reply_denies_write(c, r)) {
         return;
     }
-    store_lock(x->worker->ctx, c->key, c->hash, &t);
-    if (t.old) {
-        store_unlock(&t);
-    } else if (replica_is_resyncing(x->worker->view, c)) {
-        store_unlock(&t);
-        *r = (struct reply){ .code = RPL_PEER_TIMEOUT };
-    } else {
-        replicate_absence(x, &t);
+    if (r->code == RPL_HIT && r->pinned) {
+        store_unpin(x->worker->ctx, r->pinned);
     }
+    *r = (struct reply){ .code = RPL_PEER_TIMEOUT };
 }
 
 bool
@@ -93,8 +86,8 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
         } else {
             execute(&x, c, item, r);
         }
-        if (__builtin_expect(from->tried_at != 0, 0) && !from->item && r->code != RPL_HIT) {
-            retry_confirm_absent(&x, c, r);
+        if (__builtin_expect(from->tried_at != 0, 0) && !from->item) {
+            retry_check_reply(&x, c, r);
         }
     } else {
         store_drop(x.worker->ctx, item);

@@ -79,6 +79,8 @@ forward_retry_start(struct request *r, usec_t at)
 void
 forward_retry_link(struct link *l, usec_t now)
 {
+    /* The end of a connection takes all requests. Those that wait for the next one are unsent. */
+    bool may_be_sent = l->state != LINK_DIALING && l->failures == 0;
     struct request *next;
 
     for (struct request *r = link_sort(link_take_all(l)); r; r = next) {
@@ -86,7 +88,7 @@ forward_retry_link(struct link *l, usec_t now)
         if (request_has_records(r)) {
             replicate_resend(l, r);
         } else {
-            r->is_unsure = true;
+            r->is_unsure = r->is_unsure || may_be_sent;
             forward_retry_start(r, now);
         }
     }

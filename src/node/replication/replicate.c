@@ -263,6 +263,24 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
+/* Deletes a key that is absent here. Only replicas that have it store a tombstone. */
+static void
+replicate_absence(struct exec_ctx *x, struct store_txn *t)
+{
+    struct worker *w = x->worker;
+    struct store_record r;
+
+    if (store_txn_absent_record(t, &r)) {
+        if (w->node->wal) { /* an evicted record may still lie in the log */
+            wal_buffer_put(w->node->wal, w->index, w->ctx, &r);
+        }
+        if (w->view) {
+            send_to_replicas(x, t, &r);
+        }
+    }
+    store_unlock(t);
+}
+
 void
 replicate_delete(struct exec_ctx *x, struct store_txn *t)
 {
@@ -278,23 +296,6 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
     } else {
         replicate_absence(x, t);
     }
-}
-
-void
-replicate_absence(struct exec_ctx *x, struct store_txn *t)
-{
-    struct worker *w = x->worker;
-    struct store_record r;
-
-    if (store_txn_absent_record(t, &r)) {
-        if (w->node->wal) { /* an evicted record may still lie in the log */
-            wal_buffer_put(w->node->wal, w->index, w->ctx, &r);
-        }
-        if (w->view) {
-            send_to_replicas(x, t, &r);
-        }
-    }
-    store_unlock(t);
 }
 
 void

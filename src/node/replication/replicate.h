@@ -26,8 +26,6 @@ struct replyq_segment;
 void replicate_change(struct exec_ctx *x, struct store_txn *t);
 /* The same for deleting a key that is absent here, but may exist on replicas. */
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
-/* The same without a tombstone for nodes that are away: only replicas with the key store one. */
-void replicate_absence(struct exec_ctx *x, struct store_txn *t);
 
 /* Ends a transaction. Costs one test on a single node without a write-ahead log. */
 static inline void

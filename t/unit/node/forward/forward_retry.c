@@ -360,45 +360,112 @@ Test(forward_retry, value_that_is_too_large_is_refused_by_the_next_primary)
     }
 }
 
-/* Retries an incr at a primary that lacks the counter. Returns true if the third node keeps it. */
-static bool
-retry_finds_no_key(enum ring_state third_place, const char *want)
-{
-    struct slice name = slice_of(key, strlen(key));
-    unsigned next, third;
-    struct store_hit hit;
+/* -- level quorum ------------------------------------------------------------------------------ */
 
+#define UNKNOWN "SERVER_ERROR the owner of the key did not answer in time\r\n"
+
+/* Starts anew at level quorum, with that node as the one that takes over from node 1. */
+static void
+begin_quorum(unsigned next)
+{
     end();
     mesh_init(&m, 3, (const char *const[]){ "write_level=quorum", NULL });
     m.replicas = 3;
-    m.place[1] = RING_SYNCING;
-    mesh_settle(&m);
-    next = mesh_owner(&m, 0, key);
-    third = 2 - next;
+    for (unsigned n = 0;; n++) {
+        m.place[1] = RING_UP;
+        mesh_settle(&m);
+        mesh_key(&m, 1, "k", n, key);
+        m.place[1] = RING_SYNCING;
+        mesh_settle(&m);
+        if (mesh_owner(&m, 0, key) == next) {
+            break;
+        }
+    }
     m.place[1] = RING_UP;
     mesh_settle(&m);
     mesh_client(&m, 0, &d);
-    EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "on node 1");
-    cr_assert(store_drop_foreign(m.node[next].worker->ctx, name, store_hash(name), UINT64_MAX));
-    m.held[1][next] = true;
-    EXPECT_TEXT(say("incr", " 5\r\n"), "", "only the third node gets the result");
-    kill_it();
-    m.dead[1] = true;
-    m.place[third] = third_place;
-    depose_it();
-    cr_expect(eq(int, strncmp(answer(), want, strlen(want)), 0), "by node %u", next);
-    return store_get(m.node[third].worker->ctx, name, store_hash(name), STORE_PEEK, &hit) ==
-           STORE_HIT;
 }
 
-/* The next primary lacks an unacknowledged counter. The first attempt must not come back later. */
-Test(forward_retry, retry_that_finds_no_key_at_quorum_undoes_the_first_attempt)
+static void
+fail_over(void)
 {
-    cr_expect(not(retry_finds_no_key(RING_UP, "NOT_FOUND\r\n")));
+    kill_it();
+    m.dead[1] = true;
+    depose_it();
+}
+
+/* The first attempt succeeds on a write that only node 1 has, where clients can read the result. */
+Test(forward_retry, retry_at_quorum_does_not_deny_that_the_first_attempt_took_effect)
+{
+    static const struct {
+        const char *why, *value, *write[2], *before, *after, *want;
+    } row[] = {
+        { "NOT_FOUND", NULL, { "set", "0 0 1\r\n1" }, "incr", " 5\r\n", UNKNOWN },
+        { "NOT_STORED", NULL, { "set", "0 0 1\r\n1" }, "append", " 0 0 1\r\nx\r\n", UNKNOWN },
+        { "NOT_STORED", "x", { "delete", "" }, "add", " 0 0 1\r\ny\r\n", UNKNOWN },
+        { "EXISTS", "x", { "ms", "1 E7\r\n1" }, "cas", " 0 0 1 7\r\ny\r\n", UNKNOWN },
+        { "no number", "x", { "set", "0 0 1\r\n1" }, "incr", " 5\r\n", UNKNOWN },
+        { "the retry succeeds", "1", { "set", "0 0 1\r\n2" }, "incr", " 5\r\n", "6\r\n" },
+        { "the key is gone", NULL, { "set", "0 0 1\r\n1" }, "delete", "\r\n", "NOT_FOUND\r\n" },
+        { "a read", NULL, { "set", "0 0 1\r\n1" }, "mg", " v\r\n", "EN\r\n" },
+    };
+
+    for (size_t run = 0; run < 2 * (sizeof row / sizeof row[0]); run++) {
+        size_t i = run / 2;
+        struct drive other;
+        char line[128];
+
+        begin_quorum(run % 2 * 2); /* the client's node, and another */
+        if (row[i].value) {
+            snprintf(line, sizeof line, " 0 0 1\r\n%s\r\n", row[i].value);
+            EXPECT_TEXT(say("set", line), "STORED\r\n", "row %zu", i);
+        }
+        m.held[1][0] = m.held[1][2] = m.mute[0][1] = true;
+        mesh_client(&m, 1, &other);
+        snprintf(line, sizeof line, "%s %s %s\r\n", row[i].write[0], key, row[i].write[1]);
+        mesh_say(&m, &other, line, strlen(line), DRIVE_ALL);
+        EXPECT_TEXT(say(row[i].before, row[i].after), "", "row %zu waits", i);
+        drive_fini(&other);
+        fail_over();
+        EXPECT_TEXT(answer(), row[i].want, "run %zu, %s: %s", run, row[i].why, answer());
+    }
+}
+
+/* The refusal for lack of a quorum means "not executed". */
+Test(forward_retry, retry_without_a_quorum_has_an_unknown_outcome)
+{
+    begin_quorum(0);
+    m.held[1][0] = true;
+    EXPECT_TEXT(say("set", " 0 0 1\r\nx\r\n"), "", "only node 2 gets the record");
+    m.dead[2] = true;
+    fail_over();
+    EXPECT_TEXT(answer(), UNKNOWN, "%s", answer());
+}
+
+Test(forward_retry, command_that_was_never_sent_gets_a_definite_reply_at_quorum)
+{
+    begin_quorum(2);
+    kill_it();
+    mesh_wait(&m, 30 * USEC_PER_MSEC);
+    EXPECT_TEXT(say("incr", " 5\r\n"), "", "it waits for the failover");
+    fail_over();
+    EXPECT_TEXT(answer(), "NOT_FOUND\r\n", "%s", answer());
 }
 
 /* That replica may have the last copy of an acknowledged value. */
-Test(forward_retry, retry_that_finds_no_key_at_quorum_fails_while_a_replica_resyncs)
+Test(forward_retry, retry_that_finds_no_key_at_quorum_deletes_no_replica)
 {
-    cr_expect(retry_finds_no_key(RING_SYNCING, "SERVER_ERROR"));
+    struct slice name;
+    struct store_hit hit;
+
+    begin_quorum(0);
+    name = slice_of(key, strlen(key));
+    EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "on node 1");
+    cr_assert(store_drop_foreign(m.node[0].worker->ctx, name, store_hash(name), UINT64_MAX));
+    m.held[1][0] = true;
+    EXPECT_TEXT(say("incr", " 5\r\n"), "", "only node 2 gets the result");
+    fail_over();
+    EXPECT_TEXT(answer(), UNKNOWN, "%s", answer());
+    cr_expect(store_get(m.node[2].worker->ctx, name, store_hash(name), STORE_PEEK, &hit) ==
+              STORE_HIT);
 }
