@@ -79,6 +79,18 @@ check_host(struct run *r, const struct trial *t, struct host *h)
     }
 }
 
+/* True for a conditional write at quorum that was in flight during the failover. Its retry cannot
+ * tell whether the former primary has executed it, unless the retry succeeds. */
+static bool
+op_may_fail(const struct run *r, const struct row *row, const struct operation *o)
+{
+    usec_t fault_at = r->talk_at + r->plan.fault[0].at;
+
+    return r->plan.level == WRITE_LEVEL_QUORUM && o->kind >= REQ_TOUCH && o->kind != REQ_SET &&
+           o->kind != REQ_DELETE && o->failed_at >= fault_at &&
+           o->failed_at <= fault_at + row->wait_max + 50 * MSEC;
+}
+
 static void
 on_begin(struct run *r, void *arg)
 {
@@ -102,17 +114,15 @@ on_end(struct run *r, void *arg)
             check_host(r, t, &r->host[i]);
         }
     }
-    for (unsigned i = 0; t->row->wait_max > 0 && i < r->plan.users; i++) {
-        if (r->user[i].errors > 0 && r->user[i].at != r->plan.fault[0].a) {
-            sim_fail(&r->world, "client %u has got errors", i);
-        }
-    }
     for (uint32_t i = 1; t->row->wait_max > 0 && i < r->history.count; i++) {
         const struct operation *o = &r->history.op[i];
         usec_t waited = (o->done == DONE_PENDING ? r->world.now : o->ended) - o->began;
 
         if (t->row->kind == FAULT_STOP && r->plan.level == WRITE_LEVEL_ALL) {
             check_fresh(r, i);
+        }
+        if (o->failed_at != 0 && o->host != r->plan.fault[0].a && !op_may_fail(r, t->row, o)) {
+            sim_fail(&r->world, "operation %u has got an error", i);
         }
         if (o->done == DONE_UNKNOWN || !host_counts(r, t->row, o->host)) {
             continue; /* noreply */
