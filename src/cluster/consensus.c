@@ -9,6 +9,7 @@
 #define LOST_DELAY    (20 * USEC_PER_MSEC)  /* for the answers of nodes with a later epoch */
 #define FETCH_TIME    (500 * USEC_PER_MSEC)
 #define NEWS_BATCH    64u /* datagrams in a millisecond */
+#define NEWS_LEAD     ((usec_t)10) /* for each member: time for a changed node to build its view */
 
 /* -- sending ----------------------------------------------------------------------------------- */
 
@@ -47,17 +48,18 @@ consensus_news(const struct consensus *c)
 }
 
 void
-consensus_announce(struct consensus *c)
+consensus_announce(struct consensus *c, usec_t now)
 {
+    c->news_left = c->voter.members.count;
+    c->news_at = 0;
     for (unsigned i = 0; i < c->last.count; i++) {
         const struct plan_member *m = ring_plan_find(c->voter.members, c->last.at[i].node);
 
         if (m && consensus_is_other(c, m)) {
             consensus_send(c, m->id, consensus_news(c));
+            c->news_at = c->news_left > NEWS_BATCH ? now + NEWS_LEAD * (usec_t)c->news_left : 0;
         }
     }
-    c->news_left = c->voter.members.count;
-    c->news_at = 0;
 }
 
 /* Sends the news in batches: keys may wait for this node's answer to a ring barrier. */
@@ -207,7 +209,7 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
     first.voter_count = 1;
     first.voter[0] = (struct vote_voter){ c->config.self.id, c->status.voter_run };
     consensus_adopt(c, ring_plan_next(&first, c->voter.members, copy), copy, NULL, now);
-    consensus_announce(c);
+    consensus_announce(c, now);
     return true;
 }
 
@@ -262,7 +264,7 @@ found_step(struct consensus *c, const struct consensus_report *report, usec_t no
         return INT64_MAX;
     }
     if (c->ringless_at == 0 && delay < VOTERS_MAX * FOUND_DELAY) {
-        consensus_announce(c); /* a node with a later ring answers */
+        consensus_announce(c, now); /* a node with a later ring answers */
     }
     c->ringless_at = c->ringless_at != 0 ? c->ringless_at : now;
     at = c->ringless_at + delay;

@@ -196,7 +196,7 @@ on_accepted(struct consensus *c, int voter, const struct vote_message *m, usec_t
     b->accepts |= 1u << voter;
     if (ring_plan_is_majority(&c->status.ring, b->accepts) &&
         consensus_follow(c, &b->value, &b->changes, now)) {
-        consensus_announce(c);
+        consensus_announce(c, now);
     }
 }
 

@@ -112,8 +112,9 @@ void consensus_adopt(struct consensus *c, struct vote_ring r, struct ring_entrie
 /* Adopts a ring if the changes lead to its entries. NULL is allowed for none. */
 bool consensus_follow(struct consensus *c, const struct vote_ring *r,
                       const struct ring_changes *changes, usec_t now);
-/* Tells all members of the ring. Those with a changed entry come first. */
-void consensus_announce(struct consensus *c);
+/* Tells all members of the ring. Those with a changed entry come first, in a large cluster by some
+ * milliseconds. They then tell all nodes that exchange keys with them at the same moment. */
+void consensus_announce(struct consensus *c, usec_t now);
 
 /* -- consensus_ballot.c ------------------------------------------------------------------------ */
 

@@ -94,6 +94,9 @@ changes_add(struct changes *c, const struct view *v, const struct view *before,
 static void
 changes_find(struct changes *c, const struct view *v, const struct view *before)
 {
+    bool has_other_points = v->ring_id != before->ring_id &&
+                            (v->placement != RING_NATIVE || ring_points(v->ring) == 0);
+
     if (v->placement != before->placement || v->replicas != before->replicas) {
         memset(c->any, 0xff, sizeof c->any);
         memset(c->primary, 0xff, sizeof c->primary);
@@ -102,7 +105,7 @@ changes_find(struct changes *c, const struct view *v, const struct view *before)
     for (size_t i = 0; v->ring_digest != before->ring_digest && i < ring_points(v->ring); i++) {
         changes_add(c, v, before, v, i);
     }
-    for (size_t i = 0; v->ring_id != before->ring_id && i < ring_points(before->ring); i++) {
+    for (size_t i = 0; has_other_points && i < ring_points(before->ring); i++) {
         changes_add(c, v, before, before, i);
     }
 }
