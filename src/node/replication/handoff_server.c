@@ -97,6 +97,28 @@ offer_is_welcome(const struct offer *o)
            view_is_serving(w->view) && !worker_is_blocked(w) && !replicate_has_backlog(w);
 }
 
+/*
+ * Applies the sender's flushes. All other nodes compare after a new one, and so get it too. It has
+ * removed tombstones here, and a node without it would keep the deleted values.
+ */
+static void
+offer_apply_flushes(struct offer *o)
+{
+    struct worker *w = o->w;
+    uint64_t was, is, later;
+    uint32_t at;
+
+    store_flush_state(w->node->store, &was, &at, &later);
+    o->shift = replica_apply_page(w, o->in, &o->head.page);
+    store_flush_state(w->node->store, &is, &at, &later);
+    if (was < o->head.page.flushed && is >= o->head.page.flushed) {
+        for (struct link *l = w->peers->first; l; l = l->next) {
+            l->gap |= GAP_COMPARE;
+        }
+        w->peers->due = w->now;
+    }
+}
+
 /* Writes a verdict for each record.  Returns false if the body is malformed. */
 static bool
 offer_judge(struct offer *o, struct slice body, char *verdict)
@@ -104,7 +126,7 @@ offer_judge(struct offer *o, struct slice body, char *verdict)
     const struct wal_buffer *j = o->w->node->wal;
     struct record r;
 
-    o->shift = replica_apply_page(o->w, o->in, &o->head.page);
+    offer_apply_flushes(o);
     store_observe_version(o->w->ctx, o->head.clock);
     for (uint16_t i = 0; i < o->frame->count; i++) {
         if (record_codec_read(&body, &r) != PEER_OK ||

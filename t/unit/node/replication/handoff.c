@@ -224,6 +224,21 @@ Test(handoff, flush_of_either_node_applies)
     cr_expect_eq(visible(PRIMARY), 0, "an empty offer carries the flush");
 }
 
+/* A node that has finished its resync would keep values whose tombstones the flush removes. */
+Test(handoff, other_nodes_compare_if_an_offer_brings_a_flush)
+{
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_not(m.node[REPLICA].node->gap, "the offer had no flush");
+    store_flush_below(m.node[OTHER].worker->ctx, 0, version(160));
+    put_unverified(OTHER, 170, 9);
+    pass(SEC);
+    cr_expect_eq(atomic_exchange(&m.node[REPLICA].node->gap, 0), GAP_COMPARE);
+    put_unverified(OTHER, 180, 9);
+    pass(SEC);
+    cr_expect_not(m.node[REPLICA].node->gap, "the flush is known");
+}
+
 Test(handoff, higher_floor_of_an_offer_keeps_a_delayed_flush)
 {
     store_flush_below(m.node[OTHER].worker->ctx, 0, version(160));
