@@ -183,6 +183,21 @@ record_is_late(const struct worker *w, const struct peer_frame *f, const struct 
            view_primary(v, r->key, store_hash(r->key)) == v->self;
 }
 
+/* True if this node has only just become a replica of the key. The record may then include earlier
+ * commands that were not replicated to it. */
+static bool
+record_lacks_ids(const struct worker *w, const struct peer_frame *f, const struct record *r)
+{
+    const struct view *v = w->view;
+    uint64_t hash;
+
+    if (!v || v->self == VIEW_NO_NODE || (!v->lacks && f->ring == v->ring_digest)) {
+        return false;
+    }
+    hash = store_hash(r->key);
+    return !view_holds(v, r->key, hash) || view_lacks(v, v->self, r->key, hash, false);
+}
+
 /*
  * True if a resync's record is only a further replica, and would evict another key. That key may
  * have no other replica. Hot records are worth that, and the future primary needs every record.
@@ -323,6 +338,9 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         if (r.version > limit && !clock_skew_admits(w, &r, page.now_ms, !told)) {
             *ret_refused = true;
             continue;
+        }
+        if (told && record_lacks_ids(w, f, &r)) {
+            request_dedup_miss(w->node->requests, store_hash(r.key), w->now);
         }
         here = record_convert_to_store(w->node->store, &r, shift);
         here.as_of = page.as_of;

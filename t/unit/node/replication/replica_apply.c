@@ -471,3 +471,37 @@ Test(replica_apply, the_commands_that_made_the_records_are_learned)
     cr_expect(eq(u64, number, 12));
     buf_free(&body);
 }
+
+/* The record includes earlier commands, which were not replicated to this node. */
+Test(replica_apply, new_replica_may_miss_earlier_commands_of_a_replicated_key)
+{
+    static const struct {
+        unsigned        replicas;
+        enum ring_state place;
+        bool            may_miss;
+        const char     *why;
+    } row[] = {
+        { 2, RING_UP, false, "it has been a replica all the time" },
+        { 2, RING_JOINING, true, "it has not copied the key yet" },
+        { 2, RING_SYNCING, true, "it has been away" },
+        { 1, RING_UP, true, "it is a replica only in a ring that it does not know yet" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct buf body = told_at(m.node[0].now);
+        struct record r = record(its, "1,2,");
+        bool refused;
+
+        m.replicas = row[i].replicas;
+        m.place[0] = row[i].place;
+        mesh_settle(&m);
+        r.request = 2;
+        add(&body, &r);
+        take(&body, 1, w->view->ring_digest + (row[i].replicas == 1), &refused);
+        cr_expect(eq(int, request_dedup_may_miss(w->node->requests, store_hash(r.key), w->now),
+                     row[i].may_miss), "%s", row[i].why);
+        buf_free(&body);
+        end();
+        begin();
+    }
+}
