@@ -1,6 +1,7 @@
 #include "node/replication/replica_apply.h"
 #include "cluster/view.h"
 #include "node/core/upload.h"
+#include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -82,15 +83,25 @@ flush_is_foreign(const struct worker *w, uint64_t version)
            version <= store_version_at(w->node->store, w->view->grown_at);
 }
 
+/* True if the sender of an offer has flushed while a member or its seeds were away. Such a member
+ * may have brought the flushed records into this cluster. */
+static bool
+flush_was_missed(const struct peer_page *offer)
+{
+    return store_time_of(offer->flushed) > store_time_of(offer->as_of) + MISSED_WRITES_NOTICE;
+}
+
 int64_t
-replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page)
+replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page,
+                   bool is_offer)
 {
     int64_t shift = clock_shift(w, in, page->now_ms, false);
     uint64_t floor, version;
     uint32_t at;
 
     store_flush_state(w->node->store, &floor, &at, &version);
-    if (page->flushed > floor && !flush_is_foreign(w, page->flushed)) {
+    if (page->flushed > floor &&
+        (!flush_is_foreign(w, page->flushed) || (is_offer && flush_was_missed(page)))) {
         if (page->flushed > store_version_limit(w->ctx)) {
             store_accept(w->node->store, page->flushed, w->now);
         }
@@ -322,7 +333,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
     in->has_ids = from.has_ids = told && (f->flags & PEER_RELAYED) == 0;
     /* Sent before the sender knew of this node's resync: the primary may have newer records. */
     from.is_early = told && w->view && entry_stamp < w->view->told_from;
-    shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page);
+    shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page, false);
     for (uint16_t i = 0; i < f->count; i++) {
         struct store_record here;
         struct record r;

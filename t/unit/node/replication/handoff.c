@@ -239,6 +239,22 @@ Test(handoff, other_nodes_compare_if_an_offer_brings_a_flush)
     cr_expect_not(m.node[REPLICA].node->gap, "the flush is known");
 }
 
+Test(handoff, flush_of_a_new_node_applies_only_if_it_lacked_a_member_then)
+{
+    for (unsigned second = 90; second <= 110; second += 20) {
+        put(PRIMARY, 80, 9);
+        store_flush_below(m.node[OTHER].worker->ctx, 0, version(second));
+        m.grown_at = DRIVE_START + 200 * SEC;
+        m.place[OTHER] = RING_SYNCING;
+        m.copies = 1;
+        mesh_settle_and_sweep(&m);
+        pass(SEC);
+        cr_expect_eq(visible(PRIMARY), second < 100 ? version(80) : 0, "second %u", second);
+        end();
+        begin();
+    }
+}
+
 Test(handoff, higher_floor_of_an_offer_keeps_a_delayed_flush)
 {
     store_flush_below(m.node[OTHER].worker->ctx, 0, version(160));
