@@ -85,6 +85,7 @@ struct view {
     bool              lacks;       /* it needs a resync, now or later */
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
+    usec_t            split_at;    /* the same, but not before it first met another node */
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */

@@ -133,6 +133,11 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
     c->informed_until = c->informed && !late ? now : c->informed_until;
     c->whole_at = c->informed && !late && !c->degraded ? now : c->whole_at;
     c->informed = informed;
+    if (!c->joined && ring_plan_size(c->restore.saved.used) <= 1) {
+        c->met_at = INT64_MAX;
+    } else if (c->met_at == INT64_MAX) {
+        c->met_at = now;
+    }
     if (c->self.phase < PHASE_UP) {
         c->was_away = true;
     } else if (c->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
@@ -147,8 +152,7 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
     }
     if (degraded) {
         c->degraded_last = now;
-    } else if (c->degraded && c->view->count > 1 &&
-               now - c->degraded_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH)) {
+    } else if (c->degraded && now - c->degraded_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH)) {
         degraded = true; /* a report of missed updates may be in flight */
     } else {
         c->whole_at = now;

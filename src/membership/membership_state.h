@@ -256,6 +256,7 @@ struct membership {
     usec_t degraded_last;            /* when that was last not so */
     usec_t informed_until;           /* it has got every flush_all up to this time, */
     bool   informed;                 /* ... or up to now */
+    usec_t met_at;   /* when it first knew of another node; INT64_MAX: it does not yet */
     usec_t grown_at; /* struct view */
     bool   degraded, keeps_deletions, was_away; /* struct view */
     bool   had_gap;                  /* its unverified records may predate missed updates */

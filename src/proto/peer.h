@@ -113,6 +113,7 @@ enum {
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
+    PEER_MISSED_FLUSH = 16, /* of OFFER: a member was away at the sender's last flush_all */
     PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */
     PEER_RELAYED = 64,     /* of RECORDS: some come from an offer */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */

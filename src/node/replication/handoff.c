@@ -28,6 +28,18 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
 
 /* -- frames ------------------------------------------------------------------------------------ */
 
+/* True if a member has missed the last flush_all. It may have brought the flushed records into
+ * another cluster, which would ignore the flush as that of a new node. */
+static bool
+flush_was_missed(const struct worker *w)
+{
+    uint64_t floor, later;
+    uint32_t at;
+
+    store_flush_state(w->node->store, &floor, &at, &later);
+    return w->view->split_at != 0 && floor > store_version_at(w->node->store, w->view->split_at);
+}
+
 void
 handoff_flush(struct link *l)
 {
@@ -40,6 +52,7 @@ handoff_flush(struct link *l)
     }
     l->offering = NULL;
     f.flags = w->view->has_missed ? 0 : PEER_PRESENT;
+    f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;

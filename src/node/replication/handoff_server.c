@@ -109,7 +109,8 @@ offer_apply_flushes(struct offer *o)
     uint32_t at;
 
     store_flush_state(w->node->store, &was, &at, &later);
-    o->shift = replica_apply_page(w, o->in, &o->head.page, true);
+    o->shift = replica_apply_page(w, o->in, &o->head.page,
+                                  (o->frame->flags & PEER_MISSED_FLUSH) != 0);
     store_flush_state(w->node->store, &is, &at, &later);
     if (was < o->head.page.flushed && is >= o->head.page.flushed) {
         for (struct link *l = w->peers->first; l; l = l->next) {

@@ -1,7 +1,6 @@
 #include "node/replication/replica_apply.h"
 #include "cluster/view.h"
 #include "node/core/upload.h"
-#include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -83,25 +82,16 @@ flush_is_foreign(const struct worker *w, uint64_t version)
            version <= store_version_at(w->node->store, w->view->grown_at);
 }
 
-/* True if the sender of an offer has flushed while a member or its seeds were away. Such a member
- * may have brought the flushed records into this cluster. */
-static bool
-flush_was_missed(const struct peer_page *offer)
-{
-    return store_time_of(offer->flushed) > store_time_of(offer->as_of) + MISSED_WRITES_NOTICE;
-}
-
 int64_t
 replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page,
-                   bool is_offer)
+                   bool was_missed)
 {
     int64_t shift = clock_shift(w, in, page->now_ms, false);
     uint64_t floor, version;
     uint32_t at;
 
     store_flush_state(w->node->store, &floor, &at, &version);
-    if (page->flushed > floor &&
-        (!flush_is_foreign(w, page->flushed) || (is_offer && flush_was_missed(page)))) {
+    if (page->flushed > floor && (was_missed || !flush_is_foreign(w, page->flushed))) {
         if (page->flushed > store_version_limit(w->ctx)) {
             store_accept(w->node->store, page->flushed, w->now);
         }

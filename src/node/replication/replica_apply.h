@@ -49,9 +49,9 @@ MUST_CHECK enum replica_apply_end replica_apply_records(struct worker *w, struct
                                                         struct slice body, bool told,
                                                         bool *ret_refused);
 /* Applies the flushes in the head of a page or an offer. Returns the shift for
- * record_convert_to_store(). */
+ * record_convert_to_store(). was_missed: as PEER_MISSED_FLUSH. */
 int64_t replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page,
-                           bool is_offer);
+                           bool was_missed);
 /*
  * Merges the offered record of that number in its frame and relays it to the replicas, at once or
  * when its PARTs have come.  Returns false if it is not kept.

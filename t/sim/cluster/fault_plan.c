@@ -189,6 +189,17 @@ plan_loses(const struct plan *p)
     return p->small_memory || p->outage;
 }
 
+bool
+plan_blocks_a_link(const struct plan *p, usec_t time)
+{
+    for (unsigned i = 0; i < p->faults; i++) {
+        if (!p->fault[i].skip && p->fault[i].kind == FAULT_BLOCK && p->fault[i].span >= time) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 plan_print(const struct plan *p, FILE *out)
 {

@@ -94,5 +94,7 @@ void plan_make_exact(struct plan *p, uint64_t seed);
 bool plan_is_strict(const struct plan *p);
 /* True if data may be lost, because nodes terminate or evict. */
 bool plan_loses(const struct plan *p);
+/* True if a single link fails for at least that long. */
+bool plan_blocks_a_link(const struct plan *p, usec_t time);
 void plan_print(const struct plan *p, FILE *out);
 const char *fault_word(enum fault_kind kind);

@@ -144,6 +144,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
         h->options = r->options;
         h->seeds = p->nodes;
         h->fixed = p->fixed ? p->nodes : 0;
+        h->may_stall = plan_blocks_a_link(p, 5 * USEC_PER_SEC);
         h->has_disk = p->disks;
         h->disk_is_busy = !plan_is_strict(p) && p->faults > 1;
         h->may_be_old = p->upgrades;

@@ -414,7 +414,7 @@ host_take_note(struct host *h, const struct membership_event *n)
         break;
     case MEMBERSHIP_FACTS:
         sim_trace(h->world, "node %u: uses facts: %d", h->index, n->on);
-        if (!h->may_be_old) {
+        if (!h->may_be_old && !h->may_stall) {
             sim_fail(h->world, "node %u uses facts, although all nodes can vote", h->index);
         }
         break;

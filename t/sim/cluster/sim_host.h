@@ -75,6 +75,7 @@ struct host {
     double drift;    /* clock drift, as a fraction */
     usec_t slowness; /* largest delay of a loop iteration */
     bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
+    bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
     struct disk disk;

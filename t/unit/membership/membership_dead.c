@@ -275,19 +275,19 @@ Test(membership_dead, growth_does_not_hide_a_flush_of_a_member_that_is_away)
     cr_expect(lt(i64, world.node[0].view->grown_at, stopped_at + 2 * SEC));
 }
 
-/* A flush_all after degraded_at would empty the cluster that it joins: replica_apply.c. */
-Test(membership_dead, node_without_seeds_is_not_degraded_before_it_meets_a_cluster)
+/* A flush_all after split_at would empty the cluster that it joins: handoff.c. */
+Test(membership_dead, new_node_that_reaches_no_seed_lacks_no_member)
 {
     usec_t met_at;
 
     cluster(2);
-    set(2, "join", "");
     start(2);
-    pass(SEC / 2);
+    pass(5 * SEC);
     met_at = world.now;
     seeds(0, 2, 3);
     while (world.node[2].view->count == 1) {
         pass(SEC / 100);
     }
-    cr_expect(ge(i64, world.node[2].view->degraded_at, met_at));
+    cr_expect(lt(i64, world.node[2].view->degraded_at, met_at));
+    cr_expect(ge(i64, world.node[2].view->split_at, met_at));
 }
