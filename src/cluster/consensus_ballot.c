@@ -119,7 +119,8 @@ consensus_ballot_step(struct consensus *c, usec_t now)
         }
         return b->send_at;
     }
-    if (!ballot_is_due(c, now)) {
+    /* Members that miss an epoch must fetch the ring, and their quorum keys wait. */
+    if (c->news_left > 0 || !ballot_is_due(c, now)) {
         b->due_at = 0;
         return INT64_MAX;
     }

@@ -48,9 +48,9 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
     }
 }
 
-/* Sends a barrier request with the change that has caused it, which the member may lack. */
+/* Sends the change that has caused the barrier, which the member may lack. asks: with a request. */
 static void
-request_send(struct membership *c, const struct swim_member *m)
+request_send(struct membership *c, const struct swim_member *m, bool asks)
 {
     const struct ring_entry *cause = ring_entries_find(c->ops, c->barrier.cause);
     struct gossip_message message[1 + MEMBERSHIP_VOTE_MAX] = {
@@ -65,7 +65,8 @@ request_send(struct membership *c, const struct swim_member *m)
     } else if (cause) {
         message[count++] = (struct gossip_message){ .kind = GOSSIP_RING, .op = *cause };
     }
-    membership_send(c, &m->info->addr, message, count);
+    asks |= count == 1;
+    membership_send(c, &m->info->addr, message + !asks, count - !asks);
 }
 
 static bool
@@ -84,13 +85,20 @@ must_confirm(const struct membership *c, const struct swim_member *m)
            m->info->phase != PHASE_LEFT;
 }
 
+/* True if only the former primaries of this node's new keys have to confirm. */
+static bool
+waits_for_former_only(const struct membership *c)
+{
+    return c->barrier.state == BARRIER_TAKES_OVER && c->self.phase == PHASE_UP &&
+           c->view_ring_digest == c->digest && c->view->waits;
+}
+
 /* Finds the next member that has not confirmed.  *cursor starts at 0. */
 static bool
 unconfirmed_next(const struct membership *c, size_t *cursor, struct swim_member *ret)
 {
     const struct view *v = c->view;
-    bool former_only = c->barrier.state == BARRIER_TAKES_OVER && c->self.phase == PHASE_UP &&
-                       c->view_ring_digest == c->digest && v->waits;
+    bool former_only = waits_for_former_only(c);
 
     while (former_only ? *cursor < v->count : swim_member_at(c->swim, *cursor + 1, ret)) {
         size_t i = (*cursor)++;
@@ -174,11 +182,13 @@ handover_is_confirmed(const struct membership *c)
     return v->before != NULL;
 }
 
-/* Lets the workers serve.  Copying a view is much faster than building one. */
+/* Lets the workers serve.  Copying a view is much faster than building one.  A stale view is built
+ * in the same call, and inherits the handover from the copy. */
 static void
 barrier_end(struct membership *c, bool all, usec_t now)
 {
-    bool is_current = all && c->barrier.state == BARRIER_TAKES_OVER && !c->view_stale;
+    bool is_current =
+        all && c->barrier.state == BARRIER_TAKES_OVER && c->view_ring_digest == c->digest;
     struct view *v = is_current ? view_copy(c->view, c->view->number + 1) : NULL;
 
     c->barrier.state = BARRIER_PASSED;
@@ -225,24 +235,45 @@ membership_barrier_step(struct membership *c, usec_t now)
     }
 }
 
-/* Asks the neighbours that have not confirmed, or only counts them. */
-static unsigned
-neighbours_ask(struct membership *c, bool send)
+/* Tells the neighbours of the change, and keeps those that it has asked to confirm. Other answers
+ * would only queue up before theirs. */
+static void
+neighbours_ask(struct membership *c)
 {
-    unsigned open = 0;
+    struct membership_list *neighbours = &c->barrier.neighbours;
+    node_id *id = neighbours->items;
+    size_t count = neighbours->count;
     struct swim_member m;
 
-    for (size_t i = 0; i < c->barrier.neighbours.count; i++) {
-        node_id id = ((const node_id *)c->barrier.neighbours.items)[i];
+    neighbours->count = 0;
+    for (size_t i = 0; i < count; i++) {
+        uint16_t at = view_find(c->view, id[i]);
+        bool asks =
+            !waits_for_former_only(c) || (at != VIEW_NO_NODE && c->view->node[at].hands_over);
 
-        if (id != c->self.id && !has_confirmed(c, id) && membership_find_live(c, id, &m)) {
-            open++;
-            if (send) {
-                request_send(c, &m);
-            }
+        if (id[i] != c->self.id && membership_find_live(c, id[i], &m)) {
+            request_send(c, &m, asks);
+            id[neighbours->count] = id[i];
+            neighbours->count += asks;
         }
     }
-    return open;
+}
+
+/* Drops neighbours that have confirmed or died. Returns true if none is left. */
+static bool
+neighbours_have_confirmed(struct membership *c)
+{
+    struct membership_list *neighbours = &c->barrier.neighbours;
+    struct swim_member m;
+
+    for (const node_id *id = neighbours->items; neighbours->count > 0; neighbours->count--) {
+        node_id last = id[neighbours->count - 1];
+
+        if (!has_confirmed(c, last) && membership_find_live(c, last, &m)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void
@@ -256,12 +287,13 @@ membership_barrier_ask(struct membership *c, usec_t now)
     }
     if (c->barrier.ask == BARRIER_ASK_NEIGHBOURS) {
         c->barrier.ask = BARRIER_ASK_LATER;
-        c->barrier.ask_at = now + ASK_EVERY + ASK_EACH * neighbours_ask(c, true);
+        neighbours_ask(c);
+        c->barrier.ask_at = now + ASK_EVERY + ASK_EACH * (usec_t)c->barrier.neighbours.count;
     }
     if (now >= c->barrier.ask_at ||
-        (c->barrier.ask == BARRIER_ASK_LATER && neighbours_ask(c, false) == 0)) {
+        (c->barrier.ask == BARRIER_ASK_LATER && neighbours_have_confirmed(c))) {
         for (size_t at = 0; unconfirmed_next(c, &at, &m); asked++) {
-            request_send(c, &m);
+            request_send(c, &m, true);
         }
         c->barrier.ask = BARRIER_ASK_ALL;
         c->barrier.ask_at = now + ASK_EVERY + ASK_EACH * asked;

@@ -74,6 +74,16 @@ entry_conclude(struct membership *c, const struct ring_entry *was, enum ring_sta
     ring_request(c, &op, now);
 }
 
+/* True if other nodes vote, and are alive. They have heard from every node that they have added to
+ * the ring, while this one may have missed the gossip. */
+static bool
+voters_know_better(const struct membership *c)
+{
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
+
+    return membership_is_voted(c) && s->has_majority && ring_plan_voter(&s->ring, c->self.id) < 0;
+}
+
 usec_t
 membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t now)
 {
@@ -85,7 +95,9 @@ membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t n
     }
     since = membership_ring_gone(c, op->node, now);
     if (!swim_member_find(c->swim, op->node, &m)) {
-        return now - since < membership_scale(c, MEMBERSHIP_NEWS_FRESH) ? INT64_MAX : since;
+        bool is_new = now - since < membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+
+        return is_new || voters_know_better(c) ? INT64_MAX : since;
     }
     return since == INT64_MAX || membership_leave_is_shutdown(c, &m) ? INT64_MAX : since;
 }

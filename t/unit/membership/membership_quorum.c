@@ -405,3 +405,30 @@ Test(membership_quorum, keys_are_orphaned_if_an_owner_fails_before_the_new_one_h
     pass(10 * SEC);
     cr_expect(gt(uint, view_quorum_orphaned_count(world.node[0].view), 0));
 }
+
+/* Without the handover, the new primary would wait until all nodes use the ring. */
+Test(membership_quorum, handover_counts_although_a_new_view_is_due)
+{
+    const struct membership *c;
+    unsigned agreed = 0;
+
+    quorum_cluster(4, "2");
+    set(4, "replicas", "2");
+    set(4, "write_level", "quorum");
+    start_again(4);
+    c = world.node[4].control;
+    for (int i = 0; c->barrier.state != BARRIER_TAKES_OVER; i++) {
+        cr_assert(lt(int, i, 200000));
+        pass(MSEC / 20);
+    }
+    world.node[4].control->view_stale = true;
+    for (int i = 0; c->barrier.state != BARRIER_PASSED; i++) {
+        cr_assert(lt(int, i, 200000));
+        pass(MSEC / 20);
+    }
+    for (unsigned k = 0; k < CLUSTER_PARTITIONS; k++) {
+        agreed += view_quorum_has(state_of_node(4)->agreed, k);
+    }
+    cr_expect(not(state_of_node(4)->is_agreed));
+    cr_expect(eq(uint, agreed, CLUSTER_PARTITIONS));
+}

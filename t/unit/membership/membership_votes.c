@@ -357,3 +357,20 @@ Test(membership_votes, nodes_that_start_together_found_one_cluster)
     expect_one_ring(NODES);
     cr_expect(eq(u64, ring_of(0)->generation, 1));
 }
+
+/* In a large cluster, the ring can name a new node seconds before gossip does. */
+Test(membership_votes, only_voters_take_an_unknown_node_of_the_ring_for_dead)
+{
+    const struct ring_entry unknown = { .kind = RING_ENTRY_MEMBER, .node = id_of(NODES) };
+
+    cluster_with_copies(VOTERS_MAX + 1);
+    cr_assert(eq(int, ring_of(0)->voter_count, VOTERS_MAX));
+    for (int i = 0; i <= VOTERS_MAX; i++) {
+        struct membership *c = world.node[i].control;
+        bool is_voter = ring_plan_voter(ring_of(i), id_of(i)) >= 0;
+
+        (void)membership_ring_dead(c, &unknown, world.now);
+        cr_expect(eq(i64, membership_ring_dead(c, &unknown, world.now + 5 * SEC),
+                     is_voter ? world.now : INT64_MAX));
+    }
+}
