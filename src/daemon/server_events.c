@@ -278,7 +278,7 @@ server_events_loaded(struct server *srv)
         } else {
             ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
         }
-        cluster_io_use_votes(srv->gossip, persist_votes(srv->persist));
+        cluster_io_has_disk(srv->gossip, persist_last_votes(srv->persist));
     }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;
@@ -363,6 +363,12 @@ server_on_ring(void *arg, struct slice facts)
 }
 
 static void
+server_on_votes(void *arg, struct slice votes, uint64_t number)
+{
+    persist_set_votes(((struct server *)arg)->persist, votes, number);
+}
+
+static void
 server_on_gone(void *arg)
 {
     loop_stop(&((struct server *)arg)->loop);
@@ -381,6 +387,7 @@ server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
     c->shut_out = server_on_shut_out;
     c->changed = server_on_view;
     c->saved_ring = server_on_ring;
+    c->saved_votes = server_on_votes;
     c->left = server_on_gone;
     c->arg = srv;
 }

@@ -11,6 +11,7 @@ import os
 import statistics
 import subprocess
 import sys
+import tempfile
 import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -24,7 +25,8 @@ from network import Network  # noqa: E402
 KEYS = [b"key-%d" % i for i in range(200)]
 SLOW = 0.02  # s
 QUIET = 1.2  # s without a bad reply end a round
-SETUPS = [(nodes, ("one", "all")) for nodes in (2, 3, 5)] + [(3, ("quorum",)), (5, ("quorum",))]
+SETUPS = [(nodes, ("one", "all")) for nodes in (2, 3, 5)] + \
+    [(nodes, (level,)) for level in ("quorum", "quorum with data_dir") for nodes in (3, 5)]
 
 
 class Client(Load):
@@ -62,8 +64,11 @@ def measure(fault, nodes, level, network):
     """Returns the outage in seconds, the failed requests, and the deaths that node 1 has seen."""
     places = {"hosts": network.hosts[:nodes], "under": [network.under(i) for i in range(nodes)]} \
         if fault is cut else {}
+    level, _, with_disk = level.partition(" ")
+    folder = tempfile.TemporaryDirectory(prefix="magpie-bench-")
     c = Cluster(nodes, "-t", "2", gossip_profile=None, peer_timeout=None, write_level=level,
-                replicas=3 if level == "quorum" else 2, **places)
+                replicas=3 if level == "quorum" else 2,
+                data_dir=os.path.join(folder.name, "%d") if with_disk else None, **places)
     try:
         c.rest()
         c.owners(KEYS)
@@ -81,6 +86,7 @@ def measure(fault, nodes, level, network):
     finally:
         for index in range(nodes):
             c.kill(index)
+        folder.cleanup()
         if fault is cut:
             network.shell("ip link set port0 master bridge0")
 

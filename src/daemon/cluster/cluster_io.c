@@ -7,7 +7,6 @@
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/node_addr.h"
-#include "daemon/persist/vote_file.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
 #include "node/stats/watch.h"
@@ -98,7 +97,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         cluster_io_keys_take(g, out->keys);
     }
     if (out->votes.len > 0) {
-        vote_file_save(g->votes, out->votes, out->votes_number);
+        g->config.saved_votes(g->config.arg, out->votes, out->votes_number);
     }
     if (out->view != NULL) {
         ring_report(g, out->view);
@@ -352,10 +351,9 @@ cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring)
 }
 
 void
-cluster_io_use_votes(struct cluster_io *g, struct vote_file *votes)
+cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes)
 {
-    g->votes = votes;
-    membership_has_disk(g->membership, vote_file_last(votes), clock_now());
+    membership_has_disk(g->membership, saved_votes, clock_now());
 }
 
 void

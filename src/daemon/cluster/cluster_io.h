@@ -21,7 +21,6 @@ struct loop;
 struct node;
 struct settings;
 struct peer_auth;
-struct vote_file;
 struct worker_threads;
 
 /* True if the settings enable clustering. */
@@ -40,6 +39,8 @@ struct cluster_io_config {
     void          (*changed)(void *arg);
     /* The ring entries to persist have changed; see membership_write_ring(). */
     void          (*saved_ring)(void *arg, struct slice saved_ring);
+    /* Votes have to be saved, and node->votes_saved set to the number then. */
+    void          (*saved_votes)(void *arg, struct slice votes, uint64_t number);
     /* The node has announced its departure; follows cluster_io_leave(). */
     void          (*left)(void *arg);
     void             *arg; /* not owned */
@@ -61,9 +62,9 @@ void cluster_io_recovers(struct cluster_io *g);
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  Call before cluster_io_start(). */
 void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring);
-/* Saves the node's votes in that file, and resumes its last ones.  Stores the pointer.  Call after
- * cluster_io_holds(), if at all, and before cluster_io_start(). */
-void cluster_io_use_votes(struct cluster_io *g, struct vote_file *votes);
+/* Reports a data directory and its votes.  Call after cluster_io_holds(), if at all, and before
+ * cluster_io_start(). */
+void cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes);
 /* Starts gossip.  Stores workers, which receive views and incoming data links. */
 void cluster_io_start(struct cluster_io *g, struct worker_threads *workers);
 /*

@@ -27,7 +27,6 @@ struct cluster_io {
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
     struct membership         *membership;
     struct seeds              *seeds; /* NULL: there are none */
-    struct vote_file          *votes; /* not owned; NULL: no data directory */
     struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;

@@ -205,10 +205,16 @@ persist_set_ring(struct persist *p, struct slice ring)
     }
 }
 
-struct vote_file *
-persist_votes(struct persist *p)
+struct slice
+persist_last_votes(const struct persist *p)
 {
-    return p->votes;
+    return vote_file_last(p->votes);
+}
+
+void
+persist_set_votes(struct persist *p, struct slice votes, uint64_t number)
+{
+    vote_file_save(p->votes, votes, number);
 }
 
 void

@@ -13,7 +13,6 @@
 struct node;
 struct persist;
 struct settings;
-struct vote_file;
 struct worker_threads;
 
 struct persist_config {
@@ -49,8 +48,9 @@ bool persist_wants_stop(const struct persist *p);
  * allows NULL for p. */
 struct slice persist_last_ring(const struct persist *p);
 void persist_set_ring(struct persist *p, struct slice ring);
-/* Returns the votes of a cluster's node, after persist_serve().  Not owned. */
-struct vote_file *persist_votes(struct persist *p);
+/* The same for the votes of a cluster's node (vote_file.h), after persist_serve(). */
+struct slice persist_last_votes(const struct persist *p);
+void persist_set_votes(struct persist *p, struct slice votes, uint64_t number);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
 void persist_wake(struct persist *p);
 /* Call when the workers have stopped.  Stops waking them and syncs their changes, if the disk
