@@ -5,8 +5,8 @@
  * entries of an agreed ring, a VOTE_PROMISE that names that ring, and the accepted changes. A state
  * without them means that there are no votes.
  *
- * The votes are resumed only when the node learns of a ring. Until then it has to appear without
- * one, as membership_restore.c expects.
+ * The votes are resumed only when the node learns of a ring of their cluster. Until then it has to
+ * appear without one, as membership_restore.c expects.
  */
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
@@ -52,12 +52,17 @@ membership_has_disk(struct membership *c, struct slice saved_votes, usec_t now)
 }
 
 void
-membership_disk_resume(struct membership *c, usec_t now)
+membership_disk_resume(struct membership *c, const struct vote_ring *heard, usec_t now)
 {
     struct ring_changes changes;
     struct vote_message votes;
 
-    if (c->disk.may_resume) {
+    if (heard->generation == 0) {
+        return;
+    }
+    if (heard->cluster != c->disk.votes.vote.ring.cluster) {
+        membership_disk_discard(c, now); /* an old data directory must not take over a cluster */
+    } else if (c->disk.may_resume) {
         c->disk.may_resume = false;
         votes = membership_rings_vote(&c->disk.votes, &changes);
         consensus_resume(c->votes.consensus, &votes, c->disk.votes.used, now);

@@ -78,8 +78,9 @@ bool membership_dead_forget(struct membership *c, node_id id, usec_t now);
 
 /* -- membership_disk.c ------------------------------------------------------------------------- */
 
-/* Go on with the saved votes, or give them up. Call one before this node gets its first ring. */
-void membership_disk_resume(struct membership *c, usec_t now);
+/* Go on with the saved votes if they are of the cluster of that ring, or give them up. Call one
+ * before this node gets its first ring. */
+void membership_disk_resume(struct membership *c, const struct vote_ring *heard, usec_t now);
 void membership_disk_discard(struct membership *c, usec_t now);
 /* Encodes the votes if they have to be saved. Call after membership_votes_step(). */
 void membership_disk_step(struct membership *c, usec_t now);

@@ -174,7 +174,7 @@ membership_votes_learn(struct membership *c, const struct membership_rings *hear
     const struct ring_entries *agreed = vote->number != 0 ? heard->voted : heard->used;
     uint64_t digest = ring_entries_digest(heard->used);
 
-    membership_disk_resume(c, now);
+    membership_disk_resume(c, &vote->ring, now);
     if (cluster_stays(c, &vote->ring, agreed)) {
         return;
     }
@@ -196,7 +196,7 @@ membership_votes_received(struct membership *c, struct vote_voter from,
     struct vote_message vote = membership_rings_vote(heard, &changes);
 
     c->votes.now = now;
-    membership_disk_resume(c, now);
+    membership_disk_resume(c, &vote.ring, now);
     membership_quorum_on_version(c, vote.version, now);
     consensus_receive(c->votes.consensus, from, &vote, now);
     ring_follow(c, now);

@@ -188,3 +188,20 @@ Test(membership_disk, votes_are_not_resumed_after_a_run_of_the_old_release)
     cr_expect(ne(u64, status(0)->voter_run, voter_run));
     cr_expect(has_lease(0) && has_lease(1) && has_lease(2));
 }
+
+Test(membership_disk, node_with_votes_of_a_former_cluster_joins_the_new_one)
+{
+    cluster_with_disks(5, "quorum");
+    stop_all(0, 5);
+    for (int i = 0; i < 2; i++) {
+        world.node[i].facts.len = world.node[i].votes.len = 0;
+        set(i, "replicas", "2");
+    }
+    start_all(0, 2);
+    pass(10 * SEC);
+    start_all(2, 3);
+    pass(30 * SEC);
+    agree(3, 3);
+    cr_expect(eq(uint, world.node[2].view->replicas, 2));
+    expect_leases(0, 3, true, 1);
+}
