@@ -369,8 +369,8 @@ consensus_step(struct consensus *c, const struct consensus_report *report, usec_
             at = consensus_earlier(at, consensus_lease_step(c, report, now));
         }
         at = c->own_count > 0 ? at : consensus_earlier(at, consensus_ballot_step(c, now));
+        at = consensus_earlier(at, consensus_ballot_answer(c, now));
     } while (c->own_count > 0);
-    at = consensus_earlier(at, consensus_save_timeout(c));
     assert(at > now);
     return at;
 }

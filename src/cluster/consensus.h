@@ -29,6 +29,9 @@
 #include "base/err.h"
 #include "cluster/ring_plan.h"
 
+/* The longest that a vote waits for the disk. Two such waits end before a rival proposer begins. */
+#define CONSENSUS_SAVE_WAIT (150 * USEC_PER_MSEC)
+
 struct consensus;
 
 /* The callbacks must not call this module. */
@@ -75,14 +78,11 @@ struct vote_message consensus_news(const struct consensus *c);
 /* Returns the votes to save for consensus_status.save, with the status's entries and voter_run.
  * They borrow from c. Without a ring, they only replace the saved ones. */
 struct vote_message consensus_votes(const struct consensus *c);
-/* Takes the name of saved votes. Call consensus_resume() or consensus_give_up_votes() before any
- * function that gives this node a ring. */
-void consensus_claim(struct consensus *c, uint64_t voter_run);
-/* Goes on with the saved votes and their ring. Takes ownership of the entries. */
-void consensus_resume(struct consensus *c, const struct vote_message *votes,
+/* Go on with the saved votes and their ring, or have them overwritten. Only while this node has no
+ * ring. Takes ownership of the entries. */
+void consensus_resume(struct consensus *c, uint64_t voter_run, const struct vote_message *votes,
                       struct ring_entries *entries, usec_t now);
-/* Takes a new voter_run, as after a restart without a disk. */
-void consensus_give_up_votes(struct consensus *c, usec_t now);
+void consensus_erase_votes(struct consensus *c, usec_t now);
 
 /* The state of the node, for consensus_step(). */
 struct consensus_report {
@@ -92,7 +92,6 @@ struct consensus_report {
     bool                       uses_leases;
     bool                       saves;      /* its votes */
     uint64_t                   saved;      /* the last consensus_status.save that is on the disk */
-    bool                       is_late;    /* the process has been paused */
     bool                       withholds;  /* as a voter it grants no lease */
     uint64_t                   applied;    /* digest of the entries that all its threads use */
     bool                       is_settled; /* it has no records left to compare */
@@ -106,6 +105,7 @@ struct consensus_status {
     const struct ring_entries *entries;      /* of that ring */
     uint64_t                   voter_run;    /* under which this node votes */
     uint64_t                   save;         /* rises when consensus_votes() has to be saved */
+    uint64_t                   unsaved;      /* votes that it has sent before they were saved */
     bool                       has_majority; /* enough voters are alive */
     bool                       has_lost_votes;
     bool                       is_founding;  /* this node or another is about to found a series */

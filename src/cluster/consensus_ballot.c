@@ -73,14 +73,19 @@ rival_is_live(const struct consensus *c)
                                    c->voter.members);
 }
 
-/* Answers the proposers as soon as the votes are saved. */
-static void
-answers_send(struct consensus *c)
+usec_t
+consensus_ballot_answer(struct consensus *c, usec_t now)
 {
-    for (unsigned *owed = &c->ballot.owed; *owed != 0 && !consensus_save_holds(c);) {
+    usec_t at = consensus_save_holds_until(c);
+
+    for (unsigned *owed = &c->ballot.owed; *owed != 0; *owed &= *owed - 1) {
+        if (now < at) {
+            return at;
+        }
+        c->status.unsaved += at != 0;
         consensus_send(c, c->status.ring.voter[__builtin_ctz(*owed)].id, voter_answer(&c->voter));
-        *owed &= *owed - 1;
     }
+    return INT64_MAX;
 }
 
 /* True if the next ring would differ, or a decision may be open. */
@@ -112,7 +117,6 @@ consensus_ballot_step(struct consensus *c, usec_t now)
     if (consensus_self_index(c) < 0 || c->status.ring.epoch + 1 >= VOTE_NUMBER_MAX) {
         return INT64_MAX;
     }
-    answers_send(c);
     if (b->state != BALLOT_NONE) {
         if (now >= b->send_at) {
             ballot_send(c, now);
@@ -233,6 +237,6 @@ consensus_ballot_receive(struct consensus *c, int voter, const struct vote_messa
             consensus_save_on_change(c, now);
         }
         c->ballot.owed |= 1u << voter;
-        answers_send(c);
+        (void)consensus_ballot_answer(c, now);
     }
 }

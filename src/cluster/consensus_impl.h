@@ -38,7 +38,6 @@ struct save {
     enum save_state state;
     uint64_t        done;    /* consensus_report.saved */
     usec_t          open_at; /* since when it waits for the disk */
-    usec_t          paused_until;
 };
 
 /* This node as the holder of a lease. */
@@ -120,6 +119,8 @@ void consensus_announce(struct consensus *c, usec_t now);
 
 /* Returns how many live voters come before this one. */
 int consensus_rank(const struct consensus *c);
+/* Sends this voter's answers once its votes are saved. Returns the time of the next attempt. */
+usec_t consensus_ballot_answer(struct consensus *c, usec_t now);
 /* Handles a message of this epoch from the voter with that index. This node votes too. */
 void consensus_ballot_receive(struct consensus *c, int voter, const struct vote_message *m,
                               usec_t now);
@@ -142,11 +143,9 @@ usec_t consensus_lease_step(struct consensus *c, const struct consensus_report *
 
 /* Call when the votes or the series have changed. */
 void consensus_save_on_change(struct consensus *c, usec_t now);
-/* True while this node's votes must not be sent. */
-bool consensus_save_holds(const struct consensus *c);
+/* Returns until when this node's votes wait for the disk; 0 if they need no save. */
+usec_t consensus_save_holds_until(const struct consensus *c);
 void consensus_save_step(struct consensus *c, const struct consensus_report *report, usec_t now);
-/* Returns when it stops waiting for the disk, or INT64_MAX. */
-usec_t consensus_save_timeout(const struct consensus *c);
 
 /* -- helpers ----------------------------------------------------------------------------------- */
 

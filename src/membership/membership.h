@@ -46,7 +46,7 @@ enum membership_event_kind {
     MEMBERSHIP_EPOCH,             /* the view has a new agreed ring */
     MEMBERSHIP_FACTS,             /* it began (on) or ceased (!on) to gossip single ring entries */
     MEMBERSHIP_STALLED,           /* its requests get no decision, so it uses facts */
-    MEMBERSHIP_SLOW_DISK,         /* its votes were not saved in time, so it has given them up */
+    MEMBERSHIP_SLOW_DISK,         /* it has sent a vote before that was saved */
     MEMBERSHIP_MERGED,            /* the ring of another cluster has replaced this node's */
     MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */

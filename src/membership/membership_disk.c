@@ -44,10 +44,7 @@ membership_has_disk(struct membership *c, struct slice saved_votes, usec_t now)
         (void)membership_rings_add(c, &c->disk.votes, &m);
     }
     c->disk.may_resume = result == GOSSIP_CODEC_END && votes_are_valid(c, &r.header);
-    if (c->disk.may_resume) {
-        consensus_claim(c->votes.consensus, r.header.nonce);
-    }
-    c->self.voter_run = status_of(c)->voter_run;
+    c->self.voter_run = c->disk.may_resume ? r.header.nonce : c->self.nonce;
     membership_announce(c, now);
 }
 
@@ -65,7 +62,7 @@ membership_disk_resume(struct membership *c, const struct vote_ring *heard, usec
     } else if (c->disk.may_resume) {
         c->disk.may_resume = false;
         votes = membership_rings_vote(&c->disk.votes, &changes);
-        consensus_resume(c->votes.consensus, &votes, c->disk.votes.used, now);
+        consensus_resume(c->votes.consensus, c->self.voter_run, &votes, c->disk.votes.used, now);
         c->disk.votes.used = NULL;
     }
 }
@@ -75,7 +72,11 @@ membership_disk_discard(struct membership *c, usec_t now)
 {
     if (c->disk.may_resume) {
         c->disk.may_resume = false;
-        consensus_give_up_votes(c->votes.consensus, now);
+        consensus_erase_votes(c->votes.consensus, now);
+        c->self.voter_run = c->self.nonce;
+        membership_announce(c, now);
+        c->view_stale = true;
+        c->view_next = now;
     }
 }
 
@@ -84,15 +85,11 @@ membership_disk_step(struct membership *c, usec_t now)
 {
     const struct consensus_status *s = status_of(c);
 
-    if (c->self.voter_run != 0 && c->self.voter_run != s->voter_run) {
-        c->self.voter_run = s->voter_run;
-        membership_announce(c, now);
-        c->view_stale = true;
-        membership_wake_by(c, now + 1);
-        if (s->ring.generation != 0 && c->disk.saved != c->disk.given) {
-            (void)membership_note_add(c, MEMBERSHIP_SLOW_DISK);
-        }
+    if (c->disk.unsaved != s->unsaved && now >= c->disk.note_next) {
+        c->disk.note_next = now + MEMBERSHIP_NOTE_EVERY;
+        (void)membership_note_add(c, MEMBERSHIP_SLOW_DISK);
     }
+    c->disk.unsaved = s->unsaved;
     if (c->disk.given == s->save) {
         return;
     }

@@ -462,7 +462,7 @@ bool
 membership_quorum_keeps_dead(const struct membership *c)
 {
     return c->view->quorum.is_used && c->view->quorum.has_leases &&
-           consensus_status(c->votes.consensus)->has_lost_votes;
+           !consensus_status(c->votes.consensus)->has_majority;
 }
 
 void

@@ -317,7 +317,10 @@ given_up_step(struct membership *c, usec_t now)
     size_t kept = 0;
 
     for (size_t i = 0; i < c->given_up.count; i++) {
-        if (given_up_request(c, id[i], now)) {
+        bool may_be_undone = c->votes.draft != 0 && /* by another draft, or the agreed ring */
+                             membership_ring_gone(c, id[i], now) != INT64_MAX;
+
+        if (given_up_request(c, id[i], now) || may_be_undone) {
             id[kept++] = id[i];
         }
     }

@@ -75,6 +75,8 @@ struct membership_disk {
     struct membership_rings votes;        /* of its last run */
     bool                    may_resume;   /* they are valid, and not in use yet */
     uint64_t                given, saved; /* consensus_status.save: to the driver, and by it */
+    uint64_t                unsaved;      /* consensus_status.unsaved, when last checked */
+    usec_t                  note_next;
     struct buf              bytes;        /* output of the current call */
 };
 

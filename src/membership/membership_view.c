@@ -32,6 +32,20 @@ member_shows(const struct membership *c, const struct swim_member *m)
     return m->state != MEMBER_LEFT || m->info->id == c->self.id || membership_entry(c, m->info->id);
 }
 
+/* Nodes that only the ring knows count as dead since the first view in which they were so. */
+static void
+unknown_nodes_date(const struct membership *c, struct view *v)
+{
+    for (struct view_node *n = v->node; c->view && n < v->node + v->count; n++) {
+        if (n->state == MEMBER_DEAD && n->info.nonce == 0) {
+            uint16_t at = view_find(c->view, n->info.id);
+            bool was_dead = at != VIEW_NO_NODE && c->view->node[at].state == MEMBER_DEAD;
+
+            n->since = was_dead ? c->view->node[at].since : c->swim_now;
+        }
+    }
+}
+
 /* Returns NULL if out of memory. */
 static struct view *
 view_make(struct membership *c, const struct ring_entries *ops)
@@ -51,6 +65,9 @@ view_make(struct membership *c, const struct ring_entries *ops)
     }
     v = view_next(c->view, number, c->self.id, nodes.items, nodes.count, ops);
     free(nodes.items);
+    if (v) {
+        unknown_nodes_date(c, v);
+    }
     return v;
 }
 

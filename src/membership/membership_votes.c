@@ -269,7 +269,6 @@ membership_votes_step(struct membership *c, usec_t now)
         .founds = is_entering && is_current ? c->ops : NULL,
         .is_restored = c->restore.is_told && c->self.phase == PHASE_JOINING,
         .saved = c->disk.saved,
-        .is_late = membership_is_late(c, now),
     };
 
     if (c->facts.in_use) {

@@ -240,7 +240,7 @@ world_found(void)
     }
     world.epoch[world.epochs++] = (struct epoch){
         .ring = { .rank = world.count, .generation = 1, .digest = ring_entries_digest(entries),
-                  .voter_count = 1, .voter = { { 1, RUN_STEP } } },
+                  .voter_count = 1, .voter = { { 1, 1 } } },
         .entries = entries,
     };
 }
@@ -265,7 +265,7 @@ world_begin(uint64_t seed)
         consensus_free(world.node[i].consensus);
         world.node[i] = (struct model_node){ .rate = pick(2) ? 1 + drift : 1 - drift };
         if (world.disks == DISKS_ALL || (world.disks == DISKS_SOME && pick(3) != 0)) {
-            world.node[i].disk.voter_run = RUN_STEP;
+            world.node[i].disk.voter_run = 1;
         }
     }
 }

@@ -255,7 +255,7 @@ disk_sync(struct model_node *n)
     return world.mutant == MUTANT_UNSAVED ? n->given : n->saved;
 }
 
-/* Begins the write that the node asks for, and tells the others of a new name. */
+/* Begins the write that the node asks for. */
 static void
 disk_write(struct model_node *n)
 {
@@ -272,12 +272,8 @@ disk_write(struct model_node *n)
         n->wake_at = world.now + 1;
     }
     n->wake_at = d->sync_at != 0 && d->sync_at < n->wake_at ? d->sync_at : n->wake_at;
-    if (d->voter_run != 0 && d->voter_run != s->voter_run) {
-        d->voter_run = s->voter_run;
-        for (unsigned j = 0; j < world.count; j++) {
-            world.node[j].wake_at = world.node[j].view_at = world.now + 1;
-        }
-    }
+    d->is_overdue = d->sync_at != 0 && (d->is_overdue || n->unsaved != s->unsaved);
+    n->unsaved = s->unsaved;
 }
 
 /* As membership_votes_step() and membership_quorum_step(). */
@@ -349,8 +345,7 @@ node_resume(struct model_node *n)
     if (world.mutant == MUTANT_UNRESUMED) {
         saved->votes.number = saved->votes.accepted = 0;
     }
-    consensus_claim(n->consensus, saved->voter_run);
-    consensus_resume(n->consensus, &saved->votes, entries, node_clock(n));
+    consensus_resume(n->consensus, saved->voter_run, &saved->votes, entries, node_clock(n));
 }
 
 /* Starts a process with its saved votes, and any earlier ring. */
@@ -363,15 +358,16 @@ node_start(unsigned i)
     bool keeps_run = world.mutant == MUTANT_AMNESIA && n->run != 0;
 
     consensus_free(n->consensus);
-    *n = (struct model_node){ .run = n->run + (keeps_run ? 0 : RUN_STEP), .rate = n->rate,
-                              .disk = n->disk, .saves = n->disk.voter_run != 0 };
+    *n = (struct model_node){ .run = n->run + !keeps_run, .rate = n->rate, .disk = n->disk,
+                              .saves = n->disk.voter_run != 0 };
     config.self = (struct vote_voter){ i + 1, n->run };
     n->consensus = consensus_new(&config, node_clock(n));
     assert(n->consensus);
-    if (n->disk.sync_at != 0 && pick(2) == 0) {
+    if (n->disk.sync_at != 0 && (n->disk.is_overdue || pick(2) == 0)) {
         n->disk.synced = n->disk.next;
     }
     n->disk.sync_at = 0;
+    n->disk.is_overdue = false;
     if (n->disk.synced.votes.ring.generation != 0) {
         node_resume(n);
     }

@@ -10,7 +10,6 @@
 #define KEYS         3u
 #define QUEUE        2048u
 #define EPOCHS       4096u
-#define RUN_STEP     1000u /* leaves room for new names */
 #define MSEC         USEC_PER_MSEC
 
 #define MUTANTS(X)                                                                                 \
@@ -46,6 +45,7 @@ struct saved_votes {
 struct model_disk {
     struct saved_votes synced, next;
     usec_t             sync_at; /* of next; 0: it is not being written */
+    bool               is_overdue; /* its votes have been sent; the rules require that it ends */
     uint64_t           voter_run; /* of the last process; 0: the node has no disk */
 };
 
@@ -60,6 +60,7 @@ struct model_node {
     uint64_t            run;
     struct model_disk   disk;
     bool                saves;
+    uint64_t            unsaved;
     uint64_t            given, saved; /* consensus_status.save: to the disk, and by it */
     double              rate;
     usec_t              wake_at, paused_until;

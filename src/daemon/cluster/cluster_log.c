@@ -1,5 +1,6 @@
 #include "daemon/cluster/cluster_log.h"
 #include "base/log.h"
+#include "cluster/consensus.h"
 #include "daemon/peer/node_addr.h"
 #include "membership/gossip_crypto.h"
 #include "node/stats/history.h"
@@ -290,8 +291,8 @@ votes_log(const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: the voters are alive but do not answer; check for a "
                  "firewall that drops UDP");
     } else if (n->kind == MEMBERSHIP_SLOW_DISK) {
-        log_line(LOG_LEVEL_WARNING, "cluster: votes not saved within 2 s, check the disk; this "
-                 "node votes without saving for at least a minute");
+        log_line(LOG_LEVEL_WARNING, "cluster: vote not saved within %d ms, check the disk; sent "
+                 "it anyway", (int)(CONSENSUS_SAVE_WAIT / USEC_PER_MSEC));
     } else if (n->kind == MEMBERSHIP_MERGED) {
         log_line(LOG_LEVEL_NOTICE, "cluster: met a larger or older cluster; this node joins it "
                  "with its records");

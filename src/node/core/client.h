@@ -85,7 +85,7 @@ struct client {
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
     enum client_wait         wait;
     enum client_resume_point begun;
-    uint8_t                  timeouts; /* that the input has waited for: forward_stall.h */
+    bool                     has_timed_out; /* its input waits behind that: forward_stall.h */
     /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
     struct request          *requests; /* list of frames that await replies */

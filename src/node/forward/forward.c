@@ -89,7 +89,7 @@ frame_command(struct client *d, struct link *l, const struct command *c, enum pe
     if (slot && forward_coalesce_try(d, l, c, room, n, slot)) {
         return true;
     }
-    link_add(l, n + inlined, slot)->timeouts = d->timeouts;
+    link_add(l, n + inlined, slot);
     metric_add(&w->metrics, M_FORWARDED, 1);
     return true;
 }
@@ -102,7 +102,7 @@ forward_command(struct client *d, uint16_t target, const struct command *c, enum
     struct link *l = peers_at(w->peers, target);
     struct replyq_segment *slot;
 
-    if (!l || (d->timeouts > 0 && forward_stall_skips(d, l)) || !link_allow(l, w->now)) {
+    if (!l || (d->has_timed_out && forward_stall_skips(d, l)) || !link_allow(l, w->now)) {
         store_drop(w->ctx, item);
         return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
     }
@@ -287,7 +287,6 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     one->deadline = r->deadline;
     one->asked = r->asked;
     one->is_unsure = r->is_unsure;
-    one->timeouts = r->timeouts;
     one->slot[0] = r->slot[i];
     one->count = 1;
     one->missing = 1;

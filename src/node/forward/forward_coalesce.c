@@ -36,7 +36,6 @@ recent_join(struct client *d, struct link *l, const struct link_get *g, struct r
     j->len = PEER_HEADER + g->n;
     j->deadline = r->deadline;
     j->asked = d->worker->now;
-    j->timeouts = d->timeouts;
     j->slot[0] = slot;
     j->count = 1;
     j->missing = 1;

@@ -184,7 +184,6 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
     link_add(l, n, r->slot[i])->deadline = r->deadline;
     l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
     l->open_frame->turned_away = r->turned_away;
-    l->open_frame->timeouts = r->timeouts;
     l->open_frame->is_hearsay = l->open_frame->is_hearsay || is_hearsay;
     l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
     link_stats_add(l->row, PEER_ROW_RETRIES, 1);

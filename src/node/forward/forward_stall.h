@@ -3,44 +3,46 @@
  *
  * A client's commands are forwarded in rounds, to limit the memory for replies (client_has_room()).
  * Each round could wait a whole peer_timeout. Circuit breakers need three timeouts, and stay closed
- * on an isolated node. So the input that has waited behind a timeout skips some peers:
- * - after one timeout, silent peers that have failed a request or have no connection
- * - after two, all peers that were silent during both
+ * on an isolated node. So a timeout pings all idle peers. The input that has waited behind it skips
+ * silent peers that have no connection, have failed a request, or do not answer that ping.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/forward.c.
  */
 #pragma once
 #include "node/core/client.h"
 #include "node/peer/link.h"
+#include "node/peer/peers.h"
 
-/* Call when a request fails. Counts a timeout if its client has input that waits. */
+/* Call when a request fails. Notes a timeout if its client has input that waits. */
 static inline void
 forward_stall_note(const struct request *r)
 {
     struct client *d = r->waiter;
 
-    if (d && d->wait != CLIENT_READY && r->deadline <= d->worker->now && d->timeouts < 2) {
-        d->timeouts = r->timeouts > 0 ? 2 : 1;
+    if (d && d->wait != CLIENT_READY && r->deadline <= d->worker->now && !d->has_timed_out) {
+        d->has_timed_out = true;
+        r->peers->ping_before = d->worker->now;
+        r->peers->due = d->worker->now;
     }
 }
 
-/* True if the client's next command for this link fails at once. Requires d->timeouts > 0. */
+/* True if the client's next command for this link fails at once. Requires has_timed_out. */
 static inline bool
 forward_stall_skips(const struct client *d, const struct link *l)
 {
     const struct worker *w = d->worker;
     usec_t timeout = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
-    usec_t silence = w->now - l->heard;
+    bool owes_pong = l->pinged != 0 && w->now - l->pinged >= timeout / 2;
 
-    return (silence >= timeout && (l->state != LINK_UP || l->breaker.soft > 0)) ||
-           (silence >= 2 * timeout && d->timeouts == 2);
+    return w->now - l->heard >= timeout &&
+           (l->state != LINK_UP || l->breaker.soft > 0 || owes_pong);
 }
 
-/* Forgets the timeouts once the client's input is used up. */
+/* Forgets the timeout once the client's input is used up. */
 static inline void
 forward_stall_end_turn(struct client *d)
 {
     if (d->wait == CLIENT_READY && !d->work) {
-        d->timeouts = 0;
+        d->has_timed_out = false;
     }
 }

@@ -79,7 +79,6 @@ struct request {
             uint32_t        origin;      /* of its first attempt, once it is retried */
             uint8_t         renewals;    /* of its deadline */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
-            uint8_t         timeouts;    /* of its client, when it was first sent */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             bool            has_no_id;   /* its receiver would execute a retry again */
             bool            is_unsure;   /* an earlier attempt may have been executed */

@@ -330,7 +330,7 @@ peers_request_new(struct peers *p)
     r->kind = REQUEST_COMMANDS;
     r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
     r->origin = 0;
-    r->turned_away = r->timeouts = 0;
+    r->turned_away = 0;
     r->named = 0;
     r->peers = p;
     return r;
@@ -504,6 +504,7 @@ link_probe(struct link *l, usec_t now)
         link_failed(l, true, now);
         l->is_bad = true;
     } else if (l->pinged == 0 && (now - l->heard > ping_after(l->peers) ||
+                                  l->heard < l->peers->ping_before ||
                                   breaker_probe(&l->breaker, &l->peers->rng, now))) {
         (void)link_ping(l, now); /* if out of memory, a later tick retries */
     }

@@ -422,7 +422,7 @@ host_take_note(struct host *h, const struct membership_event *n)
         sim_trace(h->world, "node %u: gives up the votes", h->index);
         break;
     case MEMBERSHIP_SLOW_DISK:
-        sim_trace(h->world, "node %u: gives up its saved votes", h->index);
+        sim_trace(h->world, "node %u: sends a vote before it is saved", h->index);
         break;
     case MEMBERSHIP_MERGED:
         sim_trace(h->world, "node %u: joins another cluster", h->index);

@@ -153,21 +153,56 @@ Test(membership_disk, whole_cluster_goes_on_with_its_series_if_it_has_saved_vote
     }
 }
 
-Test(membership_disk, failover_waits_for_hanging_disks_only_briefly)
+Test(membership_disk, failover_waits_for_a_hanging_disk_only_briefly)
 {
     cluster_with_disks(3, "quorum");
-    world.node[0].disk_hangs = world.node[1].disk_hangs = true;
+    world.node[1].disk_hangs = true;
     stop(2);
     for (int i = 0; state_at(0, 2) != MEMBER_DEAD; i++) {
         cr_assert(lt(int, i, 1000));
         pass(10 * MSEC);
     }
-    pass(SEC);
-    cr_expect(eq(uint, acting(0), 3), "no vote is sent before it is saved");
-    pass(3 * SEC);
+    pass(CONSENSUS_SAVE_WAIT / 2);
+    cr_expect(eq(uint, acting(0), 3), "the vote waits for the disk");
+    pass(CONSENSUS_SAVE_WAIT);
     cr_expect(eq(uint, acting(0), 2));
-    cr_expect(has_lease(0) && has_lease(1));
-    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_SLOW_DISK], 1));
+    pass(5 * SEC);
+    expect_leases(0, 2, true, 1);
+    cr_expect(eq(uint, world.node[1].noted[MEMBERSHIP_SLOW_DISK], 1));
+    cr_expect(zero(uint, world.node[0].noted[MEMBERSHIP_SLOW_DISK]));
+}
+
+Test(membership_disk, second_of_two_nodes_restarts_behind_a_long_cut_and_gets_no_lease)
+{
+    for (int i = 0; i < 2; i++) {
+        set(i, "remove_dead_after", "5s");
+        world.node[i].has_disk = true;
+    }
+    set_level("quorum");
+    cluster(2);
+    partition("ab");
+    pass(120 * SEC);
+    stop(1);
+    start_all(1, 2);
+    pass(90 * SEC);
+    expect_leases(0, 1, true, 1);
+    expect_leases(1, 2, false, 1);
+}
+
+Test(membership_disk, forget_outlasts_the_loss_of_its_draft)
+{
+    cluster_with_disks(3, "quorum");
+    stop_all(1, 3);
+    pass(60 * SEC);
+    forget(0, 1);
+    pass(SEC);
+    cr_assert(eq(int, shown(0, 1)->place, RING_REPLACED));
+    /* As the draft of a node that has just started. */
+    membership_entries_replace(world.node[0].control, ring_entries_copy(status(0)->entries, NULL),
+                               world.now);
+    forget(0, 2);
+    pass(10 * SEC);
+    expect_leases(0, 1, true, 2);
 }
 
 Test(membership_disk, votes_are_not_resumed_after_a_run_of_the_old_release)
@@ -204,4 +239,17 @@ Test(membership_disk, node_with_votes_of_a_former_cluster_joins_the_new_one)
     agree(3, 3);
     cr_expect(eq(uint, world.node[2].view->replicas, 2));
     expect_leases(0, 3, true, 1);
+}
+
+Test(membership_disk, node_missing_after_an_outage_is_dead_since_then)
+{
+    usec_t started_at;
+
+    cluster_with_disks(3, "quorum");
+    stop_all(0, 3);
+    started_at = world.now;
+    start_all(1, 3);
+    pass(35 * SEC);
+    cr_expect(ge(i64, shown(1, 0)->since, started_at));
+    expect_leases(1, 3, true, 1);
 }

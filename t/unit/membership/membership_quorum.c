@@ -328,14 +328,14 @@ Test(membership_quorum, node_with_a_stuck_worker_does_not_delay_the_epoch)
     expect_all_ready();
 }
 
-Test(membership_quorum, second_of_two_nodes_gets_no_lease_after_removing_the_first)
+Test(membership_quorum, second_of_two_nodes_keeps_the_first_in_its_draft_and_gets_no_lease)
 {
     set(0, "auto_forget", "5s");
     set(1, "auto_forget", "5s");
     quorum_cluster(2, "1");
     partition("ab");
     pass(120 * SEC);
-    cr_assert(eq(uint, places(1), 1));
+    cr_expect(eq(uint, places(1), 2));
     cr_expect(is_ready(0));
     cr_expect(state_of_node(1)->lacks_lease);
 }

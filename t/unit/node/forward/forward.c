@@ -501,6 +501,19 @@ Test(forward, multiget_on_an_isolated_node_takes_two_timeouts_at_most)
     end();
 }
 
+Test(forward, multiget_asks_an_idle_peer_after_two_timeouts)
+{
+    mesh_init(&m, 5, (const char *const[]){ "peer_timeout=250ms", NULL });
+    mesh_client(&m, 0, &d);
+    mesh_key(&m, 4, "far", 0, far);
+    ring_settle();
+    says(keyed("set %f 0 0 1\r\nf\r\n"), "STORED\r\n");
+    m.held[0][1] = m.held[0][2] = m.held[0][3] = true;
+    cr_expect(lt(i64, multiget_time(far), 600 * USEC_PER_MSEC));
+    cr_expect(slice_is(slice_of(d.got.ptr, d.got.len), keyed("VALUE %f 0 1\r\nf\r\nEND\r\n")));
+    end();
+}
+
 Test(forward, multiget_waits_once_for_a_silent_peer_and_asks_the_others)
 {
     struct drive other;
