@@ -49,7 +49,7 @@ struct operation {
     unsigned host; /* the node that the client is connected to */
     usec_t began, ended;
     usec_t failed_at;        /* of an error reply; 0: none */
-    usec_t host_started;     /* when the process of its node entered the ring */
+    usec_t host_started;     /* when the process of its node began to serve */
     usec_t executor_started; /* likewise */
     uint32_t length;         /* bytes of its value */
     uint64_t delta;          /* incr; set of a counter: the number */

@@ -365,6 +365,10 @@ host_adopt(struct host *h, struct view *v)
         sim_fail(h->world, "node %u: view %" PRIu64 " after %" PRIu64, h->index, v->number,
                  h->view_number);
     }
+    if (!h->has_served && view_is_serving(v)) {
+        h->has_served = true;
+        h->up_at = h->world->now;
+    }
     h->view_number = v->number;
     h->ring_digest = v->ring_digest;
     if (old) {
@@ -773,7 +777,7 @@ host_start(struct host *h)
     h->able_at = h->up_at = h->started_at = h->world->now;
     h->view_number = 0;
     h->work = (struct membership_progress){ 0 };
-    h->is_up = false;
+    h->is_up = h->has_served = false;
     h->strays = (struct ownership_cursor){ 0 };
     h->ring_digest = 0;
     host_settings(h);

@@ -87,7 +87,8 @@ struct host {
     unsigned stopped; /* number of active faults that suspend it */
     unsigned stalled; /* number of active faults that block its I/O; timers run */
     usec_t started_at;
-    usec_t up_at;   /* when it entered the ring; until then, its start */
+    usec_t up_at;   /* when it first served in this run, else entered the ring, else started */
+    bool has_served;
     usec_t able_at; /* since when it runs, neither stopped nor stalled */
     struct settings settings;
     struct node *node;
