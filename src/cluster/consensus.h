@@ -17,11 +17,12 @@
  * - The node is verified: it has served in every epoch since the nodes that serve or join last
  *   reported that they had no records left to compare.
  *
- * While leases are in use, a node with a disk saves each vote before it sends it, and goes on with
- * its votes after a restart. If most voters end without that, a node of the majority founds a new
- * series of epochs. With leases it waits until too few nodes are absent to serve a key, except
- * after an outage. Without them it does so as soon as most voters are dead. The guarantees hold
- * within a series, and across series if its nodes know of each other.
+ * While leases are in use, a node with a disk saves each vote before it sends it, unless the disk
+ * is slow (consensus_save.c). It goes on with its votes after a restart. If most voters end without
+ * saved votes, a node of the majority founds a new series of epochs. With leases it waits until too
+ * few nodes are absent to serve a key, except after an outage. Without them it does so as soon as
+ * most voters are dead. The guarantees hold within a series, and across series if its nodes know of
+ * each other.
  *
  * Uses no clock, socket or random device. One owner thread. t/model/leases.c runs it under faults.
  */
@@ -29,7 +30,7 @@
 #include "base/err.h"
 #include "cluster/ring_plan.h"
 
-/* The longest that a vote waits for the disk. Two such waits end before a rival proposer begins. */
+/* How long votes wait for one save. Two such waits end before a rival proposer begins. */
 #define CONSENSUS_SAVE_WAIT (150 * USEC_PER_MSEC)
 
 struct consensus;

@@ -175,7 +175,7 @@ on_promise(struct consensus *c, int voter, const struct vote_message *m, usec_t 
         b->value = m->value;
         b->changes = m->changes ? *m->changes : (struct ring_changes){ .count = 0 };
     }
-    /* Its own saved promise keeps it from using the number for another value after a restart. */
+    /* Its own promise, once saved, keeps it from reusing the number after a restart. */
     if (!ring_plan_is_majority(&c->status.ring, b->promises) ||
         (b->promises >> consensus_self_index(c) & 1) == 0) {
         return;

@@ -4,8 +4,9 @@
  * The disk has to have every vote that the voter has sent. So it stops saving in two steps: it
  * overwrites the saved votes, and answers at once only after that.
  *
- * A slow or hanging disk must not stop a failover, so an answer waits only briefly. The voter can
- * then break its promise if it ends before that save, and restarts within the epoch.
+ * A slow or failed disk must not stop a failover, so an answer waits only briefly. If the process
+ * ends before the disk has caught up, the next one resumes outdated votes. With other voters that
+ * have missed the same epochs, it can then be a second majority.
  */
 #include "cluster/consensus_impl.h"
 

@@ -2,7 +2,7 @@
  * membership_barrier.c - waits until the other nodes have applied the same ring as this one.
  *
  * This keeps a new primary from serving keys that the old one still serves. Those keys have no
- * primary meanwhile. So views are built at once, and a node that changes its own entry first asks
+ * primary meanwhile. So views are built at once, and a node that changes its own entry first tells
  * its neighbours: the other owners of the keys that can move.
  */
 #include "membership/membership_impl.h"
@@ -11,6 +11,8 @@
 #define ASK_EVERY (5 * USEC_PER_MSEC) /* retry interval */
 #define ASK_EACH  ((usec_t)100)       /* more for each node asked: time to handle its answer */
 #define WAIT_MAX  USEC_PER_SEC        /* timeout */
+
+#define LARGE_VIEW 500u /* nodes */
 
 void
 membership_barrier_begin(struct membership *c, node_id cause, bool takes_over, usec_t now)
@@ -30,7 +32,8 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
     const struct view *v = c->view;
 
     membership_barrier_begin(c, c->self.id, takes_over, now);
-    c->view_next = now;
+    /* A large view takes milliseconds. A node that gives up keys lets its neighbours begin. */
+    c->view_next = now + (c->self.phase == PHASE_DRAINING && v->count > LARGE_VIEW);
     c->barrier.ask = BARRIER_ASK_NEIGHBOURS;
     for (size_t i = 0; i < ring_points(v->ring); i++) {
         uint32_t at = ring_position_at(v->ring, i);

@@ -176,17 +176,17 @@ membership_entries_replace(struct membership *c, struct ring_entries *next, usec
         goes_back |= d.was.kind != 0 && d.is.stamp <= d.was.stamp;
     }
     ring_entries_free(before);
+    if (count > 0) {
+        /* Quorum keys wait until all nodes use the ring. */
+        usec_t at = was_settled && c->view->quorum.is_used ? now : c->view_soon;
+
+        c->view_next = at < c->view_next ? at : c->view_next;
+    }
     if (is_own) {
         membership_self_on_entry(c, was_settled && count == 1, now);
     }
     if (goes_back) {
         /* The two rings have different histories: other nodes have served the same keys. */
         membership_anti_entropy_request(c, true, now);
-    }
-    if (count > 0) {
-        /* Quorum keys wait until all nodes use the ring. */
-        usec_t at = was_settled && c->view->quorum.is_used ? now : c->view_soon;
-
-        c->view_next = at < c->view_next ? at : c->view_next;
     }
 }

@@ -165,7 +165,7 @@ void membership_votes_received(struct membership *c, struct vote_voter from,
                                const struct membership_rings *heard, usec_t now);
 /* Follows a whole ring or draft, if it is later. */
 void membership_votes_learn(struct membership *c, const struct membership_rings *heard, usec_t now);
-/* Starts a series with the entries in use and these changes. Returns false if out of memory. */
+/* Starts a series with the entries in use and these changes. Returns false to be called again. */
 bool membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now);
 /* Writes the messages of a vote and its changes, which point to *vote. Returns their number. */
 size_t membership_votes_messages(const struct vote_message *vote,

@@ -74,8 +74,8 @@ entry_conclude(struct membership *c, const struct ring_entry *was, enum ring_sta
     ring_request(c, &op, now);
 }
 
-/* True if other nodes vote, and are alive. They have heard from every node that they have added to
- * the ring, while this one may have missed the gossip. */
+/* True if other nodes vote, and are alive. A joining node sends its request to all of them,
+ * while this one may have missed the gossip. */
 static bool
 voters_know_better(const struct membership *c)
 {
@@ -317,10 +317,11 @@ given_up_step(struct membership *c, usec_t now)
     size_t kept = 0;
 
     for (size_t i = 0; i < c->given_up.count; i++) {
-        bool may_be_undone = c->votes.draft != 0 && /* by another draft, or the agreed ring */
-                             membership_ring_gone(c, id[i], now) != INT64_MAX;
+        bool is_requested = given_up_request(c, id[i], now);
 
-        if (given_up_request(c, id[i], now) || may_be_undone) {
+        /* Another draft may replace this one. */
+        if (is_requested ||
+            (c->votes.draft != 0 && membership_ring_gone(c, id[i], now) != INT64_MAX)) {
             id[kept++] = id[i];
         }
     }

@@ -92,6 +92,9 @@ ring_use(struct membership *c, const struct ring_entries *entries,
     if (c->votes.ring.generation != 0 && c->votes.ring.cluster != status_of(c)->ring.cluster) {
         (void)membership_note_add(c, MEMBERSHIP_MERGED);
     }
+    if (c->votes.draft != 0 && draft == 0) {
+        c->given_up.count = 0; /* such nodes may run on the voters' side */
+    }
     c->votes.ring = status_of(c)->ring;
     c->votes.draft = draft;
     c->votes.stalled_at = 0;
@@ -207,11 +210,16 @@ membership_votes_received(struct membership *c, struct vote_voter from,
 bool
 membership_votes_found(struct membership *c, const struct ring_changes *changes, usec_t now)
 {
-    struct ring_entries *first = ring_entries_copy(c->ops, changes);
+    struct ring_entries *first;
     bool ok;
 
+    if (c->disk.may_resume) {
+        membership_disk_discard(c, now);
+        membership_wake_by(c, now + 1); /* the next view has its new voter_run */
+        return false;
+    }
     c->votes.now = now;
-    membership_disk_discard(c, now);
+    first = ring_entries_copy(c->ops, changes);
     ok = first && consensus_found(c->votes.consensus, &c->facts.replaced, first, now);
     ring_entries_free(first);
     metric_add(c->metrics, M_MALLOC_FAILS, !ok);

@@ -55,7 +55,7 @@ votes_write(struct vote_file *f, struct slice bytes)
     err_t e = datadir_write_state(f->config.dir, DATADIR_VOTES, bytes, &d);
 
     if (e && !f->has_failed) {
-        log_line(LOG_LEVEL_WARNING, "disk: %s; a restart would lose this node's votes", d.text);
+        log_line(LOG_LEVEL_WARNING, "disk: %s; this node's votes are not saved", d.text);
     }
     f->has_failed = e != ERR_OK;
     return !e || !datadir_write_state(f->config.dir, DATADIR_VOTES, (struct slice){ 0 }, NULL);

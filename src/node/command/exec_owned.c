@@ -54,7 +54,7 @@ reply_denies_write(const struct command *c, const struct reply *r)
 /*
  * Reports an unknown outcome if a retry at level quorum has changed nothing. The first attempt may
  * have succeeded on an unacknowledged write that this node lacks. Clients may have read its result,
- * and it may yet arrive here. A delete of an absent key is replicated, and so keeps its reply.
+ * and it may yet arrive here. A delete of an absent key keeps its reply if it is replicated.
  */
 static void
 retry_check_reply(const struct exec_ctx *x, const struct command *c, struct reply *r)

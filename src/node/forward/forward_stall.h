@@ -20,8 +20,10 @@ forward_stall_note(const struct request *r)
     struct client *d = r->waiter;
 
     if (d && d->wait != CLIENT_READY && r->deadline <= d->worker->now && !d->has_timed_out) {
+        usec_t timeout = SETTINGS_LIVE(d->worker->node->settings->cluster.peer_timeout);
+
         d->has_timed_out = true;
-        r->peers->ping_before = d->worker->now;
+        r->peers->ping_before = d->worker->now - timeout / 2;
         r->peers->due = d->worker->now;
     }
 }

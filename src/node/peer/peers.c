@@ -504,7 +504,7 @@ link_probe(struct link *l, usec_t now)
         link_failed(l, true, now);
         l->is_bad = true;
     } else if (l->pinged == 0 && (now - l->heard > ping_after(l->peers) ||
-                                  l->heard < l->peers->ping_before ||
+                                  (!l->first && l->heard < l->peers->ping_before) ||
                                   breaker_probe(&l->breaker, &l->peers->rng, now))) {
         (void)link_ping(l, now); /* if out of memory, a later tick retries */
     }

@@ -70,7 +70,7 @@ struct peers {
     unsigned          notes_left;    /* hits that may be sampled until then */
     struct sendq_pool pool;
     char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */
-    usec_t            ping_before; /* links last heard before that time are pinged at once */
+    usec_t            ping_before; /* idle links last heard before that time are pinged at once */
     usec_t            due;         /* when peers_tick() is to be called */
 };
 

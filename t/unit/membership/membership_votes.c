@@ -374,3 +374,20 @@ Test(membership_votes, only_voters_take_an_unknown_node_of_the_ring_for_dead)
                      is_voter ? world.now : INT64_MAX));
     }
 }
+
+Test(membership_votes, forget_in_a_minority_ends_with_its_draft)
+{
+    struct membership_out out;
+
+    cluster_with_copies(5);
+    partition("aaabb");
+    pass(60 * SEC);
+    cr_assert(zero(int, membership_remove_dead(world.node[3].control, id_of(1), world.now, &out)));
+    obey(3, &out);
+    pass(5 * SEC);
+    cr_assert(ne(u64, draft_of(3), 0));
+    partition("");
+    pass(30 * SEC);
+    expect_one_ring(5);
+    cr_expect(not(world.node[1].rejoined), "it has never lost its place");
+}
