@@ -1622,6 +1622,7 @@ t_sim_nodes_SOURCES = \
 	t/sim/cluster/history_check.h \
 	t/sim/cluster/host_disk.c \
 	t/sim/cluster/host_disk.h \
+	t/sim/cluster/host_events.c \
 	t/sim/cluster/inventory.c \
 	t/sim/cluster/key_rotation.c \
 	t/sim/cluster/linearizability.c \

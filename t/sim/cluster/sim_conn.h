@@ -50,3 +50,5 @@ void conn_push_answered(struct loop *l);
 void loop_hurry(struct loop *l);
 /* Carries out the actions that membership requests. */
 void host_obey(struct host *h, const struct membership_out *out);
+/* Traces one of its events; see host_events.c. */
+void host_take_note(struct host *h, const struct membership_event *n);
