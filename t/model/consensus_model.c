@@ -93,7 +93,7 @@ consensus_status(const struct consensus *c)
     return &c->status;
 }
 
-/* -- without effect: there are no messages and no leases --------------------------------------- */
+/* -- without effect: there are no messages, leases or saved votes ------------------------------ */
 
 err_t
 consensus_set_members(struct consensus *c, struct plan_members all, uint64_t digest)
@@ -137,6 +137,31 @@ consensus_receive(struct consensus *c, struct vote_voter from, const struct vote
     (void)c;
     (void)from;
     (void)m;
+    (void)now;
+}
+
+struct vote_message
+consensus_votes(const struct consensus *c)
+{
+    (void)c;
+    return (struct vote_message){ .kind = VOTE_NEWS };
+}
+
+void
+consensus_resume(struct consensus *c, uint64_t voter_run, const struct vote_message *votes,
+                 struct ring_entries *entries, usec_t now)
+{
+    (void)c;
+    (void)voter_run;
+    (void)votes;
+    (void)now;
+    ring_entries_free(entries);
+}
+
+void
+consensus_erase_votes(struct consensus *c, usec_t now)
+{
+    (void)c;
     (void)now;
 }
 
