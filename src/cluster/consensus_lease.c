@@ -88,7 +88,8 @@ consensus_lease_on_ring(struct consensus *c, const struct vote_ring *r, bool is_
 void
 consensus_lease_on_members(struct consensus *c)
 {
-    if (!self_serves(c)) {
+    /* A view that skips dead nodes may hide that one of them has taken over keys of this node. */
+    if (!self_serves(c) || c->digest != c->status.ring.digest) {
         consensus_doubt(c);
     }
     if (c->digest != c->status.ring.digest) {
@@ -313,7 +314,7 @@ consensus_lease_receive(struct consensus *c, struct vote_voter from, const struc
     bool is_current = ring_plan_order(&m->ring, &c->status.ring) == 0;
     int voter = is_current ? ring_plan_voter(&c->status.ring, from.id) : -1;
 
-    if (m->kind == VOTE_ASK) {
+    if (m->kind == VOTE_ASK && ring_plan_is_same_series(&m->ring, &c->status.ring)) {
         on_ask(c, from, m, is_current, now);
     } else if (voter >= 0 && m->kind == VOTE_GRANT) {
         on_grant(c, voter, m);

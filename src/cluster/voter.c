@@ -65,6 +65,7 @@ voter_next_epoch(struct voter *v, const struct voter_past *past, usec_t now)
         struct voter_peer *p = &v->peer[i];
 
         p->is_granted = false;
+        p->digest = past->entries ? p->digest : 0; /* another series may repeat a digest */
         p->may_serve = !past->entries || (p->may_serve && !past->was_clear) ||
                        cluster_entry_is_serving(
                            ring_entries_find(past->entries, v->members.at[i].id));

@@ -24,8 +24,11 @@
 
 #define DRIFT        0.034 /* of each clock */
 #define RUNS_DEFAULT 200u
-#define MUTANT_RUNS  10000u
-#define REOPEN_SEED  2486u /* has detected that rare mutant; the search goes on from there */
+#define MUTANT_RUNS  50000u
+
+/* These seeds have detected the rare mutants; the search goes on from there. */
+static const uint64_t known_seed[MUTANT_COUNT] = { [MUTANT_REOPEN] = 33890,
+                                                   [MUTANT_WRITTEN_OFF] = 4530 };
 
 #define X(name, text) text,
 static const char *const mutant_text[] = { MUTANTS(X) };
@@ -240,7 +243,7 @@ world_found(void)
     }
     world.epoch[world.epochs++] = (struct epoch){
         .ring = { .rank = world.count, .generation = 1, .digest = ring_entries_digest(entries),
-                  .voter_count = 1, .voter = { { 1, 1 } } },
+                  .voter_count = 1, .voter = { { 1, RUN_STEP } } },
         .entries = entries,
     };
 }
@@ -265,7 +268,7 @@ world_begin(uint64_t seed)
         consensus_free(world.node[i].consensus);
         world.node[i] = (struct model_node){ .rate = pick(2) ? 1 + drift : 1 - drift };
         if (world.disks == DISKS_ALL || (world.disks == DISKS_SOME && pick(3) != 0)) {
-            world.node[i].disk.voter_run = 1;
+            world.node[i].disk.voter_run = RUN_STEP;
         }
     }
 }
@@ -313,7 +316,7 @@ mutants_are_detected(void)
     bool all = true;
 
     for (world.mutant = MUTANT_NONE + 1; world.mutant < MUTANT_COUNT; world.mutant++) {
-        uint64_t seed = world.mutant == MUTANT_REOPEN ? REOPEN_SEED : 1;
+        uint64_t seed = known_seed[world.mutant] != 0 ? known_seed[world.mutant] : 1;
 
         /* Only a broken promise counts, not a cluster that is stuck. */
         while (seed < MUTANT_RUNS && (!world_try(seed) || strstr(world.fault, "in the end"))) {

@@ -358,8 +358,8 @@ node_start(unsigned i)
     bool keeps_run = world.mutant == MUTANT_AMNESIA && n->run != 0;
 
     consensus_free(n->consensus);
-    *n = (struct model_node){ .run = n->run + !keeps_run, .rate = n->rate, .disk = n->disk,
-                              .saves = n->disk.voter_run != 0 };
+    *n = (struct model_node){ .run = n->run + (keeps_run ? 0 : RUN_STEP), .rate = n->rate,
+                              .disk = n->disk, .saves = n->disk.voter_run != 0 };
     config.self = (struct vote_voter){ i + 1, n->run };
     n->consensus = consensus_new(&config, node_clock(n));
     assert(n->consensus);

@@ -10,6 +10,7 @@
 #define KEYS         3u
 #define QUEUE        2048u
 #define EPOCHS       4096u
+#define RUN_STEP     1000000u /* as microseconds: two runs ask no question with the same number */
 #define MSEC         USEC_PER_MSEC
 
 #define MUTANTS(X)                                                                                 \

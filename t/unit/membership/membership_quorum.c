@@ -1,6 +1,7 @@
 /*
  * membership_quorum.c - tests when nodes may serve keys at level quorum.
  */
+#include "cluster/consensus_impl.h"
 #include "cluster/lease.h"
 #include "cluster/view_quorum.h"
 #include "drive.h"
@@ -431,4 +432,34 @@ Test(membership_quorum, handover_counts_although_a_new_view_is_due)
     }
     cr_expect(not(state_of_node(4)->is_agreed));
     cr_expect(eq(uint, agreed, CLUSTER_PARTITIONS));
+}
+
+/* It reports the agreed ring, so the voters let the new primaries of its keys serve. */
+Test(membership_quorum, view_that_skips_nodes_ends_the_verification)
+{
+    struct consensus *c;
+
+    quorum_cluster(3, "3");
+    c = world.node[0].control->votes.consensus;
+    cr_assert(c->status.is_verified);
+    cr_assert(zero(int, consensus_set_members(c, c->voter.members, c->status.ring.digest + 1)));
+    cr_expect(not(c->status.is_verified));
+}
+
+/* The same entries may recur in a new series, while their reporter uses earlier ones. */
+Test(membership_quorum, reports_of_another_series_do_not_count)
+{
+    struct vote_message ask = { .kind = VOTE_ASK, .number = VOTE_NUMBER_MAX - 1 };
+    struct vote_ring later;
+    struct consensus *c;
+
+    quorum_cluster(3, "3");
+    c = world.node[0].control->votes.consensus;
+    ask.ring = later = c->status.ring;
+    ask.digest = later.digest;
+    later.generation++;
+    cr_assert(eq(u64, c->voter.peer[1].digest, later.digest));
+    consensus_learn(c, &later, world.node[0].control->ops, world.now);
+    consensus_receive(c, world.node[1].control->votes.consensus->config.self, &ask, world.now);
+    cr_expect(voter_conflicts(&c->voter, 1, later.digest, world.now));
 }
