@@ -9,7 +9,7 @@
 #define LOST_DELAY    (20 * USEC_PER_MSEC)  /* for the answers of nodes with a later epoch */
 #define FETCH_TIME    (500 * USEC_PER_MSEC)
 #define NEWS_BATCH    64u /* datagrams in a millisecond */
-#define NEWS_LEAD     ((usec_t)10) /* for each member: time for a changed node to build its view */
+#define NEWS_LEAD     ((usec_t)10) /* usec per member, for a changed node to build its view */
 
 /* -- sending ----------------------------------------------------------------------------------- */
 

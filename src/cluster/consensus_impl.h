@@ -29,7 +29,7 @@ struct ballot {
 };
 
 enum save_state {
-    SAVE_OFF,    /* the disk has no votes under this node's name */
+    SAVE_OFF,    /* the disk has no votes under this node's voter_run */
     SAVE_ON,
     SAVE_ENDING, /* they are being overwritten */
 };

@@ -1,4 +1,5 @@
 #include "cluster/quorum_status.h"
+#include "cluster/ring_plan.h"
 #include "cluster/view_quorum.h"
 
 static bool
@@ -73,12 +74,5 @@ quorum_status_of(const struct view *v)
 bool
 quorum_status_is_voter(const struct view *v, node_id id)
 {
-    const struct view_quorum *q = &v->quorum;
-
-    for (unsigned i = 0; i < q->ring.voter_count; i++) {
-        if (q->ring.voter[i].id == id) {
-            return true;
-        }
-    }
-    return false;
+    return ring_plan_voter(&v->quorum.ring, id) >= 0;
 }

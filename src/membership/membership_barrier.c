@@ -32,7 +32,8 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
     const struct view *v = c->view;
 
     membership_barrier_begin(c, c->self.id, takes_over, now);
-    /* A large view takes milliseconds. A node that gives up keys lets its neighbours begin. */
+    /* Building a large view takes milliseconds. A stopping node builds its own in the next call, so
+     * that it still serves its keys while their next primaries build theirs. */
     c->view_next = now + (c->self.phase == PHASE_DRAINING && v->count > LARGE_VIEW);
     c->barrier.ask = BARRIER_ASK_NEIGHBOURS;
     for (size_t i = 0; i < ring_points(v->ring); i++) {
@@ -185,8 +186,8 @@ handover_is_confirmed(const struct membership *c)
     return v->before != NULL;
 }
 
-/* Lets the workers serve.  Copying a view is much faster than building one.  A stale view is built
- * in the same call, and inherits the handover from the copy. */
+/* Lets the workers serve.  Copying a view is much faster than building one.  If a new view is due,
+ * it replaces the copy in the same call and inherits the handover. */
 static void
 barrier_end(struct membership *c, bool all, usec_t now)
 {

@@ -1,5 +1,5 @@
 /*
- * membership_disk.c - encodes this node's votes for the data directory, and resumes them.
+ * membership_disk.c - passes this node's votes to the driver for saving, and resumes them.
  *
  * The saved votes are a gossip state. Its nonce is the run under which the node votes. It has the
  * entries of an agreed ring, a VOTE_PROMISE that names that ring, and the accepted changes. A state
@@ -11,12 +11,6 @@
 #include "membership/membership_impl.h"
 #include "proto/gossip_codec.h"
 #include <assert.h>
-
-static const struct consensus_status *
-status_of(const struct membership *c)
-{
-    return consensus_status(c->votes.consensus);
-}
 
 /* True if the votes are whole, and of the cluster of the saved ring. A run of 0.1.0, or without a
  * cluster, replaces only that ring. */
@@ -83,7 +77,7 @@ membership_disk_discard(struct membership *c, usec_t now)
 void
 membership_disk_step(struct membership *c, usec_t now)
 {
-    const struct consensus_status *s = status_of(c);
+    const struct consensus_status *s = consensus_status(c->votes.consensus);
 
     if (c->disk.unsaved != s->unsaved && now >= c->disk.note_next) {
         c->disk.note_next = now + MEMBERSHIP_NOTE_EVERY;

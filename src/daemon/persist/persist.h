@@ -48,7 +48,8 @@ bool persist_wants_stop(const struct persist *p);
  * allows NULL for p. */
 struct slice persist_last_ring(const struct persist *p);
 void persist_set_ring(struct persist *p, struct slice ring);
-/* The same for the votes of a cluster's node (vote_file.h), after persist_serve(). */
+/* Get the votes of the last run, and save new ones (vote_file.h).  Only for a cluster's node, after
+ * persist_serve(). */
 struct slice persist_last_votes(const struct persist *p);
 void persist_set_votes(struct persist *p, struct slice votes, uint64_t number);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
