@@ -633,6 +633,8 @@ magpied_SOURCES = \
 	src/daemon/cluster/local_member.h \
 	src/daemon/cluster/seeds.c \
 	src/daemon/cluster/seeds.h \
+	src/daemon/cluster/sync_log.c \
+	src/daemon/cluster/sync_log.h \
 	src/daemon/cluster/view_reclaim.c \
 	src/daemon/cluster/view_reclaim.h \
 	src/daemon/config_relay.c \
@@ -1853,6 +1855,7 @@ CLUSTER_TESTS = \
 	t/cluster/hot.py \
 	t/cluster/joins.py \
 	t/cluster/keys.py \
+	t/cluster/links.py \
 	t/cluster/names.py \
 	t/cluster/network.py \
 	t/cluster/manual.py \

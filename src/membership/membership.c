@@ -385,6 +385,8 @@ membership_report_progress(struct membership *c, const struct membership_progres
         c->had_gap |= (work->gap & GAP_MISSED) != 0;
     }
     c->unverified = work->unverified != 0;
+    c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
+    c->stop.unacked = work->unacked;
     c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
     if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
         v = view_copy(c->view, c->view->number + 1);

@@ -52,6 +52,7 @@ enum membership_event_kind {
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
+    MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */
     /* the ring's placement or replica count differs from this node's settings */
     MEMBERSHIP_PLACEMENT,
     /* a packet of another cluster, or of an unsupported version */
@@ -63,6 +64,11 @@ enum membership_event_kind {
     MEMBERSHIP_CLOCK,   /* the clock of member info is skewed; ahead is 0: no longer */
     MEMBERSHIP_FUTURE,   /* records were refused because the sender's clock is ahead; ahead is 0:
                             their resync starts */
+};
+enum membership_unfinished {
+    UNFINISHED_COPY,   /* node info has not copied its records; id 0: no single node is the cause */
+    UNFINISHED_OFFERS, /* it has records that their primaries may lack */
+    UNFINISHED_RING,   /* the voters have not decided the change of its entry */
 };
 struct membership_event {
     enum membership_event_kind kind;
@@ -164,6 +170,8 @@ void membership_seeds(struct membership *c, const struct cluster_addr *addr, siz
  *
  * With a data directory it first waits briefly to see if the whole cluster stops. In that case
  * there is no failover, and it serves until the process ends.
+ *
+ * membership_has_left() is true after twice drain_timeout plus 3 s at the latest.
  */
 void membership_leave(struct membership *c, bool for_good, usec_t now, struct membership_out *out);
 bool membership_has_left(const struct membership *c);
@@ -176,6 +184,7 @@ err_t membership_remove_dead(struct membership *c, node_id id, usec_t now,
 struct membership_progress {
     uint64_t seen;    /* all workers use this view number or a later one */
     uint64_t adopted; /* the same, and other nodes have received their earlier writes */
+    uint64_t unacked; /* frames of such writes that are not acknowledged */
     uint64_t swept;   /* held_number of the last view for which ownership_cleanup() finished */
     uint64_t copied;  /* view->copies, once the resync is complete */
     uint64_t gap;     /* enum cluster_gap; the driver clears it */

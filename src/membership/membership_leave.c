@@ -16,6 +16,9 @@
  *
  * The last signals of a cluster shutdown can come after that decision. A node therefore ends every
  * wait for a transfer once all other nodes have announced their stop.
+ *
+ * One deadline ends the stop in any stage. Transfers end a little earlier, so that the node can
+ * still give up its keys in an orderly way.
  */
 #include "membership/membership_impl.h"
 
@@ -26,6 +29,62 @@
 
 #define CHANGE_WAIT  (10 * USEC_PER_SEC) /* for the voters; see membership_scale_up() */
 #define DROP_NOTICED (20 * USEC_PER_SEC) /* then the replica has announced that it compares */
+
+/* The deadline is twice drain_timeout plus SPARE. The daemon then needs up to 6.5 s for gossip and
+ * for its clients, and the process has to end within twice drain_timeout plus 10 s. */
+#define SPARE     (3 * USEC_PER_SEC)
+#define LAST_STEP (2 * USEC_PER_SEC) /* of it, for the ring change and the last writes */
+#define ACK_WAIT  USEC_PER_SEC       /* for the next acknowledgement, beyond peer_timeout */
+
+/* Sets the timeout of the stage. */
+static void
+stage_limit(struct membership *c, usec_t until)
+{
+    c->stop.until = until < c->stop.deadline - LAST_STEP ? until : c->stop.deadline - LAST_STEP;
+    c->stop.noted = 0;
+}
+
+void
+membership_leave_allow_transfer(struct membership *c, usec_t now)
+{
+    stage_limit(c, now + SETTINGS_LIVE(c->settings->cluster.drain_timeout));
+}
+
+/* -- unfinished work --------------------------------------------------------------------------- */
+
+/* m may be NULL. */
+static void
+unfinished_note(struct membership *c, enum membership_unfinished what, const struct member_info *m)
+{
+    struct membership_event *n = membership_note_add(c, MEMBERSHIP_UNFINISHED);
+
+    if (n) {
+        n->change = (int)what;
+        n->info = m ? *m : n->info;
+    }
+}
+
+/* Reports a transfer that has timed out, once, with each node that still copies. */
+static void
+transfer_note(struct membership *c, enum membership_unfinished what)
+{
+    size_t before = c->note.count;
+    struct swim_member m;
+
+    if (c->stop.noted & 1u << what) {
+        return;
+    }
+    c->stop.noted |= 1u << what;
+    for (size_t i = 1; what == UNFINISHED_COPY && swim_member_at(c->swim, i, &m); i++) {
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->phase != PHASE_DRAINING &&
+            (m.info->phase < PHASE_UP || m.info->ready != c->view->next_ring_id)) {
+            unfinished_note(c, what, m.info);
+        }
+    }
+    if (c->note.count == before) {
+        unfinished_note(c, what, NULL);
+    }
+}
 
 /* -- cluster shutdown -------------------------------------------------------------------------- */
 
@@ -105,6 +164,20 @@ transfer_may_go_on(const struct membership *c, usec_t now)
     return now < c->stop.until && others_can_keep(c);
 }
 
+/* Call while a transfer is incomplete. Returns true to wait for it, false to give it up. */
+static bool
+transfer_awaits(struct membership *c, enum membership_unfinished what, usec_t now)
+{
+    if (!others_can_keep(c)) {
+        return false;
+    }
+    if (!membership_is_due(c, c->stop.until, now)) {
+        return true;
+    }
+    transfer_note(c, what);
+    return false;
+}
+
 /* True if this node may have the last copy of keys that other nodes are still resyncing: too
  * many replicas are in resync, or no other node serves. */
 static bool
@@ -144,10 +217,10 @@ offers_are_due(const struct membership *c)
 
 /* True if other nodes still need its records, as after a restart that was not awaited. */
 static bool
-entry_is_needed(const struct membership *c, usec_t now)
+entry_is_needed(struct membership *c, usec_t now)
 {
-    return transfer_may_go_on(c, now) &&
-           (offers_are_due(c) || (entry_is_kept(c) && copies_are_due(c)));
+    return (offers_are_due(c) && transfer_awaits(c, UNFINISHED_OFFERS, now)) ||
+           (entry_is_kept(c) && copies_are_due(c) && transfer_awaits(c, UNFINISHED_COPY, now));
 }
 
 /* True if another node serves and has announced no stop. */
@@ -221,7 +294,7 @@ static void
 hand_over(struct membership *c, bool for_good, usec_t now)
 {
     c->stop.stage = for_good ? STOP_DRAINING : STOP_KEEPING;
-    c->stop.until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
+    membership_leave_allow_transfer(c, now);
     c->self.phase = PHASE_DRAINING;
     if (entry_is_needed(c, now) || !entry_give_up(c, now) || c->change.kind != CHANGE_NONE) {
         membership_ring_announce(c, now);
@@ -238,28 +311,30 @@ last_offers_are_due(struct membership *c, usec_t now)
         own && !cluster_entry_is_serving(own) && own->state != RING_JOINING && !c->stop.has_drained;
     bool may_have = c->stop.stage == STOP_DRAINING ? is_deposed : own && c->view->fallback;
 
-    if (!may_have || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
+    if (!may_have || !membership_others_serve(c)) {
         return false;
     }
-    if ((c->stop.stage == STOP_DRAINING || c->view->orphans) && !c->stop.offers_last) {
+    if ((c->stop.stage == STOP_DRAINING || c->view->orphans) && !c->stop.offers_last &&
+        transfer_may_go_on(c, now)) {
         c->stop.offers_last = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->stop.offers_last && c->misses_some;
+    return c->stop.offers_last && c->misses_some && transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
 /* True while it offers writes that a replica has missed, and may not have fetched in time. */
 static bool
 dropped_offers_are_due(struct membership *c, usec_t now)
 {
-    if (c->stop.dropped_at == 0 || !transfer_may_go_on(c, now) || !membership_others_serve(c)) {
+    if (c->stop.dropped_at == 0 || !membership_others_serve(c)) {
         return false;
     }
-    if (!c->stop.offers_dropped && now - c->stop.dropped_at < DROP_NOTICED) {
+    if (!c->stop.offers_dropped && now - c->stop.dropped_at < DROP_NOTICED &&
+        transfer_may_go_on(c, now)) {
         c->stop.offers_dropped = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->stop.offers_dropped && c->misses_some;
+    return c->stop.offers_dropped && c->misses_some && transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
 /* True if another node stops and may yet drain.  The next ring would then change again, and its
@@ -290,26 +365,6 @@ quorum_holds_drain(const struct membership *c)
     return c->quorum.holds_ring || (v->quorum.is_used && v->replicas == 1 && v->orphans);
 }
 
-/*
- * Takes this node off the ring once its keys are copied. While others still drain, it only stops
- * serving and leaves its removal to the remaining nodes: the removal would make the draining ones
- * primaries of keys that they have not copied.
- */
-static void
-drain_step(struct membership *c, enum ring_state state, usec_t now)
-{
-    bool ready = !membership_barrier_is_open(c) && !c->view_stale && membership_others_ready(c) &&
-                 !others_are_undecided(c) && !quorum_holds_drain(c);
-
-    if (state == RING_LEAVING && !ready && transfer_may_go_on(c, now)) {
-        membership_wake_by(c, c->stop.until);
-    } else if (state == RING_LEAVING && membership_others_drain(c)) {
-        membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
-    } else {
-        membership_self_propose(c, CHANGE_REMOVE, state, now);
-    }
-}
-
 /* True if its drain is complete, and it is in the ring only for the sake of other drains. */
 static bool
 drain_is_done(const struct membership *c)
@@ -319,44 +374,92 @@ drain_is_done(const struct membership *c)
     return c->stop.stage == STOP_DRAINING && own && own->state == RING_REPLACED;
 }
 
+/*
+ * Takes a draining node off the ring once its keys are copied. While others still drain, it only
+ * stops serving and leaves its removal to the remaining nodes: the removal would make the draining
+ * ones primaries of keys that they have not copied. Returns false if nothing is left to do.
+ */
+static bool
+drain_goes_on(struct membership *c, usec_t now)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+    bool is_copied;
+
+    if (c->stop.stage != STOP_DRAINING || !own ||
+        (drain_is_done(c) && membership_others_drain(c))) {
+        return false;
+    }
+    is_copied = !membership_barrier_is_open(c) && !c->view_stale && membership_others_ready(c) &&
+                !others_are_undecided(c) && !quorum_holds_drain(c);
+    if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
+        return true;
+    }
+    if (own->state == RING_LEAVING && membership_others_drain(c)) {
+        membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
+    } else {
+        membership_self_propose(c, CHANGE_REMOVE, (enum ring_state)own->state, now);
+    }
+    return true;
+}
+
+/* True while it gives up its vote: it has learned too late that other nodes stop too. */
+static bool
+entry_retires(struct membership *c, usec_t now)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    if (c->stop.stage != STOP_KEEPING || !own || own->state != RING_SYNCING ||
+        (membership_barrier_is_open(c) && c->is_routine) || !entry_can_go(c) ||
+        membership_majority_remains(c)) {
+        return false;
+    }
+    membership_self_propose(c, CHANGE_RETIRE, RING_REPLACED, now);
+    return true;
+}
+
+/* True while its workers may still serve, or replicas keep acknowledging their last writes. The
+ * wait for a silent replica outlasts peer_timeout, at which the workers act on the silence. */
+static bool
+last_writes_are_due(struct membership *c, usec_t now)
+{
+    usec_t last = c->stop.acked_at > c->ring_changed_at ? c->stop.acked_at : c->ring_changed_at;
+    usec_t until = last + SETTINGS_LIVE(c->settings->cluster.peer_timeout) + ACK_WAIT;
+
+    return membership_barrier_is_open(c) ||
+           (c->applied_digest != c->digest && !membership_is_due(c, until, now));
+}
+
+/* Does the first unfinished step of the handover. Returns false once all are done or given up. */
+static bool
+hand_over_goes_on(struct membership *c, usec_t now)
+{
+    if (!drain_is_done(c) && entry_is_needed(c, now)) {
+        return true;
+    }
+    if (entry_give_up(c, now) && c->change.kind != CHANGE_NONE) {
+        return true;
+    }
+    if (entry_retires(c, now) || last_offers_are_due(c, now) || drain_goes_on(c, now) ||
+        last_writes_are_due(c, now)) {
+        return true;
+    }
+    /* Offers cannot reach a replica that acknowledges nothing. */
+    return c->applied_digest == c->digest && dropped_offers_are_due(c, now);
+}
+
 static void
 leave_end(struct membership *c, usec_t now)
 {
+    if (c->change.kind != CHANGE_NONE && c->change.last_at == now) {
+        unfinished_note(c, UNFINISHED_RING, NULL); /* the others treat it like a crash */
+    }
+    if (c->stop.unacked > 0 && (membership_replicas(c) > 2 || c->stop.stage == STOP_DRAINING)) {
+        /* Another replica may have writes that the next primary lacks. */
+        c->compare_round++;
+        c->view_stale = true;
+    }
     c->stop.is_done = true;
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
-}
-
-/* Finishes once no other node depends on this one. */
-static void
-hand_over_step(struct membership *c, usec_t now)
-{
-    const struct ring_entry *own;
-
-    if (!drain_is_done(c) && entry_is_needed(c, now)) {
-        membership_wake_by(c, c->stop.until);
-        return;
-    }
-    if (entry_give_up(c, now) && c->change.kind != CHANGE_NONE) {
-        return;
-    }
-    own = membership_self_entry(c);
-    if (c->stop.stage == STOP_KEEPING && own && own->state == RING_SYNCING &&
-        (!membership_barrier_is_open(c) || !c->is_routine) && entry_can_go(c) &&
-        !membership_majority_remains(c)) {
-        /* It has learned too late that others stop too, and must not count as a voter. */
-        membership_self_propose(c, CHANGE_RETIRE, RING_REPLACED, now);
-    } else if (last_offers_are_due(c, now)) {
-        membership_wake_by(c, c->stop.until);
-    } else if (c->stop.stage == STOP_DRAINING && own &&
-               !(drain_is_done(c) && membership_others_drain(c))) {
-        drain_step(c, (enum ring_state)own->state, now);
-    } else if (membership_barrier_is_open(c) || c->applied_digest != c->digest) {
-        return; /* its own workers have to stop serving too */
-    } else if (dropped_offers_are_due(c, now)) {
-        membership_wake_by(c, c->stop.until);
-    } else {
-        leave_end(c, now);
-    }
 }
 
 /* -- both cases -------------------------------------------------------------------------------- */
@@ -364,9 +467,12 @@ hand_over_step(struct membership *c, usec_t now)
 void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
+    if (c->stop.stage == STOP_NONE) {
+        c->stop.deadline = now + 2 * SETTINGS_LIVE(c->settings->cluster.drain_timeout) + SPARE;
+    }
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
         c->stop.stage = STOP_ANNOUNCED;
-        c->stop.until = now + membership_scale(c, STOP_WAIT);
+        stage_limit(c, now + membership_scale(c, STOP_WAIT));
         membership_ring_announce(c, now);
     } else {
         hand_over(c, for_good || stop_is_for_good(c), now);
@@ -427,7 +533,7 @@ announced_step(struct membership *c, usec_t now)
         return;
     }
     if (keeps_records(c) && stopping > c->stop.others) { /* the next one may follow */
-        c->stop.until = now + membership_scale(c, STOP_WAIT);
+        stage_limit(c, now + membership_scale(c, STOP_WAIT));
         c->stop.polls = 0;
     }
     c->stop.others = stopping;
@@ -445,19 +551,29 @@ announced_step(struct membership *c, usec_t now)
     membership_wake_by(c, c->stop.polls < POLLS_MAX ? poll_time(c) : c->stop.until);
 }
 
+/* True if the voters have not decided the change that this step has requested again. */
+static bool
+voters_are_silent(const struct membership *c, usec_t now)
+{
+    return c->change.kind != CHANGE_NONE && c->change.last_at == now &&
+           now - c->change.first_at > membership_scale_up(c, CHANGE_WAIT);
+}
+
 void
 membership_leave_step(struct membership *c, usec_t now)
 {
+    bool goes_on = true;
+
     if (c->stop.is_done) {
         return;
     }
     if (c->stop.stage == STOP_ANNOUNCED) {
         announced_step(c, now);
     } else {
-        hand_over_step(c, now);
+        goes_on = hand_over_goes_on(c, now);
     }
-    if (!c->stop.is_done && c->change.kind != CHANGE_NONE && c->change.last_at == now &&
-        now - c->change.first_at > membership_scale_up(c, CHANGE_WAIT)) {
-        leave_end(c, now); /* the others treat it like a crash */
+    if (!c->stop.is_done &&
+        (!goes_on || voters_are_silent(c, now) || membership_is_due(c, c->stop.deadline, now))) {
+        leave_end(c, now);
     }
 }

@@ -22,6 +22,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         uint64_t copied = atomic_load_explicit(&n->workers[i]->copied, memory_order_acquire);
 
         ret->adopted = adopted < ret->adopted || i == 0 ? adopted : ret->adopted;
+        ret->unacked += atomic_load_explicit(&n->workers[i]->unacked, memory_order_relaxed);
         ret->seen = seen < ret->seen ? seen : ret->seen;
         ret->copied = copied < ret->copied ? copied : ret->copied;
     }

@@ -200,7 +200,7 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
         membership_anti_entropy_request(c, false, now);
         c->told_from = membership_self_entry(c)->stamp;
     } else if (change == CHANGE_GIVE_UP) {
-        c->stop.until = now + SETTINGS_LIVE(c->settings->cluster.drain_timeout);
+        membership_leave_allow_transfer(c, now);
     } else if (change == CHANGE_CATCH_UP) {
         c->caught_up = c->copied;
     } else if (change == CHANGE_SERVE || change == CHANGE_TAKE_OVER) {
@@ -429,23 +429,14 @@ membership_self_step(struct membership *c, usec_t now)
             membership_anti_entropy_request(c, false, now); /* it may have missed updates */
         }
     }
-    switch ((enum member_phase)c->self.phase) {
-    case PHASE_JOINING:
+    if (c->stop.stage != STOP_NONE) { /* in any phase: a resync may begin after the announcement */
+        membership_leave_step(c, now);
+    } else if (c->self.phase == PHASE_JOINING) {
         join_step(c, now);
-        break;
-    case PHASE_SYNCING:
+    } else if (c->self.phase == PHASE_SYNCING) {
         sync_step(c, now);
-        break;
-    case PHASE_UP:
-    case PHASE_DRAINING:
-        if (c->stop.stage == STOP_NONE) {
-            keep_step(c, now);
-        } else {
-            membership_leave_step(c, now);
-        }
-        break;
-    case PHASE_LEFT:
-        break;
+    } else {
+        keep_step(c, now);
     }
     membership_barrier_step(c, now);
 }

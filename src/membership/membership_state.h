@@ -143,7 +143,11 @@ enum stop_stage {
 /* See membership_leave.c. */
 struct membership_stop {
     enum stop_stage     stage;
+    usec_t              deadline;       /* of the whole stop */
     usec_t              until;          /* timeout of the stage */
+    unsigned            noted;          /* enum membership_unfinished, as bits: reported for it */
+    uint64_t            unacked;        /* membership_progress.unacked, */
+    usec_t              acked_at;       /* ... and when it last changed */
     bool                is_done;
     bool                has_drained;    /* its drain has ended while other nodes still drain */
     bool                offers_last;    /* it offers records that no other node may have */

@@ -56,6 +56,7 @@ struct one {
     bool           copies_late; /* it does not come to an end with copying */
     bool           sweeps_late; /* nor with removing strays */
     bool           is_stuck;    /* a worker adopts no view */
+    unsigned       unacked;     /* frames of records that a replica does not acknowledge */
     bool           offers_late; /* it keeps unverified records */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
@@ -277,7 +278,8 @@ work(int i, struct membership_out *out)
     struct one *n = &world.node[i];
     const struct view *v = n->view;
     struct membership_progress done = { .seen = n->is_stuck ? 0 : v->number,
-                                        .adopted = v->number,
+                                        .adopted = n->unacked > 0 ? 0 : v->number,
+                                        .unacked = n->unacked,
                                         .swept = n->sweeps_late ? 0 : v->held_number,
                                         .copied = n->copies_late ? 0 : v->copies,
                                         .unverified = n->offers_late,

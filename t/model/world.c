@@ -147,6 +147,8 @@ control_due(struct membership *c, usec_t now)
     c->ring_changed_at = c->majority.skips_until = c->slept_until = c->taken_until = 0;
     c->resync_next = c->forget_next = c->differs_next = c->majority.poll_next = LATER;
     c->barrier.ask_at = 0;
+    c->stop.deadline = LATER;
+    c->stop.acked_at = now;
     c->stop.unanswered = 0; /* a stopping node decides by what it has heard so far */
     c->barrier.since = c->majority.poll_since = c->votes.request_at = now;
 }

@@ -5,6 +5,7 @@
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/local_member.h"
+#include "daemon/cluster/sync_log.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/node_addr.h"
 #include "node/core/node.h"
@@ -217,13 +218,20 @@ static const struct cluster_sockets_ops gossip_sockets = {
 /* -- public interface -------------------------------------------------------------------------- */
 
 static void
+stop_end(struct cluster_io *g)
+{
+    sync_log_stop(g->config.node, membership_view(g->membership));
+    g->config.left(g->config.arg);
+}
+
+static void
 gossip_on_left(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct cluster_io *g = w->data;
 
     (void)ev;
     (void)events;
-    g->config.left(g->config.arg);
+    stop_end(g);
 }
 
 node_id
@@ -393,7 +401,7 @@ cluster_io_leave(struct cluster_io *g, bool for_good)
     g->leaves = true;
     if (membership_alive(g->membership) <= 1) {
         g->has_left = true;
-        g->config.left(g->config.arg);
+        stop_end(g);
         return;
     }
     membership_leave(g->membership, for_good, clock_now(), &out);

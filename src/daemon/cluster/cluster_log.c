@@ -258,22 +258,32 @@ clock_log(const struct membership_event *n)
     }
 }
 
+#define VOTERS_TEXT_MAX (VOTERS_MAX * (CLUSTER_NAME_MAX + 2))
+
+static const char *
+voters_text(const struct view *v, char out[VOTERS_TEXT_MAX])
+{
+    const struct vote_ring *r = &v->quorum.ring;
+    char name[CLUSTER_NAME_MAX];
+
+    for (size_t i = 0, len = 0; i < r->voter_count; i++) {
+        len += (size_t)snprintf(out + len, VOTERS_TEXT_MAX - len, "%s%s", i > 0 ? ", " : "",
+                                view_name(v, r->voter[i].id, name));
+    }
+    return r->voter_count > 0 ? out : "none known";
+}
+
 static void
 quorum_log(const struct view *v, const struct membership_event *n)
 {
-    const struct vote_ring *r = &v->quorum.ring;
-    char voters[VOTERS_MAX * (CLUSTER_NAME_MAX + 2)] = "", name[CLUSTER_NAME_MAX];
+    char voters[VOTERS_TEXT_MAX];
 
-    for (size_t i = 0, len = 0; i < r->voter_count; i++) {
-        len += (size_t)snprintf(voters + len, sizeof voters - len, "%s%s", i > 0 ? ", " : "",
-                                view_name(v, r->voter[i].id, name));
-    }
     if (n->kind == MEMBERSHIP_EPOCH) {
         log_line(LOG_LEVEL_INFO, "cluster: ring of epoch %llu agreed; voters: %s",
-                 (unsigned long long)r->epoch, voters);
+                 (unsigned long long)v->quorum.ring.epoch, voters_text(v, voters));
     } else if (n->kind == MEMBERSHIP_NO_LEASE && n->on) {
         log_line(LOG_LEVEL_WARNING, "cluster: no majority here, too few voters answer (%s); quorum "
-                 "keys are refused", r->voter_count > 0 ? voters : "none known");
+                 "keys are refused", voters_text(v, voters));
     } else if (n->kind == MEMBERSHIP_NO_LEASE) {
         log_line(LOG_LEVEL_NOTICE, "cluster: a majority of the voters answers again");
     } else if (n->on) {
@@ -301,6 +311,28 @@ votes_log(const struct membership_event *n)
                  "in release 0.1.0");
     } else {
         log_line(LOG_LEVEL_NOTICE, "cluster: all members can vote; the voters decide the ring");
+    }
+}
+
+static void
+unfinished_log(const struct view *v, const struct membership_event *n)
+{
+    char name[NAME_MAX_BYTES], voters[VOTERS_TEXT_MAX];
+
+    switch ((enum membership_unfinished)n->change) {
+    case UNFINISHED_COPY:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, %s did not finish copying "
+                 "within drain_timeout; some keys may lose a replica or miss",
+                 n->info.id != 0 ? member_name(&n->info, name) : "the other nodes");
+        return;
+    case UNFINISHED_OFFERS:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the primaries did not take this "
+                 "node's records within drain_timeout; some keys may miss");
+        return;
+    case UNFINISHED_RING:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the voters (%s) did not change "
+                 "the ring; this node exits like a crash", voters_text(v, voters));
+        return;
     }
 }
 
@@ -350,6 +382,9 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_DRAINS:
         log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this node "
                  "drains and leaves the ring");
+        return;
+    case MEMBERSHIP_UNFINISHED:
+        unfinished_log(membership_view(c), n);
         return;
     case MEMBERSHIP_FOREIGN_PACKET:
     case MEMBERSHIP_MALFORMED_PACKET:

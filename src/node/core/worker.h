@@ -88,6 +88,7 @@ struct worker {
     _Atomic uint64_t      view_seen; /* number of the view in use: older ones may be freed */
     /* number of the view in use, once all records sent under older rings have arrived */
     _Atomic uint64_t      applied_view;
+    _Atomic unsigned      unacked;    /* frames of those records that have not */
     /* view->copies, once this worker has finished its resync: resync.h */
     _Atomic uint64_t      copied;
     char                 *rx;         /* WORKER_RX_BYTES, and 8 bytes of slack behind */

@@ -61,6 +61,7 @@ link_show(struct link *l, usec_t now)
     link_stats_set_state(l->row, state, now);
     link_stats_set(l->row, PEER_ROW_QUEUED_BYTES, (int64_t)(l->out.unsent + l->bulk.bytes));
     link_stats_set(l->row, PEER_ROW_IN_FLIGHT, l->flight);
+    link_show_writes(l);
 }
 
 /* -- sending ----------------------------------------------------------------------------------- */

@@ -89,6 +89,8 @@ struct request {
         };
         struct { /* RECORDS, OFFER */
             uint64_t               ring_number; /* of the view by which it was sent */
+            usec_t                 sent_at;     /* RECORDS: when it was first queued */
+            struct request        *older, *newer; /* RECORDS: in the link's list, by sent_at */
             struct held_wait      *held_replies; /* replies that wait for its acknowledgement */
             struct replicate_value *values;     /* kept for a resend; replicate.c owns them */
             uint8_t                gap;         /* enum cluster_gap that it reports */
@@ -144,6 +146,7 @@ struct link {
     usec_t                 told;       /* when evidence was last reported */
     struct request        *first, *last; /* in flight */
     unsigned               flight;
+    struct request        *oldest, *newest; /* frames of records that are not acknowledged */
     struct request        *open_frame; /* the frame that is being filled, or NULL */
     struct request        *copying;    /* the frame of records that is being filled, or NULL */
     struct request        *offering;   /* the offer that is being filled, or NULL */
@@ -202,6 +205,13 @@ struct request *link_sort(struct request *list);
 void link_failed(struct link *l, bool hard, usec_t now);
 /* Updates the link's row in "stats peers". */
 void link_show(struct link *l, usec_t now);
+/* The same for the records that its peer lacks. */
+static inline void
+link_show_writes(struct link *l)
+{
+    link_stats_set(l->row, PEER_ROW_UNACKED_AT, l->oldest ? l->oldest->sent_at : 0);
+    link_stats_set(l->row, PEER_ROW_GAP, l->gap);
+}
 bool link_ping(struct link *l, usec_t now);
 /* Queues the link for peers_next_dirty(). */
 void link_mark_dirty(struct link *l);

@@ -51,6 +51,8 @@ enum peer_row_field {
     PEER_ROW_RETRIES,
     PEER_ROW_RECONNECTS,   /* connections made after the first */
     PEER_ROW_FAULT,        /* enum link_error: the last one */
+    PEER_ROW_UNACKED_AT,   /* usec_t: when the oldest unacknowledged records were queued; 0: none */
+    PEER_ROW_GAP,          /* enum cluster_gap that the peer has not been told */
     PEER_ROW_FIELDS
 };
 

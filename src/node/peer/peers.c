@@ -62,6 +62,7 @@ peers_free(struct peers *p)
 static void
 applied_view_update(struct peers *p)
 {
+    atomic_store_explicit(&p->worker->unacked, p->copies_old, memory_order_relaxed);
     if (p->copies_old == 0 && p->worker->view) {
         atomic_store_explicit(&p->worker->applied_view, p->worker->view->number,
                               memory_order_release);
@@ -423,15 +424,28 @@ peers_next_answered(struct peers *p)
 void
 peers_copies_sent(struct peers *p, struct request *r)
 {
+    struct link *l = r->link;
+
     r->ring_number = p->worker->view->ring_number;
+    r->sent_at = p->worker->now;
+    r->older = l->newest;
+    r->newer = NULL;
+    *(r->older ? &r->older->newer : &l->oldest) = r;
+    l->newest = r;
     p->copies_flight++;
+    link_show_writes(l);
 }
 
 void
 peers_copies_over(struct peers *p, const struct request *r)
 {
+    struct link *l = r->link;
+
     assert(p->copies_flight > 0);
+    *(r->older ? &r->older->newer : &l->oldest) = r->newer;
+    *(r->newer ? &r->newer->older : &l->newest) = r->older;
     p->copies_flight--;
+    link_show_writes(l);
     if (p->copies_old > 0 && r->ring_number < p->ring_number) {
         p->copies_old--;
         applied_view_update(p);

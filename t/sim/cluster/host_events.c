@@ -57,6 +57,9 @@ host_take_note(struct host *h, const struct membership_event *n)
     case MEMBERSHIP_DRAINS:
         sim_trace(h->world, "node %u: its stop becomes a drain", h->index);
         break;
+    case MEMBERSHIP_UNFINISHED:
+        sim_trace(h->world, "node %u: its stop gives up step %d", h->index, n->change);
+        break;
     case MEMBERSHIP_MALFORMED_PACKET:
     case MEMBERSHIP_FOREIGN_PACKET:
         sim_fail(h->world, "node %u rejects a packet of node %u as malformed or foreign", h->index,

@@ -658,3 +658,130 @@ Test(membership_leave, drain_outranks_the_doubts_of_an_old_minority)
     pass(SEC);
     cr_expect(eq(int, own_entry(0), RING_LEAVING));
 }
+
+/* -- every stop ends --------------------------------------------------------------------------- */
+
+/* Signals node 0, and returns the time until it has left. Gives up after a minute. */
+static usec_t
+stop_takes(bool for_good)
+{
+    const usec_t began = world.now;
+    struct membership_out out;
+
+    membership_leave(world.node[0].control, for_good, world.now, &out);
+    obey(0, &out);
+    while (!has_left(0) && world.now - began < 60 * SEC) {
+        pass(10 * MSEC);
+    }
+    return world.now - began;
+}
+
+Test(membership_leave, silent_replica_delays_a_stop_only_a_little_beyond_peer_timeout)
+{
+    cluster_with_copies(3);
+    world.node[0].unacked = 5;
+    cr_expect(epsilon_eq(dbl, (double)stop_takes(false), 2. * SEC, 0.5 * SEC));
+}
+
+Test(membership_leave, stop_waits_for_a_slow_replica_that_keeps_acknowledging)
+{
+    cluster_with_copies(3);
+    world.node[0].unacked = 8;
+    leave(0);
+    for (; world.node[0].unacked > 0; world.node[0].unacked--) {
+        pass(SEC);
+        cr_assert(not(has_left(0)));
+    }
+    pass(SEC);
+    cr_expect(has_left(0));
+}
+
+Test(membership_leave, other_replicas_compare_after_a_stop_with_unacknowledged_writes)
+{
+    uint64_t round;
+
+    cluster_with_disks(3, "3");
+    round = world.node[0].view->compare_round;
+    world.node[0].unacked = 5;
+    (void)stop_takes(false);
+    pass(100 * MSEC);
+    cr_expect(gt(u64, world.node[0].view->compare_round, round));
+}
+
+Test(membership_leave, drain_that_times_out_reports_each_node_that_still_copies)
+{
+    set(0, "drain_timeout", "2s");
+    cluster_with_copies(4);
+    world.node[1].copies_late = world.node[2].copies_late = true;
+    cr_expect(lt(i64, stop_takes(true), 3 * SEC));
+    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_UNFINISHED], 2));
+}
+
+Test(membership_leave, stop_without_a_fault_reports_nothing_unfinished)
+{
+    for (int for_good = 0; for_good < 2; for_good++) {
+        cluster_with_copies(3);
+        (void)stop_takes(for_good);
+        cr_expect(zero(uint, world.node[0].noted[MEMBERSHIP_UNFINISHED]));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_leave, stop_without_voters_ends_by_the_deadline_and_is_reported)
+{
+    set(0, "drain_timeout", "1s");
+    cluster_with_copies(3);
+    world.lost = GOSSIP_VOTE;
+    cr_expect(le(i64, stop_takes(false), 5 * SEC + 10 * MSEC));
+    cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_UNFINISHED], 1));
+}
+
+static bool
+one_in(unsigned n)
+{
+    return rng_below(&world.rng, n) == 0;
+}
+
+static void
+faults_draw(int count)
+{
+    for (int i = 0; i < count; i++) {
+        world.node[i].copies_late = one_in(2);
+        world.node[i].offers_late = one_in(3);
+        world.node[i].is_stuck = one_in(8);
+        world.node[i].unacked = one_in(3);
+        for (int k = 0; k < count; k++) {
+            world.cut[i][k] = i != k && one_in(4);
+        }
+    }
+    world.lost = one_in(4) ? GOSSIP_VOTE : 0;
+}
+
+Test(membership_leave, stop_ends_by_the_deadline_in_any_phase_and_with_any_fault)
+{
+    for (unsigned run = 0; run < 300; run++) {
+        const int count = 2 + (int)(run % 4);
+
+        rng_init(&world.rng, run);
+        for (int i = 0; i < count; i++) {
+            set(i, "replicas", (const char *[]){ "1", "2", "3" }[run % 3]);
+            set(i, "drain_timeout", "1s");
+            set(i, "data_dir", run % 5 == 0 ? "somewhere" : "");
+        }
+        cluster(count);
+        if (one_in(3)) { /* it is joining or syncing */
+            stop(0);
+            set(0, "join", "somewhere");
+            start_again(0);
+        }
+        faults_draw(count);
+        pass((usec_t)rng_below(&world.rng, one_in(2) ? 20 * MSEC : 8 * SEC));
+        if (one_in(2)) {
+            faults_draw(count);
+        }
+        cr_expect(le(i64, stop_takes(one_in(2)), 5 * SEC + 10 * MSEC), "run %u", run);
+        teardown();
+        setup();
+    }
+}
