@@ -116,6 +116,8 @@ libtypes_a_SOURCES = \
 	src/types/replies.def \
 	src/types/reply.c \
 	src/types/reply.h \
+	src/types/sync_fault.c \
+	src/types/sync_fault.h \
 	src/types/vote.h \
 	src/types/tracepoints.def \
 	src/types/tracepoints.h
@@ -377,6 +379,8 @@ libnode_a_SOURCES = \
 	src/node/peer/frame_iter.h \
 	src/node/peer/link.c \
 	src/node/peer/link.h \
+	src/node/peer/link_ping.c \
+	src/node/peer/link_ping.h \
 	src/node/peer/link_stats.c \
 	src/node/peer/link_stats.h \
 	src/node/peer/peers.c \
@@ -443,6 +447,8 @@ libnode_a_SOURCES = \
 	src/node/stats/stats_persist.c \
 	src/node/stats/stats_prefix.c \
 	src/node/stats/stats_prefix.h \
+	src/node/stats/sync_verdict.c \
+	src/node/stats/sync_verdict.h \
 	src/node/stats/watch.c \
 	src/node/stats/watch.h \
 	src/node/wal/record_convert.c \
@@ -1168,6 +1174,7 @@ UNIT_TESTS = \
 	t/unit/node/stats/hotkeys \
 	t/unit/node/stats/stats \
 	t/unit/node/stats/stats_prefix \
+	t/unit/node/stats/sync_verdict \
 	t/unit/node/stats/watch \
 	t/unit/node/wal/record_convert \
 	t/unit/node/wal/wal_buffer \
@@ -1465,6 +1472,7 @@ t_unit_node_stats_history_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_hotkeys_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_stats_LDADD = $(NODE_UNIT)
 t_unit_node_stats_stats_prefix_LDADD = $(NODE_UNIT)
+t_unit_node_stats_sync_verdict_LDADD = $(NODE_UNIT)
 t_unit_node_stats_watch_LDADD = $(NODE_UNIT)
 t_unit_node_wal_record_convert_LDADD = $(NODE_UNIT)
 t_unit_node_wal_wal_buffer_LDADD = $(NODE_UNIT)

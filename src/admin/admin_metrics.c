@@ -8,6 +8,7 @@
 #include "admin/admin_handler.h"
 #include "base/num.h"
 #include "types/metrics.h"
+#include "types/sync_fault.h"
 
 #include <stdio.h>
 
@@ -176,6 +177,41 @@ put_build(struct prom *p, struct slice rows, const char *alone)
     add_text(p, "\",version=\"");
     add_label_value(p, stat_rows_find(rows, "magpie_version"));
     add_text(p, "\"} 1\n");
+}
+
+static void
+put_link_fault(struct prom *p, struct slice peer, enum sync_fault fault)
+{
+    if (sync_fault_phrase(fault)) {
+        add_text(p, "magpie_cluster_link_fault{peer=\"");
+        add_label_value(p, peer);
+        add_text(p, "\",fault=\"");
+        add_text(p, sync_fault_word(fault));
+        add_text(p, "\"} 1\n");
+    }
+}
+
+/* Exports the faults in "stats cluster". The name of a member precedes its other rows. */
+static void
+put_links(struct prom *p, struct slice rows)
+{
+    struct slice name, value, peer = SLICE("");
+
+    family(p, "cluster_link_fault", "gauge",
+           "1 while this node's link to the peer is down, silent or held by its circuit breaker, "
+           "or while the peer lacks its writes.");
+    while (stat_rows_next(&rows, &name, &value)) {
+        const char *colon = memchr(name.ptr, ':', name.len);
+        struct slice of = colon ? slice_from(name, (size_t)(colon + 1 - name.ptr)) : SLICE("");
+
+        if (slice_is(of, "name")) {
+            peer = value;
+        } else if (slice_is(of, "link")) {
+            put_link_fault(p, peer, sync_fault_parse(value));
+        } else if (slice_is(of, "lacks_writes") && slice_is(value, "yes")) {
+            put_link_fault(p, peer, SYNC_FAULT_WRITES);
+        }
+    }
 }
 
 /* -- classes ----------------------------------------------------------------------------------- */
@@ -371,7 +407,7 @@ admin_metrics(struct call *c)
     static const char word[] = "application/openmetrics-text";
     struct slice accept = c->request->header[ADMIN_ACCEPT];
     struct prom p = { .out = &c->response->body };
-    struct buf table = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 };
+    struct buf table = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 }, cluster = { 0 };
     struct buf classes[CLASS_GROUPS] = { { 0 } };
 
     c->response->varies = true;
@@ -384,11 +420,13 @@ admin_metrics(struct call *c)
         ask_optional(c, "stats compression", &classes[COMPRESSION]);
         ask_optional(c, "stats latency", &latency);
         ask_optional(c, "stats node", &node);
+        ask_optional(c, "stats cluster", &cluster);
         if (node.len > 0) {
             put_build(&p, slice_of_buf(&node), c->admin->name);
         }
         put_table(&p, slice_of_buf(&table));
         put_general(&p, slice_of_buf(&general));
+        put_links(&p, slice_of_buf(&cluster));
         put_classes(&p, classes);
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
@@ -410,4 +448,5 @@ admin_metrics(struct call *c)
     }
     buf_free(&latency);
     buf_free(&node);
+    buf_free(&cluster);
 }

@@ -14,7 +14,9 @@
  *             first, unless 0: they are retries, and may have been executed so many ms ago
  *   ANSWERS   count replies to frame id, from command number first, in the client's protocol
  *   PART      more value bytes of command, reply or record number first in frame id; LAST ends it
- *   PING      answered by PONG with the same id
+ *   PING      answered by PONG with the same id.  Unless count is 0, the PONG is a report: count
+ *             is the sender's enum sync_fault, ring the node that it concerns, origin the low half
+ *             of its ring digest, deadline_ms the age of its oldest unacknowledged write
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
  *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
  *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a

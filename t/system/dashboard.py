@@ -326,8 +326,10 @@ FINDINGS = [
     ("nodes[1].lists.general.now.accepting_conns = 0", "bad", "connections"),
     ("nodes[1].lists.persist.now.state = 'failed'", "warn", "disk 1"),
     ("nodes[1].lists.persist.now.state = 'readonly'", "bad", "disk 1"),
-    ("nodes[0].lists.peers = { now: { 1: { client: 'h:1', 0: { state: 'open' } } } }", "warn",
-     "links 0"),
+    ("nodes[0].lists.cluster.now[1] = { link: 'breaker' }", "bad", "links"),
+    ("nodes[0].lists.cluster.now[1] = { link: 'down' }", "bad", "links"),
+    ("nodes[0].lists.cluster.now[1] = { link: 'ok', lacks_writes: true }", "bad", "links"),
+    ("view.cluster.in_sync = false", "busy", "sync"),
 ]
 
 EXAMINE = """(async () => {

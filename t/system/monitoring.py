@@ -48,7 +48,7 @@ def says(*args, stdin=None):
 
 def names_are_there(port):
     """No alert and no panel is about something that no node tells."""
-    told = set(re.findall(r"^(magpie_\w+)", fetch(port, "/metrics").decode(), re.M))
+    told = set(re.findall(r"^(?:# TYPE )?(magpie_\w+)", fetch(port, "/metrics").decode(), re.M))
     for name in ("magpie.rules.yml", "grafana.json"):
         with open(os.path.join(FILES, name)) as file:
             used = set(re.findall(r"\bmagpie_\w+", file.read()))

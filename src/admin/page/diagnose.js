@@ -145,23 +145,37 @@ function* clocks({ nodes }) {
     }
 }
 
+const FAULTS = new Map([
+    ["down", "has no link to"],
+    ["silent", "gets no answer on its link to"],
+    ["breaker", "has an open circuit breaker for"],
+    ["writes", "has writes that are missing on"],
+]);
+
+// The faults between two nodes that `from` reports, as sentences without a full stop.
+export function linkFaults(from, nodes) {
+    const rows = from.error ? {} : (from.lists.cluster?.now ?? {});
+    return nodes.flatMap((to) =>
+        [rows[to.id]?.link, rows[to.id]?.lacks_writes && "writes"]
+            .filter((fault) => FAULTS.has(fault))
+            .map((fault) => `${name(from)} ${FAULTS.get(fault)} ${name(to)}`),
+    );
+}
+
 function* links({ nodes }) {
-    for (const node of nodes) {
-        const open = Object.values(node.error ? {} : (node.lists.peers?.now ?? {})).filter((peer) =>
-            Object.values(peer).some((link) => link?.state === "open"),
-        );
-        const living = open.filter((peer) =>
-            nodes.some((other) => other.client === peer.client && other.member.state === "alive"),
-        );
-        if (living.length > 0) {
-            yield {
-                level: "warn",
-                key: `links ${node.id}`,
-                patience: SOON,
-                what: `${name(node)} has an open circuit breaker for ${names(living)}.`,
-                todo: "That node is overloaded, or the network between the two fails.",
-            };
-        }
+    const answering = nodes.filter((node) => !node.error);
+    const faults = answering.flatMap((from) => linkFaults(from, answering));
+    if (faults.length > 0) {
+        const more = faults.length > 3 ? ` (and ${faults.length - 3} more)` : "";
+        yield {
+            level: "bad",
+            key: "links",
+            patience: 2000,
+            what: `${faults.slice(0, 3).join("; ")}${more}.`,
+            todo:
+                "Stop no node: writes could be lost. Check TCP on the cluster port between " +
+                "these nodes, and their load.",
+        };
     }
 }
 
@@ -415,6 +429,14 @@ const CHECKS = [
 ];
 
 function well({ nodes, cluster }) {
+    if (cluster.in_sync === false) {
+        return {
+            level: "busy",
+            key: "sync",
+            what: "The nodes are not in sync.",
+            todo: "Stop no node for now. If it lasts: magpiectl sync-status",
+        };
+    }
     const here = nodes.filter(({ member }) => !isGone(member)).length;
     return {
         level: "good",

@@ -1,5 +1,6 @@
 // members.js - the table of nodes: what gossip says of each, and what it says itself.
 
+import { linkFaults } from "./diagnose.js";
 import { byId, say } from "./dom.js";
 import { bytes, count, many, NOTHING, percent, printable, roughly, usec } from "./format.js";
 import { Table } from "./table.js";
@@ -56,6 +57,7 @@ function copies({ lists, error, rates }) {
     const {
         ready,
         copying,
+        in_sync: inSync,
         copied_records: copied,
         confirmed_records: kept,
     } = lists.cluster?.now ?? {};
@@ -63,6 +65,9 @@ function copies({ lists, error, rates }) {
         return NOTHING;
     }
     const done = copied + kept;
+    if (ready && !copying && inSync !== "all") {
+        return { text: "not in sync", tone: "warn" };
+    }
     if (ready && !copying) {
         return { text: "in sync", note: done > 0 ? `${count(done)} copied` : "" };
     }
@@ -71,18 +76,9 @@ function copies({ lists, error, rates }) {
 
 // Links that are up are not worth a row each.
 function linksNote(nodes) {
-    const living = nodes.filter(({ member, error }) => member.state === "alive" && !error);
-    const broken = living.flatMap((from) =>
-        living
-            .filter((to) =>
-                Object.values(from.lists.peers?.now[to.id] ?? {}).some((link) =>
-                    ["open", "closed", "dialing"].includes(link?.state),
-                ),
-            )
-            .map((to) => `${from.name} → ${to.name}`),
-    );
-    const more = broken.length > 3 ? ` and ${broken.length - 3} more` : "";
-    return broken.length > 0 ? `no link: ${broken.slice(0, 3).join(", ")}${more}` : "";
+    const faults = nodes.flatMap((from) => linkFaults(from, nodes));
+    const more = faults.length > 3 ? ` and ${faults.length - 3} more` : "";
+    return faults.slice(0, 3).join("; ") + more;
 }
 
 const figure = (name, format, value) => ({ name, end: true, cell: live(format, value) });

@@ -13,7 +13,6 @@ const FAST = [
     ["latency", "latency"],
 ];
 const SLOW = [
-    ["peers", "peers"],
     ["slabs", "slabs"],
     ["compression", "compression"],
     ["hotkeys", "hot"],

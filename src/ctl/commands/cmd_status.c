@@ -7,6 +7,7 @@
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
+#include "types/sync_fault.h"
 #include "encoding/stat_json.h"
 #include <stdio.h>
 
@@ -148,6 +149,50 @@ status_say_dead(struct output *s, struct slice rows)
     output_number(s, "dead", count);
 }
 
+/* Prints a fault between two members, if it is one. s: the JSON output, or NULL for text. */
+static void
+fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault fault,
+          struct slice peer_id)
+{
+    const char *word = sync_fault_word(fault);
+    struct slice name, peer;
+
+    if (!sync_fault_phrase(fault)) {
+        return;
+    }
+    name = stat_query_name(rows, id, id);
+    peer = stat_query_name(rows, peer_id, peer_id);
+    if (!s) {
+        printf("warning      %.*s %s %.*s\n", (int)name.len, name.ptr, sync_fault_phrase(fault),
+               (int)peer.len, peer.ptr);
+        return;
+    }
+    json_open(&s->json, '{');
+    output_text(s, "name", name);
+    output_text(s, "fault", slice_of(word, strlen(word)));
+    output_text(s, "peer", peer);
+    json_close(&s->json, '}');
+}
+
+/* Prints all faults of the node's own links, and the worst one of each other member. */
+static void
+status_put_faults(struct output *s, struct slice rows)
+{
+    struct slice rest = rows, self = stat_rows_find(rows, "self"), id, client;
+
+    while (stat_query_member(&rest, &id, &client)) {
+        if (slice_eq(id, self)) {
+            continue;
+        }
+        fault_put(s, rows, self, sync_fault_parse(stat_rows_find_of(rest, id, "link")), id);
+        if (slice_is(stat_rows_find_of(rest, id, "lacks_writes"), "yes")) {
+            fault_put(s, rows, self, SYNC_FAULT_WRITES, id);
+        }
+        fault_put(s, rows, id, sync_fault_parse(stat_rows_find_of(rest, id, "sync")),
+                  stat_rows_find_of(rest, id, "sync_peer"));
+    }
+}
+
 /* Takes the name and version of the next member whose version is known. */
 static bool
 release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_release)
@@ -246,6 +291,7 @@ status_print_cluster(struct slice rows)
            (int)phase.len, phase.ptr);
     status_print_releases(rows);
     status_print_trouble(rows);
+    status_put_faults(NULL, rows);
     status_print_dead(rows);
 }
 
@@ -336,6 +382,10 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     if (cluster.len > 0) {
         status_say_releases(&s, cluster);
         status_say_dead(&s, cluster);
+        json_name(&s.json, SLICE("link_faults"));
+        json_open(&s.json, '[');
+        status_put_faults(&s, cluster);
+        json_close(&s.json, ']');
     }
     return output_end(&s, d);
 }

@@ -10,6 +10,7 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "types/cluster.h"
+#include "types/sync_fault.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -23,6 +24,8 @@
 struct member {
     char id[WORD_MAX], state[WORD_MAX], place[WORD_MAX], since[WORD_MAX];
     char client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
+    enum sync_fault link, fault; /* the other node's link to it, and its own report */
+    bool            lacks_writes;
 };
 
 /* One node's reply to "stats cluster". */
@@ -79,6 +82,12 @@ member_take(struct answer *a, struct slice id, struct slice name, struct slice v
         word_copy(m->place, sizeof m->place, value);
     } else if (slice_is(name, "since")) {
         word_copy(m->since, sizeof m->since, value);
+    } else if (slice_is(name, "link")) {
+        m->link = sync_fault_parse(value);
+    } else if (slice_is(name, "sync")) {
+        m->fault = sync_fault_parse(value);
+    } else if (slice_is(name, "lacks_writes")) {
+        m->lacks_writes = slice_is(value, "yes");
     }
     return true;
 }
@@ -183,6 +192,26 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
     }
 }
 
+/* Reports the links of m that fail, and the nodes that lack its writes, from its answer. Returns
+ * false if out of memory. */
+static bool
+member_report_links(struct round *r, const struct member *m, const struct answer *a)
+{
+    bool ok = true;
+
+    for (size_t i = 0; i < a->members; i++) {
+        const struct member *peer = &a->member[i];
+        const char *phrase[] = { sync_fault_phrase(peer->link),
+                                 peer->lacks_writes ? sync_fault_phrase(SYNC_FAULT_WRITES) : NULL };
+
+        for (size_t k = 0; k < sizeof phrase / sizeof *phrase; k++) {
+            ok = ok && (!phrase[k] || buf_printf(&r->report, "STAT %s %s %s %s\r\n", m->name,
+                                                 m->client, phrase[k], peer->name));
+        }
+    }
+    return ok;
+}
+
 /* Queries a member and reports it if it is not in sync. Returns false if out of memory. */
 static bool
 member_ask(struct round *r, const struct member *m, bool *all)
@@ -208,6 +237,7 @@ member_ask(struct round *r, const struct member *m, bool *all)
     }
     *all = *all && why[0] == '\0';
     ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s %s\r\n", m->name, m->client, why);
+    ok = ok && member_report_links(r, m, a);
     text_client_close(&l);
     free(own.member);
     return ok;
@@ -224,6 +254,23 @@ member_report_replaced(struct round *r, const struct member *m)
     return buf_printf(&r->report,
                       "STAT %s %s is dead for %s and not in the ring; start it or forget it\r\n",
                       m->name, m->client, since);
+}
+
+/* Names the busy nodes, for a round that has found no clearer cause. Returns false if out of
+ * memory. */
+static bool
+round_report_busy(struct round *r)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < r->first.members; i++) {
+        const struct member *m = &r->first.member[i];
+
+        ok = m->fault != SYNC_FAULT_BUSY ||
+             buf_printf(&r->report, "STAT %s %s compares records or waits for other nodes\r\n",
+                        m->name, m->client);
+    }
+    return ok;
 }
 
 /* Queries each member once. *ret_all: true if no replica is missing, even with dead members. */
@@ -243,8 +290,11 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
         bool replaced = says(m->state, "dead") && says(m->place, "-");
 
         if (!(replaced ? member_report_replaced(r, m) : member_ask(r, m, ret_all))) {
-            e = err_set(d, ERR_NOMEM, "out of memory for the report");
+            return err_set(d, ERR_NOMEM, "out of memory for the report");
         }
+    }
+    if (!e && !*ret_all && r->report.len == 0 && !round_report_busy(r)) {
+        return err_set(d, ERR_NOMEM, "out of memory for the report");
     }
     return e;
 }

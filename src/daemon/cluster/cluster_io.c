@@ -5,7 +5,6 @@
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/local_member.h"
-#include "daemon/cluster/sync_log.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/node_addr.h"
 #include "node/core/node.h"
@@ -174,6 +173,8 @@ gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
     membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     shut_out_tell(g);
+    sync_log_step(&g->sync_log, g->config.node, membership_view(g->membership),
+                  g->config.loop->now);
 }
 
 /* -- socket callbacks -------------------------------------------------------------------------- */
@@ -434,6 +435,7 @@ cluster_io_free(struct cluster_io *g)
     }
     membership_free(g->membership);
     view_reclaim_free(&g->views);
+    sync_log_fini(&g->sync_log);
     pthread_mutex_destroy(&g->lock);
     free(g);
 }

@@ -8,6 +8,7 @@
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/seeds.h"
+#include "daemon/cluster/sync_log.h"
 #include "daemon/cluster/view_reclaim.h"
 #include "daemon/peer/cluster_conns.h"
 #include "daemon/peer/cluster_sockets.h"
@@ -36,6 +37,7 @@ struct cluster_io {
     struct membership_progress work; /* of other threads, as last reported */
     struct view_reclaim        views;
     struct cluster_log_dead    dead;
+    struct sync_log            sync_log;
     uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
     bool                       is_alone; /* logged; no node has joined since */

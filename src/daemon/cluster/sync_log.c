@@ -3,6 +3,120 @@
 #include "cluster/view.h"
 #include "node/core/node.h"
 #include "node/peer/link_stats.h"
+#include "node/stats/sync_verdict.h"
+
+#include <stdlib.h>
+
+#define CHECK_EVERY (250 * USEC_PER_MSEC)
+#define PATIENCE    USEC_PER_SEC /* a new link is down for a moment, and so is one to a dead node */
+
+struct sync_log_fault {
+    node_id peer;
+    bool    is_link; /* else the peer lacks writes */
+    bool    is_logged;
+    usec_t  since;
+};
+
+/* -- while the node runs ----------------------------------------------------------------------- */
+
+/* Returns the member's fault of that kind, or one without a phrase. */
+static enum sync_fault
+member_fault(const struct sync_member *m, bool is_link)
+{
+    return is_link ? m->link : m->lacks_writes ? SYNC_FAULT_WRITES : SYNC_FAULT_NONE;
+}
+
+/* Forgets the faults that are over. A member's death or exit has a log line of its own. */
+static void
+faults_end(struct sync_log *log, const struct view *v, const struct sync_member *members)
+{
+    char self[CLUSTER_NAME_MAX], peer[CLUSTER_NAME_MAX];
+    size_t kept = 0;
+
+    for (size_t i = 0; i < log->count; i++) {
+        const struct sync_log_fault *f = &log->fault[i];
+        uint16_t at = view_find(v, f->peer);
+
+        if (at == VIEW_NO_NODE || v->node[at].state >= MEMBER_DEAD) {
+            continue;
+        }
+        if (sync_fault_phrase(member_fault(&members[at], f->is_link))) {
+            log->fault[kept++] = *f;
+        } else if (f->is_logged) {
+            log_line(LOG_LEVEL_NOTICE, "links: node %s %s node %s again",
+                     cluster_member_name(&v->node[v->self].info, self),
+                     f->is_link ? "has a working link to" : "replicates its writes to",
+                     view_name(v, f->peer, peer));
+        }
+    }
+    log->count = kept;
+}
+
+/* Finds or adds a fault. Returns NULL if out of memory. */
+static struct sync_log_fault *
+fault_find(struct sync_log *log, node_id peer, bool is_link, usec_t now)
+{
+    struct sync_log_fault *grown;
+
+    for (size_t i = 0; i < log->count; i++) {
+        if (log->fault[i].peer == peer && log->fault[i].is_link == is_link) {
+            return &log->fault[i];
+        }
+    }
+    grown = realloc(log->fault, (log->count + 1) * sizeof *grown);
+    if (!grown) {
+        return NULL;
+    }
+    log->fault = grown;
+    grown[log->count] = (struct sync_log_fault){ .peer = peer, .is_link = is_link, .since = now };
+    return &grown[log->count++];
+}
+
+static void
+fault_note(struct sync_log *log, const struct view *v, node_id id, enum sync_fault fault,
+           usec_t now)
+{
+    char self[CLUSTER_NAME_MAX], peer[CLUSTER_NAME_MAX];
+    const char *phrase = sync_fault_phrase(fault);
+    struct sync_log_fault *f = phrase ? fault_find(log, id, fault != SYNC_FAULT_WRITES, now) : NULL;
+
+    if (f && !f->is_logged && now - f->since >= PATIENCE) {
+        f->is_logged = true;
+        log_line(LOG_LEVEL_WARNING, "links: node %s %s node %s; %s, stop no node",
+                 cluster_member_name(&v->node[v->self].info, self), phrase, view_name(v, id, peer),
+                 f->is_link ? "commands between them fail" : "a failover would lose them");
+    }
+}
+
+void
+sync_log_step(struct sync_log *log, const struct node *n, const struct view *v, usec_t now)
+{
+    struct sync_member *members;
+
+    if (now < log->check_at || v->self == VIEW_NO_NODE) {
+        return;
+    }
+    log->check_at = now + CHECK_EVERY;
+    members = calloc(v->count, sizeof *members);
+    if (!members) {
+        return;
+    }
+    (void)sync_verdict_of(n, v, now, members);
+    faults_end(log, v, members);
+    for (uint16_t i = 0; i < v->count; i++) {
+        fault_note(log, v, v->node[i].info.id, member_fault(&members[i], true), now);
+        fault_note(log, v, v->node[i].info.id, member_fault(&members[i], false), now);
+    }
+    free(members);
+}
+
+void
+sync_log_fini(struct sync_log *log)
+{
+    free(log->fault);
+}
+
+/* -- at its stop ------------------------------------------------------------------------------- */
 
 struct lacking {
     node_id peer;
@@ -19,7 +133,7 @@ row_look(void *arg, const struct link_stats_row *row)
 }
 
 void
-sync_log_stop(struct node *n, const struct view *v)
+sync_log_stop(const struct node *n, const struct view *v)
 {
     char name[CLUSTER_NAME_MAX];
 

@@ -10,6 +10,7 @@
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync.h"
 #include "node/stats/hotkeys.h"
+#include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer.h"
 
@@ -470,6 +471,7 @@ serve_ping(struct client *d, const struct peer_frame *f)
     struct worker *w = d->worker;
     struct peer_frame pong = { .type = PEER_PONG, .id = f->id };
 
+    sync_verdict_report(w, &pong);
     peer_write_header(&pong, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER;
 }

@@ -1,6 +1,7 @@
 #include "node/peer/link.h"
 #include "node/core/client.h"
 #include "node/core/worker.h"
+#include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -9,6 +10,7 @@
 #define REDIAL_FIRST (20 * USEC_PER_MSEC)  /* after an established connection ends */
 #define REDIAL_BASE  (100 * USEC_PER_MSEC) /* after a failed connect; times 1.5 each time */
 #define REDIAL_MAX   (5 * USEC_PER_SEC)
+#define REDIAL_ALIVE (400 * USEC_PER_MSEC) /* the limit for a live member: commands need its link */
 
 struct link *
 link_new(struct peers *p, const struct view_node *n, usec_t now)
@@ -361,18 +363,6 @@ link_send_frame(struct link *l, const struct peer_frame *f, const char *body)
     return true;
 }
 
-bool
-link_ping(struct link *l, usec_t now)
-{
-    struct peer_frame f = { .type = PEER_PING, .id = (uint64_t)now };
-
-    if (!link_send_frame(l, &f, "")) {
-        return false;
-    }
-    l->pinged = now;
-    return true;
-}
-
 /* -- the connection ---------------------------------------------------------------------------- */
 
 node_id
@@ -421,14 +411,11 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     l->gap = l->nonce == nonce || !l->stood ? l->gap : 0; /* a restarted peer resyncs anyway */
     l->nonce = nonce;
     l->heard = now;
-    l->pinged = 0;
     l->news_good = true;
     if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
         l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
-    } else if (l->breaker.state == BREAKER_OPEN) {
-        breaker_half_open(&l->breaker, now);
-        (void)link_ping(l, now); /* if out of memory, a request serves as the probe */
     }
+    link_ping_connected(l, now);
     l->failures = 0;
     link_stats_add(l->row, PEER_ROW_RECONNECTS, l->stood);
     l->stood = true;
@@ -449,16 +436,19 @@ link_refused(struct link *l)
 static usec_t
 redial_at(struct link *l, bool stood, usec_t now)
 {
+    const struct view *v = l->peers->worker->view;
+    uint16_t at = v ? view_find(v, l->node) : VIEW_NO_NODE;
+    usec_t most = at != VIEW_NO_NODE && v->node[at].state < MEMBER_DEAD ? REDIAL_ALIVE : REDIAL_MAX;
     usec_t wait = REDIAL_BASE;
 
     /* An ending process may accept one more connection; only the next is refused. */
     if (stood || (l->failures == 1 && now - l->lost < REDIAL_BASE)) {
         return now + (usec_t)rng_below(&l->peers->rng, REDIAL_FIRST);
     }
-    for (unsigned i = 1; i < l->failures && wait < REDIAL_MAX; i++) {
+    for (unsigned i = 1; i < l->failures && wait < most; i++) {
         wait += wait / 2;
     }
-    wait = wait < REDIAL_MAX ? wait : REDIAL_MAX;
+    wait = wait < most ? wait : most;
     return now + wait + (usec_t)rng_below(&l->peers->rng, (uint64_t)wait / 2);
 }
 
@@ -479,6 +469,7 @@ link_down(struct link *l, usec_t now)
         p->due = l->dial_at;
     }
     l->state = LINK_DOWN;
+    link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, 0);
     l->pinged = 0;
     l->is_bad = false;
     peers_keep_answers(p); /* replies from before the failure may point into l->in */
@@ -515,21 +506,23 @@ link_rx_space(struct link *l)
     return recvbuf_space(&l->in, l->peers->rx, WORKER_RX_BYTES);
 }
 
+static void
+link_hear(struct link *l, usec_t now)
+{
+    l->heard = now;
+    l->news_good = true;
+}
+
 /* Handles one received frame.  Returns false on a protocol error. */
 static bool
 link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
-    if (f->type != PEER_PONG) {
-        return l->peers->ops->frame(l, f, body, now);
+    if (f->type == PEER_PONG) {
+        link_ping_answered(l, f, now);
+        return true;
     }
-    l->pinged = 0;
-    if (l->breaker.state == BREAKER_OPEN) {
-        breaker_half_open(&l->breaker, now);
-    }
-    if (l->breaker.state == BREAKER_HALF_OPEN) {
-        breaker_success(&l->breaker, now); /* a pong counts like a reply */
-    }
-    return true;
+    link_hear(l, now);
+    return l->peers->ops->frame(l, f, body, now);
 }
 
 bool
@@ -539,11 +532,10 @@ link_rx(struct link *l, size_t n, usec_t now)
     struct peer_frame f;
 
     recvbuf_received(&l->in, l->peers->rx, n);
-    l->heard = now;
-    l->news_good = true;
     while (l->in.rest.len > 0) {
         got = peer_read_frame(l->in.rest, &f);
         if (got != PEER_OK) {
+            link_hear(l, now);
             break;
         }
         if (!link_frame(l, &f, slice_of(l->in.rest.ptr + PEER_HEADER, f.body_len), now)) {

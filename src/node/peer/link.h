@@ -139,7 +139,7 @@ struct link {
     unsigned               failures;   /* consecutive failed connects */
     usec_t                 dial_at;
     usec_t                 lost;       /* when its last connection ended */
-    usec_t                 heard;      /* time of the last input */
+    usec_t                 heard;      /* time of the last input; see link_ping_answered() */
     usec_t                 awaited;    /* since when replies are due, or the last report of it */
     usec_t                 parts_at;   /* time of the last reply chunk */
     usec_t                 pinged;     /* time of the unanswered ping; 0: none */
@@ -212,7 +212,6 @@ link_show_writes(struct link *l)
     link_stats_set(l->row, PEER_ROW_UNACKED_AT, l->oldest ? l->oldest->sent_at : 0);
     link_stats_set(l->row, PEER_ROW_GAP, l->gap);
 }
-bool link_ping(struct link *l, usec_t now);
 /* Queues the link for peers_next_dirty(). */
 void link_mark_dirty(struct link *l);
 

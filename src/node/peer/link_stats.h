@@ -1,5 +1,5 @@
 /*
- * link_stats.h - tracks the state and counters of each link for "stats peers".
+ * link_stats.h - tracks the state and counters of each link for "stats peers" and sync_verdict.h.
  *
  * A link opens and closes its row. Its worker updates the row with relaxed stores, without the
  * lock. Any thread may read. Rows are reused, and freed only with the table.
@@ -53,6 +53,12 @@ enum peer_row_field {
     PEER_ROW_FAULT,        /* enum link_error: the last one */
     PEER_ROW_UNACKED_AT,   /* usec_t: when the oldest unacknowledged records were queued; 0: none */
     PEER_ROW_GAP,          /* enum cluster_gap that the peer has not been told */
+    PEER_ROW_GAP_UNTIL,    /* usec_t: until then, reports may predate the last gap that was told */
+    PEER_ROW_WORKS_UNTIL,  /* usec_t: the link is silent afterwards; 0: it has no connection */
+    PEER_ROW_REPORT,       /* the peer's last report (proto/peer.h): enum sync_fault, unchecked */
+    PEER_ROW_REPORT_PEER,
+    PEER_ROW_REPORT_RING,
+    PEER_ROW_REPORT_UNTIL, /* usec_t: the report is too old afterwards */
     PEER_ROW_FIELDS
 };
 

@@ -1,15 +1,12 @@
 #include "node/peer/peers.h"
 #include "node/core/client.h"
 #include "node/core/worker.h"
+#include "node/peer/link_ping.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define TICK_IDLE   USEC_PER_SEC
-#define PING_AFTER  (5 * USEC_PER_SEC)         /* of silence */
-#define PING_LINKS  64u                        /* every PING_LINKS links add PING_AFTER to the
-                                                  interval */
-#define PING_WAIT   USEC_PER_SEC               /* for the pong: then the connection is dead */
 #define HELD_LOOK   (20 * USEC_PER_MSEC)
 #define RX_SLACK    64u
 
@@ -421,6 +418,16 @@ peers_next_answered(struct peers *p)
 
 /* -- records in flight ------------------------------------------------------------------------- */
 
+/* Updates the link's row when a frame of records begins or ends. */
+static void
+copies_show(const struct request *r)
+{
+    if (r->gap != 0) {
+        link_stats_set(r->link->row, PEER_ROW_GAP_UNTIL, r->peers->worker->now + LINK_PING_TRUST);
+    }
+    link_show_writes(r->link);
+}
+
 void
 peers_copies_sent(struct peers *p, struct request *r)
 {
@@ -433,7 +440,7 @@ peers_copies_sent(struct peers *p, struct request *r)
     *(r->older ? &r->older->newer : &l->oldest) = r;
     l->newest = r;
     p->copies_flight++;
-    link_show_writes(l);
+    copies_show(r);
 }
 
 void
@@ -445,7 +452,7 @@ peers_copies_over(struct peers *p, const struct request *r)
     *(r->older ? &r->older->newer : &l->oldest) = r->newer;
     *(r->newer ? &r->newer->older : &l->newest) = r->older;
     p->copies_flight--;
-    link_show_writes(l);
+    copies_show(r);
     if (p->copies_old > 0 && r->ring_number < p->ring_number) {
         p->copies_old--;
         applied_view_update(p);
@@ -500,30 +507,6 @@ peers_due(const struct peers *p)
     return p ? p->due : INT64_MAX;
 }
 
-/* Scales the interval, or pings would dominate the traffic of a large cluster. */
-static usec_t
-ping_after(const struct peers *p)
-{
-    return PING_AFTER * (1 + (usec_t)p->at_count / PING_LINKS);
-}
-
-/* Pings an idle link, or one with an open circuit breaker when a probe is due. */
-static void
-link_probe(struct link *l, usec_t now)
-{
-    if (l->state != LINK_UP) {
-        return;
-    }
-    if (l->pinged != 0 && now - l->pinged > PING_WAIT) {
-        link_failed(l, true, now);
-        l->is_bad = true;
-    } else if (l->pinged == 0 && (now - l->heard > ping_after(l->peers) ||
-                                  (!l->first && l->heard < l->peers->ping_before) ||
-                                  breaker_probe(&l->breaker, &l->peers->rng, now))) {
-        (void)link_ping(l, now); /* if out of memory, a later tick retries */
-    }
-}
-
 /* Returns when the link counts as silent, or INT64_MAX. */
 static usec_t
 link_silent_at(const struct link *l)
@@ -535,8 +518,7 @@ link_silent_at(const struct link *l)
 static usec_t
 link_due(const struct link *l, usec_t now)
 {
-    usec_t due = now + TICK_IDLE, pong = l->pinged + PING_WAIT + 1;
-    bool is_up = l->state == LINK_UP && !l->is_bad;
+    usec_t due = link_ping_due(l);
 
     if (l->first && l->first->deadline < due) {
         due = l->first->deadline;
@@ -547,13 +529,6 @@ link_due(const struct link *l, usec_t now)
     if (l->state == LINK_DOWN && l->dial_at > now && l->dial_at < due) {
         due = l->dial_at;
     }
-    if (is_up && l->pinged != 0 && pong < due) {
-        due = pong;
-    }
-    if (is_up && l->pinged == 0 && l->breaker.state == BREAKER_OPEN &&
-        l->breaker.probe_at < due) {
-        due = l->breaker.probe_at;
-    }
     return due;
 }
 
@@ -561,9 +536,11 @@ void
 peers_tick(struct peers *p, usec_t now)
 {
     struct link *next;
+    bool is_round = now >= p->ping_at;
     usec_t due;
 
-    p->due = now + TICK_IDLE;
+    p->ping_at = is_round ? now + link_ping_interval(p) : p->ping_at;
+    p->due = p->first && p->ping_at < now + TICK_IDLE ? p->ping_at : now + TICK_IDLE;
     held_release(p);
     p->ops->peers_tick(p, now);
     if (p->held && now + HELD_LOOK < p->due) {
@@ -583,7 +560,7 @@ peers_tick(struct peers *p, usec_t now)
             l->awaited = now;
         }
         p->ops->expire(l, now);
-        link_probe(l, now);
+        link_ping_step(l, is_round, now);
         p->ops->report_gap(l);
         due = link_due(l, now);
         p->due = due < p->due ? due : p->due;

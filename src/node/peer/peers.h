@@ -15,6 +15,7 @@
 #include "base/rng.h"
 #include "cluster/view.h"
 #include "node/peer/link.h"
+#include "types/sync_fault.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -37,6 +38,14 @@ struct link_ops {
     bool (*peers_init)(struct peers *p);         /* false: no memory */
     void (*peers_fini)(struct peers *p);
     void (*peers_tick)(struct peers *p, usec_t now);
+};
+
+/* This node's last report for its pongs; node/stats/sync_verdict.c owns it. */
+struct peers_report {
+    uint64_t        view; /* its number */
+    usec_t          made_at, replicated_at;
+    enum sync_fault fault;
+    node_id         peer;
 };
 
 struct peers {
@@ -70,6 +79,8 @@ struct peers {
     unsigned          notes_left;    /* hits that may be sampled until then */
     struct sendq_pool pool;
     char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */
+    struct peers_report report;
+    usec_t            ping_at;     /* time of the next round: link_ping.h */
     usec_t            ping_before; /* idle links last heard before that time are pinged at once */
     usec_t            due;         /* when peers_tick() is to be called */
 };

@@ -7,6 +7,7 @@
 #include "node/stats/history.h"
 #include "node/stats/metadump.h"
 #include "node/stats/stats_prefix.h"
+#include "node/stats/sync_verdict.h"
 #include "node/stats/watch.h"
 #include "proto/binary.h"
 #include "store/store_admin.h"
@@ -331,10 +332,13 @@ stats_settings(struct stats_sink *s)
 static void
 stats_metrics(struct stats_sink *s)
 {
+    const struct worker *w = s->worker;
     struct metrics_sum now;
     char key[128], seconds[32];
 
-    node_metrics(s->worker->node, &now);
+    node_metrics(w->node, &now);
+    now.value[M_CLUSTER_IN_SYNC] =
+        w->view && sync_verdict_of(w->node, w->view, w->now, NULL).is_in_sync;
     for (int id = 0; id < METRICS; id++) {
         const char *labels = metric_labels((enum metric)id);
 

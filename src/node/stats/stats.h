@@ -10,6 +10,8 @@
 #include "types/command.h"
 #include "types/reply.h"
 
+struct sync_member;
+
 /* Answers "stats" with any arguments. */
 void stats_run(struct exec_ctx *x, const struct command *c, struct reply *r);
 
@@ -18,6 +20,7 @@ struct stats_sink {
     struct worker        *worker;
     const struct command *command;
     bool                  failed; /* no memory: nothing is added any more */
+    struct sync_member   *members; /* during "stats cluster", by view index */
 };
 
 /* One row; arg is a struct stats_sink. */

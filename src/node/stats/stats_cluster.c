@@ -8,11 +8,10 @@
 
 #include "cluster/quorum_status.h"
 #include "cluster/view.h"
-#include "membership/membership.h"
-#include "membership/membership_progress.h"
 #include "node/core/conn_table.h"
 #include "node/peer/link_stats.h"
 #include "node/stats/stats.h"
+#include "node/stats/sync_verdict.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -143,55 +142,6 @@ stats_node_emit(struct stats_sink *s)
     stats_emit(s, "magpie_version", MAGPIE_VERSION);
 }
 
-/* -- replication ------------------------------------------------------------------------------- */
-
-/* This node's replication status. */
-struct copying {
-    bool copies; /* fetching replicas from other nodes */
-    bool ready;  /* serving, and has all its replicas */
-    bool offers; /* may have records that their replicas lack */
-    bool skewed; /* replication from or to it was refused for clock skew */
-};
-
-static struct copying
-copying_look(const struct worker *w)
-{
-    const struct view *v = w->view;
-    struct membership_progress work;
-    bool skewed = clock_skew_lacks_replicas(&w->node->skew); /* read before it becomes a resync */
-    bool all;
-
-    membership_progress_get(w->node, &work);
-    all = v->copies != 0 && work.copied == v->copies;
-    return (struct copying){
-        .copies = v->copies != 0 && !all,
-        .skewed = skewed,
-        .offers = work.unverified != 0 || view_has_past(v),
-        .ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost &&
-                 (v->copies == 0 || all) &&
-                 (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v)),
-    };
-}
-
-/* True if this node knows of no missing replica, so any node can stop without data loss.  A
- * suspected node counts as missing. */
-static bool
-all_in_sync(const struct view *v, const struct copying *own)
-{
-    for (uint16_t i = 0; i < v->count; i++) {
-        const struct view_node *n = &v->node[i];
-        bool has_place = n->in_ring || n->in_next;
-
-        if (n->state != MEMBER_ALIVE ? has_place || n->state == MEMBER_SUSPECT
-                                     : n->info.phase != PHASE_UP || !n->serving ||
-                                           n->place != RING_UP) {
-            return false;
-        }
-    }
-    return own->ready && !own->copies && !own->offers && !own->skewed &&
-           v->next_ring_id == v->ring_id;
-}
-
 /* -- stats cluster ----------------------------------------------------------------------------- */
 
 /* Counted since the start or the last "stats reset". */
@@ -245,6 +195,18 @@ cluster_emit_figures(struct stats_sink *s)
 }
 
 static void
+cluster_emit_sync(struct stats_sink *s, node_id id, const struct sync_member *m)
+{
+    char peer[17];
+
+    snprintf(peer, sizeof peer, "%016llx", (unsigned long long)m->peer);
+    emit_of_node(s, id, "link", m->link != SYNC_FAULT_UNKNOWN ? sync_fault_word(m->link) : "-");
+    emit_of_node(s, id, "lacks_writes", m->lacks_writes ? "yes" : "no");
+    emit_of_node(s, id, "sync", m->fault != SYNC_FAULT_UNKNOWN ? sync_fault_word(m->fault) : "-");
+    emit_of_node(s, id, "sync_peer", m->peer != 0 ? peer : "-");
+}
+
+static void
 cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
 {
     const struct view_node *m = &v->node[i];
@@ -268,6 +230,7 @@ cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
     emit_number_of_node(s, id, "workers", m->info.workers);
     emit_number_of_node(s, id, "version", m->info.version_max);
     emit_of_node(s, id, "magpie_version", cluster_member_release(&m->info));
+    cluster_emit_sync(s, id, &s->members[i]);
 }
 
 static void
@@ -312,13 +275,18 @@ stats_cluster_emit(struct stats_sink *s)
 {
     const struct view *v = s->worker->view;
     struct quorum_status quorum;
-    struct copying own;
+    struct sync_verdict own;
 
     if (!v) {
         stats_emit(s, "cluster", "no");
         return;
     }
-    own = copying_look(s->worker);
+    s->members = calloc(v->count + 1u, sizeof *s->members);
+    if (!s->members) {
+        s->failed = true;
+        return;
+    }
+    own = sync_verdict_of(s->worker->node, v, s->worker->now, s->members);
     quorum = quorum_status_of(v);
     stats_emit(s, "cluster", "yes");
     stats_emit(s, "name", s->worker->node->settings->cluster.cluster_name);
@@ -327,12 +295,12 @@ stats_cluster_emit(struct stats_sink *s)
         stats_emit(s, "phase", cluster_phase_text(v->node[v->self].info.phase));
     }
     stats_emit_number(s, "view", (int64_t)v->number);
-    stats_emit(s, "in_sync", all_in_sync(v, &own) && !quorum.is_pending ? "all" : "no");
-    stats_emit(s, "ready", own.ready ? "yes" : "no");
+    stats_emit(s, "in_sync", own.is_in_sync ? "all" : "no");
+    stats_emit(s, "ready", own.is_ready ? "yes" : "no");
     stats_emit(s, "majority", v->minority || quorum_status_lacks_majority(v) ? "no" : "yes");
     stats_emit(s, "copying", own.copies ? "yes" : "no");
     stats_emit(s, "sweeping", view_has_past(v) ? "yes" : "no");
-    stats_emit(s, "clock_refusals", own.skewed ? "yes" : "no");
+    stats_emit(s, "clock_refusals", own.is_skewed ? "yes" : "no");
     stats_emit_number(s, "clock_skew", metric_get(&s->worker->node->shared, M_CLUSTER_CLOCK_SKEW));
     emit_hex(s, "clock_peer", atomic_load(&s->worker->node->skew.peer));
     cluster_emit_members(s, v);
@@ -343,6 +311,7 @@ stats_cluster_emit(struct stats_sink *s)
     cluster_emit_quorum(s, &quorum);
     cluster_emit_figures(s);
     emit_by_name(s, v, cluster_emit_member);
+    free(s->members);
 }
 
 /* -- stats ring -------------------------------------------------------------------------------- */

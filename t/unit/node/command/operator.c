@@ -4,6 +4,8 @@
 #include "cluster/view.h"
 #include "drive.h"
 #include "node/core/conn_table.h"
+#include "node/peer/link_ping.h"
+#include "node/peer/peers.h"
 #include "node/session/worker_turn.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -58,7 +60,7 @@ fixture_add(struct fixture *f, enum member_state state, enum ring_state place)
     cr_assert(ring_entries_merge(f->ops, &op));
 }
 
-/* Makes the worker adopt a view of the current members and entries. */
+/* Makes the worker adopt a view of the current members and entries, with working links. */
 static void
 fixture_settle(struct fixture *f)
 {
@@ -66,6 +68,14 @@ fixture_settle(struct fixture *f)
     cr_assert(f->view != NULL);
     atomic_store(&f->n.node->view, f->view);
     worker_turn(f->n.worker, f->n.now);
+    for (struct link *l = f->n.worker->peers->first; l; l = l->next) {
+        if (l->state == LINK_DOWN) {
+            link_dialing(l, f->n.now);
+            link_up(l, 0, f->n.now);
+        }
+        link_ping_step(l, true, f->n.now);
+        link_ping_answered(l, &(struct peer_frame){ .type = PEER_PONG }, f->n.now);
+    }
 }
 
 static void

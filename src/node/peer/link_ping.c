@@ -1,0 +1,109 @@
+#include "node/peer/link_ping.h"
+#include "node/peer/peers.h"
+
+#define REPORT_EVERY (250 * USEC_PER_MSEC) /* between the rounds of LINK_PING_REPORTER */
+#define PING_EVERY   USEC_PER_SEC          /* ... and of the other workers */
+#define PING_LINKS   64u /* so many links add one interval, or pings would dominate the traffic */
+#define PROBE_WAIT   USEC_PER_SEC       /* for the pong while the circuit breaker is open */
+#define PONG_WAIT    (2 * USEC_PER_SEC) /* for input after another ping; at least peer_timeout */
+
+usec_t
+link_ping_interval(const struct peers *p)
+{
+    return (p->worker->index == LINK_PING_REPORTER ? REPORT_EVERY : PING_EVERY) *
+           (1 + (usec_t)p->at_count / PING_LINKS);
+}
+
+/* Returns until when the link counts as working, if the peer has answered a ping of this time. */
+static usec_t
+works_until(const struct link *l, usec_t pinged)
+{
+    return pinged + link_ping_interval(l->peers) + LINK_PING_TRUST - REPORT_EVERY;
+}
+
+/* If out of memory, a later step retries. */
+static void
+ping_send(struct link *l, usec_t now)
+{
+    if (link_send_frame(l, &(struct peer_frame){ .type = PEER_PING, .id = (uint64_t)now }, "")) {
+        l->pinged = now;
+    }
+}
+
+/* Returns when the unanswered ping times out. Other input shows that the pong is only queued. */
+static usec_t
+pong_deadline(const struct link *l)
+{
+    usec_t timeout = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
+    usec_t wait = timeout > PONG_WAIT ? timeout : PONG_WAIT;
+
+    return (l->heard > l->pinged ? l->heard : l->pinged) + 1 +
+           (l->breaker.state == BREAKER_OPEN ? PROBE_WAIT : wait);
+}
+
+void
+link_ping_step(struct link *l, bool is_round, usec_t now)
+{
+    if (l->state != LINK_UP) {
+        return;
+    }
+    if (l->pinged != 0) {
+        l->is_bad |= now >= pong_deadline(l);
+    } else if ((is_round && l->breaker.state != BREAKER_OPEN) ||
+               (!l->first && l->heard < l->peers->ping_before) ||
+               breaker_probe(&l->breaker, &l->peers->rng, now)) {
+        ping_send(l, now);
+    }
+}
+
+usec_t
+link_ping_due(const struct link *l)
+{
+    if (l->state != LINK_UP || l->is_bad) {
+        return INT64_MAX;
+    }
+    if (l->pinged != 0) {
+        return pong_deadline(l);
+    }
+    return l->breaker.state == BREAKER_OPEN ? l->breaker.probe_at : INT64_MAX;
+}
+
+void
+link_ping_connected(struct link *l, usec_t now)
+{
+    l->pinged = 0;
+    link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, 0);
+    link_stats_set(l->row, PEER_ROW_REPORT, 0);
+    link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, works_until(l, now));
+    if (l->breaker.state == BREAKER_OPEN) {
+        breaker_half_open(&l->breaker, now);
+        ping_send(l, now);
+    }
+}
+
+void
+link_ping_answered(struct link *l, const struct peer_frame *pong, usec_t now)
+{
+    usec_t until = works_until(l, l->pinged);
+
+    if (l->pinged == 0) {
+        return;
+    }
+    l->pinged = 0;
+    /* A pong does not show that the peer makes progress with requests. SWIM has pings of its own,
+     * and needs this one only to end a silence. */
+    if (!l->first || l->breaker.state != BREAKER_CLOSED) {
+        l->heard = now;
+        l->news_good = l->was_silent;
+    }
+    breaker_half_open(&l->breaker, now);
+    if (l->breaker.state == BREAKER_HALF_OPEN) {
+        breaker_success(&l->breaker, now); /* a pong counts like a reply */
+    }
+    link_stats_set(l->row, PEER_ROW_REPORT_PEER, (int64_t)pong->ring);
+    link_stats_set(l->row, PEER_ROW_REPORT_RING, pong->origin);
+    link_stats_set(l->row, PEER_ROW_REPORT, pong->count);
+    link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong->deadline_ms * USEC_PER_MSEC);
+    link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, until);
+    link_show(l, now);
+}

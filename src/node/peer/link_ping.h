@@ -1,0 +1,29 @@
+/*
+ * link_ping.h - pings a worker's links, to find dead connections and to collect reports.
+ *
+ * A worker pings all its links in rounds, idle or not. A pong proves for a short time that the link
+ * works, and carries the peer's report for node/stats/sync_verdict.h. A connection that stays
+ * silent is replaced: after a network fault, TCP's backoff would keep it silent for longer.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/stats/sync_verdict.c.
+ */
+#pragma once
+#include "base/clock.h"
+#include <stdbool.h>
+
+struct link;
+struct peer_frame;
+struct peers;
+
+#define LINK_PING_REPORTER 0u           /* the worker that collects the reports */
+#define LINK_PING_TRUST    USEC_PER_SEC /* a report counts for this long */
+
+/* Returns the time between two rounds. */
+usec_t link_ping_interval(const struct peers *p);
+/* Sends a ping if one is due, and gives up a connection that does not answer it. */
+void link_ping_step(struct link *l, bool is_round, usec_t now);
+/* Returns when link_ping_step() is due between two rounds, or INT64_MAX. */
+usec_t link_ping_due(const struct link *l);
+/* Call when the link gets a new connection, after its circuit breaker is updated. */
+void link_ping_connected(struct link *l, usec_t now);
+void link_ping_answered(struct link *l, const struct peer_frame *pong, usec_t now);

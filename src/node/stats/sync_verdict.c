@@ -1,0 +1,194 @@
+#include "node/stats/sync_verdict.h"
+#include "cluster/quorum_status.h"
+#include "membership/membership.h"
+#include "membership/membership_progress.h"
+#include "node/peer/link_ping.h"
+#include "node/peer/link_stats.h"
+#include "node/peer/peers.h"
+
+#include <string.h>
+
+#define REPORT_REUSE (50 * USEC_PER_MSEC) /* a verdict reads all links, and all nodes ask for it */
+
+/* The state of one walk over the links. */
+struct walk {
+    const struct view  *view;
+    usec_t              now;
+    struct sync_member *members;
+    struct sync_verdict verdict;
+    size_t              links;        /* to live members */
+    bool                others_agree; /* no report tells of a fault */
+};
+
+static void
+fault_add(struct sync_verdict *s, enum sync_fault fault, node_id peer)
+{
+    if (fault > s->fault) {
+        s->fault = fault;
+        s->peer = peer;
+    }
+}
+
+/* -- members and records ----------------------------------------------------------------------- */
+
+/* True if all members serve in a ring that does not change. A suspected node counts as missing. */
+static bool
+ring_is_whole(const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        bool has_place = n->in_ring || n->in_next;
+
+        if (n->state != MEMBER_ALIVE
+                ? has_place || n->state == MEMBER_SUSPECT
+                : n->info.phase != PHASE_UP || !n->serving || n->place != RING_UP) {
+            return false;
+        }
+    }
+    return v->next_ring_id == v->ring_id && !quorum_status_of(v).is_pending;
+}
+
+static void
+records_judge(const struct node *n, const struct view *v, struct sync_verdict *s)
+{
+    struct membership_progress work;
+    bool all;
+
+    s->is_skewed = clock_skew_lacks_replicas(&n->skew); /* read before it becomes a resync */
+    membership_progress_get(n, &work);
+    all = v->copies != 0 && work.copied == v->copies;
+    s->copies = v->copies != 0 && !all;
+    s->is_ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost && !s->copies &&
+                  (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v));
+    if (!s->is_ready || s->is_skewed || work.unverified != 0 || view_has_past(v) ||
+        (v->copies_all && !all) || !ring_is_whole(v)) {
+        fault_add(s, SYNC_FAULT_BUSY, 0);
+    }
+}
+
+/* -- links ------------------------------------------------------------------------------------- */
+
+static enum sync_fault
+link_judge(const struct link_stats_row *row, usec_t now)
+{
+    usec_t works_until = link_stats_get(row, PEER_ROW_WORKS_UNTIL);
+
+    if (now > works_until) {
+        return works_until == 0 ? SYNC_FAULT_DOWN : SYNC_FAULT_SILENT;
+    }
+    return link_stats_get(row, PEER_ROW_STATE) == PEER_ROW_UP ? SYNC_FAULT_NONE
+                                                              : SYNC_FAULT_BREAKER;
+}
+
+/* Returns true if the link's peer lacks writes. */
+static bool
+writes_judge(struct walk *k, const struct link_stats_row *row)
+{
+    struct sync_verdict *s = &k->verdict;
+    usec_t unacked_at = link_stats_get(row, PEER_ROW_UNACKED_AT);
+    int64_t gap = link_stats_get(row, PEER_ROW_GAP);
+    bool lacks = (gap & GAP_MISSED) || (unacked_at != 0 && k->now - unacked_at >= LINK_PING_TRUST);
+
+    if (unacked_at != 0 && unacked_at < s->replicated_at) {
+        s->replicated_at = unacked_at;
+        s->peer = s->fault == SYNC_FAULT_NONE ? row->node : s->peer;
+    }
+    if (lacks) {
+        fault_add(s, SYNC_FAULT_WRITES, row->node);
+    } else if (gap != 0 || k->now <= link_stats_get(row, PEER_ROW_GAP_UNTIL)) {
+        fault_add(s, SYNC_FAULT_BUSY, 0);
+    }
+    return lacks;
+}
+
+/* Sets m->fault and m->peer from the report that a working link has brought. */
+static void
+report_judge(struct walk *k, const struct link_stats_row *row, struct sync_member *m)
+{
+    int64_t fault = link_stats_get(row, PEER_ROW_REPORT);
+
+    m->fault = fault < SYNC_FAULTS ? (enum sync_fault)fault : SYNC_FAULT_BUSY;
+    m->peer = (node_id)link_stats_get(row, PEER_ROW_REPORT_PEER);
+    if (m->fault == SYNC_FAULT_NONE && k->now > link_stats_get(row, PEER_ROW_REPORT_UNTIL)) {
+        m->fault = m->peer != 0 ? SYNC_FAULT_WRITES : SYNC_FAULT_BUSY;
+    } else if (m->fault == SYNC_FAULT_NONE &&
+               link_stats_get(row, PEER_ROW_REPORT_RING) != (uint32_t)k->view->ring_digest) {
+        m->fault = SYNC_FAULT_BUSY;
+    }
+    m->peer = sync_fault_phrase(m->fault) ? m->peer : 0;
+    /* The pong of an earlier release has no report, and counts as good. */
+    k->others_agree &= m->fault <= SYNC_FAULT_NONE &&
+                       k->now <= link_stats_get(row, PEER_ROW_REPORT_UNTIL);
+}
+
+static void
+row_judge(void *arg, const struct link_stats_row *row)
+{
+    struct walk *k = arg;
+    uint16_t at = view_find(k->view, row->node);
+    struct sync_member unused = { 0 }, *m;
+    enum sync_fault link = link_judge(row, k->now);
+
+    if (at == VIEW_NO_NODE || k->view->node[at].state >= MEMBER_DEAD) {
+        return;
+    }
+    m = k->members ? &k->members[at] : &unused;
+    k->links++;
+    m->link = link > m->link ? link : m->link;
+    m->lacks_writes |= writes_judge(k, row);
+    fault_add(&k->verdict, link, row->node);
+    if (row->worker == LINK_PING_REPORTER && link < SYNC_FAULT_SILENT) {
+        report_judge(k, row, m);
+    }
+}
+
+/* -- the verdict ------------------------------------------------------------------------------- */
+
+struct sync_verdict
+sync_verdict_of(const struct node *n, const struct view *v, usec_t now,
+                struct sync_member *ret_members)
+{
+    struct walk k = { .view = v, .now = now, .members = ret_members, .others_agree = true,
+                      .verdict = { .fault = SYNC_FAULT_NONE, .replicated_at = now } };
+    size_t peers = 0;
+
+    if (ret_members) {
+        memset(ret_members, 0, v->count * sizeof *ret_members);
+    }
+    for (uint16_t i = 0; i < v->count; i++) {
+        peers += i != v->self && v->node[i].state < MEMBER_DEAD;
+    }
+    records_judge(n, v, &k.verdict);
+    link_stats_each(n->peer_rows, row_judge, &k);
+    if (k.links < peers * n->worker_count) { /* a worker has not created its link yet */
+        fault_add(&k.verdict, SYNC_FAULT_BUSY, 0);
+    }
+    k.verdict.is_in_sync = k.verdict.fault == SYNC_FAULT_NONE && k.others_agree;
+    if (ret_members && v->self != VIEW_NO_NODE) {
+        ret_members[v->self].fault = k.verdict.fault;
+        ret_members[v->self].peer = sync_fault_phrase(k.verdict.fault) ? k.verdict.peer : 0;
+    }
+    return k.verdict;
+}
+
+void
+sync_verdict_report(struct worker *w, struct peer_frame *pong)
+{
+    struct peers_report *r = w->view && w->peers ? &w->peers->report : NULL;
+    usec_t lag_ms;
+
+    if (!r) {
+        pong->count = SYNC_FAULT_BUSY;
+        return;
+    }
+    if (r->view != w->view->number || w->now - r->made_at > REPORT_REUSE) {
+        struct sync_verdict s = sync_verdict_of(w->node, w->view, w->now, NULL);
+
+        *r = (struct peers_report){ .view = w->view->number, .made_at = w->now, .fault = s.fault,
+                                    .peer = s.peer, .replicated_at = s.replicated_at };
+    }
+    lag_ms = (w->now - r->replicated_at + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
+    pong->count = (uint16_t)r->fault;
+    pong->ring = r->peer;
+    pong->origin = (uint32_t)w->view->ring_digest;
+    pong->deadline_ms = lag_ms < UINT32_MAX ? (uint32_t)lag_ms : UINT32_MAX;
+}

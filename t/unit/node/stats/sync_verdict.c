@@ -1,0 +1,119 @@
+/*
+ * sync_verdict.c - tests when three connected nodes say that they are in sync.
+ */
+#include "node/stats/sync_verdict.h"
+#include "mesh.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+
+#define STEP_MS 10
+
+static struct mesh m;
+static struct sync_member member[MESH_MAX];
+
+static void
+pass(unsigned ms)
+{
+    for (unsigned i = 0; i < ms / STEP_MS; i++) {
+        mesh_wait(&m, STEP_MS * USEC_PER_MSEC);
+    }
+}
+
+/* Also fills in member[]. */
+static bool
+is_in_sync(unsigned i)
+{
+    const struct drive_node *n = &m.node[i];
+
+    return sync_verdict_of(n->node, n->worker->view, n->now, member).is_in_sync;
+}
+
+static int
+count_in_sync(void)
+{
+    return is_in_sync(0) + is_in_sync(1) + is_in_sync(2);
+}
+
+static void
+setup(void)
+{
+    mesh_init(&m, 3, NULL);
+    m.replicas = 3;
+    mesh_settle_and_sweep(&m);
+    pass(500);
+    cr_assert(eq(int, count_in_sync(), 3));
+}
+
+static void
+teardown(void)
+{
+    mesh_fini(&m);
+}
+
+TestSuite(sync_verdict, .init = setup, .fini = teardown);
+
+Test(sync_verdict, idle_cluster_stays_in_sync)
+{
+    for (int i = 0; i < 500; i++) {
+        pass(STEP_MS);
+        cr_assert(eq(int, count_in_sync(), 3));
+    }
+}
+
+Test(sync_verdict, idle_link_that_is_silent_one_way_is_named_by_a_third_node)
+{
+    m.mute[0][1] = true;
+    pass(1300);
+    cr_expect(zero(int, count_in_sync()));
+    cr_expect(not(is_in_sync(2)));
+    cr_expect(member[0].fault == SYNC_FAULT_SILENT && member[0].peer == mesh_id(1));
+}
+
+Test(sync_verdict, no_node_is_in_sync_a_second_after_an_unacknowledged_write)
+{
+    struct drive d;
+    char key[64], line[128];
+
+    mesh_client(&m, 0, &d);
+    mesh_key(&m, 0, "key", 0, key);
+    m.held[0][1] = true;
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "set %s 0 0 1\r\nv\r\n", key), DRIVE_ALL);
+    pass(1000 + STEP_MS);
+    cr_expect(zero(int, count_in_sync()));
+    cr_expect(not(is_in_sync(0)));
+    cr_expect(member[1].lacks_writes && !member[2].lacks_writes);
+    m.held[0][1] = false;
+    pass(600);
+    cr_expect(eq(int, count_in_sync(), 3));
+    drive_fini(&d);
+}
+
+Test(sync_verdict, gap_on_one_node_counts_on_all)
+{
+    atomic_store(&m.node[1].node->gap, GAP_MISSED);
+    pass(400);
+    cr_expect(zero(int, count_in_sync()));
+}
+
+Test(sync_verdict, open_circuit_breaker_counts_on_all)
+{
+    link_failed(peers_at(m.node[0].worker->peers, 1), true, m.node[0].now);
+    cr_expect(not(is_in_sync(0)));
+    cr_expect(member[1].link == SYNC_FAULT_BREAKER);
+    pass(400);
+    cr_expect(zero(int, count_in_sync()));
+    pass(1500);
+    cr_expect(eq(int, count_in_sync(), 3), "pongs close it");
+}
+
+Test(sync_verdict, link_works_within_a_second_after_a_long_cut)
+{
+    m.held[0][1] = m.cut[0][1] = true;
+    pass(30000);
+    cr_expect(not(is_in_sync(0)));
+    cr_expect(member[1].link == SYNC_FAULT_DOWN);
+    m.held[0][1] = m.cut[0][1] = false;
+    pass(1200);
+    cr_expect(eq(int, count_in_sync(), 3));
+}
