@@ -1615,9 +1615,13 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
 	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
+	-Wl,--wrap=store_merge_lock,--wrap=store_merge_would_evict,--wrap=store_drop_outdated \
+	-Wl,--wrap=store_drop_unverified,--wrap=item_lock_remove \
 	-Wl,--wrap=view_quorum_follow,--wrap=peer_write_resync,--wrap=tombstone_gc_note_item
 t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
+	t/sim/cluster/background.c \
+	t/sim/cluster/background.h \
 	t/sim/cluster/convergence.c \
 	t/sim/cluster/exactness.c \
 	t/sim/cluster/exactness.h \
@@ -1634,9 +1638,15 @@ t_sim_nodes_SOURCES = \
 	t/sim/cluster/host_disk.h \
 	t/sim/cluster/host_events.c \
 	t/sim/cluster/inventory.c \
+	t/sim/cluster/key_log.c \
+	t/sim/cluster/key_log.h \
+	t/sim/cluster/key_probes.c \
 	t/sim/cluster/key_rotation.c \
+	t/sim/cluster/linear_steps.c \
+	t/sim/cluster/linear_steps.h \
 	t/sim/cluster/linearizability.c \
 	t/sim/cluster/linearizability.h \
+	t/sim/cluster/load_plan.c \
 	t/sim/cluster/mutants.c \
 	t/sim/cluster/mutants.h \
 	t/sim/cluster/node_probes.c \
@@ -1661,6 +1671,7 @@ t_sim_nodes_SOURCES = \
 	t/sim/cluster/sim_host.h \
 	t/sim/cluster/sim_protocol.c \
 	t/sim/cluster/sim_protocol.h \
+	t/sim/cluster/sync_check.c \
 	t/sim/cluster/value.c \
 	t/sim/cluster/value.h \
 	t/sim/engine/sim_clock.c \

@@ -10,14 +10,16 @@
  * - Queues stay within their limits.
  * - After the last fault all nodes agree on the ring, see each other alive and use their links. A
  *   write through any node is readable through any other.
+ * - A graceful stop ends within twice drain_timeout plus 10 s.
+ * - A node says "in sync" only if the replicas have the acknowledged writes (sync_check.c).
  * - The same seed gives the same run.
  *
- * A flush_all that replies OK while a live node is declared dead is counted, but is no failure.
- *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
- *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--plant WORD] [--plan]
- *              [--trace] [--watch KEY] [--shrink | --hunt | --failover | --planted [--page FILE]]
+ *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
+ *              [--plant WORD] [--plan] [--trace] [--watch KEY]
+ *              [--shrink | --hunt | --failover | --planted [--page FILE]]
  *
+ * --basic omits what load_plan.c adds to a plan.
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
@@ -132,11 +134,13 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
         " exact\n"
         "nodes: %" PRIu64 " commands executed, %" PRIu64 " forwarded in %" PRIu64
         " frames, %" PRIu64 " evictions; settled within %.1f s\n"
-        "nodes: %" PRIu64 " reads of values that missed a flush_all, %" PRIu64
+        "nodes: %" PRIu64 " background keys; %" PRIu64 " hits exempt, %" PRIu64
+        " operations linearized, %" PRIu64
         " keys undecided; nodes disagreed on the ring for %.0f s of %.0f\n",
         seeds, took, f->events, f->operations, f->hits, f->misses, f->unknown, f->errors,
         f->exact, f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6,
-        f->unflushed, f->undecided, (double)f->disputed / 1e6, (double)f->talked / 1e6);
+        f->background, f->exempt, f->linearized, f->undecided, (double)f->disputed / 1e6,
+        (double)f->talked / 1e6);
 }
 
 /* Checks determinism: the same seed must give the same trace hash. */
@@ -166,6 +170,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             one.cuts = strstr(line, " --cuts") != NULL;
             one.quorum = strstr(line, " --quorum") != NULL;
             one.upgrade = strstr(line, " --upgrade") != NULL;
+            one.basic = strstr(line, " --basic") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
         }
@@ -201,6 +206,7 @@ run_check(const struct run_options *w)
         one.cuts = seed % 3 == 0;
         one.quorum = seed % 5 == 0;
         one.upgrade = seed % 7 == 0;
+        one.basic = true;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
@@ -267,10 +273,10 @@ option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
-                                         "--failover", "--upgrade" };
+                                         "--failover", "--upgrade", "--basic" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
-                            &w->upgrade };
+                            &w->upgrade, &w->basic };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

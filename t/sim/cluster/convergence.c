@@ -141,8 +141,8 @@ look_for_two_clusters(struct run *r)
     for (unsigned i = 0; r->talking && i < r->host_count; i++) {
         const struct view *v = run_view(r, i);
 
-        if (v && v->orphans && orphans_lose_writes(r) && r->world.now < r->history.exact_until) {
-            r->history.exact_until = r->world.now;
+        if (v && v->orphans) {
+            key_probe_orphans(r, i, v, orphans_lose_writes(r));
         }
         if (v && view_is_serving(v) && v->orphans && v->replicas > 1) {
             partition_log_unsettle(&r->history.sides, r->world.now);
@@ -164,11 +164,28 @@ look_for_two_clusters(struct run *r)
     }
 }
 
+/* True if a new node has founded a second cluster: it is alone in its first ring. */
+static bool
+host_has_founded(const struct run *r, const struct host *h)
+{
+    const struct view *v = run_view(r, h->index);
+    unsigned in_ring = 0;
+
+    for (unsigned i = 0; i < v->count; i++) {
+        in_ring += v->node[i].in_ring;
+    }
+    return r->talking && view_is_serving(v) && !r->place[h->index].served && in_ring == 1 &&
+           h->runs == 1;
+}
+
 void
 run_on_ring(void *arg, struct host *h)
 {
     struct run *r = arg;
 
+    if (host_has_founded(r, h) && r->world.now < r->history.exact_until) {
+        r->history.exact_until = r->world.now;
+    }
     look_at_view(r, h);
     run_look_at_ring(r, true);
     look_for_two_clusters(r);
@@ -257,6 +274,18 @@ look_at_sides(struct run *r)
     }
 }
 
+/* A node's time to stop begins anew when it has been suspended. */
+static void
+look_at_stop(struct run *r, const struct host *h)
+{
+    usec_t since = h->able_at > h->leaving_at ? h->able_at : h->leaving_at;
+
+    if (h->leaving && host_is_able(h) && r->world.now - since > plan_stop_max(&r->plan)) {
+        sim_fail(&r->world, "node %u has not ended %.1f s after it was told to stop", h->index,
+                 (double)(r->world.now - since) / 1e6);
+    }
+}
+
 void
 run_on_look(void *arg)
 {
@@ -266,6 +295,7 @@ run_on_look(void *arg)
     timer_set(&r->world, &r->look, now + LOOK_EVERY);
     mutant_look(r);
     look_at_sides(r);
+    run_check_sync(r);
     if (r->world.trace && r->plan.watch >= 0) {
         run_trace_key(r);
     }
@@ -288,6 +318,7 @@ run_on_look(void *arg)
         if (wrong) {
             sim_fail(&r->world, "node %u: %s", i, wrong);
         }
+        look_at_stop(r, &r->host[i]);
     }
     patience *= r->plan.flushes ? FLUSH_TRIPS : 1;
     for (unsigned i = 0; r->talking && i < r->plan.users; i++) {
@@ -491,18 +522,17 @@ copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t versi
 void
 run_compare(struct run *r)
 {
-    if (r->plan.small_memory) {
-        return;
-    }
     for (unsigned key = 0; key < r->plan.keys; key++) {
         char text[16];
         struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+        const struct key_log *log = &r->history.key[key].log;
         uint64_t newest = copy_newest(r, name), version;
 
         for (unsigned i = 0; i < r->host_count; i++) {
             version = r->host[i].running ? copy_version(&r->host[i], name) : 1;
             if (version != 1 && version != newest &&
-                (version != 0 || !copy_is_flushed(r, i, key, newest))) {
+                (version != 0 || !(copy_is_flushed(r, i, key, newest) ||
+                                   key_log_was_evicted(log, newest, 0, r->world.now)))) {
                 history_check_print(&r->history, key);
                 sim_fail(&r->world,
                          "key %u: replicas differ after convergence: node %u has version %" PRIx64

@@ -4,14 +4,44 @@
 #include "partition_check.h"
 #include <inttypes.h>
 
-/* Returns until when the key has lost nothing. */
-static usec_t
-exact_until(const struct history *h, unsigned key)
+/* True if a client may have got the acknowledgement of this change. */
+static bool
+change_is_acknowledged(const struct history *h, unsigned key, const struct key_event *e)
 {
-    usec_t until = h->exact_until;
+    for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
+        const struct operation *o = &h->op[i];
 
-    for (size_t i = 0; i < h->gones; i++) {
-        until = h->gone[i].key == key && h->gone[i].at < until ? h->gone[i].at : until;
+        if (o->done == DONE_OK && o->kind >= REQ_SET && o->began <= e->at && o->ended >= e->at &&
+            (e->number == i || (e->number == 0 && !o->is_numbered))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if an acknowledged write is among the versions that neither a node nor the disk kept. */
+static bool
+gone_is_acknowledged(const struct history *h, const struct gone *g)
+{
+    const struct key_log *l = &h->key[g->key].log;
+
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        if (key_event_is_change(e) && e->version > g->left && e->version > g->saved &&
+            e->version <= g->had && change_is_acknowledged(h, g->key, e)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+usec_t
+exactness_until(const struct history *h, unsigned key)
+{
+    usec_t until = h->key[key].level == WRITE_LEVEL_QUORUM ? h->exact_until : 0;
+
+    until = h->key[key].exact_until < until ? h->key[key].exact_until : until;
+    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
+        until = g->key == key && g->at < until && gone_is_acknowledged(h, g) ? g->at : until;
     }
     return until;
 }
@@ -41,6 +71,9 @@ counter_check(struct history *h, uint32_t number)
     uint64_t least = 0, most = 0, sum = r->got.value % COUNTER_STEP - COUNTER_BASE;
     bool was_added = false;
 
+    if (key_log_was_evicted(&h->key[r->key].log, 0, 0, r->ended)) {
+        return;
+    }
     for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
         const struct operation *o = &h->op[i];
         bool is_before = o->done == DONE_OK && o->ended < r->began;
@@ -69,7 +102,7 @@ counter_check(struct history *h, uint32_t number)
 void
 exactness_check(struct history *h, unsigned key)
 {
-    usec_t until = exact_until(h, key);
+    usec_t until = exactness_until(h, key);
 
     for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
         const struct operation *r = &h->op[i];

@@ -5,10 +5,14 @@
  * - If clients only add and increment counters, a key is added once. Its value includes every
  *   increment that was acknowledged before, and none twice.
  *
- * Exempt are keys whose last replica was lost or given up, and runs with two unrelated clusters.
+ * A key is exempt once an acknowledged write of it was lost with its last replica, or its owners
+ * could be given up. All keys are exempt once two unrelated clusters serve. A counter is exempt
+ * once it was evicted.
  */
 #pragma once
 #include "history.h"
 
+/* Returns until when the key is exact; 0 if its level is not quorum. */
+usec_t exactness_until(const struct history *h, unsigned key);
 /* Checks the operations of a key. Exits on a violation. */
 void exactness_check(struct history *h, unsigned key);

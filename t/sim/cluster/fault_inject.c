@@ -161,9 +161,8 @@ fault_begin(void *arg)
 }
 
 static void
-fault_end(void *arg)
+fault_end(struct run_fault *rt)
 {
-    struct run_fault *rt = arg;
     struct run *r = rt->run;
     const struct fault *t = rt->fault;
     struct host *h = &r->host[t->a];
@@ -190,6 +189,21 @@ fault_end(void *arg)
         mutant_heal(r, t->mask);
     }
     run_look_at_ring(r, false);
+}
+
+/* With a short drain_timeout, a stopping node is not killed: it has to end by itself. */
+static void
+fault_on_end(void *arg)
+{
+    struct run_fault *rt = arg;
+    struct run *r = rt->run;
+    const struct host *h = &r->host[rt->fault->a];
+
+    if (rt->fault->kind == FAULT_LEAVE && r->plan.drain_timeout > 0 && h->running && h->leaving) {
+        timer_set(&r->world, &rt->end, r->world.now + USEC_PER_SEC);
+    } else {
+        fault_end(rt);
+    }
 }
 
 static void
@@ -283,7 +297,7 @@ run_start_faults(struct run *r)
 
         r->fault[i] = (struct run_fault){ .run = r, .fault = t };
         timer_init(&r->fault[i].begin, fault_begin, &r->fault[i]);
-        timer_init(&r->fault[i].end, fault_end, &r->fault[i]);
+        timer_init(&r->fault[i].end, fault_on_end, &r->fault[i]);
         if (!t->skip) {
             timer_set(&r->world, &r->fault[i].begin, r->world.now + t->at);
             timer_set(&r->world, &r->fault[i].end, r->world.now + t->at + span + 1);

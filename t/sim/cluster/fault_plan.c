@@ -17,6 +17,12 @@ fault_word(enum fault_kind kind)
     return words[kind];
 }
 
+const char *
+plan_level_word(enum write_level level)
+{
+    return level_word[level];
+}
+
 static unsigned
 pick(struct rng *r, unsigned limit)
 {
@@ -139,7 +145,7 @@ plan_draw(struct plan *p, uint64_t seed)
             kinds &= (1u << FAULT_CRASH) - 1;
         }
     }
-    count = 1 + pick(&r, style > 3 ? FAULTS_MAX - 1 : 8);
+    count = 1 + pick(&r, style > 3 ? FAULTS_DRAWN - 1 : 8);
     while (count-- > 0) {
         fault_draw(p, &r, kinds);
     }
@@ -159,7 +165,7 @@ plan_make_exact(struct plan *p, uint64_t seed)
     p->auto_forget = pick(&r, 3) ? 0 : p->auto_forget;
     p->silence.hosts = pick(&r, 4) ? 0 : p->silence.hosts;
     p->until += p->cuts ? (usec_t)pick(&r, 6) * USEC_PER_SEC : 0;
-    for (unsigned n = pick(&r, 4); n > 0 && p->faults < FAULTS_MAX && p->nodes > 1; n--) {
+    for (unsigned n = pick(&r, 4); n > 0 && p->faults < FAULTS_DRAWN && p->nodes > 1; n--) {
         fault_draw(p, &r, 1u << FAULT_STOP);
     }
 }
@@ -178,15 +184,31 @@ plan_is_strict(const struct plan *p)
     return !p->small_memory;
 }
 
-bool
-plan_loses(const struct plan *p)
+enum write_level
+plan_level(const struct plan *p, unsigned key)
 {
-    for (unsigned i = 0; i < p->faults; i++) {
-        if (!p->fault[i].skip && p->fault[i].kind >= FAULT_CRASH) {
-            return true;
-        }
+    while (key >= PLAN_PREFIXES) {
+        key /= PLAN_PREFIXES;
     }
-    return p->small_memory || p->outage;
+    return p->mixes_levels ? p->level_of[key] : p->level;
+}
+
+usec_t
+plan_busy_time(const struct plan *p)
+{
+    return p->busy_until > 0 && p->busy_until < p->until ? p->busy_until : p->until;
+}
+
+usec_t
+plan_drain_timeout(const struct plan *p)
+{
+    return p->drain_timeout > 0 ? p->drain_timeout : 60 * USEC_PER_SEC;
+}
+
+usec_t
+plan_stop_max(const struct plan *p)
+{
+    return 2 * plan_drain_timeout(p) + 10 * USEC_PER_SEC;
 }
 
 bool
@@ -198,6 +220,20 @@ plan_blocks_a_link(const struct plan *p, usec_t time)
         }
     }
     return false;
+}
+
+static void
+load_print(const struct plan *p, FILE *out)
+{
+    fprintf(out,
+            "  %u quiet keys; %u short-lived keys and %u fillers a second for %.1f s; "
+            "drain_timeout %.1f s",
+            p->quiet_keys, p->expiring, p->filling, (double)plan_busy_time(p) / 1e6,
+            (double)plan_drain_timeout(p) / 1e6);
+    for (unsigned digit = 0; p->mixes_levels && digit < PLAN_PREFIXES; digit++) {
+        fprintf(out, "%s k%u=%s", digit ? "" : ";", digit, level_word[p->level_of[digit]]);
+    }
+    fprintf(out, "\n");
 }
 
 void
@@ -217,6 +253,9 @@ plan_print(const struct plan *p, FILE *out)
         p->small_memory ? ", small memory" : "", p->clocks ? ", clocks" : "",
         p->slow_users ? ", slow clients" : "", p->hanging_users ? ", clients disconnect" : "",
         p->large, (double)p->until / 1e6);
+    if (p->quiet_keys > 0) {
+        load_print(p, out);
+    }
     if (p->cuts) {
         fprintf(out,
                 "  replace_after %.1f s, auto_forget %.1f s (0: default)%s%s; no requests to "

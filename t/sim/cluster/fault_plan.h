@@ -39,7 +39,9 @@ struct fault {
     bool skip; /* omitted by the shrinker */
 };
 
-#define FAULTS_MAX 24
+#define FAULTS_DRAWN  24 /* at most, before plan_add_load() */
+#define FAULTS_MAX    32
+#define PLAN_PREFIXES 10 /* "k0" to "k9" */
 
 /* Clients send no requests to these nodes during this time. */
 struct silence {
@@ -63,7 +65,7 @@ struct plan {
     bool slow_users, hanging_users;
     unsigned placement;     /* enum ring_placement */
     unsigned replicas;      /* replicas per key, at most */
-    enum write_level level; /* of all writes */
+    enum write_level level; /* of keys without a prefix rule */
     bool disks;             /* a restarted node keeps its records */
     bool outage;            /* all nodes crash at once and restart */
     bool halt;             /* all nodes stop gracefully at nearly the same time and restart */
@@ -72,7 +74,7 @@ struct plan {
     bool loud;              /* peer_error=error */
     bool fixed;             /* no gossip: static membership */
     bool upgrades;          /* some processes lack voters, as release 0.1.0 does */
-    usec_t until;           /* clients stop sending at this time */
+    usec_t until;           /* the faults end at this time, and clients stop sending */
     /* Set by plan_draw_cuts(). */
     bool cuts;              /* the plan has network partitions */
     bool keeps_all;         /* clients delete nothing */
@@ -80,6 +82,13 @@ struct plan {
     usec_t replace_after, auto_forget; /* settings; 0: their defaults */
     struct silence silence;
     bool counts;            /* set by plan_make_exact() */
+    /* Set by plan_add_load(). */
+    unsigned quiet_keys;    /* the last keys: written at the start, then rarely or never */
+    unsigned expiring, filling; /* keys a second; see background.h */
+    bool mixes_levels;
+    enum write_level level_of[PLAN_PREFIXES]; /* if so: by the first digit of the key */
+    usec_t drain_timeout;   /* not 0: the setting; a stop then gets the time that it takes */
+    usec_t busy_until;      /* not 0: clients stop sending at this time */
     struct fault fault[FAULTS_MAX];
     unsigned faults;
 };
@@ -90,11 +99,18 @@ void plan_draw(struct plan *p, uint64_t seed);
 void plan_draw_cuts(struct plan *p, uint64_t seed);
 /* Changes a plan for exactness.h: level quorum, counters, more pauses, and clocks that drift. */
 void plan_make_exact(struct plan *p, uint64_t seed);
+/* Adds short-lived and quiet keys, full memories, mixed levels and an episode (load_plan.c). */
+void plan_add_load(struct plan *p, uint64_t seed);
+enum write_level plan_level(const struct plan *p, unsigned key);
+/* Returns for how long clients send requests. */
+usec_t plan_busy_time(const struct plan *p);
+usec_t plan_drain_timeout(const struct plan *p);
+/* Returns how long a graceful stop may take. */
+usec_t plan_stop_max(const struct plan *p);
 /* True if the plan has no faults and no evictions, so every miss needs an explanation. */
 bool plan_is_strict(const struct plan *p);
-/* True if data may be lost, because nodes terminate or evict. */
-bool plan_loses(const struct plan *p);
 /* True if a single link fails for at least that long. */
 bool plan_blocks_a_link(const struct plan *p, usec_t time);
 void plan_print(const struct plan *p, FILE *out);
+const char *plan_level_word(enum write_level level);
 const char *fault_word(enum fault_kind kind);

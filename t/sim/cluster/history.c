@@ -7,11 +7,16 @@ void
 history_init(struct history *h, struct sim_clock *w, unsigned keys)
 {
     *h = (struct history){ .world = w, .keys = keys, .count = 1 };
+    h->key = sim_alloc(keys * sizeof *h->key);
 }
 
 void
 history_fini(struct history *h)
 {
+    for (unsigned key = 0; key < h->keys; key++) {
+        key_log_fini(&h->key[key].log);
+    }
+    free(h->key);
     free(h->op);
     free(h->key_first);
     free(h->key_next);

@@ -5,6 +5,7 @@
  */
 #pragma once
 #include "base/clock.h"
+#include "key_log.h"
 #include "partition_log.h"
 #include "settings/write_level.h"
 #include "value.h"
@@ -51,6 +52,7 @@ struct operation {
     usec_t failed_at;        /* of an error reply; 0: none */
     usec_t host_started;     /* when the process of its node began to serve */
     usec_t executor_started; /* likewise */
+    unsigned ttl;            /* set: seconds; 0: none */
     uint32_t length;         /* bytes of its value */
     uint64_t delta;          /* incr; set of a counter: the number */
     struct content expected; /* cas: the content when the token was read */
@@ -62,6 +64,7 @@ struct operation {
     unsigned forwards; /* number of frames that forwarded it */
     bool in_minority;  /* its executor reached no majority */
     bool is_plain;     /* a get that also misses if the primary is unreachable */
+    bool is_numbered;  /* the nodes' probes can tell its number from any command of it */
     bool is_last;      /* a final read, after all faults and writes */
     uint64_t request;  /* request id used by the nodes */
     uint64_t version;  /* of the resulting record; 0: unknown */
@@ -87,16 +90,22 @@ struct loss {
     unsigned era; /* a new era begins when all replicas are restored */
 };
 
+struct history_key {
+    enum write_level level;
+    usec_t exact_until; /* when its owners were absent, and could be given up; see exactness.h */
+    struct key_log log;
+};
+
 struct history {
     struct sim_clock *world;
     struct operation *op; /* [0] is unused */
     uint32_t count, size;
     unsigned keys;
+    struct history_key *key; /* [keys] */
     unsigned copies;        /* replicas per key */
-    enum write_level level; /* of all writes */
     usec_t skew;            /* the greatest difference between two clocks */
     bool only_counts;       /* counters are only added, incremented and read */
-    usec_t exact_until;     /* see exactness.h; 0: the level is not quorum */
+    usec_t exact_until;     /* when two unrelated clusters first served; see exactness.h */
     /* For history_check(): linked lists of each key's operations, and of the flushes. */
     uint32_t *key_first, *key_next, flush_first;
     /* When nodes disagreed on the ring, or it changed. */
@@ -115,7 +124,8 @@ struct history {
     /* Counted by history_check(). */
     uint64_t checked, hits, misses, unknown;
     uint64_t exact;     /* operations that exactness.h has checked */
-    uint64_t unflushed; /* reads of a value on a node that missed a flush_all */
+    uint64_t exempt;    /* hits that may be stale, because their key's nodes were apart */
+    uint64_t linearized; /* operations in the searches of linearizability.h */
     uint64_t undecided; /* keys for which the linearizability search hit its limit */
 };
 

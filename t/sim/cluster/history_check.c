@@ -1,9 +1,12 @@
 #include "history_check.h"
 #include "../engine/sim_clock.h"
 #include "exactness.h"
+#include "linearizability.h"
 #include "partition_check.h"
 #include <inttypes.h>
 #include <stdio.h>
+
+#define EXPIRY_BLUR 3 /* seconds */
 
 static const char *const kind_word[REQ_KINDS] = { "get",    "gets",    "gat",    "touch",   "set",
                                                   "add",    "replace", "append", "prepend", "cas",
@@ -32,6 +35,9 @@ history_check_print(const struct history *h, unsigned key)
             }
             if (o->done == DONE_OK && o->got.exists) {
                 fprintf(stderr, ", got %" PRIu64 " (newest %u)", o->got.value, o->newest);
+            }
+            if (o->ttl > 0) {
+                fprintf(stderr, ", ttl %u", o->ttl);
             }
             if (o->kind == REQ_CAS) {
                 fprintf(stderr, ", expects %" PRIu64, o->expected.value);
@@ -74,9 +80,11 @@ read_is_flushed(const struct history *h, const struct operation *r)
     }
     for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
         const struct operation *f = &h->op[i];
+        usec_t blur = VERDICT_FLUSH_BLUR; /* nodes that were apart order the two by their clocks */
 
-        if (f->done == DONE_OK && w->ended < f->began - VERDICT_FLUSH_BLUR && f->ended < r->began &&
-            !times_touch(&h->moved, w->began, r->ended)) {
+        blur += partition_log_were_apart(&h->sides, w->began, f->ended) ? h->skew : 0;
+        if (f->done == DONE_OK && w->ended < f->began - blur && f->ended < r->began &&
+            !partition_check_may_lack(h, r, f)) {
             return i;
         }
     }
@@ -93,10 +101,6 @@ check_flush(struct history *h, uint32_t number)
         return;
     }
     f = &h->op[by];
-    if (times_touch(&h->apart, f->began, f->ended)) {
-        h->unflushed++;
-        return;
-    }
     history_check_print(h, r->key);
     sim_fail(
         h->world,
@@ -124,7 +128,7 @@ check_level(const struct history *h, uint32_t number)
             lack = 0; /* the next primary has answered the retry, by its own view */
         }
     }
-    if (o->done == DONE_OK && o->owed_to != 0 && h->level == WRITE_LEVEL_QUORUM &&
+    if (o->done == DONE_OK && o->owed_to != 0 && h->key[o->key].level == WRITE_LEVEL_QUORUM &&
         2 * (unsigned)__builtin_popcount(o->had_by) <= h->copies) {
         history_check_print(h, o->key);
         sim_fail(h->world, "operation %u acknowledged without a quorum", number);
@@ -136,18 +140,33 @@ check_level(const struct history *h, uint32_t number)
     }
 }
 
+/* Expiry times are whole seconds, and a disk keeps them by the time of day. */
 static void
-check_key(struct history *h, unsigned key, const struct exemptions *x)
+check_expiry(const struct history *h, uint32_t number)
 {
+    const struct operation *r = &h->op[number], *w = &h->op[r->newest];
+
+    if (r->done == DONE_OK && w->ttl > 0 && w->done == DONE_OK &&
+        r->began - w->ended > (w->ttl + EXPIRY_BLUR) * USEC_PER_SEC + h->skew) {
+        history_check_print(h, r->key);
+        sim_fail(h->world, "key %u: operation %u reads the expired value of %u", r->key, number,
+                 r->newest);
+    }
+}
+
+static void
+check_key(struct history *h, unsigned key, bool is_strict)
+{
+    usec_t until = h->moved.count == 0 ? HISTORY_NEVER : exactness_until(h, key);
+
     for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
         check_level(h, i);
         check_flush(h, i);
-        partition_check_check(h, i, x->evicts);
+        check_expiry(h, i);
+        partition_check_check(h, i);
     }
     exactness_check(h, key);
-    /* Skips the search if the ring changed. Keys may then be lost and unknown operations may take
-     * effect late, so it would find nothing that the checks above missed. */
-    if (h->moved.count == 0 && !linearizability_check(h, key, x)) {
+    if (until > 0 && !linearizability_check(h, key, until, is_strict)) {
         history_check_print(h, key);
         sim_fail(h->world, "key %u: history is not linearizable", key);
     }
@@ -172,7 +191,7 @@ history_sort(struct history *h)
 }
 
 void
-history_check(struct history *h, const struct exemptions *x)
+history_check(struct history *h, bool is_strict)
 {
     history_sort(h);
     for (uint32_t i = 1; i < h->count; i++) {
@@ -184,6 +203,6 @@ history_check(struct history *h, const struct exemptions *x)
         h->unknown += o->done == DONE_UNKNOWN || o->done == DONE_PENDING;
     }
     for (unsigned key = 0; key < h->keys; key++) {
-        check_key(h, key, x);
+        check_key(h, key, is_strict);
     }
 }

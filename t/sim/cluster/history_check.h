@@ -7,19 +7,21 @@
  *   values do not reappear.
  * - A write acknowledged at level `all` or `quorum` is on all replicas of the key.
  * - The last acknowledged write is readable after all faults have ended.
- * - Operations are linearizable while the ring is stable (linearizability.h).
+ * - Operations are linearizable: at `quorum` always, else if the ring was stable
+ *   (linearizability.h).
+ * - A value is not read after its time to live.
  *
  * An acknowledged write may be lost only if no node stores it any more (partition_check.h).
  *
  * A write shortly before a flush_all may survive it, and one during it may be removed.
  */
 #pragma once
-#include "linearizability.h"
+#include "history.h"
 
 #define VERDICT_FLUSH_BLUR (2 * USEC_PER_SEC) /* see above */
 
-/* Checks all keys. Exits if an invariant is violated. */
-void history_check(struct history *h, const struct exemptions *x);
+/* Checks all keys. is_strict: the run had no faults. Exits if an invariant is violated. */
+void history_check(struct history *h, bool is_strict);
 /* True if a flush_all was close in time to the key's last write, or was not acknowledged. The key's
  * replicas may then differ. */
 bool history_check_may_be_flushed(const struct history *h, unsigned key);

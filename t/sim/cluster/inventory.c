@@ -13,6 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define STOP_NOTICE (2 * USEC_PER_SEC) /* until nodes use a network that has healed */
+
 /* The newest version of each key. */
 struct holdings {
     uint64_t *version;
@@ -22,14 +24,8 @@ struct holdings {
 static void
 holdings_add(const struct holdings *all, struct slice key, uint64_t version)
 {
-    char room[16] = "";
-    unsigned long number;
+    unsigned number = key_number(key);
 
-    if (key.len < 2 || key.len >= sizeof room || key.ptr[0] != 'k') {
-        return;
-    }
-    memcpy(room, key.ptr, key.len);
-    number = strtoul(room + 1, NULL, 10);
     if (number < all->keys && version > all->version[number]) {
         all->version[number] = version;
     }
@@ -66,18 +62,17 @@ add_disk(const struct holdings *all, const struct host *h)
     }
 }
 
-/* A version floor counts as the node's copy of an evicted record. */
+/* Adds versions that a node must remember, even if they have expired or were evicted. With a view,
+ * only those of the keys that it holds. */
 static void
-add_floors(const struct holdings *all, struct host *h)
+add_applied(const struct holdings *all, const uint64_t *applied, const struct view *v)
 {
     for (unsigned key = 0; key < all->keys; key++) {
-        char text[16];
-        struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
-        unsigned part = (unsigned)(store_hash(name) / (UINT64_MAX / STORE_PARTS + 1)), next = part;
-        uint64_t hash, floor;
+        char text[KEY_NAME_MAX];
+        struct slice name = key_name(key, text);
 
-        if (store_next_purged(h->upkeep_ctx, &next, &hash, &floor) && next == part + 1) {
-            holdings_add(all, name, floor);
+        if (!v || view_holds(v, name, store_hash(name))) {
+            holdings_add(all, name, applied[key]);
         }
     }
 }
@@ -104,6 +99,7 @@ version_served(struct run *r, const struct host *but, unsigned key)
         if (v && view_is_serving(v) && view_holds(v, name, store_hash(name)) &&
             !view_lacks(v, v->self, name, store_hash(name), false)) {
             store_show(h->upkeep_ctx, store_hash(name), STORE_ANY, take_version, &version);
+            version = version ? version : *key_probe_applied(r, h->index, key);
             oldest = version < oldest ? version : oldest;
         }
     }
@@ -125,17 +121,20 @@ add_flush(const struct holdings *all, const struct host *h, bool from_disk)
     }
 }
 
+/* Records the versions above `left` as lost, in the way that `how` says. */
 static void
-gone_add(struct run *r, const struct holdings *left, const struct holdings *had, bool for_now)
+gone_add(struct run *r, const struct holdings *left, const struct holdings *had,
+         const struct host *h, struct gone how)
 {
     for (unsigned key = 0; key < had->keys; key++) {
         if (had->version[key] > left->version[key]) {
-            partition_check_gone(&r->history, &(struct gone){ .key = key,
-                                                              .at = r->world.now,
-                                                              .until = HISTORY_NEVER,
-                                                              .for_now = for_now,
-                                                              .left = left->version[key],
-                                                              .had = had->version[key] });
+            how.key = key;
+            how.at = r->world.now;
+            how.until = HISTORY_NEVER;
+            how.left = left->version[key];
+            how.had = had->version[key];
+            how.saved = r->saved[h->index * had->keys + key];
+            partition_check_gone(&r->history, &how);
         }
     }
 }
@@ -153,15 +152,50 @@ plan_has_churn(const struct plan *p, unsigned more_than)
     return count > more_than;
 }
 
+/* True if the host could tell every running node during its stop, directly or through others. */
+static bool
+stop_was_heard(const struct run *r, const struct host *h)
+{
+    uint32_t running = 0;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        running |= r->host[i].running ? 1u << i : 0;
+    }
+    return partition_log_kept_joined(&r->history.sides, running, h->leaving_at - STOP_NOTICE,
+                                     r->world.now);
+}
+
+/* Adds what the other processes and all disks have. */
+static void
+add_others(struct run *r, const struct holdings *left, const struct host *but)
+{
+    for (struct host *h = r->host; h < r->host + r->host_count; h++) {
+        const struct view *v = h->running ? atomic_load(&h->node->view) : NULL;
+
+        if (!v || v->node[v->self].in_ring) { /* the others ignore a new node's flush_all */
+            add_flush(left, h, h == but || !h->running);
+        }
+        if (h != but && h->running) {
+            add_memory(left, h);
+            add_applied(left, key_probe_applied(r, h->index, 0), v);
+        } else {
+            add_disk(left, h);
+            add_applied(left, r->saved + h->index * left->keys, NULL);
+        }
+    }
+}
+
 void
 run_on_end(void *arg, struct host *h, bool in_peace)
 {
     struct run *r = arg;
     unsigned keys = r->plan.keys;
     struct holdings left = { .keys = keys }, had = { .keys = keys };
+    bool is_apart = partition_log_are_apart(&r->history.sides);
 
-    /* A node that stops in an otherwise healthy cluster has handed its records over. */
-    if (run_current != r || (in_peace && !partition_log_are_apart(&r->history.sides) &&
+    /* A node that stops in time in an otherwise healthy cluster has handed its records over. */
+    if (run_current != r || (in_peace && !is_apart &&
+                             r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
                              !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage))) {
         return;
     }
@@ -169,30 +203,35 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     had.version = sim_alloc(keys * sizeof *had.version);
     add_memory(&had, h);
     add_flush(&had, h, false);
-    if (r->plan.small_memory) {
-        add_floors(&had, h);
-    }
+    add_applied(&had, key_probe_applied(r, h->index, 0), NULL);
     for (unsigned key = 0; key < keys; key++) {
         left.version[key] = version_served(r, h, key);
     }
-    if (plan_has_churn(&r->plan, 0) || partition_log_are_apart(&r->history.sides)) {
-        gone_add(r, &left, &had, true);
+    if (plan_has_churn(&r->plan, 0) || is_apart) {
+        gone_add(r, &left, &had, h, (struct gone){ .for_now = true });
     }
-    for (unsigned i = 0; i < r->host_count; i++) {
-        const struct view *v = r->host[i].running ? atomic_load(&r->host[i].node->view) : NULL;
-
-        if (!v || v->node[v->self].in_ring) { /* the others ignore a new node's flush_all */
-            add_flush(&left, &r->host[i], &r->host[i] == h || !r->host[i].running);
-        }
-        if (&r->host[i] != h && r->host[i].running) {
-            add_memory(&left, &r->host[i]);
-        } else {
-            add_disk(&left, &r->host[i]);
-        }
-    }
-    gone_add(r, &left, &had, false);
+    add_others(r, &left, h);
+    gone_add(r, &left, &had, h, (struct gone){ .only_misses = in_peace && stop_was_heard(r, h) });
     free(left.version);
     free(had.version);
+}
+
+void
+run_on_saved(void *arg, struct host *h)
+{
+    struct run *r = arg;
+
+    memcpy(r->saved + h->index * r->plan.keys, key_probe_applied(r, h->index, 0),
+           r->plan.keys * sizeof *r->saved);
+}
+
+void
+run_on_started(void *arg, struct host *h)
+{
+    struct run *r = arg;
+
+    memcpy(key_probe_applied(r, h->index, 0), r->saved + h->index * r->plan.keys,
+           r->plan.keys * sizeof *r->saved);
 }
 
 void

@@ -1,9 +1,9 @@
 #include "linearizability.h"
 #include "../engine/sim_clock.h"
+#include "linear_steps.h"
 #include <stdlib.h>
 
 #define SEARCH_MAX 400000u /* state limit per key */
-#define FLUSH_ROUNDS 3u    /* that may each remove a value written during a flush_all */
 
 /* -- the sequential specification: a map ------------------------------------------------------- */
 
@@ -120,13 +120,20 @@ step_done(struct content *s, const struct operation *o, uint32_t number, bool st
 
 /* True if the reply is legal for the map. Applies the operation to *s. */
 static bool
-step(struct content *s, const struct operation *o, uint32_t number, bool strict)
+step_take(struct content *s, const struct history *h, const struct linear_step *step)
 {
+    uint32_t number = step->number;
+    const struct operation *o = &h->op[number];
+    bool strict = !step->may_miss;
+
     if (o->kind == REQ_FLUSH) {
         bool was = s->exists;
 
         *s = (struct content){ 0 };
-        return was || o->done == DONE_OK;
+        return was || step->ended != HISTORY_NEVER;
+    }
+    if (step->is_unknown) {
+        return step_unknown(s, o, number, strict) || step->ended != HISTORY_NEVER;
     }
     if (o->done == DONE_OK) {
         return step_done(s, o, number, strict);
@@ -137,14 +144,7 @@ step(struct content *s, const struct operation *o, uint32_t number, bool strict)
     if (o->done == DONE_NOT_STORED && o->kind == REQ_ADD) {
         return s->exists;
     }
-    if (o->done != DONE_MISS && o->done != DONE_NOT_STORED) {
-        return step_unknown(s, o, number, strict);
-    }
-    if (s->exists && strict) {
-        return false;
-    }
-    *s = (struct content){ 0 };
-    return true;
+    return !s->exists || !strict; /* a replica may still have a value that the primary lacks */
 }
 
 /* -- the search -------------------------------------------------------------------------------- */
@@ -152,7 +152,7 @@ step(struct content *s, const struct operation *o, uint32_t number, bool strict)
 struct entry {
     struct entry *next, *prev;
     struct entry *end; /* the matching response; NULL: this entry is a response */
-    uint32_t number;   /* of the operation; plus history.count for each further round */
+    uint32_t number;   /* index of the step */
     usec_t at;
 };
 
@@ -164,7 +164,7 @@ struct tried {
 
 struct search {
     struct history *h;
-    const struct exemptions *exemptions;
+    const struct linear_step *step; /* [count] */
     struct entry *entry; /* [2 * count] invocations and responses, sorted by time */
     size_t count;
     struct entry head;
@@ -235,12 +235,14 @@ entry_relink(struct entry *e)
 static bool
 entry_is_due(const struct search *s, const struct entry *e)
 {
-    for (size_t i = s->depth; e->number >= s->h->count && i-- > 0;) {
-        if (s->undo[i].e->number == e->number - s->h->count) {
+    bool repeats = e->number > 0 && s->step[e->number - 1].number == s->step[e->number].number;
+
+    for (size_t i = s->depth; repeats && i-- > 0;) {
+        if (s->undo[i].e->number == e->number - 1) {
             return true;
         }
     }
-    return e->number < s->h->count;
+    return !repeats;
 }
 
 /* True if a linearization exists, or if the search hits its limit. */
@@ -252,13 +254,12 @@ search_run(struct search *s)
     uint64_t done = 0;
 
     while (e) {
-        const struct operation *o = &s->h->op[e->number % s->h->count];
         struct content next = now;
 
         if (e->end) {
-            uint64_t with = done ^ mix(e->number);
+            uint64_t with = done ^ mix(e->number + 1);
 
-            if (entry_is_due(s, e) && step(&next, o, e->number, !s->exemptions->loses)) {
+            if (entry_is_due(s, e) && step_take(&next, s->h, &s->step[e->number])) {
                 uint64_t state =
                     mix(with + mix(next.exists + 2 * (uint64_t)next.len) + mix(next.value));
                 if (tried_add(&s->tried, state)) {
@@ -287,7 +288,7 @@ search_run(struct search *s)
         s->depth--;
         e = s->undo[s->depth].e;
         now = s->undo[s->depth].s;
-        done ^= mix(e->number);
+        done ^= mix(e->number + 1);
         entry_relink(e->end);
         entry_relink(e);
         e = e->next;
@@ -310,51 +311,19 @@ entry_compare(const void *a, const void *b)
     return x->number < y->number ? -1 : x->number > y->number;
 }
 
-/* True if the operation constrains its key or may change it. */
-static bool
-op_matters(const struct operation *o, const struct exemptions *x)
-{
-    bool reads = o->kind <= REQ_TOUCH;
-
-    if (o->done == DONE_UNKNOWN || o->done == DONE_PENDING) {
-        return !reads;
-    }
-    if (!reads || o->done != DONE_MISS) {
-        return true;
-    }
-    return !x->loses && !x->doubts && !(x->forgets && o->is_plain);
-}
-
+/* Builds the entry list from the steps. */
 static void
-search_add(struct search *s, uint32_t number, usec_t ended)
+search_fill(struct search *s)
 {
-    struct entry *e = &s->entry[2 * s->count++];
-    usec_t began = s->h->op[number % s->h->count].began;
+    struct entry *last = &s->head, **end_of = sim_alloc((s->count + 1) * sizeof *end_of);
 
-    e[0] = (struct entry){ .number = number, .at = began, .end = &e[1] };
-    e[1] = (struct entry){ .number = number, .at = ended };
-}
+    for (uint32_t i = 0; i < s->count; i++) {
+        struct entry *e = &s->entry[2 * i];
 
-/* Builds the entry list of a key. */
-static void
-search_fill(struct search *s, unsigned key)
-{
-    struct history *h = s->h;
-    struct entry *last = &s->head, **end_of;
-
-    s->count = 0;
-    for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
-        if (op_matters(&h->op[i], s->exemptions)) {
-            search_add(s, i, h->op[i].ended);
-        }
-    }
-    for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
-        for (uint32_t round = 0; round < FLUSH_ROUNDS; round++) {
-            search_add(s, i + round * h->count, h->op[i].ended);
-        }
+        e[0] = (struct entry){ .number = i, .at = s->step[i].began, .end = &e[1] };
+        e[1] = (struct entry){ .number = i, .at = s->step[i].ended };
     }
     qsort(s->entry, 2 * s->count, sizeof *s->entry, entry_compare);
-    end_of = sim_alloc(FLUSH_ROUNDS * h->count * sizeof *end_of);
     for (size_t i = 2 * s->count; i-- > 0;) {
         struct entry *e = &s->entry[i];
 
@@ -374,15 +343,19 @@ search_fill(struct search *s, unsigned key)
 }
 
 bool
-linearizability_check(struct history *h, unsigned key, const struct exemptions *x)
+linearizability_check(struct history *h, unsigned key, usec_t until, bool is_strict)
 {
-    struct search s = { .h = h, .exemptions = x };
+    struct search s = { .h = h };
+    struct linear_step *steps = linear_steps_new(h, key, until, is_strict, &s.count);
     bool fine;
 
-    s.entry = sim_alloc(2 * FLUSH_ROUNDS * h->count * sizeof *s.entry);
-    s.undo = sim_alloc(FLUSH_ROUNDS * h->count * sizeof *s.undo);
-    search_fill(&s, key);
+    h->linearized += s.count;
+    s.step = steps;
+    s.entry = sim_alloc((2 * s.count + 1) * sizeof *s.entry);
+    s.undo = sim_alloc((s.count + 1) * sizeof *s.undo);
+    search_fill(&s);
     fine = search_run(&s);
+    free(steps);
     free(s.entry);
     free(s.undo);
     free(s.tried.slot);

@@ -167,6 +167,7 @@ __wrap_replicate_change(struct exec_ctx *x, struct store_txn *t)
     } else {
         __real_replicate_change(x, t);
     }
+    key_probe_changed(x->worker->ctx, t->key);
 }
 
 __typeof__(membership_self_step) __real_membership_self_step, __wrap_membership_self_step;
@@ -206,6 +207,7 @@ key_evict(struct run *r, unsigned key)
     for (unsigned i = 0; oldest < newest && i < r->host_count; i++) {
         if (version[i] == newest) {
             (void)store_drop_foreign(r->host[i].upkeep_ctx, name, hash, newest);
+            key_probe_evicted(r->host[i].upkeep_ctx, name, newest);
         }
     }
 }
@@ -253,6 +255,7 @@ __wrap_store_merge(struct store_ctx *c, struct store_record *record)
 {
     enum store_merged end = __real_store_merge(c, record);
 
+    key_probe_merged(c, record, end);
     node_probe_merged(record, end);
     if (record->tombstone && mutant_triggers(MUTANT_UNBURIED, 1)) {
         (void)store_drop_foreign(c, record->key, store_hash(record->key), record->version);
@@ -267,6 +270,7 @@ __wrap_store_verify(struct store_ctx *c, const struct store_record *record)
 {
     enum store_merged end = __real_store_verify(c, record);
 
+    key_probe_merged(c, record, end);
     node_probe_merged(record, end);
     return end == STORE_MISSING && mutant_triggers(MUTANT_CONTENT, 1) ? STORE_OLDER : end;
 }

@@ -4,6 +4,7 @@
 #include "cluster/view.h"
 #include "mutants.h"
 #include "node/command/execute.h"
+#include "node/core/route.h"
 #include "node/replication/request_dedup.h"
 #include "proto/peer.h"
 #include "proto/record_codec.h"
@@ -25,14 +26,14 @@ command_number(const struct run *r, const struct command *c, struct slice value)
     uint32_t n = 0;
     char room[16] = "";
 
-    if (value.len > 0) {
-        n = value_number(value);
-    } else if (c->protocol == PROTO_BINARY) {
+    if (c->protocol == PROTO_BINARY) {
         n = c->opaque;
     } else if (c->protocol == PROTO_META && (c->meta.has & META_BIT('O')) != 0 &&
                c->meta.opaque.len < sizeof room) {
         memcpy(room, c->meta.opaque.ptr, c->meta.opaque.len);
         n = (uint32_t)strtoul(room, NULL, 10);
+    } else if (value.len > 0) {
+        n = value_number(value);
     }
     return n < r->history.count ? n : 0;
 }
@@ -64,7 +65,7 @@ owed_to(const struct run *r, const struct worker *w, const struct command *c)
     unsigned n = 0;
     uint32_t hosts = 0;
 
-    if (v && r->plan.level != WRITE_LEVEL_ONE) {
+    if (v && plan_level(&r->plan, key_number(c->key)) != WRITE_LEVEL_ONE) {
         n = view_replicas(v, c->key, store_hash(c->key), place);
     }
     for (unsigned i = 0; i < n; i++) {
@@ -124,28 +125,21 @@ void
 node_probe_merged(const struct store_record *record, enum store_merged end)
 {
     struct run *r = applier.worker ? run_current : NULL;
-    char key[16] = "";
-    unsigned host, number;
+    unsigned host, number = key_number(record->key);
     struct run_tombstone *last;
 
-    if (!r || end != STORE_MERGED || r->plan.small_memory || record->key.len >= sizeof key ||
+    if (!r || end != STORE_MERGED || number >= r->plan.keys ||
         !view_holds(applier.worker->view, record->key, store_hash(record->key))) {
         return;
     }
-    memcpy(key, record->key.ptr, record->key.len);
-    number = (unsigned)strtoul(key + 1, NULL, 10);
     host = host_of(r->hosts, r->host_count, applier.worker)->index;
-    if (number >= r->plan.keys) {
-        return;
-    }
     last = &r->tombstones[host * r->plan.keys + number];
     if (record->tombstone && !record->only_over) {
         *last = (struct run_tombstone){ record->version, r->world.now };
     } else if (!record->tombstone && record->version < last->version &&
                (r->host[host].able_at == r->host[host].started_at ||
                 r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
-        sim_fail(&r->world, "node %u revives key %s after applying its tombstone", host,
-                 key);
+        sim_fail(&r->world, "node %u revives key k%u after applying its tombstone", host, number);
     }
 }
 
@@ -176,18 +170,16 @@ __wrap_request_dedup_add(struct request_dedup *q, const struct record *record)
     if (r) {
         check_told(r, record);
     }
-    for (unsigned i = 0; r && i < r->host_count; i++) {
+    for (unsigned i = 0; r && !background_has_key(record->key) && i < r->host_count; i++) {
         if (r->host[i].running && r->host[i].node->requests == q) {
+            key_probe_apply(r, i, record->key, record->version);
             history_held(&r->history, record->request, record->version, i,
                          (uint8_t)r->host[i].runs);
         }
     }
 }
 
-void __real_execute(struct exec_ctx *x, const struct command *c, struct item *item,
-                    struct reply *r);
-void __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item,
-                    struct reply *r);
+__typeof__(execute) __real_execute, __wrap_execute;
 
 /* True if the command changed something. Other commands may be executed again. */
 static bool
@@ -206,7 +198,7 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     uint32_t number = run ? command_number(run, c, c->value) : 0;
     bool is_clients = x->request == 0, known;
 
-    if (!run) {
+    if (!run || (route_has_key(c) && background_has_key(c->key))) {
         __real_execute(x, c, item, r);
         return;
     }
@@ -215,7 +207,7 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
     x->request = is_clients ? UINT64_C(1) << 63 | number : x->request; /* a local id */
     run->history.op[number].request = x->request;
     if (!mutant_forgets(run, c, item, r)) {
-        __real_execute(x, c, item, r);
+        key_probe_execute(x, c, item, r, number);
     }
     if (number > 0) {
         sim_trace(&run->world, "node %u: executes operation %u: %s",

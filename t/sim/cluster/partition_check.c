@@ -109,13 +109,14 @@ partition_check_print(const struct history *h, unsigned key)
     for (size_t i = 0; i < h->inventories; i++) {
         inventory_print(h, &h->inventory[i], key);
     }
-    for (size_t i = 0; i < h->gones; i++) {
-        if (h->gone[i].key == key && !h->gone[i].for_now) {
-            fprintf(stderr,
-                    "  %11.6f last replicas of versions above %" PRIx64 " up to %" PRIx64 " lost\n",
-                    (double)h->gone[i].at / 1e6, h->gone[i].left, h->gone[i].had);
+    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
+        if (g->key == key) {
+            fprintf(stderr, "  %11.6f versions above %" PRIx64 " up to %" PRIx64 " %s\n",
+                    (double)g->at / 1e6, g->left, g->had,
+                    g->for_now ? "unavailable" : g->only_misses ? "lost in a stop" : "lost");
         }
     }
+    key_log_print(&h->key[key].log);
 }
 
 /* -- allowed losses ---------------------------------------------------------------------------- */
@@ -133,8 +134,8 @@ op_is_gone(const struct history *h, const struct operation *o, const struct oper
     for (size_t i = 0; i < h->gones; i++) {
         const struct gone *g = &h->gone[i];
 
-        if (g->key == o->key && g->at >= o->began && g->at <= r->ended && g->until >= r->began &&
-            !(g->for_now && r->is_last) &&
+        if (g->key == r->key && g->at >= o->began && g->at <= r->ended && g->until >= r->began &&
+            !(g->for_now && r->is_last) && !(g->only_misses && r->done == DONE_OK) &&
             (o->version == 0 || (o->version > g->left && o->version <= g->had))) {
             return true;
         }
@@ -168,57 +169,81 @@ ops_are_apart(const struct history *h, const struct operation *earlier,
             hosts_are_apart(h, earlier->executor, later->executor, later->executor_started, time));
 }
 
-/* True if o ran on the side that rejoins after a partition.  If that side evicts the record, no
- * node has it any more, and the other side's older value stays. */
-static bool
-op_was_cut_off(const struct history *h, const struct operation *o)
+/* Returns the nodes that had to do with operation o on that key. */
+static uint32_t
+op_hosts(const struct history *h, const struct operation *o, unsigned key)
 {
-    bool rejoined = o->in_minority || o->executed == 0; /* the executor may be unknown */
+    uint32_t number = (uint32_t)(o - h->op);
 
-    for (size_t i = 0; i < h->losses; i++) {
-        rejoined |= h->loss[i].host == o->executor && h->loss[i].at > o->began;
-    }
-    return rejoined && partition_log_were_apart(&h->sides, o->began, o->ended + TELL_TIME);
+    return 1u << o->host | key_log_hosts(&h->key[key].log, number, o->began, o->ended);
+}
+
+static bool
+read_is_apart(const struct history *h, const struct operation *r, const struct operation *o)
+{
+    usec_t since = partition_log_apart_since(&h->sides, r->began);
+
+    return partition_log_were_apart(&h->sides, r->began, r->ended) &&
+           (key_log_count(&h->key[r->key].log, KEY_ORPHANED, since, r->ended) > 0 ||
+            partition_log_were_split(&h->sides, op_hosts(h, r, r->key) | op_hosts(h, o, r->key),
+                                     r->began, r->ended));
+}
+
+bool
+partition_check_may_lack(const struct history *h, const struct operation *r,
+                         const struct operation *o)
+{
+    return read_is_apart(h, r, o) || op_is_gone(h, o, r);
 }
 
 /* -- invariants -------------------------------------------------------------------------------- */
 
 /* Returns the operation that had replaced, on every side, the value that r read; or 0. */
 static uint32_t
-read_is_stale(const struct history *h, const struct operation *r, bool evicts)
+read_is_stale(const struct history *h, const struct operation *r)
 {
     const struct operation *w = &h->op[r->newest];
 
-    if (r->done != DONE_OK || r->kind > REQ_GAT || r->newest == 0 || w->ended == HISTORY_NEVER ||
-        partition_log_were_apart(&h->sides, r->began, r->ended)) {
+    if (r->done != DONE_OK || r->kind > REQ_GAT || r->newest == 0 || w->ended == HISTORY_NEVER) {
         return 0;
     }
     for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
-            !ops_are_apart(h, w, o) && !op_is_gone(h, o, r) && !(evicts && op_was_cut_off(h, o))) {
+            !ops_are_apart(h, w, o) && !partition_check_may_lack(h, r, o)) {
             return i;
         }
     }
     return 0;
 }
 
+static usec_t
+op_end(const struct operation *o)
+{
+    return o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
+}
+
+usec_t
+partition_check_flush_end(const struct history *h, const struct operation *f)
+{
+    /* The reply bounds its version, even if a node gets it much later. */
+    return (f->failed_at != 0 ? f->failed_at + FLUSH_MARGIN : op_end(f)) + h->skew + TELL_TIME;
+}
+
 /* True if o removed the value of w, or may have done so. */
 static bool
 op_may_remove(const struct history *h, const struct operation *o, const struct operation *w)
 {
-    usec_t ended = o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
+    usec_t ended = op_end(o);
 
     if (o->kind == REQ_FLUSH) {
-        /* The reply bounds its version, even if a node gets it much later. */
-        ended = o->failed_at != 0 ? o->failed_at + FLUSH_MARGIN : ended;
         if (o->done != DONE_OK || partition_log_were_apart(&h->sides, o->began, w->ended)) {
-            ended += h->skew + TELL_TIME;
+            ended = partition_check_flush_end(h, o);
         }
         return ended >= w->began;
     }
-    return o->kind == REQ_DELETE && (ended > w->began || ops_are_apart(h, o, w));
+    return (o->kind == REQ_DELETE || o->ttl > 0) && (ended > w->began || ops_are_apart(h, o, w));
 }
 
 /* True if the key may be absent in the end although w wrote it. */
@@ -251,7 +276,8 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !op_is_gone(h, o, r)) {
+            !op_is_gone(h, o, r) &&
+            !key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended)) {
             found = i;
         }
     }
@@ -262,7 +288,8 @@ read_lacks(const struct history *h, const struct operation *r)
 static uint32_t
 write_is_on_both_sides(const struct history *h, const struct operation *w)
 {
-    if (h->level != WRITE_LEVEL_QUORUM || h->copies < 2 || !op_changed(w) || h->sides.count == 0 ||
+    if (h->key[w->key].level != WRITE_LEVEL_QUORUM || h->copies < 2 || !op_changed(w) ||
+        h->sides.count == 0 ||
         h->sides.phase[0].at == 0) { /* two clusters that have never met have a majority each */
         return 0;
     }
@@ -279,17 +306,18 @@ write_is_on_both_sides(const struct history *h, const struct operation *w)
 }
 
 void
-partition_check_check(struct history *h, uint32_t number, bool evicts)
+partition_check_check(struct history *h, uint32_t number)
 {
     const struct operation *r = &h->op[number];
-    uint32_t by = read_is_stale(h, r, evicts);
+    uint32_t by = read_is_stale(h, r);
 
+    h->exempt += r->done == DONE_OK && r->got.exists && read_is_apart(h, r, r);
     if (by) {
         history_check_print(h, r->key);
         sim_fail(h->world, "key %u: stale read: operation %u reads the value of %u, replaced by %u",
                  r->key, number, r->newest, by);
     }
-    by = evicts ? 0 : read_lacks(h, r);
+    by = read_lacks(h, r);
     if (by) {
         history_check_print(h, r->key);
         sim_fail(h->world,

@@ -135,19 +135,58 @@ partition_log_kept_apart(const struct partition_log *s, unsigned a, unsigned b, 
     return true;
 }
 
-/* Returns the nodes that node a reaches, directly or through others. */
+bool
+partition_log_were_split(const struct partition_log *s, uint32_t hosts, usec_t from, usec_t until)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        for (unsigned a = 0; phase_touches(s, i, from, until) && a < s->hosts; a++) {
+            if ((hosts >> a & 1) != 0 && (s->phase[i].apart[a] & hosts) != 0) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+usec_t
+partition_log_apart_since(const struct partition_log *s, usec_t at)
+{
+    usec_t since = at;
+
+    for (size_t i = s->count; i-- > 0;) {
+        if (s->phase[i].at <= at && masks_are_zero(s->phase[i].apart)) {
+            break;
+        }
+        since = s->phase[i].at <= at ? s->phase[i].at : since;
+    }
+    return since;
+}
+
+/* Returns the nodes that node a reaches, directly or through those of the mask. */
 static uint32_t
-phase_side(const struct phase *p, unsigned hosts, unsigned a)
+phase_side(const struct phase *p, uint32_t through, unsigned a)
 {
     uint32_t side = 1u << a, before = 0;
 
     while (side != before) {
         before = side;
-        for (unsigned i = 0; i < hosts; i++) {
-            side |= (before >> i & 1) != 0 ? ~p->cut[i] : 0;
+        for (unsigned i = 0; i < SIDES_HOSTS; i++) {
+            side |= ((before & through) >> i & 1) != 0 ? ~p->cut[i] : 0;
         }
     }
     return side;
+}
+
+bool
+partition_log_kept_joined(const struct partition_log *s, uint32_t hosts, usec_t from, usec_t until)
+{
+    for (size_t i = 0; i < s->count; i++) {
+        if (phase_touches(s, i, from, until) &&
+            (hosts & ~phase_side(&s->phase[i], hosts, (unsigned)__builtin_ctz(hosts))) != 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool
@@ -156,7 +195,7 @@ partition_log_kept_cut(const struct partition_log *s, unsigned a, unsigned b, us
 {
     for (size_t i = 0; i < s->count; i++) {
         if (s->phase[i].at <= from && (i + 1 == s->count || s->phase[i + 1].at > until)) {
-            return (phase_side(&s->phase[i], s->hosts, a) >> b & 1) == 0;
+            return (phase_side(&s->phase[i], (1u << s->hosts) - 1, a) >> b & 1) == 0;
         }
     }
     return false;

@@ -45,6 +45,14 @@ bool partition_log_were_apart(const struct partition_log *s, usec_t from, usec_t
 /* True if these two were apart at all times between the two moments. */
 bool partition_log_kept_apart(const struct partition_log *s, unsigned a, unsigned b, usec_t from,
                               usec_t until);
+/* True if any two of these nodes were apart at some time between the two moments. */
+bool partition_log_were_split(const struct partition_log *s, uint32_t hosts, usec_t from,
+                              usec_t until);
+/* True if chains of these nodes linked all of them at all times between the two moments. */
+bool partition_log_kept_joined(const struct partition_log *s, uint32_t hosts, usec_t from,
+                               usec_t until);
+/* Returns since when nodes had been apart at that time without a break, or else that time. */
+usec_t partition_log_apart_since(const struct partition_log *s, usec_t at);
 /* True if no chain of nodes led from one to the other, and no cut began, moved or ended between the
  * two moments. */
 bool partition_log_kept_cut(const struct partition_log *s, unsigned a, unsigned b, usec_t from,

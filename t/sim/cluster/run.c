@@ -8,6 +8,7 @@
 #define SETTLE_MAX (90 * USEC_PER_SEC)
 #define QUIET_TIME (8 * USEC_PER_SEC)
 #define DRIFT_MAX  0.06  /* between two clocks; leases allow for 7 % */
+#define FILL_BYTES (2u << 20) /* the memory_limit of a run with filler */
 #define OPS_MAX    3000. /* per run; more take too long to check */
 
 struct run *run_current;
@@ -75,6 +76,20 @@ run_probe(struct run *r)
 
 /* -- a run ------------------------------------------------------------------------------------- */
 
+/* Returns the setting write_levels. The background keys share the level of "k0". */
+static const char *
+run_levels(struct run *r)
+{
+    size_t n = (size_t)snprintf(r->levels, sizeof r->levels, "write_levels=%s=%s",
+                                BACKGROUND_PREFIX, plan_level_word(r->plan.level_of[0]));
+
+    for (unsigned digit = 0; digit < PLAN_PREFIXES; digit++) {
+        n += (size_t)snprintf(r->levels + n, sizeof r->levels - n, ",k%u=%s", digit,
+                              plan_level_word(r->plan.level_of[digit]));
+    }
+    return r->levels;
+}
+
 /* The settings of all nodes. */
 static void
 run_options(struct run *r)
@@ -91,7 +106,9 @@ run_options(struct run *r)
     if (p->nodes > 1) {
         r->options[n++] = "join=unused.invalid"; /* seeds are given as addresses */
     }
-    r->options[n++] = p->small_memory ? "memory_limit=1m" : "memory_limit=64m";
+    r->options[n++] = p->filling > 0    ? "memory_limit=2m"
+                      : p->small_memory ? "memory_limit=1m"
+                                        : "memory_limit=64m";
     r->options[n++] = placement[p->placement];
     r->options[n++] = p->loud ? "peer_error=error" : "peer_error=miss";
     r->options[n++] = replicas[p->replicas - 1];
@@ -102,15 +119,37 @@ run_options(struct run *r)
     if (p->disks) {
         r->options[n++] = "data_dir=disk"; /* simulated by host_disk.h */
     }
-    for (unsigned i = 0; i < 2; i++) {
-        static const char *const name[] = { "replace_after", "auto_forget" };
-        usec_t time = i ? p->auto_forget : p->replace_after;
+    if (p->mixes_levels) {
+        r->options[n++] = run_levels(r);
+    }
+    for (unsigned i = 0; i < 3; i++) {
+        static const char *const name[] = { "replace_after", "auto_forget", "drain_timeout" };
+        usec_t time = i == 0 ? p->replace_after : i == 1 ? p->auto_forget : p->drain_timeout;
 
         if (time > 0) {
             snprintf(r->times[i], sizeof r->times[i], "%s=%lldms", name[i],
                      (long long)time / USEC_PER_MSEC);
             r->options[n++] = r->times[i];
         }
+    }
+}
+
+static void
+run_init_history(struct run *r)
+{
+    const struct plan *p = &r->plan;
+
+    history_init(&r->history, &r->world, p->keys);
+    r->tombstones = sim_alloc(r->host_count * p->keys * sizeof *r->tombstones);
+    r->applied = sim_alloc(r->host_count * p->keys * sizeof *r->applied);
+    r->saved = sim_alloc(r->host_count * p->keys * sizeof *r->saved);
+    r->history.copies = p->replicas;
+    r->history.only_counts = p->counts;
+    r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
+    r->history.sides.hosts = r->host_count;
+    for (unsigned key = 0; key < p->keys; key++) {
+        r->history.key[key].level = plan_level(p, key);
+        r->history.key[key].exact_until = HISTORY_NEVER;
     }
 }
 
@@ -123,17 +162,11 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     sim_clock_init(&r->world, seed);
     rng_init(&r->rng, seed ^ UINT64_C(0x72756e));
     sim_network_init(&r->paths, &r->world, r->host_count + 1);
-    history_init(&r->history, &r->world, p->keys);
-    r->tombstones = sim_alloc(r->host_count * p->keys * sizeof *r->tombstones);
-    r->history.copies = p->replicas;
-    r->history.level = p->level;
-    r->history.only_counts = p->counts;
-    r->history.exact_until =
-        p->level == WRITE_LEVEL_QUORUM && !p->small_memory && !p->begins_cut ? HISTORY_NEVER : 0;
-    r->history.sides.hosts = r->host_count;
+    run_init_history(r);
     run_options(r);
     r->ops = (struct host_ops){
-        .arg = r, .ring = run_on_ring, .frame = run_on_frame, .end = run_on_end
+        .arg = r, .ring = run_on_ring, .frame = run_on_frame, .end = run_on_end,
+        .saved = run_on_saved, .started = run_on_started
     };
     for (unsigned i = 0; i < r->host_count; i++) {
         struct host *h = &r->host[i];
@@ -180,34 +213,70 @@ run_boot(struct run *r)
     }
 }
 
+/* Writes each quiet key once, before the faults begin. */
+static void
+run_write_quiet(struct run *r)
+{
+    unsigned first = r->plan.keys - r->plan.quiet_keys;
+
+    for (unsigned key = first; key < r->plan.keys; key++) {
+        enum req_kind kind = r->plan.counts ? REQ_ADD : REQ_SET;
+
+        (void)(key == first ? user_ask_now(&r->prober, 0, kind, key)
+                            : user_ask_next(&r->prober, kind, key));
+    }
+    for (usec_t until = r->world.now + 2 * USEC_PER_SEC;
+         first < r->plan.keys && r->prober.count > 0 && sim_clock_step(&r->world, until);) {
+    }
+}
+
+static void
+run_stop_clients(struct run *r)
+{
+    for (unsigned i = 0; i < r->plan.users; i++) {
+        user_stop(&r->user[i]);
+    }
+    background_stop(&r->background);
+}
+
 static void
 run_talk(struct run *r)
 {
+    usec_t busy = plan_busy_time(&r->plan);
     struct user_config config = {
         .host = r->hosts,
         .hosts = r->host_count,
-        .keys = r->plan.keys,
+        .keys = r->plan.keys - r->plan.quiet_keys,
+        .quiet_keys = r->plan.quiet_keys,
         .depth = r->plan.depth,
         .think = r->plan.think,
         .large = r->plan.large,
-        .rate = OPS_MAX / (double)r->plan.users / ((double)r->plan.until / 1e6),
+        .rate = OPS_MAX / (double)r->plan.users / ((double)busy / 1e6),
         /* During a flush_all, a replica that has flushed may reject a write. */
         .is_strict = plan_is_strict(&r->plan) &&
-                     (!r->plan.flushes || r->plan.level == WRITE_LEVEL_ONE),
+                     (!r->plan.flushes ||
+                      (r->plan.level == WRITE_LEVEL_ONE && !r->plan.mixes_levels)),
         .hangs_up = r->plan.hanging_users,
         .flushes = r->plan.flushes,
         .deletes = !r->plan.keeps_all,
         .silence = r->plan.silence,
     };
-    r->talk_at = r->world.now;
     r->talking = true;
+    run_write_quiet(r);
+    r->talk_at = r->world.now;
     for (unsigned i = 0; i < r->plan.users; i++) {
         config.is_slow = r->plan.slow_users && i % 3 == 0;
         user_init(&r->user[i], &r->world, &r->paths, &r->history, i, &config);
         user_start(&r->user[i]);
     }
+    r->background = (struct background){ .host = r->hosts, .hosts = r->host_count,
+                                         .expiring = r->plan.expiring, .filling = r->plan.filling };
+    background_start(&r->background, FILL_BYTES / r->plan.replicas);
     run_start_faults(r);
     timer_set(&r->world, &r->look, r->world.now);
+    while (sim_clock_step(&r->world, r->talk_at + busy)) {
+    }
+    run_stop_clients(r);
     while (sim_clock_step(&r->world, r->talk_at + r->plan.until)) {
     }
 }
@@ -233,9 +302,6 @@ run_calm(struct run *r)
     unsigned open = 1;
 
     run_end_faults(r);
-    for (unsigned i = 0; i < r->plan.users; i++) {
-        user_stop(&r->user[i]);
-    }
     r->calm = true;
     if (r->plan.nodes > 1) {
         /* Wait for retransmissions. A link to a host that lost power is pinged only after five
@@ -324,7 +390,9 @@ run_count(struct run *r, struct run_figures *f)
     for (size_t i = 0; i < r->history.moved.count; i++) {
         f->disputed += r->history.moved.span[i].until - r->history.moved.span[i].from;
     }
-    f->unflushed += r->history.unflushed;
+    f->background += r->background.written;
+    f->exempt += r->history.exempt;
+    f->linearized += r->history.linearized;
     f->settled_max = r->settled > f->settled_max ? r->settled : f->settled_max;
 }
 
@@ -341,6 +409,8 @@ run_fini(struct run *r)
     }
     sim_network_fini(&r->paths);
     free(r->tombstones);
+    free(r->applied);
+    free(r->saved);
     history_fini(&r->history);
     sim_clock_fini(&r->world);
 }
@@ -377,11 +447,7 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
     if (strict && r->history.moved.count > 0) {
         sim_fail(&r->world, "the ring changed in a run without faults");
     }
-    history_check(&r->history,
-                  &(struct exemptions){ .loses = plan_loses(p) || r->history.moved.count > 0,
-                                        .evicts = p->small_memory,
-                                        .doubts = !strict && p->level == WRITE_LEVEL_QUORUM,
-                                        .forgets = !strict && !p->loud });
+    history_check(&r->history, strict);
     run_compare(r); /* last: failures that clients can see are reported first */
     run_count(r, figures);
     hash = r->world.hash;

@@ -4,6 +4,7 @@
 #pragma once
 #include "../engine/sim_clock.h"
 #include "../engine/sim_network.h"
+#include "background.h"
 #include "fault_plan.h"
 #include "history.h"
 #include "mutants.h"
@@ -26,6 +27,8 @@ struct run_ring_state {
     usec_t told_from; /* struct view */
     uint64_t held_number;
     bool served;
+    uint64_t orphans_view; /* the arguments of the last key_probe_orphans() */
+    bool orphans_lose;
 };
 
 /* The last tombstone of a key that a node applied. */
@@ -43,21 +46,26 @@ struct run {
     struct host *hosts[SITES_MAX];
     unsigned host_count;
     const char *options[16];
-    char times[2][40]; /* storage for two of the options */
+    char times[3][40], levels[160]; /* storage for some of the options */
     struct host_ops ops;
     struct user user[USERS_MAX];
     struct user prober;
+    struct background background;
     struct run_fault fault[FAULTS_MAX];
     struct timer outage;  /* ends all nodes, then restarts them one by one */
     unsigned outage_next; /* 1 + the next node to start; 0: not begun */
     unsigned halted;      /* number of nodes told to stop so far */
     struct run_ring_state place[SITES_MAX];
     struct run_tombstone *tombstones; /* per node and key */
+    /* Per node and key: the newest version that it has applied, even if that has expired or was
+     * evicted since; and the same at its last snapshot. */
+    uint64_t *applied, *saved;
     struct timer look;
     usec_t talk_at;       /* when the clients started */
     usec_t cut_at;        /* when a partition last began, changed or ended */
     usec_t lenient_until; /* replies may be late until then */
     usec_t disputed_at;   /* since when nodes disagree on the ring; -1: they agree */
+    usec_t sync_check_at; /* the earliest time of the next check of "in sync" */
     bool talking;         /* clients are running */
     bool calm;            /* all faults have ended */
     enum mutant mutant;
@@ -72,7 +80,8 @@ struct run {
 /* Runs the plan to the end, and exits if an invariant is violated. Returns the trace hash and adds
  * to the statistics. */
 struct run_figures {
-    uint64_t events, operations, exact, hits, misses, unknown, unflushed, undecided, errors;
+    uint64_t events, operations, exact, hits, misses, unknown, undecided, errors;
+    uint64_t background, exempt, linearized;
     uint64_t executed, forwarded, frames, evictions, key_changes;
     usec_t settled_max, talked, disputed;
     /* Called before the clients start and before the faults are ended.  Both or none are set. */

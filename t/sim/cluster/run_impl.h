@@ -2,7 +2,7 @@
  * run_impl.h - declares the state that the files of a run share.
  *
  * run.c drives the run. It uses fault_inject.c, key_rotation.c, convergence.c, inventory.c,
- * node_probes.c and mutants.c.
+ * sync_check.c, key_probes.c, node_probes.c and mutants.c.
  */
 #pragma once
 #include "run.h"
@@ -11,6 +11,8 @@
 
 #define RUN_PROBES  8u   /* extra keys for the final probes */
 #define RUN_WARMERS 400u /* extra keys for warming up links */
+
+struct exec_ctx;
 
 /* The run that the --wrap hooks report to, or NULL. */
 extern struct run *run_current;
@@ -51,10 +53,37 @@ void run_compare(struct run *r);
 
 /* host_ops callback: a process is about to end. */
 void run_on_end(void *arg, struct host *h, bool in_peace);
+/* host_ops callbacks: they keep run.applied and run.saved in step. */
+void run_on_saved(void *arg, struct host *h);
+void run_on_started(void *arg, struct host *h);
 /* Records which version of each key each node has. */
 void run_take_inventory(struct run *r, const char *when);
 /* Prints each node's version of plan.watch.  "=": primary; "x": deleted; "?": unverified. */
 void run_trace_key(struct run *r);
+
+/* -- sync_check.c ------------------------------------------------------------------------------ */
+
+/* Fails the run if a node says "in sync" while a replica lacks a write. */
+void run_check_sync(struct run *r);
+
+/* -- key_probes.c ------------------------------------------------------------------------------ */
+
+/* Returns the entry of run.applied. */
+uint64_t *key_probe_applied(const struct run *r, unsigned host, unsigned key);
+/* Reports that a node has applied a version of a key. */
+void key_probe_apply(struct run *r, unsigned host, struct slice key, uint64_t version);
+/* Executes a command, and logs that. number: of its operation, or 0. */
+void key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                       struct reply *reply, uint32_t number);
+/* Reports that a store was given a record, and with which result. */
+void key_probe_merged(struct store_ctx *c, const struct store_record *record,
+                      enum store_merged end);
+/* Reports that a store has removed or declined a record for lack of memory. */
+void key_probe_evicted(struct store_ctx *c, struct slice key, uint64_t version);
+/* Reports that a primary has changed a key. */
+void key_probe_changed(struct store_ctx *c, struct slice key);
+/* Logs the keys that have no serving owner in the host's view. */
+void key_probe_orphans(struct run *r, unsigned host, const struct view *v, bool lose_writes);
 
 /* -- node_probes.c ----------------------------------------------------------------------------- */
 

@@ -22,9 +22,12 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
         plan_make_exact(p, seed);
     }
     p->upgrades = w->upgrade && !w->quorum;
-    if (p->upgrades) { /* neither quorum nor a merge after evictions is exact beside 0.1.0 */
+    if (p->upgrades) { /* quorum is not exact beside 0.1.0 */
         p->level = p->level == WRITE_LEVEL_QUORUM ? WRITE_LEVEL_ALL : p->level;
         p->small_memory = false;
+    }
+    if (!w->basic) {
+        plan_add_load(p, seed);
     }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
@@ -59,6 +62,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->cuts, " --cuts")
     WORD(w->quorum, " --quorum")
     WORD(w->upgrade, " --upgrade")
+    WORD(w->basic, " --basic")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {
         WORD(w->skip >> i & 1, "%s%u", (w->skip & ((1u << i) - 1)) ? "," : " --skip ", i)

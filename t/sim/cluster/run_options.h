@@ -16,6 +16,7 @@ struct run_options {
     bool cuts; /* plan_draw_cuts() */
     bool quorum; /* plan_make_exact() */
     bool upgrade; /* plan.upgrades */
+    bool basic; /* without plan_add_load() */
 };
 
 void run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p);

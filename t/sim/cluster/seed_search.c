@@ -32,7 +32,7 @@ mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
 {
     struct run_options w = {
         .large = UINT32_MAX, .mutant = p, .quiet = true, .cuts = mutant_needs_cuts(p),
-        .quorum = p >= MUTANT_LEASELESS
+        .quorum = p >= MUTANT_LEASELESS, .basic = true
     };
 
     for (uint64_t seed = first; seed < first + most; seed++) {
@@ -53,10 +53,10 @@ static const unsigned known[MUTANTS] = {
     [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 10,
     [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1, [MUTANT_UNFLUSHED] = 8,
     [MUTANT_STALE] = 1,      [MUTANT_SILENT] = 1,    [MUTANT_UNTOLD] = 1,
-    [MUTANT_HASTY] = 29,     [MUTANT_NAMELESS] = 21, [MUTANT_UNBURIED] = 3,
-    [MUTANT_DEPOSED] = 51,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 3,
-    [MUTANT_TRUSTING] = 5,   [MUTANT_CONTENT] = 32,  [MUTANT_DROPPED] = 3,
-    [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 21, [MUTANT_FLOORLESS] = 15,
+    [MUTANT_HASTY] = 29,     [MUTANT_NAMELESS] = 5,  [MUTANT_UNBURIED] = 3,
+    [MUTANT_DEPOSED] = 51,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 4,
+    [MUTANT_TRUSTING] = 5,   [MUTANT_CONTENT] = 5,   [MUTANT_DROPPED] = 1,
+    [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11, [MUTANT_FLOORLESS] = 15,
 };
 
 unsigned
@@ -91,6 +91,14 @@ static const char page_text[] = PAGE_HEADING
     "processes, crashes, power loss, leaves and joins. In every second run a restarted node keeps"
     " its records, up to a second old. In some of these runs all nodes crash or stop together.\n"
     "\n"
+    "A seed also selects what users store, unless `--basic` is given. In two of three runs, "
+    "12,000 keys live for 1 to 3 s. In one of six, large values fill the memory of every node. "
+    "The history does not record these keys. In every second run, each key prefix has a write "
+    "level of its own. 64 keys are written before the faults; a quarter of them may later be "
+    "deleted or overwritten, mostly with a short-lived value. About a third of the runs add an "
+    "episode: short cuts in a row, two crashes, a stop behind a broken link, or an absence or "
+    "full stop that can outlast the tombstones.\n"
+    "\n"
     "`make sim-nodes` runs seeds for a fixed time. `t/sim/nodes --seed N --plan` repeats one, and"
     " `--shrink` minimizes a failure.\n"
     "\n"
@@ -103,16 +111,25 @@ static const char page_text[] = PAGE_HEADING
     "- After the last fault, the last acknowledged write is readable and all replicas are "
     "equal.\n"
     "- Voters decide every ring, unless a node of 0.1.0 takes part.\n"
-    "- Operations are linearizable while the ring is stable.\n"
+    "- Operations on `quorum` keys are linearizable, also through ring changes; an unacknowledged"
+    " write may be read and then undone. Other keys are linearizable in runs with a stable ring.\n"
+    "- If a node says \"in sync\", each replica has every write that was acknowledged more than a "
+    "second ago, unless that key was evicted.\n"
+    "- A graceful stop ends within twice `drain_timeout` plus 10 s.\n"
     "- A primary accepts no replication of its key from another node. A record older than its "
     "tombstone does not reappear.\n"
     "\n"
-    "An acknowledged write may be lost only by eviction, or if no node and no disk stores it any "
-    "more. The simulator reads all stores and disks to verify that. A read may return an older "
-    "value until the cluster has settled after a partition or the loss of all owners of a key. "
-    "The same holds while the newer value is only on the disk of a stopped node. A `flush_all` "
-    "may remove writes made until its reply.\n"
-    "\n"
+    "Exemptions apply to single keys. An acknowledged write may be lost only if a node evicted "
+    "that key, or if no node and no disk stores the write any more. The simulator reads all "
+    "stores and disks to verify that. After a graceful stop the key may miss, but an older value "
+    "must not stay, unless the node was cut off from a running node on every path. Until the "
+    "cluster has settled, a read may return an older value if the key's owners and the nodes of "
+    "the two operations were not all in touch, or if no owner served. The same holds while the "
+    "newer value is only on the disk of a stopped node. A `flush_all` may remove writes made "
+    "until its reply.\n"
+    "\n";
+
+static const char page_modes[] =
     "`--cuts`, and every third seed of `make check`, generates network partitions: 5+5, 3+3, 3+2,"
     " 2+2+1 nodes, one isolated node, one direction or one pair. They last a few seconds, 15 s, "
     "or longer than `remove_dead_after`. They also occur twice in different shapes, from the "
@@ -122,16 +139,17 @@ static const char page_text[] = PAGE_HEADING
     "\n"
     "`--quorum`, and every fifth seed of `make check`, adds pauses and clock rates that differ by "
     "up to 6 %, at level `quorum`. No read is stale, and each counter has every acknowledged "
-    "increment once. Exempt are keys that lost a copy which no other serving replica had, or were "
-    "given up, and clusters that began partitioned. `t/model/leases` runs the voters alone, with "
+    "increment once. Exempt are keys that lost an acknowledged write which no other serving "
+    "replica had, keys that could be given up, and runs with two unrelated clusters. "
+    "`t/model/leases` runs the voters alone, with "
     "arbitrary requests from each node and twelve mutants.\n"
     "\n"
     "`--upgrade`, and every seventh seed of `make check`, starts some processes without voters, "
     "like release 0.1.0. The cluster switches between gossiped entries and agreed rings. "
-    "These runs have no `quorum` keys and no evictions.\n"
+    "These runs have no `quorum` keys.\n"
     "\n"
     "Mutants test the checks: the linker injects bugs between a node's modules. `make check` runs"
-    " each with a seed known to detect it.\n"
+    " each with `--basic` and a seed known to detect it.\n"
     "\n"
     "| mutant | bug | first seed that detects it | failure |\n"
     "|---|---|---|---|\n";
@@ -164,8 +182,8 @@ page_write(const char *path, const char *rows)
     FILE *f = fopen(path, "w");
     bool ok = f && fwrite(before ? before : "", 1, len, f) == len;
 
-    ok = ok && fprintf(f, "%s%s%s", len > 0 && before[len - 2] != '\n' ? "\n" : "", page_text,
-                       rows) > 0;
+    ok = ok && fprintf(f, "%s%s%s%s", len > 0 && before[len - 2] != '\n' ? "\n" : "", page_text,
+                       page_modes, rows) > 0;
     ok = f && fclose(f) == 0 && ok;
     free(before);
     if (!ok) {

@@ -10,6 +10,7 @@
 #define CONNECT_PATIENCE (1 * USEC_PER_SEC)
 #define ANSWER_PATIENCE  (10 * USEC_PER_SEC)
 #define OUT_MAX          (1u << 20)
+#define QUIET_ONE_IN     16u /* requests */
 
 static unsigned
 pick(struct user *u, unsigned limit)
@@ -141,6 +142,7 @@ op_begin(struct user *u, enum req_kind kind, unsigned key)
     }
     u->history->op[number].host_started = u->config.host[u->at]->up_at;
     u->history->op[number].is_plain = o.kind == REQ_GET || u->speaks == USER_BINARY;
+    u->history->op[number].is_numbered = u->speaks != USER_TEXT;
     u->history->op[number].length = value_length(&o, number, wanted_len);
     u->asked++;
     return number;
@@ -173,12 +175,29 @@ user_ask_many(struct user *u)
     sim_protocol_write(u->speaks, u->history, ask_put(u, form, first, count), &u->out);
 }
 
+/* Reads a quiet key, or changes one: it is deleted, or gets a value that mostly expires soon. */
+static void
+user_ask_quiet(struct user *u)
+{
+    struct rng *r = &u->quiet_rng;
+    unsigned key = u->config.keys + (unsigned)rng_below(r, u->config.quiet_keys);
+    enum req_kind kind = key % 4 != 0 ? REQ_GET : rng_below(r, 2) ? REQ_SET : REQ_DELETE;
+    uint32_t number = op_begin(u, kind, key);
+
+    u->history->op[number].ttl = kind == REQ_SET ? (unsigned)rng_below(r, 4) : 0;
+    sim_protocol_write(u->speaks, u->history, ask_put(u, ASK_ONE, number, 1), &u->out);
+}
+
 static void
 user_ask(struct user *u)
 {
     unsigned key = pick(u, u->config.keys);
     uint32_t number;
 
+    if (u->config.quiet_keys > 0 && rng_below(&u->quiet_rng, QUIET_ONE_IN) == 0) {
+        user_ask_quiet(u);
+        return;
+    }
     if (pick(u, 8) == 0) {
         user_ask_many(u);
         return;
@@ -200,8 +219,6 @@ user_ask(struct user *u)
 uint32_t
 user_ask_now(struct user *u, unsigned host, enum req_kind kind, unsigned key)
 {
-    uint32_t number;
-
     user_hang_up(u);
     user_call(u);
     if (u->at != host) {
@@ -210,7 +227,14 @@ user_ask_now(struct user *u, unsigned host, enum req_kind kind, unsigned key)
         u->tcp =
             tcp_connect(u->paths, u->paths->count - 1, host, HOST_PORT_CLIENT, user_on_ready, u);
     }
-    number = op_begin(u, kind, key);
+    return user_ask_next(u, kind, key);
+}
+
+uint32_t
+user_ask_next(struct user *u, enum req_kind kind, unsigned key)
+{
+    uint32_t number = op_begin(u, kind, key);
+
     sim_protocol_write(u->speaks, u->history, ask_put(u, ASK_ONE, number, 1), &u->out);
     return number;
 }
@@ -327,7 +351,8 @@ user_init(struct user *u, struct sim_clock *w, struct sim_network *p, struct his
     *u = (struct user){ .world = w, .paths = p, .history = h, .index = index, .config = *config };
     rng_init(&u->rng, w->seed ^ (index + 1) * UINT64_C(0x75736572));
     u->speaks = (enum user_speaks)pick(u, USER_SPEAKS);
-    u->known = sim_alloc(config->keys * sizeof *u->known);
+    rng_init(&u->quiet_rng, w->seed ^ (index + 1) * UINT64_C(0x7175696574));
+    u->known = sim_alloc((config->keys + config->quiet_keys) * sizeof *u->known);
     timer_init(&u->tick, user_on_tick, u);
     timer_init(&u->look, user_on_look, u);
 }

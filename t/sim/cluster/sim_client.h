@@ -35,6 +35,7 @@ struct user_config {
     struct host *const *host;
     unsigned hosts;
     unsigned keys;
+    unsigned quiet_keys; /* follow these; it reads them rarely, and changes every fourth of them */
     unsigned depth; /* unanswered requests at most */
     usec_t think;   /* between bursts, on average */
     double rate;    /* operations in a second, at most */
@@ -53,6 +54,7 @@ struct user {
     struct history *history;
     struct user_config config;
     struct rng rng;
+    struct rng quiet_rng; /* for requests on the quiet keys */
     unsigned index;
     enum user_speaks speaks;
     struct tcp_end *tcp;
@@ -84,3 +86,5 @@ usec_t user_waits_since(const struct user *u);
 
 /* Sends one operation through this host, for the simulator's own probes. Returns its number. */
 uint32_t user_ask_now(struct user *u, unsigned host, enum req_kind kind, unsigned key);
+/* Adds an operation to the pipeline that user_ask_now() has just begun. Returns its number. */
+uint32_t user_ask_next(struct user *u, enum req_kind kind, unsigned key);

@@ -514,6 +514,7 @@ host_on_upkeep(void *arg)
         if (h->has_disk && h->world->now >= h->disk_next) {
             h->disk_next = h->world->now + DISK_EVERY;
             disk_write(&h->disk, h->upkeep_ctx, host_now(h));
+            h->ops->saved(h->ops->arg, h);
         }
         if (v) {
             atomic_store(&h->node->maintenance_seen, v->number);
@@ -555,6 +556,7 @@ host_init(struct host *h, struct sim_clock *w, struct sim_network *p, unsigned i
           const struct host_ops *ops)
 {
     *h = (struct host){ .world = w, .paths = p, .ops = ops, .index = index, .worker_count = 1 };
+    h->id = host_id(index);
     rng_init(&h->rng, w->seed ^ (index + 1) * UINT64_C(0x686f7374));
     for (unsigned i = 0; i < 1 + HOST_WORKERS_MAX; i++) {
         struct loop *l = &h->loop[i];
@@ -721,6 +723,7 @@ host_start(struct host *h)
     sim_need(h->upkeep_ctx);
     store_turn(h->upkeep_ctx, host_now(h));
     disk_read(&h->disk, h->upkeep_ctx);
+    h->ops->started(h->ops->arg, h);
     timer_set(h->world, &h->maintenance, h->world->now + UPKEEP_EVERY);
     h->paths->site[h->index].powered = true;
     h->paths->site[h->index].listening = true;
@@ -765,6 +768,7 @@ host_crash(struct host *h, bool silent)
     sim_trace(h->world, "node %u: ends%s", h->index, silent ? " without power" : "");
     if (h->disk_is_whole) {
         disk_write(&h->disk, h->upkeep_ctx, host_now(h));
+        h->ops->saved(h->ops->arg, h);
     }
     h->ops->end(h->ops->arg, h, h->has_left);
     h->running = false;
@@ -806,6 +810,7 @@ host_leave(struct host *h, bool for_good)
     }
     sim_trace(h->world, "node %u: leaves", h->index);
     h->leaving = true;
+    h->leaving_at = h->world->now;
     membership_leave(h->control, for_good, host_now(h), &out);
     host_obey(h, &out);
 }

@@ -41,6 +41,10 @@ struct host_ops {
     void (*ring)(void *arg, struct host *h);
     /* This host's process is about to end; in_peace: it stopped gracefully. */
     void (*end)(void *arg, struct host *h, bool in_peace);
+    /* This host has written its snapshot. */
+    void (*saved)(void *arg, struct host *h);
+    /* This host's process has started, and has read its snapshot. */
+    void (*started)(void *arg, struct host *h);
     /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
      * callback may change it in place, including the header. Returns how many times to send it. */
     unsigned (*frame)(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes,
@@ -64,6 +68,7 @@ struct host {
     const struct host_ops *ops;
     struct rng rng;
     unsigned index; /* its site */
+    node_id id;
     unsigned runs;  /* starts so far */
     unsigned worker_count;
     const char *const *options; /* "name=value", terminated by NULL */
@@ -84,6 +89,7 @@ struct host {
     bool disk_is_whole; /* it also writes a snapshot when it ends */
     bool running;
     bool leaving, has_left;
+    usec_t leaving_at;
     unsigned stopped; /* number of active faults that suspend it */
     unsigned stalled; /* number of active faults that block its I/O; timers run */
     usec_t started_at;

@@ -54,7 +54,7 @@ write_text(const struct operation *o, uint32_t number, struct buf *out, const ch
         ok = buf_printf(out, "incr k%u %" PRIu64 "%s\r\n", o->key, o->delta, tail);
         break;
     default:
-        ok = buf_printf(out, "%s k%u 0 0 %u", store_word[o->kind], o->key, o->length);
+        ok = buf_printf(out, "%s k%u 0 %u %u", store_word[o->kind], o->key, o->ttl, o->length);
         if (ok && o->kind == REQ_CAS) {
             ok = buf_printf(out, " %" PRIu64, o->token);
         }
@@ -97,6 +97,9 @@ write_meta(const struct operation *o, uint32_t number, struct buf *out, const ch
         ok = buf_printf(out, "ms k%u %u M%c O%u", o->key, o->length, store_mode[o->kind], number);
         if (ok && o->kind == REQ_CAS) {
             ok = buf_printf(out, " C%" PRIu64, o->token);
+        }
+        if (ok && o->ttl > 0) {
+            ok = buf_printf(out, " T%u", o->ttl);
         }
         sim_need(ok && buf_add(out, "\r\n", 2));
         write_value(o, number, out);
@@ -192,7 +195,7 @@ write_binary(const struct operation *o, uint32_t number, uint8_t opcode, struct 
         put(out, 0, 8);
         put(out, UINT32_MAX, 4); /* do not create it */
     } else {
-        put(out, 0, (int)extras);
+        put(out, o->ttl, (int)extras); /* the expiry comes last */
     }
     sim_need(buf_add(out, key, key_len));
     if (stores) {

@@ -8,6 +8,26 @@ key_class(unsigned key)
     return key % 4 == 3 ? KEY_LIST : key % 4 == 2 ? KEY_COUNTER : KEY_REGISTER;
 }
 
+struct slice
+key_name(unsigned key, char room[static KEY_NAME_MAX])
+{
+    return slice_of(room, (size_t)snprintf(room, KEY_NAME_MAX, "k%u", key));
+}
+
+unsigned
+key_number(struct slice name)
+{
+    unsigned key = 0;
+
+    if (name.len < 2 || name.ptr[0] != 'k') {
+        return KEY_ALL;
+    }
+    for (size_t i = 1; i < name.len; i++) {
+        key = key * 10 + (unsigned)(name.ptr[i] - '0');
+    }
+    return key;
+}
+
 /* A register's value: "v17:", and letters that depend on the number.  Of a list: "17,". */
 uint32_t
 value_length(const struct operation *op, uint32_t number, uint32_t wanted_len)

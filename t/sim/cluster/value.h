@@ -22,6 +22,12 @@ struct history;
 enum key_class { KEY_REGISTER, KEY_COUNTER, KEY_LIST };
 enum key_class key_class(unsigned key);
 
+#define KEY_NAME_MAX 16
+/* Writes the name of a key into room, and returns it. */
+struct slice key_name(unsigned key, char room[static KEY_NAME_MAX]);
+/* The reverse. Returns KEY_ALL for any other name. */
+unsigned key_number(struct slice name);
+
 #define VALUE_BASE UINT64_C(0x9e3779b97f4a7c15) /* of the polynomial of a list */
 
 /* A key's content: a number, or the list of operations that built its value. */

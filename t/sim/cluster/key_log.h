@@ -1,0 +1,62 @@
+/*
+ * key_log.h - records what the nodes did with each key: executions, evictions and lack of owners.
+ *
+ * The probes in the nodes write it. The checks read it to exempt single keys for a limited time.
+ */
+#pragma once
+#include "base/clock.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+enum key_event_kind {
+    KEY_SEEN,     /* a command changed nothing */
+    KEY_MISSED,   /* likewise: it was a read, and found no value */
+    KEY_STORED,   /* a command changed the key */
+    KEY_COUNTED,  /* likewise, an incr */
+    KEY_DELETED,  /* likewise, a delete */
+    KEY_EVICTED,  /* a node removed or declined the record for lack of memory */
+    KEY_ORPHANED, /* a serving node saw no serving owner */
+};
+
+struct key_event {
+    enum key_event_kind kind;
+    usec_t at;
+    unsigned host;
+    uint32_t number; /* of the operation; 0: the command does not show it */
+    uint32_t owners; /* mask, in the view of the host */
+    uint64_t before; /* the newest version that the host had applied before the command */
+    uint64_t version; /* ... and after it; KEY_EVICTED: that of the record */
+};
+
+/* The events of one key, oldest first. A zeroed struct is empty. */
+struct key_log {
+    struct key_event *event;
+    size_t count, size;
+};
+
+void key_log_add(struct key_log *l, const struct key_event *e);
+void key_log_fini(struct key_log *l);
+/* Prints the events to stderr. */
+void key_log_print(const struct key_log *l);
+
+static inline bool
+key_event_is_command(const struct key_event *e)
+{
+    return e->kind <= KEY_DELETED;
+}
+
+static inline bool
+key_event_is_change(const struct key_event *e)
+{
+    return e->kind >= KEY_STORED && e->kind <= KEY_DELETED;
+}
+
+/* Counts the events of that kind between the two moments. */
+unsigned key_log_count(const struct key_log *l, enum key_event_kind kind, usec_t from,
+                       usec_t until);
+/* True if a node evicted this version or a newer one between the two moments. Version 0: any. */
+bool key_log_was_evicted(const struct key_log *l, uint64_t version, usec_t from, usec_t until);
+/* Returns the mask of the nodes that executed commands between the two moments, and of the owners
+ * in their views. Ignores commands that are known to belong to another operation than `number`. */
+uint32_t key_log_hosts(const struct key_log *l, uint32_t number, usec_t from, usec_t until);

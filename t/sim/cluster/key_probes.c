@@ -1,0 +1,251 @@
+/*
+ * key_probes.c - writes the log of each key (key_log.h), and tracks the versions that nodes apply.
+ */
+#include "cluster/view.h"
+#include "node/command/execute.h"
+#include "node/core/route.h"
+#include "run_impl.h"
+#include "store/item_lock.h"
+
+/* A command is being executed that may remove its key on purpose. */
+static bool is_deleting;
+
+uint64_t *
+key_probe_applied(const struct run *r, unsigned host, unsigned key)
+{
+    return &r->applied[host * r->plan.keys + key];
+}
+
+void
+key_probe_apply(struct run *r, unsigned host, struct slice key, uint64_t version)
+{
+    unsigned number = key_number(key);
+
+    if (number < r->plan.keys && version > *key_probe_applied(r, host, number)) {
+        *key_probe_applied(r, host, number) = version;
+    }
+}
+
+/* Returns the host of a store, or NULL if the history does not record that key. */
+static struct host *
+host_of_store(struct store_ctx *c, struct slice key)
+{
+    struct run *r = run_current;
+
+    for (unsigned i = 0; r && key_number(key) < r->plan.keys && i < r->host_count; i++) {
+        if (r->host[i].node && r->host[i].node->store == store_of(c)) {
+            return &r->host[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns the mask of a key's current and future owners. */
+static uint32_t
+owners_of(const struct run *r, const struct view *v, struct slice key)
+{
+    uint16_t place[VIEW_REPLICAS_MAX];
+    uint32_t hosts = 0;
+
+    for (unsigned n = v ? view_replicas(v, key, store_hash(key), place) : 0; n-- > 0;) {
+        for (unsigned i = 0; i < r->host_count; i++) {
+            hosts |= v->node[place[n]].info.id == r->host[i].id ? 1u << i : 0;
+        }
+    }
+    return hosts;
+}
+
+/* -- commands ---------------------------------------------------------------------------------- */
+
+static enum key_event_kind
+event_kind(const struct command *c, bool has_changed, const struct reply *reply)
+{
+    if (op_is_read(c->op) || c->op == OP_TOUCH) {
+        return reply->code == RPL_MISS || reply->code == RPL_NOT_FOUND ? KEY_MISSED : KEY_SEEN;
+    }
+    if (c->op == OP_DELETE || c->op == OP_META_DELETE) {
+        return reply->code == RPL_NOT_FOUND ? KEY_SEEN : KEY_DELETED;
+    }
+    if (!has_changed) {
+        return KEY_SEEN;
+    }
+    return c->op == OP_INCR || c->op == OP_META_ARITH ? KEY_COUNTED : KEY_STORED;
+}
+
+__typeof__(execute) __real_execute;
+
+void
+key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item,
+                  struct reply *reply, uint32_t number)
+{
+    struct run *r = run_current;
+    unsigned key = route_has_key(c) ? key_number(c->key) : KEY_ALL;
+    struct key_event e = { .at = r->world.now, .number = number };
+
+    if (key >= r->plan.keys) {
+        __real_execute(x, c, item, reply);
+        return;
+    }
+    e.host = host_of(r->hosts, r->host_count, x->worker)->index;
+    e.owners = owners_of(r, x->worker->view, c->key);
+    e.before = *key_probe_applied(r, e.host, key);
+    is_deleting = c->op == OP_DELETE || c->op == OP_META_DELETE;
+    __real_execute(x, c, item, reply);
+    is_deleting = false;
+    e.version = *key_probe_applied(r, e.host, key);
+    e.kind = event_kind(c, e.version != e.before, reply);
+    key_log_add(&r->history.key[key].log, &e);
+}
+
+/* -- evictions --------------------------------------------------------------------------------- */
+
+void
+key_probe_evicted(struct store_ctx *c, struct slice key, uint64_t version)
+{
+    struct run *r = run_current;
+    const struct host *h = host_of_store(c, key);
+
+    if (h && r->plan.small_memory) {
+        key_log_add(&r->history.key[key_number(key)].log,
+                    &(struct key_event){ .kind = KEY_EVICTED, .at = r->world.now, .host = h->index,
+                                         .version = version });
+    }
+}
+
+static bool
+key_has_value(struct store_ctx *c, struct slice key)
+{
+    struct store_hit hit;
+
+    return store_get(c, key, store_hash(key), STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT;
+}
+
+/* A write that finds no memory removes the old value. */
+void
+key_probe_changed(struct store_ctx *c, struct slice key)
+{
+    if (!is_deleting && host_of_store(c, key) && run_current->plan.small_memory &&
+        !key_has_value(c, key)) {
+        key_probe_evicted(c, key, UINT64_MAX);
+    }
+}
+
+__typeof__(item_lock_remove) __real_item_lock_remove, __wrap_item_lock_remove;
+
+struct item *
+__wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
+                        enum removal why)
+{
+    uint64_t room[KEY_NAME_MAX];
+    uint32_t len = meta_key_len(g->meta);
+
+    if (len < KEY_NAME_MAX && !item_is_dead(c, g->it)) {
+        key_probe_evicted(c, slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len),
+                          item_load_version(g->it));
+    }
+    return __real_item_lock_remove(c, k, g, why);
+}
+
+__typeof__(store_merge_would_evict) __real_store_merge_would_evict, __wrap_store_merge_would_evict;
+
+bool
+__wrap_store_merge_would_evict(struct store_ctx *c, const struct store_record *record)
+{
+    bool would = __real_store_merge_would_evict(c, record);
+
+    if (would) {
+        key_probe_evicted(c, record->key, record->version);
+    }
+    return would;
+}
+
+__typeof__(store_drop_outdated) __real_store_drop_outdated, __wrap_store_drop_outdated;
+
+void
+__wrap_store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    __real_store_drop_outdated(c, key, hash, version);
+    key_probe_evicted(c, key, version);
+}
+
+/* -- records ----------------------------------------------------------------------------------- */
+
+void
+key_probe_merged(struct store_ctx *c, const struct store_record *record, enum store_merged end)
+{
+    const struct host *h = host_of_store(c, record->key);
+
+    if (h && (end == STORE_MERGED || end == STORE_REFUSED)) {
+        key_probe_apply(run_current, h->index, record->key, record->version);
+    }
+    if (end == STORE_REFUSED) {
+        key_probe_evicted(c, record->key, record->version);
+    }
+}
+
+__typeof__(store_merge_lock) __real_store_merge_lock, __wrap_store_merge_lock;
+
+enum store_merged
+__wrap_store_merge_lock(struct store_ctx *c, struct store_record *record, struct store_txn *t)
+{
+    enum store_merged end = __real_store_merge_lock(c, record, t);
+
+    key_probe_merged(c, record, end);
+    return end;
+}
+
+__typeof__(store_drop_unverified) __real_store_drop_unverified, __wrap_store_drop_unverified;
+
+/* A node need not remember a record that it has handed off. */
+void
+__wrap_store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    const struct host *h = host_of_store(c, key);
+    int64_t before = store_unverified(store_of(c));
+
+    __real_store_drop_unverified(c, key, hash, version);
+    if (h && store_unverified(store_of(c)) < before) {
+        *key_probe_applied(run_current, h->index, key_number(key)) = 0;
+    }
+}
+
+/* -- owners ------------------------------------------------------------------------------------ */
+
+static bool
+key_has_serving_owner(const struct view *v, struct slice key)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned n = ring_owners(v->ring, key, store_hash(key), owner);
+
+    while (n > 0 && !v->node[owner[n - 1]].serving) {
+        n--;
+    }
+    return n > 0;
+}
+
+void
+key_probe_orphans(struct run *r, unsigned host, const struct view *v, bool lose_writes)
+{
+    struct run_ring_state *p = &r->place[host];
+
+    if (p->orphans_view == v->number && p->orphans_lose == lose_writes) {
+        return;
+    }
+    p->orphans_view = v->number;
+    p->orphans_lose = lose_writes;
+    for (unsigned key = 0; key < r->plan.keys; key++) {
+        struct history_key *k = &r->history.key[key];
+        char text[KEY_NAME_MAX];
+
+        if (key_has_serving_owner(v, key_name(key, text))) {
+            continue;
+        }
+        if (lose_writes && r->world.now < k->exact_until) {
+            k->exact_until = r->world.now;
+        }
+        if (view_is_serving(v) && !v->minority) {
+            key_log_add(&k->log, &(struct key_event){ .kind = KEY_ORPHANED, .at = r->world.now,
+                                                      .host = host });
+        }
+    }
+}

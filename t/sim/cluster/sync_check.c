@@ -1,0 +1,124 @@
+/*
+ * sync_check.c - checks that "in sync" is true whenever a node says it.
+ *
+ * Each replica in that node's view then has every write that was acknowledged more than a second
+ * ago, unless it has evicted that key. A write that the primary has lost is left to other checks.
+ */
+#include "cluster/view.h"
+#include "history_check.h"
+#include "node/stats/sync_verdict.h"
+#include "run_impl.h"
+#include <stdlib.h>
+
+#define WRITE_AGE   USEC_PER_SEC
+#define CHECK_EVERY (200 * USEC_PER_MSEC)
+
+/* A node's record of a key; version 0: none. An unverified one counts: a new primary revives it. */
+struct copy {
+    uint64_t version;
+    bool has_value;
+};
+
+static void
+copy_take(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    *(struct copy *)arg = (struct copy){ record->version, !record->tombstone };
+}
+
+static struct copy
+copy_of(struct host *h, uint64_t hash)
+{
+    struct copy c = { 0 };
+
+    store_show(h->upkeep_ctx, hash, STORE_ANY | STORE_NO_VALUES, copy_take, &c);
+    return c;
+}
+
+/* Returns NULL unless the node at this index runs. */
+static struct host *
+host_at(struct run *r, const struct view *v, uint16_t place)
+{
+    for (unsigned i = 0; place != VIEW_NO_NODE && i < r->host_count; i++) {
+        if (r->host[i].id == v->node[place].info.id && r->host[i].running) {
+            return &r->host[i];
+        }
+    }
+    return NULL;
+}
+
+/* True if the replica may have no value although the primary has one from w, or a later one. */
+static bool
+value_may_lack(struct run *r, struct host *replica, const struct operation *w)
+{
+    uint64_t floor, later;
+    uint32_t at;
+
+    store_flush_state(replica->node->store, &floor, &at, &later);
+    return w->kind == REQ_DELETE || w->ttl > 0 || w->version <= floor ||
+           *key_probe_applied(r, replica->index, w->key) > w->version || /* that has expired */
+           key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now);
+}
+
+static void
+write_check(struct run *r, const struct host *says, const struct operation *w)
+{
+    const struct view *v = atomic_load(&says->node->view);
+    char text[KEY_NAME_MAX];
+    struct slice name = key_name(w->key, text);
+    uint64_t hash = store_hash(name);
+    struct host *primary = host_at(r, v, view_primary(v, name, hash));
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+
+    if (!primary || *key_probe_applied(r, primary->index, w->key) < w->version) {
+        return;
+    }
+    for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
+        struct host *replica = host_at(r, v, owner[n]);
+        struct copy has = replica ? copy_of(replica, hash) : (struct copy){ UINT64_MAX, true };
+
+        if (has.version < w->version && (has.has_value || (copy_of(primary, hash).has_value &&
+                                                           !value_may_lack(r, replica, w)))) {
+            history_check_print(&r->history, w->key);
+            sim_fail(&r->world, "key %u: node %u says \"in sync\", but node %u lacks operation %u",
+                     w->key, says->index, replica->index, (unsigned)(w - r->history.op));
+        }
+    }
+}
+
+static void
+writes_check(struct run *r, const struct host *says)
+{
+    const struct history *h = &r->history;
+    uint32_t *newest = sim_alloc(h->keys * sizeof *newest);
+
+    for (uint32_t i = 1; i < h->count; i++) {
+        const struct operation *o = &h->op[i];
+
+        if (o->done == DONE_OK && o->kind >= REQ_SET && o->key < h->keys &&
+            o->ended < r->world.now - WRITE_AGE && o->version > h->op[newest[o->key]].version) {
+            newest[o->key] = i;
+        }
+    }
+    for (unsigned key = 0; key < h->keys; key++) {
+        if (newest[key] != 0) {
+            write_check(r, says, &h->op[newest[key]]);
+        }
+    }
+    free(newest);
+}
+
+void
+run_check_sync(struct run *r)
+{
+    for (unsigned n = 0; r->world.now >= r->sync_check_at && n < r->host_count; n++) {
+        struct host *h = &r->host[n];
+        const struct view *v = host_is_able(h) ? atomic_load(&h->node->view) : NULL;
+
+        if (v && sync_verdict_of(h->node, v, host_now(h), NULL).is_in_sync) {
+            r->sync_check_at = r->world.now + CHECK_EVERY;
+            writes_check(r, h);
+            return;
+        }
+    }
+}
