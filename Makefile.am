@@ -277,6 +277,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_disk.c \
 	src/membership/membership_entries.c \
 	src/membership/membership_facts.c \
+	src/membership/membership_identity.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \
 	src/membership/membership_leave.c \
@@ -1110,6 +1111,7 @@ UNIT_TESTS = \
 	t/unit/membership/membership_dead \
 	t/unit/membership/membership_disk \
 	t/unit/membership/membership_facts \
+	t/unit/membership/membership_identity \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
 	t/unit/membership/membership_majority \
@@ -1407,6 +1409,7 @@ t_unit_membership_membership_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_dead_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_disk_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_facts_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_identity_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
@@ -1888,7 +1891,8 @@ CLUSTER_TESTS = \
 	t/cluster/security.py \
 	t/cluster/settings.py \
 	t/cluster/slow.py \
-	t/cluster/stops.py
+	t/cluster/stops.py \
+	t/cluster/strangers.py
 
 # --- the guard on costs can fail ----------------------------------------------
 

@@ -7,6 +7,8 @@ name: magpie
 
 x-settings: &settings
   MAGPIE_JOIN: node
+  # Nodes of another project ("docker compose -p NAME") are refused.
+  MAGPIE_INSTALLATION: ${COMPOSE_PROJECT_NAME}
   MAGPIE_RESP_PORT: 6379
 
 services:

@@ -108,6 +108,10 @@ spec:
             # A restarted pod has a new address, but the same place in the ring.
             - name: MAGPIE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Pods of another release or namespace are refused, even at a reused address.
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: MAGPIE_INSTALLATION, value: $(POD_NAMESPACE)/magpie}
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_JOIN, value: magpie-nodes}
             - {name: MAGPIE_HTTP, value: "*:8080"}

@@ -260,6 +260,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_CLOCK:
         case GOSSIP_VOTE:
         case GOSSIP_VOTED:
+        case GOSSIP_ORIGIN:
             break;
         }
     }
@@ -304,6 +305,8 @@ state_hear(struct swim *s, const struct gossip_message *m, node_id from)
 static void
 state_step(struct swim *s, const struct swim_event *ev)
 {
+    uint16_t sender;
+
     for (size_t i = 0; i < ev->count; i++) {
         const struct gossip_message *m = &ev->message[i];
 
@@ -316,6 +319,10 @@ state_step(struct swim *s, const struct swim_event *ev)
         } else if (m->kind == GOSSIP_DEAD && m->from == m->id) {
             swim_update_dead(s, m->id, m->incarnation, m->from);
         }
+    }
+    sender = member_table_find(&s->table, ev->from);
+    if (sender != MEMBER_TABLE_NONE) { /* a seed need not be the address that it announces */
+        swim_seed_taken(s, &ev->addr, s->table.at[sender].info);
     }
 }
 
@@ -362,6 +369,9 @@ event_step(struct swim *s, const struct swim_event *ev)
         break;
     case SWIM_SEED:
         swim_seed(s, &ev->addr);
+        break;
+    case SWIM_JOIN:
+        swim_seed_join(s, &ev->addr);
         break;
     case SWIM_SEEDS_FORGET:
         swim_seeds_forget(s);

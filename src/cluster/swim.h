@@ -76,7 +76,8 @@ enum swim_event_kind {
     SWIM_CALL_REFUSED, /* id: refused a connection to its port, of a data link or of a probe by TCP:
                       no process listens there */
     SWIM_SEED,        /* addr: adds a seed, up to SWIM_SEEDS_MAX */
-    SWIM_SEEDS_FORGET, /* drops all seeds, before the list is reloaded */
+    SWIM_SEEDS_FORGET, /* drops all those seeds, before the list is reloaded */
+    SWIM_JOIN,        /* addr: adds a seed that outlasts a reload, and invites any node there */
     SWIM_INFO,       /* info: this node's new info; id, nonce and incarnation are ignored */
     SWIM_FORGET,      /* id: if it is dead, all nodes count it as having left from now on */
     SWIM_LEAVE,       /* this node leaves; it gossips that until the caller stops */
@@ -159,6 +160,9 @@ bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);
 /* Does not find a member that was already dead or left when first seen. Such a member is listed
  * and retried, but the report may come from an isolated node, so no decision rests on it. */
 bool swim_member_find(const struct swim *s, node_id id, struct swim_member *ret);
+/* Returns the seeds that a process needs to be invited at a seed's address: those of the last
+ * member there, else CLUSTER_SEEDS_ANY. Returns CLUSTER_SEEDS_UNKNOWN if addr is no seed. */
+uint32_t swim_seed_invitation(const struct swim *s, const struct cluster_addr *addr);
 /* Returns the number of alive or suspected members, including this node. */
 size_t swim_alive(const struct swim *s);
 /* Lifeguard's score, 0 (healthy) to 7. */

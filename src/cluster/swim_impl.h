@@ -90,6 +90,8 @@ struct seed {
     struct cluster_addr addr;
     uint16_t            member; /* last seen at this address, or MEMBER_TABLE_NONE */
     bool                stale;  /* not in the list any more */
+    bool                stays;  /* by SWIM_JOIN */
+    uint32_t            invitation; /* see swim_seed_invitation() */
 };
 
 struct swim {
@@ -256,6 +258,9 @@ void swim_sync_init(struct swim *s);
 void swim_sync_run(struct swim *s);
 usec_t swim_sync_wake(const struct swim *s);
 void swim_seed(struct swim *s, const struct cluster_addr *addr);
+void swim_seed_join(struct swim *s, const struct cluster_addr *addr);
 void swim_seeds_forget(struct swim *s);
+/* A member is at that address, which may be a seed's. */
+void swim_seed_taken(struct swim *s, const struct cluster_addr *addr, const struct member_info *m);
 /* A member got another index. */
 void swim_sync_moved(struct swim *s, uint16_t from, uint16_t to);

@@ -80,41 +80,103 @@ swim_seeds_forget(struct swim *s)
 {
     seeds_drop_stale(s);
     for (size_t i = 0; i < s->seed_count; i++) {
-        s->seed[i].stale = true;
+        s->seed[i].stale = !s->seed[i].stays;
     }
+}
+
+static struct seed *
+seed_find(const struct swim *s, const struct cluster_addr *addr)
+{
+    for (size_t i = 0; i < s->seed_count; i++) {
+        if (addr_equal(&s->seed[i].addr, addr)) {
+            return &s->seed[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns NULL if there is no room. */
+static struct seed *
+seed_add(struct swim *s, const struct cluster_addr *addr)
+{
+    struct seed *seed;
+
+    if (s->seed_count == SWIM_SEEDS_MAX) {
+        seeds_drop_stale(s);
+    }
+    if (s->seed_count == SWIM_SEEDS_MAX) {
+        return NULL;
+    }
+    seed = realloc(s->seed, (s->seed_count + 1) * sizeof *seed);
+    if (seed == NULL) {
+        s->starved = true;
+        return NULL;
+    }
+    s->seed = seed;
+    seed += s->seed_count++;
+    *seed = (struct seed){ .addr = *addr, .member = MEMBER_TABLE_NONE,
+                           .invitation = CLUSTER_SEEDS_ANY };
+    return seed;
 }
 
 void
 swim_seed(struct swim *s, const struct cluster_addr *addr)
 {
-    struct seed *seed;
-    bool         held;
+    struct seed *seed = seed_find(s, addr);
 
-    for (size_t i = 0; i < s->seed_count; i++) {
-        if (addr_equal(&s->seed[i].addr, addr)) {
-            s->seed[i].stale = false;
-            return;
+    if (seed != NULL) {
+        seed->stale = false;
+        return;
+    }
+    seed = seed_add(s, addr);
+    if (seed == NULL) {
+        return;
+    }
+    for (size_t i = 1; i < s->table.count; i++) {
+        if (addr_equal(&s->table.at[i].info->addr, addr)) {
+            swim_seed_taken(s, addr, s->table.at[i].info);
         }
     }
-    if (s->seed_count == SWIM_SEEDS_MAX) {
-        seeds_drop_stale(s);
-    }
-    if (s->seed_count == SWIM_SEEDS_MAX) {
-        return;
-    }
-    seed = realloc(s->seed, (s->seed_count + 1) * sizeof *seed);
-    if (seed == NULL) {
-        s->starved = true;
-        return;
-    }
-    s->seed = seed;
-    seed += s->seed_count++;
-    *seed = (struct seed){ .addr = *addr, .member = MEMBER_TABLE_NONE };
-    held = seed_is_held(s, seed);
-    if (!held && s->eager > 0 && !s->leaving) {
+    if (!seed_is_held(s, seed) && s->eager > 0 && !s->leaving) {
         s->eager--;
         sync_with(s, addr);
     }
+}
+
+void
+swim_seed_join(struct swim *s, const struct cluster_addr *addr)
+{
+    struct seed *seed = seed_find(s, addr);
+
+    seed = seed != NULL ? seed : seed_add(s, addr);
+    if (seed == NULL) {
+        return;
+    }
+    seed->stale = false;
+    seed->stays = true;
+    seed->invitation = CLUSTER_SEEDS_ANY;
+    if (!s->leaving) {
+        sync_with(s, addr);
+    }
+}
+
+void
+swim_seed_taken(struct swim *s, const struct cluster_addr *addr, const struct member_info *m)
+{
+    struct seed *seed = seed_find(s, addr);
+    uint32_t     seeds = cluster_member_seeds(m);
+
+    if (seed != NULL) {
+        seed->invitation = seeds != CLUSTER_SEEDS_UNKNOWN ? seeds : CLUSTER_SEEDS_ANY;
+    }
+}
+
+uint32_t
+swim_seed_invitation(const struct swim *s, const struct cluster_addr *addr)
+{
+    const struct seed *seed = seed_find(s, addr);
+
+    return seed != NULL && !seed->stale ? seed->invitation : CLUSTER_SEEDS_UNKNOWN;
 }
 
 void

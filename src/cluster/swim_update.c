@@ -201,6 +201,7 @@ member_join(struct swim *s, const struct member_info *info)
     m = &s->table.at[index];
     member_lay(s, m, MEMBER_ALIVE);
     s->starved |= !member_table_round_add(&s->table, index, &s->rng);
+    swim_seed_taken(s, &info->addr, info);
     swim_notify(s, SWIM_JOINED, info->id, 0, &info->addr);
     if (!s->lonely) { /* else this node is joining, and the others know the member */
         swim_broadcast(s, index, GOSSIP_ALIVE, 0);
@@ -262,6 +263,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     m->info = kept;
     m->ahead = 0;
     m->reported = false;
+    swim_seed_taken(s, &kept->addr, kept);
     suspicion_cancel(s, m);
     member_lay(s, m, MEMBER_ALIVE);
     if (was == MEMBER_SUSPECT) {
@@ -287,6 +289,7 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
     member_table_release(&s->table, m->info);
     m->info = kept;
     m->ahead = (uint32_t)(held - kept->incarnation);
+    swim_seed_taken(s, &kept->addr, kept);
     if (!same) {
         swim_notify(s, SWIM_CHANGED, kept->id, 0, &kept->addr);
     }
@@ -488,6 +491,9 @@ member_report(struct swim *s, uint16_t index, const struct gossip_message *gone)
     member_lay(s, m, gone->state);
     m->since = s->now - gone->stamp;
     s->forget_at = swim_earlier(s->forget_at, m->since + s->config.remember);
+    if (swim_seed_invitation(s, &kept->addr) == CLUSTER_SEEDS_ANY) {
+        swim_seed_taken(s, &kept->addr, kept);
+    }
     swim_notify(s, SWIM_REPORTED, kept->id, 0, &kept->addr);
 }
 

@@ -312,6 +312,7 @@ void
 membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
                     usec_t now, struct membership_out *out)
 {
+    struct membership_source source = { .way = MEMBERSHIP_DATAGRAM, .addr = from };
     uint64_t digest = c->digest;
 
     assert(from);
@@ -320,8 +321,7 @@ membership_datagram(struct membership *c, const struct cluster_addr *from, struc
     membership_begin(c);
     membership_contact(c, now);
     /* The other steps read all members, and a voter gets datagrams from all of them. */
-    if (membership_packet_take(c, MEMBERSHIP_DATAGRAM, from, bytes, now) ==
-            MEMBERSHIP_PACKET_VOTE &&
+    if (membership_packet_take(c, source, bytes, now) == MEMBERSHIP_PACKET_VOTE &&
         c->digest == digest && now < c->due && membership_majority_decides(c, now)) {
         membership_votes_step(c, now);
         if (c->digest == digest) {
@@ -340,23 +340,34 @@ void
 membership_on_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *from,
                     struct slice bytes, usec_t now, struct membership_out *out)
 {
-    enum membership_way way = secret ? MEMBERSHIP_SECRET : MEMBERSHIP_STATE;
+    struct membership_source source = { .way = secret ? MEMBERSHIP_SECRET : MEMBERSHIP_STATE,
+                                        .is_reply = calls, .addr = from };
+    enum membership_packet result;
 
     assert(from);
     membership_begin(c);
     membership_contact(c, now);
     membership_sync_begin(c);
-    if (membership_packet_take(c, way, from, bytes, now) != MEMBERSHIP_PACKET_REJECTED && calls) {
+    result = membership_packet_take(c, source, bytes, now);
+    c->exchange.is_refused = result == MEMBERSHIP_PACKET_STRANGER;
+    if (calls && result != MEMBERSHIP_PACKET_REJECTED) {
         membership_sync_answered(c, from);
+    }
+    if (calls && result >= MEMBERSHIP_PACKET_TAKEN) {
         membership_leave_answered(c, from);
     }
     membership_finish(c, now, out);
 }
 
 void
-membership_tcp_ack(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+membership_probe_answered(struct membership *c, node_id id, uint64_t nonce, usec_t now,
+                          struct membership_out *out)
 {
-    control_event(c, &(struct swim_event){ .kind = SWIM_TCP_ACK, .id = id }, now, out);
+    if (membership_knows(c, id, nonce)) {
+        control_event(c, &(struct swim_event){ .kind = SWIM_TCP_ACK, .id = id }, now, out);
+    } else {
+        membership_ring_differs(c, id, now, out);
+    }
 }
 
 void
@@ -450,11 +461,28 @@ membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t c
     struct swim_event ev = { .kind = SWIM_SEEDS_FORGET };
 
     membership_begin(c);
+    if (membership_identity_set_seeds(c, addr, count)) {
+        membership_announce(c, now);
+    }
     membership_swim_step(c, &ev, now);
     for (size_t i = 0; i < count; i++) {
         if (memcmp(&addr[i], &c->self.addr, sizeof addr[i]) != 0) {
             ev = (struct swim_event){ .kind = SWIM_SEED, .addr = addr[i] };
             membership_swim_step(c, &ev, now);
+        }
+    }
+    membership_finish(c, now, out);
+}
+
+void
+membership_join(struct membership *c, const struct cluster_addr *addr, size_t count, usec_t now,
+                struct membership_out *out)
+{
+    membership_begin(c);
+    for (size_t i = 0; i < count; i++) {
+        if (!membership_addr_is(&addr[i], &c->self.addr)) {
+            membership_swim_step(c, &(struct swim_event){ .kind = SWIM_JOIN, .addr = addr[i] },
+                                 now);
         }
     }
     membership_finish(c, now, out);

@@ -55,6 +55,8 @@ enum membership_event_kind {
     MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */
     /* the ring's placement or replica count differs from this node's settings */
     MEMBERSHIP_PLACEMENT,
+    /* the node at addr was refused, or has refused this one; on: its installation differs */
+    MEMBERSHIP_STRANGER,
     /* a packet of another cluster, or of an unsupported version */
     MEMBERSHIP_FOREIGN_PACKET,
     MEMBERSHIP_MALFORMED_PACKET,
@@ -95,8 +97,8 @@ struct membership_out {
      * membership_on_state() */
     const struct cluster_addr        *sync;
     size_t                            sync_count;
-    const struct swim_tcp            *tcp;  /* probe these by TCP: membership_tcp_ack(), or
-                                               membership_peer_refused() */
+    const struct swim_tcp            *tcp;  /* probe these by TCP: membership_probe_answered(),
+                                               or membership_peer_refused() */
     size_t                            tcp_count;
     const struct membership_event    *note;
     size_t                            note_count;
@@ -139,7 +141,15 @@ MUST_CHECK bool membership_write_state(struct membership *c, bool calls, bool se
 void membership_on_state(struct membership *c, bool calls, bool secret,
                          const struct cluster_addr *from, struct slice bytes, usec_t now,
                          struct membership_out *out);
-void membership_tcp_ack(struct membership *c, node_id id, usec_t now, struct membership_out *out);
+/* True if this process is a member, or was one. */
+bool membership_knows(const struct membership *c, node_id id, uint64_t nonce);
+/* True if this node may have a connection with a process that does not check its peer itself.
+ * called: its address if this node has called it, else NULL. */
+bool membership_admits(const struct membership *c, node_id id, uint64_t nonce,
+                       const struct cluster_addr *called);
+/* A process with a member's id has answered a probe by TCP. */
+void membership_probe_answered(struct membership *c, node_id id, uint64_t nonce, usec_t now,
+                               struct membership_out *out);
 /* A data link received from a member, or waits for it in vain. */
 void membership_peer_alive(struct membership *c, node_id id, usec_t now,
                            struct membership_out *out);
@@ -155,12 +165,15 @@ void membership_peer_refused(struct membership *c, node_id id, usec_t now,
  */
 void membership_locked_out(struct membership *c, usec_t now, struct membership_out *out);
 bool membership_is_locked_out(const struct membership *c);
-/* A data link found that a member has ring entries that this node lacks. */
+/* A member has ring entries that this node lacks, or an unknown process answers in its place. */
 void membership_ring_differs(struct membership *c, node_id id, usec_t now,
                              struct membership_out *out);
 /* Replaces the resolved seed addresses. */
 void membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count,
                       usec_t now, struct membership_out *out);
+/* Adds seeds at an operator's request. The cluster that answers there merges with this one. */
+void membership_join(struct membership *c, const struct cluster_addr *addr, size_t count,
+                     usec_t now, struct membership_out *out);
 /*
  * Begins the shutdown. Keep driving until membership_has_left(), and for a few gossip rounds more.
  *

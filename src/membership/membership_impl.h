@@ -8,6 +8,8 @@
 #include "membership/membership_state.h"
 #include <stdlib.h>
 
+struct gossip_codec_header;
+
 /* -- membership.c ------------------------------------------------------------------------------ */
 
 /* Runs one swim step and copies its output, which the next step would overwrite. */
@@ -33,13 +35,19 @@ enum membership_way {
 };
 enum membership_packet {
     MEMBERSHIP_PACKET_REJECTED,
+    MEMBERSHIP_PACKET_STRANGER, /* of another cluster, or its refusal of this node */
     MEMBERSHIP_PACKET_TAKEN,
     MEMBERSHIP_PACKET_VOTE, /* it had nothing else */
 };
+/* Where a packet comes from. */
+struct membership_source {
+    enum membership_way        way;
+    bool                       is_reply; /* to a push/pull of this node */
+    const struct cluster_addr *addr;
+};
 /* Parses and applies a packet. */
-enum membership_packet membership_packet_take(struct membership *c, enum membership_way way,
-                                              const struct cluster_addr *from, struct slice bytes,
-                                              usec_t now);
+enum membership_packet membership_packet_take(struct membership *c, struct membership_source source,
+                                              struct slice bytes, usec_t now);
 /* Returns false if out of memory. */
 MUST_CHECK bool membership_rings_init(struct membership_rings *r);
 void membership_rings_fini(struct membership_rings *r);
@@ -84,6 +92,22 @@ void membership_disk_resume(struct membership *c, const struct vote_ring *heard,
 void membership_disk_discard(struct membership *c, usec_t now);
 /* Encodes the votes if they have to be saved. Call after membership_votes_step(). */
 void membership_disk_step(struct membership *c, usec_t now);
+
+/* -- membership_identity.c --------------------------------------------------------------------- */
+
+/* Returns the identity for the header of a packet. */
+uint32_t membership_identity(const struct membership *c);
+/* Describes the resolved seeds in c->self. Returns true if that has changed. */
+bool membership_identity_set_seeds(struct membership *c, const struct cluster_addr *addr,
+                                   size_t count);
+/* Makes the GOSSIP_ORIGIN of a state. invited: the address called, or NULL for no invitation.
+ * Returns false if it says nothing. */
+bool membership_identity_origin(const struct membership *c, const struct cluster_addr *invited,
+                                struct gossip_message *ret);
+/* Return false for a stranger, and report it. The messages of a state have to be parsed. */
+bool membership_identity_admits_datagram(struct membership *c, const struct gossip_codec_header *h);
+bool membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
+                                      struct membership_source source, usec_t now);
 
 /* -- membership_keys.c ------------------------------------------------------------------------- */
 
@@ -315,6 +339,8 @@ void membership_restore_shut(struct membership *c, usec_t now);
 void membership_sync_begin(struct membership *c);
 /* Records the sender's digest. */
 void membership_sync_digest(struct membership *c, const struct gossip_message *m);
+/* True if that address was sent only a digest, so that the full state may follow. */
+bool membership_sync_is_pending(const struct membership *c, const struct cluster_addr *addr);
 /* After merging a reply: requests another exchange if the digests still differ. */
 void membership_sync_answered(struct membership *c, const struct cluster_addr *from);
 /* Appends this node's votes (membership_disk.c). Returns false if out of memory. */

@@ -16,6 +16,7 @@ packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
         .label = c->label,
         .version = GOSSIP_CODEC_FORMAT,
         .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
+        .identity = membership_identity(c),
         .from = c->self.id,
         .nonce = c->self.nonce,
         .sequence = ++c->sequence,
@@ -251,6 +252,9 @@ packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, str
         note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
         return false;
     }
+    if (!state && !membership_identity_admits_datagram(c, &r->header)) {
+        return false;
+    }
     if (r->header.from != c->self.id && r->header.from != 0) {
         return true;
     }
@@ -297,14 +301,15 @@ packet_read(struct membership *c, struct gossip_codec_reader *r, size_t max)
     return result == GOSSIP_CODEC_END;
 }
 
-/* True if the parsed state has more than a digest and keys. */
+/* True if the parsed state has more than a digest, an origin and keys. */
 static bool
 state_is_whole(const struct membership *c)
 {
     const struct gossip_message *m = c->message.items;
     size_t i = 0;
 
-    while (i < c->message.count && (m[i].kind == GOSSIP_DIGEST || m[i].kind == GOSSIP_KEYS)) {
+    while (i < c->message.count && (m[i].kind == GOSSIP_DIGEST || m[i].kind == GOSSIP_KEYS ||
+                                    m[i].kind == GOSSIP_ORIGIN)) {
         i++;
     }
     return i < c->message.count;
@@ -393,9 +398,11 @@ packet_rings_take(struct membership *c, bool state, const struct gossip_codec_he
 }
 
 enum membership_packet
-membership_packet_take(struct membership *c, enum membership_way way,
-                       const struct cluster_addr *from, struct slice bytes, usec_t now)
+membership_packet_take(struct membership *c, struct membership_source source, struct slice bytes,
+                       usec_t now)
 {
+    const struct cluster_addr *from = source.addr;
+    enum membership_way way = source.way;
     bool state = way != MEMBERSHIP_DATAGRAM;
     struct gossip_codec_reader r;
     struct swim_event ev = { .kind = state ? SWIM_STATE : SWIM_PACKET, .addr = *from };
@@ -408,6 +415,9 @@ membership_packet_take(struct membership *c, enum membership_way way,
         metric_add(c->metrics, M_GOSSIP_BAD, 1);
         note_limited(c, MEMBERSHIP_MALFORMED_PACKET, from, &c->bad_next, now);
         return MEMBERSHIP_PACKET_REJECTED;
+    }
+    if (state && !membership_identity_admits_state(c, &r.header, source, now)) {
+        return MEMBERSHIP_PACKET_STRANGER;
     }
     if (way == MEMBERSHIP_SECRET && c->crypto) {
         /* A connection proves that this run is current. Other nodes learn it by gossip. */

@@ -198,6 +198,7 @@ struct membership_exchange {
     struct cluster_addr tell;       /* gets the full state next time; port 0: none */
     bool                has_digest; /* the last state had these, and awaits its reply: */
     uint64_t            digest, ring_digest;
+    bool                is_refused; /* its sender is a stranger */
 };
 
 /* See membership_quorum.c. */
@@ -233,6 +234,7 @@ struct membership {
     uint64_t                sequence;   /* of the packet sent last */
     bool                    joined;     /* another node's full state was received */
     bool                    isolated;
+    bool                    is_own_seed; /* its seeds include its own address */
     usec_t                  join_until;
     usec_t                  taken_until; /* until then, another live node is assumed to have this
                                             id */
@@ -296,6 +298,7 @@ struct membership {
     usec_t       view_soon;        /* the same after a member has died */
     /* Rate limits of events. */
     usec_t sealed_next, foreign_next, bad_next, conflict_next, accused_next, refused_next;
+    usec_t stranger_next;
     usec_t differs_next;  /* see MEMBERSHIP_DIFFERS_EVERY */
     bool   members_moved; /* the gauges need an update */
     /* Output of the current call. */

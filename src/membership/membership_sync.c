@@ -20,7 +20,7 @@ members_digest(const struct membership *c)
 void
 membership_sync_begin(struct membership *c)
 {
-    c->exchange.has_digest = false;
+    c->exchange.has_digest = c->exchange.is_refused = false;
 }
 
 void
@@ -40,17 +40,34 @@ is_same(const struct membership *c)
            c->exchange.ring_digest == c->digest;
 }
 
+/* Returns the index of addr in c->exchange.asked, or MEMBERSHIP_ASKED_MAX. */
+static unsigned
+asked_find(const struct membership *c, const struct cluster_addr *addr)
+{
+    unsigned i = 0;
+
+    while (i < MEMBERSHIP_ASKED_MAX && !membership_addr_is(&c->exchange.asked[i], addr)) {
+        i++;
+    }
+    return i;
+}
+
+bool
+membership_sync_is_pending(const struct membership *c, const struct cluster_addr *addr)
+{
+    return asked_find(c, addr) < MEMBERSHIP_ASKED_MAX;
+}
+
 /* Removes addr from c->exchange.asked. Returns true if it had been sent only a digest. */
 static bool
 asked_take(struct membership *c, const struct cluster_addr *addr)
 {
-    for (unsigned i = 0; i < MEMBERSHIP_ASKED_MAX; i++) {
-        if (membership_addr_is(&c->exchange.asked[i], addr)) {
-            c->exchange.asked[i] = (struct cluster_addr){ .port = 0 };
-            return true;
-        }
+    unsigned i = asked_find(c, addr);
+
+    if (i < MEMBERSHIP_ASKED_MAX) {
+        c->exchange.asked[i] = (struct cluster_addr){ .port = 0 };
     }
-    return false;
+    return i < MEMBERSHIP_ASKED_MAX;
 }
 
 void
@@ -179,6 +196,7 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
     struct gossip_codec_header h = {
         .label = c->label,
         .version = GOSSIP_CODEC_FORMAT,
+        .identity = membership_identity(c),
         .from = c->self.id,
         .nonce = run,
         .sequence = ++c->sequence,
@@ -232,10 +250,18 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
     };
     /* A node that may have an id conflict needs the full state, even if the digests match. */
     bool unsure = calls && (c->taken || c->self.phase == PHASE_JOINING);
+    bool refuses = !calls && c->exchange.is_refused;
     bool whole = is_whole(c, calls, to);
+    struct gossip_message origin;
+    bool has_origin = membership_identity_origin(c, calls && whole ? to : NULL, &origin);
 
     assert(whole || !unsure);
+    if (refuses) {
+        origin.refused = true;
+        return state_open(c, c->self.nonce, out) && state_add(&origin, out);
+    }
     if (!state_open(c, c->self.nonce, out) || (!unsure && !state_add(&digest, out)) ||
+        (has_origin && !state_add(&origin, out)) ||
         (whole && !state_add_all(c, out))) {
         return false;
     }

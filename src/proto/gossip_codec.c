@@ -186,16 +186,16 @@ gossip_codec_write_header(const struct gossip_codec_header *h, char *out, size_t
 {
     char *p = out;
 
-    assert(h->from != 0);
+    assert(h->from != 0 && h->identity < GOSSIP_CODEC_IDENTITY_END);
     if (size < GOSSIP_CODEC_HEADER) {
         return 0;
     }
     p = put(p, MAGIC, 1);
     p = put(p, h->version, 1);
     p = put(p, h->flags, 1);
-    p = put(p, 0, 1);
+    p = put(p, h->identity & 0xff, 1);
     p = put(p, h->label, 2);
-    p = put(p, 0, 2);
+    p = put(p, h->identity >> 8, 2);
     p = put(p, h->from, 8);
     p = put(p, h->nonce, 8);
     p = put(p, h->sequence, 8);
@@ -215,6 +215,16 @@ put_keys(char *p, const struct gossip_message *m)
     return p + m->keys.len;
 }
 
+static void
+get_keys(struct input *in, struct gossip_message *m)
+{
+    m->stamp = (usec_t)get(in, 8);
+    m->digest = get(in, 4);
+    m->keys.len = (size_t)get(in, 1) * KEYRING_KEY;
+    m->keys.ptr = in->rest.ptr;
+    in->bad |= m->stamp < 0 || m->keys.len > KEYRING_PACKED_MAX || m->keys.len > in->rest.len;
+}
+
 static char *
 put_clock(char *p, const struct gossip_message *m)
 {
@@ -232,6 +242,22 @@ get_clock(struct input *in, struct gossip_message *m)
     m->id = get(in, 8);
     m->refused = get(in, 1) != 0;
     in->bad |= m->stamp < 0;
+}
+
+static char *
+put_origin(char *p, const struct gossip_message *m)
+{
+    p = put(p, m->digest, 8);
+    p = put(p, m->seq, 4);
+    return put(p, m->refused, 1);
+}
+
+static void
+get_origin(struct input *in, struct gossip_message *m)
+{
+    m->digest = get(in, 8);
+    m->seq = (uint32_t)get(in, 4);
+    m->refused = get(in, 1) != 0;
 }
 
 static char *
@@ -324,6 +350,9 @@ put_body(char *p, const struct gossip_message *m)
     case GOSSIP_VOTE:
         p = vote_codec_write(p, m->vote);
         break;
+    case GOSSIP_ORIGIN:
+        p = put_origin(p, m);
+        break;
     }
     return p;
 }
@@ -376,9 +405,9 @@ gossip_codec_open(struct gossip_codec_reader *r, struct slice packet, uint16_t l
     }
     h->version = (uint8_t)get(&in, 1);
     h->flags = (uint8_t)get(&in, 1);
-    (void)get(&in, 1);
+    h->identity = (uint32_t)get(&in, 1);
     h->label = (uint16_t)get(&in, 2);
-    (void)get(&in, 2);
+    h->identity |= (uint32_t)get(&in, 2) << 8;
     h->from = get(&in, 8);
     h->nonce = get(&in, 8);
     h->sequence = get(&in, 8);
@@ -432,6 +461,9 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
     case GOSSIP_CLOCK:
         get_clock(in, m);
         break;
+    case GOSSIP_ORIGIN:
+        get_origin(in, m);
+        break;
     case GOSSIP_GONE:
         get_gone(in, m, &r->info);
         break;
@@ -461,11 +493,7 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         m->ring_digest = get(in, 8);
         break;
     case GOSSIP_KEYS:
-        m->stamp = (usec_t)get(in, 8);
-        m->digest = get(in, 4);
-        m->keys.len = (size_t)get(in, 1) * KEYRING_KEY;
-        m->keys.ptr = in->rest.ptr;
-        in->bad |= m->stamp < 0 || m->keys.len > KEYRING_PACKED_MAX || m->keys.len > in->rest.len;
+        get_keys(in, m);
         break;
     }
 }
@@ -484,8 +512,8 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
             return GOSSIP_CODEC_MALFORMED;
         }
         r->rest = slice_from(in.rest, (size_t)len);
-        if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) && type != GOSSIP_VOTE &&
-            type != GOSSIP_VOTED) {
+        if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) &&
+            (type < GOSSIP_VOTE || type > GOSSIP_ORIGIN)) {
             continue;
         }
         in.rest.len = (size_t)len;

@@ -1,10 +1,11 @@
 /*
  * gossip_codec.h - encodes and decodes gossip datagrams and push/pull states.
  *
- * A datagram is a header {magic, version, flags, label (16-bit hash of the cluster name), sender
- * (8), nonce (8), sequence (8)} and TLVs {type u8, length u16, bytes}, little-endian.  Unknown
- * types are skipped, unless the critical bit (0x80) is set, which rejects the packet.  Unknown
- * trailing fields are skipped too, so that messages can be extended.
+ * A datagram is a header {magic, version, flags, identity (low byte), label (16-bit hash of the
+ * cluster name), identity (2 high bytes), sender (8), nonce (8), sequence (8)} and TLVs {type u8,
+ * length u16, bytes}, little-endian.  Unknown types are skipped, unless the critical bit (0x80) is
+ * set, which rejects the packet.  Unknown trailing fields are skipped too, so that messages can be
+ * extended.
  *
  * With GOSSIP_CODEC_FLAG_SEALED, the body is encrypted and followed by {key id (8), tag (16)}; see
  * membership/gossip_crypto.h.
@@ -26,6 +27,7 @@ struct gossip_codec_header {
     uint16_t label;    /* gossip_codec_label() of the cluster's name */
     uint8_t  version;  /* of the format */
     uint8_t  flags;
+    uint32_t identity; /* of the sender's cluster; below GOSSIP_CODEC_IDENTITY_END */
     node_id  from;
     uint64_t nonce;
     uint64_t sequence; /* counts the packets of one process run */
@@ -35,6 +37,9 @@ struct gossip_codec_header {
 #define GOSSIP_CODEC_FORMAT 1      /* the version that is written */
 #define GOSSIP_CODEC_FLAG_SEALED 1 /* flags */
 #define GOSSIP_CODEC_SEAL        24u /* bytes after the ciphertext: key id, tag */
+#define GOSSIP_CODEC_IDENTITY_OLD  0u /* the sender's release has no identities */
+#define GOSSIP_CODEC_IDENTITY_NONE 1u /* the sender has none yet */
+#define GOSSIP_CODEC_IDENTITY_END  (1u << 24)
 
 uint16_t gossip_codec_label(const char *cluster);
 

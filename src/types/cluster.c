@@ -136,6 +136,8 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_AGREE:
     case GOSSIP_AGREED:
         return TLV + 4 + 8;
+    case GOSSIP_ORIGIN:
+        return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:
         return TLV + 8 + 4 + 1 + m->keys.len;
     case GOSSIP_VOTE:

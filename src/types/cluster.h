@@ -43,7 +43,7 @@ enum member_evidence {
     EVIDENCE_HEARD,   /* it sent something */
     EVIDENCE_SILENT,  /* it owes replies and sends nothing, or its breaker opened */
     EVIDENCE_REFUSED, /* it refused a connection: no process listens there */
-    EVIDENCE_DIFFERS, /* it has ring entries that this node lacks */
+    EVIDENCE_DIFFERS, /* it has ring entries that this node lacks, or another process answers */
 };
 
 /* Why a node has to compare its replicas with their primaries; bits. */
@@ -64,6 +64,17 @@ enum cluster_gap {
 #define CLUSTER_QUORUM       32u /* it has keys at level quorum */
 #define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
 #define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
+#define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
+/* The upper half describes its seeds. Older releases relay it, unlike a new field. */
+#define CLUSTER_SEEDS_SHIFT  32
+
+/* The seeds of a node, or those that an invitation requires. */
+enum {
+    CLUSTER_SEEDS_UNKNOWN, /* not resolved, or of an older release; no invitation */
+    CLUSTER_SEEDS_NONE,    /* the setting join is empty */
+    CLUSTER_SEEDS_ANY,     /* only in an invitation */
+    CLUSTER_SEEDS_DIGEST,  /* this and all higher values: a digest of their addresses */
+};
 
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {
@@ -106,6 +117,12 @@ static inline bool
 cluster_member_is_stripped(const struct member_info *m)
 {
     return (m->features & CLUSTER_NAMED) != 0 && m->release[0] == '\0';
+}
+
+static inline uint32_t
+cluster_member_seeds(const struct member_info *m)
+{
+    return (uint32_t)(m->features >> CLUSTER_SEEDS_SHIFT);
 }
 
 /* Names for operators. An invalid phase is "unknown". */
@@ -202,6 +219,9 @@ enum gossip_kind {
     GOSSIP_VOTE = 16, /* vote; one in a packet */
     GOSSIP_VOTED,    /* op: in a datagram, one of the vote's changes; in a state, an entry of the
                         agreed ring, if the GOSSIP_RING entries are a draft */
+    GOSSIP_ORIGIN,   /* digest: of the sender's installation, or 0; seq: an invitation for a
+                        receiver with these seeds (CLUSTER_SEEDS_*); refused: the sender takes the
+                        caller for a stranger. Only in a state */
 };
 
 struct gossip_message {

@@ -117,8 +117,12 @@ def plaintext_is_refused_with_keys():
     """In plain: a cluster without keys hears it, one with keys does not."""
     with Keys() as keys:
         with Cluster(2) as c:
+            with socket.create_connection(("127.0.0.1", c.cluster_ports[1]), DEADLINE) as sock:
+                sock.sendall(greeting(TEXT))
+                member = bytearray(everything(sock, HELLO_BYTES))
+            member[9] = WELCOME  # the reply names a member, and so serves as its greeting
             with socket.create_connection(("127.0.0.1", c.cluster_ports[0]), DEADLINE) as sock:
-                sock.sendall(greeting(TEXT) + b"version\r\n")
+                sock.sendall(member + b"version\r\n")
                 got = everything(sock, HELLO_BYTES + 8)
             tap.is_(verdict(got)[0], WELCOME, "without keys the cluster port accepts any peer")
             tap.is_(got[HELLO_BYTES:], b"VERSION ", "... and executes its commands")

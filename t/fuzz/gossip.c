@@ -58,6 +58,7 @@ check_message(const struct gossip_message *m)
     case GOSSIP_DIGEST:
     case GOSSIP_AGREE:
     case GOSSIP_AGREED:
+    case GOSSIP_ORIGIN:
         break;
     case GOSSIP_VOTE:
         assert(m->vote->kind < VOTE_KINDS && m->vote->ring.voter_count <= VOTERS_MAX &&
@@ -107,6 +108,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (result != GOSSIP_CODEC_OK) {
         return 0;
     }
+    assert(r.header.identity < GOSSIP_CODEC_IDENTITY_END);
     while (gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
         check_message(&m);
         check_round(&m);

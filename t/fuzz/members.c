@@ -37,6 +37,7 @@ struct script {
     uint64_t sequence;
     uint64_t question; /* number of the last vote that the node has sent */
     bool has_disk;
+    bool names_clusters; /* packets may be those of strangers */
     struct buf saved_ring, votes;
     uint64_t votes_saved;
 };
@@ -99,7 +100,7 @@ info_take(struct script *s)
         .phase = (uint8_t)(bits >> 3 & 3),
         .version_min = CLUSTER_VERSION,
         .version_max = CLUSTER_VERSION,
-        .features = (bits & 128 ? 0 : CLUSTER_VOTES | CLUSTER_NAMED) |
+        .features = (bits & 128 ? 0 : CLUSTER_VOTES | CLUSTER_NAMED | CLUSTER_IDENTITY) |
                     (id % 4 == 3 ? CLUSTER_QUORUM : 0),
         .ring_ops = membership_view(s->control)->count,
         .ring_digest = bits & 32 ? number_take(s) : membership_view(s->control)->ring_digest,
@@ -241,6 +242,19 @@ vote_put(struct script *s, char *out, size_t size)
     return len;
 }
 
+static size_t
+origin_put(struct script *s, char *out, size_t size)
+{
+    uint8_t bits = byte_take(s);
+    struct gossip_message m;
+
+    (void)membership_identity_origin(s->control, NULL, &m);
+    m.seq = bits & 4 ? cluster_member_seeds(&s->control->self) : bits % 4;
+    m.digest = bits & 8 ? number_take(s) : m.digest;
+    m.refused = bits & 16;
+    return bits & 32 ? 0 : gossip_codec_write(&m, out, size);
+}
+
 /* Encrypts a packet with the first key, as its sender would. Returns the length. */
 static size_t
 packet_seal(struct script *s, node_id from, char *out, size_t len)
@@ -266,8 +280,15 @@ packet_make(struct script *s, node_id from, bool sealed, char out[GOSSIP_PACKET_
                                      .flags = sealed ? GOSSIP_CODEC_FLAG_SEALED : 0,
                                      .label = gossip_codec_label(s->settings.cluster.cluster_name),
                                      .nonce = (uint64_t)START + from };
-    size_t len = gossip_codec_write_header(&h, out, GOSSIP_PACKET_MAX), n;
+    const uint32_t identity[] = { GOSSIP_CODEC_IDENTITY_OLD, membership_identity(s->control),
+                                  GOSSIP_CODEC_IDENTITY_NONE, GOSSIP_CODEC_IDENTITY_END - 1 };
+    size_t len, n;
 
+    h.identity = identity[s->names_clusters ? byte_take(s) % 4 : 1];
+    len = gossip_codec_write_header(&h, out, GOSSIP_PACKET_MAX);
+    if (s->names_clusters) {
+        len += origin_put(s, out + len, room - len);
+    }
     if (count >= 0xe0) {
         n = s->in.len < count ? s->in.len : count;
         memcpy(out + len, s->in.ptr, n);
@@ -371,7 +392,7 @@ event_bring(struct script *s, uint8_t what, struct membership_out *out)
 
     switch (what % 8) {
     case 0:
-        membership_tcp_ack(s->control, id, s->now, out);
+        membership_probe_answered(s->control, id, (uint64_t)START + id + what / 8 % 2, s->now, out);
         break;
     case 1:
         membership_peer_alive(s->control, id, s->now, out);
@@ -498,6 +519,8 @@ script_begin(struct script *s, struct slice in)
     assert(!settings_set(&s->settings, what & 1 ? "join" : "cluster", "yes", NULL));
     assert(!(what & 2) || !keyring_install(&s->ring, key, START));
     s->has_disk = what & 4;
+    s->names_clusters = what >> 4 == 0xa;
+    assert(!(what & 8) || !settings_set(&s->settings, "installation", "fuzz", NULL));
     assert(!s->has_disk || !settings_set(&s->settings, "write_level", "quorum", NULL));
     node_start(s);
 }

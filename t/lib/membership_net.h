@@ -140,6 +140,10 @@ fly(enum flight_kind kind, int from, int to, struct slice bytes)
     }
     f->at = world.now + (kind == DATAGRAM ? MSEC / 2 + world.delay : MSEC);
     cr_assert(buf_add(&f->bytes, bytes.ptr, bytes.len));
+    if (kind <= STATE_ANSWERED && world.node[from].control &&
+        (world.node[from].control->self.features & CLUSTER_IDENTITY) == 0) {
+        f->bytes.ptr[3] = f->bytes.ptr[6] = f->bytes.ptr[7] = 0; /* GOSSIP_CODEC_IDENTITY_OLD */
+    }
     while (*at && (*at)->at <= f->at) {
         at = &(*at)->next;
     }
@@ -229,6 +233,7 @@ arrive(struct flight *f)
     struct slice bytes = slice_of(f->bytes.ptr, f->bytes.len);
     struct membership_out out;
     struct buf b = { 0 };
+    uint64_t nonce;
 
     if (f->kind == PROBE && !n->control && world.refuses) {
         fly(PROBE_REFUSED, f->to, f->from, SLICE(""));
@@ -252,10 +257,11 @@ arrive(struct flight *f)
                             &out);
         break;
     case PROBE:
-        fly(PROBE_ANSWERED, f->to, f->from, SLICE(""));
+        fly(PROBE_ANSWERED, f->to, f->from, slice_of(&n->self.nonce, sizeof n->self.nonce));
         return;
     case PROBE_ANSWERED:
-        membership_tcp_ack(n->control, id_of(f->from), world.now, &out);
+        memcpy(&nonce, bytes.ptr, sizeof nonce);
+        membership_probe_answered(n->control, id_of(f->from), nonce, world.now, &out);
         break;
     case PROBE_REFUSED:
         membership_peer_refused(n->control, id_of(f->from), world.now, &out);

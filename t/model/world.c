@@ -323,6 +323,9 @@ node_start(struct world *w, int i, bool alone)
     if (model.facts) {
         old_release_act(c, MODEL_START);
     }
+    /* The model has no strangers, and its packets no identity. */
+    c->self.features &= ~(uint64_t)CLUSTER_IDENTITY;
+    c->swim->info[c->swim->self].features = c->self.features;
     n->control = *c;
     n->consensus = *c->votes.consensus;
     n->control.votes.consensus = &n->consensus;

@@ -133,6 +133,12 @@ def compose_files_are_valid():
             ("magpie", 3, None, os.path.realpath(TOP)), "the root's nodes can be built and scaled")
     tap.is_({(port["host_ip"], port["target"]) for port in gateway["ports"]},
             {("127.0.0.1", port) for port in (11211, 6379, 8080)}, "ports are on loopback only")
+    for project in ("magpie", "staging"):
+        services = json.loads(run("docker-compose", "-p", project, "config", "--format", "json"))
+        tap.is_({(service["environment"]["MAGPIE_INSTALLATION"],
+                  service["environment"].get("MAGPIE_CLUSTER_NAME"))
+                 for service in services["services"].values()}, {(project, None)},
+                project + " names its installation, and keeps the cluster_name of 0.2.0")
     for files in (["compose.yaml"], ["compose.yaml", "secure.yaml"]):
         services = config(*files)["services"]
         tap.is_({name: (service["environment"]["MAGPIE_NODE_ID"],
@@ -146,6 +152,19 @@ def plain_manifest_equals_the_chart():
     if has("plain manifest", "helm"):
         tap.ok(run("contrib/helm/render") == read(PLAIN), PLAIN + " is up to date",
                "run: contrib/helm/render > " + PLAIN)
+
+
+def chart_names_each_installation() -> None:
+    """Another cluster_name would split a running cluster in an upgrade."""
+    if not has("installation", "helm"):
+        return
+    text = run("helm", "template", "shop", CHART)
+    tap.ok(re.search(r"POD_NAMESPACE\n.*metadata\.namespace.*\n"
+                     r".*MAGPIE_INSTALLATION, value: \$\(POD_NAMESPACE\)/shop-magpie}", text),
+           "the installation is named after namespace and release", text)
+    tap.ok("MAGPIE_CLUSTER_NAME" not in text, "cluster_name stays that of 0.2.0")
+    text = run("helm", "template", "shop", CHART, "--set", "image.tag=0.2.0")
+    tap.ok("MAGPIE_INSTALLATION" not in text, "an image without that setting does not get it")
 
 
 def chart_refuses_bad_values():
@@ -281,7 +300,8 @@ def main():
     os.environ["PATH"] = os.path.join(TOP, "build-check/tools/bin:") + os.environ["PATH"]
     tap.run([files_name_the_current_version, build_context_is_enough_to_build,
              image_files_are_enough_to_run, compose_files_are_valid,
-             plain_manifest_equals_the_chart, chart_refuses_bad_values,
+             plain_manifest_equals_the_chart, chart_names_each_installation,
+             chart_refuses_bad_values,
              time_to_stop_follows_the_memory, api_server_accepts_the_manifests])
 
 

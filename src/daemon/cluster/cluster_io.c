@@ -265,6 +265,7 @@ introduce(struct cluster_io *g, struct err_detail *d)
         .label = gossip_codec_label(g->settings->cluster.cluster_name),
         .from = g->self.id,
         .nonce = g->self.nonce,
+        .features = CLUSTER_IDENTITY,
     };
     return e;
 }
@@ -307,7 +308,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
         e = cluster_sockets_open(&g->places, g->settings, config->client_port, d);
     }
     if (!e) {
-        e = cluster_io_add_seeds(g, g->settings->cluster.join, d);
+        e = cluster_io_resolve(g, g->settings->cluster.join, &g->seeds, d);
     }
     if (!e) {
         e = introduce(g, d);
@@ -419,7 +420,8 @@ cluster_io_stop(struct cluster_io *g)
     }
     ev = g->config.loop->ev;
     seeds_stop(g->seeds);
-    g->seeds = NULL;
+    seeds_stop(g->requested);
+    g->seeds = g->requested = NULL;
     cluster_conns_close(&g->conns);
     cluster_sockets_close(&g->places);
     ev_timer_stop(ev, &g->wake);

@@ -77,6 +77,25 @@ seeds_take(struct cluster_io *g)
     }
 }
 
+/* A request holds for the addresses that its names have now, not for those that they get later. */
+static void
+requested_take(struct cluster_io *g)
+{
+    struct cluster_addr addr[SEEDS_MAX];
+    struct membership_out out;
+    bool is_last = seeds_are_resolved(g->requested), news;
+    size_t count = seeds_get(g->requested, addr, &news);
+
+    if (news) {
+        membership_join(g->membership, addr, count, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+    if (is_last) {
+        seeds_stop(g->requested);
+        g->requested = NULL;
+    }
+}
+
 void
 cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events)
 {
@@ -91,10 +110,13 @@ cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events)
     if (g->seeds != NULL) {
         seeds_take(g);
     }
+    if (g->requested != NULL) {
+        requested_take(g);
+    }
 }
 
 err_t
-cluster_io_add_seeds(struct cluster_io *g, const char *list, struct err_detail *d)
+cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret, struct err_detail *d)
 {
     struct seeds_config config = {
         .list = list,
@@ -105,7 +127,7 @@ cluster_io_add_seeds(struct cluster_io *g, const char *list, struct err_detail *
         .arg = g,
     };
 
-    return list[0] == '\0' ? ERR_OK : seeds_start(&config, &g->seeds, d);
+    return list[0] == '\0' ? ERR_OK : seeds_start(&config, ret, d);
 }
 
 /* Applies a client's request to add seeds. */
@@ -120,7 +142,8 @@ join_take(struct cluster_io *g)
     if (list == NULL) {
         return;
     }
-    e = g->seeds != NULL ? seeds_add(g->seeds, list, &d) : cluster_io_add_seeds(g, list, &d);
+    e = g->requested != NULL ? seeds_add(g->requested, list, &d)
+                             : cluster_io_resolve(g, list, &g->requested, &d);
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
              "cluster: client request to join %s%s%s",
              log_quote(slice_of(list, strlen(list)), quoted), e ? "; ignored: " : "", d.text);

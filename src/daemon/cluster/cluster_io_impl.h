@@ -28,6 +28,7 @@ struct cluster_io {
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
     struct membership         *membership;
     struct seeds              *seeds; /* NULL: there are none */
+    struct seeds              *requested; /* by "cluster join", until they are resolved; or NULL */
     struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;
@@ -70,5 +71,6 @@ extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
 /* cluster_io_events.c: the callback of g->news. */
 void cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events);
-/* Adds seeds (seeds.h).  An empty list is allowed. */
-MUST_CHECK err_t cluster_io_add_seeds(struct cluster_io *g, const char *list, struct err_detail *d);
+/* Starts to resolve seeds (seeds.h).  An empty list leaves *ret unchanged. */
+MUST_CHECK err_t cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret,
+                                    struct err_detail *d);

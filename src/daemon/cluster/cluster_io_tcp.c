@@ -65,6 +65,21 @@ gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *t
     return membership_write_state(((struct cluster_io *)arg)->membership, calls, secret, to, out);
 }
 
+/* A node with CLUSTER_IDENTITY checks which process its links and probes have reached, and
+ * membership judges an incoming state.  The other connections are judged here. */
+static bool
+gossip_on_greeted(void *arg, bool calls, const struct cluster_addr *addr,
+                  const struct peer_hello *h)
+{
+    const struct membership *c = ((struct cluster_io *)arg)->membership;
+
+    if ((h->features & CLUSTER_IDENTITY) != 0) {
+        return h->purpose != PEER_TEXT || membership_knows(c, h->from, h->nonce);
+    }
+    return (!calls && h->purpose == PEER_SYNC) ||
+           membership_admits(c, h->from, h->nonce, calls ? addr : NULL);
+}
+
 /* Reports a duplicate of this node's ID. */
 static void
 double_log(struct cluster_io *g, const struct cluster_addr *from)
@@ -120,6 +135,8 @@ failure_text(const struct cluster_conns_result *r)
         return "is not a cluster port (by default the client port plus 10000)";
     case CLUSTER_CONNS_REFUSED:
         return refusal[r->hello.verdict] != NULL ? refusal[r->hello.verdict] : "refuses";
+    case CLUSTER_CONNS_STRANGER:
+        return "runs an older release and is not of this cluster (magpiectl join merges them)";
     case CLUSTER_CONNS_UNTRUSTED:
         return r->why;
     }
@@ -147,7 +164,8 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 
     if (r->end == CLUSTER_CONNS_DONE) {
         if (r->purpose == PEER_PROBE) {
-            membership_tcp_ack(g->membership, r->id, g->config.loop->now, &out);
+            membership_probe_answered(g->membership, r->id, r->hello.nonce, g->config.loop->now,
+                                      &out);
             cluster_io_apply(g, &out);
         }
         return;
@@ -187,6 +205,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
 
 const struct cluster_conns_ops cluster_io_tcp_ops = {
     .linked = gossip_on_linked,
+    .greeted = gossip_on_greeted,
     .synced = gossip_on_synced,
     .state = gossip_on_state,
     .odd = gossip_on_odd,

@@ -224,7 +224,13 @@ packet_log(const struct membership_event *n)
     char place[NODE_ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
 
     node_addr_print(&n->addr, place);
-    if (n->kind == MEMBERSHIP_FOREIGN_PACKET) {
+    if (n->kind == MEMBERSHIP_STRANGER && n->on) {
+        log_line(LOG_LEVEL_WARNING, "cluster: node at %s belongs to another installation; "
+                 "refused, check the settings join and installation", place);
+    } else if (n->kind == MEMBERSHIP_STRANGER) {
+        log_line(LOG_LEVEL_WARNING, "cluster: node at %s is not of this cluster, an address may "
+                 "have been reused; refused, run magpiectl join if it belongs here", place);
+    } else if (n->kind == MEMBERSHIP_FOREIGN_PACKET) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: packet from %s belongs to another cluster or version; ignored", place);
     } else if (n->kind == MEMBERSHIP_MALFORMED_PACKET) {
@@ -386,6 +392,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_UNFINISHED:
         unfinished_log(membership_view(c), n);
         return;
+    case MEMBERSHIP_STRANGER:
     case MEMBERSHIP_FOREIGN_PACKET:
     case MEMBERSHIP_MALFORMED_PACKET:
     case MEMBERSHIP_UNREADABLE_PACKET:

@@ -56,6 +56,7 @@ struct seeds {
     bool             news;
     unsigned         owners;   /* reference count: main thread and resolver thread */
     unsigned         rounds;   /* done so far */
+    bool             resolved; /* the last round has found every entry of the list */
     struct cluster_addr addr[SEEDS_MAX];
     size_t           count;
 };
@@ -316,6 +317,7 @@ seeds_publish(struct seeds *s, struct gathering *g)
             s->changed(s->arg);
         }
     }
+    s->resolved = g->failed == 0 && !s->refresh;
     s->rounds++;
     pthread_cond_broadcast(&s->done);
 }
@@ -486,6 +488,17 @@ seeds_get(struct seeds *s, struct cluster_addr ret[SEEDS_MAX], bool *ret_news)
     return count;
 }
 
+bool
+seeds_are_resolved(struct seeds *s)
+{
+    bool resolved;
+
+    pthread_mutex_lock(&s->lock);
+    resolved = s->resolved;
+    pthread_mutex_unlock(&s->lock);
+    return resolved;
+}
+
 err_t
 seeds_add(struct seeds *s, const char *list, struct err_detail *d)
 {
@@ -503,6 +516,7 @@ seeds_add(struct seeds *s, const char *list, struct err_detail *d)
     } else {
         (void)snprintf(s->list + used, sizeof s->list - used, ",%s", list);
         s->repeats = s->repeats || repeats;
+        s->resolved = false;
         s->refresh = true;
         pthread_cond_signal(&s->woken);
     }

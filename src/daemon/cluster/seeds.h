@@ -40,6 +40,8 @@ void seeds_wait(struct seeds *s, usec_t timeout);
 /* Copies the known addresses, sorted, and returns their count.  *ret_news is true if they have
  * changed since the last call. */
 size_t seeds_get(struct seeds *s, struct cluster_addr ret[SEEDS_MAX], bool *ret_news);
+/* True if the last lookup has succeeded for all entries. */
+bool seeds_are_resolved(struct seeds *s);
 /* Adds entries and resolves them now.  ERR_INVALID: malformed entry; ERR_RANGE: list too long.
  * An error leaves the list unchanged. */
 MUST_CHECK err_t seeds_add(struct seeds *s, const char *list, struct err_detail *d);

@@ -242,6 +242,8 @@ cluster_conn_answer(struct cluster_conn *k)
     buf_shift(&k->in, PEER_HELLO);
     if (k->verdict != PEER_WELCOME) {
         t->ops->odd(t->arg, &k->addr, &k->hello, k->verdict, odd_words[k->verdict]);
+    } else if (!t->ops->greeted(t->arg, false, &k->addr, &k->hello)) {
+        k->verdict = PEER_BUSY; /* gossip may yet introduce it; if not, its push/pull is logged */
     }
     if (!cluster_conn_greet(k, k->verdict)) {
         cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
@@ -276,6 +278,8 @@ cluster_conn_answered(struct cluster_conn *k)
     } else if (hello_judge(&t->self, &k->hello) != PEER_WELCOME ||
                (k->id != 0 && k->hello.from != k->id)) {
         cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
+    } else if (!t->ops->greeted(t->arg, true, &k->addr, &k->hello)) {
+        cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
     } else if (k->purpose == PEER_PROBE) {
         cluster_conn_end(k, CLUSTER_CONNS_DONE, 0);
     } else if (!cluster_conn_add_state(k)) {

@@ -43,6 +43,7 @@ enum cluster_conns_end {
     CLUSTER_CONNS_REFUSED,  /* hello.verdict says why */
     /* the peer is not a node, is silent, or is not the expected node */
     CLUSTER_CONNS_FOREIGN,
+    CLUSTER_CONNS_STRANGER,  /* greeted() has rejected the node */
     CLUSTER_CONNS_UNTRUSTED, /* TLS failed; see why */
 };
 struct cluster_conns_result {
@@ -52,7 +53,7 @@ struct cluster_conns_result {
     node_id                id;    /* expected node; 0: any */
     int                    error; /* an errno, or 0 */
     const char            *why;   /* UNTRUSTED; valid until ended() returns */
-    struct peer_hello      hello; /* REFUSED */
+    struct peer_hello      hello; /* DONE, REFUSED */
 };
 
 /* Callbacks; arg is that of cluster_conns_open(). */
@@ -61,6 +62,9 @@ struct cluster_conns_ops {
      * the hello. */
     void (*linked)(void *arg, const struct channel *c, const struct cluster_addr *from,
                    const struct peer_hello *h);
+    /* A valid hello has arrived.  Returns false to end the connection with a stranger. */
+    bool (*greeted)(void *arg, bool calls, const struct cluster_addr *addr,
+                    const struct peer_hello *h);
     /* A full state has arrived.  calls: the connection is outgoing; secret: it uses TLS. */
     void (*synced)(void *arg, bool calls, bool secret, const struct cluster_addr *from,
                    struct slice bytes);

@@ -258,6 +258,12 @@ wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello
     struct link_io *all = w->owner;
 
     all->calls--;
+    if (fault == PEER_FAULT_NONE && !link_has_reached(w->link, answer->nonce)) {
+        struct channel stranger = *channel;
+
+        channel_close(&stranger);
+        fault = PEER_FAULT_WRONG_NODE;
+    }
     if (fault != PEER_FAULT_NONE) {
         w->fault = fault;
         wire_end(w);

@@ -403,6 +403,13 @@ link_dialing(struct link *l, usec_t now)
     link_show(l, now);
 }
 
+bool
+link_has_reached(struct link *l, uint64_t nonce)
+{
+    l->news_differs |= nonce != l->expected;
+    return nonce == l->expected;
+}
+
 void
 link_up(struct link *l, uint64_t nonce, usec_t now)
 {

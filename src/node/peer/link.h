@@ -125,6 +125,7 @@ struct link {
     node_id                node;
     struct cluster_addr    addr;
     uint64_t               nonce;    /* identifies the connected process; 0: unknown */
+    uint64_t               expected; /* the nonce in the view */
     void                  *driver;
     enum link_state        state;
     bool                   is_gone;    /* the node has left the view */
@@ -227,6 +228,9 @@ void *link_driver(const struct link *l);
 bool link_is_due(const struct link *l, usec_t now);
 /* Reports that the driver has started to connect. */
 void link_dialing(struct link *l, usec_t now);
+/* True if the process that has answered the hello is the one in the view.  Otherwise it has
+ * restarted or is a stranger, which membership has to find out; the driver calls link_down(). */
+bool link_has_reached(struct link *l, uint64_t nonce);
 /* Reports a completed handshake. nonce identifies the peer's process; 0: unknown. */
 void link_up(struct link *l, uint64_t nonce, usec_t now);
 /* Reports "connection refused". Call before link_down(). */

@@ -102,6 +102,11 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
             l->next = p->first;
             p->first = l;
         }
+    } else if (l->state == LINK_DOWN && l->expected != n->info.nonce) {
+        l->dial_at = p->due = now; /* the new process may have answered already */
+    }
+    if (l) {
+        l->expected = n->info.nonce;
     }
     return l;
 }

@@ -60,6 +60,9 @@ host_take_note(struct host *h, const struct membership_event *n)
     case MEMBERSHIP_UNFINISHED:
         sim_trace(h->world, "node %u: its stop gives up step %d", h->index, n->change);
         break;
+    case MEMBERSHIP_STRANGER:
+        sim_trace(h->world, "node %u: takes node %u for a stranger", h->index, site_of(&n->addr));
+        break;
     case MEMBERSHIP_MALFORMED_PACKET:
     case MEMBERSHIP_FOREIGN_PACKET:
         sim_fail(h->world, "node %u rejects a packet of node %u as malformed or foreign", h->index,

@@ -457,7 +457,7 @@ conn_refused(struct conn *c)
 
 /* The connecting side. Returns false if incomplete or the connection was freed. */
 static bool
-greeting_turn(struct conn *c)
+greeting_turn(struct conn *c, uint64_t *ret_nonce)
 {
     struct peer_hello hello;
 
@@ -475,10 +475,12 @@ greeting_turn(struct conn *c)
         sim_fail(c->host->world, "node %u cannot parse the handshake reply of node %u",
                  c->host->index, c->site);
     }
-    if (hello.verdict != PEER_WELCOME) {
+    if (hello.verdict != PEER_WELCOME ||
+        (c->kind == CONN_LINK && !link_has_reached(c->link, hello.nonce))) {
         conn_free(c, false);
         return false;
     }
+    *ret_nonce = hello.nonce;
     c->greeted = true;
     c->in.len = 0;
     return true;
@@ -567,7 +569,9 @@ conn_call_turn(struct conn *c)
     struct host *h = c->host;
 
     if (!c->greeted) {
-        if (!greeting_turn(c)) {
+        uint64_t nonce;
+
+        if (!greeting_turn(c, &nonce)) {
             return;
         }
         if (c->kind == CONN_LINK) {
@@ -577,7 +581,7 @@ conn_call_turn(struct conn *c)
         } else if (c->kind == CONN_PROBE) {
             struct membership_out out = { 0 };
 
-            membership_tcp_ack(h->control, c->id, host_now(h), &out);
+            membership_probe_answered(h->control, c->id, nonce, host_now(h), &out);
             host_obey(h, &out);
             conn_free(c, false);
             return;

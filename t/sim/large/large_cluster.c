@@ -209,7 +209,9 @@ input_handle(struct large_cluster *c, struct membership *m, const struct input *
     } else if (in->kind == STATE_ASKED || in->kind == STATE_ANSWERED) {
         membership_on_state(m, in->kind == STATE_ANSWERED, false, &from, bytes, c->now, out);
     } else if (in->kind == PROBE_ANSWERED) {
-        membership_tcp_ack(m, id_of(in->from), c->now, out);
+        const struct member_info *known = membership_find(m, id_of(in->from));
+
+        membership_probe_answered(m, id_of(in->from), known ? known->nonce : 0, c->now, out);
     } else if (in->kind == PROBE_REFUSED) {
         membership_peer_refused(m, id_of(in->from), c->now, out);
     } else if (in->kind == STOP || in->kind == DRAIN) {

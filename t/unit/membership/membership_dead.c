@@ -54,6 +54,7 @@ Test(membership_dead, death_outlasts_a_rolling_restart_and_ends_by_a_call)
     const struct view *v;
     usec_t since;
 
+    world.node[2].has_disk = true;
     one_is_replaced();
     v = world.node[1].view;
     since = v->node[view_find(v, id_of(2))].since;

@@ -37,7 +37,7 @@ Test(membership_facts, different_digest_triggers_a_sync)
     obey(0, &out);
     cr_expect(eq(uint, places(0), 3));
     cr_expect(eq(uint, places(1), 4));
-    pass(6 * SEC);
+    pass(10 * SEC); /* 3 s of quiet, then one check in 3 s for each of the two other nodes */
     agree(3, 3);
 }
 

@@ -233,6 +233,11 @@ Test(membership_series, cluster_with_more_running_nodes_stays)
             seeds(i, 5, 8);
         }
         pass(rows[k].since * SEC);
+        for (int i = rows[k].left; i < 5; i++) {
+            while (state_at(0, i) == MEMBER_ALIVE) {
+                pass(100 * MSEC); /* a node that is alone probes slowly */
+            }
+        }
         world.node[6].rejoined = false;
         seeds(0, 5, 6);
         pass(60 * SEC);

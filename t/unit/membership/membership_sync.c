@@ -276,7 +276,7 @@ Test(membership_sync, refutation_log_lines_are_limited)
         struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
                                          .version = GOSSIP_CODEC_FORMAT,
                                          .from = id_of(1),
-                                         .nonce = 1,
+                                         .nonce = world.node[1].self.nonce,
                                          .sequence = (uint64_t)i };
         size_t n = gossip_codec_write_header(&h, packet, sizeof packet);
         struct membership_out out;
@@ -320,6 +320,7 @@ Test(membership_sync, duplicate_name_is_reported)
     state_of(1, &b);
     struct gossip_codec_header h = { .label = gossip_codec_label("magpie"),
                                      .version = GOSSIP_CODEC_FORMAT,
+                                     .identity = membership_identity(world.node[0].control),
                                      .from = id_of(0),
                                      .nonce = world.node[0].self.nonce - 1,
                                      .sequence = 1 };

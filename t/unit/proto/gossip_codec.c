@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KINDS 20 /* messages that messages_make() makes */
+#define KINDS 21 /* messages that messages_make() makes */
 
 static const struct member_info full = {
     .id = UINT64_C(0x1122334455667788),
@@ -107,6 +107,8 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
                                       .digest = 0xfffffffd };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_KEYS, .stamp = 1,
                                       .keys = slice_of(keys, sizeof keys) };
+    m[n++] = (struct gossip_message){ .kind = GOSSIP_ORIGIN, .digest = UINT64_MAX - 4,
+                                      .seq = 0xfffffffc, .refused = true };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_plain };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_full };
     cr_assert(n == KINDS);
@@ -204,7 +206,7 @@ struct packet {
 
 static const struct gossip_codec_header header = {
     .label = 0x1234, .version = GOSSIP_CODEC_FORMAT, .from = UINT64_C(0x99aabbccddeeff00),
-    .nonce = 2, .sequence = UINT64_MAX,
+    .nonce = 2, .sequence = UINT64_MAX, .identity = 0xfedcba,
 };
 
 static void
@@ -273,6 +275,7 @@ Test(gossip_codec, every_message_comes_back_as_it_was)
     cr_expect(eq(u16, r.header.label, header.label));
     cr_expect(eq(int, r.header.version, header.version));
     cr_expect(eq(u64, r.header.from, header.from));
+    cr_expect(eq(u32, r.header.identity, header.identity));
     cr_expect(eq(u64, r.header.nonce, header.nonce));
     cr_expect(eq(u64, r.header.sequence, header.sequence));
     for (size_t i = 0; i < KINDS; i++) {
@@ -434,7 +437,7 @@ Test(gossip_codec, unknown_messages_are_skipped)
         size_t n = gossip_codec_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
-        packet_tlv(&p, i % 2 ? GOSSIP_VOTED + 1 : GOSSIP_CLOCK + 1, body, 40);
+        packet_tlv(&p, i % 2 ? GOSSIP_ORIGIN + 1 : GOSSIP_CLOCK + 1, body, 40);
     }
     cr_assert(
         eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));

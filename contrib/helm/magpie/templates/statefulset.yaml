@@ -77,6 +77,13 @@ spec:
             # A restarted pod has a new address, but the same place in the ring.
             - name: MAGPIE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            {{- /* Images of 0.1 and 0.2 would not start with this setting. */}}
+            {{- if not (toString .Values.image.tag | regexMatch "^0\\.[12]\\.") }}
+            # Pods of another release or namespace are refused, even at a reused address.
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            - {name: MAGPIE_INSTALLATION, value: $(POD_NAMESPACE)/{{ $name }}}
+            {{- end }}
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_JOIN, value: {{ $name }}-nodes}
             - {name: MAGPIE_HTTP, value: "*:8080"}

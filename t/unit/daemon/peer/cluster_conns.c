@@ -33,6 +33,7 @@ struct side {
     char                        letter; /* its state is made of */
     struct channel              link;
     struct peer_hello           data_hello;
+    bool                        knows_none; /* every other node is a stranger */
     unsigned                    synced, odd, ended;
     bool                        synced_calls, state_calls;
     unsigned                    secrets; /* states that went or came by TLS */
@@ -117,7 +118,17 @@ on_ended(void *arg, const struct cluster_conns_result *r)
     s->result = *r;
 }
 
+static bool
+on_greeted(void *arg, bool calls, const struct cluster_addr *addr, const struct peer_hello *h)
+{
+    (void)calls;
+    (void)addr;
+    (void)h;
+    return !((struct side *)arg)->knows_none;
+}
+
 static const struct cluster_conns_ops ops = {
+    .greeted = on_greeted,
     .linked = on_linked, .synced = on_synced, .state = on_state, .odd = on_odd, .ended = on_ended,
 };
 
@@ -418,6 +429,25 @@ Test(cluster_conns, a_data_link_is_handed_on)
     cr_expect(eq(int, h.purpose, PEER_DATA));
     cr_expect(eq(u64, h.from, 1));
     cr_expect(eq(u64, h.nonce, 1001));
+    close(fd);
+}
+
+Test(cluster_conns, data_link_of_a_stranger_is_refused)
+{
+    char hello[PEER_HELLO];
+    int fd = visit(&a);
+    struct peer_hello h;
+
+    a.knows_none = true;
+    hello_of(9, PEER_DATA, hello);
+    say(fd, hello, sizeof hello);
+    for (int i = 0; i < 500 && recv(fd, hello, 1, MSG_PEEK | MSG_DONTWAIT) < 0; i++) {
+        turns(1);
+    }
+    cr_assert(eq(int, (int)recv(fd, hello, sizeof hello, 0), PEER_HELLO));
+    cr_assert(peer_read_hello(hello, &h));
+    cr_expect(eq(int, h.verdict, PEER_BUSY));
+    cr_expect(lt(int, a.link.fd, 0));
     close(fd);
 }
 

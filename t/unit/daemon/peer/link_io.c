@@ -170,6 +170,12 @@ link_dialing(struct link *l, usec_t now)
     fake_of(l)->dials++;
 }
 
+bool
+link_has_reached(struct link *l, uint64_t nonce)
+{
+    return nonce == l->expected;
+}
+
 void
 link_up(struct link *l, uint64_t nonce, usec_t now)
 {
@@ -563,6 +569,22 @@ Test(link_io, other_answers_are_refused)
         close(other);
     }
     other = -1;
+}
+
+/* A node of another cluster may have the member's address, and so its id. */
+Test(link_io, unknown_process_with_the_expected_id_gets_no_link)
+{
+    struct peer_hello h;
+    char byte;
+
+    link_make(0);
+    fake[0].link.expected = 42;
+    take_call(&h);
+    answer(1, PEER_WELCOME, CLUSTER_VERSION, LABEL);
+    UNTIL(fake[0].downs == 1);
+    cr_expect(zero(int, fake[0].ups));
+    cr_expect(zero(int, (int)recv(other, &byte, 1, 0)), "it is closed");
+    expect_fault(PEER_FAULT_WRONG_NODE);
 }
 
 /* Something else listens there, or it dies while it greets. */

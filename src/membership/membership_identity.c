@@ -1,0 +1,315 @@
+/*
+ * membership_identity.c - tells the nodes of this cluster from strangers.
+ *
+ * An address proves nothing, because it may have gone to a node of another cluster. Neither does an
+ * id, which follows from the address or from a name. Three things do:
+ *
+ * - The identity in the header of each packet. It follows from vote_ring.cluster, which outlasts
+ *   partitions and restarts from a data directory.
+ * - A run, which is an id with its nonce, that both nodes know. This keeps a cluster together while
+ *   it has no identity yet, and while a merge changes that.
+ * - An invitation in the full state of a caller. A seed gets one. Once a member has had an address,
+ *   the invitation holds only for a process with the same seeds as that member. So a member may
+ *   restart without its data, but a stranger cannot take its place.
+ *
+ * The called node judges a push/pull, and answers a stranger with a refusal instead of its state.
+ * A data link or a probe counts only if the known run answers it; otherwise a push/pull decides.
+ *
+ * Releases 0.1.0 and 0.2.0 send no identity and admit every node. A cluster admits such nodes
+ * freely only while it has one as a member.
+ *
+ * This guards against accidents. Only cluster keys keep an attacker out.
+ */
+#include "base/hash.h"
+#include "membership/membership_impl.h"
+#include "proto/gossip_codec.h"
+#include <string.h>
+
+static bool
+self_has_join(const struct membership *c)
+{
+    return c->settings->cluster.join[0] != '\0';
+}
+
+/* -- this node --------------------------------------------------------------------------------- */
+
+/* True while the ring of its last run says where this node belongs. Its seeds come first: an
+ * operator may have moved the node to another cluster, with its data directory. */
+static bool
+saved_ring_counts(const struct membership *c)
+{
+    return ring_entries_count(c->ops) == 0 && (!self_has_join(c) || c->swim_now >= c->join_until);
+}
+
+/* Returns vote_ring.cluster, or 0 if this node knows none. */
+static uint64_t
+cluster_of(const struct membership *c)
+{
+    if (saved_ring_counts(c)) {
+        return c->restore.saved.vote.ring.cluster;
+    }
+    return c->facts.in_use ? c->facts.replaced.cluster
+                           : consensus_status(c->votes.consensus)->ring.cluster;
+}
+
+/* Returns a digest of the setting "installation", or 0 if that is empty. */
+static uint64_t
+installation_of(const struct membership *c)
+{
+    const char *name = c->settings->cluster.installation;
+
+    return name[0] != '\0' ? hash_bytes(name, strlen(name)) | 1 : 0;
+}
+
+/* The installation is part of it, since a copy of a data directory has the same cluster. */
+static uint32_t
+identity_make(uint64_t cluster, uint64_t installation)
+{
+    const uint32_t first = GOSSIP_CODEC_IDENTITY_NONE + 1;
+    uint64_t part[2] = { cluster, installation };
+
+    if (cluster == 0) {
+        return GOSSIP_CODEC_IDENTITY_NONE;
+    }
+    return first + (uint32_t)(hash_bytes(part, sizeof part) % (GOSSIP_CODEC_IDENTITY_END - first));
+}
+
+uint32_t
+membership_identity(const struct membership *c)
+{
+    return identity_make(cluster_of(c), installation_of(c));
+}
+
+bool
+membership_identity_set_seeds(struct membership *c, const struct cluster_addr *addr, size_t count)
+{
+    uint64_t sum = 0, before = c->self.features;
+    uint32_t seeds = self_has_join(c) ? CLUSTER_SEEDS_UNKNOWN : CLUSTER_SEEDS_NONE;
+
+    c->is_own_seed = false;
+    for (size_t i = 0; i < count; i++) {
+        sum += hash_bytes(&addr[i], sizeof addr[i]);
+        c->is_own_seed |= membership_addr_is(&addr[i], &c->self.addr);
+    }
+    if (count > 0) {
+        seeds = CLUSTER_SEEDS_DIGEST + (uint32_t)(sum % (UINT32_MAX - CLUSTER_SEEDS_DIGEST));
+    }
+    c->self.features = (uint64_t)seeds << CLUSTER_SEEDS_SHIFT | (uint32_t)before;
+    return c->self.features != before;
+}
+
+/* -- known nodes ------------------------------------------------------------------------------- */
+
+bool
+membership_knows(const struct membership *c, node_id id, uint64_t nonce)
+{
+    const struct ring_entry *saved =
+        saved_ring_counts(c) ? ring_entries_find(c->restore.saved.used, id) : NULL;
+    struct swim_member m;
+
+    return nonce != 0 && ((swim_member_find(c->swim, id, &m) && m.info->nonce == nonce) ||
+                          (saved && saved->run == nonce));
+}
+
+/* True if this node has to admit any node of a release without identities: a member runs one, or
+ * this node is alone and may be the first to be upgraded. */
+static bool
+older_releases_are_admitted(const struct membership *c)
+{
+    struct swim_member m;
+    size_t i = 1;
+
+    for (; swim_member_at(c->swim, i, &m); i++) {
+        if ((m.info->features & CLUSTER_IDENTITY) == 0 && m.state != MEMBER_LEFT &&
+            m.info->addr.port != 0) {
+            return true;
+        }
+    }
+    return i == 1 && (!self_has_join(c) || c->self.phase != PHASE_JOINING);
+}
+
+/* Finds the other member that started last at an address, in any state. */
+static bool
+member_find_at(const struct membership *c, const struct cluster_addr *addr, struct swim_member *ret)
+{
+    struct swim_member m;
+    bool found = false;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (membership_addr_is(&m.info->addr, addr) &&
+            (!found || m.info->nonce > ret->info->nonce)) {
+            *ret = m;
+            found = true;
+        }
+    }
+    return found;
+}
+
+/* Returns the seeds that a process at this address needs to be invited; see GOSSIP_ORIGIN. */
+static uint32_t
+invitation_for(const struct membership *c, const struct cluster_addr *addr)
+{
+    uint32_t seeds = swim_seed_invitation(c->swim, addr);
+    struct swim_member m;
+
+    /* A process with the seeds of a member would join this cluster if those were running. */
+    if (seeds == CLUSTER_SEEDS_UNKNOWN && member_find_at(c, addr, &m) &&
+        cluster_member_seeds(m.info) >= CLUSTER_SEEDS_DIGEST) {
+        return cluster_member_seeds(m.info);
+    }
+    return seeds;
+}
+
+bool
+membership_admits(const struct membership *c, node_id id, uint64_t nonce,
+                  const struct cluster_addr *called)
+{
+    uint32_t seeds = called ? swim_seed_invitation(c->swim, called) : CLUSTER_SEEDS_UNKNOWN;
+
+    return seeds == CLUSTER_SEEDS_ANY || seeds == CLUSTER_SEEDS_NONE ||
+           membership_knows(c, id, nonce) || older_releases_are_admitted(c);
+}
+
+/* -- datagrams --------------------------------------------------------------------------------- */
+
+bool
+membership_identity_admits_datagram(struct membership *c, const struct gossip_codec_header *h)
+{
+    uint32_t own = membership_identity(c);
+
+    if ((h->identity == own && own != GOSSIP_CODEC_IDENTITY_NONE) ||
+        membership_knows(c, h->from, h->nonce) ||
+        (h->identity == GOSSIP_CODEC_IDENTITY_OLD && older_releases_are_admitted(c))) {
+        return true;
+    }
+    /* A node that has just started has no identity, and is not known everywhere yet. */
+    metric_add(c->metrics, M_GOSSIP_STRANGERS,
+               own != GOSSIP_CODEC_IDENTITY_NONE && h->identity != GOSSIP_CODEC_IDENTITY_NONE);
+    return false;
+}
+
+/* -- states ------------------------------------------------------------------------------------ */
+
+bool
+membership_identity_origin(const struct membership *c, const struct cluster_addr *invited,
+                           struct gossip_message *ret)
+{
+    *ret = (struct gossip_message){
+        .kind = GOSSIP_ORIGIN,
+        .digest = installation_of(c),
+        .seq = invited ? invitation_for(c, invited) : CLUSTER_SEEDS_UNKNOWN,
+    };
+    return ret->digest != 0 || ret->seq != CLUSTER_SEEDS_UNKNOWN;
+}
+
+/* What a state says about its sender. */
+struct sender {
+    struct gossip_message origin;    /* zero if there is none */
+    uint64_t              cluster;   /* of its ring; 0: none */
+    bool                  has_members;
+    bool                  shares_run;
+    bool                  has_member_here; /* at this node's address */
+};
+
+static struct sender
+sender_read(const struct membership *c, const struct gossip_codec_header *h)
+{
+    const struct gossip_message *m = c->message.items;
+    const struct member_info *info = c->info.items;
+    struct sender s = { .shares_run = membership_knows(c, h->from, h->nonce) };
+
+    for (size_t i = 0; i < c->message.count; i++) {
+        if (m[i].kind == GOSSIP_ORIGIN) {
+            s.origin = m[i];
+        } else if (m[i].kind == GOSSIP_VOTE) {
+            s.cluster = m[i].vote->ring.cluster;
+        }
+    }
+    for (size_t i = 0; i < c->info.count; i++) {
+        s.has_members = true;
+        s.shares_run = s.shares_run || membership_knows(c, info[i].id, info[i].nonce);
+        s.has_member_here |= membership_addr_is(&info[i].addr, &c->self.addr);
+    }
+    return s;
+}
+
+/* The first node of a cluster may have got the list of seeds since its last run. */
+static bool
+self_is_invited(const struct membership *c, uint32_t seeds)
+{
+    return seeds == CLUSTER_SEEDS_ANY || (seeds == CLUSTER_SEEDS_NONE && c->is_own_seed) ||
+           (seeds != CLUSTER_SEEDS_UNKNOWN && seeds == cluster_member_seeds(&c->self));
+}
+
+static bool
+caller_belongs(const struct membership *c, const struct gossip_codec_header *h,
+               const struct sender *s)
+{
+    uint64_t cluster = cluster_of(c);
+
+    if (s->shares_run) {
+        return true;
+    }
+    if (h->identity == GOSSIP_CODEC_IDENTITY_OLD) {
+        /* It sends no invitation. But it calls only seeds and the addresses of its members. */
+        return (s->has_members && !s->has_member_here) || (cluster != 0 && s->cluster == cluster) ||
+               older_releases_are_admitted(c);
+    }
+    return (cluster != 0 && h->identity == identity_make(cluster, s->origin.digest)) ||
+           self_is_invited(c, s->origin.seq);
+}
+
+static void
+stranger_note(struct membership *c, const struct cluster_addr *addr, bool by_installation,
+              usec_t now)
+{
+    struct membership_event *n =
+        now >= c->stranger_next ? membership_note_add(c, MEMBERSHIP_STRANGER) : NULL;
+
+    metric_add(c->metrics, M_GOSSIP_STRANGERS, 1);
+    if (n) {
+        n->addr = *addr;
+        n->on = by_installation;
+        c->stranger_next = now + MEMBERSHIP_NOTE_EVERY;
+    }
+}
+
+/* A later process has the address, so the member there has ended. Its lease is still awaited:
+ * an address can also move between running machines. */
+static void
+member_displace(struct membership *c, const struct cluster_addr *addr, uint64_t nonce, usec_t now)
+{
+    struct swim_member m;
+
+    if (member_find_at(c, addr, &m) && m.state < MEMBER_DEAD && m.info->nonce < nonce) {
+        membership_swim_step(
+            c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = m.info->id }, now);
+    }
+}
+
+bool
+membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
+                                 struct membership_source source, usec_t now)
+{
+    const struct cluster_addr *from = source.addr;
+    struct sender s = sender_read(c, h);
+    uint64_t own = installation_of(c);
+    bool calls = source.is_reply;
+    bool is_other = own != 0 && s.origin.digest != 0 && s.origin.digest != own;
+    /* A digest brings no invitation; the full state follows it. A node without a ring may still
+     * find this cluster through its own seeds. */
+    bool is_final = (calls ? !membership_sync_is_pending(c, from) : s.has_members) &&
+                    h->identity != GOSSIP_CODEC_IDENTITY_NONE &&
+                    membership_identity(c) != GOSSIP_CODEC_IDENTITY_NONE;
+
+    if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {
+        return true;
+    }
+    if (is_other || is_final) {
+        stranger_note(c, from, is_other, now);
+    }
+    if (calls) {
+        member_displace(c, from, h->nonce, now);
+    }
+    return false;
+}
