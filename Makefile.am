@@ -112,6 +112,7 @@ libtypes_a_SOURCES = \
 	src/types/metrics.def \
 	src/types/metrics.h \
 	src/types/record.h \
+	src/types/removal_note.h \
 	src/types/redis_commands.def \
 	src/types/replies.def \
 	src/types/reply.c \
@@ -181,8 +182,8 @@ libstore_a_SOURCES = \
 	src/store/item_lock.h \
 	src/store/merge.c \
 	src/store/reclaim.c \
-	src/store/removal_sketch.c \
-	src/store/removal_sketch.h \
+	src/store/removals.c \
+	src/store/removals.h \
 	src/store/restart.c \
 	src/store/restart.h \
 	src/store/restart_items.c \
@@ -207,6 +208,7 @@ libstore_a_SOURCES = \
 	src/store/store.h \
 	src/store/store_admin.h \
 	src/store/store_impl.h \
+	src/store/store_raise.h \
 	src/store/store_replication.h \
 	src/store/store_stats.c \
 	src/store/tombstone_gc.c \
@@ -393,12 +395,16 @@ libnode_a_SOURCES = \
 	src/node/replication/handoff.h \
 	src/node/replication/handoff_server.c \
 	src/node/replication/handoff_server.h \
+	src/node/replication/invalidation.c \
+	src/node/replication/invalidation.h \
 	src/node/replication/missed_writes.c \
 	src/node/replication/missed_writes.h \
 	src/node/replication/ownership.c \
 	src/node/replication/ownership.h \
 	src/node/replication/quorum.c \
 	src/node/replication/quorum.h \
+	src/node/replication/removal_sync.c \
+	src/node/replication/removal_sync.h \
 	src/node/replication/repair.c \
 	src/node/replication/repair.h \
 	src/node/replication/replica_apply.c \
@@ -1211,6 +1217,7 @@ UNIT_TESTS = \
 	t/unit/store/memory \
 	t/unit/store/merge \
 	t/unit/store/old_files \
+	t/unit/store/removals \
 	t/unit/store/restart \
 	t/unit/store/restart_items \
 	t/unit/store/short_items \
@@ -1510,6 +1517,7 @@ t_unit_store_item_age_LDADD = $(STORE_UNIT)
 t_unit_store_memory_LDADD = $(STORE_UNIT)
 t_unit_store_merge_LDADD = $(STORE_UNIT)
 t_unit_store_old_files_LDADD = $(STORE_UNIT)
+t_unit_store_removals_LDADD = $(NODE_UNIT)
 t_unit_store_restart_LDADD = $(STORE_UNIT)
 t_unit_store_restart_items_LDADD = $(STORE_UNIT)
 t_unit_store_short_items_LDADD = $(STORE_UNIT)
@@ -1865,6 +1873,7 @@ AROUND_TESTS = \
 # --- several daemons ---------------------------------------------------------
 
 CLUSTER_TESTS = \
+	t/cluster/absences.py \
 	t/cluster/alone.py \
 	t/cluster/basics.py \
 	t/cluster/clients.py \

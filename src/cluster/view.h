@@ -21,9 +21,12 @@ struct view_node {
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;       /* time of day at which the state began */
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
+    uint64_t           known_as;    /* its run and stamp when it last served beside this node */
+    bool               is_stranger; /* they differ now, so it may lack what this node knew then */
 };
 
-#define VIEW_PAST_MAX 8u
+#define VIEW_PAST_MAX    8u
+#define VIEW_SURE_MARGIN (5 * USEC_PER_SEC) /* by which sure_until may be early */
 
 /* Rings that this node has used since its last ownership walk (ownership.h). */
 struct view_past {
@@ -85,7 +88,8 @@ struct view {
     bool              lacks;       /* it needs a resync, now or later */
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
-    usec_t            split_at;    /* the same, but not before it first met another node */
+    usec_t            split_at;    /* since when a member, even a replaced one, may have missed
+                                      its writes; not before it first met another node */
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */

@@ -269,7 +269,9 @@ server_start(struct server *srv)
         return 0;
     }
     /* Maintenance starts later: it must not remove items during recovery (recovery_apply.h). */
-    if (persist_recover(srv->persist, &d)) {
+    if (persist_recover(srv->persist,
+                        cluster_io_was_whole_at(srv->gossip, persist_last_ring(srv->persist)),
+                        &d)) {
         return startup_fail(&d, EX_OSERR);
     }
     server_events_recovers(srv);

@@ -21,6 +21,7 @@
 #include "base/err.h"
 #include "disk/datadir.h"
 #include "types/record.h"
+#include "types/removal_note.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -29,6 +30,8 @@ struct recovery_scan;
 struct recovery_scan_config {
     struct datadir *dir;  /* must outlive the scan */
     int64_t now;          /* unix seconds, for expiry */
+    /* Tombstones above this version are delivered even if they have expired; 0: none. */
+    uint64_t keeps_deletions_above;
     /* True if damage is an error, not only reported. Unsynced data does not count: a crash may
      * leave a segment torn or missing. */
     bool strict;
@@ -39,9 +42,9 @@ struct recovery_scan_config {
     bool (*go_on)(void *arg, uint64_t bytes);
     /* Called by recovery_scan_step() with hashes of upcoming keys, to prefetch. May be NULL. */
     void (*soon)(void *arg, const uint64_t *hashes, unsigned count);
-    /* Called by recovery_scan_step() with what snapshot_add_purged() has written, and for each
-     * record that was evicted or has expired.  May be NULL. */
-    void (*purged)(void *arg, uint64_t hash, uint64_t version);
+    /* Called by recovery_scan_step() with what snapshot_add_removal() has written, and for each
+     * record that was evicted, has expired or deletes an absent key.  May be NULL. */
+    void (*removed)(void *arg, const struct removal_note *note);
     void *arg;
 };
 

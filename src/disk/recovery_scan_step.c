@@ -55,34 +55,56 @@ lookups_give(struct lookups *l, const struct recovery_scan *r, recovery_scan_fn 
 
 /* Reports a removed version, so that a returning node cannot resurrect an older one. */
 static void
-floor_give(const struct recovery_scan *r, uint64_t hash, uint64_t version)
+removal_give(const struct recovery_scan *r, const struct removal_note *note)
 {
-    if (r->config.purged != NULL && version <= RECORD_VERSION_MAX) {
-        r->config.purged(r->config.arg, hash, version);
+    if (r->config.removed != NULL && note->version <= RECORD_VERSION_MAX) {
+        r->config.removed(r->config.arg, note);
     }
+}
+
+static void
+key_give(const struct recovery_scan *r, uint64_t hash, uint64_t version, uint16_t touches)
+{
+    removal_give(r, &(struct removal_note){ .kind = REMOVAL_NOTE_KEY, .touches = touches,
+                                            .hash = hash, .version = version });
+}
+
+static bool
+record_has_expired(const struct recovery_scan *r, const struct record *record)
+{
+    uint64_t kept = r->config.keeps_deletions_above;
+
+    return record->expires != 0 && record->expires <= r->config.now &&
+           !(record->tombstone && kept != 0 && record->version > kept);
 }
 
 /* Calls each() for the possibly live records of a payload. Returns its highest version. */
 static uint64_t
-payload_give(const struct recovery_scan *r, struct slice payload, recovery_scan_fn *each, void *arg)
+payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice payload,
+             recovery_scan_fn *each, void *arg)
 {
     uint64_t newest = 0;
     struct lookups l;
 
     l.count = 0;
     while (payload.len > 0 && entry_read(&payload, &l.entries[l.count]) == BLOCK_OK) {
-        const struct record *record = &l.entries[l.count].record;
-        if (l.entries[l.count].is_note) {
-            floor_give(r, l.entries[l.count].hash, l.entries[l.count].version);
+        const struct entry *e = &l.entries[l.count];
+        const struct record *record = &e->record;
+        if (e->is_note && kind == FILE_SNAPSHOT) {
+            removal_give(r, &e->removal);
+            continue;
+        }
+        if (e->is_note) {
+            key_give(r, e->hash, e->version, 0);
             continue;
         }
         newest = record->version > newest ? record->version : newest;
-        if (record->only_over || record->version <= r->sum.flushed) {
+        if (record->version <= r->sum.flushed) {
             continue;
         }
         l.hashes[l.count] = hash_bytes(record->key.ptr, record->key.len);
-        if (record->expires != 0 && record->expires <= r->config.now) {
-            floor_give(r, l.hashes[l.count], record->version);
+        if (record->only_over || record_has_expired(r, record)) {
+            key_give(r, l.hashes[l.count], record->version, record->touches);
             continue;
         }
         tombstone_index_prefetch(&r->tombstones, l.hashes[l.count++]);
@@ -143,7 +165,7 @@ extent_read(struct recovery_scan *r, const struct extent *x, recovery_scan_fn *e
             e = damage_find(r, name, &loss, d);
         }
         if (!e && found == BLOCK_READER_BLOCK) {
-            version_raise(r, payload_give(r, w.payload, each, arg));
+            version_raise(r, payload_give(r, head->kind, w.payload, each, arg));
         }
     }
     if (!e && w.offset < x->to) { /* shorter than in the first pass */

@@ -147,12 +147,12 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
 }
 
 err_t
-snapshot_add_purged(struct snapshot *s, uint64_t hash, uint64_t version, struct err_detail *d)
+snapshot_add_removal(struct snapshot *s, const struct removal_note *note, struct err_detail *d)
 {
     err_t e = s->used + BLOCK_NOTE > BLOCK_BYTES ? block_end(s, d) : ERR_OK;
 
     if (e == ERR_OK) {
-        entry_write_note(hash, version, s->block + s->used);
+        entry_write_removal(note, s->block + s->used);
         s->used += BLOCK_NOTE;
     }
     return e;

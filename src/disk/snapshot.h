@@ -21,6 +21,7 @@
 #include "base/err.h"
 #include "disk/datadir.h"
 #include "types/record.h"
+#include "types/removal_note.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/uio.h>
@@ -39,10 +40,9 @@ MUST_CHECK err_t snapshot_begin(struct datadir *dir, uint64_t number, struct sna
  * in record->value. Blocks hold up to 128 KiB; a longer record gets its own. */
 MUST_CHECK err_t snapshot_add(struct snapshot *s, const struct record *record,
                               const struct iovec *value, int spans, struct err_detail *d);
-/* Adds a version floor for the keys that share the top 12 bits of this hash and have no record
- * in the snapshot. */
-MUST_CHECK err_t snapshot_add_purged(struct snapshot *s, uint64_t hash, uint64_t version,
-                                     struct err_detail *d);
+/* Adds a note on records that the store has removed. */
+MUST_CHECK err_t snapshot_add_removal(struct snapshot *s, const struct removal_note *note,
+                                      struct err_detail *d);
 /* Bytes so far. */
 uint64_t snapshot_bytes(const struct snapshot *s);
 /*

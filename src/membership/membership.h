@@ -117,6 +117,9 @@ struct membership_out {
  * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
+/* Returns the time of day until which all members were present in that run; INT64_MAX: until its
+ * end; 0: unknown. */
+usec_t membership_saved_whole_at(const struct membership *c, struct slice saved_ring);
 /* Reports that the driver saves membership_out.votes. saved_votes: the last that it has saved, or
  * empty. Call before the first membership_tick(), and after membership_has_data(), if at all. */
 void membership_has_disk(struct membership *c, struct slice saved_votes, usec_t now);
@@ -209,7 +212,7 @@ struct membership_progress {
 void membership_report_progress(struct membership *c, const struct membership_progress *work,
                                 usec_t now, struct membership_out *out);
 /* Appends the ring for the data directory. Save it before any worker uses a view with another
- * ring_digest, degraded_at or agreed ring. Returns false if out of memory. */
+ * ring_digest, degraded_at, split_at or agreed ring. Returns false if out of memory. */
 MUST_CHECK bool membership_write_ring(struct membership *c, struct buf *out);
 /*
  * Changes the key ring on all nodes. id names the key; fresh is the key to install.

@@ -7,6 +7,8 @@
  * meanwhile. If these may be incomplete, all other nodes compare too.
  */
 #include "membership/membership_impl.h"
+#include "node/core/node.h"
+#include "store/store_replication.h"
 
 #define KEEP_AFTER (60 * USEC_PER_SEC) /* for the other nodes to finish their offers */
 
@@ -72,8 +74,38 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
     }
 }
 
+/* Returns known_as of the node so far. After a restart, the saved ring has it. */
+static uint64_t
+node_known_as(const struct membership *c, node_id id)
+{
+    const struct ring_entry *saved = ring_entries_find(c->restore.saved.used, id);
+    uint16_t at = view_find(c->view, id);
+
+    if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->was_away)) {
+        return cluster_entry_is_serving(saved) ? saved->run + (uint64_t)saved->stamp : 0;
+    }
+    return at != VIEW_NO_NODE ? c->view->node[at].known_as : 0;
+}
+
+/* Marks the nodes that were out while this one served, or have changed since it was last in sync
+ * with them. If this node resyncs from one, it first repairs it (node/replication/repair.h). */
+static void
+strangers_mark(const struct membership *c, struct view *v)
+{
+    bool serves = view_is_serving(v), gets_in_sync = !c->uncovered && c->view->degraded_at != 0;
+
+    for (struct view_node *n = v->node; n < v->node + v->count; n++) {
+        uint64_t is = n->info.nonce + (uint64_t)n->entry_stamp;
+
+        n->known_as = serves && !n->serving    ? 0
+                      : serves && gets_in_sync ? is
+                                               : node_known_as(c, n->info.id);
+        n->is_stranger = n->known_as != is;
+    }
+}
+
 void
-membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec_t now)
+membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
 {
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
@@ -106,30 +138,53 @@ membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec
         membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
                                         now);
     }
+    strangers_mark(c, v);
     c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
 }
 
-/* True if all members are alive and serve, and this node has read what it missed. */
+/* True if all members are alive and serve, and this node has read what it missed. With
+ * `but_replaced`, a minority of them may have been replaced. */
 static bool
-node_is_informed(const struct membership *c)
+node_is_informed(const struct membership *c, bool but_replaced)
 {
     const struct view *v = c->view;
+    unsigned replaced = 0;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        if (v->node[i].state != MEMBER_ALIVE || !v->node[i].serving) {
+        if (but_replaced && view_node_is_replaced(&v->node[i])) {
+            replaced++;
+        } else if (v->node[i].state != MEMBER_ALIVE || !v->node[i].serving) {
             return false;
         }
     }
-    return (c->joined || c->settings->cluster.join[0] == '\0') &&
+    return 2 * replaced < v->count && (c->joined || c->settings->cluster.join[0] == '\0') &&
            !membership_barrier_is_open(c) && !c->misses_some;
+}
+
+/* Tracks since when this node may have missed writes of the keys that it has. A replaced member
+ * stays listed for days, but brings its own writes if it returns. */
+static void
+coverage_step(struct membership *c, bool late, usec_t now)
+{
+    bool uncovered = late || !node_is_informed(c, true) || c->unverified || view_has_past(c->view);
+
+    c->covered_at = !late && !c->uncovered && c->uncovered_last != 0 ? now : c->covered_at;
+    c->uncovered_last = uncovered ? now : c->uncovered_last;
+    /* A report of missed updates may be in flight. */
+    uncovered |= c->uncovered &&
+                 now - c->uncovered_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+    c->covered_at = uncovered ? c->covered_at : now;
+    c->view_stale |= uncovered != c->uncovered;
+    c->uncovered = uncovered;
 }
 
 void
 membership_anti_entropy_step(struct membership *c, usec_t now)
 {
-    bool late = membership_is_late(c, now), informed = !late && node_is_informed(c);
+    bool late = membership_is_late(c, now), informed = !late && node_is_informed(c, false);
     bool degraded = !informed || c->unverified || view_has_past(c->view), keeps;
 
+    coverage_step(c, late, now);
     c->informed_until = c->informed && !late ? now : c->informed_until;
     c->whole_at = c->informed && !late && !c->degraded ? now : c->whole_at;
     c->informed = informed;
@@ -161,4 +216,7 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
     c->view_stale |= degraded != c->degraded || keeps != c->keeps_deletions;
     c->degraded = degraded;
     c->keeps_deletions = keeps;
+    if (!keeps && c->node) {
+        store_none_away_at(c->node->store, store_version_at(c->node->store, now));
+    }
 }

@@ -263,7 +263,7 @@ void membership_anti_entropy_request(struct membership *c, bool all, usec_t now)
 /* Compares if a ring entry, or a view that is about to replace c->view, requires it. */
 void membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                       const struct ring_entry *is, usec_t now);
-void membership_anti_entropy_on_view(struct membership *c, const struct view *v, usec_t now);
+void membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now);
 /* Tracks whether the cluster is degraded. */
 void membership_anti_entropy_step(struct membership *c, usec_t now);
 

@@ -23,7 +23,6 @@
 #define ASK_EVERY    (USEC_PER_SEC / 2) /* between requests for a running node's ring */
 #define SILENCE      (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
 #define NOTICED      (30 * USEC_PER_SEC) /* missed updates are detected within this time */
-#define SURE_BEFORE  (5 * USEC_PER_SEC)  /* safety margin for sure_until */
 
 /* -- after lost contact ------------------------------------------------------------------------ */
 
@@ -41,12 +40,19 @@ void
 membership_contact_lost(struct membership *c, usec_t now)
 {
     bool was_cut_off = now - c->silence_end < membership_scale(c, NOTICED);
-    usec_t until = (was_cut_off ? c->silence : now) - membership_scale(c, SURE_BEFORE);
+    usec_t until = (was_cut_off ? c->silence : now) - membership_scale(c, VIEW_SURE_MARGIN);
 
     c->sure_until = until > 0 ? until : 0;
 }
 
 /* -- after a restart --------------------------------------------------------------------------- */
+
+/* A saved time of 0 means none. */
+static void
+time_lower(usec_t *time, uint64_t saved)
+{
+    *time = saved > 0 && saved < (uint64_t)*time ? (usec_t)saved : *time;
+}
 
 /* Parses the saved ring. Ignores malformed data. */
 static void
@@ -57,11 +63,25 @@ former_read(struct membership *c, struct slice saved_ring)
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        if (!membership_rings_add(c, &c->restore.saved, &m) && m.kind == GOSSIP_DIGEST &&
-            m.digest > 0 && m.digest < (uint64_t)c->whole_at) {
-            c->whole_at = (usec_t)m.digest;
+        if (!membership_rings_add(c, &c->restore.saved, &m) && m.kind == GOSSIP_DIGEST) {
+            time_lower(&c->whole_at, m.digest);
+            time_lower(&c->covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
         }
     }
+}
+
+usec_t
+membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
+{
+    struct gossip_codec_reader r;
+    struct gossip_message m;
+    enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
+    usec_t at = result == GOSSIP_CODEC_OK ? INT64_MAX : 0;
+
+    while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
+        time_lower(&at, m.kind == GOSSIP_DIGEST ? m.digest : 0);
+    }
+    return at;
 }
 
 void
@@ -71,6 +91,7 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
     membership_self_init(c, now); /* loading the records may have taken long */
     c->restore.has_records = true;
     c->whole_at = saved_ring.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
+    c->covered_at = c->whole_at;
     c->sure_until = until;
     former_read(c, saved_ring);
     if (ring_entries_find(c->restore.saved.used, c->self.id)) {

@@ -445,5 +445,5 @@ void
 membership_self_init(struct membership *c, usec_t now)
 {
     c->join_until = now + JOIN_WAIT;
-    c->heard = c->whole_at = now;
+    c->heard = c->whole_at = c->covered_at = now;
 }

@@ -262,6 +262,8 @@ struct membership {
     /* Whether records may be missing or old. */
     usec_t whole_at;                 /* when all members were last there, and this node in sync */
     usec_t degraded_last;            /* when that was last not so */
+    usec_t covered_at, uncovered_last; /* the same two, apart from replaced members */
+    bool   uncovered;
     usec_t informed_until;           /* it has got every flush_all up to this time, */
     bool   informed;                 /* ... or up to now */
     usec_t met_at;   /* when it first knew of another node; INT64_MAX: it does not yet */

@@ -213,8 +213,11 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
 bool
 membership_write_ring(struct membership *c, struct buf *out)
 {
-    struct gossip_message degraded = { .kind = GOSSIP_DIGEST,
-                                       .digest = (uint64_t)membership_clock_past(c, c->whole_at) };
+    struct gossip_message degraded = {
+        .kind = GOSSIP_DIGEST,
+        .digest = (uint64_t)membership_clock_past(c, c->whole_at),
+        .ring_digest = c->uncovered ? (uint64_t)membership_clock_past(c, c->covered_at) : INT64_MAX,
+    };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
               (!c->degraded || state_add(&degraded, out));

@@ -85,8 +85,8 @@ view_instruct(struct membership *c, struct view *v)
     }
     v->told_from = c->told_from;
     v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
-    v->degraded_at = c->degraded ? c->whole_at : 0;
-    v->split_at = c->degraded && c->met_at > c->whole_at ? c->met_at : v->degraded_at;
+    v->degraded_at = c->uncovered ? c->covered_at : 0;
+    v->split_at = !c->degraded ? 0 : c->met_at > c->whole_at ? c->met_at : c->whole_at;
     v->grown_at = c->grown_at;
     v->was_away = c->was_away;
     v->has_missed = c->was_away || c->had_gap;

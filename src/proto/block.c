@@ -319,9 +319,12 @@ block_mend_head(struct slice in, const struct file_head *file, uint64_t offset, 
 
 /* -- entries ----------------------------------------------------------------------------------- */
 
+#define NOTE_LEARNED 0x80u
+
 struct note_bytes {
-    uint16_t flags, zero;
-    uint32_t zero_too;
+    uint16_t flags;
+    uint8_t  kind, scale;
+    uint32_t index;
     uint64_t hash, version;
 };
 _Static_assert(sizeof(struct note_bytes) == BLOCK_NOTE, "a note");
@@ -332,6 +335,38 @@ entry_write_note(uint64_t hash, uint64_t version, char out[BLOCK_NOTE])
     struct note_bytes b = { .flags = NOTE_FLAGS, .hash = hash, .version = version };
 
     memcpy(out, &b, sizeof b);
+}
+
+void
+entry_write_removal(const struct removal_note *note, char out[BLOCK_NOTE])
+{
+    struct note_bytes b = {
+        .flags = NOTE_FLAGS,
+        .kind = (uint8_t)(note->kind | (note->is_learned ? NOTE_LEARNED : 0)),
+        .scale = note->scale,
+        .index = note->kind == REMOVAL_NOTE_KEY ? note->touches : note->index,
+        .hash = note->hash,
+        .version = note->version,
+    };
+
+    memcpy(out, &b, sizeof b);
+}
+
+/* An unknown kind is read as a floor, which only casts doubt. */
+static struct removal_note
+note_removal(const struct note_bytes *b)
+{
+    unsigned kind = b->kind & ~NOTE_LEARNED;
+
+    return (struct removal_note){
+        .kind = kind < REMOVAL_NOTE_KINDS ? (enum removal_note_kind)kind : REMOVAL_NOTE_FLOOR,
+        .is_learned = (b->kind & NOTE_LEARNED) != 0,
+        .touches = kind == REMOVAL_NOTE_KEY ? (uint16_t)b->index : 0,
+        .scale = b->scale,
+        .index = kind == REMOVAL_NOTE_KEY ? 0 : b->index,
+        .hash = b->hash,
+        .version = b->version,
+    };
 }
 
 enum block_result
@@ -360,5 +395,6 @@ entry_read(struct slice *payload, struct entry *ret)
     ret->is_note = true;
     ret->hash = b.hash;
     ret->version = b.version;
+    ret->removal = note_removal(&b);
     return BLOCK_OK;
 }

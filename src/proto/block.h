@@ -10,9 +10,11 @@
  *     block:  magic u32 . check u32 . kind u8 . tag u24 . len u32 . payload_check u64 .
  *             synced u64 . flushed u64 . flush_version u64 . flush_at i64 .
  *             sums u64, of an index: count u64                                       (64 bytes)
- *     note:   0xffff u16 . 0 u16 . 0 u32 . hash u64 . version u64                    (24 bytes)
+ *     note:   0xffff u16 . kind u8 . scale u8 . index u32 . hash u64 . version u64   (24 bytes)
  *
- * In a snapshot, a note covers all keys that share its top 12 hash bits and have no record there.
+ * In the log, kind, scale and index are 0.  In a snapshot, a note is a struct removal_note: the top
+ * bit of kind is is_learned, and the index of a KEY holds its touches.  Release 0.2.0 ignores those
+ * three fields, and reads each note of a snapshot as a FLOOR.
  *
  * Integers are little-endian and checksums are XXH3.  A block header's checksum is seeded with
  * node, file number and offset, so stale or misplaced blocks are rejected.  The tag is the low bits
@@ -28,6 +30,7 @@
 #pragma once
 #include "base/slice.h"
 #include "types/record.h"
+#include "types/removal_note.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -123,9 +126,11 @@ struct entry {
     struct record record; /* points into the payload */
     uint64_t      hash;   /* note: hash of the key, see store_hash() */
     uint64_t      version; /* note: newest removed version, regardless of touches */
+    struct removal_note removal; /* note: all of it, as a snapshot means it */
 };
 
 /* Records are written by record_codec_write(), followed by their value. */
 void entry_write_note(uint64_t hash, uint64_t version, char out[BLOCK_NOTE]);
+void entry_write_removal(const struct removal_note *note, char out[BLOCK_NOTE]);
 /* Reads one entry and advances *payload.  Returns BLOCK_OK or BLOCK_DAMAGED. */
 enum block_result entry_read(struct slice *payload, struct entry *ret);

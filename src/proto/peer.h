@@ -38,6 +38,13 @@
  *   FLOORS    before the last page of a RESYNC with WITH_FLOORS: count pairs of a key partition
  *             and its floor (peer_write_hash); ring is the sender's newest version
  *
+ * Only between nodes with CLUSTER_REMOVALS:
+ *
+ *   REMOVALS  count notes on removed records (entry_write_removal() of block.h).  Either in place
+ *             of FLOORS, before each of the last pages of a RESYNC with WITH_REMOVALS.  Or a
+ *             request: ring is the sender's digest, and LATER or an empty page is the reply.  Or,
+ *             with RELAYED, for the node with the id in ring: another node passes it on, no reply
+ *
  * The initiator numbers COMMANDS, RECORDS and RESYNCs in one sequence.  Replies may arrive out of
  * order and are matched by id.  No allocation; all parsers check lengths first.
  */
@@ -106,6 +113,7 @@ enum peer_type {
     PEER_OFFER,
     PEER_VERDICTS,
     PEER_FLOORS,
+    PEER_REMOVALS,
 };
 /* Flags. */
 enum {
@@ -114,10 +122,12 @@ enum {
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
+    PEER_OWNED = 8,   /* with REPAIR: only the keys that the sender owns */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
     PEER_MISSED_FLUSH = 16, /* of OFFER: a member was away at the sender's last flush_all */
     PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */
-    PEER_RELAYED = 64,     /* of RECORDS: some come from an offer */
+    PEER_WITH_REMOVALS = 32, /* with WITH_FLOORS: it prefers REMOVALS */
+    PEER_RELAYED = 64,     /* of RECORDS: some come from an offer. Of REMOVALS: see above */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };
 

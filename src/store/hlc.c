@@ -339,6 +339,14 @@ store_time_of(uint64_t version)
 }
 
 uint64_t
+store_version_of_time(usec_t time_of_day)
+{
+    uint64_t version = version_of_ms(time_of_day / USEC_PER_MSEC);
+
+    return time_of_day < store_time_of(VERSION_MAX) ? version : VERSION_MAX;
+}
+
+uint64_t
 store_settled_version(const struct store_ctx *c)
 {
     return c->wall > TURN_MAX ? c->wall - TURN_MAX : 0;

@@ -121,26 +121,31 @@ txn_take(struct store_txn *t, struct store_record *r)
 
 /* Decides on a record for an absent or unverified key. */
 static enum store_merged
-txn_judge_new(const struct store_txn *t, const struct store_record *r)
+txn_judge_new(const struct store_txn *t, struct store_record *r)
 {
     struct store_ctx *c = t->ctx;
 
     if (t->raw != NULL) {
         return item_load_version(t->raw) > r->version ? STORE_OLDER : STORE_MERGED;
     }
+    if (r->only_over) {
+        tombstone_gc_note(c, t->hash, r->version, false);
+        return STORE_OLDER;
+    }
+    enum tombstone_gc_verdict verdict = tombstone_gc_judge_transit(c, t->hash, r);
+    r->in_doubt = verdict == RECORD_IN_DOUBT && (r->ignores & STORE_DOUBTS_OWN) != 0;
+    if (verdict == RECORD_CURRENT || r->in_doubt) {
+        return STORE_MERGED;
+    }
     if (r->tombstone) {
-        return r->only_over || tombstone_gc_covers(c, t->hash, r->version) ? STORE_OLDER
-                                                                           : STORE_MERGED;
+        return STORE_OLDER;
     }
-    if (tombstone_gc_covers(c, t->hash, r->version > r->as_of ? r->version : r->as_of)) {
-        metric_add(c->metrics, M_PURGED_RECORDS, 1);
-        return STORE_PURGED;
-    }
-    return STORE_MERGED;
+    metric_add(c->metrics, M_PURGED_RECORDS, 1);
+    return STORE_PURGED;
 }
 
 enum store_merged
-merge_decide(const struct store_txn *t, const struct store_record *r)
+merge_decide(const struct store_txn *t, struct store_record *r)
 {
     const struct store_ctx *c = t->ctx;
     bool lives = item_judge(c->store, c->sec, r->version, r->expires, 0) == STORE_HIT;
@@ -253,8 +258,6 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
         item_load_version(t.raw) <= version - meta_is_unverified(item_meta(t.raw))) {
         store_forget(&t);
     }
-    if (version > 1) {
-        tombstone_gc_note(c, hash, version - 1, false); /* the record itself may be sent again */
-    }
+    tombstone_gc_note(c, hash, version, false);
     store_unlock(&t);
 }

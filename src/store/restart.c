@@ -149,7 +149,9 @@ take_up_clocks(struct store *s, const struct restart_header *k)
     atomic_store_explicit(&s->seen, k->version, memory_order_relaxed);
     atomic_store_explicit(&s->reclaim.floor, k->floor, memory_order_relaxed);
     for (unsigned i = 0; i < STORE_PARTS; i++) {
-        store_resume_purged(s, i * (UINT64_MAX / STORE_PARTS + 1), k->purged[i]);
+        struct removal_note floor = store_floor_note(i, k->purged[i]);
+
+        store_resume_removal(s, &floor, s->config.start);
     }
 }
 
@@ -260,7 +262,7 @@ keep_fill(const struct store *s, struct restart_header *k)
     k->version = atomic_load_explicit(&s->removed, memory_order_relaxed);
     k->keys = (uint64_t)atomic_load_explicit(&s->table.keys, memory_order_relaxed);
     for (unsigned i = 0; i < STORE_PARTS; i++) {
-        k->purged[i] = tombstone_gc_floor_of_part(s, i);
+        k->purged[i] = store_newest_removal(s, i);
     }
     for (uint32_t page = 0; page < k->pages; page++) {
         const struct page *p = &s->slab.pages[page];

@@ -12,7 +12,6 @@
 #define BYTES_PER_KEY    UINT64_C(10)         /* of a table as full as it gets before it grows */
 #define BYTES_PER_BUCKET 128 /* of arena, at the least: 32-byte chunks, five or six to a bucket */
 #define BYTES_PER_ITEM   96  /* ... usually, with its key and value */
-#define SKETCH_SHARE     256u /* of the memory limit, on top of it */
 #define SHRINK_WAIT_MAX  60u /* seconds that scans can keep the table from shrinking */
 
 static size_t
@@ -116,8 +115,7 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->reuse = calloc(1, sizeof *s->reuse);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
-        (config->tombstone_life != 0 &&
-         !removal_sketch_init(&s->removals, config->memory_limit / SKETCH_SHARE)) ||
+        (config->tombstone_life != 0 && !removals_init(&s->removals, config->memory_limit)) ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file &&
          slab_preallocate(&s->slab, config->is_stopping, d))) {
@@ -140,7 +138,7 @@ store_free(struct store *s)
     slab_fini(&s->slab);
     hashtable_fini(&s->table);
     dictionary_free_all(s);
-    removal_sketch_fini(&s->removals);
+    removals_fini(&s->removals);
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);

@@ -10,13 +10,14 @@
 #include "base/spin.h"
 #include "store/compressor.h"
 #include "store/dictionary.h"
-#include "store/removal_sketch.h"
+#include "store/removals.h"
 #include "store/reuse_distance.h"
 #include "store/slab/hashtable.h"
 #include "store/slab/item.h"
 #include "store/slab/slab.h"
 #include "store/store.h"
 #include "store/store_admin.h"
+#include "store/store_raise.h"
 #include "store/store_replication.h"
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
@@ -206,10 +207,7 @@ struct store {
     _Atomic int64_t tombstone_bytes;
     _Atomic int64_t unverified;        /* unverified items */
     _Atomic uint64_t unverified_total; /* the same, cumulative */
-    _Atomic uint64_t purged[STORE_PARTS]; /* floors: tombstone_gc.c */
-    struct removal_sketch removals;       /* the same by key, since the start */
-    _Atomic uint64_t inherited[STORE_PARTS]; /* floors of earlier runs; their keys are unknown */
-    _Atomic uint64_t learned[STORE_PARTS]; /* floors that apply to unverified records only */
+    struct removals removals;
     _Atomic uint32_t kept_since; /* tombstones that expire after this store second stay; 0: none */
     bool tombstones_due;         /* kept ones were released, and are still in the table */
     uint64_t tombstones_cursor;  /* of the walk that removes them */
@@ -236,17 +234,6 @@ item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expir
 enum store_found store_liveness(const struct store *s, uint32_t sec, const struct item *it);
 /* True if the item or tombstone has expired or was flushed. */
 bool item_is_dead(const struct store_ctx *c, const struct item *it);
-
-/* Raises *v, if it is lower. */
-static inline void
-store_raise(_Atomic uint64_t *v, uint64_t to)
-{
-    uint64_t have = atomic_load_explicit(v, memory_order_relaxed);
-
-    while (have < to && !atomic_compare_exchange_weak_explicit(v, &have, to, memory_order_relaxed,
-                                                               memory_order_relaxed)) {
-    }
-}
 
 /* hlc.c */
 uint64_t store_next_version(struct store_ctx *c, uint64_t above);
@@ -284,22 +271,24 @@ uint32_t merge_marks(const struct store_record *r);
 /* Returns <0, 0 or >0 if the linked item is older than r, equal or newer. Ignores values. */
 int merge_compare(const struct store_txn *t, const struct store_record *r);
 /* Returns the result of store_merge() for an absent key, assuming enough memory. */
-enum store_merged merge_decide(const struct store_txn *t, const struct store_record *r);
+enum store_merged merge_decide(const struct store_txn *t, struct store_record *r);
 
 /* tombstone_gc.c */
 /* Notes a removed version, because older records may still arrive. Bucket locked. */
 void tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion);
 /* The same for a linked item that is about to leave the table. */
 void tombstone_gc_note_item(struct store_ctx *c, const struct item *it);
-/* True if this version of an absent key may have been replaced. Bucket locked. */
-bool tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version);
-/* The highest version that this node, or one that it copied from, may have lost of the key. */
-uint64_t tombstone_gc_floor(const struct store *s, uint64_t hash);
-/* The same of all keys of a part. */
-uint64_t tombstone_gc_floor_of_part(const struct store *s, unsigned part);
-/* The two parts of tombstone_gc_floor(): this node's removals, and other nodes'. */
-uint64_t tombstone_gc_floor_own(const struct store *s, uint64_t hash);
-uint64_t tombstone_gc_floor_learned(const struct store *s, uint64_t hash);
+enum tombstone_gc_verdict {
+    RECORD_CURRENT,
+    RECORD_IN_DOUBT, /* a newer record of its key, or of some other key, was removed */
+    RECORD_OUTDATED, /* a newer record of its key was removed */
+};
+/* Judges the record of a node that may have missed the writes after r->as_of. */
+enum tombstone_gc_verdict tombstone_gc_judge(struct store *s, uint64_t hash,
+                                             const struct store_record *r);
+/* Judges a replicated record, which a newer one may have overtaken. */
+enum tombstone_gc_verdict tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash,
+                                                     const struct store_record *r);
 /* True if there is room for another tombstone. */
 bool tombstone_gc_has_room(const struct store *s);
 /* A tombstone enters (1) or leaves (-1) the table. */

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/slice.h"
+#include "types/removal_note.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,6 +19,13 @@ struct store_ctx;
 struct store_txn;
 
 /* -- records for replication, the write-ahead log and handoff ---------------------------------- */
+
+/* The sources of a doubt: the store cannot rule out that it has lost a newer record of a key. */
+enum store_doubts {
+    STORE_DOUBTS_OWN = 1,     /* this node's removals */
+    STORE_DOUBTS_LEARNED = 2, /* other nodes' removals, and floors */
+    STORE_DOUBTS_ALL = 3
+};
 
 struct store_record {
     struct slice key;
@@ -36,7 +44,8 @@ struct store_record {
     /* The record was current at this version; 0: unknown. Set by store_scan(). Prevents
      * STORE_PURGED for records that are old but current. */
     uint64_t as_of;
-    bool own_floor; /* store_decide_handoff() ignores learned floors: they may be the sender's */
+    uint8_t ignores; /* enum store_doubts that do not make it STORE_PURGED */
+    bool in_doubt;   /* set by store_merge() if it has ignored a doubt */
     uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */
@@ -68,7 +77,7 @@ enum store_merged {
     STORE_OLDER,  /* no change was needed */
     STORE_REFUSED, /* flushed, or out of memory */
     STORE_FUTURE,  /* beyond config.clock_ahead_max: a clock is wrong */
-    STORE_PURGED,  /* below a version floor: possibly replaced or deleted */
+    STORE_PURGED,  /* a newer record of the key was removed, or may have been */
     STORE_MISSING  /* the value is needed: store_verify(), store_decide_handoff() */
 };
 
@@ -77,9 +86,9 @@ enum store_merged {
  * stale, then the greater XXH3 of the value. Commutative, associative and idempotent. Advances the
  * ctx's version clock past the record.
  *
- * An eviction, or a delete without room for a tombstone, leaves a version floor for the key and a
- * few others during config.tombstone_life. A record of an absent key below the floor is
- * STORE_PURGED, so older values never return.
+ * The store remembers evictions, expiries and deletes without a tombstone. For
+ * config.tombstone_life an older record of such a key is STORE_PURGED, so older values never
+ * return.
  */
 enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
 /*
@@ -113,7 +122,8 @@ int64_t store_unverified(const struct store *s);
 uint64_t store_unverified_total(const struct store *s);
 /*
  * Makes the key's unverified record visible; it was current at version as_of.  Removes it instead
- * if another node may have lost a newer one since.  Returns true if a record became visible.
+ * if another node has lost a newer one, or may have done so since; an as_of of UINT64_MAX leaves
+ * no doubt.  Returns true if a record became visible.
  */
 bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of);
 /* Removes the key's record if it is unverified and not newer than that version. */
@@ -139,6 +149,8 @@ bool store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget);
  */
 uint64_t store_version_at(const struct store *s, usec_t time);
 usec_t store_time_of(uint64_t version);
+/* The inverse of store_time_of(). */
+uint64_t store_version_of_time(usec_t time_of_day);
 /* Returns the greatest version that is not too far ahead (config.clock_ahead_max). */
 uint64_t store_version_limit(const struct store_ctx *c);
 /*
@@ -204,16 +216,37 @@ void store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_f
 bool store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, store_scan_fn *each,
                       void *arg);
 
-#define STORE_PARTS 4096 /* of the keys, by the upper bits of their hash; each has a floor */
+/* -- removed records, for other nodes and later runs: removals.h ------------------------------- */
 
-/* Iterates over the version floors of store_merge(), for a snapshot. *part starts at 0;
- * *ret_hash is a hash in the floor's partition. Returns false at the end. */
-bool store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_hash,
-                       uint64_t *ret_version);
-/* Restores a floor of an earlier run. Any thread. */
-void store_resume_purged(struct store *s, uint64_t hash, uint64_t version);
-/* Takes a floor of a node that this one copies from.  It applies to unverified records only. */
-void store_learn_purged(struct store_ctx *c, unsigned part, uint64_t version);
+#define STORE_PARTS        4096 /* of the keys, by the upper bits of their hash */
+#define STORE_PART_SHIFT   52
+#define STORE_REMOVALS_MAX 416u
+
+struct store_removals {
+    unsigned count;
+    struct removal_note note[STORE_REMOVALS_MAX];
+};
+
+static inline struct removal_note
+store_floor_note(unsigned part, uint64_t version)
+{
+    return (struct removal_note){
+        .kind = REMOVAL_NOTE_FLOOR, .hash = (uint64_t)part << STORE_PART_SHIFT, .version = version
+    };
+}
+
+/* Reads the next notes, which may be none. *cursor starts at 0 and stays below 2^32. Returns false
+ * after the last ones. All removals before the first call are covered. Any thread. */
+bool store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *ret);
+/* Returns a version that is not below any removed one in that part; 0: none. Any thread. */
+uint64_t store_newest_removal(const struct store *s, unsigned part);
+/* Takes a note of an earlier run. now is steady time. Any thread. */
+void store_resume_removal(struct store *s, const struct removal_note *note, usec_t now);
+/* Takes a note of another node. */
+void store_learn_removal(struct store_ctx *c, const struct removal_note *note);
+/* Reports that all nodes were present at this version. The store then stops distinguishing keys
+ * in removals of clearly lower versions. Any thread. */
+void store_none_away_at(struct store *s, uint64_t version);
 
 /* -- evictions for the write-ahead log --------------------------------------------------------- */
 

@@ -1,59 +1,55 @@
 /*
- * tombstone_gc.c - bounds the memory of tombstones and keeps version floors for removed keys.
+ * tombstone_gc.c - bounds the memory of tombstones, and judges records of keys that were removed.
  *
- * A record in transit must not resurrect a key that was overwritten or deleted meanwhile. Usually
- * the newer item or tombstone rejects it. But items are evicted or expire, and tombstone memory is
- * limited. Such a removal raises the version floor of the key's partition. A record of an absent
- * key is rejected unless it is above the floor. For removals of this run, a sketch narrows the
- * floor down to few keys. Other nodes and later runs get only the floors of the partitions.
+ * A record in transit, or from a node that was away, must not resurrect a key that was overwritten
+ * or deleted meanwhile. Usually the newer item or tombstone rejects it. But items are evicted or
+ * expire, and tombstone memory is limited. Each such removal is noted in removals.h.
  *
- * No record is in transit longer than a tombstone lives, so a floor applies to replication for that
- * long. To unverified records (verify.c) it applies forever. While a node is away, tombstones are
- * kept past their expiry, because a floor also rejects keys that were never deleted. A standalone
- * node has no tombstones and no floors.
+ * No record is in transit longer than a tombstone lives, so a removal applies to replication for
+ * that long. To unverified records (verify.c) it applies forever. While a node is away, tombstones
+ * are kept past their expiry, because they are exact. A standalone node has no tombstones, and
+ * notes no removals.
  */
 #include "store/store_impl.h"
 
 #include <assert.h>
 
-#define PART_SHIFT        52
 #define TOMBSTONE_PERCENT 2
 #define RELEASE_MIN       16 /* seconds; a walk of the table releases a quarter of them or more */
+/* how long before this node learns of an absence the other node may have missed a write */
+#define ABSENCE_NOTICE (60 * USEC_PER_SEC)
 
-static_assert(STORE_PARTS == 1 << (64 - PART_SHIFT), "a part is the upper bits of a hash");
-
-/* Returns how long a floor applies, in version units, allowing for clock skew. */
 static uint64_t
-purge_span(const struct store *s)
+versions_in(usec_t time)
 {
-    usec_t span = s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
+    return (uint64_t)(time / USEC_PER_MSEC) << VERSION_MS_SHIFT;
+}
 
-    return (uint64_t)(span / USEC_PER_MSEC) << VERSION_MS_SHIFT;
+/* Returns how long a record can be in transit, allowing for clock skew. */
+static usec_t
+transit_time(const struct store *s)
+{
+    return s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
 }
 
 static void
-floor_raise(struct store *s, uint64_t hash, uint64_t version)
+removal_note(struct store_ctx *c, uint64_t hash, uint64_t version, uint16_t touches)
 {
-    store_raise(&s->purged[hash >> PART_SHIFT], version);
-    removal_sketch_raise(&s->removals, hash, version);
-}
+    struct removal_note key = {
+        .kind = REMOVAL_NOTE_KEY, .touches = touches, .hash = hash, .version = version
+    };
 
-static uint64_t
-higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
+    removals_add(&c->store->removals, &key, c->wall);
 }
 
 void
 tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion)
 {
-    struct store *s = c->store;
-
     assert(version != 0);
-    if (s->config.tombstone_life == 0) {
+    if (c->store->config.tombstone_life == 0) {
         return;
     }
-    floor_raise(s, hash, version);
+    removal_note(c, hash, version, 0);
     store_note_removed(c, version);
     metric_add(c->metrics, M_TOMBSTONES_PURGED, deletion);
 }
@@ -61,98 +57,101 @@ tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool del
 void
 tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
 {
-    struct store *s = c->store;
+    if (c->store->config.tombstone_life == 0) {
+        return;
+    }
     uint32_t meta = item_meta(it);
+    enum store_found found = store_liveness(c->store, c->sec, it);
 
-    if (s->config.tombstone_life == 0) {
-        return;
+    if (found != STORE_FLUSHED) { /* the flush rejects all older records */
+        removal_note(c, store_hash_item(it), item_load_version(it), item_ext(it, meta).touches);
     }
-    uint64_t hash = store_hash_item(it);
-    if ((meta & ITEM_MARKS) == ITEM_UNVERIFIED) { /* its primary may still send this version */
-        floor_raise(s, hash, item_load_version(it) - 1);
-        return;
+    store_note_removed(c, item_load_version(it));
+    metric_add(c->metrics, M_TOMBSTONES_PURGED, found == STORE_MISS && meta_is_deletion(meta));
+}
+
+/* -- verdicts ---------------------------------------------------------------------------------- */
+
+/* True if versions up to `until` may include one that is newer than the record. */
+static bool
+doubt_applies(uint64_t until, const struct store_record *r)
+{
+    return until >= r->version && until >= r->as_of;
+}
+
+enum tombstone_gc_verdict
+tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
+{
+    struct removals_match m = removals_find(&s->removals, hash);
+    bool own = !(r->ignores & STORE_DOUBTS_OWN) && doubt_applies(m.own, r);
+    bool learned = !(r->ignores & STORE_DOUBTS_LEARNED) &&
+                   (doubt_applies(m.learned, r) || doubt_applies(m.floor, r));
+
+    if (removal_note_outdates(&m.exact, r->version, r->touches)) {
+        return RECORD_OUTDATED;
     }
-    enum store_found found = store_liveness(s, c->sec, it);
-    tombstone_gc_note(c, hash, item_load_version(it), found == STORE_MISS);
-    if (found == STORE_EXPIRED && item_ext(it, meta).touches > 0) {
-        /* A touch keeps the version, so a node that missed it has a copy that has not expired. */
-        store_raise(&s->learned[hash >> PART_SHIFT], c->wall);
+    return own || learned ? RECORD_IN_DOUBT : RECORD_CURRENT;
+}
+
+enum tombstone_gc_verdict
+tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struct store_record *r)
+{
+    struct store *s = c->store;
+    uint64_t span = versions_in(transit_time(s));
+
+    /* Most records are newer than all removals, and need no lock. */
+    if (!doubt_applies(removals_newest(&s->removals, removals_part(hash)), r)) {
+        return RECORD_CURRENT;
     }
-}
+    struct removals_match m = removals_find(&s->removals, hash);
+    uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
 
-uint64_t
-tombstone_gc_floor_own(const struct store *s, uint64_t hash)
-{
-    uint64_t of_part = atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed);
-
-    if (of_part == 0 || s->config.tombstone_life == 0) {
-        return of_part;
+    if (removal_note_outdates(&m.exact, r->version, r->touches) && m.exact.version >= r->as_of &&
+        m.exact.version + span >= c->wall) {
+        return RECORD_OUTDATED;
     }
-    uint64_t of_key =
-        higher(removal_sketch_bound(&s->removals, hash),
-               atomic_load_explicit(&s->inherited[hash >> PART_SHIFT], memory_order_relaxed));
-    return of_key < of_part ? of_key : of_part;
+    return doubt_applies(doubt, r) && doubt + span >= c->wall ? RECORD_IN_DOUBT : RECORD_CURRENT;
 }
 
-uint64_t
-tombstone_gc_floor_learned(const struct store *s, uint64_t hash)
-{
-    return atomic_load_explicit(&s->learned[hash >> PART_SHIFT], memory_order_relaxed);
-}
-
-uint64_t
-tombstone_gc_floor(const struct store *s, uint64_t hash)
-{
-    return higher(tombstone_gc_floor_own(s, hash), tombstone_gc_floor_learned(s, hash));
-}
-
-uint64_t
-tombstone_gc_floor_of_part(const struct store *s, unsigned part)
-{
-    return higher(atomic_load_explicit(&s->purged[part], memory_order_relaxed),
-                  atomic_load_explicit(&s->learned[part], memory_order_relaxed));
-}
+/* -- notes for other nodes and later runs ------------------------------------------------------ */
 
 bool
-tombstone_gc_covers(const struct store_ctx *c, uint64_t hash, uint64_t version)
+store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *ret)
 {
-    const struct store *s = c->store;
-
-    /* Most records are above the floor of their part, and need no look into the sketch. */
-    if (version > atomic_load_explicit(&s->purged[hash >> PART_SHIFT], memory_order_relaxed)) {
-        return false;
-    }
-    uint64_t floor = tombstone_gc_floor_own(s, hash);
-    return version <= floor && floor + purge_span(s) >= c->wall;
+    return removals_read(&s->removals, cursor, ret);
 }
 
-bool
-store_next_purged(const struct store_ctx *c, unsigned *part, uint64_t *ret_hash,
-                  uint64_t *ret_version)
-{
-    while (*part < STORE_PARTS) {
-        *ret_hash = (uint64_t)*part << PART_SHIFT;
-        *ret_version = tombstone_gc_floor_of_part(c->store, *part);
-        ++*part;
-        if (*ret_version != 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void
-store_resume_purged(struct store *s, uint64_t hash, uint64_t version)
-{
-    store_raise(&s->inherited[hash >> PART_SHIFT], version);
-    store_raise(&s->purged[hash >> PART_SHIFT], version);
-}
-
-void
-store_learn_purged(struct store_ctx *c, unsigned part, uint64_t version)
+uint64_t
+store_newest_removal(const struct store *s, unsigned part)
 {
     assert(part < STORE_PARTS);
-    store_raise(&c->store->learned[part], store_is_future(c, version) ? c->wall : version);
+    return removals_newest(&s->removals, part);
+}
+
+void
+store_resume_removal(struct store *s, const struct removal_note *note, usec_t now)
+{
+    removals_add(&s->removals, note, store_version_at(s, now));
+}
+
+void
+store_learn_removal(struct store_ctx *c, const struct removal_note *note)
+{
+    struct removal_note learned = *note;
+
+    learned.is_learned = true;
+    learned.version = store_is_future(c, note->version) ? c->wall : note->version;
+    removals_add(&c->store->removals, &learned, c->wall);
+}
+
+void
+store_none_away_at(struct store *s, uint64_t version)
+{
+    usec_t transit = transit_time(s);
+    uint64_t lag = versions_in(transit > ABSENCE_NOTICE ? transit : ABSENCE_NOTICE);
+
+    atomic_store_explicit(&s->removals.horizon, version > lag ? version - lag : 0,
+                          memory_order_relaxed);
 }
 
 /* -- tombstones -------------------------------------------------------------------------------- */

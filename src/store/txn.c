@@ -374,7 +374,7 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     return true;
 }
 
-/* Stores a tombstone or, without room for one, raises the version floor. */
+/* Stores a tombstone or, without room for one, notes the removal. */
 static void
 txn_bury(struct store_txn *t)
 {

@@ -83,7 +83,8 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .key_binary = h->key_binary,
         .only_over = false,
         .as_of = 0,
-        .own_floor = false,
+        .ignores = 0,
+        .in_doubt = false,
         .frequency = item_reads(it) & SEEN_FREQ_MASK,
         .accessed = 0,
         .size = 0,
@@ -131,5 +132,6 @@ store_txn_absent_record(struct store_txn *t, struct store_record *ret)
     }
     *ret = absence_record(t, absence_version(t));
     ret->only_over = true;
+    tombstone_gc_note(t->ctx, t->hash, ret->version, false); /* a replica may miss the record */
     return true;
 }

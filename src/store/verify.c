@@ -53,7 +53,7 @@ raw_is(const struct store_txn *t, const struct store_record *r)
 }
 
 static enum store_merged
-txn_confirm(struct store_txn *t, const struct store_record *r)
+txn_confirm(struct store_txn *t, struct store_record *r)
 {
     if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
         return merge_compare(t, r) >= 0 ? STORE_OLDER : STORE_MISSING;
@@ -73,6 +73,7 @@ txn_confirm(struct store_txn *t, const struct store_record *r)
 enum store_merged
 store_verify(struct store_ctx *c, const struct store_record *record)
 {
+    struct store_record copy = *record;
     struct store_txn t;
 
     assert(record->version != 0 && !record->tombstone);
@@ -81,7 +82,7 @@ store_verify(struct store_ctx *c, const struct store_record *record)
     }
     store_observe_version(c, record->version);
     store_lock_fields(c, record->key, store_hash(record->key), &t);
-    enum store_merged ret = txn_confirm(&t, record);
+    enum store_merged ret = txn_confirm(&t, &copy);
     store_unlock(&t);
     return ret;
 }
@@ -106,11 +107,16 @@ txn_is_unverified(const struct store_txn *t)
     return t->raw != NULL && meta_is_unverified(item_meta(t->raw));
 }
 
-/* True if a floor may stand for a newer record than that version, which was current at as_of. */
+/* This node's doubts do not count: a newer record would have replaced the unverified one. */
 static bool
-floor_outdates(uint64_t floor, uint64_t version, uint64_t as_of)
+txn_may_be_outdated(const struct store_txn *t, uint64_t as_of)
 {
-    return floor >= version && floor >= as_of;
+    struct store_record r = { .version = item_load_version(t->raw),
+                              .touches = item_ext(t->raw, item_meta(t->raw)).touches,
+                              .as_of = as_of,
+                              .ignores = STORE_DOUBTS_OWN };
+
+    return tombstone_gc_judge(t->ctx->store, t->hash, &r) != RECORD_CURRENT;
 }
 
 bool
@@ -120,11 +126,9 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
 
     store_lock_fields(c, key, hash, &t);
     bool ret = txn_is_unverified(&t);
-    /* Local floors do not count: a newer record would have replaced this one. */
     if (ret && meta_is_deletion(item_meta(t.raw))) {
         item_set_marks(c, t.raw, ITEM_TOMBSTONE);
-    } else if (ret && floor_outdates(tombstone_gc_floor_learned(c->store, hash),
-                                     item_load_version(t.raw), as_of)) {
+    } else if (ret && txn_may_be_outdated(&t, as_of)) {
         store_forget(&t);
         ret = false;
     } else if (ret) {
@@ -157,9 +161,8 @@ txn_judge_offer(const struct store_txn *t, const struct store_record *r)
     if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT) {
         return STORE_REFUSED;
     }
-    uint64_t floor = r->own_floor ? tombstone_gc_floor_own(c->store, t->hash)
-                                  : tombstone_gc_floor(c->store, t->hash);
-    return floor_outdates(floor, r->version, r->as_of) ? STORE_PURGED : STORE_MISSING;
+    return tombstone_gc_judge(c->store, t->hash, r) == RECORD_CURRENT ? STORE_MISSING
+                                                                      : STORE_PURGED;
 }
 
 enum store_merged

@@ -64,6 +64,7 @@ enum cluster_gap {
 #define CLUSTER_QUORUM       32u /* it has keys at level quorum */
 #define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
 #define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
+#define CLUSTER_REMOVALS     256u /* it takes the frames of node/replication/removal_sync.h */
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32

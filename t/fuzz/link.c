@@ -412,7 +412,9 @@ step_frame(struct fuzz *f, unsigned node)
 {
     struct buf out = { 0 };
     uint16_t asked;
-    struct peer_frame h = { .type = (enum peer_type)(1 + frames_u8(&f->in) % PEER_FLOORS) };
+    unsigned type = frames_u8(&f->in); /* the corpus depends on the modulus */
+    struct peer_frame h = { .type = type == 13 * 19 ? PEER_REMOVALS
+                                                    : (enum peer_type)(1 + type % 13) };
 
     h.flags = (uint8_t)frames_u8(&f->in);
     h.id = id_pick(f, node, &asked);

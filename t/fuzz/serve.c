@@ -9,6 +9,7 @@
  * is the primary of only some keys. In the run with split input, its items are compressed.
  */
 #include "base/hash.h"
+#include "proto/block.h"
 #include "frames.h"
 #include "mesh.h"
 #include "proto/record_codec.h"
@@ -88,7 +89,9 @@ frames_of(struct frames_in in, const struct worker *w)
 
     while (in.left > 0) {
         unsigned type = frames_u8(&in);
-        struct peer_frame f = { .type = (enum peer_type)(type <= PEER_FLOORS ? type : type % 11) };
+        struct peer_frame f = {
+            .type = (enum peer_type)(type <= PEER_REMOVALS ? type : type % 11)
+        };
 
         f.flags = (uint8_t)frames_u8(&in);
         f.count = (uint16_t)frames_u8(&in);
@@ -160,7 +163,7 @@ page_read(const struct peer_frame *f, struct slice body, struct outcome *ret)
     ret->entries = mix(ret->entries, f->ring);
 }
 
-/* VERDICTS or FLOORS: count items of that size. */
+/* VERDICTS, FLOORS or REMOVALS: count items of that size. */
 static void
 items_read(const struct peer_frame *f, struct slice body, size_t size, struct outcome *ret)
 {
@@ -199,6 +202,8 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
             page_read(&f, body, ret);
         } else if (f.type == PEER_VERDICTS || f.type == PEER_FLOORS) {
             items_read(&f, body, f.type == PEER_FLOORS ? 2 * PEER_HASH : 1, ret);
+        } else if (f.type == PEER_REMOVALS) {
+            items_read(&f, body, BLOCK_NOTE, ret);
         } else {
             assert(f.type == PEER_PONG || f.type == PEER_MERGED || f.type == PEER_LATER);
             ret->pongs += f.type == PEER_PONG;

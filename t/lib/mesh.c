@@ -66,7 +66,8 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         member[k].info.client_port = op.client_port;
         member[k].info.phase = PHASE_UP;
         member[k].info.weight = 1;
-        member[k].info.features = m->no_offers[k] ? 0 : CLUSTER_OFFERS | CLUSTER_LONG_IDS;
+        member[k].info.features =
+            m->no_offers[k] ? 0 : CLUSTER_OFFERS | CLUSTER_LONG_IDS | CLUSTER_REMOVALS;
         member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;
         memcpy(member[k].info.host, op.host, sizeof op.host);
     }
@@ -79,6 +80,9 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->was_away = v->has_missed = m->was_away[i];
     v->keeps_deletions = m->keeps_deletions;
     v->minority = m->minority;
+    for (unsigned k = 0; k < m->count; k++) {
+        v->node[view_find(v, mesh_id(k))].is_stranger = m->is_stranger[k];
+    }
     v->quorum = m->quorum;
     if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
         v->copies = m->copies;

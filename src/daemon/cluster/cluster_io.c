@@ -78,8 +78,8 @@ static void
 ring_report(struct cluster_io *g, const struct view *v)
 {
     struct buf saved_ring = { 0 };
-    uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at + v->quorum.ring.founded +
-                      v->quorum.ring.epoch;
+    uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at + (uint64_t)v->split_at +
+                      v->quorum.ring.founded + v->quorum.ring.epoch;
 
     /* A joining node keeps the ring entries of its last run. */
     if (membership_phase(g->membership) != PHASE_JOINING && v->ring_ops > 0 &&
@@ -344,6 +344,12 @@ void
 cluster_io_recovers(struct cluster_io *g)
 {
     view_reclaim_publish(&g->views, membership_first_view(g->membership));
+}
+
+usec_t
+cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring)
+{
+    return g == NULL ? 0 : membership_saved_whole_at(g->membership, saved_ring);
 }
 
 void

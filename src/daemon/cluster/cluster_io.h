@@ -59,6 +59,8 @@ void cluster_io_write_ports(const struct cluster_io *g, FILE *out);
 
 /* Shows workers and statistics a joining node during recovery.  Call before cluster_io_start(). */
 void cluster_io_recovers(struct cluster_io *g);
+/* See membership_saved_whole_at().  Returns 0 if g is NULL. */
+usec_t cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring);
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  Call before cluster_io_start(). */
 void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring);

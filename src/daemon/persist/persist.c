@@ -128,12 +128,13 @@ recovery_threads(const struct settings *s)
 }
 
 err_t
-persist_recover(struct persist *p, struct err_detail *d)
+persist_recover(struct persist *p, usec_t whole_until, struct err_detail *d)
 {
     struct recovery_config config = {
         .node = p->config.node,
         .dir = &p->dir,
         .threads = recovery_threads(p->config.node->settings),
+        .whole_until = whole_until,
         .done = persist_on_news,
         .arg = p,
     };

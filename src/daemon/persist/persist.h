@@ -32,8 +32,9 @@ void persist_make_dir(const struct settings *s, uid_t uid, gid_t gid);
  * NULL without data_dir.  The caller owns the result. */
 MUST_CHECK err_t persist_open(const struct persist_config *config, struct persist **ret,
                               struct err_detail *d);
-/* Starts recovery; node->recovering is set until persist_serve(). */
-MUST_CHECK err_t persist_recover(struct persist *p, struct err_detail *d);
+/* Starts recovery; node->recovering is set until persist_serve(). whole_until: as in
+ * struct recovery_config. */
+MUST_CHECK err_t persist_recover(struct persist *p, usec_t whole_until, struct err_detail *d);
 /* True if recovery has finished or failed. */
 bool persist_is_ready(const struct persist *p);
 /* Ends recovery and starts logging changes.  On error the node must not start, or the unread

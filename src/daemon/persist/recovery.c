@@ -68,11 +68,12 @@ recovery_soon(void *arg, const uint64_t *hashes, unsigned count)
 }
 
 static void
-recovery_purged(void *arg, uint64_t hash, uint64_t version)
+recovery_removed(void *arg, const struct removal_note *note)
 {
     const struct recovery *all = arg;
+    const struct node *n = all->config.node;
 
-    store_resume_purged(all->config.node->store, hash, version);
+    store_resume_removal(n->store, note, node_time(n, all->started));
 }
 
 static void
@@ -236,6 +237,15 @@ recovery_check_clock(const struct recovery *all)
     }
 }
 
+/* The log may hold hours of removals. Only those that an absent node has missed are of use. */
+static void
+recovery_set_horizon(const struct recovery *all)
+{
+    uint64_t whole = store_version_of_time(all->config.whole_until), last = all->sum.version;
+
+    store_none_away_at(all->config.node->store, whole < last ? whole : last);
+}
+
 static void
 recovery_read(struct recovery *all)
 {
@@ -243,11 +253,12 @@ recovery_read(struct recovery *all)
     struct recovery_scan_config config = {
         .dir = all->config.dir,
         .now = store_wall(n->store, node_time(n, clock_now())) / USEC_PER_SEC,
+        .keeps_deletions_above = store_version_of_time(all->config.whole_until),
         .strict = n->settings->disk.recovery == SETTINGS_RECOVERY_STRICT,
         .report = recovery_report,
         .go_on = recovery_go_on,
         .soon = recovery_soon,
-        .purged = recovery_purged,
+        .removed = recovery_removed,
         .arg = all,
     };
     struct err_detail d = { "" };
@@ -261,6 +272,7 @@ recovery_read(struct recovery *all)
     metric_set(&all->config.node->recovery, M_RECOVERY_BYTES, (int64_t)all->sum.bytes);
     recovery_check_clock(all);
     recovery_apply_begin(all->reader[0].ctx, &all->sum);
+    recovery_set_horizon(all);
     readers_run(all, reader_read);
     if (recovery_apply_was_short(all->restore, all->config.threads)) {
         readers_run(all, reader_sweep);

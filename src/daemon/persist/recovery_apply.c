@@ -41,8 +41,12 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     enum store_merged merged;
     struct store_evicted gone;
 
-    /* The record was current at shutdown; version floors apply only to replicated records. */
+    /* The record was current at shutdown; removals apply only to replicated records. */
     here.as_of = UINT64_MAX;
+    if (here.tombstone && here.expires != 0 && here.expires <= store_seconds(r->ctx)) {
+        /* A node that was away still needs it. */
+        here.expires = store_tombstone_over(r->ctx, here.key, here.version).expires;
+    }
     merged = store_merge(r->ctx, &here);
     if (merged == STORE_FUTURE) { /* newer than all of the log: it is from a snapshot */
         store_resume(r->ctx, record->version);

@@ -63,15 +63,16 @@ capture_record(void *arg, const struct store_record *r, uint8_t class_id)
                                         &c->detail);
 }
 
-/* Adds the versions that the store keeps for purged keys. */
 static void
-capture_purged(struct snapshot_scan *c)
+capture_removals(struct snapshot_scan *c)
 {
-    uint64_t hash, version;
-    unsigned part = 0;
+    struct store_removals some;
+    uint64_t cursor = 0;
 
-    while (!c->error && store_next_purged(c->ctx, &part, &hash, &version)) {
-        c->error = snapshot_add_purged(c->out, hash, version, &c->detail);
+    while (!c->error && store_read_removals(store_of(c->ctx), &cursor, &some)) {
+        for (unsigned i = 0; !c->error && i < some.count; i++) {
+            c->error = snapshot_add_removal(c->out, &some.note[i], &c->detail);
+        }
     }
 }
 
@@ -80,7 +81,7 @@ snapshot_scan_step(struct snapshot_scan *c, unsigned buckets, bool *ret_end, str
 {
     *ret_end = store_scan_kinds(c->ctx, &c->cursor, buckets, STORE_ANY, capture_record, c);
     if (*ret_end) {
-        capture_purged(c);
+        capture_removals(c);
     }
     *d = c->detail;
     return c->error;

@@ -2,6 +2,7 @@
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
 #include "node/replication/handoff.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/replica_heat.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
@@ -14,6 +15,13 @@ on_init(struct link *l)
 {
     l->resync = resync_new();
     return l->resync != NULL;
+}
+
+static void
+on_fini(struct link *l)
+{
+    resync_free(l);
+    free(l->invalidation);
 }
 
 static bool
@@ -34,7 +42,8 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
         replicate_acked(l, f);
         return true;
     case PEER_FLOORS:
-        return resync_floors(l, f, body);
+    case PEER_REMOVALS:
+        return resync_on_removals(l, f, body);
     case PEER_VERDICTS:
         return handoff_on_reply(l, f, body);
     case PEER_PONG:
@@ -69,11 +78,14 @@ on_peers_tick(struct peers *p, usec_t now)
     resync_run(p, now);
     replica_heat_flush(p, now);
     replica_wait_step(p->worker);
+    for (struct link *l = p->first; l; l = l->next) {
+        invalidation_flush(l);
+    }
 }
 
 const struct link_ops link_handlers = {
     .init = on_init,
-    .fini = resync_free,
+    .fini = on_fini,
     .frame = on_frame,
     .flush_records = replicate_flush,
     .disconnected = resync_disconnected,

@@ -6,6 +6,7 @@
 #include "node/core/upload.h"
 #include "node/replication/handoff_server.h"
 #include "node/replication/quorum.h"
+#include "node/replication/removal_sync.h"
 #include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync.h"
@@ -512,6 +513,9 @@ serve_frame(struct client *d)
         break;
     case PEER_OFFER:
         end = handoff_server_run(d, &d->serve->applier, &f, body) ? SERVE_GO : SERVE_FULL;
+        break;
+    case PEER_REMOVALS:
+        removal_sync_serve(d, &d->serve->applier, &f, body);
         break;
     case PEER_HOT:
         serve_hot(d, &f, body);

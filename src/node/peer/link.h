@@ -38,6 +38,7 @@
 
 struct held_wait;
 struct client;
+struct invalidation;
 struct peers;
 struct replicate_value;
 struct resync;
@@ -96,6 +97,7 @@ struct request {
             uint8_t                gap;         /* enum cluster_gap that it reports */
             bool                   has_relays;  /* some records come from an offer */
             bool                   is_emptied;  /* its records were lost with a connection */
+            bool                   is_overdue;  /* it has passed its first deadline */
         };
     };
 };
@@ -104,6 +106,13 @@ static inline bool
 request_has_records(const struct request *r)
 {
     return r->kind == REQUEST_RECORDS || r->kind == REQUEST_OFFER;
+}
+
+/* Returns the encoded records of a REQUEST_RECORDS that has been sent. */
+static inline struct slice
+request_records(const struct request *r)
+{
+    return slice_from(slice_of(r->block->bytes + r->at, r->len), PEER_HEADER + PEER_RECORDS_HEAD);
 }
 
 #define LINK_RECENT 16u /* recent gets kept for coalescing */
@@ -162,6 +171,7 @@ struct link {
     struct bulkq           bulk;
     struct recvbuf         in;
     struct resync         *resync;     /* resync state; resync.c owns it */
+    struct invalidation   *invalidation; /* being collected; may be NULL: invalidation.h */
     /* hashes of hot keys to send, 0 in free slots; may be NULL: replica_heat.h */
     uint64_t              *hot;
     struct link_stats_row *row;        /* of "stats peers" */

@@ -12,6 +12,16 @@
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
 #define PAUSE_MAX    USEC_PER_SEC
 
+/* Returns the version up to which the key's unverified record counts as current. Without a primary
+ * to ask, a doubt would remove the only record of a quorum key. */
+static uint64_t
+revival_as_of(const struct worker *w, struct slice key)
+{
+    return w->view->has_missed && write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM
+               ? missed_writes_as_of(w)
+               : UINT64_MAX;
+}
+
 void
 handoff_revive(struct worker *w, struct slice key, uint64_t hash)
 {
@@ -20,8 +30,7 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
     /* The first lookup takes no lock, so hits do not pay for one. */
     if (store_unverified(w->node->store) > 0 &&
         store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
-        store_revive(w->ctx, key, hash,
-                     w->view->has_missed ? missed_writes_as_of(w) : UINT64_MAX)) {
+        store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
         replicate_relay_stored(w, hash);
     }
 }

@@ -3,6 +3,7 @@
 #include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
+#include "node/replication/quorum.h"
 #include "node/replication/replicate.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
@@ -49,6 +50,19 @@ verdict_on_held(const struct offer *o, struct slice key, uint64_t hash)
     return replicas_have(o->w, key, hash) ? PEER_OFFER_DROP : PEER_OFFER_KEEP;
 }
 
+static enum store_doubts
+doubts_to_ignore(const struct offer *o, struct slice key, uint64_t hash)
+{
+    /* A doubt never removes a quorum key. But if this node has had all its acknowledged writes, and
+     * lacks it, then the key itself was removed. */
+    if (write_level_of_key(o->w->node->settings, key) == WRITE_LEVEL_QUORUM &&
+        !quorum_has_all_writes(o->w, key, hash)) {
+        return STORE_DOUBTS_ALL;
+    }
+    /* A sender that has missed nothing may be the source of what this node has learned. */
+    return o->frame->flags & PEER_PRESENT ? STORE_DOUBTS_LEARNED : 0;
+}
+
 static enum peer_offer_verdict
 verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 {
@@ -64,7 +78,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
     }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
-    here.own_floor = (o->frame->flags & PEER_PRESENT) != 0;
+    here.ignores = doubts_to_ignore(o, r->key, hash);
     switch (store_decide_handoff(w->ctx, &here)) {
     case STORE_MERGED:
     case STORE_OLDER:
@@ -83,6 +97,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_SEND;
     }
     metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
+    here.as_of = UINT64_MAX; /* it has been judged */
     /* A record that finds no memory counts as evicted. */
     return replica_apply_handoff(w, o->in, o->frame, number, &here) ? PEER_OFFER_KEEP
                                                                     : PEER_OFFER_DROP;

@@ -2,7 +2,7 @@
  * handoff_server.h - accepts or rejects records that a node offers to their primary (handoff.h).
  *
  * The higher version wins. The primary takes a record that it lacks and relays it to the replicas,
- * unless a newer one may have been deleted, evicted or expired here.
+ * unless a newer one was deleted, evicted or has expired (store/removals.h), or may have been.
  *
  * All calls: the worker's thread. Tested in t/unit/node/replication/handoff.c.
  */

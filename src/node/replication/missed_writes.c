@@ -86,8 +86,7 @@ missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_c
 void
 missed_writes_add_frame(const struct request *frame, enum missed_writes_cause cause)
 {
-    struct slice rest = slice_from(slice_of(frame->block->bytes + frame->at, frame->len),
-                                   PEER_HEADER + PEER_RECORDS_HEAD);
+    struct slice rest = request_records(frame);
     struct record r;
 
     for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {

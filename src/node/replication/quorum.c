@@ -70,6 +70,22 @@ quorum_check(const struct worker *w, const struct command *c)
 }
 
 bool
+quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash)
+{
+    const struct view *v = w->view;
+    uint64_t agreed = 0;
+
+    if (!v->quorum.has_leases) {
+        return !v->minority && !v->orphans && !v->was_away;
+    }
+    /* A ring change takes single groups out for a moment. A doubt takes out all. */
+    for (unsigned i = 0; i < VIEW_QUORUM_WORDS; i++) {
+        agreed |= v->quorum.agreed[i];
+    }
+    return agreed != 0 && !view_quorum_has(v->quorum.orphaned, view_quorum_group(v, key, hash));
+}
+
+bool
 quorum_is_pending(const struct worker *w, const struct command *c)
 {
     return c->op != OP_FLUSH_ALL &&

@@ -14,14 +14,40 @@ struct listed {
     bool         is_held; /* this node has a record of the key */
 };
 
+/* If the link's node is a stranger, returns the highest version of which it may have missed the
+ * successor; else 0. */
+static uint64_t
+stranger_until(const struct link *l)
+{
+    const struct worker *w = l->peers->worker;
+    const struct view *v = w->view;
+    uint16_t primary = view_find(v, l->node);
+
+    return primary != VIEW_NO_NODE && v->node[primary].is_stranger && !view_is_serving(v) &&
+                   v->sure_until > 0
+               ? store_version_at(w->node->store, v->sure_until + VIEW_SURE_MARGIN)
+               : 0;
+}
+
 uint64_t
 repair_until(const struct link *l)
 {
     const struct worker *w = l->peers->worker;
     uint16_t primary = view_find(w->view, l->node);
+    uint64_t missed = missed_writes_until(w, primary), stranger = stranger_until(l);
 
-    return w->view->node[primary].info.features & CLUSTER_OFFERS ? missed_writes_until(w, primary)
-                                                                 : 0;
+    if ((w->view->node[primary].info.features & CLUSTER_OFFERS) == 0) {
+        return 0;
+    }
+    return missed > stranger ? missed : stranger;
+}
+
+bool
+repair_is_of_owned_keys(const struct link *l)
+{
+    const struct worker *w = l->peers->worker;
+
+    return missed_writes_until(w, view_find(w->view, l->node)) == 0;
 }
 
 static void
@@ -51,22 +77,42 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
+/* Returns the version from which this node's doubts apply to the value; UINT64_MAX: none do. */
+static uint64_t
+doubts_from(const struct link *l, const struct record *r, uint64_t hash)
+{
+    const struct worker *w = l->peers->worker;
+    struct missed_writes_range missed;
+
+    if (write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
+        return UINT64_MAX;
+    }
+    /* This node lacks all other nodes' keys, so any false match would delete one. */
+    if (r->version <= stranger_until(l) && view_holds(w->view, r->key, hash)) {
+        return missed_writes_as_of(w);
+    }
+    return missed_writes_find(w, r->key, hash, &missed) && r->version < missed.until ? missed.from
+                                                                                     : UINT64_MAX;
+}
+
 static void
 repair_record(struct link *l, const struct record *r)
 {
     struct worker *w = l->peers->worker;
     struct listed theirs = { .link = l, .key = r->key, .version = r->version };
-    struct store_record probe = { .key = r->key, .version = r->version, .own_floor = true };
-    struct missed_writes_range missed;
+    struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches,
+                                  .ignores = STORE_DOUBTS_LEARNED };
     uint64_t hash = store_hash(r->key);
 
-    if (r->tombstone || !missed_writes_find(w, r->key, hash, &missed) ||
-        r->version >= missed.until) {
+    if (r->tombstone) {
         return;
     }
     store_show(w->ctx, hash, STORE_ANY, newer_offer, &theirs);
-    probe.as_of = missed.from;
-    if (!theirs.is_held && store_decide_handoff(w->ctx, &probe) == STORE_PURGED) {
+    if (theirs.is_held) {
+        return;
+    }
+    probe.as_of = doubts_from(l, r, hash);
+    if (store_decide_handoff(w->ctx, &probe) == STORE_PURGED) {
         metric_add(&w->metrics, M_REPAIR_DELETIONS, 1);
         tombstone_offer(&theirs);
     }

@@ -105,6 +105,24 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
     return shift;
 }
 
+/* A doubt never removes a quorum key. */
+static enum store_merged
+record_merge(struct worker *w, struct store_record *r)
+{
+    struct wal_buffer *j = w->node->wal;
+
+    if (w->uses_quorum && write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
+        r->ignores = STORE_DOUBTS_ALL;
+    }
+    enum store_merged merged =
+        j ? wal_buffer_merge(j, w->index, w->ctx, r) : store_merge(w->ctx, r);
+
+    if (r->in_doubt) { /* its primary decides */
+        (void)store_mark_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+    }
+    return merged;
+}
+
 /*
  * Merges a record. Returns false if it is refused; an expired record counts as merged. A flush_all
  * refuses records while the writer's clock is behind it, so in->floor reports it to the writer.
@@ -112,9 +130,7 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
 static bool
 record_take(struct worker *w, struct replica_apply *in, struct store_record *r)
 {
-    struct wal_buffer *j = w->node->wal;
-    enum store_merged merged =
-        j ? wal_buffer_merge(j, w->index, w->ctx, r) : store_merge(w->ctx, r);
+    enum store_merged merged = record_merge(w, r);
     uint64_t version = r->version, floor, later;
     uint32_t at;
 
@@ -293,6 +309,13 @@ foreign_record_hide(struct worker *w, struct slice key)
 }
 
 bool
+replica_apply_record(struct worker *w, struct replica_apply *in, struct store_record *r)
+{
+    in->has_ids = false;
+    return record_take(w, in, r);
+}
+
+bool
 replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       uint16_t number, struct store_record *r)
 {
@@ -302,8 +325,7 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
         return value_begin(w, in, &from, r);
     }
     replicate_relay(w, r);
-    in->has_ids = false;
-    return record_take(w, in, r);
+    return replica_apply_record(w, in, r);
 }
 
 enum replica_apply_end

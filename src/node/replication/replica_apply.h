@@ -52,6 +52,8 @@ MUST_CHECK enum replica_apply_end replica_apply_records(struct worker *w, struct
  * record_convert_to_store(). was_missed: as PEER_MISSED_FLUSH. */
 int64_t replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer_page *page,
                            bool was_missed);
+/* Merges a complete record that no command has sent. Returns false if it is not kept. */
+bool replica_apply_record(struct worker *w, struct replica_apply *in, struct store_record *r);
 /*
  * Merges the offered record of that number in its frame and relays it to the replicas, at once or
  * when its PARTs have come.  Returns false if it is not kept.

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
@@ -88,7 +89,7 @@ replicate_frame_new(struct link *l)
     r->held_replies = NULL;
     r->values = NULL;
     r->gap = 0;
-    r->has_relays = r->is_emptied = false;
+    r->has_relays = r->is_emptied = r->is_overdue = false;
     r->len = PEER_HEADER;
     r->missing = 1;
     return r;
@@ -194,6 +195,9 @@ record_miss(struct link *l, const struct view_node *n, const struct record *r)
     l->gap |= GAP_MISSED; /* even if it does not serve: it may be alive and in resync */
     missed_writes_add(l->peers->worker, r,
                       view_node_is_out(n) ? MISSED_WRITES_APART : MISSED_WRITES_DROPPED);
+    if (!view_node_is_out(n)) {
+        invalidation_add(l, r);
+    }
 }
 
 /* Sends the record to one current or future replica. */
@@ -410,6 +414,9 @@ frame_miss(struct link *l, const struct request *r, bool is_here, bool serves)
 {
     l->gap |= GAP_MISSED;
     missed_writes_add_frame(r, is_here ? MISSED_WRITES_DROPPED : MISSED_WRITES_APART);
+    if (is_here && !r->is_overdue) {
+        invalidation_add_frame(l, r);
+    }
     if (serves && r->ring_number != l->peers->worker->view->ring_number) {
         replicate_hand_over(l);
     }
@@ -464,6 +471,10 @@ replicate_expire(struct link *l, struct request *r, usec_t now)
 
     replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
     values_drop(r);                        /* pinned items cannot be evicted */
+    if (r->kind == REQUEST_RECORDS && !r->is_overdue) {
+        invalidation_add_frame(l, r);
+    }
+    r->is_overdue = true;
     link_renew(l, r, now + 4 * timeout);
 }
 

@@ -63,7 +63,7 @@ void replicate_flush(struct link *l);
 /* Resends a frame after its connection has closed, or counts it as missed updates. */
 void replicate_resend(struct link *l, struct request *r);
 /* Fails the replies that wait for a frame past its deadline. The frame stays in flight, but is not
- * resent if it has long values. */
+ * resent if it has long values. Its keys are invalidated at the replica (invalidation.h). */
 void replicate_expire(struct link *l, struct request *r, usec_t now);
 /* Another node has merged a frame of records, or refused it. */
 void replicate_acked(struct link *l, const struct peer_frame *f);

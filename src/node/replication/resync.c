@@ -3,7 +3,9 @@
 #include "node/core/reply_writer.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/removal_sync.h"
 #include "node/replication/repair.h"
 #include "node/replication/replica_apply.h"
 #include "node/wal/record_convert.h"
@@ -21,7 +23,6 @@
 #define PAGE_BUCKETS 2048u               /* maximum scanned for one page */
 #define PAGE_STEP    128u                /* buckets between two readings of the clock */
 #define PAGE_ROOM    (160u << 10)        /* of the send buffer: a bucket may hold a lot */
-#define FLOORS_MAX   2048u               /* in one frame */
 #define KNOWN_MIN    16u                 /* bytes; a shorter value is always sent */
 #define KNOWN_COST   64u                 /* extra bytes charged for a version-only record */
 
@@ -31,7 +32,7 @@
 #define CURSOR_BEGUN_SHIFT 34
 #define BEGUN_MAX          ((1u << (CURSOR_PASS_SHIFT - CURSOR_BEGUN_SHIFT)) - 1) /* eight years */
 #define PASSES             3u
-#define CURSOR_FLOORS      UINT64_MAX /* after the last pass */
+#define CURSOR_REMOVALS    ((uint64_t)PASSES << CURSOR_PASS_SHIFT) /* plus the position in them */
 
 /* The state of the resync from one node. */
 struct resync {
@@ -46,7 +47,8 @@ struct resync {
     size_t   bytes;             /* received of the current page */
     bool     by_name;           /* the request is for values missing from the last page */
     bool     is_page;           /* the page has arrived, except for long values */
-    bool     has_floors;
+    bool     pushes;            /* the repair is at this node's removals; cursor is in those */
+    bool     has_removals;      /* the primary has sent its own */
     bool     is_last, done;
 };
 
@@ -81,6 +83,28 @@ resync_awaits(const struct link *l, uint64_t id)
 /* -- requesting -------------------------------------------------------------------------------- */
 
 static void
+request_end(struct link *l, bool is_sent, uint64_t id, usec_t now)
+{
+    l->resync->losses = l->peers->offers->losses;
+    if (is_sent) {
+        l->resync->id = id;
+        l->resync->asked = now;
+    } else {
+        l->resync->next = now + LATER_WAIT;
+    }
+}
+
+static void
+repair_push(struct link *l, usec_t now)
+{
+    struct resync *r = l->resync;
+    uint64_t id = (uint64_t)now << 8 | 3;
+
+    r->after = r->cursor;
+    request_end(l, removal_sync_push(l, id, &r->after, &r->is_last), id, now);
+}
+
+static void
 resync_ask(struct link *l, usec_t now)
 {
     const struct view *v = l->peers->worker->view;
@@ -93,7 +117,8 @@ resync_ask(struct link *l, usec_t now)
         .since = store_unverified(s) > 0 ? store_version_at(s, v->sure_until) : 0,
     };
     struct peer_frame f = { .type = PEER_RESYNC, .id = (uint64_t)now << 8 | 1,
-                            .flags = PEER_WITH_FLOORS | (v->copies_all ? PEER_ALL : 0),
+                            .flags = PEER_WITH_FLOORS | PEER_WITH_REMOVALS |
+                                     (v->copies_all ? PEER_ALL : 0),
                             .ring = v->ring_digest, .count = (uint16_t)names,
                             .body_len = PEER_RESYNC_HEAD + names * PEER_HASH };
     const struct wal_buffer *j = l->peers->worker->node->wal;
@@ -101,22 +126,19 @@ resync_ask(struct link *l, usec_t now)
 
     if (l->resync->repair_until != 0) {
         resync.since = l->resync->repair_until;
-        f.flags = PEER_REPAIR;
+        f.flags = PEER_REPAIR | (repair_is_of_owned_keys(l) ? PEER_OWNED : 0);
         f.id++; /* a late page of the round before must not pass for this kind */
     }
-    l->resync->losses = l->peers->offers->losses;
     peer_write_resync(&resync, body);
     for (unsigned i = 0; i < names; i++) {
         peer_write_hash(l->resync->applier.wanted[i],
                         body + PEER_RESYNC_HEAD + (size_t)i * PEER_HASH);
     }
     l->resync->by_name = names > 0;
-    if ((!j || wal_buffer_has_room(j, l->peers->worker->index)) && link_send_frame(l, &f, body)) {
-        l->resync->id = f.id;
-        l->resync->asked = now;
-    } else {
-        l->resync->next = now + LATER_WAIT;
-    }
+    request_end(l,
+                (!j || wal_buffer_has_room(j, l->peers->worker->index)) &&
+                    link_send_frame(l, &f, body),
+                f.id, now);
 }
 
 /* Moves on after a page of the repair pass, or repeats it if one of its offers may be lost. */
@@ -142,6 +164,7 @@ resync_link(struct link *l, uint64_t round, usec_t now)
         /* left over from the previous round */
         replica_apply_cancel(l->peers->worker, &l->resync->applier);
         l->resync->repair_until = repair_until(l);
+        l->resync->pushes = l->resync->repair_until != 0 && invalidation_is_welcome(l);
     }
     if (l->resync->done) {
         return true;
@@ -150,7 +173,7 @@ resync_link(struct link *l, uint64_t round, usec_t now)
         repair_page_end(l);
     }
     if (l->state == LINK_UP && l->resync->id == 0 && now >= l->resync->next) {
-        resync_ask(l, now);
+        (l->resync->pushes ? repair_push : resync_ask)(l, now);
     } else if (l->resync->id == 0 && l->resync->next > now && l->resync->next < l->peers->due) {
         l->peers->due = l->resync->next;
     }
@@ -273,35 +296,25 @@ resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, u
 }
 
 bool
-resync_floors(struct link *l, const struct peer_frame *f, struct slice body)
+resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body)
 {
-    struct store_ctx *ctx = l->peers->worker->ctx;
-    uint64_t part, floor;
-
-    for (uint16_t i = 0; i < f->count; i++) {
-        if (peer_read_hash(&body, &part) != PEER_OK || peer_read_hash(&body, &floor) != PEER_OK ||
-            part >= STORE_PARTS) {
-            return false;
-        }
-        store_learn_purged(ctx, (unsigned)part, floor);
-    }
-    store_observe_version(ctx, f->ring);
-    l->resync->has_floors = true;
-    return body.len == 0;
+    l->resync->has_removals = true;
+    l->resync->bytes += f->body_len;
+    return removal_sync_learn(l->peers->worker, f, body);
 }
 
-/* A node that sends no floors may have lost anything that is older than its tombstones. */
+/* Moves on after the primary has taken a frame of this node's removals. */
 static void
-floors_assume(struct worker *w)
+repair_on_pushed(struct link *l, usec_t now)
 {
-    /* Not the version of a past time: that is too low if the clock was set since. */
-    uint64_t now = store_version_at(w->node->store, w->now);
-    uint64_t minute = store_version_at(w->node->store, w->now + 60 * USEC_PER_SEC) - now;
-    uint64_t floor = now > minute ? now - minute : 0;
+    struct resync *r = l->resync;
 
-    for (unsigned part = 0; part < STORE_PARTS; part++) {
-        store_learn_purged(w->ctx, part, floor);
-    }
+    r->cursor = r->is_last ? 0 : r->after;
+    r->pushes = !r->is_last;
+    r->is_last = false;
+    r->id = 0;
+    r->next = resync_pause(l, 0, now);
+    resync_run(l->peers, now);
 }
 
 /* Handles a frame of the repair pass. resync_link() ends the page once it has all verdicts. */
@@ -340,6 +353,10 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         resync_run(l->peers, now);
         return true;
     }
+    if (l->resync->pushes) {
+        repair_on_pushed(l, now);
+        return true;
+    }
     if (l->resync->repair_until != 0) {
         return repair_on_page(l, f, body, now);
     }
@@ -357,8 +374,8 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         l->resync->after = f->ring;
         l->resync->is_last = (f->flags & PEER_LAST) != 0;
     }
-    if (l->resync->is_last && !l->resync->has_floors) {
-        floors_assume(w);
+    if (l->resync->is_last && !l->resync->has_removals) {
+        removal_sync_assume_floors(w);
     }
     l->resync->is_page = true;
     resync_went_on(l, now);
@@ -418,8 +435,11 @@ page_wants(const struct page *p, const struct store_record *r)
     uint64_t hash;
 
     if (p->is_repair) {
+        hash = store_hash(r->key);
         return !r->tombstone && r->version <= p->since &&
-               view_primary(w->view, r->key, store_hash(r->key)) == w->view->self;
+               view_primary(w->view, r->key, hash) == w->view->self &&
+               (!(p->asked->flags & PEER_OWNED) ||
+                view_lacks(w->view, p->target, r->key, hash, true));
     }
     /* A record hit since the start may have moved to a finished pass, so the last pass includes
      * it. Requests by hash ignore passes. */
@@ -537,23 +557,21 @@ page_fill_named(struct page *p, struct slice names)
     return count;
 }
 
-/* Writes the floors of all parts of the keys: 64 KiB at most. */
-static void
-floors_write(struct worker *w, uint64_t id)
+/* Writes the next removals, which come last to cover what was lost while the pages were read.
+ * Returns true at their end. */
+static bool
+removals_write(struct worker *w, const struct peer_frame *asked, uint64_t *cursor)
 {
-    for (unsigned next = 0; next < STORE_PARTS;) {
-        struct peer_frame f = { .type = PEER_FLOORS, .id = id, .ring = store_last_version(w->ctx) };
-        char *head = w->tx + w->tx_used;
-        uint64_t hash, floor;
+    uint64_t at = *cursor - CURSOR_REMOVALS;
+    bool end = true;
 
-        for (; f.count < FLOORS_MAX && store_next_purged(w->ctx, &next, &hash, &floor); f.count++) {
-            peer_write_hash(next - 1, head + PEER_HEADER + f.body_len);
-            peer_write_hash(floor, head + PEER_HEADER + f.body_len + PEER_HASH);
-            f.body_len += 2 * PEER_HASH;
-        }
-        peer_write_header(&f, head);
-        w->tx_used += PEER_HEADER + f.body_len;
+    if (asked->flags & PEER_WITH_REMOVALS) {
+        end = removal_sync_write(w, asked->id, &at);
+    } else {
+        removal_sync_write_floors(w, asked->id);
     }
+    *cursor = CURSOR_REMOVALS + at;
+    return end;
 }
 
 bool
@@ -582,13 +600,12 @@ resync_serve(struct client *d, const struct peer_frame *f, struct slice body)
     }
     if (f->count > 0) {
         resync.cursor = page_fill_named(&p, body);
-    } else if (floors && resync.cursor == CURSOR_FLOORS) {
-        floors_write(w, f->id); /* last, to cover what was lost while the pages were read */
-        end = true;
+    } else if (floors && resync.cursor >= CURSOR_REMOVALS) {
+        end = removals_write(w, f, &resync.cursor);
     } else {
         p.since = resync.since;
         end = page_fill(&p, &resync.cursor);
-        resync.cursor = end && floors ? CURSOR_FLOORS : resync.cursor;
+        resync.cursor = end && floors ? CURSOR_REMOVALS : resync.cursor;
         end = end && !floors;
     }
     if (!p.head) {

@@ -9,7 +9,8 @@
  * records that it should have, a page has only the version. The node requests the missing ones by
  * hash before the next page.
  *
- * A repair pass (repair.h) comes first if the primary may lack writes of this node.
+ * A repair pass (repair.h) comes first if the primary may lack writes of this node. The
+ * primary's notes on removed records (removal_sync.h) come last.
  *
  * The requester limits the rate: resync_rate, and a pause as long as the reply took. Each worker
  * handles a share of the primaries. All calls: the worker's thread.
@@ -36,8 +37,8 @@ bool resync_awaits(const struct link *l, uint64_t id);
 void resync_run(struct peers *p, usec_t now);
 /* Handles RECORDS (all or part of a page) or LATER (retry). Returns false if malformed. */
 bool resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
-/* Handles FLOORS. Returns false if malformed. */
-bool resync_floors(struct link *l, const struct peer_frame *f, struct slice body);
+/* Handles REMOVALS or FLOORS. Returns false if malformed. */
+bool resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body);
 /* Handles a PART of a long value. Returns false if malformed. */
 bool resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
 

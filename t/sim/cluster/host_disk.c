@@ -1,5 +1,6 @@
 #include "host_disk.h"
 #include "../engine/sim_clock.h"
+#include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
 #include "store/store_replication.h"
@@ -38,16 +39,18 @@ void
 disk_write(struct disk *d, struct store_ctx *c, usec_t now)
 {
     struct writing w = { .out = &d->records, .store = store_of(c) };
-    uint64_t cursor = 0, later, floor[2];
+    uint64_t cursor = 0, later;
+    struct store_removals some;
     uint32_t at;
 
     store_flush_state(w.store, &d->flushed, &at, &later);
-    d->records.len = d->floors.len = 0;
+    d->records.len = d->removals.len = 0;
     d->until = now;
     while (!store_scan_kinds(c, &cursor, 1000, STORE_ANY, write_record, &w)) {
     }
-    for (unsigned part = 0; store_next_purged(c, &part, &floor[0], &floor[1]);) {
-        sim_need(buf_add(&d->floors, floor, sizeof floor));
+    for (cursor = 0; store_read_removals(w.store, &cursor, &some);) {
+        sim_need(some.count == 0 ||
+                 buf_add(&d->removals, some.note, some.count * sizeof *some.note));
     }
 }
 
@@ -55,7 +58,7 @@ void
 disk_read(const struct disk *d, struct store_ctx *c)
 {
     struct slice rest = slice_of(d->records.ptr, d->records.len);
-    int64_t epoch = store_epoch(store_of(c));
+    struct removal_note note;
     struct record r;
 
     if (d->flushed != 0) {
@@ -65,19 +68,16 @@ disk_read(const struct disk *d, struct store_ctx *c)
         enum peer_result read = record_codec_read(&rest, &r);
 
         assert(read == PEER_OK);
-        if (r.expires == 0 || r.expires > epoch) {
-            (void)store_merge(c, &(struct store_record){
-                .key = r.key, .value = r.value, .client_flags = r.client_flags,
-                .expires = r.expires == 0 ? 0 : (uint32_t)(r.expires - epoch),
-                .touches = r.touches, .version = r.version, .cas = r.cas,
-                .tombstone = r.tombstone, .stale = r.stale, .win_sent = r.win_sent,
-                .key_binary = r.key_binary,
-            });
+        struct store_record here = record_convert_to_store(store_of(c), &r, 0);
+        if (r.tombstone) {
+            here.expires = store_tombstone_over(c, r.key, r.version).expires;
         }
+        here.as_of = UINT64_MAX;
+        (void)store_merge(c, &here); /* notes the removal of one that has expired */
     }
-    for (uint64_t at = 0, floor[2]; at < d->floors.len; at += sizeof floor) {
-        memcpy(floor, d->floors.ptr + at, sizeof floor);
-        store_resume_purged(store_of(c), floor[0], floor[1]);
+    for (size_t at = 0; at < d->removals.len; at += sizeof note) {
+        memcpy(&note, d->removals.ptr + at, sizeof note);
+        store_resume_removal(store_of(c), &note, d->until);
     }
 }
 
@@ -103,6 +103,6 @@ disk_fini(struct disk *d)
     buf_free(&d->votes);
     buf_free(&d->next_votes);
     buf_free(&d->records);
-    buf_free(&d->floors);
+    buf_free(&d->removals);
     buf_free(&d->facts);
 }

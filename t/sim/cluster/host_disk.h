@@ -9,7 +9,7 @@ struct store_ctx;
 
 /* A zeroed struct is an empty disk. */
 struct disk {
-    struct buf floors; /* pairs of a hash and a version: store_next_purged() */
+    struct buf removals; /* struct removal_note */
     struct buf records;
     struct buf facts; /* ring entries: membership_write_ring() */
     struct buf votes, next_votes; /* membership_out.votes: synced, and being written */

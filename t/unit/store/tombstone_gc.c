@@ -294,10 +294,11 @@ Test(tombstone_gc, expiry_outdates_the_expired_keys_and_few_others)
     engine_settle(&e);
     cr_assert_eq(engine_metric(&e, M_CURR_ITEMS), 1);
     cr_expect_eq(offers_refused(&e, "short", before), 2000);
-    cr_expect_lt(offers_refused(&e, "other", before), 60);
+    cr_expect_eq(offers_refused(&e, "other", before), 0);
 
-    store_resume_purged(e.store, store_hash(SLICE("unknown-0")), before);
+    struct removal_note floor = { .hash = store_hash(SLICE("unknown-0")), .version = before };
+    store_resume_removal(e.store, &floor, e.now);
     struct store_record r = { .key = SLICE("unknown-0"), .version = before };
-    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "a floor of an earlier run");
+    cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED, "a floor of release 0.2.0");
     engine_fini(&e);
 }

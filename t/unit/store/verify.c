@@ -222,13 +222,13 @@ Test(verify, record_is_revived_unless_another_node_may_have_lost_a_newer_one)
 {
     static const struct {
         int floor, as_of; /* versions, relative to the record's */
-        bool learned, revived;
+        bool is_floor, revived;
         const char *why;
     } row[] = {
         { -1, -9, true, true, "the other node lost only older records" },
         { 1, -9, true, false, "it may have lost a newer one" },
         { 1, 2, true, true, "this node would have received that one" },
-        { 1, -9, false, true, "the own floor is of another key" },
+        { 1, -9, false, true, "another key was removed" },
     };
     const struct store_config config = replica_config();
     uint64_t hash = store_hash(SLICE("k"));
@@ -239,11 +239,12 @@ Test(verify, record_is_revived_unless_another_node_may_have_lost_a_newer_one)
         engine_init(&e, &config);
         uint64_t v = engine_set(&e, "k", "value"), floor = v + (uint64_t)row[i].floor;
         cr_assert(doubt(&e, "k"));
-        if (row[i].learned) {
-            store_learn_purged(e.ctx, (unsigned)(hash / (UINT64_MAX / STORE_PARTS + 1)), floor);
-        } else {
-            store_resume_purged(e.store, hash, floor);
+        struct removal_note note = store_floor_note((unsigned)(hash >> STORE_PART_SHIFT), floor);
+        if (!row[i].is_floor) {
+            note = (struct removal_note){ .kind = REMOVAL_NOTE_KEY, .hash = hash ^ 1,
+                                          .version = floor };
         }
+        store_learn_removal(e.ctx, &note);
         cr_expect_eq(store_revive(e.ctx, SLICE("k"), hash, v + (uint64_t)row[i].as_of),
                      row[i].revived, "%s", row[i].why);
         cr_expect_eq(engine_holds(&e, "k", "value"), row[i].revived, "%s", row[i].why);

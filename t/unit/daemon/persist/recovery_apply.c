@@ -87,11 +87,11 @@ snapshot_give(void *arg, const struct record *r)
 }
 
 static void
-snapshot_purged(void *arg, uint64_t hash, uint64_t version)
+snapshot_removed(void *arg, const struct removal_note *note)
 {
     const struct engine *e = arg;
 
-    store_resume_purged(e->store, hash, version);
+    store_resume_removal(e->store, note, e->now);
 }
 
 /* What a node that is started at that time has of the snapshot. */
@@ -99,7 +99,7 @@ static void
 snapshot_restore(struct engine *e, struct store_config *config, usec_t start)
 {
     struct recovery_scan_config from = { .dir = &dir, .now = start / USEC_PER_SEC,
-                                         .purged = snapshot_purged, .arg = e };
+                                         .removed = snapshot_removed, .arg = e };
     struct err_detail d = { "" };
     struct recovery_scan_sum sum;
     struct recovery_scan *recall;

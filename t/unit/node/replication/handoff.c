@@ -29,7 +29,7 @@ begin(void)
 {
     unsigned n = 0;
 
-    mesh_init(&m, NODES, NULL);
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", NULL });
     m.replicas = 2;
     m.degraded_at = DRIVE_START + 100 * SEC;
     mesh_settle_and_sweep(&m);
@@ -146,9 +146,9 @@ Test(handoff, higher_version_wins_unless_a_floor_outdates_it)
         { 140, 0, 0, 150, 9, 150, 1, "it was set after the deletion" },
         { 140, 5, 0, 150, 0, 0, 1, "it is a newer deletion" },
         { 160, 5, 0, 150, 0, 160, 0, "it is an older deletion" },
-        { 0, 0, 160, 150, 9, 0, 0, "a newer record may have been evicted" },
+        { 0, 0, 160, 150, 9, 0, 0, "a newer record was evicted" },
         { 0, 0, 140, 150, 9, 150, 1, "only older records were evicted" },
-        { 0, 0, 50, 40, 9, 40, 1, "the sender missed no write up to the floor" },
+        { 0, 0, 150, 150, 9, 150, 1, "only this version was evicted" },
     };
 
     for (size_t n = 0; n < 2 * sizeof row / sizeof *row; n++) {
@@ -157,7 +157,10 @@ Test(handoff, higher_version_wins_unless_a_floor_outdates_it)
         for (unsigned i = PRIMARY; row[k].held != 0 && i < sender; i++) {
             put(i, row[k].held, row[k].held_len);
         }
-        store_resume_purged(m.node[PRIMARY].node->store, hash, version(row[k].floor));
+        store_resume_removal(m.node[PRIMARY].node->store,
+                             &(struct removal_note){ .kind = REMOVAL_NOTE_KEY, .hash = hash,
+                                                     .version = version(row[k].floor) },
+                             m.node[PRIMARY].worker->now);
         put_unverified(sender, row[k].offered, row[k].len);
         pass(SEC);
         cr_expect(settled_on(row[k].wins), "from node %u: %s", sender, row[k].why);
@@ -405,20 +408,20 @@ Test(handoff, malformed_verdicts_remove_nothing)
 static void
 replica_learns_floors(void)
 {
-    uint64_t first, floor;
     unsigned floors = 0;
 
-    for (uint64_t part = 0; part < STORE_PARTS; part++) {
-        store_resume_purged(m.node[PRIMARY].node->store, part * (UINT64_MAX / STORE_PARTS + 1),
-                            version(160));
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        struct removal_note floor = store_floor_note(part, version(160));
+
+        store_resume_removal(m.node[PRIMARY].node->store, &floor, m.node[PRIMARY].worker->now);
     }
     m.place[REPLICA] = RING_SYNCING;
     m.copies = 1;
     mesh_settle_and_sweep(&m);
     pass(SEC);
     cr_assert_eq(m.node[REPLICA].worker->copied, 1);
-    for (unsigned at = 0; store_next_purged(m.node[REPLICA].worker->ctx, &at, &first, &floor);) {
-        floors += floor == version(160);
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        floors += store_newest_removal(m.node[REPLICA].node->store, part) == version(160);
     }
     cr_expect_eq(floors, STORE_PARTS);
     m.place[REPLICA] = RING_UP;
@@ -434,6 +437,18 @@ Test(handoff, learned_floors_outdate_offers_of_a_node_that_was_away)
     pass(SEC);
     cr_expect(settled_on(0));
     cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 1);
+}
+
+Test(handoff, learned_floors_spare_offers_of_a_node_that_missed_no_write_up_to_them)
+{
+    replica_learns_floors();
+    pass(30 * SEC);
+    m.degraded_at = 0;
+    m.was_away[OTHER] = true;
+    mesh_settle_and_sweep(&m);
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_eq(visible(REPLICA), version(150));
 }
 
 /* The floors may be the sender's own: it would have lost the record, had they been about it. */
@@ -460,7 +475,8 @@ Test(handoff, malformed_floors_are_refused)
         char body[17] = { 0 };
 
         peer_write_hash(row[i].part, body);
-        cr_expect_eq(resync_floors(m.wire[OTHER][PRIMARY].link, &f, slice_of(body, row[i].len)),
+        cr_expect_eq(resync_on_removals(m.wire[OTHER][PRIMARY].link, &f,
+                                        slice_of(body, row[i].len)),
                      row[i].good, "%s", row[i].why);
     }
 }

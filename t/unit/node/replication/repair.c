@@ -45,10 +45,12 @@ key_next(unsigned *cursor)
                  FORMER);
 }
 
+static const char *level = "write_level=one";
+
 static void
 begin_with(bool is_ketama)
 {
-    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", NULL });
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", level, NULL });
     m.replicas = 2;
     m.is_ketama = is_ketama;
     mesh_wait(&m, 100 * SEC);
@@ -86,14 +88,18 @@ set(unsigned i, char letter, size_t len, unsigned ttl)
     drive_fini(&d);
 }
 
-/* The same at FORMER, whose queue for NEXT is full. */
+/* The same at FORMER, whose queue for NEXT is full, and which sends no invalidation. */
 static void
 set_dropped(char letter, size_t len, unsigned ttl)
 {
     struct link *l = m.wire[FORMER][NEXT].link;
+    struct view *v = m.node[FORMER].node->view;
+    uint64_t features = v->node[NEXT].info.features;
 
     l->flight += LINK_FLIGHT_MAX;
+    v->node[NEXT].info.features &= ~(uint64_t)CLUSTER_REMOVALS;
     set(FORMER, letter, len, ttl);
+    v->node[NEXT].info.features = features;
     l->flight -= LINK_FLIGHT_MAX;
 }
 
@@ -118,7 +124,7 @@ version_take(void *arg, const struct store_record *r, uint8_t class_id)
     *(uint64_t *)arg = r->version;
 }
 
-/* Removes FORMER's record, if any, and leaves a floor, as an eviction does. */
+/* Removes FORMER's record, if any, and notes that, as an eviction does. */
 static void
 evict(void)
 {
@@ -127,7 +133,8 @@ evict(void)
 
     store_show(ctx, store_hash(key_slice()), STORE_ANY, version_take, &version);
     if (version != 0) {
-        store_drop_outdated(ctx, key_slice(), store_hash(key_slice()), version + 1);
+        (void)store_drop_foreign(ctx, key_slice(), store_hash(key_slice()), version);
+        store_drop_outdated(ctx, key_slice(), store_hash(key_slice()), version);
     }
 }
 
@@ -154,7 +161,8 @@ resync_await(void)
 static int64_t
 deletions(void)
 {
-    return drive_metric(&m.node[FORMER], M_REPAIR_DELETIONS);
+    return drive_metric(&m.node[FORMER], M_REPAIR_DELETIONS) +
+           drive_metric(&m.node[NEXT], M_OUTDATED_DELETIONS);
 }
 
 /* NEXT has the value 'a'. It has missed 'b', which FORMER has evicted. */
@@ -380,4 +388,99 @@ Test(repair, malformed_list_is_refused)
         cr_expect_eq(repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(zeros, row[i].len)),
                      row[i].good, "%s", row[i].why);
     }
+}
+
+/* -- a primary that started before this node --------------------------------------------------- */
+
+/* Gives a node a record of the key, without telling the others. */
+static void
+put(unsigned i, const char *value, uint64_t version)
+{
+    struct store_record r = { .key = key_slice(), .value = slice_of(value, 1), .version = version };
+
+    cr_assert_eq(store_merge(m.node[i].worker->ctx, &r), STORE_MERGED);
+}
+
+/* FORMER removes so many newer records of other keys that it knows none of its own exactly. */
+static void
+removals_flood(uint64_t version)
+{
+    for (uint64_t n = 0; n < 60000; n++) {
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(m.node[FORMER].node->store, &other, m.node[FORMER].worker->now);
+    }
+}
+
+Test(repair, stranger_loses_the_value_that_this_node_has_replaced_and_removed)
+{
+    static const struct { const char *level; bool is_stranger, floods, stays; const char *why; }
+    row[] = {
+        { "write_level=one", true, false, false, "the removal is known exactly" },
+        { "write_level=one", true, true, false, "a filter has it" },
+        { "write_level=one", false, true, true, "the primary has missed nothing" },
+        { "write_level=quorum", true, false, false, "quorum: the removal is known exactly" },
+        { "write_level=quorum", true, true, true, "quorum: a doubt removes no key" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct store_hit hit;
+
+        end();
+        level = row[i].level;
+        begin();
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t version = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+        put(NEXT, "a", version);
+        put(FORMER, "b", version + 256);
+        evict();
+        if (row[i].floods) {
+            removals_flood(version + 512);
+        }
+        m.is_stranger[NEXT] = row[i].is_stranger;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(store_get(m.node[NEXT].worker->ctx, key_slice(), store_hash(key_slice()),
+                               STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT,
+                     row[i].stays, "%s", row[i].why);
+    }
+}
+
+/* -- one link is down -------------------------------------------------------------------------- */
+
+Test(repair, replica_behind_a_dead_link_loses_only_the_changed_keys)
+{
+    char untouched[sizeof key];
+    unsigned cursor = 0;
+
+    key_next(&cursor);
+    set(FORMER, 'u', 1, 0);
+    memcpy(untouched, key, sizeof key);
+    key_next(&cursor);
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][NEXT] = true;
+    set(FORMER, 'b', 1, 0);
+    pass(1200 * MSEC);
+    m.dead[FORMER] = true;
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    cr_expect_eq(get(), '-');
+    memcpy(key, untouched, sizeof key);
+    cr_expect_eq(get(), 'u');
+}
+
+Test(repair, invalidated_key_gets_its_value_when_the_link_works_again)
+{
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][NEXT] = true;
+    set(FORMER, 'b', 1, 0);
+    pass(1200 * MSEC);
+    cr_assert_eq(deletions(), 1);
+    m.held[FORMER][NEXT] = false;
+    pass(100 * MSEC);
+    m.dead[FORMER] = true;
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    cr_expect_eq(get(), 'b');
 }

@@ -1,0 +1,90 @@
+#include "node/replication/invalidation.h"
+#include "cluster/view.h"
+#include "node/peer/peers.h"
+#include "proto/block.h"
+#include "proto/record_codec.h"
+
+#include <stdlib.h>
+
+#define RELAYS 2u /* nodes that pass an invalidation on; one of them may be failing */
+
+/* The body of a frame of REMOVALS. */
+struct invalidation {
+    uint16_t count;
+    char     body[INVALIDATION_KEYS_MAX * BLOCK_NOTE];
+};
+
+bool
+invalidation_is_welcome(const struct link *l)
+{
+    const struct view *v = l->peers->worker->view;
+    uint16_t at = view_find(v, l->node);
+
+    return at != VIEW_NO_NODE && (v->node[at].info.features & CLUSTER_REMOVALS) != 0;
+}
+
+bool
+invalidation_send(struct link *l, const struct peer_frame *f, const char *body)
+{
+    return l && l->state == LINK_UP && l->out.unsent < LINK_QUEUE_MAX &&
+           invalidation_is_welcome(l) && link_send_frame(l, f, body);
+}
+
+void
+invalidation_flush(struct link *l)
+{
+    struct peers *p = l->peers;
+    struct peer_frame f = { .type = PEER_REMOVALS, .flags = PEER_RELAYED, .ring = l->node };
+    unsigned relays = 0, first;
+
+    if (!l->invalidation || l->invalidation->count == 0) {
+        return;
+    }
+    f.count = l->invalidation->count;
+    f.body_len = f.count * BLOCK_NOTE;
+    l->invalidation->count = 0;
+    first = (unsigned)rng_below(&p->rng, p->at_count);
+    for (unsigned n = 0; n < p->at_count && relays < RELAYS; n++) {
+        unsigned i = (first + n) % p->at_count;
+
+        relays += p->at[i] != l && p->worker->view->node[i].state == MEMBER_ALIVE &&
+                  invalidation_send(p->at[i], &f, l->invalidation->body);
+    }
+}
+
+void
+invalidation_add(struct link *l, const struct record *r)
+{
+    struct worker *w = l->peers->worker;
+    /* Without its touches: the tombstone over an earlier touch would replace this record too. */
+    struct removal_note key = { .kind = REMOVAL_NOTE_KEY, .hash = store_hash(r->key),
+                                .version = r->version };
+
+    /* At the other levels the write has failed, and the replica has the last acknowledged one. */
+    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
+        !invalidation_is_welcome(l)) {
+        return;
+    }
+    l->invalidation = l->invalidation ? l->invalidation : calloc(1, sizeof *l->invalidation);
+    if (!l->invalidation) {
+        metric_add(&w->metrics, M_MALLOC_FAILS, 1);
+        return;
+    }
+    entry_write_removal(&key, l->invalidation->body + (size_t)l->invalidation->count * BLOCK_NOTE);
+    l->invalidation->count++;
+    if (l->invalidation->count == INVALIDATION_KEYS_MAX) {
+        invalidation_flush(l);
+    }
+    l->peers->due = w->now;
+}
+
+void
+invalidation_add_frame(struct link *l, const struct request *frame)
+{
+    struct slice rest = request_records(frame);
+    struct record r;
+
+    for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
+        invalidation_add(l, &r);
+    }
+}

@@ -1,0 +1,30 @@
+/*
+ * invalidation.h - tells a replica, through other nodes, which writes have not reached it.
+ *
+ * The link to a replica can be down while both nodes run. The replica would serve its older values
+ * after a failover. So the primary sends the key hashes and versions of overdue writes to two other
+ * nodes, which pass them on. The replica deletes its older values (removal_sync.h). The records
+ * themselves follow when the link works again.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/replication/repair.c.
+ */
+#pragma once
+#include "proto/peer.h"
+
+/* in one frame: each may cause a tombstone, for which the write-ahead log must have room */
+#define INVALIDATION_KEYS_MAX 128u
+
+struct link;
+struct record;
+struct request;
+
+/* Reports a write, or a sent frame of them, that the link's live node has not acknowledged. */
+void invalidation_add(struct link *l, const struct record *r);
+void invalidation_add_frame(struct link *l, const struct request *frame);
+/* Sends what these calls have collected. They ask for a peers_tick(), which has to call it. */
+void invalidation_flush(struct link *l);
+
+/* True if the link's node takes frames of REMOVALS. */
+bool invalidation_is_welcome(const struct link *l);
+/* Sends such a frame if the link is up and has room; returns true if so. l may be NULL. */
+bool invalidation_send(struct link *l, const struct peer_frame *f, const char *body);
