@@ -206,7 +206,6 @@ run_check(const struct run_options *w)
         one.cuts = seed % 3 == 0;
         one.quorum = seed % 5 == 0;
         one.upgrade = seed % 7 == 0;
-        one.basic = true;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
