@@ -7,6 +7,7 @@ to run; without any, all run.
 
 import json
 import os
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -18,6 +19,7 @@ from machines import Machines, Verifier, records, run, store  # noqa: E402
 from server import PROGRAM, wait_until  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
+OLD_HAS_VOTERS = os.path.isfile(OLD) and b" 0.1.0" not in subprocess.check_output([OLD, "-V"])
 
 
 def fill(c):
@@ -51,10 +53,10 @@ def rolling(disks=False, write_level="all", **settings):
     with Machines(3, program=OLD, disks=disks, write_level=write_level, **settings) as c:
         values = fill(c)
         for index in range(3):
-            with Verifier(c.node((index + 1) % 3), values):
+            with Verifier(c.node((index + 1) % 3), values, expires=True):
                 upgrade(c, index)
-                voters_decide(c, index == 2)
-            if index < 2:
+                voters_decide(c, index == 2 or OLD_HAS_VOTERS)
+            if index < 2 and not OLD_HAS_VOTERS:
                 tap.is_(c.node(0).ctl("ring")[1].splitlines()[4:],
                         ["no epoch until all members can vote"], "ring says why")
         c.expect(values, "all keys are there")
@@ -78,7 +80,7 @@ def rollback():
         values = fill(c)
         c.program = OLD
         upgrade(c, 2)  # without load: a node of the release may refuse writes as it takes over
-        voters_decide(c, False)
+        voters_decide(c, OLD_HAS_VOTERS)
         c.program = PROGRAM
         with Verifier(c.node(0), values):
             upgrade(c, 2)
@@ -174,4 +176,4 @@ if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
     run([rolling, rolling_at_quorum, rolling_with_disks, rollback, mixed_kill, mixed_cut,
-         mixed_flush, mixed_names, whole_restart], sys.argv[1:])
+         mixed_flush, whole_restart] + ([] if OLD_HAS_VOTERS else [mixed_names]), sys.argv[1:])

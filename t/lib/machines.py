@@ -144,6 +144,17 @@ def read(node, keys):
         return {key: answer(conn) for key in keys}
 
 
+def expire_many(node, count=20000):
+    """Writes short-lived keys, as a rate limiter does, and waits until they have expired."""
+    keys = []
+    for batch in range(count // 1000):
+        keys += write(node, records(b"rate%d" % batch, 1000), ttl=1)
+    for at in range(0, len(keys), 1000):
+        batch = keys[at:at + 1000]
+        tap.ok(wait_until(lambda batch=batch: b"first" not in read(node, batch).values(), AGREE),
+               "short-lived keys expire")
+
+
 class Load:
     """Calls step(round) in a thread for as long as the with block runs, and once after it."""
 
@@ -180,14 +191,17 @@ class Load:
 class Verifier(Load):
     """Writes keys and reads all values through a node.  Checks at its end that nothing failed."""
 
-    def __init__(self, node, values):
+    def __init__(self, node, values, expires=False):
         super().__init__(self._verify)
+        self.expires = expires  # it also writes short-lived keys
         self.node, self.values, self.wrong = node, values, []
 
     def _verify(self, number):
         wanted = records(b"load%d" % (number % 10), 20, b"%d-%d" % (self.node.index, number))
         self.wrong.extend((key, "refused") for key in wanted.keys() - write(self.node, wanted).keys())
         self.values.update(wanted)
+        if self.expires:
+            write(self.node, records(b"rate%d" % number, 200), ttl=1)
         self.wrong.extend((key, got) for key, got in read(self.node, self.values).items()
                           if got != self.values[key])
 
