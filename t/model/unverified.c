@@ -39,7 +39,7 @@ worker_sweep(struct world *w, int i)
 
 /* -- store/verify.c ---------------------------------------------------------------------------- */
 
-/* tombstone_gc_floor_learned() */
+/* The worst case of tombstone_gc_judge(): what other nodes have removed casts doubt on the key. */
 static uint8_t
 floor_learned(const struct node *n)
 {
