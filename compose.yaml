@@ -28,7 +28,7 @@ services:
 
   # A node that stores nothing and forwards every command.  Scaled containers cannot share a port.
   gateway:
-    image: magpie:0.2.0
+    image: magpie:0.2.1
     pull_policy: never
     depends_on: [node]
     restart: unless-stopped

@@ -1,10 +1,10 @@
 # Runs three nodes as one cache.  Clients connect to the Service "magpie", port 11211.
 #
-#   docker build -f contrib/container/Containerfile -t magpie:0.2.0 .
-#   kind load docker-image magpie:0.2.0      # or: minikube image load magpie:0.2.0
+#   docker build -f contrib/container/Containerfile -t magpie:0.2.1 .
+#   kind load docker-image magpie:0.2.1      # or: minikube image load magpie:0.2.0
 #   kubectl apply -f contrib/kubernetes/magpie.yaml
 #
-# With a registry, build -t REGISTRY/magpie:0.2.0, "docker push" it, and set "image:" below.
+# With a registry, build -t REGISTRY/magpie:0.2.1, "docker push" it, and set "image:" below.
 # Generated from the Helm chart by contrib/helm/render.
 ---
 # Each key is stored on two pods, so only one may be missing.
@@ -99,7 +99,7 @@ spec:
             matchLabels: {app: magpie}
       containers:
         - name: magpied
-          image: "magpie:0.2.0"
+          image: "magpie:0.2.1"
           imagePullPolicy: IfNotPresent
           command: [wait-for-seeds, magpied]
           env:

@@ -77,8 +77,8 @@ spec:
             # A restarted pod has a new address, but the same place in the ring.
             - name: MAGPIE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- /* Images of 0.1 and 0.2 would not start with this setting. */}}
-            {{- if not (toString .Values.image.tag | regexMatch "^0\\.[12]\\.") }}
+            {{- /* Images of 0.1.0 and 0.2.0 would not start with this setting. */}}
+            {{- if not (toString .Values.image.tag | regexMatch "^0\\.[12]\\.0") }}
             # Pods of another release or namespace are refused, even at a reused address.
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
