@@ -21,7 +21,8 @@ struct view_node {
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;       /* time of day at which the state began */
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
-    uint64_t           known_as;    /* its run and stamp when it last served beside this node */
+    uint64_t           known_as;    /* its run and stamp when it last served beside this node;
+                                       0: it was out */
     bool               is_stranger; /* they differ now, so it may lack what this node knew then */
 };
 

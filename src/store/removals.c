@@ -16,8 +16,11 @@
 #define FILTER_FULL    1100u        /* set bits: 256 keys, and 0.5 % of other keys match */
 #define BUCKET_MEMORY  (128u << 10) /* bytes of the store for one bucket */
 #define FLOORS_AT_ONCE 256u
+#define WORD_OLD       (UINT64_C(120000) << 20) /* two minutes of versions */
 
-enum { FILTER_MERGED = 2, FILTERS }; /* the first two take new keys in turn */
+/* The first two take new keys in turn, and are then merged. OLDEST takes over from MERGED, so that
+ * a steady load does not keep old keys from expiring. It also takes other tables' merged words. */
+enum { FILTER_MERGED = 2, FILTER_OLDEST, FILTERS };
 
 struct filter {
     uint64_t from, until; /* lowest and highest version; until is 0 if it is empty */
@@ -157,6 +160,28 @@ filters_expire(struct removals *r, struct removals_bucket *b, bool is_learned)
     }
 }
 
+/* Moves the keys of a filter that is not empty. */
+static void
+filter_merge(struct removals *r, struct removals_bucket *b, bool is_learned, unsigned from,
+             unsigned into)
+{
+    struct filter *f = b->filter[is_learned];
+    uint64_t *words = filter_words(r, b, is_learned, into);
+
+    for (unsigned i = 0; i < FILTER_WORDS; i++) {
+        words[i] |= filter_words(r, b, is_learned, from)[i];
+    }
+    f[into].from = f[into].until == 0 || f[from].from < f[into].from ? f[from].from : f[into].from;
+    f[into].until = higher(f[into].until, f[from].until);
+    filter_clear(r, b, is_learned, from);
+}
+
+static bool
+filter_is_old(const struct removals *r, const struct filter *f)
+{
+    return f->until != 0 && f->from < load(&r->horizon);
+}
+
 /* Returns the filter for new keys.  A full one is replaced.  So is one with versions below the
  * horizon, if that merges none: it can then expire. */
 static unsigned
@@ -164,19 +189,15 @@ filters_rotate(struct removals *r, struct removals_bucket *b, bool is_learned)
 {
     struct filter *f = b->filter[is_learned];
     unsigned current = b->current[is_learned], next = current ^ 1;
-    bool is_old = f[current].until != 0 && f[current].from < load(&r->horizon);
 
-    if (f[current].bits < FILTER_FULL && !(is_old && f[next].until == 0)) {
+    if (f[current].bits < FILTER_FULL && !(filter_is_old(r, &f[current]) && f[next].until == 0)) {
         return current;
     }
+    if (filter_is_old(r, &f[FILTER_MERGED]) && f[FILTER_OLDEST].until == 0) {
+        filter_merge(r, b, is_learned, FILTER_MERGED, FILTER_OLDEST);
+    }
     if (f[next].until != 0) {
-        uint64_t *merged = filter_words(r, b, is_learned, FILTER_MERGED);
-
-        for (unsigned i = 0; i < FILTER_WORDS; i++) {
-            merged[i] |= filter_words(r, b, is_learned, next)[i];
-        }
-        f[FILTER_MERGED].until = higher(f[FILTER_MERGED].until, f[next].until);
-        filter_clear(r, b, is_learned, next);
+        filter_merge(r, b, is_learned, next, FILTER_MERGED);
     }
     b->current[is_learned] = (uint8_t)next;
     return next;
@@ -193,7 +214,7 @@ filters_add(struct removals *r, struct removals_bucket *b, const struct removal_
         return;
     }
     unsigned which =
-        word->kind == REMOVAL_NOTE_OLD_WORD ? FILTER_MERGED : filters_rotate(r, b, is_learned);
+        word->kind == REMOVAL_NOTE_OLD_WORD ? FILTER_OLDEST : filters_rotate(r, b, is_learned);
     struct filter *f = &b->filter[is_learned][which];
     uint64_t *bits = &filter_words(r, b, is_learned, which)[word->index % FILTER_WORDS];
 
@@ -255,7 +276,11 @@ entries_add(struct removals *r, struct removals_bucket *b, const struct removal_
     struct removal_note out = *key, word;
 
     if (i < b->count) {
-        if (removal_note_outdates(key, b->version[i], b->touches[i])) {
+        struct removal_note held = entry_get(b, i);
+
+        /* Of two equal notes, this node's own counts: a repair ignores learned doubts. */
+        if (key->is_learned ? removal_note_outdates(key, held.version, held.touches)
+                            : !removal_note_outdates(&held, key->version, key->touches)) {
             entry_set(b, i, key);
         }
         return;
@@ -293,8 +318,9 @@ key_add(struct removals *r, const struct removal_note *key, uint64_t now)
 
 /* Adds the word to each bucket that shares hashes with its bucket in a table of its scale. */
 static void
-word_add(struct removals *r, const struct removal_note *word)
+word_add(struct removals *r, const struct removal_note *word, uint64_t now)
 {
+    struct removal_note here = *word;
     uint64_t bucket = word->index / FILTER_WORDS, count;
 
     if (word->scale < SCALE_MIN || word->scale > SCALE_MAX ||
@@ -308,7 +334,11 @@ word_add(struct removals *r, const struct removal_note *word)
     store_raise(&r->newest_word, word->version);
     for (; b <= last; b++) {
         spin_lock(&b->lock);
-        filters_add(r, b, word);
+        /* Beside recent words, the old ones of several tables would overload a filter. */
+        bool is_old = word->version + WORD_OLD < now &&
+                      b->filter[word->is_learned][FILTER_OLDEST].until != 0;
+        here.kind = is_old ? REMOVAL_NOTE_OLD_WORD : word->kind;
+        filters_add(r, b, &here);
         spin_unlock(&b->lock);
     }
 }
@@ -328,7 +358,7 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
         break;
     case REMOVAL_NOTE_WORD:
     case REMOVAL_NOTE_OLD_WORD:
-        word_add(r, note);
+        word_add(r, note, now);
         break;
     case REMOVAL_NOTE_KINDS:
         break;
@@ -375,10 +405,10 @@ filters_read(struct removals *r, struct removals_bucket *b, bool is_learned,
 {
     filters_expire(r, b, is_learned);
     for (unsigned age = FILTERS; age-- > 0;) { /* the oldest first, as they were filled */
-        unsigned which = age == FILTER_MERGED ? age : b->current[is_learned] ^ age;
+        unsigned which = age >= FILTER_MERGED ? age : b->current[is_learned] ^ age;
         const uint64_t *words = filter_words(r, b, is_learned, which);
         struct removal_note word = {
-            .kind = which == FILTER_MERGED ? REMOVAL_NOTE_OLD_WORD : REMOVAL_NOTE_WORD,
+            .kind = which >= FILTER_MERGED ? REMOVAL_NOTE_OLD_WORD : REMOVAL_NOTE_WORD,
             .is_learned = is_learned,
             .scale = r->scale,
             .version = b->filter[is_learned][which].until,

@@ -220,7 +220,7 @@ bool store_walk_class(struct store_ctx *c, uint8_t class_id, uint64_t *cursor, s
 
 #define STORE_PARTS        4096 /* of the keys, by the upper bits of their hash */
 #define STORE_PART_SHIFT   52
-#define STORE_REMOVALS_MAX 416u
+#define STORE_REMOVALS_MAX 544u
 
 struct store_removals {
     unsigned count;

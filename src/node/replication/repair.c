@@ -29,6 +29,23 @@ stranger_until(const struct link *l)
                : 0;
 }
 
+/* Returns the version from which a stranger may have missed writes. One that was out may have been
+ * replaced long before this node left. */
+static uint64_t
+stranger_from(const struct link *l)
+{
+    const struct worker *w = l->peers->worker;
+    const struct view *v = w->view;
+    uint64_t left = missed_writes_as_of(w);
+
+    if (v->node[view_find(v, l->node)].known_as != 0 || v->split_at == 0 ||
+        v->split_at == INT64_MAX) {
+        return left;
+    }
+    uint64_t split = store_version_at(w->node->store, v->split_at - MISSED_WRITES_NOTICE);
+    return split < left ? split : left;
+}
+
 uint64_t
 repair_until(const struct link *l)
 {
@@ -89,7 +106,7 @@ doubts_from(const struct link *l, const struct record *r, uint64_t hash)
     }
     /* This node lacks all other nodes' keys, so any false match would delete one. */
     if (r->version <= stranger_until(l) && view_holds(w->view, r->key, hash)) {
-        return missed_writes_as_of(w);
+        return stranger_from(l);
     }
     return missed_writes_find(w, r->key, hash, &missed) && r->version < missed.until ? missed.from
                                                                                      : UINT64_MAX;
