@@ -1,7 +1,7 @@
 # Runs three nodes as one cache.  Clients connect to the Service "magpie", port 11211.
 #
 #   docker build -f contrib/container/Containerfile -t magpie:0.2.1 .
-#   kind load docker-image magpie:0.2.1      # or: minikube image load magpie:0.2.0
+#   kind load docker-image magpie:0.2.1      # or: minikube image load magpie:0.2.1
 #   kubectl apply -f contrib/kubernetes/magpie.yaml
 #
 # With a registry, build -t REGISTRY/magpie:0.2.1, "docker push" it, and set "image:" below.

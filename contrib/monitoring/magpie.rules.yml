@@ -33,14 +33,6 @@ groups:
         annotations:
           summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} fails"
           description: "Commands fail, or the peer lacks writes. Stop no node. Check TCP on the cluster port between the two, and their load."
-      - alert: MagpieNotInSync
-        # A standalone node has no members.
-        expr: magpie_cluster_in_sync == 0 and magpie_cluster_members > 0
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} reports that its cluster is not in sync"
-          description: "The death of a node could lose writes. Stop no node; magpiectl sync-status gives the reason."
       - alert: MagpieViewsDiffer
         # A standalone node has no members.
         expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members > 0)

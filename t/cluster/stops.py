@@ -107,7 +107,8 @@ def scale_down(count=5, left=2, first=0, **settings):
             c.synced()
         traffic.check()
         c.expect(values, "all values are left", [0])
-        tap.is_({(n.cluster()["majority"], n.figure("members"), n.ctl("sync-status")[0])
+        tap.is_({(n.cluster()["majority"], n.figure("members"),
+                  n.ctl("sync-status", "--wait", "30")[0])
                  for n in c.running()}, {("yes", left, 0)}, "the rest is a healthy cluster")
         tap.is_(c.astray(list(values)), [], "each key has all its replicas")
 

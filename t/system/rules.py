@@ -25,6 +25,7 @@ import datadirs  # noqa: E402
 import tap  # noqa: E402
 from certs import Authority  # noqa: E402
 from cluster import CTL, Cluster  # noqa: E402
+from machines import Machines  # noqa: E402
 from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
 
@@ -57,9 +58,18 @@ def scrape(node):
                         for name in rows if name.partition("{")[0] in USED}}
 
 
-def scrape_when(node, name):
-    """Waits until a sample is not 0."""
-    return wait_until(lambda: (lambda now: now[name] and now)(scrape(node))) or scrape(node)
+def link_faults(samples):
+    """The samples that name a faulty link."""
+    return {name: value for name, value in samples.items() if "_link_fault{" in name}
+
+
+def scrape_when(node, name, links_work=True):
+    """Waits until a sample is not 0.  A link that is just being made or given up must not be
+    extrapolated to a lasting fault."""
+    def sample():
+        now = scrape(node)
+        return now[name] and not (links_work and link_faults(now)) and now
+    return wait_until(sample) or scrape(node)
 
 
 def series(nodes, end=END):
@@ -156,6 +166,16 @@ def minority():
         return [(before, scrape_when(c.node(0), "magpie_cluster_minority"))]
 
 
+def link():
+    """Two of three nodes do not reach each other."""
+    with Machines(3, http="127.0.0.1:0") as c:
+        c.synced()
+        before = scrape(c.node(0))
+        c.cut([0], [1])
+        faults = wait_until(lambda: link_faults(scrape(c.node(0))), 30)
+        return [(before, {**before, **(faults or {})})]
+
+
 def quorum():
     """One node is too few for a quorum of three replicas."""
     with Cluster(1, http="127.0.0.1:0", replicas=3) as c:
@@ -238,7 +258,7 @@ def forwarding():
         c.pause(1)
         with c.conn() as conn:
             conn.send(b"".join(b"get %s\r\n" % key for key in wanted))
-            during = scrape_when(node, 'magpie_forward_failures_total{answer="miss"}')
+            during = scrape_when(node, 'magpie_forward_failures_total{answer="miss"}', False)
         c.resume(1)
         return [(before, {name: (before if "_cluster_" in name else during)[name]
                           for name in before})]
@@ -321,6 +341,7 @@ CONDITIONS = [
     ("a node is down", down, "NodeDown"),
     ("a member is dead", dead, "MemberDead"),
     ("most members are dead", minority, "NoMajority MemberDead"),
+    ("a link is down", link, "LinkFails"),
     ("replicas are too few", quorum, "RefusesQuorumKeys"),
     ("a node is cut off", views, "ViewsDiffer"),
     ("a clock is ahead", clocks, "ClocksDiffer"),
