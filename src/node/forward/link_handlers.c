@@ -78,9 +78,7 @@ on_peers_tick(struct peers *p, usec_t now)
     resync_run(p, now);
     replica_heat_flush(p, now);
     replica_wait_step(p->worker);
-    for (struct link *l = p->first; l; l = l->next) {
-        invalidation_flush(l);
-    }
+    invalidation_step(p);
 }
 
 const struct link_ops link_handlers = {

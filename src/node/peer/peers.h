@@ -71,6 +71,7 @@ struct peers {
     struct client    *held;        /* clients that wait for a new view */
     uint64_t          ring_number;   /* ring_number of the view */
     usec_t            ring_since;    /* when it changed */
+    usec_t            invalidated_at; /* as a replica, unless 0: invalidation.h */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
     uint64_t          compare_round; /* of the view */

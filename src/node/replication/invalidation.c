@@ -30,7 +30,7 @@ invalidation_send(struct link *l, const struct peer_frame *f, const char *body)
            invalidation_is_welcome(l) && link_send_frame(l, f, body);
 }
 
-void
+static void
 invalidation_flush(struct link *l)
 {
     struct peers *p = l->peers;
@@ -49,6 +49,31 @@ invalidation_flush(struct link *l)
 
         relays += p->at[i] != l && p->worker->view->node[i].state == MEMBER_ALIVE &&
                   invalidation_send(p->at[i], &f, l->invalidation->body);
+    }
+}
+
+/* True if the primary that has invalidated keys here may be gone. Its last writes are reported up
+ * to a timeout after the ring has changed. */
+static bool
+records_may_never_follow(const struct peers *p)
+{
+    usec_t timeout = SETTINGS_LIVE(p->worker->node->settings->cluster.peer_timeout);
+
+    return p->invalidated_at != 0 && p->ring_since > p->invalidated_at - 2 * timeout;
+}
+
+void
+invalidation_step(struct peers *p)
+{
+    bool compares = records_may_never_follow(p);
+
+    for (struct link *l = p->first; l; l = l->next) {
+        invalidation_flush(l);
+        l->gap |= compares ? GAP_COMPARE : 0; /* this node may be the next primary */
+    }
+    if (compares) {
+        p->invalidated_at = 0;
+        atomic_fetch_or_explicit(&p->worker->node->gap, GAP_COMPARE, memory_order_release);
     }
 }
 

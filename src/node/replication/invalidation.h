@@ -4,7 +4,8 @@
  * The link to a replica can be down while both nodes run. The replica would serve its older values
  * after a failover. So the primary sends the key hashes and versions of overdue writes to two other
  * nodes, which pass them on. The replica deletes its older values (removal_sync.h). The records
- * themselves follow when the link works again.
+ * themselves follow when the link works again. If the ring changes instead, all nodes compare,
+ * because another replica may have them.
  *
  * All calls: the worker's thread. Tested in t/unit/node/replication/repair.c.
  */
@@ -15,14 +16,15 @@
 #define INVALIDATION_KEYS_MAX 128u
 
 struct link;
+struct peers;
 struct record;
 struct request;
 
 /* Reports a write, or a sent frame of them, that the link's live node has not acknowledged. */
 void invalidation_add(struct link *l, const struct record *r);
 void invalidation_add_frame(struct link *l, const struct request *frame);
-/* Sends what these calls have collected. They ask for a peers_tick(), which has to call it. */
-void invalidation_flush(struct link *l);
+/* Sends what these calls have collected, and starts a comparison if due. For peers_tick(). */
+void invalidation_step(struct peers *p);
 
 /* True if the link's node takes frames of REMOVALS. */
 bool invalidation_is_welcome(const struct link *l);

@@ -216,5 +216,8 @@ removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer
         d->closing = d->broken = true;
     } else if (is_repair) {
         page_write_empty(w, f->id);
+    } else if (w->peers) {
+        w->peers->invalidated_at = w->now;
+        w->peers->due = w->now;
     }
 }

@@ -1,7 +1,7 @@
 /*
  * sync_check.c - checks that "in sync" is true whenever a node says it.
  *
- * Each replica in that node's view then has every write that was acknowledged more than a second
+ * Each replica in the primary's view then has every write that was acknowledged more than a second
  * ago, unless it has evicted that key. A write that the primary has lost is left to other checks.
  */
 #include "cluster/view.h"
@@ -73,6 +73,7 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     if (!primary || *key_probe_applied(r, primary->index, w->key) < w->version) {
         return;
     }
+    v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
     for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
         struct host *replica = host_at(r, v, owner[n]);
         struct copy has = replica ? copy_of(replica, hash) : (struct copy){ UINT64_MAX, true };
