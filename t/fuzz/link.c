@@ -183,7 +183,8 @@ asked_read(struct fuzz *f, unsigned node)
         unsigned at = f->asked_count[node] % ASKED;
 
         assert(h.type == PEER_COMMANDS || h.type == PEER_PART || h.type == PEER_PING ||
-               h.type == PEER_RECORDS || h.type == PEER_RESYNC || h.type == PEER_OFFER);
+               h.type == PEER_RECORDS || h.type == PEER_RESYNC || h.type == PEER_OFFER ||
+               h.type == PEER_REMOVALS);
         if (h.type == PEER_OFFER) {
             assert(f->offer_count[node] < ASKED);
             f->offer[node][f->offer_count[node]++] = h;
