@@ -78,7 +78,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
     }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
-    here.ignores = doubts_to_ignore(o, r->key, hash);
+    here.ignores = (uint8_t)doubts_to_ignore(o, r->key, hash);
     switch (store_decide_handoff(w->ctx, &here)) {
     case STORE_MERGED:
     case STORE_OLDER:
