@@ -71,6 +71,7 @@ enum membership_unfinished {
     UNFINISHED_COPY,   /* node info has not copied its records; id 0: no single node is the cause */
     UNFINISHED_OFFERS, /* it has records that their primaries may lack */
     UNFINISHED_RING,   /* the voters have not decided the change of its entry */
+    UNFINISHED_QUORUM, /* it stays in the ring, because it may have the last copies of such keys */
 };
 struct membership_event {
     enum membership_event_kind kind;

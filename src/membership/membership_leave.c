@@ -17,6 +17,9 @@
  * The last signals of a cluster shutdown can come after that decision. A node therefore ends every
  * wait for a transfer once all other nodes have announced their stop.
  *
+ * A node that could not hand over the last copies of quorum keys exits like a crash, and stays in
+ * the ring. Those keys would otherwise miss, and come back with its data directory.
+ *
  * One deadline ends the stop in any stage. Transfers end a little earlier, so that the node can
  * still give up its keys in an orderly way.
  */
@@ -374,6 +377,17 @@ drain_is_done(const struct membership *c)
     return c->stop.stage == STOP_DRAINING && own && own->state == RING_REPLACED;
 }
 
+/* True if it drains, and some quorum keys may be left only in its data directory. */
+static bool
+quorum_keys_need_entry(const struct membership *c)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    return c->stop.stage == STOP_DRAINING && !c->stop.has_drained && keeps_records(c) &&
+           c->view->quorum.is_used && c->view->quorum.has_leases && own &&
+           own->state != RING_JOINING && has_last_copies(c);
+}
+
 /*
  * Takes a draining node off the ring once its keys are copied. While others still drain, it only
  * stops serving and leaves its removal to the remaining nodes: the removal would make the draining
@@ -389,10 +403,13 @@ drain_goes_on(struct membership *c, usec_t now)
         (drain_is_done(c) && membership_others_drain(c))) {
         return false;
     }
-    is_copied = !membership_barrier_is_open(c) && !c->view_stale && membership_others_ready(c) &&
-                !others_are_undecided(c) && !quorum_holds_drain(c);
+    is_copied = own->state == RING_LEAVING && !membership_barrier_is_open(c) && !c->view_stale &&
+                membership_others_ready(c) && !others_are_undecided(c) && !quorum_holds_drain(c);
     if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
         return true;
+    }
+    if (!is_copied && quorum_keys_need_entry(c)) {
+        return false;
     }
     if (own->state == RING_LEAVING && membership_others_drain(c)) {
         membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
@@ -459,7 +476,11 @@ leave_end(struct membership *c, usec_t now)
         c->view_stale = true;
     }
     c->stop.is_done = true;
-    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
+    if (quorum_keys_need_entry(c)) {
+        unfinished_note(c, UNFINISHED_QUORUM, NULL); /* the others give up a node that has left */
+    } else {
+        membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
+    }
 }
 
 /* -- both cases -------------------------------------------------------------------------------- */

@@ -172,9 +172,12 @@ node_may_have_records(const void *arg, uint16_t index)
 {
     const struct absence *a = arg;
     const struct view_node *n = &a->view->node[index];
+    bool has_disk = a->c->settings->disk.data_dir[0] != '\0';
 
-    return n->state == MEMBER_DEAD && (a->c->settings->disk.data_dir[0] != '\0' ||
-                                       node_state(a->c, n) == PLAN_ABSENT);
+    if (n->state == MEMBER_LEFT) { /* stopped; one that is forgotten or drained has no place */
+        return has_disk && n->place != RING_REPLACED;
+    }
+    return n->state == MEMBER_DEAD && (has_disk || node_state(a->c, n) == PLAN_ABSENT);
 }
 
 /* -- version clocks ---------------------------------------------------------------------------- */

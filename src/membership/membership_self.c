@@ -248,14 +248,15 @@ quorum_keys_may_wait(const struct membership *c, const struct ring_entry *own)
 
 /* Returns the ring state for the resync. A replaced node joins as a new one. With its old entry
  * it would reclaim keys that had lost all owners, and leave them without a primary. A node that was
- * draining joins as a new one too: the news of its removal may be late. */
+ * draining joins as a new one too: without voters, the news of its removal may be late. */
 static enum ring_state
 state_for_resync(const struct membership *c)
 {
     const struct ring_entry *own = membership_self_entry(c);
-    bool anew = !own || own->state == RING_JOINING ||
-                (own->state == RING_REPLACED && !quorum_keys_may_wait(c, own)) ||
-                own->state == RING_REPLACED_DISPUTED || own->state == RING_LEAVING;
+    bool keeps = own && quorum_keys_may_wait(c, own);
+    bool anew = !own || own->state == RING_JOINING || own->state == RING_REPLACED_DISPUTED ||
+                (own->state == RING_REPLACED && !keeps) ||
+                (own->state == RING_LEAVING && !(keeps && membership_is_voted(c)));
 
     return anew ? RING_JOINING : RING_SYNCING;
 }

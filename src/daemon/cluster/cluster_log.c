@@ -339,6 +339,10 @@ unfinished_log(const struct view *v, const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the voters (%s) did not change "
                  "the ring; this node exits like a crash", voters_text(v, voters));
         return;
+    case UNFINISHED_QUORUM:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, this node stays in the ring; "
+                 "its quorum keys are refused until it returns or is forgotten");
+        return;
     }
 }
 

@@ -785,3 +785,97 @@ Test(membership_leave, stop_ends_by_the_deadline_in_any_phase_and_with_any_fault
         setup();
     }
 }
+
+/* -- the last copies of quorum keys ------------------------------------------------------------ */
+
+/* Starts four nodes, and signals the first count of them. No node finishes copying. */
+static void
+stop_without_handover(int count, const char *replicas, const char *level)
+{
+    struct membership_out out;
+
+    for (int i = 0; i < NODES; i++) {
+        set(i, "write_level", level);
+        set(i, "drain_timeout", "2s");
+    }
+    cluster_with_disks(4, replicas);
+    for (int i = 0; i < 4; i++) {
+        world.node[i].copies_late = true;
+    }
+    for (int i = 0; i < count; i++) {
+        membership_leave(world.node[i].control, count > 1, world.now, &out);
+        obey(i, &out);
+    }
+    cr_expect(lt(i64, end_all(count), 8 * SEC));
+    for (int i = 0; i < 4; i++) {
+        world.node[i].copies_late = false;
+    }
+    set(0, "join", "somewhere");
+}
+
+/* Lets time pass, and checks that no key gets another owner meanwhile. */
+static void
+expect_ring_stays(uint64_t ring_id, usec_t time, const char *why)
+{
+    for (usec_t until = world.now + time; world.now < until; pass(MSEC)) {
+        cr_assert(eq(u64, world.node[3].view->ring_id, ring_id), "%s", why);
+    }
+}
+
+Test(membership_leave, last_copies_of_quorum_keys_keep_their_place_until_the_node_returns)
+{
+    static const struct {
+        int         count;
+        const char *replicas, *leave_on_stop, *why;
+    } rows[] = {
+        { 1, "1", "auto", "the drain of the only owner has timed out" },
+        { 1, "1", "no", "the only owner has stopped without a drain" },
+        { 2, "2", "auto", "the drains of both owners have timed out" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        uint64_t ring_id;
+
+        set(0, "leave_on_stop", rows[k].leave_on_stop);
+        stop_without_handover(rows[k].count, rows[k].replicas, "quorum");
+        cr_assert(eq(uint, places(3), 4), "%s", rows[k].why);
+        ring_id = world.node[3].view->ring_id;
+        start(4);
+        seeds(4, 3, 4);
+        expect_ring_stays(ring_id, 10 * SEC, rows[k].why);
+        stop(4);
+        pass(5 * SEC);
+        for (int i = 0; i < rows[k].count; i++) {
+            start_again(i);
+        }
+        expect_ring_stays(ring_id, 10 * SEC, rows[k].why);
+        agree(4, 4);
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_leave, node_that_has_kept_its_place_can_be_forgotten)
+{
+    struct membership_out out;
+
+    stop_without_handover(1, "1", "quorum");
+    pass(5 * SEC);
+    cr_expect(eq(int, state_at(3, 0), MEMBER_DEAD));
+    cr_expect(eq(int, membership_remove_dead(world.node[3].control, id_of(0), world.now, &out),
+                 ERR_OK));
+    obey(3, &out);
+    pass(5 * SEC);
+    agree(3, 3);
+}
+
+Test(membership_leave, drain_that_times_out_leaves_the_ring_if_no_quorum_key_depends_on_it)
+{
+    stop_without_handover(1, "1", "all");
+    agree(3, 3);
+    teardown();
+    setup();
+    set(0, "leave_on_stop", "yes");
+    stop_without_handover(1, "3", "quorum");
+    agree(3, 3);
+}
