@@ -90,7 +90,8 @@ struct view {
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
     usec_t            split_at;    /* since when a member, even a replaced one, may have missed
-                                      its writes; not before it first met another node */
+                                      its writes; not before it had seeds or members */
+    usec_t            unflushed_at; /* the same of its flush_all; it is earlier in a merge */
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */

@@ -69,8 +69,11 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
         c->grown_at = c->informed ? now : c->informed_until;
     }
     if (is->node != c->self.id && (uncopied || failed)) {
+        bool merges = uncopied && was->kind != RING_ENTRY_MEMBER;
+
+        c->merges |= merges && c->self.phase != PHASE_JOINING;
         /* The other cluster may have seen this node's entries in an order that looks regular. */
-        membership_anti_entropy_request(c, uncopied && was->kind != RING_ENTRY_MEMBER, now);
+        membership_anti_entropy_request(c, merges, now);
     }
 }
 
@@ -178,6 +181,23 @@ coverage_step(struct membership *c, bool late, usec_t now)
     c->uncovered = uncovered;
 }
 
+/* Returns since when this node is part of a cluster, or has seeds that name one; INT64_MAX: it is
+ * on its own. */
+static usec_t
+clustered_since(const struct membership *c, usec_t now)
+{
+    unsigned saved = ring_plan_size(c->restore.saved.used);
+
+    if (saved > 1) {
+        return 1;
+    }
+    if (!c->joined && c->settings->cluster.join[0] == '\0') {
+        return INT64_MAX;
+    }
+    /* A whole_at of 1 is that of a standalone node's data directory. */
+    return saved == 1 && c->whole_at > 1 ? c->whole_at : now;
+}
+
 void
 membership_anti_entropy_step(struct membership *c, usec_t now)
 {
@@ -188,10 +208,8 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
     c->informed_until = c->informed && !late ? now : c->informed_until;
     c->whole_at = c->informed && !late && !c->degraded ? now : c->whole_at;
     c->informed = informed;
-    if (!c->joined && ring_plan_size(c->restore.saved.used) <= 1) {
-        c->met_at = INT64_MAX;
-    } else if (c->met_at == INT64_MAX) {
-        c->met_at = now;
+    if (c->clustered_at == 0 || c->clustered_at == INT64_MAX) {
+        c->clustered_at = clustered_since(c, now);
     }
     if (c->self.phase < PHASE_UP) {
         c->was_away = true;
@@ -211,6 +229,7 @@ membership_anti_entropy_step(struct membership *c, usec_t now)
         degraded = true; /* a report of missed updates may be in flight */
     } else {
         c->whole_at = now;
+        c->merges = false;
     }
     keeps = now - c->degraded_last < KEEP_AFTER;
     c->view_stale |= degraded != c->degraded || keeps != c->keeps_deletions;

@@ -266,7 +266,8 @@ struct membership {
     bool   uncovered;
     usec_t informed_until;           /* it has got every flush_all up to this time, */
     bool   informed;                 /* ... or up to now */
-    usec_t met_at;   /* when it first knew of another node; INT64_MAX: it does not yet */
+    usec_t clustered_at; /* since when it has seeds or members; INT64_MAX: it has neither */
+    bool   merges;       /* it has met another cluster, and is not in sync with it yet */
     usec_t grown_at; /* struct view */
     bool   degraded, keeps_deletions, was_away; /* struct view */
     bool   had_gap;                  /* its unverified records may predate missed updates */

@@ -86,7 +86,8 @@ view_instruct(struct membership *c, struct view *v)
     v->told_from = c->told_from;
     v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
     v->degraded_at = c->uncovered ? c->covered_at : 0;
-    v->split_at = !c->degraded ? 0 : c->met_at > c->whole_at ? c->met_at : c->whole_at;
+    v->split_at = !c->degraded ? 0 : c->clustered_at > c->whole_at ? c->clustered_at : c->whole_at;
+    v->unflushed_at = c->merges ? c->clustered_at : v->split_at;
     v->grown_at = c->grown_at;
     v->was_away = c->was_away;
     v->has_missed = c->was_away || c->had_gap;

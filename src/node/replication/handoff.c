@@ -37,8 +37,8 @@ handoff_revive(struct worker *w, struct slice key, uint64_t hash)
 
 /* -- frames ------------------------------------------------------------------------------------ */
 
-/* True if a member has missed the last flush_all. It may have brought the flushed records into
- * another cluster, which would ignore the flush as that of a new node. */
+/* True if a member or another cluster has missed the last flush_all. The receiver would otherwise
+ * ignore it as that of a new node. */
 static bool
 flush_was_missed(const struct worker *w)
 {
@@ -46,7 +46,8 @@ flush_was_missed(const struct worker *w)
     uint32_t at;
 
     store_flush_state(w->node->store, &floor, &at, &later);
-    return w->view->split_at != 0 && floor > store_version_at(w->node->store, w->view->split_at);
+    return w->view->unflushed_at != 0 &&
+           floor > store_version_at(w->node->store, w->view->unflushed_at);
 }
 
 void

@@ -506,8 +506,7 @@ copy_newest(struct run *r, struct slice name)
 }
 
 /* True if a flush_all makes this node reject that version of the key. Other nodes may accept it:
- * they missed a flush_all that returned an error. Or they were another cluster at the time, which
- * ignores it (doc/cluster.md, "Limits"). */
+ * they missed a flush_all that returned an error. */
 static bool
 copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t version)
 {
@@ -515,8 +514,7 @@ copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t versi
     uint32_t at;
 
     store_flush_state(r->host[host].node->store, &floor, &at, &later);
-    return version <= floor &&
-           (r->plan.begins_cut || history_check_may_be_flushed(&r->history, key));
+    return version <= floor && history_check_may_be_flushed(&r->history, key);
 }
 
 void

@@ -276,19 +276,69 @@ Test(membership_dead, growth_does_not_hide_a_flush_of_a_member_that_is_away)
     cr_expect(lt(i64, world.node[0].view->grown_at, stopped_at + 2 * SEC));
 }
 
-/* A flush_all after split_at would empty the cluster that it joins: handoff.c. */
-Test(membership_dead, new_node_that_reaches_no_seed_lacks_no_member)
+/* Runs until the node resyncs from another cluster. Its offers then make a flush_all after the
+ * returned time apply there: handoff.c. */
+static usec_t
+unflushed_in_merge(int i)
 {
-    usec_t met_at;
+    usec_t limit = world.now + 30 * SEC;
 
-    cluster(2);
-    start(2);
-    pass(5 * SEC);
-    met_at = world.now;
-    seeds(0, 2, 3);
-    while (world.node[2].view->count == 1) {
-        pass(SEC / 100);
+    while (membership_phase(world.node[i].control) != PHASE_SYNCING ||
+           world.node[i].view->copies == 0) {
+        cr_assert(lt(i64, world.now, limit), "node %d does not join", i);
+        pass(MSEC / 10);
     }
-    cr_expect(lt(i64, world.node[2].view->degraded_at, met_at));
-    cr_expect(ge(i64, world.node[2].view->split_at, met_at));
+    cr_assert(ne(i64, world.node[i].view->unflushed_at, 0));
+    return world.node[i].view->unflushed_at;
+}
+
+Test(membership_dead, flush_of_a_lone_node_holds_in_a_merge_only_if_it_had_seeds)
+{
+    static const struct { const char *join, *join_later; bool holds; const char *why; } row[] = {
+        { "somewhere", NULL, true, "it could not reach its seeds" },
+        { "somewhere", "somewhere", true, "likewise, and it has restarted with its records" },
+        { "", NULL, false, "it was meant to be alone" },
+        { "", "somewhere", false, "it has got its seeds with a restart" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        teardown();
+        setup();
+        cluster(2);
+        set(2, "cluster", "yes");
+        set(2, "join", row[i].join);
+        start(2);
+        pass(5 * SEC);
+        usec_t flushed_at = world.now;
+        pass(SEC);
+        if (row[i].join_later) {
+            world.node[2].has_disk = true;
+            stop(2);
+            set(2, "join", row[i].join_later);
+            start(2);
+            pass(5 * SEC);
+        }
+        seeds(0, 2, 3);
+        cr_expect(eq(int, unflushed_in_merge(2) < flushed_at, row[i].holds), "%s", row[i].why);
+    }
+}
+
+Test(membership_dead, flush_of_a_complete_cluster_holds_in_a_merge)
+{
+    usec_t flushed_at;
+
+    cluster(3);
+    start(3);
+    pass(3 * SEC);
+    start(4);
+    seeds(4, 3, 4);
+    pass(10 * SEC);
+    flushed_at = world.now;
+    pass(10 * SEC);
+    cr_assert(eq(i64, world.node[3].view->unflushed_at, 0));
+    seeds(3, 0, 1);
+    cr_expect(lt(i64, unflushed_in_merge(3), flushed_at));
+    pass(20 * SEC);
+    agree(5, 5);
+    cr_expect(eq(i64, world.node[3].view->unflushed_at, 0), "the merge is over");
 }
