@@ -23,7 +23,8 @@ struct view_node {
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
     uint64_t           known_as;    /* its run and stamp when it last served beside this node;
                                        0: it was out */
-    bool               is_stranger; /* they differ now, so it may lack what this node knew then */
+    bool               is_stranger; /* they differ now, so it may lack what this node knew then,
+                                       and this node's return has yet to repair it */
 };
 
 #define VIEW_PAST_MAX    8u

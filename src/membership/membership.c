@@ -383,7 +383,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
         c->applied_digest = c->view_ring_digest;
     }
     if (work->copied == c->view->copies && c->view->copies == c->copy_round &&
-        c->view->copies != 0 && !c->copied) {
+        c->view->copies != 0 && !c->copied && work->seen >= c->view->ring_number) {
         c->view_stale = true;
         c->copied = true;
         c->misses_some = false;

@@ -90,6 +90,30 @@ node_known_as(const struct membership *c, node_id id)
     return at != VIEW_NO_NODE ? c->view->node[at].known_as : 0;
 }
 
+/* True if both n and this node were resyncing while some keys had no serving owner, and n serves
+ * now. Either may have the older value of such a key, and neither was a primary for the other. */
+static bool
+node_returns_beside(const struct view *before, const struct view_node *n)
+{
+    uint16_t at = view_find(before, n->info.id);
+
+    return before->orphans && before->replicas > 1 && n->serving && at != VIEW_NO_NODE &&
+           at != before->self && before->self != VIEW_NO_NODE && !view_is_serving(before) &&
+           before->node[at].place == RING_SYNCING && before->node[before->self].in_ring;
+}
+
+/* True if this node serves, but has not repaired n in its resync. */
+static bool
+repair_is_owed(const struct membership *c, const struct view_node *n)
+{
+    uint16_t at = view_find(c->view, n->info.id);
+
+    if (!view_is_serving(c->view)) {
+        return node_returns_beside(c->view, n);
+    }
+    return c->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_stranger;
+}
+
 /* Marks the nodes that were out while this one served, or have changed since it was last in sync
  * with them. If this node resyncs from one, it first repairs it (node/replication/repair.h). */
 static void
@@ -103,7 +127,7 @@ strangers_mark(const struct membership *c, struct view *v)
         n->known_as = serves && !n->serving    ? 0
                       : serves && gets_in_sync ? is
                                                : node_known_as(c, n->info.id);
-        n->is_stranger = n->known_as != is;
+        n->is_stranger = n->known_as != is && (!serves || repair_is_owed(c, n));
     }
 }
 
@@ -112,7 +136,7 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
 {
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
-    bool skipped_is_back = false, primary_went = false, failed = false;
+    bool skipped_is_back = false, primary_went = false, failed = false, is_unread = false;
 
     for (uint16_t i = 0; i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);
@@ -127,6 +151,9 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
                            v->node[at].state < MEMBER_DEAD;
         primary_went |= !serving && before->node[i].serving;
         failed |= at != VIEW_NO_NODE && stop_has_failed(&before->node[i], &v->node[at]);
+        /* A resync that is still running includes the new primary by itself. */
+        is_unread |= serving && node_returns_beside(before, &v->node[at]) &&
+                     (c->copied || view_is_serving(v));
     }
     if (view_is_serving(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
         bool copied =
@@ -137,7 +164,8 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
     if (uncopied == VIEW_UNCOPIED_PRIMARY) {
         membership_quorum_doubt(c);
     }
-    if (skipped_is_back || uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
+    if (skipped_is_back || is_unread || uncopied != VIEW_UNCOPIED_NONE ||
+        (failed && replicas_may_differ(c))) {
         membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
                                         now);
     }

@@ -214,7 +214,8 @@ worker_owes(const struct node *n, unsigned k)
 static struct membership_progress
 node_works(struct node *n)
 {
-    struct membership_progress work = { .adopted = UINT64_MAX,
+    struct membership_progress work = { .seen = UINT64_MAX,
+                                        .adopted = UINT64_MAX,
                                         .swept = n->swept,
                                         .copied = UINT64_MAX,
                                         .gap = n->gap,
@@ -223,8 +224,9 @@ node_works(struct node *n)
                                                                      : 0 };
 
     for (unsigned k = 0; k < model.workers; k++) {
-        uint64_t number = worker_owes(n, k) ? 0 : n->lives[k]->view->number;
+        uint64_t seen = n->lives[k]->view->number, number = worker_owes(n, k) ? 0 : seen;
 
+        work.seen = seen < work.seen ? seen : work.seen;
         work.adopted = number < work.adopted ? number : work.adopted;
         work.copied = n->copied[k] < work.copied ? n->copied[k] : work.copied;
     }

@@ -43,7 +43,7 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
         return true;
     case PEER_FLOORS:
     case PEER_REMOVALS:
-        return resync_on_removals(l, f, body);
+        return resync_on_removals(l, f, body, now);
     case PEER_VERDICTS:
         return handoff_on_reply(l, f, body);
     case PEER_PONG:

@@ -43,6 +43,46 @@ note_read(struct slice *body, struct removal_note *ret)
     return true;
 }
 
+/* A frame, and the note of it that is being applied. */
+struct proof {
+    struct worker           *w;
+    struct replica_apply    *in;
+    const struct peer_frame *frame;
+    struct removal_note      note;
+};
+
+/* Deletes a value that the note outdates. A replica does so only for an invalidation. */
+static void
+value_judge(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    const struct proof *p = arg;
+    struct worker *w = p->w;
+    bool is_primary = view_primary(w->view, r->key, p->note.hash) == w->view->self;
+    struct store_record tombstone = store_tombstone_over(w->ctx, r->key, r->version);
+
+    (void)class_id;
+    if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches)) {
+        return;
+    }
+    if (is_primary) {
+        (void)replica_apply_handoff(w, p->in, p->frame, 0, &tombstone);
+    } else if (p->frame->flags & PEER_RELAYED) {
+        (void)replica_apply_record(w, p->in, &tombstone);
+    } else {
+        return;
+    }
+    metric_add(&w->metrics, M_OUTDATED_DELETIONS, 1);
+}
+
+static void
+note_apply(struct proof *p)
+{
+    store_learn_removal(p->w->ctx, &p->note);
+    if (p->note.kind == REMOVAL_NOTE_KEY) {
+        store_show(p->w->ctx, p->note.hash, STORE_ANY | STORE_NO_VALUES, value_judge, p);
+    }
+}
+
 /* -- at the end of a resync -------------------------------------------------------------------- */
 
 bool
@@ -93,15 +133,16 @@ floor_read(struct slice *body, struct removal_note *ret)
 }
 
 bool
-removal_sync_learn(struct worker *w, const struct peer_frame *f, struct slice body)
+removal_sync_learn(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                   struct slice body)
 {
-    struct removal_note note;
+    struct proof p = { .w = w, .in = in, .frame = f };
 
     for (uint16_t i = 0; i < f->count; i++) {
-        if (!(f->type == PEER_FLOORS ? floor_read(&body, &note) : note_read(&body, &note))) {
+        if (!(f->type == PEER_FLOORS ? floor_read(&body, &p.note) : note_read(&body, &p.note))) {
             return false;
         }
-        store_learn_removal(w->ctx, &note);
+        note_apply(&p);
     }
     store_observe_version(w->ctx, f->ring);
     return body.len == 0;
@@ -134,37 +175,6 @@ removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_la
     return link_send_frame(l, &f, body);
 }
 
-/* A request, and the note of it that is being applied. */
-struct proof {
-    struct worker           *w;
-    struct replica_apply    *in;
-    const struct peer_frame *frame;
-    struct removal_note      note;
-};
-
-/* Deletes a value that the note outdates. In a repair, a replica leaves that to the primary. */
-static void
-value_judge(void *arg, const struct store_record *r, uint8_t class_id)
-{
-    const struct proof *p = arg;
-    struct worker *w = p->w;
-    bool is_primary = view_primary(w->view, r->key, p->note.hash) == w->view->self;
-    struct store_record tombstone = store_tombstone_over(w->ctx, r->key, r->version);
-
-    (void)class_id;
-    if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches)) {
-        return;
-    }
-    if (is_primary) {
-        (void)replica_apply_handoff(w, p->in, p->frame, 0, &tombstone);
-    } else if (p->frame->flags & PEER_RELAYED) {
-        (void)replica_apply_record(w, p->in, &tombstone);
-    } else {
-        return;
-    }
-    metric_add(&w->metrics, M_OUTDATED_DELETIONS, 1);
-}
-
 /* Returns false if the body is malformed. */
 static bool
 notes_apply(struct proof *p, struct slice body)
@@ -173,10 +183,7 @@ notes_apply(struct proof *p, struct slice body)
         if (!note_read(&body, &p->note)) {
             return false;
         }
-        store_learn_removal(p->w->ctx, &p->note);
-        if (p->note.kind == REMOVAL_NOTE_KEY) {
-            store_show(p->w->ctx, p->note.hash, STORE_ANY | STORE_NO_VALUES, value_judge, p);
-        }
+        note_apply(p);
     }
     return body.len == 0;
 }

@@ -3,9 +3,11 @@
  *
  * Notes travel in three ways:
  * - A resync (resync.h) ends with all notes of the primary. So they outlive that node.
- * - A repair (repair.h) begins with all notes of the returning node. The primary deletes the values
- *   that they prove to be outdated.
+ * - A repair (repair.h) begins with all notes of the returning node.
  * - A primary names the writes that a live replica lacks (invalidation.h).
+ *
+ * In each case, a key's primary deletes the value that a note proves to be outdated. It may have
+ * lost the newer write in a crash, while a replica has had that write and removed it.
  *
  * Only nodes with CLUSTER_REMOVALS take notes. A resync with another node uses FLOORS instead.
  *
@@ -24,8 +26,10 @@ struct link;
 bool removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor);
 /* The same for a node without CLUSTER_REMOVALS: all floors, in 64 KiB at most. */
 void removal_sync_write_floors(struct worker *w, uint64_t id);
-/* Handles REMOVALS or FLOORS in the reply to a RESYNC. Returns false if it is malformed. */
-bool removal_sync_learn(struct worker *w, const struct peer_frame *f, struct slice body);
+/* Handles REMOVALS or FLOORS in the reply to a RESYNC. Tombstones are merged through `in`, so the
+ * worker must not be blocked. Returns false if the frame is malformed. */
+bool removal_sync_learn(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                        struct slice body);
 /* For a primary that has sent neither: it may have lost anything older than its tombstones. */
 void removal_sync_assume_floors(struct worker *w);
 

@@ -23,8 +23,7 @@ stranger_until(const struct link *l)
     const struct view *v = w->view;
     uint16_t primary = view_find(v, l->node);
 
-    return primary != VIEW_NO_NODE && v->node[primary].is_stranger && !view_is_serving(v) &&
-                   v->sure_until > 0
+    return primary != VIEW_NO_NODE && v->node[primary].is_stranger && v->sure_until > 0
                ? store_version_at(w->node->store, v->sure_until + VIEW_SURE_MARGIN)
                : 0;
 }

@@ -8,6 +8,7 @@
 #include "node/replication/removal_sync.h"
 #include "node/replication/repair.h"
 #include "node/replication/replica_apply.h"
+#include "node/replication/replicate.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
@@ -295,12 +296,30 @@ resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, u
     return true;
 }
 
-bool
-resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body)
+/* Requests the current page again after a pause. */
+static void
+resync_postpone(struct link *l, usec_t now)
 {
+    l->resync->id = 0;
+    l->resync->next = now + LATER_WAIT;
+    resync_run(l->peers, now);
+}
+
+bool
+resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    struct worker *w = l->peers->worker;
+
+    if (!resync_awaits(l, f->id)) {
+        return true; /* of a round that is over, or of a page that is requested again */
+    }
+    if (worker_is_blocked(w) || replicate_has_backlog(w)) {
+        resync_postpone(l, now);
+        return true;
+    }
     l->resync->has_removals = true;
     l->resync->bytes += f->body_len;
-    return removal_sync_learn(l->peers->worker, f, body);
+    return removal_sync_learn(w, &l->resync->applier, f, body);
 }
 
 /* Moves on after the primary has taken a frame of this node's removals. */
@@ -348,9 +367,7 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
         return true; /* of a round that is over */
     }
     if (f->type == PEER_LATER) {
-        l->resync->id = 0;
-        l->resync->next = now + LATER_WAIT;
-        resync_run(l->peers, now);
+        resync_postpone(l, now);
         return true;
     }
     if (l->resync->pushes) {

@@ -173,7 +173,8 @@ pass(usec_t time)
             struct membership_out out;
 
             if (n->control && n->wake <= world.now) {
-                struct membership_progress done = { .adopted = n->view->number,
+                struct membership_progress done = { .seen = n->view->number,
+                                                    .adopted = n->view->number,
                                                     .swept = n->view->held_number,
                                                     .copied = n->view->copies };
 

@@ -230,3 +230,39 @@ Test(membership_restore, restarted_node_waits_for_the_ring_of_a_live_peer)
     cr_expect(serving(0) && serving(1) && serving(2));
     cr_expect(not(world.node[2].rejoined));
 }
+
+/* Nodes 0 and 1 were the only owners of some keys. Either may have the older value of one. */
+Test(membership_restore, owners_that_return_together_repair_each_other)
+{
+    for (usec_t apart = 0; apart <= 2 * MSEC; apart += MSEC / 2) {
+        bool repairs = false;
+
+        teardown();
+        setup();
+        cluster_with_copies(5);
+        world.node[0].has_disk = world.node[1].has_disk = true;
+        stop(0);
+        stop(1);
+        pass(10 * MSEC);
+        world.node[0].copies_late = world.node[1].copies_late = true;
+        start_again(0);
+        start_again(1);
+        pass(3 * SEC);
+        for (usec_t time = 0; time < 3 * SEC; time += MSEC / 20) {
+            for (int i = 0; i < 2; i++) {
+                struct one *n = &world.node[i];
+
+                if (time == i * apart) {
+                    n->copies_late = false;
+                    n->wake = world.now;
+                }
+                repairs |= n->view->copies != 0 && shown(i, !i)->serving &&
+                           shown(i, !i)->is_stranger;
+            }
+            pass(MSEC / 20);
+        }
+        agree(5, 5);
+        cr_expect(repairs, "their resyncs end %d us apart", (int)apart);
+        cr_expect(not(shown(0, 1)->is_stranger || shown(1, 0)->is_stranger), "once is enough");
+    }
+}

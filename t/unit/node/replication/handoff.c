@@ -6,7 +6,7 @@
 #include "frames.h"
 #include "mesh.h"
 #include "node/replication/handoff.h"
-#include "node/replication/resync.h"
+#include "node/replication/removal_sync.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
@@ -475,7 +475,7 @@ Test(handoff, malformed_floors_are_refused)
         char body[17] = { 0 };
 
         peer_write_hash(row[i].part, body);
-        cr_expect_eq(resync_on_removals(m.wire[OTHER][PRIMARY].link, &f,
+        cr_expect_eq(removal_sync_learn(m.node[OTHER].worker, &(struct replica_apply){ 0 }, &f,
                                         slice_of(body, row[i].len)),
                      row[i].good, "%s", row[i].why);
     }

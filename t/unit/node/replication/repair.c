@@ -447,6 +447,25 @@ Test(repair, stranger_loses_the_value_that_this_node_has_replaced_and_removed)
     }
 }
 
+/* Both have restarted and serve. The primary has lost a write that its replica had removed. */
+Test(repair, primary_that_compares_loses_the_value_that_its_replica_has_replaced_and_removed)
+{
+    struct store_ctx *replica = m.node[NEXT].worker->ctx;
+    uint64_t version = store_version_at(store_of(replica), m.node[NEXT].worker->now - SEC);
+
+    put(FORMER, "a", version);
+    store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version);
+    for (int is_newer = 0; is_newer < 2; is_newer++) {
+        m.compares[FORMER] = true;
+        m.copies++;
+        mesh_settle_and_sweep(&m);
+        resync_await();
+        cr_expect_eq(get(), is_newer ? '-' : 'a', "the replica has removed %s version",
+                     is_newer ? "a newer" : "the same");
+        store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version + 256);
+    }
+}
+
 /* -- one link is down -------------------------------------------------------------------------- */
 
 Test(repair, replica_behind_a_dead_link_loses_only_the_changed_keys)
