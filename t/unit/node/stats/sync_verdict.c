@@ -75,6 +75,7 @@ Test(sync_verdict, no_node_is_in_sync_a_second_after_an_unacknowledged_write)
     struct drive d;
     char key[64], line[128];
 
+    pass(2000); /* a younger ring would make the nodes compare: invalidation.h */
     mesh_client(&m, 0, &d);
     mesh_key(&m, 0, "key", 0, key);
     m.held[0][1] = true;
@@ -86,6 +87,23 @@ Test(sync_verdict, no_node_is_in_sync_a_second_after_an_unacknowledged_write)
     m.held[0][1] = false;
     pass(600);
     cr_expect(eq(int, count_in_sync(), 3));
+    drive_fini(&d);
+}
+
+Test(sync_verdict, write_that_is_overdue_soon_after_a_ring_change_needs_a_comparison)
+{
+    struct drive d;
+    char key[64], line[128];
+
+    mesh_client(&m, 0, &d);
+    mesh_key(&m, 0, "key", 0, key);
+    m.held[0][1] = true;
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "set %s 0 0 1\r\nv\r\n", key), DRIVE_ALL);
+    pass(1000 + STEP_MS);
+    m.held[0][1] = false;
+    pass(600);
+    cr_expect(zero(int, count_in_sync()));
+    cr_expect(atomic_load(&m.node[1].node->gap) == GAP_COMPARE);
     drive_fini(&d);
 }
 
