@@ -41,6 +41,15 @@ bucket_top(size_t bucket)
     return (((uint64_t)(bucket - (shift << HIST_SUB_BITS)) + 1) << shift) - 1;
 }
 
+/* The buckets from this one on are empty. */
+static size_t
+buckets_end(const struct hist *h)
+{
+    uint64_t max = cell_get(&h->max);
+
+    return bucket_of(max > HIST_EXACT ? max : HIST_EXACT) + 1;
+}
+
 void
 hist_add_long(struct hist *h, uint64_t value, uint64_t times)
 {
@@ -61,10 +70,9 @@ hist_add_long(struct hist *h, uint64_t value, uint64_t times)
 void
 hist_merge(struct hist *h, const struct hist *from)
 {
-    uint64_t max = cell_get(&from->max);
-    size_t   last = bucket_of(max > HIST_EXACT ? max : HIST_EXACT); /* later ones are empty */
+    size_t end = buckets_end(from);
 
-    for (size_t i = 0; i <= last; i++) {
+    for (size_t i = 0; i < end; i++) {
         cell_set(&h->bucket[i], cell_get(&h->bucket[i]) + cell_get(&from->bucket[i]));
     }
     cell_set(&h->sum, cell_get(&h->sum) + cell_get(&from->sum));
@@ -87,7 +95,7 @@ long_max(const struct hist *h)
 {
     uint64_t max = cell_get(&h->max);
 
-    for (size_t i = HIST_BUCKETS; i-- > HIST_EXACT;) {
+    for (size_t i = buckets_end(h); i-- > HIST_EXACT;) {
         if (cell_get(&h->bucket[i]) != 0) {
             return bucket_top(i) < max ? bucket_top(i) : max;
         }
@@ -98,7 +106,9 @@ long_max(const struct hist *h)
 void
 hist_subtract(struct hist *h, const struct hist *earlier)
 {
-    for (size_t i = 0; i < HIST_BUCKETS; i++) {
+    size_t end = buckets_end(h);
+
+    for (size_t i = 0; i < end; i++) {
         cell_subtract(&h->bucket[i], cell_get(&earlier->bucket[i]));
     }
     cell_subtract(&h->sum, cell_get(&earlier->sum));
@@ -118,20 +128,18 @@ hist_clear(struct hist *h)
 uint64_t
 hist_count(const struct hist *h)
 {
-    uint64_t count = 0;
-
-    for (size_t i = 0; i < HIST_BUCKETS; i++) {
-        count += cell_get(&h->bucket[i]);
-    }
-    return count;
+    return hist_count_to(h, HIST_VALUE_MAX);
 }
 
 uint64_t
 hist_count_to(const struct hist *h, uint64_t value)
 {
+    size_t   beyond = value < HIST_VALUE_MAX ? bucket_of(value + 1) : HIST_BUCKETS;
+    size_t   end = buckets_end(h);
     uint64_t count = 0;
 
-    for (size_t i = 0; i < HIST_BUCKETS && bucket_top(i) <= value; i++) {
+    end = beyond < end ? beyond : end;
+    for (size_t i = 0; i < end; i++) {
         count += cell_get(&h->bucket[i]);
     }
     return count;

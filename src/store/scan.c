@@ -91,7 +91,7 @@ shown_give(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *ar
 #define CHAIN_END UINT_MAX
 #define AHEAD     2 /* buckets */
 #define LINKS_AHEAD 2 /* ... of their chains */
-#define WALK_CHUNKS 256u /* per call of store_walk_class() */
+#define WALK_CHUNKS 64u /* per call of store_walk_class() */
 
 /*
  * The last item of a bucket's chain before its n-th slot, counted from 1; returns the number of its

@@ -169,6 +169,8 @@ struct store_stats {
 /* Any thread; other threads keep running, so the values are approximate. */
 void store_get_stats(struct store *s, struct store_stats *ret);
 void store_get_class_stats(struct store *s, uint8_t class_id, struct store_class_stats *ret);
+/* The same without the costly sample of items: the ages and the items by their reads are 0. */
+void store_get_class_counts(struct store *s, uint8_t class_id, struct store_class_stats *ret);
 
 #define STORE_SIZE_STEP 32u        /* bytes */
 #define STORE_SIZES     (1u << 16) /* steps; the last takes all larger items */

@@ -7,7 +7,8 @@
 
 #include <assert.h>
 
-#define CENSUS_CHUNKS 256u /* sample size per class */
+#define CENSUS_CHUNKS 256u /* up to so many are all read */
+#define CENSUS_SAMPLE 128u /* of more; each is a cache miss */
 
 void
 store_get_stats(struct store *s, struct store_stats *ret)
@@ -136,12 +137,12 @@ struct census {
     uint32_t idle[3]; /* longest, in seconds */
 };
 
-/* Looks at up to CENSUS_CHUNKS chunks, spread evenly over the first `chunks` of the class. */
+/* Looks at the first `chunks` of the class, or at a sample that is spread evenly over them. */
 static void
 census_take_locked(struct store *s, const struct slab_class *k, uint64_t chunks, struct census *n)
 {
     uint32_t now = atomic_load_explicit(&s->now, memory_order_relaxed);
-    unsigned count = chunks < CENSUS_CHUNKS ? (unsigned)chunks : CENSUS_CHUNKS;
+    unsigned count = chunks <= CENSUS_CHUNKS ? (unsigned)chunks : CENSUS_SAMPLE;
     struct item *chunk[CENSUS_CHUNKS];
 
     for (unsigned i = 0; i < count; i++) {
@@ -206,21 +207,29 @@ class_subtract(struct store_class_stats *r, const struct store_class_stats *base
 }
 
 void
-store_get_class_stats(struct store *s, uint8_t class_id, struct store_class_stats *ret)
+store_get_class_counts(struct store *s, uint8_t class_id, struct store_class_stats *ret)
 {
     assert(class_id >= 1 && class_id <= s->slab.table.count);
     class_get_raw(s, class_id, ret);
-    class_census(s, class_id, ret);
     spin_lock(&s->ctx_lock);
     class_subtract(ret, &s->reset_base[class_id]);
     spin_unlock(&s->ctx_lock);
 }
 
+void
+store_get_class_stats(struct store *s, uint8_t class_id, struct store_class_stats *ret)
+{
+    store_get_class_counts(s, class_id, ret);
+    class_census(s, class_id, ret);
+}
+
 uint32_t
 store_next_size(const struct store *s, unsigned *step)
 {
-    for (unsigned i = *step + 1; s->sizes != NULL && i < STORE_SIZES; i++) {
-        uint32_t items = atomic_load_explicit(&s->sizes[i], memory_order_relaxed);
+    const _Atomic uint32_t *sizes = s->sizes;
+
+    for (unsigned i = sizes != NULL ? *step + 1 : STORE_SIZES; i < STORE_SIZES; i++) {
+        uint32_t items = atomic_load_explicit(&sizes[i], memory_order_relaxed);
         if (items > 0) {
             *step = i;
             return items;

@@ -117,6 +117,7 @@ def loads(scale):
         (_report("stats items", 2e6, SIZES, "2 M items"), memory(1024)),
         (_report("stats slabs", 2e6, SIZES, "2 M items, `-f 1.25`"), memory(1024) + ("-f", 1.25)),
         (_report("stats sizes", 4e6, SIZES[:4], "4 M items"), memory(1024) + ("-o", "track_sizes")),
+        (_report("stats latency", 1e5, (10,), "100 K writes"), memory(1024)),
         (queue_growth, memory(256)),
         (long_append, memory(1500) + ("-I", "%dm" % min(1024, 128 * scale))),
         (handshakes, ("-t", 1, "-Z", "-o", "ssl_chain_cert=%s,ssl_key=%s" % issued[:2])),

@@ -38,8 +38,9 @@ def cost(s, c, step):
     """The worker's CPU time for one step, and the number of turns."""
     turns, before = int(c.stats(b"latency")["turn_count"]), cpu_ms(s)
     step()
+    took = cpu_ms(s) - before  # without the turn of the next line, which is not counted either
     turns = int(c.stats(b"latency")["turn_count"]) - turns - 1
-    return cpu_ms(s) - before, max(turns, 1)
+    return took, max(turns, 1)
 
 
 def turns_are_short():

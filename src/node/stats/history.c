@@ -162,7 +162,7 @@ idle_estimate(struct node *n, unsigned classes)
         struct store_class_stats k;
         int64_t more;
 
-        store_get_class_stats(n->store, (uint8_t)id, &k);
+        store_get_class_counts(n->store, (uint8_t)id, &k);
         more = k.evicted >= h->evicted[id] ? k.evicted - h->evicted[id] : k.evicted; /* reset */
         h->evicted[id] = k.evicted;
         sum += (double)more * k.evicted_time;

@@ -7,7 +7,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define STEP_BUCKETS    16u        /* of the hash table: about a hundred items, 50 usec */
+#define STEP_BUCKETS    8u         /* of the hash table: about fifty items, 25 usec */
 #define CLASS_BYTES_MAX (2u << 20) /* of one cachedump, as in memcached */
 #define CLASS_LINE_MAX  (BASE64_TEXT_LEN(KEY_MAX) + 64u)
 

@@ -134,9 +134,12 @@ static void
 emit_of_class(struct stats_sink *s, const char *prefix, unsigned id, const char *name,
               uint64_t value)
 {
-    char key[64];
+    char key[64], *end = stpcpy(key, prefix); /* snprintf() would double the time of a row */
 
-    snprintf(key, sizeof key, "%s%u:%s", prefix, id, name);
+    end += num_print_u64(end, id);
+    *end++ = ':';
+    assert(strlen(name) < sizeof key - (size_t)(end - key));
+    memcpy(end, name, strlen(name) + 1);
     stats_emit_number(s, key, (int64_t)value);
 }
 
@@ -240,7 +243,7 @@ stats_slabs(struct stats_sink *s)
     for (unsigned id = 1; id <= all.classes; id++) {
         struct store_class_stats k;
 
-        store_get_class_stats(n->store, (uint8_t)id, &k);
+        store_get_class_counts(n->store, (uint8_t)id, &k);
         if (k.pages > 0) {
             slabs_of_class(s, id, &k);
             active++;

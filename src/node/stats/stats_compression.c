@@ -90,13 +90,13 @@ stats_compression_emit(struct stats_sink *s)
                           metrics_since(&now, &base, compression_rows[i].metric));
     }
     if (now.value[M_COMPRESSED_ITEMS] == 0) {
-        return; /* saves a sample of every class */
+        return; /* saves a look at every class */
     }
     store_get_stats(n->store, &all);
     for (unsigned id = 1; id <= all.classes; id++) {
         struct store_class_stats k;
 
-        store_get_class_stats(n->store, (uint8_t)id, &k);
+        store_get_class_counts(n->store, (uint8_t)id, &k);
         if (k.items_compressed > 0) {
             class_emit(s, id, &k);
         }

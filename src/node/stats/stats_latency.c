@@ -3,11 +3,14 @@
  *
  * Tested in t/system/inside.py.
  */
+#include "base/num.h"
 #include "node/core/latency.h"
 #include "node/stats/stats.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const enum latency_kind order[LATENCY_KINDS] = {
     LATENCY_GET,   LATENCY_STORE, LATENCY_DELETE,    LATENCY_ARITH,
@@ -24,14 +27,15 @@ emit_row(struct stats_sink *s, const char *prefix, const char *name, uint64_t va
 {
     char key[48];
 
-    snprintf(key, sizeof key, "%s%s", prefix, name);
+    assert(strlen(prefix) + strlen(name) < sizeof key);
+    memcpy(stpcpy(key, prefix), name, strlen(name) + 1);
     stats_emit_number(s, key, (int64_t)value);
 }
 
 static void
 emit_histogram(struct stats_sink *s, const char *prefix, const struct hist *h)
 {
-    char name[24];
+    char name[4 + NUM_PRINT_MAX] = "le_";
 
     emit_row(s, prefix, "count", hist_count(h));
     emit_row(s, prefix, "sum_us", hist_sum(h));
@@ -40,7 +44,7 @@ emit_histogram(struct stats_sink *s, const char *prefix, const struct hist *h)
     }
     emit_row(s, prefix, "max_us", hist_max(h));
     for (size_t i = 0; i < LATENCY_BOUNDS; i++) {
-        snprintf(name, sizeof name, "le_%u", latency_bounds[i]);
+        name[3 + num_print_u64(name + 3, latency_bounds[i])] = '\0';
         emit_row(s, prefix, name, hist_count_to(h, latency_bounds[i]));
     }
 }
