@@ -78,6 +78,10 @@ look_at_view(struct run *r, const struct host *h)
         *p = (struct run_ring_state){ .run = h->runs };
         forget_tombstones(r, h->index);
     }
+    if (p->removed_at == 0 && h->leaving && p->served &&
+        (!v->node[v->self].in_ring || v->node[v->self].place == RING_REPLACED)) {
+        p->removed_at = r->world.now;
+    }
     if (v->told_from != p->told_from) {
         forget_tombstones(r, h->index);
         if (p->served) {

@@ -121,6 +121,16 @@ add_flush(const struct holdings *all, const struct host *h, bool from_disk)
     }
 }
 
+/* Returns when the records of a process that ends now were lost. Without a disk, a drain that gives
+ * up loses them as it leaves the ring: the process only closes its connections after that. */
+static usec_t
+loss_time(const struct run *r, const struct host *h)
+{
+    const struct run_ring_state *p = &r->place[h->index];
+
+    return !h->has_disk && p->run == h->runs && p->removed_at != 0 ? p->removed_at : r->world.now;
+}
+
 /* Records the versions above `left` as lost, in the way that `how` says. */
 static void
 gone_add(struct run *r, const struct holdings *left, const struct holdings *had,
@@ -129,7 +139,7 @@ gone_add(struct run *r, const struct holdings *left, const struct holdings *had,
     for (unsigned key = 0; key < had->keys; key++) {
         if (had->version[key] > left->version[key]) {
             how.key = key;
-            how.at = r->world.now;
+            how.at = loss_time(r, h);
             how.until = HISTORY_NEVER;
             how.left = left->version[key];
             how.had = had->version[key];
