@@ -137,8 +137,22 @@ run_is_known(const struct view *v, const struct view *of)
            v->node[at].info.nonce == self->nonce;
 }
 
+static bool
+rings_share_a_node(const struct view *a, const struct view *b)
+{
+    for (unsigned i = 0; i < a->count; i++) {
+        uint16_t at = view_find(b, a->node[i].info.id);
+
+        if (a->node[i].in_ring && at != VIEW_NO_NODE && b->node[at].in_ring) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Records serving nodes that do not know each other: a node that starts while all others are down
- * forms its own cluster. A cluster also counts as unsettled while all owners of a key are down. */
+ * forms its own cluster. So does one that gets no answer, although the others have heard it. A
+ * cluster also counts as unsettled while all owners of a key are down. */
 static void
 look_for_two_clusters(struct run *r)
 {
@@ -153,14 +167,17 @@ look_for_two_clusters(struct run *r)
         }
         for (unsigned j = 0; v && view_is_serving(v) && j < r->host_count; j++) {
             const struct view *other = run_view(r, j);
+            bool is_unknown, is_alone;
 
             if (!other || !view_is_serving(other) || host_is_there(v, j)) {
                 continue;
             }
-            if (!host_is_there(other, i)) {
+            is_unknown = view_find(v, host_id(j)) == VIEW_NO_NODE;
+            is_alone = is_unknown && !rings_share_a_node(v, other);
+            if (is_alone || !host_is_there(other, i)) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
             }
-            if (view_find(v, host_id(j)) == VIEW_NO_NODE && !run_is_known(other, v) &&
+            if ((is_alone || (is_unknown && !run_is_known(other, v))) &&
                 r->world.now < r->history.exact_until) {
                 r->history.exact_until = r->world.now;
             }
