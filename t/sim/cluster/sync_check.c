@@ -60,6 +60,18 @@ value_may_lack(struct run *r, struct host *replica, const struct operation *w)
            key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now);
 }
 
+/* True if the primary has had the write, or a later one that has had time to reach the replicas. */
+static bool
+primary_has_had(const struct run *r, const struct host *primary, const struct operation *w)
+{
+    uint64_t applied = *key_probe_applied(r, primary->index, w->key);
+
+    return applied == w->version ||
+           (applied > w->version &&
+            ((w->held_by >> primary->index & 1) != 0 ||
+             applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
+}
+
 static void
 write_check(struct run *r, const struct host *says, const struct operation *w)
 {
@@ -70,7 +82,7 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct host *primary = host_at(r, v, view_primary(v, name, hash));
     uint16_t owner[CLUSTER_OWNERS_MAX];
 
-    if (!primary || *key_probe_applied(r, primary->index, w->key) < w->version) {
+    if (!primary || !primary_has_had(r, primary, w)) {
         return;
     }
     v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
