@@ -35,13 +35,20 @@ copy_of(struct host *h, uint64_t hash)
     return c;
 }
 
-/* Returns NULL unless the node at this index runs. */
+/* Returns NULL unless the node at this index runs. A crash cannot be noticed at once, so a process
+ * that has only just replaced the one in the view does not count. */
 static struct host *
 host_at(struct run *r, const struct view *v, uint16_t place)
 {
     for (unsigned i = 0; place != VIEW_NO_NODE && i < r->host_count; i++) {
-        if (r->host[i].id == v->node[place].info.id && r->host[i].running) {
-            return &r->host[i];
+        struct host *h = &r->host[i];
+
+        if (h->id == v->node[place].info.id && h->running) {
+            const struct view *own = atomic_load(&h->node->view);
+            bool is_known = own && own->self != VIEW_NO_NODE &&
+                            own->node[own->self].info.nonce == v->node[place].info.nonce;
+
+            return is_known || r->world.now - h->started_at >= WRITE_AGE ? h : NULL;
         }
     }
     return NULL;
