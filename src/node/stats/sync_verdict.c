@@ -44,7 +44,10 @@ ring_is_whole(const struct view *v)
             return false;
         }
     }
-    return v->next_ring_id == v->ring_id && !quorum_status_of(v).is_pending;
+    struct quorum_status quorum = quorum_status_of(v);
+
+    return v->next_ring_id == v->ring_id && !quorum.is_pending &&
+           quorum.keys != QUORUM_STATUS_REFUSED;
 }
 
 static void

@@ -107,6 +107,18 @@ Test(sync_verdict, write_that_is_overdue_soon_after_a_ring_change_needs_a_compar
     drive_fini(&d);
 }
 
+Test(sync_verdict, no_node_is_in_sync_while_quorum_keys_are_refused)
+{
+    m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .is_agreed = true,
+                                     .ring.generation = 1 };
+    for (int is_orphaned = 0; is_orphaned < 2; is_orphaned++) {
+        m.quorum.orphaned[0] = (uint64_t)is_orphaned;
+        mesh_settle_and_sweep(&m);
+        pass(500);
+        cr_expect(eq(int, count_in_sync(), is_orphaned ? 0 : 3));
+    }
+}
+
 Test(sync_verdict, gap_on_one_node_counts_on_all)
 {
     atomic_store(&m.node[1].node->gap, GAP_MISSED);
