@@ -275,6 +275,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_anti_entropy.c \
 	src/membership/membership_barrier.c \
 	src/membership/membership_clock.c \
+	src/membership/membership_complete.c \
 	src/membership/membership_dead.c \
 	src/membership/membership_disk.c \
 	src/membership/membership_entries.c \
@@ -397,6 +398,8 @@ libnode_a_SOURCES = \
 	src/node/replication/handoff_server.h \
 	src/node/replication/invalidation.c \
 	src/node/replication/invalidation.h \
+	src/node/replication/key_filter.c \
+	src/node/replication/key_filter.h \
 	src/node/replication/missed_writes.c \
 	src/node/replication/missed_writes.h \
 	src/node/replication/ownership.c \
@@ -1165,6 +1168,7 @@ UNIT_TESTS = \
 	t/unit/node/replication/replica_heat \
 	t/unit/node/replication/quorum \
 	t/unit/node/replication/replicate \
+	t/unit/node/replication/key_filter \
 	t/unit/node/replication/request_dedup \
 	t/unit/node/replication/resync \
 	t/unit/node/session/binary \
@@ -1463,6 +1467,7 @@ t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_quorum_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replicate_LDADD = $(NODE_UNIT)
+t_unit_node_replication_key_filter_LDADD = $(NODE_UNIT)
 t_unit_node_replication_request_dedup_LDADD = $(NODE_UNIT)
 t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
 t_unit_node_session_binary_LDADD = $(NODE_UNIT)

@@ -23,12 +23,22 @@ struct view_node {
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
     uint64_t           known_as;    /* its run and stamp when it last served beside this node;
                                        0: it was out */
-    bool               is_stranger; /* they differ now, so it may lack what this node knew then,
-                                       and this node's return has yet to repair it */
+    bool               is_behind;   /* they differ now, so it may lack what this node knew then,
+                                       and this node's return has yet to repair that */
+    bool               has_stayed;  /* since they were last in sync, neither has restarted, and
+                                       this node has served in one ring */
 };
 
 #define VIEW_PAST_MAX    8u
 #define VIEW_SURE_MARGIN (5 * USEC_PER_SEC) /* by which sure_until may be early */
+
+/* Which writes that this node has seen may be lacking on the nodes that are behind. Those may have
+ * handed their older values to any node, so a resync repairs all: node/replication/repair.h. */
+enum view_lag {
+    VIEW_LAG_NONE,
+    VIEW_LAG_NOTED, /* those of the keys in node/replication/missed_writes.h */
+    VIEW_LAG_ANY,
+};
 
 /* Rings that this node has used since its last ownership walk (ownership.h). */
 struct view_past {
@@ -58,6 +68,10 @@ struct view_quorum {
      * meanwhile, the group counts as orphaned: that failure may have come first. */
     uint64_t         moved[VIEW_QUORUM_WORDS];
     bool             is_settled; /* consensus_status.is_settled; it clears moved[] */
+    /* This node had every acknowledged write of the keys that it owns up to this time, except in
+     * the groups that it has gained or lost since. 0: never. INT64_MAX: it still has. */
+    usec_t           complete_until;
+    uint64_t         changed[VIEW_QUORUM_WORDS];
 };
 
 /* A key is stored by its owners in both ring and next. The first owner in ring that serves is
@@ -94,6 +108,8 @@ struct view {
                                       its writes; not before it had seeds or members */
     usec_t            unflushed_at; /* the same of its flush_all; it is earlier in a merge */
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
+    enum view_lag     lag;
+    bool              lags_since_split; /* a node may have been behind before degraded_at */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              keeps_deletions; /* a member may come back with old records */

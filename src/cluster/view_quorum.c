@@ -19,17 +19,24 @@ view_quorum_group(const struct view *v, struct slice key, uint64_t hash)
 /* Sets the groups of the keys that have the owners of the i-th position. With ketama these follow
  * the position before. */
 static void
-groups_add(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v, size_t i)
+groups_add_of(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v, const struct ring *ring,
+              size_t i)
 {
-    unsigned last = group_at(v, ring_position_at(v->ring, i)), first = last;
+    unsigned last = group_at(v, ring_position_at(ring, i)), first = last;
 
     if (v->placement != RING_NATIVE) {
-        first = group_at(v, ring_position_at(v->ring, (i > 0 ? i : ring_points(v->ring)) - 1));
+        first = group_at(v, ring_position_at(ring, (i > 0 ? i : ring_points(ring)) - 1));
         last += i == 0 ? CLUSTER_PARTITIONS : 0;
     }
     for (unsigned g = first; g <= last; g++) {
         bits[g % CLUSTER_PARTITIONS / 64] |= UINT64_C(1) << g % 64;
     }
+}
+
+static void
+groups_add(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v, size_t i)
+{
+    groups_add_of(bits, v, v->ring, i);
 }
 
 /* Groups, by what has happened to their owners between two views. */
@@ -148,6 +155,43 @@ view_quorum_follow(struct view *v, const struct view *before)
         regained |= was & ~v->quorum.orphaned[w] & own[w];
     }
     return regained != 0;
+}
+
+static bool
+self_owns(const struct view *v, const struct ring *ring, uint32_t position)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners_at(ring, position, owner);
+
+    while (count > 0 && owner[count - 1] != v->self) {
+        count--;
+    }
+    return count > 0;
+}
+
+void
+view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
+                   const struct view *before)
+{
+    const struct ring *rings[] = { before->ring, v->ring, v->next };
+
+    if (v->ring_id == before->ring_id && v->next_ring_id == before->ring_id) {
+        return;
+    }
+    if (v->placement != before->placement) {
+        memset(bits, 0xff, VIEW_QUORUM_WORDS * sizeof *bits);
+        return;
+    }
+    for (unsigned r = 0; r < sizeof rings / sizeof rings[0]; r++) {
+        for (size_t i = 0; i < ring_points(rings[r]); i++) {
+            uint32_t at = ring_position_at(rings[r], i);
+
+            if (self_owns(before, before->ring, at) !=
+                (self_owns(v, v->ring, at) || self_owns(v, v->next, at))) {
+                groups_add_of(bits, v, rings[r], i);
+            }
+        }
+    }
 }
 
 bool

@@ -19,6 +19,10 @@ view_quorum_has(const uint64_t bits[VIEW_QUORUM_WORDS], unsigned group)
 /* Updates the groups of v, which were copied from the view before. Returns true if
  * this node owns a group that is no longer orphaned. */
 bool view_quorum_follow(struct view *v, const struct view *before);
+/* Adds the groups with keys that this node owns either in v, in one of its two rings, or in the
+ * current ring of `before`, but not in both views. */
+void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
+                        const struct view *before);
 /* True if an orphaned group has an owner for which may_have_records() holds. */
 bool view_quorum_awaits(const struct view *v,
                         bool (*may_have_records)(const void *arg, uint16_t index), const void *arg);

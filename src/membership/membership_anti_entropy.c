@@ -111,23 +111,43 @@ repair_is_owed(const struct membership *c, const struct view_node *n)
     if (!view_is_serving(c->view)) {
         return node_returns_beside(c->view, n);
     }
-    return c->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_stranger;
+    return c->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_behind;
+}
+
+/* Returns has_stayed of the node so far. */
+static bool
+node_has_stayed(const struct membership *c, const struct view *v, const struct view_node *n)
+{
+    uint16_t at = view_find(c->view, n->info.id);
+
+    return at != VIEW_NO_NODE && c->view->node[at].has_stayed &&
+           c->view->node[at].info.nonce == n->info.nonce &&
+           (v->ring_id == c->view->ring_id || !view_is_serving(v));
 }
 
 /* Marks the nodes that were out while this one served, or have changed since it was last in sync
- * with them. If this node resyncs from one, it first repairs it (node/replication/repair.h). */
+ * with them, and sums up what they may lack. */
 static void
-strangers_mark(const struct membership *c, struct view *v)
+lag_mark(const struct membership *c, struct view *v)
 {
     bool serves = view_is_serving(v), gets_in_sync = !c->uncovered && c->view->degraded_at != 0;
 
     for (struct view_node *n = v->node; n < v->node + v->count; n++) {
         uint64_t is = n->info.nonce + (uint64_t)n->entry_stamp;
+        enum view_lag lag;
 
         n->known_as = serves && !n->serving    ? 0
                       : serves && gets_in_sync ? is
                                                : node_known_as(c, n->info.id);
-        n->is_stranger = n->known_as != is && (!serves || repair_is_owed(c, n));
+        n->has_stayed = (serves && n->serving && gets_in_sync) || node_has_stayed(c, v, n);
+        n->is_behind = n->known_as != is && (!serves || repair_is_owed(c, n));
+        /* A node that has been dead since before this one left has handed nothing over. */
+        if (n->is_behind && n->info.id != c->self.id && n->info.weight > 0 &&
+            (n->state < MEMBER_DEAD || n->since > c->covered_at)) {
+            lag = n->has_stayed ? VIEW_LAG_NOTED : VIEW_LAG_ANY;
+            v->lag = lag > v->lag ? lag : v->lag;
+            v->lags_since_split |= n->known_as == 0 && !n->has_stayed;
+        }
     }
 }
 
@@ -169,7 +189,7 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
         membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
                                         now);
     }
-    strangers_mark(c, v);
+    lag_mark(c, v);
     c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
 }
 

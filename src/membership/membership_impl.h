@@ -73,6 +73,19 @@ void membership_clock_received(struct membership *c, node_id from, const struct 
 /* Compares clocks again, warns, and resyncs refused records, as due. */
 void membership_clock_step(struct membership *c, usec_t now);
 
+/* -- membership_complete.c --------------------------------------------------------------------- */
+
+/* The last run was complete up to this time, in the saved ring. */
+void membership_complete_restore(struct membership *c, usec_t until);
+/* Updates a view that is about to replace c->view. */
+void membership_complete_on_view(struct membership *c, struct view *v);
+/* Updates a copy of c->view's state. holds: this node has every acknowledged write now. */
+void membership_complete_step(struct membership *c, struct view_quorum *state, bool holds,
+                              usec_t now);
+/* Returns the time of day to save with the ring; 0: none; INT64_MAX: that of the last record. */
+uint64_t membership_complete_saved(const struct membership *c);
+void membership_complete_fini(struct membership *c);
+
 /* -- membership_dead.c ------------------------------------------------------------------------- */
 
 /* Returns what the dead members add to the digest of push/pull; 0 if there are none. */

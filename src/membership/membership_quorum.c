@@ -308,6 +308,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
                     view_quorum_awaits(v, node_may_have_records, &(struct absence){ c, v });
     q->pending_at = view_is_serving(c->view) ? q->pending_at : 0;
     state_update(c, &v->quorum, now);
+    membership_complete_on_view(c, v);
     return true;
 }
 
@@ -341,7 +342,9 @@ state_is_same(const struct view_quorum *a, const struct view_quorum *b)
 {
     return a->is_agreed == b->is_agreed && a->lacks_lease == b->lacks_lease &&
            a->is_overdue == b->is_overdue && a->doubts == b->doubts &&
-           a->is_settled == b->is_settled && ring_plan_order(&a->ring, &b->ring) == 0;
+           a->is_settled == b->is_settled && ring_plan_order(&a->ring, &b->ring) == 0 &&
+           a->complete_until == b->complete_until &&
+           memcmp(a->changed, b->changed, sizeof a->changed) == 0;
 }
 
 /* Replaces the view by a copy with this state. Returns false if out of memory. */
@@ -436,6 +439,15 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     report->is_waiting = v->quorum.is_waiting;
 }
 
+/* True if no write of this node's keys can be acknowledged without it, and it has all so far. */
+static bool
+self_is_complete(const struct membership *c, const struct view_quorum *state)
+{
+    return state->is_used && state->has_leases && state->is_agreed && c->quorum.lapsed_at == 0 &&
+           view_is_serving(c->view) && membership_is_settled(c) && self_is_settled(c) &&
+           view_quorum_orphaned_count(c->view) == 0;
+}
+
 void
 membership_quorum_step(struct membership *c, usec_t now)
 {
@@ -445,6 +457,7 @@ membership_quorum_step(struct membership *c, usec_t now)
     clock_follow(c, now);
     state = v->quorum;
     state_update(c, &state, now);
+    membership_complete_step(c, &state, self_is_complete(c, &state), now);
     if (state_is_same(&state, &v->quorum) || view_replace(c, &state)) {
         changes_note(c);
         lease_publish(c);

@@ -61,12 +61,22 @@ former_read(struct membership *c, struct slice saved_ring)
     struct gossip_codec_reader r;
     struct gossip_message m;
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
+    usec_t last_record = c->whole_at, complete = 0;
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        if (!membership_rings_add(c, &c->restore.saved, &m) && m.kind == GOSSIP_DIGEST) {
+        if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST) {
+            continue;
+        }
+        if (m.digest != 0) {
             time_lower(&c->whole_at, m.digest);
             time_lower(&c->covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
+        } else if (m.ring_digest != 0) {
+            complete = last_record;
+            time_lower(&complete, m.ring_digest);
         }
+    }
+    if (complete != 0) {
+        membership_complete_restore(c, complete);
     }
 }
 

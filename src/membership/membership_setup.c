@@ -92,6 +92,7 @@ membership_free(struct membership *c)
         view_free(c->view);
     }
     membership_quorum_fini(c);
+    membership_complete_fini(c);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);

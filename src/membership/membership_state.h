@@ -220,6 +220,13 @@ struct membership_quorum {
     struct vote_ring       noted_ring;
 };
 
+/* The last time at which this node had all writes of quorum keys. */
+struct membership_complete {
+    struct view *view;  /* of that time; NULL: there was none */
+    usec_t       until;
+    bool         ring_has_changed;
+};
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
@@ -243,6 +250,7 @@ struct membership {
     struct membership_barrier  barrier;
     struct membership_change   change;
     struct membership_clock    clock;
+    struct membership_complete complete;
     struct membership_disk     disk;
     struct membership_exchange exchange;
     struct membership_facts    facts;

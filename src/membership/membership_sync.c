@@ -209,7 +209,8 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
     return true;
 }
 
-/* In the file, the digest of a GOSSIP_DIGEST is the time since which the cluster is degraded. */
+/* In the file, a GOSSIP_DIGEST has the times since which the cluster is degraded, with and without
+ * replaced members. One with a digest of 0 has the time of membership_complete_saved() instead. */
 bool
 membership_write_ring(struct membership *c, struct buf *out)
 {
@@ -218,9 +219,12 @@ membership_write_ring(struct membership *c, struct buf *out)
         .digest = (uint64_t)membership_clock_past(c, c->whole_at),
         .ring_digest = c->uncovered ? (uint64_t)membership_clock_past(c, c->covered_at) : INT64_MAX,
     };
+    struct gossip_message complete = { .kind = GOSSIP_DIGEST,
+                                       .ring_digest = membership_complete_saved(c) };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
-              (!c->degraded || state_add(&degraded, out));
+              (!c->degraded || state_add(&degraded, out)) &&
+              (complete.ring_digest == 0 || state_add(&complete, out));
 
     ring_entries_free(ops);
     return ok;

@@ -8,6 +8,7 @@
 #include "node/peer/link_stats.h"
 #include "node/peer/peers.h"
 #include "node/replication/replica_wait.h"
+#include "node/replication/key_filter.h"
 #include "node/replication/request_dedup.h"
 #include "node/session/request_limit.h"
 #include "node/stats/history.h"
@@ -197,10 +198,12 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->conns = conn_table_new();
     n->peer_rows = link_stats_new();
     n->requests = request_dedup_new();
+    n->missed_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
-    if (!n->conns || !n->peer_rows || !n->requests || !n->prefixes || !n->watches || !n->history) {
+    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->prefixes ||
+        !n->watches || !n->history) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -231,6 +234,7 @@ node_free(struct node *n)
     conn_table_free(n->conns);
     link_stats_free(n->peer_rows);
     request_dedup_free(n->requests);
+    key_filter_free(n->missed_keys);
     store_free(n->store);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->config.relay);

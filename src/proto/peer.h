@@ -127,6 +127,7 @@ enum {
     PEER_MISSED_FLUSH = 16, /* of OFFER: a member was away at the sender's last flush_all */
     PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */
     PEER_WITH_REMOVALS = 32, /* with WITH_FLOORS: it prefers REMOVALS */
+    PEER_REPLICAS = 32,      /* with REPAIR: also the keys of other primaries */
     PEER_RELAYED = 64,     /* of RECORDS: some come from an offer. Of REMOVALS: see above */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };

@@ -7,6 +7,7 @@ Arguments name the scenarios to run.
 import os
 import signal
 import sys
+import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -88,6 +89,54 @@ def absent_node_starts_first() -> None:
         c.expect(values, "no old value is back, and no other key is lost")
 
 
+def absent_node_starts_first_at_quorum() -> None:
+    """So many keys expire after the releases of its locks that no node knows these exactly."""
+    with Machines(3, disks=True, fsync="always", write_levels="lock=quorum", replicas=3,
+                  tombstone_life="1s") as c:
+        c.synced()
+        c.quorum_is("served")
+        values = store(c.node(0), records(b"lock", 900))
+        surely_had_at = time.monotonic() + 9  # peer_timeout, and ACK_DELAY of quorum.c
+        c.kill(2)
+        c.agree(nodes=[c.node(0), c.node(1)])
+        released = records(b"lock", 450, b"second")
+        c.until(lambda: len(write(c.node(0), released, ttl=1)) == len(released), "locks change")
+        values.update(dict.fromkeys(released))
+        c.until(lambda: not any(read(c.node(0), released).values()), "the new values expire")
+        c.until(lambda: time.monotonic() > surely_had_at, "the old values have aged")
+        expire_many(c.node(0), 40000)
+        for index in 0, 1:
+            c.kill(index)
+        c.restart(2)
+        c.until(lambda: write(c.node(2), records(b"page", 1)), "the node serves alone", 90)
+        c.restart(0)
+        c.restart(1)
+        c.synced()
+        c.quorum_is("served")
+        c.expect(values, "no released lock is back, and no other is lost")
+
+
+def minority_writes_foreign_keys() -> None:
+    """So many keys expire after them that the isolated node knows none exactly."""
+    with Machines(3) as c:
+        c.synced()
+        values = store(c.node(0), records(b"page", 900))
+        c.synced()
+        c.cut([0, 1], [2])
+        c.until(lambda: c.node(2).cluster()["acting"] == "1", "it skips the others")
+        c.apart([0, 1], [2])
+        changed = records(b"page", 300, b"second")
+        store(c.node(2), changed, ttl=1)
+        c.until(lambda: not any(read(c.node(2), changed).values()), "the new values expire")
+        expire_many(c.node(2), 40000)
+        c.heal()
+        c.synced()
+        got = read(c.node(0), values)
+        tap.is_([key for key in changed if got[key]], [], "no old value is back")
+        lost = [key for key in values.keys() - changed.keys() if not got[key]]
+        tap.ok(len(lost) <= 6, "at most 1 % of the other keys are lost", lost)
+
+
 def primary_ends_behind_a_cut() -> None:
     """Its replica has missed writes, and takes over after a stop or a crash."""
     for number in signal.SIGTERM, signal.SIGKILL:
@@ -113,4 +162,5 @@ def primary_ends_behind_a_cut() -> None:
 
 if __name__ == "__main__":
     run([owners_return, isolated_node_returns, absent_node_starts_first,
+         absent_node_starts_first_at_quorum, minority_writes_foreign_keys,
          primary_ends_behind_a_cut], sys.argv[1:])

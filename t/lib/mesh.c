@@ -80,9 +80,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->was_away = v->has_missed = m->was_away[i];
     v->keeps_deletions = m->keeps_deletions;
     v->minority = m->minority;
-    for (unsigned k = 0; k < m->count; k++) {
-        v->node[view_find(v, mesh_id(k))].is_stranger = m->is_stranger[k];
-    }
+    v->lag = m->lag;
     v->quorum = m->quorum;
     if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
         v->copies = m->copies;

@@ -24,6 +24,7 @@ struct store;
 struct store_tuning;
 struct conn_table;
 struct history;
+struct key_filter;
 struct wal_buffer;
 struct latency;
 struct link_stats;
@@ -123,6 +124,7 @@ struct node {
     struct node_config    config;
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
+    struct key_filter    *missed_keys;                /* likewise */
 };
 
 /* Returns the steady time now, as adjusted by debugtime. Any thread. */

@@ -117,17 +117,6 @@ handoff_offer(struct link *l, const struct store_record *record)
     l->peers->offers->losses += !frame_add(l, record, true);
 }
 
-bool
-handoff_is_pending(const struct link *l)
-{
-    const struct request *r = l->peers->offers->flight > 0 ? l->first : NULL;
-
-    while (r && r->kind != REQUEST_OFFER) {
-        r = r->next;
-    }
-    return r != NULL;
-}
-
 static void
 frame_free(struct request *r)
 {

@@ -40,8 +40,6 @@ bool handoff_step(struct peers *p, usec_t now);
 /* Offers one record with its value, outside the walk. Call handoff_flush() after the last one. */
 void handoff_offer(struct link *l, const struct store_record *record);
 void handoff_flush(struct link *l);
-/* True while an offer on the link awaits its verdicts. */
-bool handoff_is_pending(const struct link *l);
 /* Handles VERDICTS. Returns false if the frame is malformed. */
 bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);
 /* Frees an offer that is off its link without a verdict. */

@@ -51,16 +51,30 @@ verdict_on_held(const struct offer *o, struct slice key, uint64_t hash)
 }
 
 static enum store_doubts
-doubts_to_ignore(const struct offer *o, struct slice key, uint64_t hash)
+doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
 {
     /* A doubt never removes a quorum key. But if this node has had all its acknowledged writes, and
      * lacks it, then the key itself was removed. */
-    if (write_level_of_key(o->w->node->settings, key) == WRITE_LEVEL_QUORUM &&
-        !quorum_has_all_writes(o->w, key, hash)) {
+    if (write_level_of_key(o->w->node->settings, r->key) == WRITE_LEVEL_QUORUM &&
+        !quorum_has_all_writes(o->w, r->key, hash) &&
+        !quorum_had_write(o->w, r->key, hash, r->version)) {
         return STORE_DOUBTS_ALL;
     }
     /* A sender that has missed nothing may be the source of what this node has learned. */
     return o->frame->flags & PEER_PRESENT ? STORE_DOUBTS_LEARNED : 0;
+}
+
+/* This node lacks the key and refuses the record, but a replica may have a value that is older. */
+static void
+older_values_remove(const struct offer *o, const struct record *r)
+{
+    struct store_record absence = store_tombstone_over(o->w->ctx, r->key, r->version);
+
+    if ((o->frame->flags & PEER_PRESENT) == 0 && r->version > 1) {
+        absence.version = r->tombstone ? r->version : r->version - 1;
+        absence.only_over = true;
+        replicate_relay(o->w, &absence);
+    }
 }
 
 static enum peer_offer_verdict
@@ -78,7 +92,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
     }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
-    here.ignores = (uint8_t)doubts_to_ignore(o, r->key, hash);
+    here.ignores = (uint8_t)doubts_to_ignore(o, r, hash);
     switch (store_decide_handoff(w->ctx, &here)) {
     case STORE_MERGED:
     case STORE_OLDER:
@@ -87,6 +101,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_KEEP;
     case STORE_PURGED:
         metric_add(&w->metrics, M_OFFERS_OUTDATED, !r->tombstone);
+        older_values_remove(o, r);
         return PEER_OFFER_DROP;
     case STORE_REFUSED:
         return PEER_OFFER_DROP;

@@ -1,6 +1,7 @@
 #include "node/replication/missed_writes.h"
 #include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
+#include "node/replication/key_filter.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
@@ -12,12 +13,30 @@
 #define ENTRY_FROM_SHIFT 32
 #define ENTRY_UNITS_MAX  UINT64_C(0x7fffffff) /* as until: no limit */
 
+static usec_t
+missed_since(const struct worker *w)
+{
+    return (w->view->degraded_at != 0 ? w->view->degraded_at : w->now) - MISSED_WRITES_NOTICE;
+}
+
 uint64_t
 missed_writes_as_of(const struct worker *w)
 {
-    usec_t since = w->view->degraded_at != 0 ? w->view->degraded_at : w->now;
+    return store_version_at(w->node->store, missed_since(w));
+}
 
-    return store_version_at(w->node->store, since - MISSED_WRITES_NOTICE);
+void
+missed_writes_add_key(struct worker *w, const struct record *r)
+{
+    if (r->version >= missed_writes_as_of(w)) {
+        key_filter_add(w->node->missed_keys, store_hash(r->key), missed_since(w), w->now);
+    }
+}
+
+bool
+missed_writes_has_key(const struct worker *w, uint64_t hash)
+{
+    return key_filter_has(w->node->missed_keys, hash, missed_since(w));
 }
 
 static struct missed_writes_range
@@ -47,18 +66,6 @@ entry_extend(uint64_t entry, uint64_t version, uint64_t as_of)
            (had_until > until ? had_until : until);
 }
 
-static bool
-key_is_owned(const struct view *v, struct slice key, uint64_t hash)
-{
-    uint16_t owner[VIEW_REPLICAS_MAX];
-    unsigned count = view_replicas(v, key, hash, owner);
-
-    while (count > 0 && owner[count - 1] != v->self) {
-        count--;
-    }
-    return count > 0;
-}
-
 void
 missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_cause cause)
 {
@@ -66,11 +73,7 @@ missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_c
     uint64_t hash = store_hash(r->key), was, is;
     _Atomic uint64_t *entry = &w->node->missed[view_quorum_group(v, r->key, hash)];
 
-    /* An isolated node is the fallback for all keys, and lacks nearly all of them. Its evictions
-     * would outdate values in the whole cluster. */
-    if (cause == MISSED_WRITES_APART && v->orphans && !key_is_owned(v, r->key, hash)) {
-        return;
-    }
+    key_filter_add(w->node->missed_keys, hash, missed_since(w), w->now);
     if (cause == MISSED_WRITES_DROPPED) {
         atomic_store_explicit(&w->node->dropped_at, (uint64_t)(w->now / USEC_PER_SEC),
                               memory_order_release);
@@ -109,48 +112,55 @@ bool
 missed_writes_find(const struct worker *w, struct slice key, uint64_t hash,
                    struct missed_writes_range *ret)
 {
-    return group_find(w, view_quorum_group(w->view, key, hash), ret);
+    return group_find(w, view_quorum_group(w->view, key, hash), ret) &&
+           missed_writes_has_key(w, hash);
 }
 
-/* Returns the first serving owner of the group, with ketama of its first keys; or VIEW_NO_NODE. */
-static uint16_t
-group_primary(const struct view *v, unsigned group)
+/* Writes the serving owners of the group, with ketama of its first keys. Returns their number. */
+static unsigned
+group_owners(const struct view *v, unsigned group, uint16_t ret[CLUSTER_OWNERS_MAX])
 {
-    uint16_t owner[CLUSTER_OWNERS_MAX];
     unsigned count = ring_owners_at(
-        v->ring, v->placement == RING_NATIVE ? group : group << KETAMA_SHIFT, owner);
+        v->ring, v->placement == RING_NATIVE ? group : group << KETAMA_SHIFT, ret);
+    unsigned serving = 0;
 
     for (unsigned i = 0; i < count; i++) {
-        if (v->node[owner[i]].serving) {
-            return owner[i];
-        }
+        ret[serving] = ret[i];
+        serving += v->node[ret[i]].serving;
     }
-    return VIEW_NO_NODE;
+    return serving;
 }
 
-/* True if keys of the group may have moved to that primary since the version `from`. */
+/* True if the group may have got another primary since the version `from`, and the node at that
+ * index may hold keys of it. */
 static bool
-group_may_have_moved(const struct worker *w, unsigned group, uint16_t primary, uint64_t from)
+group_may_have_moved(const struct worker *w, unsigned group, uint16_t holder, uint64_t from)
 {
-    uint16_t first;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count;
+    bool holds;
 
     if (w->view->placement != RING_NATIVE) { /* a group has several primaries */
         return from <=
                store_version_at(w->node->store, w->peers->ring_since + MISSED_WRITES_NOTICE);
     }
-    first = group_primary(w->view, group);
-    return first == primary || first == VIEW_NO_NODE;
+    count = group_owners(w->view, group, owner);
+    holds = count == 0;
+    for (unsigned i = 0; i < count && owner[0] != w->view->self; i++) {
+        holds |= owner[i] == holder;
+    }
+    return holds;
 }
 
 uint64_t
-missed_writes_until(const struct worker *w, uint16_t primary)
+missed_writes_until(const struct worker *w, uint16_t holder)
 {
     struct missed_writes_range range;
     uint64_t until = 0;
 
     for (unsigned group = 0; group < CLUSTER_PARTITIONS; group++) {
         if (group_find(w, group, &range) && range.until > until &&
-            group_may_have_moved(w, group, primary, range.from)) {
+            group_may_have_moved(w, group, holder, range.from)) {
             until = range.until;
         }
     }
@@ -162,9 +172,10 @@ missed_writes_prune(struct worker *w)
 {
     for (unsigned group = 0; group < CLUSTER_PARTITIONS; group++) {
         _Atomic uint64_t *entry = &w->node->missed[group];
+        uint16_t owner[CLUSTER_OWNERS_MAX];
 
         if (atomic_load_explicit(entry, memory_order_relaxed) != 0 &&
-            group_primary(w->view, group) != w->view->self) {
+            (group_owners(w->view, group, owner) == 0 || owner[0] != w->view->self)) {
             atomic_store_explicit(entry, 0, memory_order_relaxed);
         }
     }

@@ -1,9 +1,9 @@
 /*
  * missed_writes.h - remembers roughly which of this node's writes a replica has missed.
  *
- * repair.h needs that if the replica becomes their primary. Each group of keys (view_quorum.h) has
- * a range of versions, rounded outward to seconds. All workers share the ranges, in node->missed.
- * Only a write that fails to reach a replica touches them.
+ * repair.h needs that if another node becomes their primary. Each group of keys (view_quorum.h) has
+ * a range of versions, rounded outward to seconds, and a filter (key_filter.h) has the keys. All
+ * workers share both. Only a write that may fail to reach a replica touches them.
  *
  * All calls: a worker's thread. Tested in t/unit/node/replication/repair.c.
  */
@@ -38,11 +38,16 @@ uint64_t missed_writes_as_of(const struct worker *w);
 void missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_cause cause);
 /* The same for all records of a frame of replication that has been sent. */
 void missed_writes_add_frame(const struct request *frame, enum missed_writes_cause cause);
+/* Adds only the key, of another primary's write. Call it while any member may miss writes. */
+void missed_writes_add_key(struct worker *w, const struct record *r);
 
+/* Returns false only if no such call had the key since missed_writes_as_of(). */
+bool missed_writes_has_key(const struct worker *w, uint64_t hash);
 /* Returns true and the range if the key's primary may lack a write of this node. */
 bool missed_writes_find(const struct worker *w, struct slice key, uint64_t hash,
                         struct missed_writes_range *ret);
-/* Returns a version above all writes that the primary at this index may lack; 0: none. */
-uint64_t missed_writes_until(const struct worker *w, uint16_t primary);
+/* Returns a version above all writes that the node at this index may lack, of keys that have
+ * another primary now; 0: none. */
+uint64_t missed_writes_until(const struct worker *w, uint16_t holder);
 /* Forgets the groups of other primaries. Call it when these have had time to ask for a repair. */
 void missed_writes_prune(struct worker *w);

@@ -1,6 +1,11 @@
 #include "node/replication/quorum.h"
 #include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
+#include "store/store_replication.h"
+
+/* A write can be acknowledged without a replica that has ceased to answer. It was then executed at
+ * most peer_timeout and this time before that replica's lease ended. */
+#define ACK_DELAY (3 * USEC_PER_SEC)
 
 static usec_t
 lease_until(const struct worker *w)
@@ -83,6 +88,19 @@ quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash)
         agreed |= v->quorum.agreed[i];
     }
     return agreed != 0 && !view_quorum_has(v->quorum.orphaned, view_quorum_group(v, key, hash));
+}
+
+bool
+quorum_had_write(const struct worker *w, struct slice key, uint64_t hash, uint64_t version)
+{
+    const struct view *v = w->view;
+    usec_t until = v->quorum.complete_until;
+    usec_t delay = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) + ACK_DELAY;
+
+    return until > delay && until != INT64_MAX &&
+           version < store_version_at(w->node->store, until - delay) &&
+           view_lacks(v, v->self, key, hash, true) &&
+           !view_quorum_has(v->quorum.changed, view_quorum_group(v, key, hash));
 }
 
 bool

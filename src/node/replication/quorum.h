@@ -22,6 +22,8 @@ enum quorum_verdict quorum_check(const struct worker *w, const struct command *c
 bool quorum_is_pending(const struct worker *w, const struct command *c);
 /* True if this node, as the key's primary, has had all its acknowledged writes at level quorum. */
 bool quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash);
+/* True if this node owns the key, and had all its acknowledged writes until after that version. */
+bool quorum_had_write(const struct worker *w, struct slice key, uint64_t hash, uint64_t version);
 /* True if the primary may not execute the command yet, at any level. */
 static inline bool
 quorum_must_wait(const struct worker *w, const struct command *c)

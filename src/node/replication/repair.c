@@ -3,59 +3,58 @@
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/quorum.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
-/* A value of the primary. */
+/* A value of the listed node. */
 struct listed {
-    struct link *link;
+    struct link *primary;
     struct slice key;
     uint64_t     version;
     bool         is_held; /* this node has a record of the key */
 };
 
-/* If the link's node is a stranger, returns the highest version of which it may have missed the
- * successor; else 0. */
+/* Returns the highest version that may be outdated on a node that is behind, or 0. */
 static uint64_t
-stranger_until(const struct link *l)
+lag_until(const struct worker *w)
 {
-    const struct worker *w = l->peers->worker;
     const struct view *v = w->view;
-    uint16_t primary = view_find(v, l->node);
 
-    return primary != VIEW_NO_NODE && v->node[primary].is_stranger && v->sure_until > 0
+    return v->lag != VIEW_LAG_NONE && v->sure_until > 0
                ? store_version_at(w->node->store, v->sure_until + VIEW_SURE_MARGIN)
                : 0;
 }
 
-/* Returns the version from which a stranger may have missed writes. One that was out may have been
+/* Returns the version from which such a node may have missed writes. One that was out may have been
  * replaced long before this node left. */
 static uint64_t
-stranger_from(const struct link *l)
+lag_from(const struct worker *w)
 {
-    const struct worker *w = l->peers->worker;
     const struct view *v = w->view;
     uint64_t left = missed_writes_as_of(w);
 
-    if (v->node[view_find(v, l->node)].known_as != 0 || v->split_at == 0 ||
-        v->split_at == INT64_MAX) {
+    if (!v->lags_since_split || v->split_at == 0 || v->split_at == INT64_MAX) {
         return left;
     }
     uint64_t split = store_version_at(w->node->store, v->split_at - MISSED_WRITES_NOTICE);
     return split < left ? split : left;
 }
 
+static bool
+node_takes_offers(const struct view *v, uint16_t at)
+{
+    return (v->node[at].info.features & CLUSTER_OFFERS) != 0;
+}
+
 uint64_t
 repair_until(const struct link *l)
 {
     const struct worker *w = l->peers->worker;
-    uint16_t primary = view_find(w->view, l->node);
-    uint64_t missed = missed_writes_until(w, primary), stranger = stranger_until(l);
+    uint16_t at = view_find(w->view, l->node);
+    uint64_t missed = missed_writes_until(w, at), lag = lag_until(w);
 
-    if ((w->view->node[primary].info.features & CLUSTER_OFFERS) == 0) {
-        return 0;
-    }
-    return missed > stranger ? missed : stranger;
+    return !node_takes_offers(w->view, at) ? 0 : missed > lag ? missed : lag;
 }
 
 bool
@@ -70,9 +69,9 @@ static void
 tombstone_offer(const struct listed *theirs)
 {
     struct store_record r =
-        store_tombstone_over(theirs->link->peers->worker->ctx, theirs->key, theirs->version);
+        store_tombstone_over(theirs->primary->peers->worker->ctx, theirs->key, theirs->version);
 
-    handoff_offer(theirs->link, &r);
+    handoff_offer(theirs->primary, &r);
 }
 
 static void
@@ -89,47 +88,64 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     if (r->pinned && r->version > theirs->version + 1) {
         tombstone_offer(theirs);
     } else if (r->version > theirs->version) {
-        handoff_offer(theirs->link, r);
+        handoff_offer(theirs->primary, r);
     }
 }
 
-/* Returns the version from which this node's doubts apply to the value; UINT64_MAX: none do. */
-static uint64_t
-doubts_from(const struct link *l, const struct record *r, uint64_t hash)
+/* True if a node that is behind may have brought the value, and this node may have seen a later. */
+static bool
+value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
 {
-    const struct worker *w = l->peers->worker;
-    struct missed_writes_range missed;
-
-    if (write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
-        return UINT64_MAX;
+    if (r->version > lag_until(w)) {
+        return false;
     }
     /* This node lacks all other nodes' keys, so any false match would delete one. */
-    if (r->version <= stranger_until(l) && view_holds(w->view, r->key, hash)) {
-        return stranger_from(l);
+    return w->view->lag == VIEW_LAG_NOTED ? missed_writes_has_key(w, hash)
+                                          : view_holds(w->view, r->key, hash);
+}
+
+/* Sets which of this node's doubts apply to the value. */
+static void
+doubts_select(const struct worker *w, const struct record *r, uint64_t hash,
+              struct store_record *probe)
+{
+    struct missed_writes_range missed;
+
+    probe->as_of = UINT64_MAX;
+    probe->ignores = STORE_DOUBTS_LEARNED;
+    if (write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
+        /* If this node has had the value, and lacks the key, then the key itself was removed. */
+        if (value_may_lag(w, r, hash) && quorum_had_write(w, r->key, hash, r->version)) {
+            probe->as_of = lag_from(w);
+            probe->ignores = 0;
+        }
+    } else if (value_may_lag(w, r, hash)) {
+        probe->as_of = lag_from(w);
+    } else if (missed_writes_find(w, r->key, hash, &missed) && r->version < missed.until) {
+        probe->as_of = missed.from;
     }
-    return missed_writes_find(w, r->key, hash, &missed) && r->version < missed.until ? missed.from
-                                                                                     : UINT64_MAX;
 }
 
 static void
-repair_record(struct link *l, const struct record *r)
+repair_record(const struct link *l, const struct record *r)
 {
     struct worker *w = l->peers->worker;
-    struct listed theirs = { .link = l, .key = r->key, .version = r->version };
-    struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches,
-                                  .ignores = STORE_DOUBTS_LEARNED };
     uint64_t hash = store_hash(r->key);
+    uint16_t primary = view_primary(w->view, r->key, hash);
+    struct listed theirs = { .primary = peers_at(l->peers, primary), .key = r->key,
+                             .version = r->version };
+    struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
 
-    if (r->tombstone) {
+    if (r->tombstone || !theirs.primary || !node_takes_offers(w->view, primary)) {
         return;
     }
     store_show(w->ctx, hash, STORE_ANY, newer_offer, &theirs);
     if (theirs.is_held) {
         return;
     }
-    probe.as_of = doubts_from(l, r, hash);
+    doubts_select(w, r, hash, &probe);
     if (store_decide_handoff(w->ctx, &probe) == STORE_PURGED) {
-        metric_add(&w->metrics, M_REPAIR_DELETIONS, 1);
+        metric_add(&w->metrics, M_REPAIR_DELETIONS, theirs.primary == l);
         tombstone_offer(&theirs);
     }
 }
@@ -147,6 +163,8 @@ repair_on_records(struct link *l, const struct peer_frame *f, struct slice body)
     for (; count < f->count && record_codec_read(&body, &r) == PEER_OK; count++) {
         repair_record(l, &r);
     }
-    handoff_flush(l);
+    for (struct link *to = l->peers->first; to; to = to->next) {
+        handoff_flush(to);
+    }
     return count == f->count && body.len == 0;
 }

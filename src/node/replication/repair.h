@@ -1,14 +1,17 @@
 /*
- * repair.h - removes the older values of a primary that has missed writes of this node.
+ * repair.h - removes the older values of nodes that have missed writes which this node has seen.
  *
  * A replica can become the primary before it learns of missed updates, or while this node is cut
- * off. A node that was down can start before the others. It never compares its own keys, and
- * handoff.h brings only the writes that still exist. So a resync (resync.h) begins with a repair if
- * missed_writes.h names the primary, or if this node returns and finds it a stranger (view.h).
+ * off. A node that was down can start before the others, or hand its values to a stand-in. A
+ * primary never compares its own keys, and handoff.h brings only the writes that still exist. So a
+ * resync (resync.h) begins with a repair if missed_writes.h names the other node, or if this node
+ * returns and finds that a member is behind (view.h).
  *
- * This node first sends its notes on removed records (removal_sync.h). Then the primary lists its
- * keys and versions. This node offers each record that it has in a newer version. It offers a
- * tombstone if it lacks the key and may have removed a newer version, unless the level is quorum.
+ * This node first sends its notes on removed records (removal_sync.h). Then the other node lists
+ * its keys and versions, those of replicas too, since their primary may have evicted them. This
+ * node offers the key's primary each record that it has in a newer version. It offers a tombstone
+ * if it lacks the key and may have removed a newer version; at level quorum, only if it has had the
+ * listed value (quorum.h).
  *
  * The repair comes first, because later pages bring the older values and evict the newer ones.
  *

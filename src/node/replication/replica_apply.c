@@ -1,6 +1,7 @@
 #include "node/replication/replica_apply.h"
 #include "cluster/view.h"
 #include "node/core/upload.h"
+#include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -259,6 +260,9 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
     /* If a chunked value breaks off, a retry must execute the command. */
     if (r->request != 0 && !is_chunked) {
         request_dedup_add(w->node->requests, r);
+    }
+    if (w->view && w->view->degraded_at != 0) {
+        missed_writes_add_key(w, r);
     }
     if (r->known) {
         if (store_verify(w->ctx, here) == STORE_MISSING) {

@@ -127,7 +127,7 @@ resync_ask(struct link *l, usec_t now)
 
     if (l->resync->repair_until != 0) {
         resync.since = l->resync->repair_until;
-        f.flags = PEER_REPAIR | (repair_is_of_owned_keys(l) ? PEER_OWNED : 0);
+        f.flags = PEER_REPAIR | PEER_REPLICAS | (repair_is_of_owned_keys(l) ? PEER_OWNED : 0);
         f.id++; /* a late page of the round before must not pass for this kind */
     }
     peer_write_resync(&resync, body);
@@ -170,7 +170,7 @@ resync_link(struct link *l, uint64_t round, usec_t now)
     if (l->resync->done) {
         return true;
     }
-    if (l->resync->repair_until != 0 && l->resync->is_page && !handoff_is_pending(l)) {
+    if (l->resync->repair_until != 0 && l->resync->is_page && l->peers->offers->flight == 0) {
         repair_page_end(l);
     }
     if (l->state == LINK_UP && l->resync->id == 0 && now >= l->resync->next) {
@@ -454,7 +454,8 @@ page_wants(const struct page *p, const struct store_record *r)
     if (p->is_repair) {
         hash = store_hash(r->key);
         return !r->tombstone && r->version <= p->since &&
-               view_primary(w->view, r->key, hash) == w->view->self &&
+               ((p->asked->flags & PEER_REPLICAS) != 0 ||
+                view_primary(w->view, r->key, hash) == w->view->self) &&
                (!(p->asked->flags & PEER_OWNED) ||
                 view_lacks(w->view, p->target, r->key, hash, true));
     }

@@ -107,6 +107,23 @@ Test(membership_quorum, exactly_one_side_of_any_cut_has_a_lease)
     }
 }
 
+Test(membership_quorum, node_has_all_writes_only_until_it_is_cut_off)
+{
+    quorum_cluster(3, "3");
+    pass(5 * SEC);
+    cr_expect(eq(i64, state_of_node(2)->complete_until, INT64_MAX));
+    usec_t cut_at = world.now;
+
+    partition("aab");
+    pass(10 * SEC);
+    cr_expect(eq(i64, state_of_node(0)->complete_until, INT64_MAX));
+    cr_expect(gt(i64, state_of_node(2)->complete_until, cut_at - SEC));
+    cr_expect(lt(i64, state_of_node(2)->complete_until, cut_at + 2 * SEC));
+    partition("");
+    pass(30 * SEC);
+    cr_expect(eq(i64, state_of_node(2)->complete_until, INT64_MAX));
+}
+
 Test(membership_quorum, change_pauses_only_the_keys_of_that_node)
 {
     unsigned agreed = 0;

@@ -257,12 +257,12 @@ Test(membership_restore, owners_that_return_together_repair_each_other)
                     n->wake = world.now;
                 }
                 repairs |= n->view->copies != 0 && shown(i, !i)->serving &&
-                           shown(i, !i)->is_stranger;
+                           shown(i, !i)->is_behind;
             }
             pass(MSEC / 20);
         }
         agree(5, 5);
         cr_expect(repairs, "their resyncs end %d us apart", (int)apart);
-        cr_expect(not(shown(0, 1)->is_stranger || shown(1, 0)->is_stranger), "once is enough");
+        cr_expect(not(shown(0, 1)->is_behind || shown(1, 0)->is_behind), "once is enough");
     }
 }

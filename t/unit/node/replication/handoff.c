@@ -22,6 +22,7 @@ static struct mesh  m;
 static char         name[64];
 static struct slice key;
 static uint64_t     hash;
+static const char  *level = "write_level=one";
 
 /* The nodes may have missed writes since second 100, and it is second 200. */
 static void
@@ -29,7 +30,7 @@ begin(void)
 {
     unsigned n = 0;
 
-    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", NULL });
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", level, NULL });
     m.replicas = 2;
     m.degraded_at = DRIVE_START + 100 * SEC;
     mesh_settle_and_sweep(&m);
@@ -404,17 +405,24 @@ Test(handoff, malformed_verdicts_remove_nothing)
 
 /* -- floors ------------------------------------------------------------------------------------ */
 
+/* The primary knows only roughly that it has removed something newer than second 150. */
+static void
+primary_doubts(void)
+{
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        struct removal_note floor = store_floor_note(part, version(160));
+
+        store_resume_removal(m.node[PRIMARY].node->store, &floor, m.node[PRIMARY].worker->now);
+    }
+}
+
 /* The replica copies from a primary that lost records of second 160, and takes over from it. */
 static void
 replica_learns_floors(void)
 {
     unsigned floors = 0;
 
-    for (unsigned part = 0; part < STORE_PARTS; part++) {
-        struct removal_note floor = store_floor_note(part, version(160));
-
-        store_resume_removal(m.node[PRIMARY].node->store, &floor, m.node[PRIMARY].worker->now);
-    }
+    primary_doubts();
     m.place[REPLICA] = RING_SYNCING;
     m.copies = 1;
     mesh_settle_and_sweep(&m);
@@ -459,6 +467,44 @@ Test(handoff, learned_floors_spare_offers_of_a_node_that_stayed)
     pass(SEC);
     cr_expect_eq(visible(REPLICA), version(150));
     cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 0);
+}
+
+Test(handoff, primary_without_a_lease_refuses_only_a_quorum_value_that_it_has_had)
+{
+    static const struct { unsigned complete_until; bool has_moved, is_taken; const char *why; }
+    row[] = {
+        { 170, false, false, "it had all writes, so the key itself was removed" },
+        { 170, true, true, "it did not own the key then" },
+        { 151, false, true, "the write may have been acknowledged without it" },
+        { 0, false, true, "it never had all writes" },
+    };
+
+    level = "write_level=quorum";
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .lacks_lease = true };
+        if (row[i].complete_until != 0) {
+            m.quorum.complete_until = DRIVE_START + row[i].complete_until * SEC;
+        }
+        memset(m.quorum.changed, row[i].has_moved ? 0xff : 0, sizeof m.quorum.changed);
+        m.was_away[OTHER] = true;
+        mesh_settle_and_sweep(&m);
+        primary_doubts();
+        put_unverified(OTHER, 150, 9);
+        pass(SEC);
+        cr_expect(settled_on(row[i].is_taken ? 150 : 0), "%s", row[i].why);
+    }
+}
+
+Test(handoff, refused_offer_removes_an_older_value_from_the_replica)
+{
+    primary_doubts();
+    put(REPLICA, 140, 5);
+    m.was_away[OTHER] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(0));
 }
 
 Test(handoff, malformed_floors_are_refused)

@@ -413,37 +413,91 @@ removals_flood(uint64_t version)
     }
 }
 
-Test(repair, stranger_loses_the_value_that_this_node_has_replaced_and_removed)
+static bool
+has_value(unsigned i)
 {
-    static const struct { const char *level; bool is_stranger, floods, stays; const char *why; }
-    row[] = {
-        { "write_level=one", true, false, false, "the removal is known exactly" },
-        { "write_level=one", true, true, false, "a filter has it" },
-        { "write_level=one", false, true, true, "the primary has missed nothing" },
-        { "write_level=quorum", true, false, false, "quorum: the removal is known exactly" },
-        { "write_level=quorum", true, true, true, "quorum: a doubt removes no key" },
+    struct store_hit hit;
+
+    return store_get(m.node[i].worker->ctx, key_slice(), store_hash(key_slice()),
+                     STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT;
+}
+
+Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and_removed)
+{
+    static const char one[] = "write_level=one", quorum[] = "write_level=quorum";
+    static const struct {
+        const char   *level;
+        enum view_lag lag;
+        bool          floods;
+        int           complete_for; /* seconds after the value was written; 0: never */
+        bool          stays;
+        const char   *why;
+    } row[] = {
+        { one, VIEW_LAG_ANY, false, 0, false, "the removal is known exactly" },
+        { one, VIEW_LAG_ANY, true, 0, false, "a filter has it" },
+        { one, VIEW_LAG_NONE, true, 0, true, "the primary has missed nothing" },
+        { one, VIEW_LAG_NOTED, true, 0, true, "it has missed no write of this key" },
+        { quorum, VIEW_LAG_ANY, false, 0, false, "quorum: the removal is known exactly" },
+        { quorum, VIEW_LAG_ANY, true, 0, true, "quorum: a doubt removes no key" },
+        { quorum, VIEW_LAG_ANY, true, 1, true, "quorum: this node may have missed the value" },
+        { quorum, VIEW_LAG_ANY, true, 9, false, "quorum: this node has had it, and lacks it" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        struct store_hit hit;
-
         end();
         level = row[i].level;
         begin();
         m.sure_until = m.node[FORMER].worker->now;
-        uint64_t version = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
-        put(NEXT, "a", version);
-        put(FORMER, "b", version + 256);
+        usec_t written = m.sure_until - 10 * SEC;
+        uint64_t newer = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put(NEXT, "a", store_version_at(m.node[FORMER].node->store, written));
+        put(FORMER, "b", newer);
         evict();
         if (row[i].floods) {
-            removals_flood(version + 512);
+            removals_flood(newer + 256);
         }
-        m.is_stranger[NEXT] = row[i].is_stranger;
+        m.lag = row[i].lag;
+        m.quorum.complete_until = row[i].complete_for ? written + row[i].complete_for * SEC : 0;
         take_over(true);
         resync_await();
-        cr_expect_eq(store_get(m.node[NEXT].worker->ctx, key_slice(), store_hash(key_slice()),
-                               STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT,
-                     row[i].stays, "%s", row[i].why);
+        cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
+    }
+}
+
+/* FORMER, alone, writes a key of NEXT and OTHER. Its primary may have evicted the older value. */
+Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_foreign_key)
+{
+    for (unsigned primary_has_it = 0; primary_has_it < 2; primary_has_it++) {
+        end();
+        begin();
+        const struct view *v = m.node[FORMER].worker->view;
+        unsigned cursor = 0;
+
+        do {
+            sprintf(key, "key%u", cursor++);
+        } while (view_holds(v, key_slice(), store_hash(key_slice())) ||
+                 ring_owner(v->ring, key_slice(), store_hash(key_slice())) != NEXT);
+        m.sure_until = m.degraded_at = m.node[FORMER].worker->now;
+        uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put(OTHER, "a", older);
+        if (primary_has_it) {
+            put(NEXT, "a", older);
+        }
+        m.dead[NEXT] = m.dead[OTHER] = true;
+        m.place[NEXT] = m.place[OTHER] = RING_SYNCING;
+        mesh_settle_and_sweep(&m);
+        set(FORMER, 'b', 1, 0);
+        evict();
+        removals_flood(store_version_at(m.node[FORMER].node->store, m.sure_until + SEC));
+        pass(2 * SEC);
+        m.dead[NEXT] = m.dead[OTHER] = false;
+        m.place[NEXT] = m.place[OTHER] = RING_UP;
+        m.lag = VIEW_LAG_NOTED;
+        take_over(true);
+        resync_await();
+        cr_expect(!has_value(NEXT) && !has_value(OTHER), "the primary had it: %u", primary_has_it);
     }
 }
 
