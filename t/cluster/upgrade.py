@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from cluster import AGREE  # noqa: E402
-from machines import Machines, Verifier, records, run, store  # noqa: E402
+from machines import Machines, Verifier, expire_many, records, run, store  # noqa: E402
 from server import PROGRAM, wait_until  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
@@ -86,6 +86,44 @@ def rollback():
             upgrade(c, 2)
             voters_decide(c)
         c.expect(values, "all keys are there")
+
+
+def rollback_with_disks():
+    """The release reads data directories of this build: node by node, and after all have ended."""
+    for end in None, Machines.end, Machines.power_off:
+        with Machines(3, disks=True, fsync="always", write_level="all", tombstone_life="1s",
+                      snapshot_after="64k") as c:
+            values = fill(c)
+            expire_many(c.node(0), 5000)  # so that the snapshots have notes of removals
+            c.until(lambda: all(snapshots(node) for node in c.running()), "all have snapshots")
+            values.update(store(c.node(0), records(b"key", 50, b"second")))
+            c.program = OLD
+            if end:
+                problem = end(c)
+                tap.ok(not problem, "all nodes end", problem)
+            for index in range(3):
+                if end:
+                    c.restart(index)
+                else:
+                    upgrade(c, index)
+            c.synced()
+            how = end.__name__ if end else "node by node"
+            c.expect(values, "the release has all keys, " + how)
+            for node in c.running():
+                with node.conn() as conn:
+                    stats = conn.stats(b"persist")
+                tap.ok(int(stats["recovered_records"]) > 0 and stats["recovery_damaged_bytes"] == "0",
+                       "node %d has read its directory" % node.index, (stats, node.stderr()))
+            c.program = PROGRAM
+            for index in range(3):
+                upgrade(c, index)
+            c.expect(values, "and so has this build afterwards")
+
+
+def snapshots(node):
+    """The number of snapshots that a node has written."""
+    with node.conn() as conn:
+        return int(conn.stats(b"persist")["snapshots"])
 
 
 def mixed(fault):
@@ -175,5 +213,6 @@ def mixed_names():
 if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
-    run([rolling, rolling_at_quorum, rolling_with_disks, rollback, mixed_kill, mixed_cut,
-         mixed_flush, whole_restart] + ([] if OLD_HAS_VOTERS else [mixed_names]), sys.argv[1:])
+    run([rolling, rolling_at_quorum, rolling_with_disks, rollback, rollback_with_disks, mixed_kill,
+         mixed_cut, mixed_flush, whole_restart] +
+        ([] if OLD_HAS_VOTERS else [mixed_names]), sys.argv[1:])
