@@ -697,6 +697,8 @@ magpied_SOURCES = \
 	src/daemon/os/startup.h \
 	src/daemon/os/startup_warnings.c \
 	src/daemon/os/startup_warnings.h \
+	src/daemon/os/stop_deadline.c \
+	src/daemon/os/stop_deadline.h \
 	src/daemon/os/systemd.c \
 	src/daemon/os/systemd.h \
 	src/daemon/os/thread.c \
@@ -1905,6 +1907,7 @@ CLUSTER_TESTS = \
 	t/cluster/security.py \
 	t/cluster/settings.py \
 	t/cluster/slow.py \
+	t/cluster/stop_disk.py \
 	t/cluster/stops.py \
 	t/cluster/strangers.py
 

@@ -15,6 +15,7 @@
 #include "daemon/memfile.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/process.h"
+#include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/persist/persist.h"
@@ -284,6 +285,8 @@ server_start(struct server *srv)
 static void
 server_stop(struct server *srv)
 {
+    usec_t snapshot_until = stop_deadline_start(srv->settings);
+
     config_relay_stop(&srv->relay);
     http_stop(srv->http); /* its threads ask workers, and may wait for them */
     srv->http = NULL;
@@ -298,8 +301,9 @@ server_stop(struct server *srv)
     if (srv->loop.ev != NULL) {
         server_events_unwatch_signals(srv);
     }
-    persist_close(srv->persist);
+    persist_close(srv->persist, snapshot_until);
     srv->persist = NULL;
+    stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
     memfile_save(&srv->memfile, srv->node);
     process_remove_pid();
     node_free(srv->node);

@@ -10,6 +10,7 @@
 #include "daemon/maintenance.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/startup_warnings.h"
+#include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
 #include "daemon/peer/peer_auth.h"
 #include "node/core/node.h"
@@ -32,6 +33,7 @@
 static void
 server_begin_stop(struct server *srv, bool graceful)
 {
+    (void)stop_deadline_start(srv->settings);
     srv->graceful = graceful || (srv->gossip != NULL && srv->state != SERVER_LEAVING);
     if (srv->gossip == NULL || srv->state == SERVER_LEAVING || srv->state == SERVER_RECOVERING) {
         loop_stop(&srv->loop);

@@ -15,15 +15,23 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
-enum disk { DISK_RUNS, DISK_STALLS, DISK_READS_ONCE };
+enum disk {
+    DISK_RUNS,
+    DISK_STALLS,
+    DISK_READS_ONCE,
+    DISK_WRITES_SLOWLY,
+    DISK_WRITES_STALL,
+    DISK_WRITES_FAIL,
+};
 
 struct machine {
     int64_t ahead_seconds;
     uint8_t blocked[UINT16_MAX + 1]; /* by port */
-    uint8_t disk;                    /* enum disk; for reads outside the main thread */
+    uint8_t disk;                    /* enum disk; reads of the main thread always work */
 };
 
 static volatile struct machine *machine;
@@ -122,7 +130,8 @@ pread64(int fd, void *room, size_t bytes, off64_t offset)
 {
     __typeof__(pread64) *libc_pread = dlsym(RTLD_NEXT, "pread64");
 
-    while (machine && machine->disk != DISK_RUNS && syscall(SYS_gettid) != getpid() &&
+    while (machine && (machine->disk == DISK_STALLS || machine->disk == DISK_READS_ONCE) &&
+           syscall(SYS_gettid) != getpid() &&
            !__sync_bool_compare_and_swap(&machine->disk, DISK_READS_ONCE, DISK_STALLS)) {
         usleep(1000);
     }
@@ -133,4 +142,37 @@ ssize_t
 pread(int fd, void *room, size_t bytes, off_t offset)
 {
     return pread64(fd, room, bytes, offset);
+}
+
+ssize_t
+pwritev64(int fd, const struct iovec *iov, int count, off64_t offset)
+{
+    __typeof__(pwritev64) *libc_pwritev = dlsym(RTLD_NEXT, "pwritev64");
+
+    if (machine->disk == DISK_WRITES_SLOWLY) {
+        usleep(250000);
+    }
+    while (machine->disk == DISK_WRITES_STALL) {
+        usleep(10000);
+    }
+    if (machine->disk == DISK_WRITES_FAIL) {
+        errno = EIO;
+        return -1;
+    }
+    return libc_pwritev(fd, iov, count, offset);
+}
+
+ssize_t
+pwritev(int fd, const struct iovec *iov, int count, off_t offset)
+{
+    return pwritev64(fd, iov, count, offset);
+}
+
+int
+msync(void *address, size_t bytes, int flags)
+{
+    if (machine->disk == DISK_WRITES_SLOWLY) {
+        sleep(6);
+    }
+    return (int)syscall(SYS_msync, address, bytes, flags);
 }

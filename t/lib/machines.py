@@ -21,6 +21,8 @@ from server import PROGRAM, NotStarted, wait_until
 
 _folder = tempfile.TemporaryDirectory(prefix="magpie-t-")
 _CLOCK = struct.Struct("=q")  # in front of one byte for each port
+# enum disk of machine.c
+_DISKS = ("runs", "stalls", "reads once", "writes slowly", "writes stall", "writes fail")
 
 
 def _library():
@@ -66,8 +68,8 @@ class Machines(Cluster):
         self._write(index, 0, _CLOCK.pack(ahead))
 
     def set_disk(self, index, state):
-        """Controls the reads of a node's recovery: "runs", "stalls", or "reads once" and stalls."""
-        self._write(index, _CLOCK.size + 65536, bytes([("runs", "stalls", "reads once").index(state)]))
+        """Sets one of _DISKS.  "stalls" and "reads once" (then stalls) act on the recovery."""
+        self._write(index, _CLOCK.size + 65536, bytes([_DISKS.index(state)]))
 
     def cut(self, *groups):
         """Separates the groups, and ends earlier cuts.  A node in no group reaches all."""

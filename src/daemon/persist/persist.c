@@ -237,7 +237,7 @@ persist_unserve(struct persist *p)
 }
 
 void
-persist_close(struct persist *p)
+persist_close(struct persist *p, usec_t snapshot_until)
 {
     struct err_detail d = { "" };
     struct buf notes = { 0 };
@@ -248,7 +248,7 @@ persist_close(struct persist *p)
     (void)recovery_end(&p->recovery, &p->sum, &notes, &d); /* if stopped during recovery */
     buf_free(&notes);
     vote_file_close(p->votes);
-    snapshot_thread_stop(p->snapshots, !persist_wants_stop(p));
+    snapshot_thread_stop(p->snapshots, persist_wants_stop(p) ? 0 : snapshot_until);
     wal_thread_stop(p->writer);
     persist_free(p);
 }

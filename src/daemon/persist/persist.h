@@ -58,6 +58,6 @@ void persist_wake(struct persist *p);
 /* Call when the workers have stopped.  Stops waking them and syncs their changes, if the disk
  * works.  NULL is allowed. */
 void persist_unserve(struct persist *p);
-/* Flushes the log, takes a final snapshot and frees p.  Call after the last change and before
- * node_free().  NULL is allowed. */
-void persist_close(struct persist *p);
+/* Flushes the log, takes a final snapshot and frees p; snapshot_thread_stop() explains
+ * snapshot_until.  Call after the last change and before node_free().  NULL is allowed. */
+void persist_close(struct persist *p, usec_t snapshot_until);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/panic.h"
+#include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 #include "daemon/persist/persist_quarantine.h"
@@ -30,6 +31,7 @@
 #define NICE         10                   /* clients have priority */
 #define PACE_MAX     (50 * USEC_PER_MSEC) /* between checks for shutdown */
 #define EXTEND_EVERY (5 * USEC_PER_SEC)   /* between extensions of systemd's timeout */
+#define EXTEND_BY    (60 * USEC_PER_SEC)  /* the stop's deadline; enough for the last fsync */
 
 struct snapshot_thread {
     struct snapshot_thread_config config;
@@ -46,6 +48,7 @@ struct snapshot_thread {
     bool              works;      /* the last attempt succeeded */
     usec_t            aside_warned; /* of persist_quarantine_step() */
     usec_t            step;       /* wall clock offset of the last one's expiry times */
+    usec_t            last_until; /* the final snapshot is abandoned then */
     struct thread_worker thread;
 };
 
@@ -84,7 +87,19 @@ snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, struc
     }
 }
 
-/* Writes the whole store.  ERR_TIMEOUT: interrupted by shutdown; a final snapshot follows. */
+/* Returns false if the final snapshot has to be abandoned.  It never is if the log is incomplete:
+ * the stop then continues for as long as the snapshot makes progress. */
+static bool
+snapshots_last_continues(const struct snapshot_thread *all, usec_t now)
+{
+    if (!wal_writer_is_complete(wal_thread_writer(all->config.writer))) {
+        stop_deadline_extend(now + EXTEND_BY);
+        return true;
+    }
+    return now < all->last_until;
+}
+
+/* Writes the whole store.  ERR_TIMEOUT: interrupted by shutdown, or by its deadline if last. */
 static err_t
 snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
                struct err_detail *d)
@@ -107,6 +122,10 @@ snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
             if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
                 return ERR_TIMEOUT;
             }
+        } else if (!snapshots_last_continues(all, now) && !end) {
+            log_line(LOG_LEVEL_WARNING, "disk: final snapshot abandoned to end the stop in time; "
+                                        "the next start replays the write-ahead log");
+            return ERR_TIMEOUT;
         } else if (now - told > EXTEND_EVERY) {
             told = now;
             systemd_notify("EXTEND_TIMEOUT_USEC=30000000\nSTATUS=writing the last snapshot");
@@ -349,15 +368,17 @@ snapshot_thread_start(const struct snapshot_thread_config *config, struct snapsh
 }
 
 void
-snapshot_thread_stop(struct snapshot_thread *all, bool last)
+snapshot_thread_stop(struct snapshot_thread *all, usec_t until)
 {
     struct wal_writer *wal_writer;
+    bool last = until != 0;
 
     if (all == NULL) {
         return;
     }
     wal_writer = wal_thread_writer(all->config.writer);
     thread_worker_stop(&all->thread);
+    all->last_until = until;
     if (last && (snapshots_log(all) > NOTHING_NEW || !wal_writer_is_complete(wal_writer) ||
                  snapshots_unverified(all) != all->unverified_total)) {
         snapshots_renew(all, true);

@@ -5,6 +5,7 @@
  * incomplete, and at shutdown.  Tested in t/system/persist.py.
  */
 #pragma once
+#include "base/clock.h"
 #include "base/err.h"
 #include "disk/datadir.h"
 
@@ -23,6 +24,7 @@ struct snapshot_thread_config {
 /* Starts the thread mp-snapshot, with metrics in node->snapshots.  The caller owns the result. */
 MUST_CHECK err_t snapshot_thread_start(const struct snapshot_thread_config *config,
                                        struct snapshot_thread **ret, struct err_detail *d);
-/* Stops the thread and frees s; call before the writer stops.  last takes a final snapshot, so
- * the next start replays no log; no change may follow.  NULL is allowed. */
-void snapshot_thread_stop(struct snapshot_thread *s, bool last);
+/* Stops the thread and frees s; call before the writer stops.  Takes a final snapshot, so that
+ * the next start replays no log; no change may follow.  It is abandoned at until (clock_now()) if
+ * the log is complete, and not begun if until is 0.  NULL is allowed. */
+void snapshot_thread_stop(struct snapshot_thread *s, usec_t until);

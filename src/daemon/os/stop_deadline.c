@@ -1,0 +1,65 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/os/stop_deadline.h"
+#include "base/log.h"
+#include "daemon/os/thread.h"
+
+#include <stdatomic.h>
+#include <sysexits.h>
+#include <time.h>
+#include <unistd.h>
+
+/* From the start of the stop, beyond twice drain_timeout. */
+#define GIVE_UP_AFTER (5 * USEC_PER_SEC)
+#define EXIT_AFTER    (9800 * USEC_PER_MSEC)
+
+#define LOG_WAIT  (100 * USEC_PER_MSEC) /* for the logger's thread, which may hang too */
+#define SLEEP_MAX (500 * USEC_PER_MSEC) /* of one call: it has to fit into tv_nsec */
+
+static usec_t drained_at; /* the start of the stop plus twice drain_timeout; 0: no stop yet */
+static _Atomic usec_t exit_at;
+
+static void
+sleep_until(usec_t until)
+{
+    for (usec_t rest; (rest = until - clock_now()) > 0;) {
+        rest = rest < SLEEP_MAX ? rest : SLEEP_MAX;
+        (void)nanosleep(&(struct timespec){ .tv_nsec = (long)rest * 1000 }, NULL);
+    }
+}
+
+static void *
+stop_deadline_main(void *arg)
+{
+    (void)arg;
+    (void)pthread_setname_np(pthread_self(), "mp-stop");
+    for (usec_t until; (until = atomic_load(&exit_at)) > clock_now();) {
+        sleep_until(until);
+    }
+    log_line(LOG_LEVEL_ERROR, "node: stop did not finish within twice drain_timeout plus 10 s; "
+                              "exiting, the latest writes may not be on disk");
+    sleep_until(clock_now() + LOG_WAIT);
+    _exit(EX_IOERR);
+}
+
+usec_t
+stop_deadline_start(const struct settings *s)
+{
+    pthread_t id;
+
+    if (drained_at == 0) {
+        drained_at = clock_now() + 2 * SETTINGS_LIVE(s->cluster.drain_timeout);
+        stop_deadline_extend(drained_at + EXIT_AFTER);
+        if (thread_start(&id, stop_deadline_main, NULL)) { /* else only the stages' timeouts hold */
+            (void)pthread_detach(id);
+        }
+    }
+    return drained_at + GIVE_UP_AFTER;
+}
+
+void
+stop_deadline_extend(usec_t until)
+{
+    if (until > atomic_load(&exit_at)) {
+        atomic_store(&exit_at, until);
+    }
+}
