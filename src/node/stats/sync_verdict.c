@@ -46,8 +46,7 @@ ring_is_whole(const struct view *v)
     }
     struct quorum_status quorum = quorum_status_of(v);
 
-    return v->next_ring_id == v->ring_id && !quorum.is_pending &&
-           quorum.keys != QUORUM_STATUS_REFUSED;
+    return v->next_ring_id == v->ring_id && !quorum.is_pending && quorum.orphaned == 0;
 }
 
 static void

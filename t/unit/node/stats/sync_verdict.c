@@ -107,7 +107,7 @@ Test(sync_verdict, write_that_is_overdue_soon_after_a_ring_change_needs_a_compar
     drive_fini(&d);
 }
 
-Test(sync_verdict, no_node_is_in_sync_while_quorum_keys_are_refused)
+Test(sync_verdict, no_node_is_in_sync_while_quorum_keys_wait_for_an_absent_owner)
 {
     m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .is_agreed = true,
                                      .ring.generation = 1 };
