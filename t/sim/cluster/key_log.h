@@ -25,8 +25,8 @@ struct key_event {
     unsigned host;
     uint32_t number; /* of the operation; 0: the command does not show it */
     uint32_t owners; /* mask, in the view of the host */
-    uint64_t before; /* the newest version that the host had applied before the command */
-    uint64_t version; /* ... and after it; KEY_EVICTED: that of the record */
+    uint64_t before; /* the version that the command found; without a record, the newest applied */
+    uint64_t version; /* the newest applied after it; KEY_EVICTED: that of the record */
 };
 
 /* The events of one key, oldest first. A zeroed struct is empty. */

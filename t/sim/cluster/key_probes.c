@@ -72,6 +72,15 @@ event_kind(const struct command *c, bool has_changed, const struct reply *reply)
     return c->op == OP_INCR || c->op == OP_META_ARITH ? KEY_COUNTED : KEY_STORED;
 }
 
+static void
+version_lower(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    uint64_t *version = arg;
+
+    (void)class_id;
+    *version = record->version < *version ? record->version : *version;
+}
+
 __typeof__(execute) __real_execute;
 
 void
@@ -81,6 +90,7 @@ key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item
     struct run *r = run_current;
     unsigned key = route_has_key(c) ? key_number(c->key) : KEY_ALL;
     struct key_event e = { .at = r->world.now, .number = number };
+    uint64_t applied;
 
     if (key >= r->plan.keys) {
         __real_execute(x, c, item, reply);
@@ -88,12 +98,14 @@ key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item
     }
     e.host = host_of(r->hosts, r->host_count, x->worker)->index;
     e.owners = owners_of(r, x->worker->view, c->key);
-    e.before = *key_probe_applied(r, e.host, key);
+    e.before = applied = *key_probe_applied(r, e.host, key);
+    store_show(r->host[e.host].upkeep_ctx, store_hash(c->key), STORE_VERIFIED | STORE_NO_VALUES,
+               version_lower, &e.before);
     is_deleting = c->op == OP_DELETE || c->op == OP_META_DELETE;
     __real_execute(x, c, item, reply);
     is_deleting = false;
     e.version = *key_probe_applied(r, e.host, key);
-    e.kind = event_kind(c, e.version != e.before, reply);
+    e.kind = event_kind(c, e.version != applied, reply);
     key_log_add(&r->history.key[key].log, &e);
 }
 
