@@ -51,6 +51,7 @@ enum membership_event_kind {
     MEMBERSHIP_NO_LEASE,          /* the voters have ceased (on) or begun (!on) to answer */
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
+    MEMBERSHIP_AWAITS,            /* this new node waits for members that have an earlier ring */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
     MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */
     /* the ring's placement or replica count differs from this node's settings */
@@ -175,6 +176,11 @@ void membership_ring_differs(struct membership *c, node_id id, usec_t now,
 /* Replaces the resolved seed addresses. */
 void membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count,
                       usec_t now, struct membership_out *out);
+/* A call has reached this process itself, so it is a seed under another address. */
+void membership_seed_is_self(struct membership *c);
+/* True if this node has started a cluster for want of an answer from its seeds, is not one of them,
+ * and has always been alone in it. The seeds probably have another cluster. */
+bool membership_is_provisional(const struct membership *c);
 /* Adds seeds at an operator's request. The cluster that answers there merges with this one. */
 void membership_join(struct membership *c, const struct cluster_addr *addr, size_t count,
                      usec_t now, struct membership_out *out);

@@ -98,6 +98,19 @@ membership_identity_set_seeds(struct membership *c, const struct cluster_addr *a
     return c->self.features != before;
 }
 
+void
+membership_seed_is_self(struct membership *c)
+{
+    c->is_own_seed = true;
+}
+
+bool
+membership_is_provisional(const struct membership *c)
+{
+    return self_has_join(c) && !c->is_own_seed &&
+           consensus_status(c->votes.consensus)->ring.rank == 1;
+}
+
 /* -- known nodes ------------------------------------------------------------------------------- */
 
 bool
@@ -206,6 +219,7 @@ membership_identity_origin(const struct membership *c, const struct cluster_addr
 struct sender {
     struct gossip_message origin;    /* zero if there is none */
     uint64_t              cluster;   /* of its ring; 0: none */
+    uint32_t              rank;      /* of its ring */
     bool                  has_members;
     bool                  shares_run;
     bool                  has_member_here; /* at this node's address */
@@ -223,6 +237,7 @@ sender_read(const struct membership *c, const struct gossip_codec_header *h)
             s.origin = m[i];
         } else if (m[i].kind == GOSSIP_VOTE) {
             s.cluster = m[i].vote->ring.cluster;
+            s.rank = m[i].vote->ring.rank;
         }
     }
     for (size_t i = 0; i < c->info.count; i++) {
@@ -257,6 +272,17 @@ caller_belongs(const struct membership *c, const struct gossip_codec_header *h,
     }
     return (cluster != 0 && h->identity == identity_make(cluster, s->origin.digest)) ||
            self_is_invited(c, s->origin.seq);
+}
+
+/* True if the caller has started a cluster alone, while this node waits to resume its own. This
+ * node would otherwise give up its ring and votes. The caller retries, and is then taken in. */
+static bool
+caller_is_early(const struct membership *c, const struct sender *s)
+{
+    uint64_t saved = c->restore.saved.vote.ring.cluster;
+
+    return c->restore.until != 0 && ring_entries_count(c->ops) == 0 && saved != 0 &&
+           s->rank == 1 && s->cluster != saved && !s->shares_run;
 }
 
 static void
@@ -302,6 +328,9 @@ membership_identity_admits_state(struct membership *c, const struct gossip_codec
                     h->identity != GOSSIP_CODEC_IDENTITY_NONE &&
                     membership_identity(c) != GOSSIP_CODEC_IDENTITY_NONE;
 
+    if (!is_other && !calls && caller_is_early(c, &s)) {
+        return false;
+    }
     if (!is_other && (calls ? !s.origin.refused : caller_belongs(c, h, &s))) {
         return true;
     }

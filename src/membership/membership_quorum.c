@@ -6,7 +6,8 @@
  * write that an old primary could not finish therefore loses against all writes of the next one.
  *
  * Without leases, most nodes may go on in another series than most voters. The first leases
- * therefore need both majorities. There are no leases while the cluster uses facts.
+ * therefore need both majorities. There are no leases while the cluster uses facts, or for a new
+ * node that serves alone only because its seeds have not answered.
  */
 #include "base/hash.h"
 #include "cluster/consensus.h"
@@ -429,7 +430,8 @@ membership_quorum_report(struct membership *c, struct consensus_report *report, 
     if (v->quorum.lacks_lease && now >= q->members_next) {
         (void)members_tell(c, v, now); /* if out of memory, a later step retries */
     }
-    q->has_begun |= (c->self.phase != PHASE_JOINING && c->majority.state == MAJORITY_YES) ||
+    q->has_begun |= (c->self.phase != PHASE_JOINING && c->majority.state == MAJORITY_YES &&
+                     !membership_is_provisional(c)) ||
                     now < consensus_status(c->votes.consensus)->lease_until;
     q->has_begun &= v->quorum.is_used;
     report->uses_leases = v->quorum.is_used;

@@ -7,6 +7,9 @@
  * After OTHERS_WAIT, or if their rings differ, the nodes that are back merge their rings. The
  * resulting primaries have the latest records and serve them; the others resync and offer theirs.
  *
+ * A new node that meets such nodes waits with them. If it served first, they would take it for the
+ * cluster, and their keys would miss until they had offered them.
+ *
  * A locked-out node knows that others are running. It waits until it reaches one. With records it
  * waits LOCKED_WAIT more, since the node that rejects it may have newer ones.
  */
@@ -15,6 +18,7 @@
 #include <assert.h>
 
 #define OTHERS_WAIT  (30 * USEC_PER_SEC) /* for the others: machines do not start all at once */
+#define NEW_WAIT     (2 * OTHERS_WAIT)   /* of a new node, for a member that has a ring */
 #define LOCKED_WAIT  (600 * USEC_PER_SEC) /* for an operator to fix the keys */
 
 /* For the profile "lan"; see membership_scale(). */
@@ -202,14 +206,13 @@ restore_wait(struct membership *c, usec_t now)
 
 /* Requests a node's ring, which may arrive later than its member info. Entering the ring before
  * that would take over its keys without their data. */
-static enum restore_result
+static void
 restore_ask(struct membership *c, const struct cluster_addr *peer, usec_t now)
 {
     if (now >= c->restore.ask_at) {
         c->restore.ask_at = now + membership_scale(c, ASK_EVERY);
         membership_call(c, peer);
     }
-    return restore_wait(c, now);
 }
 
 /* True if this node has reached another, and has no saved ring that joining would outdate. */
@@ -243,7 +246,11 @@ former_look(struct membership *c, usec_t now)
         return RESTORE_NOT;
     }
     if (find_running_node(c, &peer)) {
-        return membership_others_serve(c) ? RESTORE_NOT : restore_ask(c, &peer, now);
+        if (membership_others_serve(c)) {
+            return RESTORE_NOT;
+        }
+        restore_ask(c, &peer, now);
+        return restore_wait(c, now);
     }
     if (is && (!ring_entry_held(own) || is->kind != RING_ENTRY_MEMBER || is->state != own->state ||
                is->run != own->run)) {
@@ -299,6 +306,42 @@ outage_look(struct membership *c, usec_t now)
     return cluster_entry_is_serving(own) && own->run == was->run ? RESTORE_ALL : RESTORE_NOT;
 }
 
+/* True if the member has a ring, saved or in use, and may soon serve by it. Until this node has
+ * that ring, any member that has it counts: starting a cluster would make two. A node that is in
+ * the ring resyncs anyway, and the members that resync would wait for it in turn. */
+static bool
+member_comes_first(const struct membership *c, const struct swim_member *m)
+{
+    if (m->info->ring_digest == 0 || m->state == MEMBER_LEFT) {
+        return false;
+    }
+    return ring_entries_count(c->ops) == 0 ||
+           (m->state < MEMBER_DEAD && m->info->weight > 0 &&
+            (m->info->phase == PHASE_JOINING || !membership_self_entry(c)));
+}
+
+/* This node has no saved ring, and no other node serves. */
+static enum restore_result
+newcomer_look(struct membership *c, usec_t now)
+{
+    enum restore_result result = RESTORE_NOT;
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (!member_comes_first(c, &m) || membership_is_due(c, m.since + NEW_WAIT, now)) {
+            continue;
+        }
+        result = RESTORE_WAIT;
+        if (m.state < MEMBER_DEAD && m.info->phase != PHASE_JOINING) {
+            restore_ask(c, &m.info->addr, now);
+            membership_wake_by(c, c->restore.ask_at);
+        } else if (!c->restore.is_noted) {
+            c->restore.is_noted = membership_note(c, MEMBERSHIP_AWAITS, true);
+        }
+    }
+    return result;
+}
+
 enum restore_result
 membership_restore_look(struct membership *c, usec_t now)
 {
@@ -314,14 +357,15 @@ membership_restore_look(struct membership *c, usec_t now)
     if (result == RESTORE_NOT && !membership_others_serve(c)) {
         result = now < c->restore.locked_until ? RESTORE_WAIT
                  : c->restore.until != 0       ? outage_look(c, now)
-                                               : result;
+                                               : newcomer_look(c, now);
     } else if (result == RESTORE_ALL && !c->restore.is_told) {
         former_tell(c, now);
         c->restore.until = now;
         result = outage_look(c, now); /* its votes may have brought a later ring */
     }
     if (result == RESTORE_WAIT) {
-        membership_wake_by(c, now < c->restore.until ? c->restore.until : c->restore.locked_until);
+        (void)membership_is_due(c, c->restore.until, now);
+        (void)membership_is_due(c, c->restore.locked_until, now);
     }
     return result;
 }

@@ -176,6 +176,7 @@ struct membership_restore {
     bool                    has_records;  /* of its last run */
     struct membership_rings saved;        /* by that run */
     bool                    is_told;      /* it has given the saved ring to the other nodes */
+    bool                    is_noted;     /* without one, it has had to wait for other nodes */
     usec_t                  until;        /* end of the wait for its nodes; 0: not waiting */
     usec_t                  locked_until; /* it starts no cluster until then; 0: not locked out */
     usec_t                  ask_at;       /* earliest time to request a running node's ring */

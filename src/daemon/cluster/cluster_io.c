@@ -127,6 +127,9 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         cluster_log_event(g->membership, &out->note[i]);
         cluster_log_tell(g->membership, &here, &out->note[i]);
         cluster_log_keep(g->membership, n->history, &out->note[i]);
+        if (out->note[i].kind == MEMBERSHIP_AWAITS) {
+            g->config.shut_out(g->config.arg);
+        }
     }
     cluster_log_dead_members(&g->dead, membership_view(g->membership), g->config.loop->now);
     wake_at(g, out->wake_at);

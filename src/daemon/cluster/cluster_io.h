@@ -33,7 +33,8 @@ struct cluster_io_config {
     unsigned          client_port; /* TCP port where clients are served; 0: none */
     /* The node has joined and has its ring entry: it can serve clients.  Called once. */
     void          (*up)(void *arg);
-    /* Live nodes reject this one; it waits, and clients get an error.  Called repeatedly. */
+    /* Live nodes reject this one, or do not serve yet; it waits, and clients get an error.  Called
+     * repeatedly. */
     void          (*shut_out)(void *arg);
     /* The view has changed: the maintenance thread may have work. */
     void          (*changed)(void *arg);

@@ -173,6 +173,8 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     if (r->end == CLUSTER_CONNS_REFUSED && r->hello.verdict == PEER_SELF) {
         if (r->hello.nonce != g->self.nonce) {
             double_log(g, &r->addr);
+        } else {
+            membership_seed_is_self(g->membership);
         }
         return;
     }

@@ -280,13 +280,17 @@ voters_text(const struct view *v, char out[VOTERS_TEXT_MAX])
 }
 
 static void
-quorum_log(const struct view *v, const struct membership_event *n)
+quorum_log(const struct membership *c, const struct membership_event *n)
 {
+    const struct view *v = membership_view(c);
     char voters[VOTERS_TEXT_MAX];
 
     if (n->kind == MEMBERSHIP_EPOCH) {
         log_line(LOG_LEVEL_INFO, "cluster: ring of epoch %llu agreed; voters: %s",
                  (unsigned long long)v->quorum.ring.epoch, voters_text(v, voters));
+    } else if (n->kind == MEMBERSHIP_NO_LEASE && n->on && membership_is_provisional(c)) {
+        log_line(LOG_LEVEL_WARNING, "cluster: this node has met no seed and is not one itself "
+                 "(join); quorum keys are refused");
     } else if (n->kind == MEMBERSHIP_NO_LEASE && n->on) {
         log_line(LOG_LEVEL_WARNING, "cluster: no majority here, too few voters answer (%s); quorum "
                  "keys are refused", voters_text(v, voters));
@@ -346,6 +350,18 @@ unfinished_log(const struct view *v, const struct membership_event *n)
     }
 }
 
+static void
+restart_log(const struct membership_event *n)
+{
+    if (n->kind == MEMBERSHIP_OUTAGE) {
+        log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
+                 "the available replicas, which may lack later writes");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: other members are restarting with their data; this "
+                 "node joins when they serve");
+    }
+}
+
 void
 cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
@@ -377,7 +393,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_EPOCH:
     case MEMBERSHIP_NO_LEASE:
     case MEMBERSHIP_ORPHANED:
-        quorum_log(membership_view(c), n);
+        quorum_log(c, n);
         return;
     case MEMBERSHIP_FACTS:
     case MEMBERSHIP_STALLED:
@@ -386,8 +402,8 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         votes_log(n);
         return;
     case MEMBERSHIP_OUTAGE:
-        log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
-                 "the available replicas, which may lack later writes");
+    case MEMBERSHIP_AWAITS:
+        restart_log(n);
         return;
     case MEMBERSHIP_DRAINS:
         log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this node "

@@ -185,28 +185,11 @@ look_for_two_clusters(struct run *r)
     }
 }
 
-/* True if a new node has founded a second cluster: it is alone in its first ring. */
-static bool
-host_has_founded(const struct run *r, const struct host *h)
-{
-    const struct view *v = run_view(r, h->index);
-    unsigned in_ring = 0;
-
-    for (unsigned i = 0; i < v->count; i++) {
-        in_ring += v->node[i].in_ring;
-    }
-    return r->talking && view_is_serving(v) && !r->place[h->index].served && in_ring == 1 &&
-           h->runs == 1;
-}
-
 void
 run_on_ring(void *arg, struct host *h)
 {
     struct run *r = arg;
 
-    if (host_has_founded(r, h) && r->world.now < r->history.exact_until) {
-        r->history.exact_until = r->world.now;
-    }
     look_at_view(r, h);
     run_look_at_ring(r, true);
     look_for_two_clusters(r);

@@ -54,6 +54,9 @@ host_take_note(struct host *h, const struct membership_event *n)
     case MEMBERSHIP_OUTAGE:
         sim_trace(h->world, "node %u: stops waiting for the nodes of its last run", h->index);
         break;
+    case MEMBERSHIP_AWAITS:
+        sim_trace(h->world, "node %u: waits for members that have a ring", h->index);
+        break;
     case MEMBERSHIP_DRAINS:
         sim_trace(h->world, "node %u: its stop becomes a drain", h->index);
         break;

@@ -294,6 +294,7 @@ Test(membership_quorum, node_that_started_alone_takes_the_ring_of_the_cluster)
     founded = state_of_node(0)->ring.founded;
     set(3, "write_level", "quorum");
     start(3);
+    seeds(3, 3, 4);
     pass(5 * SEC);
     cr_assert(is_ready(3));
     seeds(3, 0, 1);

@@ -266,3 +266,170 @@ Test(membership_restore, owners_that_return_together_repair_each_other)
         cr_expect(not(shown(0, 1)->is_behind || shown(1, 0)->is_behind), "once is enough");
     }
 }
+
+/* -- new nodes --------------------------------------------------------------------------------- */
+
+/* Ends a cluster of three nodes with quorum keys. Returns its vote_ring.cluster. */
+static uint64_t
+quorum_outage(void)
+{
+    uint64_t id;
+
+    for (int i = 0; i < NODES; i++) {
+        set(i, "replicas", "3");
+        set(i, "write_level", "quorum");
+        world.node[i].has_disk = i < 3;
+    }
+    cluster(3);
+    id = world.node[0].view->quorum.ring.cluster;
+    for (int i = 0; i < 3; i++) {
+        stop(i);
+    }
+    set(0, "join", "somewhere");
+    pass(SEC);
+    return id;
+}
+
+static void
+expect_one_cluster(uint64_t id, unsigned count)
+{
+    agree(count, count);
+    for (unsigned i = 0; i < count; i++) {
+        cr_expect(eq(u64, world.node[i].view->quorum.ring.cluster, id), "node %u", i);
+        cr_expect(not(world.node[i].view->quorum.lacks_lease), "node %u", i);
+    }
+}
+
+Test(membership_restore, new_nodes_wait_with_the_nodes_that_have_records)
+{
+    uint64_t id = quorum_outage();
+
+    start_again(0);
+    start_again(3);
+    start_again(4);
+    pass(20 * SEC);
+    cr_expect(not(serving(0) || serving(3) || serving(4)));
+    cr_expect(eq(uint, world.node[3].noted[MEMBERSHIP_AWAITS], 1));
+    start_again(1);
+    start_again(2);
+    pass(10 * SEC);
+    expect_one_cluster(id, 5);
+    for (int i = 0; i < 5; i++) {
+        cr_expect(eq(int, world.node[i].rejoined, i >= 3), "node %d", i);
+    }
+}
+
+Test(membership_restore, new_node_copies_from_the_nodes_that_have_given_up_waiting)
+{
+    uint64_t id = quorum_outage();
+
+    start_again(0);
+    start_again(1);
+    start_again(3);
+    pass(45 * SEC);
+    cr_expect(serving(0) && serving(1) && !world.node[0].rejoined && world.node[3].rejoined);
+    start_again(2);
+    pass(10 * SEC);
+    expect_one_cluster(id, 4);
+}
+
+Test(membership_restore, member_without_its_disk_resyncs_from_those_that_have_theirs)
+{
+    uint64_t id = quorum_outage();
+
+    world.node[0].has_disk = false;
+    for (int i = 0; i < 3; i++) {
+        start_again(i);
+    }
+    pass(15 * SEC);
+    expect_one_cluster(id, 3);
+    cr_expect(world.node[0].rejoined && !world.node[1].rejoined && !world.node[2].rejoined);
+}
+
+Test(membership_restore, new_node_serves_alone_if_the_waiting_node_stays_away)
+{
+    (void)quorum_outage();
+    start_again(0);
+    start_again(3);
+    pass(SEC);
+    stop(0);
+    pass(30 * SEC);
+    cr_expect(not(serving(3)));
+    pass(60 * SEC);
+    cr_expect(serving(3));
+}
+
+Test(membership_restore, new_node_that_has_served_alone_does_not_replace_the_cluster)
+{
+    uint64_t id = quorum_outage();
+
+    start_again(3);
+    pass(5 * SEC);
+    cr_expect(serving(3) && world.node[3].view->quorum.lacks_lease, "it is not one of its seeds");
+    start_again(0);
+    pass(25 * SEC);
+    start_again(1);
+    start_again(2);
+    pass(30 * SEC);
+    expect_one_cluster(id, 4);
+    for (int i = 0; i < 4; i++) {
+        cr_expect(eq(int, world.node[i].rejoined, i == 3), "node %d", i);
+    }
+}
+
+Test(membership_restore, first_node_serves_quorum_keys_once_it_is_or_meets_a_seed)
+{
+    for (int i = 0; i < 4; i++) {
+        set(i, "write_level", "quorum");
+    }
+    start(0);
+    seeds(0, 0, 1);
+    start(1);
+    seeds(1, 2, 3);
+    start(3);
+    seeds(3, 4, 5);
+    membership_seed_is_self(world.node[3].control);
+    pass(5 * SEC);
+    cr_expect(serving(0) && !world.node[0].view->quorum.lacks_lease, "it is its own seed");
+    cr_expect(serving(3) && !world.node[3].view->quorum.lacks_lease, "under another address");
+    cr_expect(serving(1) && world.node[1].view->quorum.lacks_lease);
+    start(2);
+    seeds(2, 1, 2);
+    pass(5 * SEC);
+    cr_expect(serving(2) && !world.node[1].view->quorum.lacks_lease, "its seed has joined");
+}
+
+/* Node 3 has weight 0. It outlives the other nodes, and so their ring does. */
+Test(membership_restore, nodes_without_disks_do_not_wait_for_each_other)
+{
+    static const usec_t apart[] = { 0, MSEC, 20 * MSEC, 300 * MSEC };
+
+    for (size_t k = 0; k < 2 * (sizeof apart / sizeof *apart); k++) {
+        teardown();
+        setup();
+        for (int i = 0; i < 4; i++) {
+            set(i, "write_level", k % 2 ? "quorum" : "one");
+            set(i, "replicas", "3");
+        }
+        set(3, "weight", "0");
+        for (int run = 0; run < 2; run++) {
+            usec_t began = world.now;
+
+            for (int i = 3 - run; i >= 0; i--) {
+                start(i);
+                seeds(i, 0, 4);
+                pass(apart[k / 2]);
+            }
+            while (!(serving(0) && serving(1) && serving(2)) && world.now < began + 5 * SEC) {
+                pass(10 * MSEC);
+            }
+            cr_expect(lt(i64, world.now - began, 2 * SEC), "row %zu, run %d", k, run);
+            pass(5 * SEC);
+            for (int i = 0; i < 3; i++) {
+                cr_expect(eq(uint, world.node[i].noted[MEMBERSHIP_AWAITS], 0), "row %zu", k);
+                stop(i);
+            }
+            pass(SEC);
+        }
+    }
+}
