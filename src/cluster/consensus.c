@@ -4,6 +4,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define FOUNDER_BITS 20
+#define FOUNDER_MASK ((UINT64_C(1) << FOUNDER_BITS) - 1)
+
 #define REQUEST_LASTS (200 * USEC_PER_MSEC) /* at a voter; the requester repeats it */
 #define FOUND_DELAY   (200 * USEC_PER_MSEC) /* between the attempts of two founders */
 #define LOST_DELAY    (20 * USEC_PER_MSEC)  /* for the answers of nodes with a later epoch */
@@ -192,6 +195,19 @@ consensus_set_members(struct consensus *c, struct plan_members all, uint64_t dig
 
 /* -- a new series ------------------------------------------------------------------------------ */
 
+/* Returns the low bits of vote_ring.founded, which tell founders of the same millisecond apart. */
+static uint64_t
+founder_mark(const struct consensus *c)
+{
+    return hash_bytes(&c->config.self, sizeof c->config.self) & FOUNDER_MASK;
+}
+
+bool
+consensus_is_founder(const struct consensus *c, uint64_t cluster)
+{
+    return (cluster & FOUNDER_MASK) == founder_mark(c);
+}
+
 bool
 consensus_found(struct consensus *c, const struct vote_ring *after,
                 const struct ring_entries *entries, usec_t now)
@@ -203,8 +219,7 @@ consensus_found(struct consensus *c, const struct vote_ring *after,
         ring_entries_free(copy);
         return false;
     }
-    first.founded = (uint64_t)(now / USEC_PER_MSEC) << 20 |
-                    (hash_bytes(&c->config.self, sizeof c->config.self) & 0xfffff);
+    first.founded = (uint64_t)(now / USEC_PER_MSEC) << FOUNDER_BITS | founder_mark(c);
     first.cluster = first.generation++ == 0 ? first.founded : first.cluster;
     first.voter_count = 1;
     first.voter[0] = (struct vote_voter){ c->config.self.id, c->status.voter_run };

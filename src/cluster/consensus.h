@@ -57,6 +57,8 @@ MUST_CHECK err_t consensus_set_members(struct consensus *c, struct plan_members 
  * not earlier than this node's. Returns false if out of memory. */
 bool consensus_found(struct consensus *c, const struct vote_ring *after,
                      const struct ring_entries *entries, usec_t now);
+/* True if this process has founded the cluster with that vote_ring.cluster. */
+bool consensus_is_founder(const struct consensus *c, uint64_t cluster);
 /* Takes a copy of another node's ring if it is later, and the entries have its digest. */
 void consensus_learn(struct consensus *c, const struct vote_ring *r,
                      const struct ring_entries *entries, usec_t now);

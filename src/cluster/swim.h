@@ -76,8 +76,8 @@ enum swim_event_kind {
     SWIM_CALL_REFUSED, /* id: refused a connection to its port, of a data link or of a probe by TCP:
                       no process listens there */
     SWIM_SEED,        /* addr: adds a seed, up to SWIM_SEEDS_MAX */
-    SWIM_SEEDS_FORGET, /* drops all those seeds, before the list is reloaded */
-    SWIM_JOIN,        /* addr: adds a seed that outlasts a reload, and invites any node there */
+    SWIM_SEEDS_FORGET, /* drops all seeds, before the list is reloaded */
+    SWIM_JOIN,        /* addr: adds a seed, and invites any node there, even after a member */
     SWIM_INFO,       /* info: this node's new info; id, nonce and incarnation are ignored */
     SWIM_FORGET,      /* id: if it is dead, all nodes count it as having left from now on */
     SWIM_LEAVE,       /* this node leaves; it gossips that until the caller stops */

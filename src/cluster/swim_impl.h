@@ -90,7 +90,6 @@ struct seed {
     struct cluster_addr addr;
     uint16_t            member; /* last seen at this address, or MEMBER_TABLE_NONE */
     bool                stale;  /* not in the list any more */
-    bool                stays;  /* by SWIM_JOIN */
     uint32_t            invitation; /* see swim_seed_invitation() */
 };
 

@@ -80,7 +80,7 @@ swim_seeds_forget(struct swim *s)
 {
     seeds_drop_stale(s);
     for (size_t i = 0; i < s->seed_count; i++) {
-        s->seed[i].stale = !s->seed[i].stays;
+        s->seed[i].stale = true;
     }
 }
 
@@ -153,7 +153,6 @@ swim_seed_join(struct swim *s, const struct cluster_addr *addr)
         return;
     }
     seed->stale = false;
-    seed->stays = true;
     seed->invitation = CLUSTER_SEEDS_ANY;
     if (!s->leaving) {
         sync_with(s, addr);

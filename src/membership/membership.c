@@ -454,23 +454,36 @@ membership_ring_differs(struct membership *c, node_id id, usec_t now, struct mem
     membership_finish(c, now, out);
 }
 
+static void
+seeds_tell(struct membership *c, enum swim_event_kind kind, const struct cluster_addr *addr,
+           size_t count, usec_t now)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (!membership_addr_is(&addr[i], &c->self.addr)) {
+            membership_swim_step(c, &(struct swim_event){ .kind = kind, .addr = addr[i] }, now);
+        }
+    }
+}
+
 void
 membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count, usec_t now,
                  struct membership_out *out)
 {
-    struct swim_event ev = { .kind = SWIM_SEEDS_FORGET };
-
     membership_begin(c);
     if (membership_identity_set_seeds(c, addr, count)) {
         membership_announce(c, now);
     }
-    membership_swim_step(c, &ev, now);
-    for (size_t i = 0; i < count; i++) {
-        if (memcmp(&addr[i], &c->self.addr, sizeof addr[i]) != 0) {
-            ev = (struct swim_event){ .kind = SWIM_SEED, .addr = addr[i] };
-            membership_swim_step(c, &ev, now);
-        }
-    }
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_SEEDS_FORGET }, now);
+    seeds_tell(c, SWIM_SEED, addr, count, now);
+    membership_finish(c, now, out);
+}
+
+void
+membership_seeds_add(struct membership *c, const struct cluster_addr *addr, size_t count,
+                     usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    seeds_tell(c, SWIM_SEED, addr, count, now);
     membership_finish(c, now, out);
 }
 
@@ -479,12 +492,7 @@ membership_join(struct membership *c, const struct cluster_addr *addr, size_t co
                 struct membership_out *out)
 {
     membership_begin(c);
-    for (size_t i = 0; i < count; i++) {
-        if (!membership_addr_is(&addr[i], &c->self.addr)) {
-            membership_swim_step(c, &(struct swim_event){ .kind = SWIM_JOIN, .addr = addr[i] },
-                                 now);
-        }
-    }
+    seeds_tell(c, SWIM_JOIN, addr, count, now);
     membership_finish(c, now, out);
 }
 

@@ -173,15 +173,19 @@ bool membership_is_locked_out(const struct membership *c);
 /* A member has ring entries that this node lacks, or an unknown process answers in its place. */
 void membership_ring_differs(struct membership *c, node_id id, usec_t now,
                              struct membership_out *out);
-/* Replaces the resolved seed addresses. */
+/* Replaces all seeds by the resolved addresses of the setting join. */
 void membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count,
                       usec_t now, struct membership_out *out);
+/* Adds seeds that are not of that setting. */
+void membership_seeds_add(struct membership *c, const struct cluster_addr *addr, size_t count,
+                          usec_t now, struct membership_out *out);
 /* A call has reached this process itself, so it is a seed under another address. */
 void membership_seed_is_self(struct membership *c);
 /* True if this node has started a cluster for want of an answer from its seeds, is not one of them,
  * and has always been alone in it. The seeds probably have another cluster. */
 bool membership_is_provisional(const struct membership *c);
-/* Adds seeds at an operator's request. The cluster that answers there merges with this one. */
+/* Adds seeds at an operator's request. The cluster that answers there merges with this one, even
+ * if a member has had the address. */
 void membership_join(struct membership *c, const struct cluster_addr *addr, size_t count,
                      usec_t now, struct membership_out *out);
 /*

@@ -10,7 +10,8 @@
  *   it has no identity yet, and while a merge changes that.
  * - An invitation in the full state of a caller. A seed gets one. Once a member has had an address,
  *   the invitation holds only for a process with the same seeds as that member. So a member may
- *   restart without its data, but a stranger cannot take its place.
+ *   restart without its data, but a stranger cannot take its place. All first nodes have the same
+ *   seeds, namely none. Such a process therefore must not belong to an earlier cluster.
  *
  * The called node judges a push/pull, and answers a stranger with a refusal instead of its state.
  * A data link or a probe counts only if the known run answers it; otherwise a push/pull decides.
@@ -220,9 +221,11 @@ struct sender {
     struct gossip_message origin;    /* zero if there is none */
     uint64_t              cluster;   /* of its ring; 0: none */
     uint32_t              rank;      /* of its ring */
+    uint32_t              seeds;     /* its own; see CLUSTER_SEEDS_UNKNOWN */
     bool                  has_members;
     bool                  shares_run;
     bool                  has_member_here; /* at this node's address */
+    bool                  has_member_at_seed; /* at another of this node's seeds */
 };
 
 static struct sender
@@ -242,17 +245,38 @@ sender_read(const struct membership *c, const struct gossip_codec_header *h)
     }
     for (size_t i = 0; i < c->info.count; i++) {
         s.has_members = true;
+        s.seeds = info[i].id == h->from ? cluster_member_seeds(&info[i]) : s.seeds;
         s.shares_run = s.shares_run || membership_knows(c, info[i].id, info[i].nonce);
         s.has_member_here |= membership_addr_is(&info[i].addr, &c->self.addr);
+        s.has_member_at_seed |=
+            swim_seed_invitation(c->swim, &info[i].addr) != CLUSTER_SEEDS_UNKNOWN;
     }
     return s;
 }
 
-/* The first node of a cluster may have got the list of seeds since its last run. */
+/* True if this node may be the caller's first node, restarted without its data. It may have got
+ * seeds since its last run: those of the caller, or itself and other members of that cluster. */
 static bool
-self_is_invited(const struct membership *c, uint32_t seeds)
+self_may_be_first(const struct membership *c, const struct sender *s)
 {
-    return seeds == CLUSTER_SEEDS_ANY || (seeds == CLUSTER_SEEDS_NONE && c->is_own_seed) ||
+    uint32_t own = cluster_member_seeds(&c->self);
+    uint64_t cluster = cluster_of(c);
+
+    if (own == CLUSTER_SEEDS_NONE) {
+        return cluster == 0 || consensus_is_founder(c->votes.consensus, cluster);
+    }
+    return c->is_own_seed && (own == s->seeds || s->has_member_at_seed);
+}
+
+static bool
+self_is_invited(const struct membership *c, const struct sender *s)
+{
+    uint32_t seeds = s->origin.seq;
+
+    if (seeds == CLUSTER_SEEDS_NONE) {
+        return self_may_be_first(c, s);
+    }
+    return seeds == CLUSTER_SEEDS_ANY ||
            (seeds != CLUSTER_SEEDS_UNKNOWN && seeds == cluster_member_seeds(&c->self));
 }
 
@@ -271,7 +295,7 @@ caller_belongs(const struct membership *c, const struct gossip_codec_header *h,
                older_releases_are_admitted(c);
     }
     return (cluster != 0 && h->identity == identity_make(cluster, s->origin.digest)) ||
-           self_is_invited(c, s->origin.seq);
+           self_is_invited(c, s);
 }
 
 /* True if the caller has started a cluster alone, while this node waits to resume its own. This

@@ -3,6 +3,7 @@
 
 import os
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -79,6 +80,20 @@ def first_node_without_join_returns_without_its_data() -> None:
         tap.ok(all(REFUSED not in node.stderr() for node in c.running()), "without a warning")
 
 
+def names_of_an_operators_join_are_resolved_again() -> None:
+    with Cluster(1) as one, Cluster(1) as first, Cluster(1) as second, \
+            tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        path = os.path.join(folder, "seeds")
+        for count, other in [(2, first), (3, second)]:
+            with open(path + ".new", "w") as out:
+                out.write("127.0.0.1:%d\n" % other.cluster_ports[0])
+            os.rename(path + ".new", path)
+            if other is first:
+                tap.is_(one.node(0).ctl("join", "file:" + path)[0], 0, "magpiectl join")
+            tap.ok(wait_until(lambda: alive(one.node(0))[0] == count, AGREE), "%d nodes" % count)
+
+
 def seed_of_another_installation_is_refused() -> None:
     with Cluster(2, installation="namespace-%d/magpie", wait=False) as c:
         for node in c.running():
@@ -91,4 +106,5 @@ if __name__ == "__main__":
     tap.run([stranger_with_a_members_address_and_name_gets_nothing,
              stranger_without_join_stays_alone_until_an_operator_joins_it,
              first_node_without_join_returns_without_its_data,
+             names_of_an_operators_join_are_resolved_again,
              seed_of_another_installation_is_refused])

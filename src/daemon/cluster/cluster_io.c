@@ -430,8 +430,9 @@ cluster_io_stop(struct cluster_io *g)
     }
     ev = g->config.loop->ev;
     seeds_stop(g->seeds);
+    seeds_stop(g->added);
     seeds_stop(g->requested);
-    g->seeds = g->requested = NULL;
+    g->seeds = g->added = g->requested = NULL;
     cluster_conns_close(&g->conns);
     cluster_sockets_close(&g->places);
     ev_timer_stop(ev, &g->wake);

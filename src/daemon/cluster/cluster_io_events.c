@@ -65,19 +65,23 @@ evidence_take(struct cluster_io *g)
 static void
 seeds_take(struct cluster_io *g)
 {
-    struct cluster_addr addr[SEEDS_MAX];
+    struct cluster_addr addr[SEEDS_MAX], added[SEEDS_MAX];
     struct membership_out out;
-    bool news;
-    size_t count = seeds_get(g->seeds, addr, &news);
+    bool news = false, added_news = false;
+    size_t count = g->seeds != NULL ? seeds_get(g->seeds, addr, &news) : 0;
+    size_t added_count = g->added != NULL ? seeds_get(g->added, added, &added_news) : 0;
 
-    if (news) {
-        log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count);
+    if (news || added_news) {
+        log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count + added_count);
         membership_seeds(g->membership, addr, count, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+        membership_seeds_add(g->membership, added, added_count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }
 }
 
-/* A request holds for the addresses that its names have now, not for those that they get later. */
+/* A request admits any node at the addresses that its names have now. Addresses that they get later
+ * are ordinary seeds. */
 static void
 requested_take(struct cluster_io *g)
 {
@@ -107,9 +111,7 @@ cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events)
         return; /* still recovering; cluster_io_start() picks up pending events */
     }
     evidence_take(g);
-    if (g->seeds != NULL) {
-        seeds_take(g);
-    }
+    seeds_take(g);
     if (g->requested != NULL) {
         requested_take(g);
     }
@@ -130,6 +132,15 @@ cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret, s
     return list[0] == '\0' ? ERR_OK : seeds_start(&config, ret, d);
 }
 
+/* Adds the entries to a resolver, which is started if it is NULL. */
+static err_t
+resolver_extend(struct cluster_io *g, struct seeds **resolver, const char *list,
+                struct err_detail *d)
+{
+    return *resolver != NULL ? seeds_add(*resolver, list, d)
+                             : cluster_io_resolve(g, list, resolver, d);
+}
+
 /* Applies a client's request to add seeds. */
 static void
 join_take(struct cluster_io *g)
@@ -142,8 +153,10 @@ join_take(struct cluster_io *g)
     if (list == NULL) {
         return;
     }
-    e = g->requested != NULL ? seeds_add(g->requested, list, &d)
-                             : cluster_io_resolve(g, list, &g->requested, &d);
+    e = resolver_extend(g, &g->added, list, &d);
+    if (!e) {
+        e = resolver_extend(g, &g->requested, list, &d);
+    }
     log_line(e ? LOG_LEVEL_WARNING : LOG_LEVEL_INFO,
              "cluster: client request to join %s%s%s",
              log_quote(slice_of(list, strlen(list)), quoted), e ? "; ignored: " : "", d.text);

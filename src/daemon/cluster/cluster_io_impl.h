@@ -28,7 +28,8 @@ struct cluster_io {
     struct worker_threads     *workers; /* NULL until cluster_io_start() */
     struct membership         *membership;
     struct seeds              *seeds; /* NULL: there are none */
-    struct seeds              *requested; /* by "cluster join", until they are resolved; or NULL */
+    struct seeds              *added; /* by "cluster join"; or NULL */
+    struct seeds              *requested; /* the latest of those, until resolved once; or NULL */
     struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;

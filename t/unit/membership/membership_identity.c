@@ -121,6 +121,52 @@ Test(membership_identity, stranger_without_join_stays_alone)
     expect_cluster("2", "the member had seeds");
 }
 
+/* Node 0 is the first node and the seed of the cluster 0 to 2. It becomes a node of another. */
+Test(membership_identity, stranger_at_the_address_of_a_first_node_without_join_is_refused)
+{
+    static const struct {
+        bool        has_join, has_disk;
+        const char *nodes, *why;
+    } rows[] = {
+        { false, true, "0", "it has the data directory of another cluster" },
+        { false, false, "034", "the other cluster has taken it in" },
+        { true, false, "034", "it is one of its own seeds" },
+    };
+
+    for (size_t k = 0; k < sizeof rows / sizeof *rows; k++) {
+        cluster(3);
+        stop(0);
+        partition("baabb");
+        world.node[0].has_disk = rows[k].has_disk;
+        if (rows[k].has_disk) {
+            start(0);
+            pass(SEC);
+            stop(0);
+        } else {
+            cluster_at(3, 5);
+        }
+        set(0, "join", rows[k].has_join ? "somewhere" : "");
+        start(0);
+        if (rows[k].has_join) {
+            struct cluster_addr addr[] = { addr_of(0), addr_of(3) };
+            struct membership_out out;
+
+            partition("aaabb"); /* it reaches its own cluster last */
+            membership_seeds(world.node[0].control, addr, 2, world.now, &out);
+            obey(0, &out);
+        } else if (!rows[k].has_disk) {
+            join(3, 0);
+        }
+        pass(60 * SEC);
+        partition("");
+        pass(120 * SEC);
+        expect_cluster("12", rows[k].why);
+        expect_cluster(rows[k].nodes, rows[k].why);
+        teardown();
+        setup();
+    }
+}
+
 Test(membership_identity, cluster_at_the_addresses_of_dead_members_stays_apart)
 {
     cluster_at(0, 5);
@@ -174,6 +220,17 @@ Test(membership_identity, first_node_without_join_or_data_returns_as_a_seed)
     seeds(3, 0, 1);
     pass(30 * SEC);
     expect_cluster("0123", "the seed had no join before either");
+}
+
+Test(membership_identity, first_node_without_data_returns_with_the_join_of_the_others)
+{
+    cluster(3);
+    stop(0);
+    set(0, "join", "somewhere");
+    start(0);
+    seeds(0, 0, 1);
+    pass(30 * SEC);
+    expect_cluster("012", "its only seed is its own address");
 }
 
 Test(membership_identity, member_without_data_returns_while_its_seed_is_down)
