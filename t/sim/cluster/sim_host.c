@@ -27,6 +27,7 @@
 #define TICK_BUDGET 1000u /* items, buckets */
 #define WAKE_MAX      (1 * USEC_PER_SEC)
 #define SYNCS_MAX     16u
+#define DRIFT_TIME    (100 * USEC_PER_SEC) /* keeps two clocks within max_clock_ahead */
 
 struct host_packet {
     struct host_packet *next;
@@ -40,12 +41,22 @@ struct view_old {
     struct view *view;
 };
 
+/* Returns the time for which a clock has drifted, less the time for which it was slewed back. This
+ * runs from 0 up to DRIFT_TIME, down to -DRIFT_TIME, and so on. */
+static usec_t
+drift_time(usec_t now)
+{
+    usec_t phase = (now + DRIFT_TIME) % (4 * DRIFT_TIME);
+
+    return phase < 2 * DRIFT_TIME ? phase - DRIFT_TIME : 3 * DRIFT_TIME - phase;
+}
+
 usec_t
 host_now(const struct host *h)
 {
     usec_t now = h->world->now;
 
-    return HOST_START + h->offset + now + (usec_t)((double)now * h->drift);
+    return HOST_START + h->offset + now + (usec_t)((double)drift_time(now) * h->drift);
 }
 
 /* Converts a local time to simulation time. */
