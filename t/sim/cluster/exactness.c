@@ -19,7 +19,8 @@ change_is_acknowledged(const struct history *h, unsigned key, const struct key_e
     return false;
 }
 
-/* True if an acknowledged write is among the versions that neither a node nor the disk kept. */
+/* True if an acknowledged write is among the versions that neither a node nor the disk kept.
+ * A flush_all writes every key. */
 static bool
 gone_is_acknowledged(const struct history *h, const struct gone *g)
 {
@@ -31,7 +32,7 @@ gone_is_acknowledged(const struct history *h, const struct gone *g)
             return true;
         }
     }
-    return false;
+    return g->has_flush;
 }
 
 usec_t

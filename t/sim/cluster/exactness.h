@@ -5,9 +5,9 @@
  * - If clients only add and increment counters, a key is added once. Its value includes every
  *   increment that was acknowledged before, and none twice.
  *
- * A key is exempt once an acknowledged write of it was lost with its last replica, or its owners
- * could be given up. All keys are exempt once two unrelated clusters serve. A counter is exempt
- * once it was evicted.
+ * A key is exempt once a flush_all or an acknowledged write of it was lost with its last replica,
+ * or its owners could be given up. All keys are exempt once two unrelated clusters serve. A counter
+ * is exempt once it was evicted.
  */
 #pragma once
 #include "history.h"

@@ -106,16 +106,22 @@ version_served(struct run *r, const struct host *but, unsigned key)
     return oldest == UINT64_MAX ? 0 : oldest;
 }
 
+static uint64_t
+flush_floor(const struct host *h)
+{
+    uint64_t floor, later;
+    uint32_t at;
+
+    store_flush_state(h->node->store, &floor, &at, &later);
+    return floor;
+}
+
 /* A flush_all counts as the node's copy of the records that it removed. */
 static void
 add_flush(const struct holdings *all, const struct host *h, bool from_disk)
 {
-    uint64_t floor = h->disk.flushed, later;
-    uint32_t at;
+    uint64_t floor = from_disk ? h->disk.flushed : flush_floor(h);
 
-    if (!from_disk) {
-        store_flush_state(h->node->store, &floor, &at, &later);
-    }
     for (unsigned key = 0; key < all->keys; key++) {
         all->version[key] = floor > all->version[key] ? floor : all->version[key];
     }
@@ -131,6 +137,20 @@ loss_time(const struct run *r, const struct host *h)
     return !h->has_disk && p->run == h->runs && p->removed_at != 0 ? p->removed_at : r->world.now;
 }
 
+/* True if the disk lacks the process's last flush_all, and so do the nodes that g looks at: the
+ * serving owners of the key, or all nodes and disks. */
+static bool
+gone_has_flush(const struct run *r, const struct host *h, const struct gone *g)
+{
+    uint64_t floor = flush_floor(h);
+
+    if (!h->has_disk || floor <= h->disk.flushed) {
+        return false;
+    }
+    return g->for_now ? g->left == 0 && *key_probe_applied(r, h->index, g->key) != 0
+                      : g->left < floor;
+}
+
 /* Records the versions above `left` as lost, in the way that `how` says. */
 static void
 gone_add(struct run *r, const struct holdings *left, const struct holdings *had,
@@ -144,6 +164,7 @@ gone_add(struct run *r, const struct holdings *left, const struct holdings *had,
             how.left = left->version[key];
             how.had = had->version[key];
             how.saved = r->saved[h->index * had->keys + key];
+            how.has_flush = gone_has_flush(r, h, &how);
             partition_check_gone(&r->history, &how);
         }
     }

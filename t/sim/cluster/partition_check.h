@@ -30,6 +30,8 @@ struct gone {
     bool for_now;
     /* the process stopped gracefully, and could tell the others: older values must not stay */
     bool only_misses;
+    /* they include a flush_all that the disk of that process lacks */
+    bool has_flush;
     uint64_t left, had;
     uint64_t saved; /* the version on the disk of that process */
 };
