@@ -177,8 +177,7 @@ look_for_two_clusters(struct run *r)
             if (is_alone || !host_is_there(other, i)) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
             }
-            if ((is_alone || (is_unknown && !run_is_known(other, v))) &&
-                r->world.now < r->history.exact_until) {
+            if (is_unknown && !run_is_known(other, v) && r->world.now < r->history.exact_until) {
                 r->history.exact_until = r->world.now;
             }
         }
