@@ -276,7 +276,8 @@ server_events_loaded(struct server *srv)
 
         /* Also without records: the other nodes wait for all previous members. */
         if (last != 0 || facts.len > 0) {
-            cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts);
+            cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts,
+                             persist_was_damaged(srv->persist));
         } else {
             ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
         }

@@ -119,6 +119,8 @@ struct membership_out {
  * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
+/* Right after that: records are missing, so lacking a key does not prove that it was removed. */
+void membership_data_is_damaged(struct membership *c);
 /* Returns the time of day until which all members were present in that run; INT64_MAX: until its
  * end; 0: unknown. */
 usec_t membership_saved_whole_at(const struct membership *c, struct slice saved_ring);

@@ -19,6 +19,13 @@ membership_complete_restore(struct membership *c, usec_t until)
 }
 
 void
+membership_data_is_damaged(struct membership *c)
+{
+    view_free(c->complete.view);
+    c->complete = (struct membership_complete){ 0 };
+}
+
+void
 membership_complete_on_view(struct membership *c, struct view *v)
 {
     struct membership_complete *s = &c->complete;

@@ -4,6 +4,7 @@
 Arguments name the scenarios to run.
 """
 
+import glob
 import os
 import signal
 import sys
@@ -14,6 +15,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from machines import Machines, expire_many, read, records, run, store, write  # noqa: E402
+
+SURELY_HAD = 9  # seconds until a replica trusts that it has a write: quorum_had_write()
 
 
 def lose_two_owners(c: Machines) -> dict:
@@ -96,7 +99,7 @@ def absent_node_starts_first_at_quorum() -> None:
         c.synced()
         c.quorum_is("served")
         values = store(c.node(0), records(b"lock", 900))
-        surely_had_at = time.monotonic() + 9  # peer_timeout, and ACK_DELAY of quorum.c
+        surely_had_at = time.monotonic() + SURELY_HAD
         c.kill(2)
         c.agree(nodes=[c.node(0), c.node(1)])
         released = records(b"lock", 450, b"second")
@@ -114,6 +117,30 @@ def absent_node_starts_first_at_quorum() -> None:
         c.synced()
         c.quorum_is("served")
         c.expect(values, "no released lock is back, and no other is lost")
+
+
+def damaged_node_returns() -> None:
+    """It lacks locks that the others have, and so many keys have expired that it doubts them."""
+    with Machines(3, disks=True, write_levels="lock=quorum", replicas=3, memory_limit="32m") as c:
+        c.synced()
+        c.quorum_is("served")
+        values = store(c.node(0), records(b"lock", 2000))
+        surely_had_at = time.monotonic() + SURELY_HAD
+        c.until(lambda: time.monotonic() > surely_had_at, "the locks have aged")
+        expire_many(c.node(0), 150000)
+        c.kill(0)
+        for path in glob.glob(os.path.join(c.folder, "data-0", "*")):
+            if os.path.isfile(path):
+                with open(path, "r+b") as file:
+                    data = file.read()
+                    file.seek(max(data.find(b"lock"), 0))
+                    file.write(bytes(data.rfind(b"lock") - data.find(b"lock")))
+        c.kill(1)
+        c.restart(1)
+        c.quorum_is("served")
+        c.restart(0)
+        c.synced()
+        c.expect(values, "no lock is lost")
 
 
 def minority_writes_foreign_keys() -> None:
@@ -162,5 +189,5 @@ def primary_ends_behind_a_cut() -> None:
 
 if __name__ == "__main__":
     run([owners_return, isolated_node_returns, absent_node_starts_first,
-         absent_node_starts_first_at_quorum, minority_writes_foreign_keys,
+         absent_node_starts_first_at_quorum, damaged_node_returns, minority_writes_foreign_keys,
          primary_ends_behind_a_cut], sys.argv[1:])

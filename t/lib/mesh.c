@@ -82,6 +82,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->minority = m->minority;
     v->lag = m->lag;
     v->quorum = m->quorum;
+    v->quorum.complete_until = m->complete_until[i];
     if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
         v->copies = m->copies;
         v->sure_until = m->sure_until;

@@ -38,6 +38,7 @@ struct mesh {
     bool              is_ketama;
     bool              keeps_deletions, minority;
     struct view_quorum quorum;
+    usec_t            complete_until[MESH_MAX]; /* replaces that of quorum */
     uint64_t          view;                     /* number of the last view */
     uint64_t          frames;                   /* transfers from calling nodes so far */
     struct drive     *slow;                     /* a client that reads nothing; or NULL */

@@ -357,12 +357,15 @@ cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring)
 }
 
 void
-cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring)
+cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bool is_damaged)
 {
     usec_t now = clock_now(), wait;
 
     assert(g->workers == NULL);
     membership_has_data(g->membership, until, saved_ring, now);
+    if (is_damaged) {
+        membership_data_is_damaged(g->membership);
+    }
     wait = membership_restore_wait(g->membership, now);
     if (wait > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "

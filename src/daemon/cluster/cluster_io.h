@@ -63,8 +63,8 @@ void cluster_io_recovers(struct cluster_io *g);
 /* See membership_saved_whole_at().  Returns 0 if g is NULL. */
 usec_t cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring);
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
- * ring entries.  Call before cluster_io_start(). */
-void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring);
+ * ring entries.  is_damaged: some records are missing.  Call before cluster_io_start(). */
+void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bool is_damaged);
 /* Reports a data directory and its votes.  Call after cluster_io_holds(), if at all, and before
  * cluster_io_start(). */
 void cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes);

@@ -186,6 +186,12 @@ persist_last_version(const struct persist *p)
 }
 
 bool
+persist_was_damaged(const struct persist *p)
+{
+    return p->sum.damaged_bytes > 0;
+}
+
+bool
 persist_wants_stop(const struct persist *p)
 {
     return p->writer != NULL && wal_writer_wants_stop(wal_thread_writer(p->writer));

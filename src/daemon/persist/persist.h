@@ -43,6 +43,8 @@ MUST_CHECK err_t persist_serve(struct persist *p, struct worker_threads *workers
                                struct err_detail *d);
 /* The newest version that the last run left; 0: it left no data. */
 uint64_t persist_last_version(const struct persist *p);
+/* True if the recovery has skipped damaged data. */
+bool persist_was_damaged(const struct persist *p);
 /* True if the node must end because of its disk (on_disk_error=stop). */
 bool persist_wants_stop(const struct persist *p);
 /* Get the ring entries of the last run, and set the current ones (ring_file.h).  The setter

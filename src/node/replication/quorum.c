@@ -90,17 +90,35 @@ quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash)
     return agreed != 0 && !view_quorum_has(v->quorum.orphaned, view_quorum_group(v, key, hash));
 }
 
+/* True if view_quorum.complete_until applies to the key. */
+static bool
+key_has_stayed(const struct view *v, struct slice key, uint64_t hash)
+{
+    return view_lacks(v, v->self, key, hash, true) &&
+           !view_quorum_has(v->quorum.changed, view_quorum_group(v, key, hash));
+}
+
 bool
 quorum_had_write(const struct worker *w, struct slice key, uint64_t hash, uint64_t version)
 {
-    const struct view *v = w->view;
-    usec_t until = v->quorum.complete_until;
+    usec_t until = w->view->quorum.complete_until;
     usec_t delay = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) + ACK_DELAY;
 
+    /* After a restart the time comes from a version, so it includes the lead of a fast clock. */
     return until > delay && until != INT64_MAX &&
            version < store_version_at(w->node->store, until - delay) &&
-           view_lacks(v, v->self, key, hash, true) &&
-           !view_quorum_has(v->quorum.changed, view_quorum_group(v, key, hash));
+           version < store_version_of_time(until - delay) && key_has_stayed(w->view, key, hash);
+}
+
+bool
+quorum_was_complete(const struct worker *w, struct slice key, uint64_t hash, uint64_t version,
+                    usec_t slack)
+{
+    usec_t until = w->view->quorum.complete_until;
+
+    return until != 0 &&
+           (until == INT64_MAX || version < store_version_at(w->node->store, until + slack)) &&
+           key_has_stayed(w->view, key, hash);
 }
 
 bool

@@ -24,6 +24,9 @@ bool quorum_is_pending(const struct worker *w, const struct command *c);
 bool quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash);
 /* True if this node owns the key, and had all its acknowledged writes until after that version. */
 bool quorum_had_write(const struct worker *w, struct slice key, uint64_t hash, uint64_t version);
+/* The same, but it may have ceased to get them up to `slack` before that version. */
+bool quorum_was_complete(const struct worker *w, struct slice key, uint64_t hash, uint64_t version,
+                         usec_t slack);
 /* True if the primary may not execute the command yet, at any level. */
 static inline bool
 quorum_must_wait(const struct worker *w, const struct command *c)

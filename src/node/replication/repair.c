@@ -7,6 +7,8 @@
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
+#define SAME_MOMENT USEC_PER_SEC /* nodes that went down this close have seen the same writes */
+
 /* A value of the listed node. */
 struct listed {
     struct link *primary;
@@ -63,6 +65,13 @@ repair_is_of_owned_keys(const struct link *l)
     const struct worker *w = l->peers->worker;
 
     return missed_writes_until(w, view_find(w->view, l->node)) == 0;
+}
+
+bool
+repair_spares(const struct worker *w, struct slice key, uint64_t hash, uint64_t until)
+{
+    return write_level_of_key(w->node->settings, key) == WRITE_LEVEL_QUORUM &&
+           quorum_was_complete(w, key, hash, until, VIEW_SURE_MARGIN + SAME_MOMENT);
 }
 
 static void
@@ -145,7 +154,7 @@ repair_record(const struct link *l, const struct record *r)
     }
     doubts_select(w, r, hash, &probe);
     if (store_decide_handoff(w->ctx, &probe) == STORE_PURGED) {
-        metric_add(&w->metrics, M_REPAIR_DELETIONS, theirs.primary == l);
+        metric_add(&w->metrics, M_REPAIR_DELETIONS, 1);
         tombstone_offer(&theirs);
     }
 }

@@ -22,10 +22,14 @@
 #include "proto/peer.h"
 
 struct link;
+struct worker;
 
 /* Returns the highest version that the link's node has to list; 0 if it needs no repair. */
 uint64_t repair_until(const struct link *l);
 /* True if that list needs only the keys that this node owns. */
 bool repair_is_of_owned_keys(const struct link *l);
+/* For the listing node: true if the key has the level quorum, and this node has had its writes for
+ * as long as the one that asks with `until`. That one's doubts must then not apply. */
+bool repair_spares(const struct worker *w, struct slice key, uint64_t hash, uint64_t until);
 /* Sends the offers for one frame of that list. Returns false if it is malformed. */
 bool repair_on_records(struct link *l, const struct peer_frame *f, struct slice body);

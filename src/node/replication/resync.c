@@ -457,7 +457,8 @@ page_wants(const struct page *p, const struct store_record *r)
                ((p->asked->flags & PEER_REPLICAS) != 0 ||
                 view_primary(w->view, r->key, hash) == w->view->self) &&
                (!(p->asked->flags & PEER_OWNED) ||
-                view_lacks(w->view, p->target, r->key, hash, true));
+                view_lacks(w->view, p->target, r->key, hash, true)) &&
+               !repair_spares(w, r->key, hash, p->since);
     }
     /* A record hit since the start may have moved to a finished pass, so the last pass includes
      * it. Requests by hash ignore passes. */

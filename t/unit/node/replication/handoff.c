@@ -485,7 +485,7 @@ Test(handoff, primary_without_a_lease_refuses_only_a_quorum_value_that_it_has_ha
         begin();
         m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .lacks_lease = true };
         if (row[i].complete_until != 0) {
-            m.quorum.complete_until = DRIVE_START + row[i].complete_until * SEC;
+            m.complete_until[PRIMARY] = DRIVE_START + row[i].complete_until * SEC;
         }
         memset(m.quorum.changed, row[i].has_moved ? 0xff : 0, sizeof m.quorum.changed);
         m.was_away[OTHER] = true;

@@ -458,10 +458,36 @@ Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and
             removals_flood(newer + 256);
         }
         m.lag = row[i].lag;
-        m.quorum.complete_until = row[i].complete_for ? written + row[i].complete_for * SEC : 0;
+        m.complete_until[FORMER] = row[i].complete_for ? written + row[i].complete_for * SEC : 0;
         take_over(true);
         resync_await();
         cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
+    }
+}
+
+/* FORMER lacks the key because it has evicted it, or has lost it in another way. */
+Test(repair, doubt_spares_the_quorum_value_of_a_node_that_ran_as_long)
+{
+    static const struct { int ends; bool stays; } row[] = {
+        { -3, false }, { 0, true }, { 20, true }
+    };
+
+    level = "write_level=quorum";
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        const struct store *s = m.node[FORMER].node->store;
+
+        m.sure_until = m.complete_until[FORMER] = m.node[FORMER].worker->now;
+        m.complete_until[NEXT] = m.sure_until + row[i].ends * SEC;
+        put(NEXT, "a", store_version_at(s, m.sure_until - 10 * SEC));
+        put(FORMER, "a", store_version_at(s, m.sure_until - 10 * SEC));
+        evict();
+        removals_flood(store_version_at(s, m.sure_until - SEC));
+        m.lag = VIEW_LAG_ANY;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), row[i].stays, "it ran %d s longer", row[i].ends);
     }
 }
 
