@@ -119,6 +119,26 @@ notes_put(struct script *s, const uint8_t step[4], unsigned count)
     }
 }
 
+/* A note as snapshots have them, of any kind and scale. */
+static void
+removal_put(struct script *s, const uint8_t step[4])
+{
+    struct removal_note note = {
+        .kind = (enum removal_note_kind)(step[1] % (REMOVAL_NOTE_KINDS + 1)),
+        .is_learned = step[1] >= 128,
+        .touches = step[3],
+        .scale = step[2],
+        .index = (uint32_t)step[3] << step[2] % 25,
+        .hash = hash_bytes(step, 4),
+        .version = step[3] == 255 ? UINT64_MAX : step[3],
+    };
+
+    if (s->f.len < BYTES_MAX) {
+        datafile_open(&s->f);
+        entry_write_removal(&note, datafile_room(&s->f, BLOCK_NOTE));
+    }
+}
+
 /* -- damage ------------------------------------------------------------------------------------ */
 
 /* Changes bytes of what is whole: those of an open block would get a check that fits them. */
@@ -175,7 +195,11 @@ step_run(struct script *s, const uint8_t step[4])
         record_put(s, 0, step[1], step[2] + 1u, (size_t)step[3] << 12);
         break;
     case 2:
-        notes_put(s, step, 1u + step[0] / 11 * 64u);
+        if (step[0] / 11 == 22) {
+            removal_put(s, step);
+        } else {
+            notes_put(s, step, 1u + step[0] / 11 * 64u);
+        }
         break;
     case 3:
         s->f.flushes = (struct block){ .flushed = step[2], .flush_version = step[3],
@@ -227,6 +251,14 @@ check_record(void *arg, const struct record *r)
 }
 
 static void
+check_removal(void *arg, const struct removal_note *note)
+{
+    (void)arg;
+    assert(note->kind < REMOVAL_NOTE_KINDS && note->version <= RECORD_VERSION_MAX);
+    assert(note->kind == REMOVAL_NOTE_KEY ? note->index == 0 : note->touches == 0);
+}
+
+static void
 ignore_report(void *arg, const char *text)
 {
     (void)arg;
@@ -256,7 +288,8 @@ directory_read(struct script *s, bool strict)
                                            .strict = strict,
                                            .go_on = go_on,
                                            .report = ignore_report,
-                                           .soon = ignore_soon };
+                                           .soon = ignore_soon,
+                                           .removed = check_removal };
     struct recovery_scan_sum sum;
     struct err_detail d = { "" };
     struct recovery_scan *r;

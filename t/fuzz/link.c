@@ -392,7 +392,18 @@ step_copies(struct fuzz *f, unsigned node)
     struct peer_frame h = { .type = PEER_MERGED, .flags = (uint8_t)frames_u8(&f->in) };
 
     h.id = n > 0 ? f->told[node][(n - 1 - (what >> 4) % (n < ASKED ? n : ASKED)) % ASKED] : what;
-    if (what % 4 == 1) {
+    if (what % 16 == 12) {
+        h.type = PEER_REMOVALS;
+        h.count = (uint16_t)(frames_u8(&f->in) % 20);
+        frames_removals(&f->in, h.count, store_last_version(w->ctx), &body);
+    } else if (what % 16 == 8) {
+        struct slice bytes;
+
+        h.type = h.flags % 2 ? PEER_FLOORS : PEER_REMOVALS;
+        h.count = (uint16_t)(frames_u8(&f->in) % 20);
+        bytes = frames_bytes(&f->in, frames_u8(&f->in));
+        frames_add(&body, bytes.ptr, bytes.len);
+    } else if (what % 4 == 1) {
         h.type = PEER_LATER;
     } else if (what % 4 > 1) {
         h.type = PEER_RECORDS;

@@ -5,8 +5,9 @@
  * The first byte sets the read size, the second how slowly the replies are read. If that is odd,
  * the peer is joining and may resync. Frames follow: a byte of type (0: bytes without a header),
  * flags, count, first, id, whether the ring is ours, two bytes of length, and the body. Those of
- * RECORDS, RESYNC and OFFER may be generated from the bytes instead. The node is one of two, so it
- * is the primary of only some keys. In the run with split input, its items are compressed.
+ * RECORDS, RESYNC, OFFER and REMOVALS may be generated from the bytes instead. The node is one of
+ * two, so it is the primary of only some keys. In the run with split input, its items are
+ * compressed.
  */
 #include "base/hash.h"
 #include "proto/block.h"
@@ -59,8 +60,8 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
     struct peer_resync pull = { .goal = w->view->next_ring_id, .from = mesh_id(1) };
     char bytes[PEER_RESYNC_HEAD + 4 * PEER_HASH] = { 0 };
 
-    if (!(f->flags & MADE) ||
-        (f->type != PEER_RECORDS && f->type != PEER_RESYNC && f->type != PEER_OFFER)) {
+    if (!(f->flags & MADE) || (f->type != PEER_RECORDS && f->type != PEER_RESYNC &&
+                               f->type != PEER_OFFER && f->type != PEER_REMOVALS)) {
         return false;
     }
     f->flags &= (uint8_t)~MADE;
@@ -70,6 +71,11 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
     }
     if (f->type == PEER_OFFER) {
         offer_make(in, w, f, ret);
+        return true;
+    }
+    if (f->type == PEER_REMOVALS) {
+        f->ring = f->flags & PEER_RELAYED ? mesh_id(f->first % 3) : f->ring;
+        frames_removals(in, f->count, version, ret);
         return true;
     }
     pull.goal += f->first > 250;
@@ -156,7 +162,7 @@ page_read(const struct peer_frame *f, struct slice body, struct outcome *ret)
 
         ok = record_codec_read(&body, &r) == PEER_OK;
         assert(ok);
-        ret->promised += r.value.len > 0 && !r.value.ptr;
+        ret->promised += r.value.len > 0 && !r.value.ptr && !r.known;
         ret->entries = mix(mix(ret->entries, r.version), hash_bytes(r.key.ptr, r.key.len));
     }
     assert(body.len == 0);

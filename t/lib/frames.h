@@ -3,6 +3,8 @@
  */
 #pragma once
 #include "base/buf.h"
+#include "base/hash.h"
+#include "proto/block.h"
 #include "proto/peer.h"
 #include "proto/record_codec.h"
 #include <assert.h>
@@ -135,5 +137,28 @@ frames_records(struct frames_in *in, unsigned count, bool told, uint64_t version
     }
     for (; count > 0 && in->left > 0; count--) {
         frames_record(in, version, now, body);
+    }
+}
+
+/* Builds a body of count notes on removed records. Their keys are those of frames_record(). */
+static inline void
+frames_removals(struct frames_in *in, unsigned count, uint64_t version, struct buf *body)
+{
+    for (; count > 0; count--) {
+        unsigned what = frames_u8(in);
+        char key[UINT8_MAX + 1], bytes[BLOCK_NOTE];
+        uint8_t len = (uint8_t)snprintf(key, sizeof key, "k%u", frames_u8(in) % 64);
+        struct removal_note note = {
+            .kind = (enum removal_note_kind)(what % REMOVAL_NOTE_KINDS),
+            .is_learned = (what & 4) != 0,
+            .touches = (what >> 3) & 3,
+            .hash = hash_bytes(key, len),
+        };
+
+        note.version = version + 256 * (uint64_t)frames_u8(in);
+        note.scale = (uint8_t)frames_u8(in);
+        note.index = frames_u16(in) << (what & 32 ? 16 : 0);
+        entry_write_removal(&note, bytes);
+        frames_add(body, bytes, sizeof bytes);
     }
 }
