@@ -142,7 +142,7 @@ unknown_add(struct selection *s, struct linear_step *step)
             step->ended = e->at;
         }
     }
-    if (w->executed > 0 || may_be_unseen) {
+    if (w->executed > 0 || w->done == DONE_OK || may_be_unseen) {
         step_add(s, step);
     }
 }
