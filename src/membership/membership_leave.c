@@ -364,8 +364,12 @@ static bool
 quorum_holds_drain(const struct membership *c)
 {
     const struct view *v = c->view;
+    bool heir_is_out = false;
 
-    return c->quorum.holds_ring || (v->quorum.is_used && v->replicas == 1 && v->orphans);
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        heir_is_out |= n->in_ring && n->in_next && n->info.weight > 0 && !n->serving;
+    }
+    return c->quorum.holds_ring || (v->quorum.is_used && v->replicas == 1 && heir_is_out);
 }
 
 /* True if its drain is complete, and it is in the ring only for the sake of other drains. */

@@ -268,6 +268,26 @@ Test(membership_quorum, drain_waits_for_a_dead_node_that_is_to_get_its_keys)
     cr_expect(membership_has_left(world.node[0].control));
 }
 
+Test(membership_quorum, drain_does_not_wait_for_a_node_that_has_drained)
+{
+    struct membership_out out;
+
+    quorum_cluster(3, "1");
+    world.node[0].copies_late = true;
+    for (int i = 1; i < 3; i++) {
+        membership_leave(world.node[i].control, true, world.now, &out);
+        obey(i, &out);
+    }
+    pass(SEC);
+    world.cut[0][2] = world.cut[1][2] = true; /* it misses the end of the copy */
+    world.node[0].copies_late = false;
+    pass(300 * MSEC);
+    cr_assert(shown(0, 1)->in_ring && !shown(0, 1)->serving && shown(0, 2)->serving);
+    memset(world.cut, 0, sizeof world.cut);
+    pass(5 * SEC);
+    cr_expect(membership_has_left(world.node[2].control));
+}
+
 Test(membership_quorum, forgotten_voters_lose_their_votes)
 {
     struct membership_out out;
