@@ -4,35 +4,67 @@
 #include "partition_check.h"
 #include <inttypes.h>
 
-/* True if a client may have got the acknowledgement of this change. */
-static bool
-change_is_acknowledged(const struct history *h, unsigned key, const struct key_event *e)
+/* Returns the acknowledged write that may have made this change, or NULL. */
+static const struct operation *
+change_find_acknowledged(const struct history *h, unsigned key, const struct key_event *e)
 {
     for (uint32_t i = h->key_first[key]; i; i = h->key_next[i]) {
         const struct operation *o = &h->op[i];
 
         if (o->done == DONE_OK && o->kind >= REQ_SET && o->began <= e->at && o->ended >= e->at &&
             (e->number == i || (e->number == 0 && !o->is_numbered))) {
+            return o;
+        }
+    }
+    return NULL;
+}
+
+static bool
+host_has_lost_data(const struct history *h, unsigned host, usec_t from, usec_t until)
+{
+    for (const struct loss *l = h->loss; l < h->loss + h->losses; l++) {
+        if (l->host == host && l->at >= from && l->at <= until) {
             return true;
         }
     }
     return false;
 }
 
-/* True if an acknowledged write is among the versions that neither a node nor the disk kept.
- * A flush_all writes every key. */
-static bool
-gone_is_acknowledged(const struct history *h, const struct gone *g)
+/* Returns when a node that had lost its copy of a change first ran a command, while the last copy
+ * was on the disk of a stopped node. `holders` is the mask of the nodes that applied the change. */
+static usec_t
+change_missed_at(const struct history *h, const struct gone *g, const struct key_event *change,
+                 uint32_t holders)
 {
     const struct key_log *l = &h->key[g->key].log;
 
-    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
-        if (key_event_is_change(e) && e->version > g->left && e->version > g->saved &&
-            e->version <= g->had && change_is_acknowledged(h, g->key, e)) {
-            return true;
+    for (const struct key_event *e = change + 1; e < l->event + l->count; e++) {
+        if (key_event_is_command(e) && e->at >= g->at && e->at <= g->until &&
+            e->before < change->version && (holders >> e->host & 1) != 0 &&
+            host_has_lost_data(h, e->host, change->at, e->at)) {
+            return e->at;
         }
     }
-    return g->has_flush;
+    return HISTORY_NEVER;
+}
+
+/* Returns until when the key is exact despite this loss. A flush_all writes every key. */
+static usec_t
+gone_exact_until(const struct history *h, const struct gone *g)
+{
+    const struct key_log *l = &h->key[g->key].log;
+    usec_t until = g->has_flush ? g->at : HISTORY_NEVER;
+
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        bool is_gone = key_event_is_change(e) && e->version > g->left && e->version <= g->had;
+        const struct operation *o = is_gone ? change_find_acknowledged(h, g->key, e) : NULL;
+        usec_t at = !o                      ? HISTORY_NEVER
+                    : e->version > g->saved ? g->at
+                                            : change_missed_at(h, g, e, o->held_by | 1u << e->host);
+
+        until = at < until ? at : until;
+    }
+    return until;
 }
 
 usec_t
@@ -42,7 +74,9 @@ exactness_until(const struct history *h, unsigned key)
 
     until = h->key[key].exact_until < until ? h->key[key].exact_until : until;
     for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
-        until = g->key == key && g->at < until && gone_is_acknowledged(h, g) ? g->at : until;
+        usec_t at = g->key == key && g->at < until ? gone_exact_until(h, g) : HISTORY_NEVER;
+
+        until = at < until ? at : until;
     }
     return until;
 }

@@ -6,8 +6,9 @@
  *   increment that was acknowledged before, and none twice.
  *
  * A key is exempt once a flush_all or an acknowledged write of it was lost with its last replica,
- * or its owners could be given up. All keys are exempt once two unrelated clusters serve. A counter
- * is exempt once it was evicted.
+ * or its owners could be given up. So it is if a primary has lost its copy in a crash, and only a
+ * stopped node has one. All keys are exempt once two unrelated clusters serve. A counter is exempt
+ * once it was evicted.
  */
 #pragma once
 #include "history.h"
