@@ -112,6 +112,14 @@ consensus_outrank(struct consensus *c, const struct vote_ring *r)
     return false;
 }
 
+bool
+consensus_is_founder(const struct consensus *c, uint64_t cluster)
+{
+    (void)c;
+    (void)cluster;
+    return false;
+}
+
 void
 consensus_doubt(struct consensus *c)
 {
