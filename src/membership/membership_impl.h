@@ -294,6 +294,9 @@ void membership_self_on_entry(struct membership *c, bool settled, usec_t now);
 bool membership_others_serve(const struct membership *c);
 /* True if another live node is draining, and still serves. */
 bool membership_others_drain(const struct membership *c);
+/* True if another live node is joining, and has a majority to take its keys over. Until it has, a
+ * ring without a draining node would give some of them to nodes that have not copied them. */
+bool membership_others_join(const struct membership *c);
 /* True if all other live nodes of the next ring have finished their resync for it, and no failover
  * is due. */
 bool membership_others_ready(const struct membership *c);

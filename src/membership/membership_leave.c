@@ -408,7 +408,8 @@ drain_goes_on(struct membership *c, usec_t now)
         return false;
     }
     is_copied = own->state == RING_LEAVING && !membership_barrier_is_open(c) && !c->view_stale &&
-                membership_others_ready(c) && !others_are_undecided(c) && !quorum_holds_drain(c);
+                membership_others_ready(c) && !membership_others_join(c) &&
+                !others_are_undecided(c) && !quorum_holds_drain(c);
     if (own->state == RING_LEAVING && !is_copied && transfer_awaits(c, UNFINISHED_COPY, now)) {
         return true;
     }

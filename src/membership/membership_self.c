@@ -61,6 +61,20 @@ membership_others_drain(const struct membership *c)
     return false;
 }
 
+bool
+membership_others_join(const struct membership *c)
+{
+    for (size_t i = 0; !c->view->minority && i < ring_entries_count(c->ops); i++) {
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+
+        if (op->kind == RING_ENTRY_MEMBER && op->state == RING_JOINING && op->weight > 0 &&
+            other_runs(c, op)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True shortly after a ring change if the ring names other primaries: gossip may lag behind. */
 static bool
 others_may_serve(struct membership *c, usec_t now)

@@ -584,6 +584,30 @@ Test(membership_leave, repeated_answers_do_not_stand_in_for_a_silent_member)
     buf_free(&b);
 }
 
+/* Without both nodes, the ring would give keys to nodes that have not copied them. */
+Test(membership_leave, drain_ends_only_after_a_joining_node_has_taken_over)
+{
+    struct membership_out out;
+
+    cluster_with_copies(3);
+    world.node[0].copies_late = true;
+    membership_leave(world.node[2].control, true, world.now, &out);
+    obey(2, &out);
+    start(3);
+    seeds(3, 0, 1);
+    pass(SEC);
+    cr_assert(eq(int, own_entry(3), RING_JOINING));
+    world.node[0].copies_late = false;
+    for (int i = 0; i < 3000 && view_find(world.node[0].view, id_of(2)) != VIEW_NO_NODE; i++) {
+        cr_assert(shown(0, 2)->in_ring || shown(0, 3)->serving);
+        pass(MSEC);
+    }
+    cr_expect(shown(0, 3)->serving);
+    pass(SEC);
+    cr_expect(has_left(2));
+    cr_expect(zero(uint, world.node[2].noted[MEMBERSHIP_UNFINISHED]));
+}
+
 /* The other node may drain too, and the keys would then move twice at once. */
 Test(membership_leave, drain_ends_only_after_another_stopping_node_has_decided)
 {
