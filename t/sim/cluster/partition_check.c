@@ -263,6 +263,19 @@ op_may_be_removed(const struct history *h, const struct operation *w)
     return false;
 }
 
+/* True if all that is left of the key is a tombstone that stands for writes after o, now lost. */
+static bool
+op_is_outdated(const struct history *h, const struct operation *o)
+{
+    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
+        if (g->key == o->key && !g->for_now && o->version != 0 && g->left > o->version &&
+            version_writer(h, g->key, g->left) == 0 && version_writer(h, g->key, g->left - 1)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The write whose value the final read r should have found, or 0. */
 static uint32_t
 read_lacks(const struct history *h, const struct operation *r)
@@ -276,7 +289,7 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !op_is_gone(h, o, r) &&
+            !op_is_gone(h, o, r) && !op_is_outdated(h, o) &&
             !key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended)) {
             found = i;
         }

@@ -35,20 +35,26 @@ copy_of(struct host *h, uint64_t hash)
     return c;
 }
 
-/* Returns NULL unless the node at this index runs. A crash cannot be noticed at once, so a process
- * that has only just replaced the one in the view does not count. */
+/* True if the host's process has only just replaced the one in the view. A crash cannot be noticed
+ * at once. */
+static bool
+host_is_new_to(const struct run *r, const struct host *h, const struct view *v)
+{
+    uint16_t at = view_find(v, h->id);
+
+    return r->world.now - h->started_at < WRITE_AGE && at != VIEW_NO_NODE &&
+           v->node[at].info.nonce != host_nonce(h);
+}
+
+/* Returns NULL unless the node at this index of v runs, as the process that `says` knows. */
 static struct host *
-host_at(struct run *r, const struct view *v, uint16_t place)
+host_at(struct run *r, const struct host *says, const struct view *v, uint16_t place)
 {
     for (unsigned i = 0; place != VIEW_NO_NODE && i < r->host_count; i++) {
         struct host *h = &r->host[i];
 
         if (h->id == v->node[place].info.id && h->running) {
-            const struct view *own = atomic_load(&h->node->view);
-            bool is_known = own && own->self != VIEW_NO_NODE &&
-                            own->node[own->self].info.nonce == v->node[place].info.nonce;
-
-            return is_known || r->world.now - h->started_at >= WRITE_AGE ? h : NULL;
+            return host_is_new_to(r, h, atomic_load(&says->node->view)) ? NULL : h;
         }
     }
     return NULL;
@@ -86,7 +92,7 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     char text[KEY_NAME_MAX];
     struct slice name = key_name(w->key, text);
     uint64_t hash = store_hash(name);
-    struct host *primary = host_at(r, v, view_primary(v, name, hash));
+    struct host *primary = host_at(r, says, v, view_primary(v, name, hash));
     uint16_t owner[CLUSTER_OWNERS_MAX];
 
     if (!primary || !primary_has_had(r, primary, w)) {
@@ -94,7 +100,7 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     }
     v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
     for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
-        struct host *replica = host_at(r, v, owner[n]);
+        struct host *replica = host_at(r, says, v, owner[n]);
         struct copy has = replica ? copy_of(replica, hash) : (struct copy){ UINT64_MAX, true };
 
         if (has.version < w->version && (has.has_value || (copy_of(primary, hash).has_value &&
