@@ -23,6 +23,7 @@ key_probe_apply(struct run *r, unsigned host, struct slice key, uint64_t version
 
     if (number < r->plan.keys && version > *key_probe_applied(r, host, number)) {
         *key_probe_applied(r, host, number) = version;
+        r->applied_at[host * r->plan.keys + number] = r->world.now;
     }
 }
 

@@ -8,6 +8,7 @@
 #define TELL_TIME    (50 * USEC_PER_MSEC)  /* replication delay without faults */
 #define NOTICE_TIME  (10 * USEC_PER_SEC)   /* until both sides have detected a partition */
 #define LATE_MAX     (30 * USEC_PER_SEC)   /* an unanswered operation has no effect later */
+#define REMEMBERED   (60 * USEC_PER_SEC)   /* removals, in a cluster that misses no member */
 #define FLUSH_MARGIN USEC_PER_SEC          /* peer_timeout; see node/forward/flush_all.h */
 
 void
@@ -276,6 +277,28 @@ op_is_outdated(const struct history *h, const struct operation *o)
     return false;
 }
 
+/* True if a node met the node of o for the first time only long after o. It no longer knew
+ * which keys it had removed since, and a value that may be outdated has to miss. */
+static bool
+op_is_too_old_to_merge(const struct history *h, const struct operation *o)
+{
+    const struct partition_log *s = &h->sides;
+    bool is_too_old = false;
+
+    if (h->key[o->key].level == WRITE_LEVEL_QUORUM || s->count == 0 || s->phase[0].at != 0) {
+        return false;
+    }
+    for (unsigned b = 0; b < s->hosts; b++) {
+        bool never_met = true;
+
+        for (size_t i = 0; i < s->count && s->phase[i].at <= o->ended + REMEMBERED; i++) {
+            never_met &= partition_log_kept_cut(s, o->host, b, s->phase[i].at, s->phase[i].at);
+        }
+        is_too_old |= never_met;
+    }
+    return is_too_old;
+}
+
 /* The write whose value the final read r should have found, or 0. */
 static uint32_t
 read_lacks(const struct history *h, const struct operation *r)
@@ -289,7 +312,7 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !op_is_gone(h, o, r) && !op_is_outdated(h, o) &&
+            !op_is_gone(h, o, r) && !op_is_outdated(h, o) && !op_is_too_old_to_merge(h, o) &&
             !key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended)) {
             found = i;
         }

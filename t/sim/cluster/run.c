@@ -142,6 +142,7 @@ run_init_history(struct run *r)
     history_init(&r->history, &r->world, p->keys);
     r->tombstones = sim_alloc(r->host_count * p->keys * sizeof *r->tombstones);
     r->applied = sim_alloc(r->host_count * p->keys * sizeof *r->applied);
+    r->applied_at = sim_alloc(r->host_count * p->keys * sizeof *r->applied_at);
     r->saved = sim_alloc(r->host_count * p->keys * sizeof *r->saved);
     r->history.copies = p->replicas;
     r->history.only_counts = p->counts;
@@ -410,6 +411,7 @@ run_fini(struct run *r)
     sim_network_fini(&r->paths);
     free(r->tombstones);
     free(r->applied);
+    free(r->applied_at);
     free(r->saved);
     history_fini(&r->history);
     sim_clock_fini(&r->world);

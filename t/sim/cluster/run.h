@@ -61,6 +61,7 @@ struct run {
     /* Per node and key: the newest version that it has applied, even if that has expired or was
      * evicted since; and the same at its last snapshot. */
     uint64_t *applied, *saved;
+    usec_t *applied_at; /* when the node got that version */
     struct timer look;
     usec_t talk_at;       /* when the clients started */
     usec_t cut_at;        /* when a partition last began, changed or ended */

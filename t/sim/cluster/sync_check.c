@@ -73,13 +73,14 @@ value_may_lack(struct run *r, struct host *replica, const struct operation *w)
            key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now);
 }
 
-/* True if the primary has had the write, or a later one that has had time to reach the replicas. */
+/* True if the primary has had the write or a later one for long enough to reach the replicas. */
 static bool
 primary_has_had(const struct run *r, const struct host *primary, const struct operation *w)
 {
     uint64_t applied = *key_probe_applied(r, primary->index, w->key);
+    usec_t got_at = r->applied_at[primary->index * r->plan.keys + w->key];
 
-    return applied == w->version ||
+    return (applied == w->version && got_at < r->world.now - WRITE_AGE) ||
            (applied > w->version &&
             ((w->held_by >> primary->index & 1) != 0 ||
              applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
