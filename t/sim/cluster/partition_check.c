@@ -285,7 +285,7 @@ op_is_too_old_to_merge(const struct history *h, const struct operation *o)
     const struct partition_log *s = &h->sides;
     bool is_too_old = false;
 
-    if (h->key[o->key].level == WRITE_LEVEL_QUORUM || s->count == 0 || s->phase[0].at != 0) {
+    if (s->count == 0 || s->phase[0].at != 0) {
         return false;
     }
     for (unsigned b = 0; b < s->hosts; b++) {
