@@ -41,8 +41,8 @@ struct store_record {
     bool tombstone, stale, win_sent, key_binary;
     /* The tombstone is stored only over an older record, so absent keys take no memory. */
     bool only_over;
-    /* The record was current at this version; 0: unknown. Set by store_scan(). Doubts about
-     * earlier removals then do not make it STORE_PURGED. */
+    /* The record was current at this version; 0: unknown. Set by store_scan(). Prevents
+     * STORE_PURGED for records that are old but current. */
     uint64_t as_of;
     uint8_t ignores; /* enum store_doubts that do not make it STORE_PURGED */
     bool in_doubt;   /* set by store_merge() if it has ignored a doubt */

@@ -100,15 +100,13 @@ tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struc
     uint64_t span = versions_in(transit_time(s));
 
     /* Most records are newer than all removals, and need no lock. */
-    if (removals_newest(&s->removals, removals_part(hash)) < r->version) {
+    if (!doubt_applies(removals_newest(&s->removals, removals_part(hash)), r)) {
         return RECORD_CURRENT;
     }
     struct removals_match m = removals_find(&s->removals, hash);
     uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
 
-    /* A later version is proof even against a sender that is current: it may have missed that. */
-    if (removal_note_outdates(&m.exact, r->version, r->touches) &&
-        (m.exact.version > r->version || m.exact.version >= r->as_of) &&
+    if (removal_note_outdates(&m.exact, r->version, r->touches) && m.exact.version >= r->as_of &&
         m.exact.version + span >= c->wall) {
         return RECORD_OUTDATED;
     }

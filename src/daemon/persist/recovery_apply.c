@@ -41,7 +41,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     enum store_merged merged;
     struct store_evicted gone;
 
-    /* The record was current at shutdown, so no doubt applies to it. */
+    /* The record was current at shutdown; removals apply only to replicated records. */
     here.as_of = UINT64_MAX;
     if (here.tombstone && here.expires != 0 && here.expires <= store_seconds(r->ctx)) {
         /* A node that was away still needs it. */

@@ -120,7 +120,8 @@ node_probe_intake(const struct worker *w, bool told)
 
 /* Checks that an older record does not revive a key after a node applied its tombstone. A node that
  * was suspended is exempt: the tombstone may have expired, and the node will resync. A node also
- * drops the tombstones of keys that it no longer owns. */
+ * drops the tombstones of keys that it no longer owns. And once it has evicted one, it copies what
+ * the primary still serves. */
 void
 node_probe_merged(const struct store_record *record, enum store_merged end)
 {
@@ -137,6 +138,7 @@ node_probe_merged(const struct store_record *record, enum store_merged end)
     if (record->tombstone && !record->only_over) {
         *last = (struct run_tombstone){ record->version, r->world.now };
     } else if (!record->tombstone && record->version < last->version &&
+               record->as_of <= last->version &&
                (r->host[host].able_at == r->host[host].started_at ||
                 r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
         sim_fail(&r->world, "node %u revives key k%u after applying its tombstone", host, number);

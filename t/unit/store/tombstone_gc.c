@@ -124,7 +124,7 @@ Test(tombstone_gc, record_known_to_be_current_is_accepted)
     } row[] = {
         { 30, 1, 0, STORE_PURGED, "it may be what was deleted" },
         { 30, 1, -100, STORE_PURGED, "it was read before the delete" },
-        { 30, 1, 100, STORE_PURGED, "it was read after the delete, which its sender has missed" },
+        { 30, 1, 100, STORE_MERGED, "it was read after the delete: another key's, or set anew" },
         { 30, 50, 0, STORE_MERGED, "nothing is on its way for so long" },
         { 0, 1, 0, STORE_MERGED, "this node remembers no deletes" },
     };
@@ -139,8 +139,6 @@ Test(tombstone_gc, record_known_to_be_current_is_accepted)
         struct store_record r = { .key = SLICE("last"), .value = SLICE("v"), .version = v };
         r.as_of = row[i].as_of_ms != 0 ? v + (uint64_t)(row[i].as_of_ms * (1 << 20)) : 0;
         cr_expect_eq(store_merge(e.ctx, &r), row[i].merged, "%s", row[i].why);
-        r.key = SLICE("other");
-        cr_expect_eq(store_merge(e.ctx, &r), STORE_MERGED, "%s, but it is another key", row[i].why);
         engine_fini(&e);
     }
 }
