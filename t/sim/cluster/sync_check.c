@@ -82,7 +82,8 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
 
     return (applied == w->version && got_at < r->world.now - WRITE_AGE) ||
            (applied > w->version &&
-            ((w->held_by >> primary->index & 1) != 0 ||
+            (((w->held_by >> primary->index & 1) != 0 &&
+              w->held_run[primary->index] == (uint8_t)primary->runs) ||
              applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
 }
 
