@@ -264,17 +264,34 @@ op_may_be_removed(const struct history *h, const struct operation *w)
     return false;
 }
 
-/* True if all that is left of the key is a tombstone that stands for writes after o, now lost. */
 static bool
-op_is_outdated(const struct history *h, const struct operation *o)
+version_was_written(const struct key_log *l, uint64_t version)
 {
-    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
-        if (g->key == o->key && !g->for_now && o->version != 0 && g->left > o->version &&
-            version_writer(h, g->key, g->left) == 0 && version_writer(h, g->key, g->left - 1)) {
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        if (key_event_is_change(e) && e->version == version) {
             return true;
         }
     }
     return false;
+}
+
+/* True if a write with a higher version than o is gone, and has taken the value of o along. It was
+ * evicted, on another side even before o; or it was lost, and a tombstone stands for it. */
+static bool
+op_is_outdated(const struct history *h, const struct operation *o)
+{
+    const struct key_log *l = &h->key[o->key].log;
+
+    if (o->version == 0) {
+        return false;
+    }
+    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
+        if (g->key == o->key && !g->for_now && g->left > o->version &&
+            !version_was_written(l, g->left) && version_was_written(l, g->left - 1)) {
+            return true;
+        }
+    }
+    return key_log_was_evicted(l, o->version + 1, 0, o->began);
 }
 
 /* True if a node met the node of o for the first time only long after o. It no longer knew
