@@ -174,6 +174,9 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
         /* A resync that is still running includes the new primary by itself. */
         is_unread |= serving && node_returns_beside(before, &v->node[at]) &&
                      (c->copied || view_is_serving(v));
+        /* This node has copied its future keys while some had no primary to read them from. */
+        is_unread |= serving && before->node[i].place == RING_SYNCING && before->orphans &&
+                     view_is_serving(before) && view_gains(before);
     }
     if (view_is_serving(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
         bool copied =
