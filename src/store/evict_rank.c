@@ -89,13 +89,15 @@ evict_rank_of(struct store_ctx *c, const struct item *it)
     }
     enum store_found found =
         item_judge(s, c->sec, item_load_version(it), item_ext(it, meta).expires, meta);
-    if (found == STORE_EXPIRED || found == STORE_FLUSHED ||
-        (found == STORE_MISS && !meta_is_deletion(meta))) {
+    bool is_hidden = found == STORE_MISS && !meta_is_deletion(meta);
+
+    if (found == STORE_EXPIRED || found == STORE_FLUSHED || (is_hidden && !s->config.evict)) {
         return EVICT_RANK_DEAD;
     }
     if (!s->config.evict) {
         return EVICT_RANK_NONE;
     }
+    meta &= is_hidden ? ~(uint32_t)ITEM_MARKS : ~0u; /* most unverified values are current */
     float worth = worth_of(s, it, meta, seen, item_age_of(&s->age, seen, c->sec));
 
     memcpy(&bits, &worth, sizeof bits);

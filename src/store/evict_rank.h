@@ -3,7 +3,7 @@
  *
  * From the lowest rank to the highest:
  *
- *   1. dead and unverified items
+ *   1. dead items
  *   2. items for which no hits are expected, least recently used first
  *   3. other items, by expected hits (reuse_distance.h) and size
  *   4. items that were stored a moment ago and not read yet
