@@ -204,6 +204,7 @@ libstore_a_SOURCES = \
 	src/store/slab_automove.c \
 	src/store/slab_mover.c \
 	src/store/slab_mover.h \
+	src/store/standing.c \
 	src/store/store.c \
 	src/store/store.h \
 	src/store/store_admin.h \
@@ -392,6 +393,12 @@ libnode_a_SOURCES = \
 	src/node/peer/peers_evidence.c \
 	src/node/peer/sendq.c \
 	src/node/peer/sendq.h \
+	src/node/replication/copy_fetch.c \
+	src/node/replication/copy_fetch.h \
+	src/node/replication/copy_keep.c \
+	src/node/replication/copy_keep.h \
+	src/node/replication/copy_role.c \
+	src/node/replication/copy_role.h \
 	src/node/replication/handoff.c \
 	src/node/replication/handoff.h \
 	src/node/replication/handoff_server.c \
@@ -400,10 +407,18 @@ libnode_a_SOURCES = \
 	src/node/replication/invalidation.h \
 	src/node/replication/key_filter.c \
 	src/node/replication/key_filter.h \
+	src/node/replication/key_heat.c \
+	src/node/replication/key_heat.h \
+	src/node/replication/key_lookup.c \
+	src/node/replication/key_lookup.h \
 	src/node/replication/missed_writes.c \
 	src/node/replication/missed_writes.h \
 	src/node/replication/ownership.c \
 	src/node/replication/ownership.h \
+	src/node/replication/page_pull.c \
+	src/node/replication/page_pull.h \
+	src/node/replication/page_server.c \
+	src/node/replication/page_server.h \
 	src/node/replication/quorum.c \
 	src/node/replication/quorum.h \
 	src/node/replication/removal_sync.c \
@@ -1633,7 +1648,7 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=replica_wait_hold,--wrap=replica_wait_hold_peer,--wrap=replicate_change \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
 	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
-	-Wl,--wrap=store_merge_lock,--wrap=store_merge_would_evict,--wrap=store_drop_outdated \
+	-Wl,--wrap=store_merge_lock,--wrap=store_decline,--wrap=store_drop_outdated \
 	-Wl,--wrap=store_drop_unverified,--wrap=item_lock_remove \
 	-Wl,--wrap=view_quorum_follow,--wrap=peer_write_resync,--wrap=tombstone_gc_note_item
 t_sim_nodes_LDADD = $(NODE_LIBS)

@@ -112,6 +112,7 @@ struct view {
     bool              lags_since_split; /* a node may have been behind before degraded_at */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */
+    bool              will_return; /* it stops, and keeps its records for its next run */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint16_t          past_count;
@@ -159,6 +160,14 @@ static inline bool
 view_node_is_out(const struct view_node *n)
 {
     return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->serving;
+}
+
+/* True if the node fetches the keys that it takes over from one that stops: copy_fetch.h. */
+static inline bool
+view_node_takes_over(const struct view_node *n)
+{
+    return n->serving && n->state < MEMBER_DEAD && n->info.weight > 0 &&
+           n->info.phase != PHASE_DRAINING && (n->info.features & CLUSTER_PARTIAL) != 0;
 }
 
 /* The index of a node, or VIEW_NO_NODE. */

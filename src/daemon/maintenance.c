@@ -5,6 +5,7 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
+#include "node/replication/copy_keep.h"
 #include "node/replication/ownership.h"
 #include "node/stats/history.h"
 #include "node/stats/watch.h"
@@ -27,6 +28,7 @@ struct maintenance {
     struct worker_threads *workers;
     struct store_ctx      *ctx;
     struct ownership_cursor ownership;
+    struct copy_keeper     keeper;
     uint64_t               swept; /* last value signalled to the workers */
     int64_t                trainings; /* at the last malloc_trim() */
     struct thread_worker thread;
@@ -42,6 +44,7 @@ maintenance_ownership(struct maintenance *u)
     if (v == NULL) {
         return false;
     }
+    copy_keep_attach(&u->keeper, n, v, u->ctx);
     if (atomic_exchange_explicit(&n->maintenance_seen, v->number, memory_order_release) !=
         v->number) {
         worker_threads_wake(u->workers, 1); /* that worker notifies the main thread */

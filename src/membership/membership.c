@@ -399,6 +399,13 @@ membership_report_progress(struct membership *c, const struct membership_progres
     c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
     c->stop.unacked = work->unacked;
     c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
+    c->stop.taken_over = work->taken_over;
+    c->stop.listed_at = (usec_t)work->listed_at;
+    if (work->was_full != 0 && !(c->self.features & CLUSTER_PARTIAL)) {
+        c->self.features |= CLUSTER_PARTIAL;
+        c->view_stale = true;
+        membership_announce(c, now);
+    }
     if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
         v = view_copy(c->view, c->view->number + 1);
     }

@@ -219,6 +219,9 @@ struct membership_progress {
     uint64_t gap;     /* enum cluster_gap; the driver clears it */
     uint64_t unverified; /* not 0: the store has unverified records */
     uint64_t dropped_at; /* second of the last write that a live replica missed; 0: none */
+    uint64_t was_full;   /* not 0: the store has evicted, so it may lack copies */
+    uint64_t taken_over; /* nodes that have fetched what they take over from this one */
+    uint64_t listed_at;  /* about the last time that one of them asked for more; 0: none has */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
     uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };

@@ -3,9 +3,13 @@
 #include "store/store.h"
 #include "store/store_replication.h"
 
+#define LISTED_STEP (100 * USEC_PER_MSEC) /* each change is reported to membership */
+
 void
 membership_progress_get(const struct node *n, struct membership_progress *ret)
 {
+    usec_t listed_at = atomic_load_explicit(&n->listed_at, memory_order_relaxed);
+
     *ret = (struct membership_progress){
         .adopted = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire),
         .swept = atomic_load_explicit(&n->swept, memory_order_acquire),
@@ -13,6 +17,9 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .copied = UINT64_MAX,
         .gap = atomic_load_explicit(&n->gap, memory_order_acquire),
         .unverified = store_unverified(n->store) > 0,
+        .was_full = store_has_been_full(n->store),
+        .taken_over = atomic_load_explicit(&n->taken_over, memory_order_relaxed),
+        .listed_at = (uint64_t)(listed_at - listed_at % LISTED_STEP),
         .uses_quorum = write_level_uses_quorum(n->settings),
         .votes_saved = atomic_load_explicit(&n->votes_saved, memory_order_acquire),
     };

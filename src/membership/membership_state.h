@@ -153,6 +153,9 @@ struct membership_stop {
     bool                offers_last;    /* it offers records that no other node may have */
     bool                offers_dropped; /* ... or those that a replica has missed */
     usec_t              dropped_at;     /* membership_progress.dropped_at */
+    usec_t              began;
+    uint64_t            taken_over;     /* membership_progress.taken_over, */
+    usec_t              listed_at;      /* ... and listed_at */
     unsigned            others;         /* nodes that had announced a stop at the last check */
     unsigned            polls;          /* times the other nodes were polled since */
     unsigned            unanswered;     /* answers that the last poll still lacks, */

@@ -92,6 +92,7 @@ view_instruct(struct membership *c, struct view *v)
     v->was_away = c->was_away;
     v->has_missed = c->was_away || c->had_gap;
     v->keeps_deletions = c->keeps_deletions;
+    v->will_return = membership_leave_will_return(c);
     v->compare_round = c->compare_round;
     v->sure_until = c->sure_until;
     if (!lacks) {

@@ -7,8 +7,10 @@
 #include "node/core/worker.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/peers.h"
-#include "node/replication/replica_wait.h"
+#include "node/replication/copy_keep.h"
 #include "node/replication/key_filter.h"
+#include "node/replication/key_heat.h"
+#include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
 #include "node/session/request_limit.h"
 #include "node/stats/history.h"
@@ -44,6 +46,7 @@ worker_free(struct worker *w)
         store_ctx_free(w->ctx);
     }
     free(w->login_state);
+    free(w->keeper);
     free(w->slow);
     hotkeys_free(w->hotkeys);
     free(w->latency);
@@ -70,8 +73,9 @@ worker_new(struct node *n, unsigned index)
     w->latency = calloc(1, sizeof *w->latency);
     w->hotkeys = hotkeys_new(index);
     w->slow = calloc(1, sizeof *w->slow);
+    w->keeper = calloc(1, sizeof *w->keeper);
     w->login_state = n->auth ? calloc(1, sizeof *w->login_state) : NULL;
-    if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->slow ||
+    if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->slow || !w->keeper ||
         (n->auth && !w->login_state)) {
         worker_free(w);
         return NULL;
@@ -199,11 +203,13 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->peer_rows = link_stats_new();
     n->requests = request_dedup_new();
     n->missed_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
+    n->heat = key_heat_new(node_is_alone(settings) ? 0 : config.memory_limit);
+    n->kept = copy_keep_new();
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
-    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->prefixes ||
-        !n->watches || !n->history) {
+    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->heat || !n->kept ||
+        !n->prefixes || !n->watches || !n->history) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -235,6 +241,8 @@ node_free(struct node *n)
     link_stats_free(n->peer_rows);
     request_dedup_free(n->requests);
     key_filter_free(n->missed_keys);
+    key_heat_free(n->heat);
+    free(n->kept);
     store_free(n->store);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->config.relay);

@@ -27,7 +27,7 @@
  *   RESYNC    requests records that the sender lacks (peer_write_resync): the next page, or
  *             those of the count hashes that follow (peer_write_hash)
  *   LATER     reply to RESYNC id: not ready, retry
- *   HOT       count hashes of hot keys (peer_write_hash)
+ *   HOT       count hashes of hot keys (peer_write_hash); ring is the sender's id, or 0
  *
  * Only between nodes with CLUSTER_OFFERS:
  *
@@ -44,6 +44,15 @@
  *             of FLOORS, before each of the last pages of a RESYNC with WITH_REMOVALS.  Or a
  *             request: ring is the sender's digest, and LATER or an empty page is the reply.  Or,
  *             with RELAYED, for the node with the id in ring: another node passes it on, no reply
+ *
+ * Only between nodes with CLUSTER_COPIES:
+ *
+ *   LOOKUP    count hashes of keys; ring is the sender's digest
+ *   FOUND     its reply: the sender has `first` of those count keys.  With EACH: count times a hash
+ *             and a byte, 0 or 1 + the key's heat, as of the version in ring; id is the digest
+ *   RESYNC    with FETCH, outside a resync: the hashes' records, or the next page of the keys that
+ *             the requester takes over.  With LAST too: it has them all; no body and no reply
+ *   RECORDS   may replicate a write without its value, after a MERGED with FULL
  *
  * The initiator numbers COMMANDS, RECORDS and RESYNCs in one sequence.  Replies may arrive out of
  * order and are matched by id.  No allocation; all parsers check lengths first.
@@ -114,11 +123,16 @@ enum peer_type {
     PEER_VERDICTS,
     PEER_FLOORS,
     PEER_REMOVALS,
+    PEER_LOOKUP,
+    PEER_FOUND,
 };
 /* Flags. */
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
     PEER_REFUSED = 2, /* of MERGED and VERDICTS */
+    PEER_FETCH = 2,   /* of RESYNC */
+    PEER_EACH = 2,    /* of LOOKUP and FOUND */
+    PEER_FULL = 4,    /* of MERGED: the sender declines copies of cold keys */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */

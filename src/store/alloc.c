@@ -63,6 +63,7 @@ chunk_take(struct store_ctx *c, uint8_t class_id)
     spin_lock(&k->lock);
     k->counts.outofmemory++;
     spin_unlock(&k->lock);
+    standing_note_loss(c->store);
     return NULL;
 }
 

@@ -219,7 +219,8 @@ reserve_fill(struct store_ctx *c, unsigned budget)
 
     for (unsigned spent = 0; (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
         uint32_t epoch = item_age_epoch(&s->age);
-        bool rests = z->page == 0 && epoch - z->rest_since < z->rest;
+        uint32_t written = epoch + atomic_load_explicit(&s->bulk_steps, memory_order_relaxed);
+        bool rests = z->page == 0 && written - z->rest_since < z->rest;
 
         z->kept_up = rests || free_bytes >= reserve * 3 / 4 ? epoch : z->kept_up;
         if (rests) {
@@ -229,7 +230,7 @@ reserve_fill(struct store_ctx *c, unsigned budget)
             atomic_store_explicit(&z->behind, free_bytes < reserve / 2, memory_order_relaxed);
             return true;
         }
-        z->rest_since = z->page == 0 ? epoch : z->rest_since;
+        z->rest_since = z->page == 0 ? written : z->rest_since;
         struct compressor_kind *kind = pass_seek(s);
         if (kind == NULL) {
             pass_end(s);

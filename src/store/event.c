@@ -99,7 +99,7 @@ event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id)
     const struct event_head head = { .kind = STORE_EVENT_EVICTED,
                                      .class_id = class_id,
                                      .key_len = (uint8_t)meta_key_len(g->meta),
-                                     .fetched = (seen & SEEN_FETCHED) != 0 };
+                                     .fetched = seen_is_fetched(seen) };
     const struct event_item item = {
         .ttl = expires == 0 ? -1 : (int64_t)expires - c->sec,
         .idle = item_age_idle_seconds(seen, c->sec),

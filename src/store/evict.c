@@ -147,7 +147,6 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     l.max = picks > in_page ? picks : in_page;
     unsigned free_count = count > 0 ? survey_sample(c, k, count, &l) : 0;
     survey_pick(v, &l, picks);
-    v->unverified_total = store_unverified_total(c->store);
     for (v->block = 1; v->block < BLOCK_MAX && v->block * count < chunks; v->block *= 2) {
     }
 
@@ -231,13 +230,17 @@ hand_count_kept(struct store_ctx *c, struct slab_class *k, const struct item *it
                reads == 0 ? M_MOVES_WITHIN_LRU : reads == 1 ? M_MOVES_TO_COLD : M_MOVES_TO_WARM, 1);
 }
 
-/* Unlinks an item that had this version when it was ranked.  Returns false if it is in use. */
+/* Unlinks an item that had this version when it was ranked.  Returns false if it stays. */
 static bool
 hand_take(struct store_ctx *c, struct slab_class *k, struct item *it, uint64_t version, bool dead)
 {
     struct item_lock g;
 
     if (item_lock_try(c->store, it, &g)) {
+        if (!dead && standing_keeps(c, &g)) {
+            item_unlock(&g);
+            return false;
+        }
         if (!item_lock_is_pinned(&g) && item_load_version(it) == version &&
             (!dead || evict_rank_of(c, it) == EVICT_RANK_DEAD)) {
             (void)item_lock_remove(c, k, &g, dead ? REMOVE_DEAD_WRITER : REMOVE_EVICT);
@@ -256,12 +259,6 @@ hand_sweep(struct store_ctx *c, struct slab_class *k)
 {
     const struct slab *s = &c->store->slab;
 
-    if (k->survey.cutoff != EVICT_RANK_DEAD &&
-        atomic_load_explicit(&c->store->unverified_total, memory_order_relaxed) -
-                k->survey.unverified_total >
-            SURVEY_CHUNKS) {
-        return NULL; /* there are better victims now */
-    }
     for (struct item *chunk; (chunk = hand_next(s, k)) != NULL;) {
         struct item *it = chunk_holder(s, chunk);
         uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);

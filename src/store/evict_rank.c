@@ -3,7 +3,8 @@
 
 #include <math.h>
 
-/* Worth at age 0 of the groups in evict_rank.h.  Expected hits lie between the first two. */
+/* Worth at age 0 of the groups in evict_rank.h.  Expected hits lie above WORTH_UNUSED. */
+#define WORTH_SPARE     1e-20f
 #define WORTH_UNUSED    1e-12f
 #define WORTH_NEW       1e4f
 #define WORTH_TEMPORARY 1e9f
@@ -47,17 +48,12 @@ worth_unused(uint32_t seen, uint32_t age)
     return WORTH_UNUSED / idle;
 }
 
-static float
-worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
+/* Worth of an ordinary item. If compressed, it brings the hits of its plain size for less. */
+static inline __attribute__((always_inline)) float
+worth_by_reads(const struct store *s, uint32_t bytes, uint32_t plain, uint32_t seen, uint32_t age)
 {
-    /* A compressed item brings the hits of its plain size, for less memory. */
-    uint32_t head = meta_value_at(meta), bytes = head + item_size(it, meta);
-    uint32_t plain = meta & ITEM_COMPRESSED ? head + item_plain_size(&s->slab, it, meta) : bytes;
     unsigned percent = TUNED(s, new_percent), category = reuse_distance_category(plain, seen);
 
-    if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
-        return WORTH_TEMPORARY / (float)(age + 1);
-    }
     if (TUNED(s, flat)) {
         return worth_unused(0, age);
     }
@@ -76,6 +72,27 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
     return density / (root * sqrtf(root)) + worth_unused(seen, age);
 }
 
+static float
+worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
+{
+    uint32_t head = meta_value_at(meta), bytes = head + item_size(it, meta);
+    uint32_t plain = meta & ITEM_COMPRESSED ? head + item_plain_size(&s->slab, it, meta) : bytes;
+
+    if (seen_is_spare(seen)) {
+        return WORTH_SPARE / (float)(age + 1);
+    }
+    if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
+        return WORTH_TEMPORARY / (float)(age + 1);
+    }
+    return worth_by_reads(s, bytes, plain, seen, age);
+}
+
+float
+evict_rank_worth_of_new(const struct store_ctx *c, uint32_t bytes, uint32_t seen)
+{
+    return worth_by_reads(c->store, bytes, bytes, seen, item_age_of(&c->store->age, seen, c->sec));
+}
+
 uint64_t
 evict_rank_of(struct store_ctx *c, const struct item *it)
 {
@@ -89,15 +106,18 @@ evict_rank_of(struct store_ctx *c, const struct item *it)
     }
     enum store_found found =
         item_judge(s, c->sec, item_load_version(it), item_ext(it, meta).expires, meta);
-    bool is_hidden = found == STORE_MISS && !meta_is_deletion(meta);
-
-    if (found == STORE_EXPIRED || found == STORE_FLUSHED || (is_hidden && !s->config.evict)) {
+    if (found == STORE_EXPIRED || found == STORE_FLUSHED) {
         return EVICT_RANK_DEAD;
+    }
+    if (__builtin_expect(found == STORE_MISS, 0) && !meta_is_deletion(meta)) {
+        if (!s->config.evict) {
+            return EVICT_RANK_DEAD;
+        }
+        meta &= ~(uint32_t)ITEM_MARKS; /* most unverified values are current */
     }
     if (!s->config.evict) {
         return EVICT_RANK_NONE;
     }
-    meta &= is_hidden ? ~(uint32_t)ITEM_MARKS : ~0u; /* most unverified values are current */
     float worth = worth_of(s, it, meta, seen, item_age_of(&s->age, seen, c->sec));
 
     memcpy(&bits, &worth, sizeof bits);
@@ -141,11 +161,26 @@ evict_rank_flush(struct store_ctx *c)
 }
 
 void
+evict_rank_note_bulk(struct store_ctx *c, uint32_t bytes)
+{
+    struct store *s = c->store;
+    uint64_t step = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / ITEM_AGE_TURNOVER;
+
+    c->bulk_written += bytes;
+    if (c->bulk_written > step / 2) {
+        c->bulk_written = 0;
+        atomic_fetch_add_explicit(&s->bulk_steps, 1, memory_order_relaxed);
+        atomic_store_explicit(&s->asked, true, memory_order_release);
+    }
+}
+
+void
 evict_rank_tick(struct store_ctx *c)
 {
     struct store *s = c->store;
     uint32_t epoch = item_age_epoch(&s->age);
 
+    standing_tick(s);
     if (epoch == s->reuse->epoch ||
         (!learning_is_due(c) && epoch - s->reuse->epoch < SURVEY_EPOCHS)) {
         return;

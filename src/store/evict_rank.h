@@ -4,10 +4,11 @@
  * From the lowest rank to the highest:
  *
  *   1. dead items
- *   2. items for which no hits are expected, least recently used first
- *   3. other items, by expected hits (reuse_distance.h) and size
- *   4. items that were stored a moment ago and not read yet
- *   5. temporary items (tuning.temporary_ttl) and tombstones
+ *   2. a replica's spare copies (standing.c), oldest first
+ *   3. items for which no hits are expected, least recently used first
+ *   4. other items, by expected hits (reuse_distance.h) and size
+ *   5. items that were stored a moment ago and not read yet
+ *   6. temporary items (tuning.temporary_ttl) and tombstones
  *
  * Also passes the accesses to the clock and the model.  Private to store/.
  */
@@ -22,11 +23,15 @@
 uint64_t evict_rank_of(struct store_ctx *c, const struct item *it);
 /* Returns the worth in a rank; the ratio of two is meaningful. */
 float evict_rank_worth(uint64_t rank);
+/* Returns the worth that a plain item of that size would have with this `seen` word. */
+float evict_rank_worth_of_new(const struct store_ctx *c, uint32_t bytes, uint32_t seen);
 /* Returns true if a worth stems from expected hits, and not from age alone. */
 bool evict_rank_is_estimate(float worth);
 
 /* Passes what the thread has written to the clock. */
 void evict_rank_flush(struct store_ctx *c);
+/* Notes the bytes of a bulk transfer, which wake the compressor and do not age other items. */
+void evict_rank_note_bulk(struct store_ctx *c, uint32_t bytes);
 /* Adapts the sample and the clock to a memory limit. */
 void evict_rank_set_limit(struct store *s, size_t bytes);
 /* Updates the model, for store_tick(). */

@@ -99,7 +99,7 @@ hit_fill_as(const struct store_ctx *c, const struct item *it, uint32_t meta, uin
         ret->class_id = slab_shown_class(&s->slab, it, meta);
     }
     ret->size = key_at + meta_key_len(meta) + ret->value_len;
-    ret->fetched = (seen & SEEN_FETCHED) != 0;
+    ret->fetched = seen_is_fetched(seen);
     ret->stale = (meta & ITEM_STALE) != 0;
     ret->win_sent = (meta & ITEM_WIN_SENT) != 0;
     ret->key_binary = (meta & ITEM_KEY_BINARY) != 0;
@@ -224,6 +224,9 @@ store_count_access(struct store_ctx *c, uint64_t hash)
     struct item *it = store_find_hash(s, b, hash);
     bool lives = it != NULL && store_liveness(s, c->sec, it) == STORE_HIT;
 
+    if (lives && seen_is_spare(item_reads(it))) {
+        item_age_set_reads(it, item_meta(it), SEEN_FREQ_MASK - 1);
+    }
     if (lives) {
         item_use(c, it, hash, item_total_bytes(s, it), false);
     }

@@ -74,6 +74,20 @@ item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_
     return ended;
 }
 
+uint32_t
+item_age_stamp_before(const struct item_age_clock *a, uint32_t age, uint32_t now)
+{
+    uint32_t epoch = item_age_epoch(a) - age, second = item_age_epoch_began(a, epoch);
+
+    if (second == 0) {
+        second = now; /* the store is younger */
+    } else if (now - second > STAMP_SECONDS / 2 && now > second) {
+        return second << SEEN_SHIFT;
+    }
+    return STAMP_PRECISE | epoch % STAMP_EPOCHS << STAMP_EPOCH_SHIFT |
+           second % STAMP_SECONDS << SEEN_SHIFT;
+}
+
 /* Returns an index that lies in the newer half of its ring, seen from the review's start. */
 static uint32_t
 index_renew(const struct item_age_clock *a, uint32_t index)

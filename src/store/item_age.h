@@ -71,6 +71,16 @@ item_age_stamp(const struct item_age_clock *a, uint32_t now)
                : now << SEEN_SHIFT;
 }
 
+static inline uint32_t
+item_age_epoch_began(const struct item_age_clock *a, uint32_t epoch)
+{
+    return atomic_load_explicit(&a->began[epoch % ITEM_AGE_HISTORY], memory_order_relaxed);
+}
+
+/* Returns the stamp of an access so many epochs ago, below STAMP_EPOCHS. That may be before the
+ * first epoch. */
+uint32_t item_age_stamp_before(const struct item_age_clock *a, uint32_t age, uint32_t now);
+
 /* Returns the `seen` word of any item. */
 static inline uint32_t
 item_age_seen(const struct item_age_clock *a, const struct item *it, uint32_t meta)
@@ -96,6 +106,19 @@ item_age_set_seen(const struct item_age_clock *a, struct item *it, uint32_t meta
         atomic_store_explicit(&it->seen, seen, memory_order_relaxed);
     }
     item_store_meta(it, meta);
+}
+
+/* Replaces the SEEN_READS bits and keeps the stamp.  The item's bucket is locked. */
+static inline void
+item_age_set_reads(struct item *it, uint32_t meta, uint32_t reads)
+{
+    if (meta & ITEM_SHORT) {
+        item_change_bits(it, SEEN_READS << SHORT_READS_SHIFT, reads << SHORT_READS_SHIFT);
+    } else {
+        uint32_t seen = atomic_load_explicit(&it->seen, memory_order_relaxed);
+
+        atomic_store_explicit(&it->seen, (seen & ~SEEN_READS) | reads, memory_order_relaxed);
+    }
 }
 
 /* Returns the store second of a `seen` word. */
@@ -133,12 +156,6 @@ bool item_age_review(struct item_age_clock *a, struct slab *s, unsigned budget);
 /* Takes over the table of a memory file that was saved in that store second; NULL: it is lost.
  * No other thread runs yet. */
 void item_age_resume(struct item_age_clock *a, const struct item_age_table *saved, uint32_t second);
-
-static inline uint32_t
-item_age_epoch_began(const struct item_age_clock *a, uint32_t epoch)
-{
-    return atomic_load_explicit(&a->began[epoch % ITEM_AGE_HISTORY], memory_order_relaxed);
-}
 
 /* Returns the age of a `seen` word, 0 to ITEM_AGE_MAX. */
 static inline uint32_t

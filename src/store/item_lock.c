@@ -75,7 +75,7 @@ static void
 victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *g, enum removal why)
 {
     uint32_t seen = item_age_seen(&c->store->age, g->it, g->meta);
-    bool fetched = (seen & SEEN_FETCHED) != 0;
+    bool fetched = seen_is_fetched(seen);
 
     if (why == REMOVE_EVICT) {
         k->victim_age = item_age_idle_seconds(seen, c->sec);
@@ -83,6 +83,9 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         k->counts.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
         k->counts.evicted_unfetched += !fetched;
         k->counts.evicted_active += (seen & SEEN_FREQ_MASK) != 0;
+        if (!meta_is_deletion(g->meta)) {
+            standing_note_eviction(c, k, seen);
+        }
         if (g->meta & ITEM_TOMBSTONE) {
             return; /* no visible item was lost */
         }

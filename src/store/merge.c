@@ -116,7 +116,7 @@ txn_take(struct store_txn *t, struct store_record *r)
         return false;
     }
     record_finish(it, r);
-    return store_link(t, &it, r->frequency & SEEN_FREQ_MASK);
+    return store_link(t, it, r);
 }
 
 /* Decides on a record for an absent or unverified key. */
@@ -159,6 +159,7 @@ txn_merge(struct store_txn *t, struct store_record *r)
     bool held = t->raw != NULL && !meta_is_unverified(item_meta(t->raw));
 
     if (held && raw_wins(t->ctx, t, r)) {
+        standing_raise(t, r);
         return STORE_OLDER;
     }
     enum store_merged ret = held ? STORE_MERGED : txn_judge_new(t, r);
@@ -203,30 +204,6 @@ store_merge(struct store_ctx *c, struct store_record *record)
         store_unlock(&t);
     }
     return ret;
-}
-
-bool
-store_merge_would_evict(struct store_ctx *c, const struct store_record *record)
-{
-    struct slab *s = &c->store->slab;
-    struct store_spec spec = record_spec(record);
-    size_t bytes = item_spec_bytes(c->store, &spec);
-    struct item *chunk = NULL;
-    struct store_txn t;
-
-    if (atomic_load_explicit(&s->with_spare, memory_order_relaxed) != 0) {
-        return false;
-    }
-    bytes = bytes < s->table.item_max ? bytes : s->table.item_max;
-    chunk = chunk_take_free(c, slab_class_for(&s->table, (uint32_t)bytes), true);
-    if (chunk != NULL) {
-        chunk_give(c, chunk);
-        return false;
-    }
-    store_lock_fields(c, record->key, store_hash(record->key), &t);
-    bool absent = t.raw == NULL;
-    store_unlock(&t);
-    return absent;
 }
 
 bool

@@ -66,13 +66,14 @@ gripped_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g, en
  * above the cutoff gets the chunk of a victim.  Returns NULL if the item should be evicted.
  */
 static struct item *
-rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m, const struct item *it)
+rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m,
+             const struct item_lock *g)
 {
     struct item *to = chunk_take_free(c, k->id, false);
+    bool stays = to == NULL && (evict_rank_of(c, g->it) > m->cutoff || standing_keeps(c, g));
 
     /* Another thread may take the victim's chunk. */
-    for (int i = 0; i < 2 && to == NULL && evict_rank_of(c, it) > m->cutoff && evict_one(c, k);
-         i++) {
+    for (int i = 0; i < 2 && to == NULL && stays && evict_one(c, k); i++) {
         to = chunk_take_free(c, k->id, false);
     }
     return to;
@@ -83,7 +84,7 @@ static bool
 item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, const struct move *m)
 {
     struct store *s = c->store;
-    struct item *to = rescue_chunk(c, k, m, g->it);
+    struct item *to = rescue_chunk(c, k, m, g);
 
     if (to == NULL) {
         return false;
@@ -185,7 +186,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         moved_count(c, M_MOVE_RECLAIMS);
         return;
     }
-    struct item *to = rescue_chunk(c, k, m, owner);
+    struct item *to = rescue_chunk(c, k, m, &g);
     if (to != NULL) {
         chunk_copy(to, piece, PIECE_HEADER + piece_bytes(piece));
         piece_relink(s, owner, piece, to);

@@ -188,7 +188,7 @@ enum {
 enum store_found store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options,
                            struct store_hit *ret);
 /* Counts a read on another node for eviction, so that this replica stays as long. Does not set
- * `fetched`. Returns false if no item has this hash. */
+ * `fetched`; a spare copy becomes a hot one. Returns false if no item has this hash. */
 bool store_count_access(struct store_ctx *c, uint64_t hash);
 /* Adds a pin to a pinned item. */
 void store_pin(struct store_ctx *c, struct item *item);

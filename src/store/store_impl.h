@@ -89,6 +89,9 @@ struct store_ctx {
     _Atomic uint64_t clock; /* last version given or seen; others read it for flush_all */
     int32_t keys_delta;     /* not yet added to table.keys */
     uint32_t written, inserts, misses; /* bytes, keys and reads since evict_rank_flush() */
+    uint64_t bulk_written;  /* bytes since the last of bulk_steps */
+    store_keep_fn *keeps;   /* may be NULL */
+    void *keeps_arg;
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
     _Atomic int64_t (*counts)[STORE_COUNTS]; /* by class */
@@ -190,6 +193,10 @@ struct store {
     struct reclaim reclaim;
     _Atomic usec_t reuse_learned;  /* steady time of the last reuse_distance_learn() */
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
+    _Atomic uint32_t bulk_steps;   /* of half an epoch's bytes, which bulk transfers have written */
+    _Atomic uint32_t full_until;   /* epoch: standing.c */
+    _Atomic float victim_worth;    /* typical of the last victims that were not spare */
+    _Atomic bool has_lost;         /* an item for lack of memory, ever */
     /* Owned by the thread of store_tick(). */
     struct move move;
     uint32_t tick_class;    /* the crawler's next class */
@@ -254,16 +261,13 @@ void store_count_key(struct store_ctx *c, int delta);
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
 
 /* txn.c */
-/* Takes over a private item and links it in place of the old one. False: the table is full.
- * frequency: its reads so far, up to SEEN_FREQ_MASK. */
-bool store_link(struct store_txn *t, struct item **item, uint32_t frequency);
+/* Takes over the private item of a record and links it in place of the old one. False: the table
+ * is full. */
+bool store_link(struct store_txn *t, struct item *it, const struct store_record *r);
 /* Returns the value of t->old, which must not be BIG.  Valid until that changes or is unlocked. */
 struct slice store_old_value(const struct store_txn *t);
 /* Unlinks the key's item or tombstone; leaves no tombstone. */
 void store_forget(struct store_txn *t);
-
-/* Returns a version below all future writes of any thread. */
-uint64_t store_settled_version(const struct store_ctx *c);
 
 /* merge.c */
 /* Returns the record's marks as item bits; within a version, greater means later. */
@@ -276,6 +280,8 @@ enum store_merged merge_decide(const struct store_txn *t, struct store_record *r
 /* tombstone_gc.c */
 /* Notes a removed version, because older records may still arrive. Bucket locked. */
 void tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion);
+/* The same for a record that is not stored. */
+void tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r);
 /* The same for a linked item that is about to leave the table. */
 void tombstone_gc_note_item(struct store_ctx *c, const struct item *it);
 enum tombstone_gc_verdict {
@@ -375,10 +381,35 @@ bool evict_count_tick(struct store_ctx *c, unsigned budget);
 /* Takes an item out of the table and the counts.  Bucket locked. */
 void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint32_t *slot);
 
+/* standing.c */
+struct item_lock;
+/* Returns the `seen` word for the item of a record. */
+uint32_t standing_seen(const struct store_ctx *c, const struct store_record *r);
+/* Gives t->raw the record's standing, if that ranks higher. */
+void standing_raise(struct store_txn *t, const struct store_record *r);
+/* Notes that an item of the class is evicted. */
+void standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t seen);
+/* For store_has_been_full(). */
+static inline void
+standing_note_loss(struct store *s)
+{
+    if (!atomic_load_explicit(&s->has_lost, memory_order_relaxed)) {
+        atomic_store_explicit(&s->has_lost, true, memory_order_relaxed);
+    }
+}
+/* Notices that memory has become free. For store_tick(). */
+void standing_tick(struct store *s);
+bool standing_reprieve(struct store_ctx *c, const struct item_lock *g);
+/* True if the ctx's keeper wants a locked victim to stay; the item then counts as new. */
+static inline bool
+standing_keeps(struct store_ctx *c, const struct item_lock *g)
+{
+    return __builtin_expect(c->keeps != NULL, 0) && standing_reprieve(c, g);
+}
+
 /* event.c */
 /* A relaxed load. */
 bool event_is_watched(const struct store *s, enum store_event_kind kind);
-struct item_lock;
 /* Call before the locked item is evicted. */
 void event_evicted(struct store_ctx *c, const struct item_lock *g, uint8_t class_id);
 /* Allocates the queue once events are watched, so that it is not done under a lock. */

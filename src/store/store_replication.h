@@ -27,6 +27,15 @@ enum store_doubts {
     STORE_DOUBTS_ALL = 3
 };
 
+/* What a record is to this node. It sets the item's rank for eviction: standing.c. */
+enum store_standing {
+    STORE_WRITTEN, /* as if a client had written it here; `frequency` reads count as hints */
+    STORE_SPARE,   /* a copy that stays only while memory lasts: it is evicted first */
+    STORE_KEPT,    /* a copy that is to stay as long as the primary's item: store_set_keeper() */
+    STORE_HOT,     /* a copy of a key that is read often at its primary */
+    STORE_MOVED,   /* this node is to be its primary; `frequency` reads count as its own */
+};
+
 struct store_record {
     struct slice key;
     struct slice value; /* empty for a tombstone; ptr is NULL with `pinned` */
@@ -47,6 +56,8 @@ struct store_record {
     uint8_t ignores; /* enum store_doubts that do not make it STORE_PURGED */
     bool in_doubt;   /* set by store_merge() if it has ignored a doubt */
     uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
+    uint8_t standing;  /* enum store_standing; a scan reports STORE_SPARE or STORE_WRITTEN */
+    bool is_bulk;      /* it comes with many others, and has not just been written or read */
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */
     uint32_t size;     /* bytes of header, key and value */
@@ -98,9 +109,6 @@ enum store_merged store_merge(struct store_ctx *c, struct store_record *record);
  */
 enum store_merged store_merge_lock(struct store_ctx *c, struct store_record *record,
                                    struct store_txn *t);
-
-/* True if the store has no record of the key, and would probably evict to store this one. */
-bool store_merge_would_evict(struct store_ctx *c, const struct store_record *record);
 
 /* Removes the item or tombstone of another node's key if its version is at most newest. Leaves
  * no tombstone. Returns true if it removed one. */
@@ -164,6 +172,8 @@ bool store_is_ahead(const struct store *s, uint64_t version, usec_t now);
 void store_follow(struct store *s, uint64_t version, usec_t now);
 /* Returns the current version while the time of day is catching up, else 0.  Any thread. */
 uint64_t store_lead(const struct store *s, usec_t now);
+/* Returns a version below all future writes of any thread. */
+uint64_t store_settled_version(const struct store_ctx *c);
 /* Returns an upper bound of all versions issued so far. */
 uint64_t store_last_version(struct store_ctx *c);
 /* Makes this ctx's future versions exceed this one. If it is ahead of the local clock, all
@@ -172,6 +182,30 @@ void store_observe_version(struct store_ctx *c, uint64_t version);
 /* Resumes above the highest version of an earlier run. The clock never again counts as earlier
  * than that version, so records are not rejected if it was set back. */
 void store_resume(struct store_ctx *c, uint64_t version);
+
+/* -- copies in a full store -------------------------------------------------------------------- */
+
+/* True if the store has lately evicted more than spare copies. Any thread. */
+bool store_is_full(const struct store *s);
+/* True if it has ever evicted or refused an item for lack of memory. Any thread. */
+bool store_has_been_full(const struct store *s);
+/* Returns about the number of items and tombstones. Any thread. */
+uint64_t store_key_count(const struct store *s);
+/* Returns a clock that ticks 128 times while the whole memory is written once. Any thread. */
+uint32_t store_epoch_of_writes(const struct store *s);
+/* True if the store has no record of the key, and would evict an item of more worth for this one.
+ * The record then counts as evicted. Needs only the length of the value. */
+bool store_decline(struct store_ctx *c, const struct store_record *record);
+/* Changes the standing of the item with this key hash, if its version is at most newest. */
+void store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
+                        enum store_standing standing, unsigned frequency);
+/* Reports that many items have become spare, so that the store is not full. Any thread. */
+void store_note_spares(struct store *s);
+/* Returns true if an item must not be evicted now. Runs with a class and a bucket locked. */
+typedef bool store_keep_fn(void *arg, struct slice key, uint64_t hash);
+/* Makes this ctx ask before it evicts a live item that is not spare; NULL: it does not. An item
+ * that is kept counts as new. It is evicted anyway if a page move finds no room for it. */
+void store_set_keeper(struct store_ctx *c, store_keep_fn *keeps, void *arg);
 
 /* -- flushes and scans ------------------------------------------------------------------------- */
 

@@ -55,6 +55,15 @@ tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool del
 }
 
 void
+tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r)
+{
+    if (c->store->config.tombstone_life != 0) {
+        removal_note(c, hash, r->version, (uint16_t)r->touches);
+        store_note_removed(c, r->version);
+    }
+}
+
+void
 tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
 {
     if (c->store->config.tombstone_life == 0) {

@@ -77,7 +77,7 @@ store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct s
     } else if (t->found != STORE_MISS) { /* a tombstone stays until it expires */
         if (item_meta(t->raw) & ITEM_TOMBSTONE) {
             t->found = STORE_MISS;
-        } else if (!(item_reads(t->raw) & SEEN_FETCHED) && t->found == STORE_EXPIRED) {
+        } else if (!seen_is_fetched(item_reads(t->raw)) && t->found == STORE_EXPIRED) {
             metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
         }
         tombstone_gc_note_item(c, t->raw);
@@ -149,10 +149,29 @@ txn_count_reclaimed(struct store_txn *t, const struct item *it)
     metric_add(t->ctx->metrics, M_WRITER_RECLAIMED, 1);
 }
 
+/* Tells eviction of the new item, which replaces one of so many bytes. */
+static inline void
+txn_note_link(struct store_txn *t, uint32_t seen, uint32_t had, const struct store_record *from)
+{
+    uint32_t growth = t->hit.size > had ? t->hit.size - had : 0;
+
+    if (from != NULL && from->is_bulk) {
+        evict_rank_note_bulk(t->ctx, growth);
+        return;
+    }
+    /* The model would learn from a replica's unread copies that new items are not read. */
+    if (from == NULL || (from->standing != STORE_SPARE && from->standing != STORE_KEPT)) {
+        evict_rank_note_access(t->ctx, t->hash, t->hit.size, seen, false);
+    }
+    if (growth > 0) {
+        evict_rank_note_growth(t->ctx, growth);
+    }
+}
+
 /* Puts a private item where the key's slot is, or into a new one.  Drops it and returns false if
- * the table has no room. */
+ * the table has no room.  from: the record of another node, or NULL. */
 static bool
-txn_link(struct store_txn *t, struct item *it, uint32_t seen)
+txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store_record *from)
 {
     struct store_ctx *c = t->ctx;
     struct store *s = c->store;
@@ -197,10 +216,7 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen)
     if (meta & ITEM_TOMBSTONE) {
         evict_rank_note_absent(c, t->hash, false);
     } else {
-        evict_rank_note_access(c, t->hash, t->hit.size, seen, false);
-        if (t->hit.size > had) {
-            evict_rank_note_growth(c, t->hit.size - had);
-        }
+        txn_note_link(t, seen, had, from);
     }
     if (raw == NULL && TUNED(s, items_max) != 0) {
         evict_to_count(c, item_class(s, it));
@@ -209,13 +225,17 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen)
 }
 
 bool
-store_link(struct store_txn *t, struct item **item, uint32_t frequency)
+store_link(struct store_txn *t, struct item *it, const struct store_record *r)
 {
-    struct store_ctx *c = t->ctx;
-    struct item *it = *item;
+    const struct store *s = t->ctx->store;
+    bool keeps_rank = r->standing == STORE_SPARE && t->raw != NULL && !r->tombstone &&
+                      !meta_is_deletion(item_meta(t->raw)) && (item_reads(t->raw) & SEEN_FREQ_MASK);
 
-    *item = NULL;
-    return txn_link(t, it, item_age_stamp(&c->store->age, c->sec) | frequency);
+    /* A write does not make the copy of a hot key colder, nor hotter. */
+    return txn_link(t, it,
+                    keeps_rank ? item_age_seen(&s->age, t->raw, item_meta(t->raw))
+                               : standing_seen(t->ctx, r),
+                    r);
 }
 
 void
@@ -237,7 +257,7 @@ store_publish(struct store_txn *t, struct item **item)
     *item = NULL;
     item_store_version(it, v);
     metric_add(c->metrics, M_TOTAL_ITEMS, 1);
-    if (!txn_link(t, it, item_age_stamp(&c->store->age, c->sec) | freq)) {
+    if (!txn_link(t, it, item_age_stamp(&c->store->age, c->sec) | freq, NULL)) {
         return 0;
     }
     t->changed = true;
@@ -255,7 +275,7 @@ txn_reshape(struct store_txn *t, uint32_t layout)
         return false;
     }
     item_store_version(it, version);
-    return txn_link(t, it, item_age_seen(&t->ctx->store->age, t->old, item_meta(t->old)));
+    return txn_link(t, it, item_age_seen(&t->ctx->store->age, t->old, item_meta(t->old)), NULL);
 }
 
 /* Gives the old item these layout bits. Returns false if out of memory. */
@@ -386,7 +406,7 @@ txn_bury(struct store_txn *t)
     if (it != NULL) {
         item_change_bits(it, 0, ITEM_TOMBSTONE);
         item_store_version(it, v);
-        if (store_link(t, &it, 0)) {
+        if (txn_link(t, it, item_age_stamp(&c->store->age, c->sec), NULL)) {
             return;
         }
     }

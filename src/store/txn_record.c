@@ -22,7 +22,8 @@ store_describe(const struct store *s, const struct item *it, struct store_record
         .win_sent = (meta & ITEM_WIN_SENT) != 0,
         .key_binary = (meta & ITEM_KEY_BINARY) != 0,
         .accessed = item_age_second(seen, atomic_load_explicit(&s->now, memory_order_relaxed)),
-        .fetched = (seen & SEEN_FETCHED) != 0,
+        .fetched = seen_is_fetched(seen),
+        .standing = seen_is_spare(seen) ? STORE_SPARE : STORE_WRITTEN,
         .frequency = seen & SEEN_FREQ_MASK,
         .size = item_total_bytes(s, it),
     };
@@ -86,6 +87,8 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .ignores = 0,
         .in_doubt = false,
         .frequency = item_reads(it) & SEEN_FREQ_MASK,
+        .standing = STORE_WRITTEN,
+        .is_bulk = false,
         .accessed = 0,
         .size = 0,
         .fetched = false,

@@ -56,6 +56,7 @@ static enum store_merged
 txn_confirm(struct store_txn *t, struct store_record *r)
 {
     if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
+        standing_raise(t, r);
         return merge_compare(t, r) >= 0 ? STORE_OLDER : STORE_MISSING;
     }
     enum store_merged ret = merge_decide(t, r);
@@ -66,6 +67,7 @@ txn_confirm(struct store_txn *t, struct store_record *r)
         return STORE_MISSING;
     }
     item_set_marks(t->ctx, t->raw, 0);
+    standing_raise(t, r);
     metric_add(t->ctx->metrics, M_CONFIRMED, 1);
     return ret;
 }

@@ -66,7 +66,7 @@ enum cluster_gap {
 #define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
 #define CLUSTER_REMOVALS     256u /* it takes the frames of node/replication/removal_sync.h */
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
-#define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/replica_heat.h */
+#define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32

@@ -5,6 +5,7 @@
  */
 #include "base/num.h"
 #include "node/command/exec_impl.h"
+#include "node/replication/replica_heat.h"
 #include "proto/resp.h"
 #include "store/store.h"
 #include "store/store_admin.h"
@@ -266,6 +267,7 @@ exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, s
     exec_saw(x, t.found, &t.hit);
     r->code = sum_run(x, c, &s, &t, r);
     replicate_unlock(x, &t);
+    replica_heat_read(x->worker, c, t.old ? t.hit.size : 0);
     /* "ma" returns the number only with the v flag. */
     if (r->code == RPL_NUMBER && c->op == OP_META_ARITH && !exec_has(c, 'v')) {
         r->code = RPL_DONE;
@@ -333,4 +335,5 @@ exec_arith_count(struct exec_ctx *x, const struct command *c, struct item *item,
     r->code = signed_run(w, c, &t, &number);
     r->number = (uint64_t)number;
     replicate_unlock(x, &t);
+    replica_heat_read(w, c, t.old ? t.hit.size : 0);
 }

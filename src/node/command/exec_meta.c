@@ -161,6 +161,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     }
     class_id = t.old ? t.hit.class_id : 0;
     replicate_unlock(x, &t);
+    replica_heat_read(w, c, found == STORE_HIT && t.old ? t.hit.size : 0);
     if (created) {
         exec_count_gone(w, found);
         found = STORE_HIT;
@@ -201,10 +202,11 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct item *item, st
         get_describe(w, &h, r);
         get_value(w, c, &h, r);
         exec_count_get(w, found, h.class_id);
-        replica_heat_hit(w, c);
+        replica_heat_read(w, c, h.size);
     } else {
         r->code = RPL_MISS;
         exec_count_get(w, found, 0);
+        replica_heat_read(w, c, 0);
     }
 }
 

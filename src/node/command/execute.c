@@ -33,7 +33,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct item *item, struct 
     if (__builtin_expect(found == STORE_HIT, 1)) {
         hit_reply(&h, r);
         exec_count_get(w, STORE_HIT, h.class_id);
-        replica_heat_hit(w, c);
+        replica_heat_read(w, c, h.size);
         return;
     }
     if (w->view && slice_is(c->key, EXEC_CLUSTER_KEY)) {
@@ -42,6 +42,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct item *item, struct 
     }
     r->code = RPL_MISS;
     exec_count_get(w, found, 0);
+    replica_heat_read(w, c, 0);
 }
 
 /* gat, gats and touch differ only in their reply. */
@@ -71,6 +72,7 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct item *item, struc
     }
     replicate_unlock(x, &t);
     exec_count_touch(w, t.found, class_id);
+    replica_heat_read(w, c, t.old ? t.hit.size : 0);
     if (c->op == OP_TOUCH) {
         r->code = r->code == RPL_HIT ? RPL_TOUCHED : r->code == RPL_MISS ? RPL_NOT_FOUND : r->code;
     }

@@ -125,6 +125,11 @@ struct node {
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
     struct key_filter    *missed_keys;                /* likewise */
+    struct key_heat      *heat;       /* node/replication/key_heat.h */
+    struct copy_keep     *kept;       /* node/replication/copy_keep.h */
+    /* During a stop: nodes that have fetched what they take over, and the last time one asked */
+    _Atomic uint64_t      taken_over;
+    _Atomic(usec_t)       listed_at;
 };
 
 /* Returns the steady time now, as adjusted by debugtime. Any thread. */

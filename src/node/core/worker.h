@@ -76,8 +76,9 @@ struct worker {
     bool                  unverified; /* the store may have unverified records: ownership.h */
     bool                  uses_quorum; /* with a view: some keys have that level */
     struct peers         *peers;      /* links to the other nodes; NULL until there is a view */
-    /* hits until the next sample for replica_heat.h; 0: off */
+    /* reads until the next sample for replica_heat.h; 0: off */
     uint32_t              hint_in;
+    struct copy_keeper   *keeper;     /* node/replication/copy_keep.h */
     uint32_t              hot_in;     /* commands until the next sample: hotkeys.h */
     uint32_t              done[LATENCY_TURN_KINDS]; /* commands of this loop iteration, by kind */
     struct latency       *latency;

@@ -1,8 +1,11 @@
 #include "node/forward/link_handlers.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
+#include "node/replication/copy_fetch.h"
+#include "node/replication/copy_keep.h"
 #include "node/replication/handoff.h"
 #include "node/replication/invalidation.h"
+#include "node/replication/key_lookup.h"
 #include "node/replication/replica_heat.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
@@ -21,7 +24,16 @@ static void
 on_fini(struct link *l)
 {
     resync_free(l);
+    copy_fetch_free(l);
     free(l->invalidation);
+    free(l->lookups);
+}
+
+static void
+on_disconnected(struct link *l)
+{
+    resync_disconnected(l);
+    copy_fetch_disconnected(l);
 }
 
 static bool
@@ -32,11 +44,17 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
         breaker_success(&l->breaker, now);
         return forward_on_replies(l, f, body);
     case PEER_PART:
+        if (copy_fetch_awaits(l, f->id)) {
+            return copy_fetch_on_frame(l, f, body, now);
+        }
         return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now)
                                        : forward_on_chunk(l, f, body);
     case PEER_RECORDS:
     case PEER_LATER:
-        return resync_on_page(l, f, body, now);
+        return copy_fetch_awaits(l, f->id) ? copy_fetch_on_frame(l, f, body, now)
+                                           : resync_on_page(l, f, body, now);
+    case PEER_FOUND:
+        return key_lookup_on_reply(l, f, body);
     case PEER_MERGED:
         breaker_success(&l->breaker, now);
         replicate_acked(l, f);
@@ -51,6 +69,7 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
     case PEER_PING:
     case PEER_RESYNC:
     case PEER_HOT:
+    case PEER_LOOKUP:
     case PEER_OFFER:
         break;
     }
@@ -61,6 +80,13 @@ static bool
 on_peers_init(struct peers *p)
 {
     p->offers = calloc(1, sizeof *p->offers);
+    p->heat = replica_heat_new();
+    if (!p->offers || !p->heat) {
+        free(p->offers);
+        free(p->heat);
+        p->offers = NULL;
+        p->heat = NULL;
+    }
     return p->offers != NULL;
 }
 
@@ -69,15 +95,21 @@ on_peers_fini(struct peers *p)
 {
     forward_retry_drop(p);
     free(p->offers);
+    free(p->heat);
 }
 
 static void
 on_peers_tick(struct peers *p, usec_t now)
 {
+    struct worker *w = p->worker;
+
     forward_retry_step(p, now);
     resync_run(p, now);
-    replica_heat_flush(p, now);
-    replica_wait_step(p->worker);
+    copy_fetch_run(p, now);
+    copy_keep_attach(w->keeper, w->node, w->view, w->ctx);
+    replica_heat_run(p, now);
+    key_lookup_run(p, now);
+    replica_wait_step(w);
     invalidation_step(p);
 }
 
@@ -86,7 +118,7 @@ const struct link_ops link_handlers = {
     .fini = on_fini,
     .frame = on_frame,
     .flush_records = replicate_flush,
-    .disconnected = resync_disconnected,
+    .disconnected = on_disconnected,
     .reroute = forward_retry_link,
     .hand_over = replicate_hand_over,
     .expire = forward_expire,

@@ -4,12 +4,15 @@
 #include "node/command/execute.h"
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
+#include "node/peer/peers.h"
+#include "node/replication/copy_fetch.h"
 #include "node/replication/handoff_server.h"
+#include "node/replication/key_lookup.h"
+#include "node/replication/page_server.h"
 #include "node/replication/quorum.h"
 #include "node/replication/removal_sync.h"
 #include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
-#include "node/replication/resync.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
@@ -373,6 +376,7 @@ serve_merged(struct client *d, uint64_t id, bool refused)
     struct peer_frame merged = { .type = PEER_MERGED, .flags = refused ? PEER_REFUSED : 0,
                                  .id = id, .ring = d->serve->applier.floor };
 
+    merged.flags |= store_is_full(w->node->store) ? PEER_FULL : 0;
     d->serve->applier.floor = 0;
     peer_write_header(&merged, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER;
@@ -383,13 +387,14 @@ static void
 serve_records(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
+    struct replica_apply *in = &d->serve->applier;
     bool refused = false;
 
     if (f->flags & PEER_GAP) {
         atomic_fetch_or(&w->node->gap, f->flags & PEER_COMPARE ? GAP_COMPARE : GAP_MISSED);
         request_dedup_miss_all(w->node->requests, w->now);
     }
-    switch (replica_apply_records(w, &d->serve->applier, f, body, true, &refused)) {
+    switch (replica_apply_records(w, in, f, body, true, &refused)) {
     case REPLICA_APPLY_DONE:
         serve_merged(d, f->id, refused);
         break;
@@ -401,6 +406,9 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
     case REPLICA_APPLY_BAD:
         d->closing = d->broken = true;
         break;
+    }
+    while (in->wanted_count > 0) { /* values that the primary has left out */
+        copy_fetch_want(peers_at(w->peers, in->wanted_from), in->wanted[--in->wanted_count]);
     }
 }
 
@@ -421,21 +429,6 @@ serve_record_part(struct client *d, const struct peer_frame *f, struct slice bod
         break;
     }
     return known;
-}
-
-/* Protects the primary's hot keys from eviction on this replica. */
-static void
-serve_hot(struct client *d, const struct peer_frame *f, struct slice body)
-{
-    uint64_t hash;
-
-    for (uint16_t i = 0; i < f->count; i++) {
-        if (peer_read_hash(&body, &hash) != PEER_OK) {
-            d->closing = d->broken = true;
-            return;
-        }
-        (void)store_count_access(d->worker->ctx, hash);
-    }
 }
 
 static void
@@ -509,7 +502,7 @@ serve_frame(struct client *d)
         serve_records(d, &f, body);
         break;
     case PEER_RESYNC:
-        end = resync_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
+        end = page_server_run(d, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_OFFER:
         end = handoff_server_run(d, &d->serve->applier, &f, body) ? SERVE_GO : SERVE_FULL;
@@ -518,7 +511,8 @@ serve_frame(struct client *d)
         removal_sync_serve(d, &d->serve->applier, &f, body);
         break;
     case PEER_HOT:
-        serve_hot(d, &f, body);
+    case PEER_LOOKUP:
+        end = key_lookup_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
         break;
     case PEER_PING:
         serve_ping(d, &f);
@@ -529,6 +523,7 @@ serve_frame(struct client *d)
     case PEER_LATER:
     case PEER_VERDICTS:
     case PEER_FLOORS:
+    case PEER_FOUND:
         d->closing = d->broken = true;
         break;
     }

@@ -43,7 +43,6 @@ link_free(struct link *l)
     bulkq_drop(&l->bulk, p->worker->ctx);
     recvbuf_clear(&l->in);
     p->ops->fini(l);
-    free(l->hot);
     link_stats_close(p->worker->node->peer_rows, l->row);
     free(l);
 }
@@ -417,6 +416,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     l->state = LINK_UP;
     l->gap = l->nonce == nonce || !l->stood ? l->gap : 0; /* a restarted peer resyncs anyway */
     l->nonce = nonce;
+    l->is_full = false; /* it may be another process */
     l->heard = now;
     l->news_good = true;
     if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {

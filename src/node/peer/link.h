@@ -162,6 +162,7 @@ struct link {
     struct request        *offering;   /* the offer that is being filled, or NULL */
     unsigned               relays;     /* frames with has_relays that are not acknowledged */
     uint8_t                gap;        /* enum cluster_gap, to be reported to the peer */
+    bool                   is_full;    /* the peer declines copies of cold keys: PEER_FULL */
     bool                   is_open;    /* queued for peers_finish() */
     struct link           *open_next;
     struct link_get        recent[LINK_RECENT]; /* indexed by hash */
@@ -172,8 +173,8 @@ struct link {
     struct recvbuf         in;
     struct resync         *resync;     /* resync state; resync.c owns it */
     struct invalidation   *invalidation; /* being collected; may be NULL: invalidation.h */
-    /* hashes of hot keys to send, 0 in free slots; may be NULL: replica_heat.h */
-    uint64_t              *hot;
+    struct copy_fetch     *fetch;      /* may be NULL: copy_fetch.h */
+    struct key_lookup     *lookups;    /* to be sent; may be NULL: key_lookup.h */
     struct link_stats_row *row;        /* of "stats peers" */
 };
 

@@ -76,8 +76,9 @@ struct peers {
     unsigned          copies_old;    /* ... and those sent under an older ring */
     uint64_t          compare_round; /* of the view */
     struct handoff   *offers;        /* only the first worker walks the store */
-    usec_t            hints_at;      /* when hot keys are sent next: replica_heat.h */
-    unsigned          notes_left;    /* hits that may be sampled until then */
+    struct replica_heat *heat;
+    usec_t            lookups_at;    /* when all that waits is sent next: key_lookup.h */
+    usec_t            kept_until;    /* it looks for questions of copy_keep.h often until then */
     struct sendq_pool pool;
     char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */
     struct peers_report report;

@@ -1,4 +1,5 @@
 #include "node/replication/ownership.h"
+#include "node/replication/copy_role.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 
@@ -6,6 +7,7 @@ struct sweep {
     struct node       *node;
     const struct view *view;
     struct store_ctx  *ctx;
+    unsigned           spares; /* records that have become that */
 };
 
 static void
@@ -36,6 +38,40 @@ ring_is_adopted(const struct node *n, const struct view *v)
     return true;
 }
 
+static void
+role_review(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct sweep *s = arg;
+
+    (void)class_id;
+    s->spares += copy_role_review(s->node, s->view, s->ctx, r);
+}
+
+/* Returns true if there is more to do. */
+static bool
+roles_walk(struct sweep *s, struct ownership_cursor *walk, unsigned budget)
+{
+    const struct view *v = s->view;
+
+    /* A node outside the ring does not know yet which keys will be its own. */
+    if (v->self == VIEW_NO_NODE || !v->node[v->self].in_ring ||
+        v->node[v->self].info.phase == PHASE_JOINING) {
+        return false;
+    }
+    if (walk->roles_ring != v->ring_number) {
+        walk->roles_ring = v->ring_number;
+        walk->roles_cursor = 0;
+        walk->roles_are_due = true;
+    }
+    walk->roles_are_due = walk->roles_are_due &&
+                          !store_scan_kinds(s->ctx, &walk->roles_cursor, budget,
+                                            STORE_ANY | STORE_NO_VALUES, role_review, s);
+    if (s->spares > 0) {
+        store_note_spares(s->node->store);
+    }
+    return walk->roles_are_due;
+}
+
 bool
 ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
                   struct ownership_cursor *walk, unsigned budget)
@@ -45,18 +81,19 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
 
     if (!view_has_past(v) || v->node[v->self].info.phase == PHASE_JOINING ||
         atomic_load_explicit(&n->swept, memory_order_relaxed) >= v->held_number) {
-        return more;
+        return roles_walk(&s, walk, budget) || more;
     }
     if (!ring_is_adopted(n, v)) {
         return true; /* the workers have been woken */
     }
     if (walk->held_number != v->held_number) {
-        *walk = (struct ownership_cursor){ .held_number = v->held_number };
+        walk->held_number = v->held_number;
+        walk->cursor = 0;
     }
     if (!store_scan_kinds(ctx, &walk->cursor, budget, STORE_VERIFIED | STORE_NO_VALUES,
                           sweep_record, &s)) {
         return true;
     }
     atomic_store_explicit(&n->swept, v->held_number, memory_order_release);
-    return more;
+    return roles_walk(&s, walk, budget) || more;
 }

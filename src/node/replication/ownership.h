@@ -6,6 +6,8 @@
  * records, and handoff.h hands the rest to their primaries. Records of keys that this node serves
  * stay as they are.
  *
+ * After any change of the ring, a second walk ranks the records by their new roles (copy_role.h).
+ *
  * Tested in t/unit/node/forward/forward.c and in the simulator (t/sim).
  */
 #pragma once
@@ -18,6 +20,9 @@
 struct ownership_cursor {
     uint64_t held_number; /* of the walk's view; 0: none yet */
     uint64_t cursor;
+    uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
+    uint64_t roles_cursor;
+    bool     roles_are_due;
 };
 
 /* Call before executing a command with a key; c->hash must be set. The worker's thread. */

@@ -1,6 +1,7 @@
 #include "node/replication/replica_apply.h"
 #include "cluster/view.h"
 #include "node/core/upload.h"
+#include "node/replication/copy_role.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
@@ -15,7 +16,6 @@
 #include <stdlib.h>
 
 #define VALUES_MAX 256u                    /* of one connection at a time */
-#define HOT_READS  3u                      /* store_record.frequency */
 #define SAME_TIME  (500 * USEC_PER_MSEC)   /* a smaller clock offset is ignored */
 #define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
 #define TIMING     USEC_PER_SEC            /* to measure the offset on a new connection */
@@ -38,6 +38,12 @@ struct replica_apply_value {
     struct store_record         record;
     struct value_cursor         cursor;
     char                        key[KEY_MAX];
+};
+
+static const enum metric page_metric[] = {
+    [REPLICA_APPLY_RESYNC] = M_PULLED,
+    [REPLICA_APPLY_HANDOVER] = M_PULLED,
+    [REPLICA_APPLY_SINGLE] = M_COPIES_FETCHED,
 };
 
 /* -- times ------------------------------------------------------------------------------------- */
@@ -216,37 +222,49 @@ record_lacks_ids(const struct worker *w, const struct peer_frame *f, const struc
     return !view_holds(v, r->key, hash) || view_lacks(v, v->self, r->key, hash, false);
 }
 
-/*
- * True if a resync's record is only a further replica, and would evict another key. That key may
- * have no other replica. Hot records are worth that, and the future primary needs every record.
- */
-static bool
-record_is_spare(struct worker *w, const struct store_record *r)
-{
-    const struct view *v = w->view;
-    uint16_t owner[CLUSTER_OWNERS_MAX];
-    unsigned count, first = 0;
-
-    if (!v || !view_is_serving(v) || r->tombstone || r->frequency >= HOT_READS) {
-        return false;
-    }
-    count = ring_owners(v->next, r->key, store_hash(r->key), owner);
-    while (first < count && !v->node[owner[first]].serving) {
-        first++;
-    }
-    return first < count && owner[first] != v->self && store_merge_would_evict(w->ctx, r);
-}
-
-/* Queues a missing value for the next request. If out of memory, the key misses later. */
-static void
-want(struct replica_apply *in, struct slice key)
+void
+replica_apply_want(struct replica_apply *in, uint64_t hash)
 {
     if (!in->wanted) {
         in->wanted = malloc(REPLICA_APPLY_WANTED_MAX * sizeof in->wanted[0]);
     }
     if (in->wanted && in->wanted_count < REPLICA_APPLY_WANTED_MAX) {
-        in->wanted[in->wanted_count++] = store_hash(key);
+        in->wanted[in->wanted_count++] = hash;
     }
+}
+
+/* Applies a record that comes without its value. */
+static void
+record_verify(struct worker *w, struct replica_apply *in, const struct source *from,
+              const struct store_record *r)
+{
+    enum store_merged verdict = store_verify(w->ctx, r);
+    uint64_t hash = store_hash(r->key);
+
+    /* A primary leaves out the value of a cold key while this node is full. */
+    if (from->is_told && verdict != STORE_MERGED && verdict != STORE_OLDER) {
+        record_lose(w, r);
+        in->wanted_from = w->view ? view_primary(w->view, r->key, hash) : VIEW_NO_NODE;
+    }
+    if (verdict == STORE_MISSING) {
+        replica_apply_want(in, hash);
+    } else if (w->view && w->view->was_away) { /* it may be from the last run */
+        request_dedup_miss(w->node->requests, hash, w->now);
+    }
+}
+
+/* True if the store has no room for the record, which then counts as evicted. */
+static bool
+record_decline(struct worker *w, const struct store_record *r)
+{
+    if (!store_decline(w->ctx, r)) {
+        return false;
+    }
+    if (w->node->wal) { /* the log may hold an older record that was evicted */
+        wal_buffer_put_note(w->node->wal, w->index, store_hash(r->key), r->version);
+    }
+    metric_add(&w->metrics, M_COPIES_DECLINED, 1);
+    return true;
 }
 
 /* Applies one record of a frame. Returns MORE if its value follows in parts. Sets *ret_refused
@@ -256,20 +274,23 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
              const struct record *r, struct store_record *here, bool *ret_refused)
 {
     bool is_chunked = !r->known && r->value.len > 0 && !r->value.ptr;
+    bool is_declined = record_decline(w, here);
 
     /* If a chunked value breaks off, a retry must execute the command. */
-    if (r->request != 0 && !is_chunked) {
+    if (r->request != 0 && (!is_chunked || is_declined)) {
         request_dedup_add(w->node->requests, r);
     }
     if (w->view && w->view->degraded_at != 0) {
         missed_writes_add_key(w, r);
     }
-    if (r->known) {
-        if (store_verify(w->ctx, here) == STORE_MISSING) {
-            want(in, r->key);
-        } else if (w->view && w->view->was_away) { /* it may be from the last run */
+    if (is_declined) {
+        if (!from->has_ids) {
             request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
         }
+        return REPLICA_APPLY_DONE;
+    }
+    if (r->known) {
+        record_verify(w, in, from, here);
         return REPLICA_APPLY_DONE;
     }
     if (is_chunked) {
@@ -323,6 +344,8 @@ bool
 replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       uint16_t number, struct store_record *r)
 {
+    r->standing = STORE_MOVED;
+    r->is_bulk = !r->tombstone;
     if (r->value.len > 0 && !r->value.ptr) {
         struct source from = { .id = f->id, .number = number, .is_offer = true };
 
@@ -354,7 +377,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         struct store_record here;
         struct record r;
 
-        if (record_codec_read(&body, &r) != PEER_OK || (told && r.known)) {
+        if (record_codec_read(&body, &r) != PEER_OK) {
             return REPLICA_APPLY_BAD;
         }
         if (told && record_is_late(w, f, &r)) {
@@ -373,8 +396,9 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         here.as_of = page.as_of;
         from.number = (uint16_t)(f->first + i);
         from.request = r.request;
-        if (told ? w->node->wal && wal_buffer_is_read_only(w->node->wal)
-                 : record_is_spare(w, &here)) {
+        here.standing = (uint8_t)copy_role_standing(w->node, w->view, &here, told);
+        here.is_bulk = !told && in->kind != REPLICA_APPLY_SINGLE;
+        if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);
             *ret_refused = true;
         } else if (record_enter(w, in, &from, &r, &here, ret_refused) == REPLICA_APPLY_MORE) {
@@ -385,7 +409,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             foreign_record_hide(w, r.key);
         }
     }
-    metric_add(&w->metrics, told ? M_COPIES_TAKEN : M_PULLED, f->count);
+    metric_add(&w->metrics, told ? M_COPIES_TAKEN : page_metric[in->kind], f->count);
     return body.len == 0 ? end : REPLICA_APPLY_BAD;
 }
 

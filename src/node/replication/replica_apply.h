@@ -16,8 +16,12 @@
 
 struct replica_apply_value;
 
+/* What the pages of a connection are for. */
+enum replica_apply_kind { REPLICA_APPLY_RESYNC, REPLICA_APPLY_HANDOVER, REPLICA_APPLY_SINGLE };
+
 /* A zeroed struct is an empty one. */
 struct replica_apply {
+    enum replica_apply_kind     kind;
     struct replica_apply_value *first; /* incomplete values */
     unsigned                    count;
     bool                        has_ids; /* the current records name their commands */
@@ -31,6 +35,7 @@ struct replica_apply {
     uint64_t                   *wanted; /* hashes of version-only records that are missing here;
                                            allocated on first use */
     unsigned                    wanted_count;
+    uint16_t                    wanted_from; /* of replication: the view index of their primary */
 };
 
 enum replica_apply_end {
@@ -65,5 +70,7 @@ bool replica_apply_handoff(struct worker *w, struct replica_apply *in, const str
 MUST_CHECK enum replica_apply_end replica_apply_part(struct worker *w, struct replica_apply *in,
                                                      const struct peer_frame *f, struct slice body,
                                                      bool *ret_known);
+/* Adds a hash to the wanted list, unless that is full or memory is short. */
+void replica_apply_want(struct replica_apply *in, uint64_t hash);
 /* Drops incomplete values and the wanted list. */
 void replica_apply_cancel(struct worker *w, struct replica_apply *in);

@@ -1,6 +1,7 @@
 #include "node/replication/replicate.h"
 #include "cluster/view.h"
 #include "node/peer/peers.h"
+#include "node/replication/copy_role.h"
 #include "node/replication/handoff.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
@@ -13,6 +14,8 @@
 
 #include <assert.h>
 #include <stdlib.h>
+
+#define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
 
 /* A long value of a frame. It stays pinned until the frame is acknowledged or times out. */
 struct replicate_value {
@@ -200,6 +203,16 @@ record_miss(struct link *l, const struct view_node *n, const struct record *r)
     }
 }
 
+/* True if the replica would decline the record. It then only has to drop an older value. */
+static bool
+value_is_wasted(const struct exec_ctx *x, const struct link *l, uint16_t target,
+                const struct record *r)
+{
+    return l->is_full && x->acks.level == WRITE_LEVEL_ONE && r->heat < RECORD_HEAT_MAX &&
+           r->value.len > OMITTED_MIN &&
+           !copy_role_leads(x->worker->view, target, r->key, store_hash(r->key));
+}
+
 /* Sends the record to one current or future replica. */
 static void
 send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct item *pinned)
@@ -207,9 +220,17 @@ send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct it
     struct worker *w = x->worker;
     const struct view_node *n = &w->view->node[target];
     struct link *l = peers_at(w->peers, target);
+    struct record version_only;
 
     if (!l) {
         return;
+    }
+    if (value_is_wasted(x, l, target, r)) {
+        version_only = *r;
+        version_only.value.ptr = NULL;
+        version_only.known = true;
+        r = &version_only;
+        pinned = NULL;
     }
     if (view_node_is_out(n) || !frame_add(l, r, pinned)) {
         record_miss(l, n, r);
@@ -499,6 +520,7 @@ replicate_acked(struct link *l, const struct peer_frame *f)
     if (!r || r->link != l || r->kind != REQUEST_RECORDS) {
         return;
     }
+    l->is_full = (f->flags & PEER_FULL) != 0;
     if (refused) {
         l->news_differs = true; /* the replica has ring entries that this node lacks */
         l->gap |= r->gap;

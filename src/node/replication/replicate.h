@@ -4,7 +4,8 @@
  * The primary executes a command and replicates the resulting record. The records of one loop
  * iteration share a frame for each replica. An unacknowledged frame is resent on the next
  * connection; merging is idempotent. If a replica's queue overflows, the next frame reports missed
- * updates (PEER_GAP), and the replica resyncs (resync.h).
+ * updates (PEER_GAP), and the replica resyncs (resync.h). A full replica gets only the version of
+ * a cold key at level one (copy_role.h).
  *
  * All calls: the worker's thread; replicate_change() with the key locked.
  */

@@ -2,8 +2,8 @@
  * resync.h - copies records from their primaries when a node joins, returns or gains keys.
  *
  * This is how a node that was away catches up. It requests pages of records from each primary, hot
- * keys first. The request carries the cursor, so the primary keeps no state. Concurrent writes
- * arrive by replication (replicate.h), so records may be read in any order, and twice.
+ * keys first (page_pull.h). Concurrent writes arrive by replication (replicate.h), so records may
+ * be read in any order, and twice.
  *
  * A returning node's records are unverified (store_mark_unverified), but mostly current. For
  * records that it should have, a page has only the version. The node requests the missing ones by
@@ -12,13 +12,11 @@
  * A repair pass (repair.h) comes first if the primary may lack writes of this node. The
  * primary's notes on removed records (removal_sync.h) come last.
  *
- * The requester limits the rate: resync_rate, and a pause as long as the reply took. Each worker
- * handles a share of the primaries. All calls: the worker's thread.
+ * Each worker handles a share of the primaries. All calls: the worker's thread.
  */
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
-#include "node/core/client.h"
 #include "proto/peer.h"
 
 struct link;
@@ -41,6 +39,3 @@ bool resync_on_page(struct link *l, const struct peer_frame *f, struct slice bod
 bool resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
 /* Handles a PART of a long value. Returns false if malformed. */
 bool resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
-
-/* Answers a request with a page. Returns false if there is no room for it yet. */
-bool resync_serve(struct client *d, const struct peer_frame *f, struct slice body);

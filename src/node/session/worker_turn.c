@@ -3,6 +3,7 @@
 #include "cluster/view.h"
 #include "node/forward/link_handlers.h"
 #include "node/peer/peers.h"
+#include "node/replication/copy_keep.h"
 #include "store/store_replication.h"
 #include "types/tracepoints.h"
 
@@ -34,6 +35,7 @@ worker_adopt(struct worker *w)
     }
     w->view = v;
     w->replicates = true;
+    copy_keep_attach(w->keeper, w->node, v, w->ctx);
     atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until resync has checked this
                                                                    view */
     peers_view(w->peers, v, w->now);

@@ -172,6 +172,8 @@ static const struct {
     { "copied_bytes", M_PULLED_BYTES },
     { "copies_sent", M_COPIES_SENT },         { "copies_taken", M_COPIES_TAKEN },
     { "copies_refused", M_COPIES_REFUSED },   { "hints_sent", M_HINTS_SENT },
+    { "hint_bytes", M_HINT_BYTES },           { "copies_declined", M_COPIES_DECLINED },
+    { "copies_fetched", M_COPIES_FETCHED },
     { "future_records", M_VERSIONS_REFUSED },
     { "tombstone_bytes", M_TOMBSTONE_BYTES }, { "tombstones_purged", M_TOMBSTONES_PURGED },
     { "disagreed", M_CLUSTER_DISAGREED },

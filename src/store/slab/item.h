@@ -118,7 +118,20 @@ meta_grows(uint32_t meta)
 #define SEEN_FREQ_MASK 3u
 #define SEEN_FETCHED   4u
 #define SEEN_READS     (SEEN_FETCHED | SEEN_FREQ_MASK)
+#define SEEN_SPARE     SEEN_FETCHED /* without a read, which no other item has: STORE_SPARE */
 #define SEEN_SHIFT     3
+
+static inline bool
+seen_is_spare(uint32_t seen)
+{
+    return (seen & SEEN_READS) == SEEN_SPARE;
+}
+
+static inline bool
+seen_is_fetched(uint32_t seen)
+{
+    return (seen & SEEN_READS) > SEEN_SPARE;
+}
 
 /* The meta word as it is stored. */
 static inline uint32_t

@@ -56,7 +56,6 @@ struct class_survey {
     uint32_t block;              /* chunks that the hand sweeps around a pick */
     uint32_t left;               /* of those */
     uint64_t hand;               /* the next of those */
-    uint64_t unverified_total;   /* store_unverified_total() at the time */
     _Atomic float chunk_price;   /* worth of a typical victim */
     _Atomic float page_price;    /* worth of the best item that is lost with a page */
     _Atomic uint32_t until;      /* epoch from which on it is too old */

@@ -159,17 +159,17 @@ __wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_l
     return __real_item_lock_remove(c, k, g, why);
 }
 
-__typeof__(store_merge_would_evict) __real_store_merge_would_evict, __wrap_store_merge_would_evict;
+__typeof__(store_decline) __real_store_decline, __wrap_store_decline;
 
 bool
-__wrap_store_merge_would_evict(struct store_ctx *c, const struct store_record *record)
+__wrap_store_decline(struct store_ctx *c, const struct store_record *record)
 {
-    bool would = __real_store_merge_would_evict(c, record);
+    bool is_declined = __real_store_decline(c, record);
 
-    if (would) {
+    if (is_declined) {
         key_probe_evicted(c, record->key, record->version);
     }
-    return would;
+    return is_declined;
 }
 
 __typeof__(store_drop_outdated) __real_store_drop_outdated, __wrap_store_drop_outdated;

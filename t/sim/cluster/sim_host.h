@@ -15,6 +15,7 @@
 #include "membership/membership.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
+#include "node/replication/copy_keep.h"
 #include "node/replication/ownership.h"
 #include "proto/peer.h"
 #include "settings/settings.h"
@@ -103,6 +104,7 @@ struct host {
     struct store_ctx *upkeep_ctx;
     struct timer maintenance, leave, votes_synced;
     struct ownership_cursor strays;
+    struct copy_keeper      keeper;
     struct membership_progress work; /* as last reported to membership */
     bool is_up;     /* it has finished joining and accepts clients */
     struct loop loop[1 + HOST_WORKERS_MAX];

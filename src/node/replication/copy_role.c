@@ -1,0 +1,78 @@
+#include "node/replication/copy_role.h"
+#include "node/replication/key_heat.h"
+#include "settings/write_level.h"
+#include "store/store.h"
+#include "types/record.h"
+
+bool
+copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners(v->next, key, hash, owner);
+
+    for (unsigned i = 0; i < count; i++) {
+        const struct view_node *n = &v->node[owner[i]];
+
+        if (owner[i] == index) {
+            return true;
+        }
+        if (n->serving && n->info.phase != PHASE_DRAINING) {
+            if (v->next == v->ring) {
+                return false;
+            }
+            break;
+        }
+    }
+    return view_primary(v, key, hash) == index;
+}
+
+enum store_standing
+copy_role_standing(const struct node *n, const struct view *v, const struct store_record *r,
+                   bool is_write)
+{
+    if (!v || v->self == VIEW_NO_NODE || r->tombstone) {
+        return STORE_WRITTEN;
+    }
+    if (copy_role_leads(v, v->self, r->key, store_hash(r->key))) {
+        return is_write ? STORE_WRITTEN
+               : write_level_of_key(n->settings, r->key) == WRITE_LEVEL_QUORUM ? STORE_KEPT
+                                                                              : STORE_MOVED;
+    }
+    if (write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
+        return STORE_KEPT;
+    }
+    return !is_write && r->frequency == RECORD_HEAT_MAX ? STORE_HOT : STORE_SPARE;
+}
+
+bool
+copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t hash)
+{
+    /* The sketch knows nothing of a hot copy that this node has just taken over. */
+    return r->frequency > 0 && ((r->frequency == RECORD_HEAT_MAX && !r->fetched) ||
+                                key_heat_of(n->heat, hash, r->size) >= 1);
+}
+
+bool
+copy_role_review(const struct node *n, const struct view *v, struct store_ctx *ctx,
+                 const struct store_record *r)
+{
+    uint64_t hash = store_hash(r->key);
+    bool is_spare = r->standing == STORE_SPARE;
+
+    if (r->tombstone) {
+        return false;
+    }
+    if (copy_role_leads(v, v->self, r->key, hash)) {
+        if (is_spare) {
+            store_set_standing(ctx, hash, UINT64_MAX, STORE_MOVED, 0);
+        }
+        return false;
+    }
+    /* Reads without a fetch are the primary's hints. */
+    if (is_spare || (r->frequency > 0 && !r->fetched) || copy_role_is_hot(n, r, hash) ||
+        write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
+        return false;
+    }
+    store_set_standing(ctx, hash, UINT64_MAX, STORE_SPARE, 0);
+    return true;
+}
