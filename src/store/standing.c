@@ -172,6 +172,15 @@ store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
 }
 
 void
+store_recall_reads(struct store_txn *t, unsigned frequency)
+{
+    if (frequency > 0 && t->old != NULL && item_reads(t->old) == 0) {
+        item_age_set_reads(t->old, item_meta(t->old), frequency & SEEN_FREQ_MASK);
+        evict_rank_note_access(t->ctx, t->hash, t->hit.size, frequency, false);
+    }
+}
+
+void
 store_note_spares(struct store *s)
 {
     fullness_end(s);

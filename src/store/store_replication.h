@@ -199,6 +199,8 @@ bool store_decline(struct store_ctx *c, const struct store_record *record);
 /* Changes the standing of the item with this key hash, if its version is at most newest. */
 void store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
                         enum store_standing standing, unsigned frequency);
+/* Gives a new, unread item the reads that its key has had before, up to 3. */
+void store_recall_reads(struct store_txn *t, unsigned frequency);
 /* Reports that many items have become spare, so that the store is not full. Any thread. */
 void store_note_spares(struct store *s);
 /* Returns true if an item must not be evicted now. Runs with a class and a bucket locked. */

@@ -19,13 +19,16 @@
 #define WINDOW_CELL  4u  /* at most so many for each counter; more would only be noise */
 #define WINDOW_MIN   4096u
 
-#define HOT_MIN      (ONE_READ + ONE_READ / 2) /* a single read proves nothing */
-#define HOT_SHARE    0.17f /* of the memory for copies, if keys differ enough */
-#define HOT_SHARE_MAX 0.3f /* ... if the coldest items are worth next to nothing */
-#define GAIN_MIN     2.0f  /* a hot key is read at least so much more than the coldest items, */
-#define GAIN_MAX     8.0f  /* ... and this much is enough */
-#define COLD_SHARE   0.25f /* of the node's own items are the coldest */
-#define NEW_WEIGHT   0.25f /* of one sample in the threshold */
+#define HOT_MIN       (ONE_READ + ONE_READ / 2) /* a single read proves nothing */
+#define COLD_SHARE    0.25f  /* of the node's own items are the coldest */
+#define GRADE_STEP    1.5f   /* ratio of the counts of two grades */
+#define MISSES_SPENT  0.075f /* copies may add this share to the misses, */
+#define HOT_SHARE_MIN 0.08f  /* ... but get at least this share of the memory, */
+#define HOT_SHARE     0.15f  /* ... and at most this one, */
+#define HOT_SHARE_MAX 0.3f   /* ... or this if they take the place of nothing that is read */
+#define GAIN_MIN      2.0f   /* a hot key is read at least so much more than the coldest items, */
+#define GAIN_MAX      12.0f  /* ... and this much is enough */
+#define NEW_WEIGHT    0.25f  /* of one sample of the store */
 
 /* All of a key's state is in one cache line. A line decays when it is next written. */
 struct line {
@@ -39,6 +42,8 @@ struct key_heat {
     uint64_t         line_count;
     _Atomic uint32_t step;      /* number of decays so far */
     _Atomic float    threshold; /* 0: not calibrated */
+    _Atomic float    cold;      /* count of the coldest items; likewise */
+    _Atomic uint64_t misses;    /* decays like the counts */
     _Atomic uint64_t window;    /* reads */
     _Atomic uint64_t reads, stepped_at;
 };
@@ -158,14 +163,16 @@ key_heat_count(struct key_heat *k, uint64_t hash)
 }
 
 void
-key_heat_advance(struct key_heat *k, uint32_t reads)
+key_heat_advance(struct key_heat *k, uint32_t reads, uint32_t misses)
 {
     uint64_t total = atomic_fetch_add_explicit(&k->reads, reads, memory_order_relaxed) + reads;
     uint64_t last = LOAD(k->stepped_at);
 
+    atomic_fetch_add_explicit(&k->misses, misses, memory_order_relaxed);
     if (total >= last + LOAD(k->window) / 8 &&
         atomic_compare_exchange_strong(&k->stepped_at, &last, total)) {
         atomic_fetch_add_explicit(&k->step, 1, memory_order_relaxed);
+        atomic_fetch_sub_explicit(&k->misses, LOAD(k->misses) / 8, memory_order_relaxed);
     }
 }
 
@@ -228,22 +235,35 @@ key_heat_of(const struct key_heat *k, uint64_t hash, uint32_t bytes)
     return threshold > 0 ? score / threshold : INFINITY;
 }
 
+unsigned
+key_heat_grade(const struct key_heat *k, uint64_t hash)
+{
+    float cold = LOAD(k->cold), count = cold > 0 ? (float)count_of(k, hash) : 0;
+
+    if (count < HOT_MIN || count < cold) {
+        return 0;
+    }
+    return count < cold * GRADE_STEP ? 1 : count < cold * GRADE_STEP * GRADE_STEP ? 2 : 3;
+}
+
+/* -- calibration ------------------------------------------------------------------------------- */
+
 static int
 by_score(const void *a, const void *b)
 {
-    float x = ((const struct key_heat_item *)a)->score, y = ((const struct key_heat_item *)b)->score;
+    const struct key_heat_item *x = a, *y = b;
 
-    return (x < y) - (x > y);
+    return (x->score < y->score) - (x->score > y->score);
 }
 
 /* Returns the score of the item at which the hottest ones add up to so many bytes; 0: they fit. */
 static float
-score_at(const struct key_heat_item *sorted, size_t count, float bytes)
+score_at(const struct key_heat_sample *sorted, float bytes)
 {
-    for (size_t i = 0; i < count; i++) {
-        bytes -= (float)sorted[i].bytes;
+    for (size_t i = 0; i < sorted->count; i++) {
+        bytes -= (float)sorted->own[i].bytes;
         if (bytes < 0) {
-            return sorted[i].score;
+            return sorted->own[i].score;
         }
     }
     return 0;
@@ -255,24 +275,43 @@ clamp(float x, float low, float high)
     return x < low ? low : x > high ? high : x;
 }
 
-void
-key_heat_calibrate(struct key_heat *k, struct key_heat_item *own, size_t count,
-                   uint64_t sample_bytes, uint64_t own_count)
+static void
+average_add(_Atomic float *average, float x)
 {
-    uint64_t window = own_count * WINDOW_ITEM, most = k->line_count * LINE_CELLS * WINDOW_CELL;
-    float own_bytes = 0, was = LOAD(k->threshold), cold, is, least;
+    float was = LOAD(*average);
 
-    STORE(k->window, window < WINDOW_MIN ? WINDOW_MIN : window > most ? most : window);
-    for (size_t i = 0; i < count; i++) {
-        own[i].score = score_of(count_of(k, own[i].hash), own[i].bytes);
-        own_bytes += (float)own[i].bytes;
+    STORE(*average, was > 0 ? was + NEW_WEIGHT * (x - was) : x);
+}
+
+/* Returns the bytes of the sample that copies of hot keys may take. They replace cold items. */
+static float
+budget_of(const struct key_heat *k, const struct key_heat_sample *s)
+{
+    float lost_reads = (float)s->own_total * LOAD(k->cold) / ONE_READ; /* if they replaced all */
+    float share = MISSES_SPENT * (float)LOAD(k->misses) / (lost_reads + 1);
+    float bytes = clamp(share, HOT_SHARE_MIN, HOT_SHARE) * (float)s->bytes;
+
+    return bytes > (float)s->free_bytes ? bytes : (float)s->free_bytes;
+}
+
+void
+key_heat_calibrate(struct key_heat *k, struct key_heat_sample *s)
+{
+    uint64_t window = s->own_total * WINDOW_ITEM, most = k->line_count * LINE_CELLS * WINDOW_CELL;
+    float own_bytes = 0, cold, threshold, least;
+
+    if (s->count == 0) {
+        return;
     }
-    qsort(own, count, sizeof own[0], by_score);
-    /* A copy takes the place of a cold item, and brings hits only after a failure. */
-    cold = score_at(own, count, (1 - COLD_SHARE) * own_bytes);
-    is = clamp(score_at(own, count, HOT_SHARE * (float)sample_bytes), GAIN_MIN * cold,
-               GAIN_MAX * cold);
-    least = score_at(own, count, HOT_SHARE_MAX * (float)sample_bytes);
-    is = is > least ? is : least;
-    STORE(k->threshold, was > 0 ? was + NEW_WEIGHT * (is - was) : is);
+    STORE(k->window, window < WINDOW_MIN ? WINDOW_MIN : window > most ? most : window);
+    for (struct key_heat_item *it = s->own; it < s->own + s->count; it++) {
+        it->score = score_of(count_of(k, it->hash), it->bytes);
+        own_bytes += (float)it->bytes;
+    }
+    qsort(s->own, s->count, sizeof s->own[0], by_score);
+    cold = score_at(s, (1 - COLD_SHARE) * own_bytes);
+    average_add(&k->cold, cold / score_of(1, (uint32_t)(own_bytes / (float)s->count)));
+    threshold = clamp(score_at(s, budget_of(k, s)), GAIN_MIN * cold, GAIN_MAX * cold);
+    least = score_at(s, HOT_SHARE_MAX * (float)s->bytes);
+    average_add(&k->threshold, threshold > least ? threshold : least);
 }

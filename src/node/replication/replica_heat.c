@@ -26,7 +26,7 @@
 struct replica_heat {
     uint32_t interval;        /* reads for each sample, on average; 0: there are none */
     uint32_t lookup_interval; /* sampled hits for each lookup, likewise */
-    uint32_t samples;         /* since adapted_at */
+    uint32_t samples, misses; /* since adapted_at */
     usec_t   adapted_at;
     int64_t  evictions;       /* of the node at that time */
     float    recent_reads, recent_evictions, recent_seconds; /* decaying sums */
@@ -71,14 +71,14 @@ rate_adapt(struct worker *w, struct replica_heat *h)
     float seconds = h->adapted_at != 0 ? (float)(w->now - h->adapted_at) / USEC_PER_SEC : 1;
     float reads, samples, lookups;
 
-    key_heat_advance(w->node->heat, h->samples);
+    key_heat_advance(w->node->heat, h->samples, h->misses);
     h->recent_reads = h->recent_reads * ADAPT_DECAY + (float)h->samples * (float)h->interval;
     h->recent_seconds = h->recent_seconds * ADAPT_DECAY + seconds;
     h->recent_evictions = h->recent_evictions * ADAPT_DECAY +
                           (float)(evictions - h->evictions) / (float)w->node->worker_count;
     h->evictions = evictions;
     h->adapted_at = w->now;
-    h->samples = 0;
+    h->samples = h->misses = 0;
     reads = h->recent_reads + IDLE_INTERVAL;
     samples = lookups = reads / IDLE_INTERVAL;
     if (samples > IDLE_SAMPLES * h->recent_seconds) {
@@ -161,6 +161,7 @@ replica_heat_note(struct worker *w, const struct command *c, uint32_t bytes)
         return; /* the counter wrapped around */
     }
     h->samples++;
+    h->misses += bytes == 0;
     if (w->now - h->adapted_at >= ADAPT_EVERY) {
         rate_adapt(w, h);
     }
@@ -185,7 +186,8 @@ struct survey {
     const struct worker *w;
     struct key_heat_item own[SURVEY_ITEMS];
     size_t               own_count, count;
-    uint64_t             bytes, kept_bytes;
+    uint64_t             bytes, spare_bytes;
+    uint64_t             copy_bytes, kept_bytes; /* other copies at level one, and above */
 };
 
 static void
@@ -203,10 +205,29 @@ survey_add(void *arg, const struct store_record *r, uint8_t class_id)
     s->bytes += r->size;
     if (view_primary(v, r->key, hash) == v->self) {
         s->own[s->own_count++] = (struct key_heat_item){ .hash = hash, .bytes = r->size };
-    } else if (r->standing != STORE_SPARE &&
-               write_level_of_key(s->w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+    } else if (r->standing == STORE_SPARE) {
+        s->spare_bytes += r->size;
+    } else if (write_level_of_key(s->w->node->settings, r->key) == WRITE_LEVEL_ONE) {
+        s->copy_bytes += r->size;
+    } else {
         s->kept_bytes += r->size;
     }
+}
+
+static void
+survey_apply(struct worker *w, struct survey *s)
+{
+    struct key_heat_sample sample = {
+        .own = s->own,
+        .count = s->own_count,
+        .bytes = s->bytes,
+        /* Half of the spare copies are a margin for the noise in the sample. */
+        .free_bytes = s->spare_bytes > s->bytes / 32 ? s->copy_bytes + s->spare_bytes / 2 : 0,
+        .own_total = store_key_count(w->node->store) * s->own_count / s->count,
+    };
+
+    key_heat_calibrate(w->node->heat, &sample);
+    copy_keep_set_share(w->node->kept, (float)s->kept_bytes / (float)s->bytes, w->view->replicas);
 }
 
 /* The hash table's order is random enough. */
@@ -214,18 +235,18 @@ static void
 survey_run(struct worker *w, struct replica_heat *h)
 {
     struct survey s = { .w = w };
-    bool end = false;
+    unsigned ends = h->cursor == 0; /* a small store is read twice at most */
 
-    for (unsigned i = 0; i < SURVEY_BUCKETS && s.count < SURVEY_ITEMS && !end; i++) {
-        end = store_scan_kinds(w->ctx, &h->cursor, 1, STORE_VERIFIED | STORE_NO_VALUES, survey_add,
-                               &s);
+    for (unsigned i = 0; i < SURVEY_BUCKETS && s.count < SURVEY_ITEMS && ends < 2; i++) {
+        if (store_scan_kinds(w->ctx, &h->cursor, 1, STORE_VERIFIED | STORE_NO_VALUES, survey_add,
+                             &s)) {
+            h->cursor = 0;
+            ends++;
+        }
     }
-    if (s.count >= SURVEY_ITEMS / 4 || (s.count > 0 && s.count * 2 > store_key_count(w->node->store))) {
-        key_heat_calibrate(w->node->heat, s.own, s.own_count, s.bytes,
-                           store_key_count(w->node->store) * s.own_count / s.count);
-        copy_keep_set_share(w->node->kept, (float)s.kept_bytes / (float)s.bytes, w->view->replicas);
+    if (s.count > 0) {
+        survey_apply(w, &s);
     }
-    h->cursor = end ? 0 : h->cursor;
 }
 
 void

@@ -4,6 +4,7 @@
 #include "node/replication/copy_role.h"
 #include "node/replication/handoff.h"
 #include "node/replication/invalidation.h"
+#include "node/replication/key_heat.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
@@ -269,6 +270,10 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
     struct wal_buffer *j = w->node->wal;
     struct store_record r;
 
+    /* A key that was evicted or has expired gets its rank back. That pays for most copies. */
+    if (w->view && store_is_full(w->node->store)) {
+        store_recall_reads(t, key_heat_grade(w->node->heat, t->hash));
+    }
     if ((j && !w->view && wal_buffer_put_plain(j, w->index, t)) || !store_txn_record(t, &r)) {
         store_unlock(t);
         return;
