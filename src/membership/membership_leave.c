@@ -523,6 +523,7 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
         c->stop.began = now;
         c->stop.deadline = now + 2 * SETTINGS_LIVE(c->settings->cluster.drain_timeout) + SPARE;
     }
+    c->view_stale = true; /* the workers list keys for the nodes that take over */
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {
         c->stop.stage = STOP_ANNOUNCED;
         stage_limit(c, now + membership_scale(c, STOP_WAIT));

@@ -22,9 +22,9 @@
 #define HOT_MIN       (ONE_READ + ONE_READ / 2) /* a single read proves nothing */
 #define COLD_SHARE    0.25f  /* of the node's own items are the coldest */
 #define GRADE_STEP    1.5f   /* ratio of the counts of two grades */
-#define MISSES_SPENT  0.075f /* copies may add this share to the misses, */
+#define MISSES_SPENT  0.1f   /* copies may add this share to the misses, */
 #define HOT_SHARE_MIN 0.08f  /* ... but get at least this share of the memory, */
-#define HOT_SHARE     0.15f  /* ... and at most this one, */
+#define HOT_SHARE     0.17f  /* ... and at most this one, */
 #define HOT_SHARE_MAX 0.3f   /* ... or this if they take the place of nothing that is read */
 #define GAIN_MIN      2.0f   /* a hot key is read at least so much more than the coldest items, */
 #define GAIN_MAX      12.0f  /* ... and this much is enough */

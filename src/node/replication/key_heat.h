@@ -4,7 +4,7 @@
  * A count-min sketch with conservative updates counts a sample of the reads, misses included. The
  * counts decay with the number of samples. A key's score is its count by its size to the power of
  * 3/4, as in eviction. A key is hot if its score reaches a threshold, which key_heat_calibrate()
- * derives from a sample of the stored items: copies get 8 to 15 % of the memory, less if all keys
+ * derives from a sample of the stored items: copies get 8 to 17 % of the memory, less if all keys
  * are read alike, and up to 30 % if that costs no hits.
  *
  * The sketch takes 1/128 of the store's memory, once it is used. Any thread, without locks; a race
