@@ -1179,6 +1179,7 @@ UNIT_TESTS = \
 	t/unit/node/peer/link_stats \
 	t/unit/node/peer/sendq \
 	t/unit/node/replay \
+	t/unit/node/replication/full_cluster \
 	t/unit/node/replication/handoff \
 	t/unit/node/replication/repair \
 	t/unit/node/replication/replica_apply \
@@ -1186,6 +1187,7 @@ UNIT_TESTS = \
 	t/unit/node/replication/quorum \
 	t/unit/node/replication/replicate \
 	t/unit/node/replication/key_filter \
+	t/unit/node/replication/key_heat \
 	t/unit/node/replication/request_dedup \
 	t/unit/node/replication/resync \
 	t/unit/node/session/binary \
@@ -1246,6 +1248,7 @@ UNIT_TESTS = \
 	t/unit/store/slab/item \
 	t/unit/store/slab/slab_class \
 	t/unit/store/slab_automove \
+	t/unit/store/standing \
 	t/unit/store/store \
 	t/unit/store/tombstone_gc \
 	t/unit/store/txn_record \
@@ -1478,6 +1481,7 @@ t_unit_node_peer_bulkq_LDADD = $(NODE_UNIT)
 t_unit_node_peer_link_stats_LDADD = $(NODE_UNIT)
 t_unit_node_peer_sendq_LDADD = $(NODE_UNIT)
 t_unit_node_replay_LDADD = $(NODE_UNIT)
+t_unit_node_replication_full_cluster_LDADD = $(NODE_UNIT)
 t_unit_node_replication_handoff_LDADD = $(NODE_UNIT)
 t_unit_node_replication_repair_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replica_apply_LDADD = $(NODE_UNIT)
@@ -1485,6 +1489,7 @@ t_unit_node_replication_replica_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_quorum_LDADD = $(NODE_UNIT)
 t_unit_node_replication_replicate_LDADD = $(NODE_UNIT)
 t_unit_node_replication_key_filter_LDADD = $(NODE_UNIT)
+t_unit_node_replication_key_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_request_dedup_LDADD = $(NODE_UNIT)
 t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
 t_unit_node_session_binary_LDADD = $(NODE_UNIT)
@@ -1547,6 +1552,7 @@ t_unit_store_slab_automove_LDADD = $(STORE_UNIT)
 t_unit_store_slab_hashtable_LDADD = $(STORE_UNIT)
 t_unit_store_slab_item_LDADD = $(STORE_UNIT)
 t_unit_store_slab_slab_class_LDADD = $(STORE_UNIT)
+t_unit_store_standing_LDADD = $(STORE_UNIT)
 t_unit_store_store_LDADD = $(STORE_UNIT)
 t_unit_store_tombstone_gc_LDADD = $(STORE_UNIT)
 t_unit_store_txn_record_LDADD = $(STORE_UNIT)

@@ -18,6 +18,7 @@
 #define PICK_SPREAD   4.0f /* a pick is worth at most so many times the lowest */
 #define ANY_CHUNKS    16384u /* looked at before a class counts as having no victim */
 #define BLOCK_MAX     256u /* chunks */
+#define KEPT_SURVEYS  16u  /* for one victim, while the keeper wants the picks to stay */
 #define HAND_AHEAD    8u   /* chunks that are prefetched */
 
 void
@@ -230,14 +231,18 @@ hand_count_kept(struct store_ctx *c, struct slab_class *k, const struct item *it
                reads == 0 ? M_MOVES_WITHIN_LRU : reads == 1 ? M_MOVES_TO_COLD : M_MOVES_TO_WARM, 1);
 }
 
+enum victim { VICTIM_DEAD, VICTIM_RANKED, VICTIM_ANY };
+
 /* Unlinks an item that had this version when it was ranked.  Returns false if it stays. */
 static bool
-hand_take(struct store_ctx *c, struct slab_class *k, struct item *it, uint64_t version, bool dead)
+hand_take(struct store_ctx *c, struct slab_class *k, struct item *it, uint64_t version,
+          enum victim victim)
 {
+    bool dead = victim == VICTIM_DEAD;
     struct item_lock g;
 
     if (item_lock_try(c->store, it, &g)) {
-        if (!dead && standing_keeps(c, &g)) {
+        if (victim == VICTIM_RANKED && standing_keeps(c, &g)) {
             item_unlock(&g);
             return false;
         }
@@ -264,7 +269,8 @@ hand_sweep(struct store_ctx *c, struct slab_class *k)
         uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
 
         if (rank <= k->survey.cutoff) {
-            if (hand_take(c, k, it, version, rank == EVICT_RANK_DEAD)) {
+            if (hand_take(c, k, it, version,
+                          rank == EVICT_RANK_DEAD ? VICTIM_DEAD : VICTIM_RANKED)) {
                 return it;
             }
         } else if (rank != EVICT_RANK_NONE) {
@@ -306,7 +312,8 @@ evict_any(struct store_ctx *c, struct slab_class *k)
         struct item *it = chunk_holder(s, slab_chunk_locked(s, k, (from + i) % chunks));
         uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
 
-        if (rank != EVICT_RANK_NONE && hand_take(c, k, it, version, rank == EVICT_RANK_DEAD)) {
+        if (rank != EVICT_RANK_NONE &&
+            hand_take(c, k, it, version, rank == EVICT_RANK_DEAD ? VICTIM_DEAD : VICTIM_ANY)) {
             victim = it;
         }
     }
@@ -319,8 +326,14 @@ evict_one(struct store_ctx *c, struct slab_class *k)
     if (evict_next(c, k)) {
         return true;
     }
-    evict_survey(c, k);
-    return evict_next(c, k) || (c->store->config.evict && evict_any(c, k));
+    for (unsigned i = 0; i == 0 || (c->has_kept && i < KEPT_SURVEYS); i++) {
+        c->has_kept = false;
+        evict_survey(c, k);
+        if (evict_next(c, k)) {
+            return true;
+        }
+    }
+    return c->store->config.evict && evict_any(c, k);
 }
 
 static bool

@@ -206,5 +206,6 @@ standing_reprieve(struct store_ctx *c, const struct item_lock *g)
     }
     item_age_set_seen(&c->store->age, g->it, g->meta,
                       item_age_stamp(&c->store->age, c->sec) | (reads & SEEN_FREQ_MASK));
+    c->has_kept = true;
     return true;
 }

@@ -92,6 +92,7 @@ struct store_ctx {
     uint64_t bulk_written;  /* bytes since the last of bulk_steps */
     store_keep_fn *keeps;   /* may be NULL */
     void *keeps_arg;
+    bool has_kept;          /* it has kept a victim; evict_one() resets this */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
     _Atomic int64_t (*counts)[STORE_COUNTS]; /* by class */

@@ -5,6 +5,7 @@
 #include "node/session/worker_turn.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,10 +65,14 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         member[k].info.id = mesh_id(k);
         member[k].info.addr.port = (uint16_t)(21211 + k);
         member[k].info.client_port = op.client_port;
-        member[k].info.phase = PHASE_UP;
+        member[k].info.phase = m->stops[k] ? PHASE_DRAINING : PHASE_UP;
         member[k].info.weight = 1;
         member[k].info.features =
             m->no_offers[k] ? 0 : CLUSTER_OFFERS | CLUSTER_LONG_IDS | CLUSTER_REMOVALS;
+        if (!m->no_offers[k] && !m->no_copies[k]) {
+            member[k].info.features |=
+                CLUSTER_COPIES | (store_has_been_full(m->node[k].node->store) ? CLUSTER_PARTIAL : 0);
+        }
         member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;
         memcpy(member[k].info.host, op.host, sizeof op.host);
     }
@@ -79,6 +84,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->grown_at = m->grown_at;
     v->was_away = v->has_missed = m->was_away[i];
     v->keeps_deletions = m->keeps_deletions;
+    v->will_return = m->will_return && m->stops[i];
     v->minority = m->minority;
     v->lag = m->lag;
     v->quorum = m->quorum;

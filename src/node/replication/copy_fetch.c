@@ -8,19 +8,21 @@
 
 #define REQUEST_TAG 4u /* the low byte of an id; resync.c has the lower ones */
 
+/* Of the keys of a node that stops. While it runs, the pages are that node's list. */
+enum takeover { TAKEOVER_NONE, TAKEOVER_RUNS, TAKEOVER_DONE };
+
 struct copy_fetch {
     struct page_pull pull;
-    uint64_t         view;      /* number, at the last request */
-    uint64_t         inherited; /* the stopping process whose keys it takes over, or has taken */
-    bool             inherits;  /* the pages are its list */
+    uint64_t         view; /* number, at the last request */
+    enum takeover    takeover;
 };
 
 /* Returns NULL if out of memory. */
 static struct copy_fetch *
 fetch_of(struct link *l)
 {
-    if (!l->fetch) {
-        l->fetch = calloc(1, sizeof *l->fetch);
+    if (!l->fetch && (l->fetch = calloc(1, sizeof *l->fetch)) != NULL) {
+        l->fetch->pull.applier.kind = REPLICA_APPLY_SINGLE;
     }
     return l->fetch;
 }
@@ -46,18 +48,33 @@ copy_fetch_awaits(const struct link *l, uint64_t id)
     return l->fetch && page_pull_awaits(&l->fetch->pull, id);
 }
 
+static bool
+fetch_has_work(const struct copy_fetch *c)
+{
+    return c->takeover == TAKEOVER_RUNS || c->pull.applier.wanted_count > 0;
+}
+
+/* Makes the worker call copy_fetch_run() when the next request is due. */
+static void
+fetch_schedule(struct link *l)
+{
+    const struct copy_fetch *c = l->fetch;
+    usec_t now = l->peers->worker->now, due = c->pull.next > now ? c->pull.next : now;
+
+    if (c->pull.id == 0 && l->state == LINK_UP && fetch_has_work(c) && due < l->peers->due) {
+        l->peers->due = due;
+    }
+}
+
 void
 copy_fetch_want(struct link *l, uint64_t hash)
 {
     struct copy_fetch *c = l ? fetch_of(l) : NULL;
 
-    /* The list would never get to its next page. */
-    if (c && !c->inherits) {
+    /* A takeover would never get to its next page. */
+    if (c && c->takeover != TAKEOVER_RUNS) {
         replica_apply_want(&c->pull.applier, hash);
-        (void)page_pull_is_due(l, &c->pull, l->peers->worker->now);
-        if (c->pull.id == 0 && c->pull.next <= l->peers->worker->now) {
-            l->peers->due = l->peers->worker->now;
-        }
+        fetch_schedule(l);
     }
 }
 
@@ -65,32 +82,33 @@ copy_fetch_want(struct link *l, uint64_t hash)
 
 /* True if the node will stop soon, and waits for this worker to fetch what this node lacks. */
 static bool
-node_bequeaths(const struct link *l, const struct view_node *n)
+node_hands_over(const struct link *l, const struct view_node *n)
 {
     const struct worker *w = l->peers->worker;
-    const struct view_node *self = &w->view->node[w->view->self];
 
     return n->serving && n->info.phase == PHASE_DRAINING && n->state < MEMBER_DEAD &&
-           (n->info.features & CLUSTER_COPIES) != 0 && view_node_takes_over(self) &&
+           (n->info.features & CLUSTER_COPIES) != 0 &&
+           view_node_takes_over(&w->view->node[w->view->self]) &&
            l->node % w->node->worker_count == w->index;
 }
 
 static void
-inheritance_set(struct link *l, bool inherits)
+takeover_set(struct link *l, enum takeover to)
 {
     struct copy_fetch *c = l->fetch;
 
     page_pull_cancel(l->peers->worker, &c->pull);
     c->pull.cursor = c->pull.after = 0;
-    c->inherits = inherits;
+    c->pull.applier.kind = to == TAKEOVER_RUNS ? REPLICA_APPLY_TAKEOVER : REPLICA_APPLY_SINGLE;
+    c->takeover = to;
 }
 
 static void
-inheritance_end(struct link *l)
+takeover_end(struct link *l)
 {
     struct peer_frame f = { .type = PEER_RESYNC, .flags = PEER_FETCH | PEER_LAST };
 
-    inheritance_set(l, false);
+    takeover_set(l, TAKEOVER_DONE);
     (void)link_send_frame(l, &f, ""); /* else the stop goes on after a silence */
 }
 
@@ -99,27 +117,23 @@ inheritance_end(struct link *l)
 static void
 link_run(struct link *l, const struct view_node *n, usec_t now)
 {
-    bool bequeaths = node_bequeaths(l, n);
-    struct copy_fetch *c = bequeaths ? fetch_of(l) : l->fetch;
+    bool hands_over = node_hands_over(l, n);
+    struct copy_fetch *c = hands_over ? fetch_of(l) : l->fetch;
 
     if (!c) {
         return;
     }
-    if (bequeaths && c->inherited != n->info.nonce) {
-        c->inherited = n->info.nonce;
-        inheritance_set(l, true);
-    } else if (!bequeaths && c->inherits) {
-        inheritance_set(l, false);
+    if (hands_over == (c->takeover == TAKEOVER_NONE)) {
+        takeover_set(l, hands_over ? TAKEOVER_RUNS : TAKEOVER_NONE);
     }
     if (!n->serving || !(n->info.features & CLUSTER_COPIES)) {
         copy_fetch_disconnected(l);
     }
-    if ((c->inherits || c->pull.applier.wanted_count > 0) && page_pull_is_due(l, &c->pull, now)) {
+    if (fetch_has_work(c) && page_pull_is_due(l, &c->pull, now)) {
         c->view = l->peers->worker->view->number;
-        c->pull.applier.kind = c->inherits ? REPLICA_APPLY_HANDOVER : REPLICA_APPLY_SINGLE;
         page_pull_ask(l, &c->pull, (uint64_t)now << 8 | REQUEST_TAG, PEER_FETCH | PEER_ALL,
                       RECORD_VERSION_MAX);
-        (void)page_pull_is_due(l, &c->pull, now);
+        fetch_schedule(l);
     }
 }
 
@@ -149,12 +163,9 @@ copy_fetch_on_frame(struct link *l, const struct peer_frame *f, struct slice bod
                                       : page_pull_on_records)(l, &c->pull, f, body)) {
         return false;
     } else if (page_pull_has_reply(&c->pull) && page_pull_advance(l, &c->pull, now) &&
-               c->inherits) {
-        inheritance_end(l);
+               c->takeover == TAKEOVER_RUNS) {
+        takeover_end(l);
     }
-    if (c->pull.id == 0 && (c->inherits || c->pull.applier.wanted_count > 0) &&
-        c->pull.next < l->peers->due) {
-        l->peers->due = c->pull.next;
-    }
+    fetch_schedule(l);
     return true;
 }

@@ -229,8 +229,8 @@ key_heat_of(const struct key_heat *k, uint64_t hash, uint32_t bytes)
         return 0;
     }
     /* A full counter says only that the key is read at least that often. */
-    if (count > CELL_MAX - CELL_MAX / 8 && threshold * 2 < score_of(CELL_MAX, bytes)) {
-        return INFINITY;
+    if (count > CELL_MAX - CELL_MAX / 8) {
+        return score > 2 * threshold ? INFINITY : 2;
     }
     return threshold > 0 ? score / threshold : INFINITY;
 }

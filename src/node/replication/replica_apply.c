@@ -42,7 +42,7 @@ struct replica_apply_value {
 
 static const enum metric page_metric[] = {
     [REPLICA_APPLY_RESYNC] = M_PULLED,
-    [REPLICA_APPLY_HANDOVER] = M_PULLED,
+    [REPLICA_APPLY_TAKEOVER] = M_PULLED,
     [REPLICA_APPLY_SINGLE] = M_COPIES_FETCHED,
 };
 

@@ -17,7 +17,7 @@
 struct replica_apply_value;
 
 /* What the pages of a connection are for. */
-enum replica_apply_kind { REPLICA_APPLY_RESYNC, REPLICA_APPLY_HANDOVER, REPLICA_APPLY_SINGLE };
+enum replica_apply_kind { REPLICA_APPLY_RESYNC, REPLICA_APPLY_TAKEOVER, REPLICA_APPLY_SINGLE };
 
 /* A zeroed struct is an empty one. */
 struct replica_apply {

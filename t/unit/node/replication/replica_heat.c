@@ -91,7 +91,7 @@ Test(replica_heat, only_replicas_receive_read_hints)
         mesh_key(&m, 0, "k", i, key);
         set(key, 10);
         mesh_wait(&m, USEC_PER_SEC);
-        read_often(row[i].before, key, row[i].after, 64);
+        read_often(row[i].before, key, row[i].after, 200);
         cr_expect(not(looks_read(1, key) || looks_read(2, key)), "not each hit is told");
         mesh_wait(&m, USEC_PER_SEC);
         told = looks_read(1, key) + looks_read(2, key);
@@ -102,28 +102,47 @@ Test(replica_heat, only_replicas_receive_read_hints)
 }
 
 /* However much is read, other nodes and the network have little to do with it. */
-Test(replica_heat, hints_per_second_are_limited)
+Test(replica_heat, hints_cost_under_two_percent_of_the_bytes_read)
 {
     static char text[4000 * 16];
     char key[64];
-    size_t n = 0;
+    size_t n = 0, read = 0;
+    int64_t cost;
 
     begin(2, 2, (const char *const[]){ "memory_limit=64m", NULL });
     for (unsigned i = 0; i < 3000; i++) {
-        snprintf(key, sizeof key, "k%u", i);
-        set(key, 10);
-        n += (size_t)snprintf(text + n, sizeof text - n, "get k%u\r\n", i);
+        mesh_key(&m, 0, "k", i % 500, key);
+        set(key, 30);
+        n += (size_t)snprintf(text + n, sizeof text - n, "get %s\r\n", key);
     }
-    mesh_wait(&m, USEC_PER_SEC);
-    for (unsigned i = 0; i < 60; i++) {
+    for (unsigned i = 0; i < 100; i++) {
         say(text);
+        read += client.got.len;
+        mesh_wait(&m, USEC_PER_SEC / 20);
     }
-    cr_expect(eq(uint, m.node[0].worker->hint_in > 1u << 31, 1u), "nothing is noted any more");
+    cost = drive_metric(&m.node[0], M_HINT_BYTES) + drive_metric(&m.node[1], M_HINT_BYTES);
+    cr_expect(gt(i64, drive_metric(&m.node[0], M_HINTS_SENT), 0));
+    cr_expect(lt(i64, cost, (int64_t)read / 50));
+    cr_expect(le(i64, drive_metric(&m.node[0], M_HITS_SAMPLED), 2 * 5 * 256), "in five seconds");
+    cr_expect(eq(i64, drive_metric(&m.node[0], M_HITS_COPIED),
+                 drive_metric(&m.node[0], M_HITS_SAMPLED)));
+    end();
+}
+
+/* It would close the link at a frame that it does not know. */
+Test(replica_heat, older_release_gets_hints_and_no_lookups)
+{
+    char key[64];
+
+    begin(2, 2, NULL);
+    m.no_copies[1] = true;
+    mesh_settle(&m);
+    mesh_key(&m, 0, "k", 0, key);
+    set(key, 10);
+    read_often("get", key, "", 300);
     mesh_wait(&m, USEC_PER_SEC);
-    n = (size_t)drive_metric(&m.node[0], M_HINTS_SENT);
-    cr_expect(gt(sz, n, 300), "%zu", n);
-    cr_expect(le(sz, PEER_HEADER + n * PEER_HASH, REPLICA_HEAT_BYTES), "%zu", n);
-    cr_expect(le(uint, m.node[0].worker->hint_in, 31u), "and then it is again");
+    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 1));
+    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HITS_SAMPLED), 0));
     end();
 }
 
@@ -138,6 +157,8 @@ Test(replica_heat, unreplicated_key_sends_no_hints)
     read_often("get", key, "", 100);
     mesh_wait(&m, USEC_PER_SEC);
     cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 0));
+    cr_expect(gt(int, (int)drive_metric(&m.node[0], M_HITS_SAMPLED), 0));
+    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HITS_COPIED), 0));
     end();
 }
 

@@ -1,0 +1,196 @@
+/*
+ * standing.c - records of other nodes are ranked, declined and kept by their standing.
+ */
+#include "engine.h"
+#include "store/store_replication.h"
+#include <criterion/new/assert.h>
+
+#define LIMIT (4u << 20)
+#define FITS  3600u /* about so many items */
+
+static struct engine e;
+static char          value[1000];
+
+static void
+begin(void)
+{
+    struct store_config config = engine_config(LIMIT);
+
+    config.tombstone_life = 60;
+    engine_init(&e, &config);
+}
+
+static void
+end(void)
+{
+    engine_fini(&e);
+}
+
+TestSuite(standing, .init = begin, .fini = end);
+
+static const char *
+name(const char *prefix, unsigned n)
+{
+    static char key[32];
+
+    snprintf(key, sizeof key, "%s%u", prefix, n);
+    return key;
+}
+
+static struct store_record
+record(const char *key, enum store_standing standing, unsigned frequency)
+{
+    return (struct store_record){ .key = engine_text(key),
+                                  .value = slice_of(value, sizeof value),
+                                  .version = store_last_version(e.ctx) + 1,
+                                  .standing = (uint8_t)standing,
+                                  .frequency = (uint8_t)frequency };
+}
+
+static void
+receive(const char *prefix, unsigned count, enum store_standing standing, unsigned frequency,
+        bool is_bulk)
+{
+    for (unsigned i = 0; i < count; i++) {
+        struct store_record r = record(name(prefix, i), standing, frequency);
+
+        r.is_bulk = is_bulk;
+        if (!store_decline(e.ctx, &r)) {
+            cr_assert(eq(int, store_merge(e.ctx, &r), STORE_MERGED));
+        }
+    }
+}
+
+static void
+write_own(const char *prefix, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        cr_assert(engine_put(&e, name(prefix, i), slice_of(value, sizeof value), 0, 0) != 0);
+    }
+}
+
+static unsigned
+count_held(const char *prefix, unsigned count)
+{
+    struct store_hit hit;
+    unsigned held = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        struct slice key = engine_text(name(prefix, i));
+
+        held += store_get(e.ctx, key, store_hash(key), STORE_PEEK, &hit) == STORE_HIT;
+    }
+    return held;
+}
+
+Test(standing, spare_copies_go_before_older_items)
+{
+    write_own("old", FITS / 3);
+    receive("spare", FITS / 2, STORE_SPARE, 3, false);
+    cr_expect(not(store_has_been_full(e.store)));
+    write_own("new", FITS / 2);
+    cr_expect(eq(uint, count_held("old", FITS / 3), FITS / 3));
+    cr_expect(lt(uint, count_held("spare", FITS / 2), FITS / 3));
+    cr_expect(store_has_been_full(e.store));
+    cr_expect(not(store_is_full(e.store)), "it has evicted only spare copies");
+}
+
+Test(standing, spare_copy_does_not_look_fetched)
+{
+    struct store_hit hit;
+
+    receive("spare", 1, STORE_SPARE, 0, false);
+    for (unsigned reads = 0; reads < 2; reads++) {
+        cr_assert(eq(int, store_get(e.ctx, engine_text("spare0"), store_hash(engine_text("spare0")),
+                                    0, &hit), STORE_HIT));
+        cr_expect(eq(int, hit.fetched, reads > 0));
+    }
+}
+
+Test(standing, hinted_copy_stays_through_a_write)
+{
+    receive("copy", 200, STORE_SPARE, 0, false);
+    for (unsigned i = 0; i < 100; i++) {
+        cr_assert(store_count_access(e.ctx, store_hash(engine_text(name("copy", i)))));
+    }
+    receive("copy", 200, STORE_SPARE, 0, false);
+    write_own("own", FITS + 200);
+    cr_expect(eq(uint, count_held("copy", 100), 100));
+    cr_expect(lt(uint, count_held("copy", 200), 150));
+}
+
+Test(standing, full_store_declines_a_spare_copy_and_refuses_older_ones)
+{
+    struct store_record r, older;
+
+    write_own("own", 2 * FITS);
+    cr_assert(store_is_full(e.store));
+    older = record("k", STORE_WRITTEN, 0);
+    r = record("k", STORE_SPARE, 3);
+    r.version++;
+    cr_expect(store_decline(e.ctx, &r));
+    cr_expect(eq(int, store_merge(e.ctx, &older), STORE_PURGED));
+    r.standing = STORE_KEPT;
+    cr_expect(not(store_decline(e.ctx, &r)));
+    cr_expect(eq(int, store_merge(e.ctx, &r), STORE_MERGED), "the same version may come again");
+    r = record("k", STORE_SPARE, 0);
+    cr_expect(not(store_decline(e.ctx, &r)), "it has to replace the stored one");
+}
+
+Test(standing, flushed_store_is_not_full)
+{
+    write_own("own", 2 * FITS);
+    store_flush(e.ctx, 0);
+    engine_pass(&e, 2);
+    engine_settle(&e);
+    (void)store_tick(e.ctx, 1000);
+    cr_expect(not(store_is_full(e.store)));
+}
+
+Test(standing, bulk_transfer_keeps_the_hottest_whatever_their_order)
+{
+    receive("hot", FITS / 2, STORE_MOVED, 3, true);
+    receive("cold", 2 * FITS, STORE_MOVED, 0, true);
+    cr_expect(ge(uint, count_held("hot", FITS / 2), FITS / 2 * 97 / 100));
+    cr_expect(eq(u32, store_epoch_of_writes(e.store), 0), "nothing has aged");
+    receive("warm", FITS / 4, STORE_MOVED, 2, true);
+    cr_expect(ge(uint, count_held("warm", FITS / 4), FITS / 4 * 9 / 10));
+    cr_expect(ge(uint, count_held("hot", FITS / 2), FITS / 2 * 95 / 100));
+}
+
+static bool
+keeps_by_prefix(void *arg, struct slice key, uint64_t hash)
+{
+    ++*(unsigned *)arg;
+    return hash == store_hash(key) && key.ptr[0] == 'k';
+}
+
+Test(standing, keeper_holds_its_copies_until_they_are_spare)
+{
+    unsigned asked = 0;
+
+    store_set_keeper(e.ctx, keeps_by_prefix, &asked);
+    receive("kept", 500, STORE_KEPT, 0, false);
+    write_own("own", 5 * FITS);
+    cr_expect(eq(uint, count_held("kept", 500), 500));
+    for (unsigned i = 0; i < 500; i++) {
+        store_set_standing(e.ctx, store_hash(engine_text(name("kept", i))),
+                           i < 100 ? 1 : UINT64_MAX, STORE_SPARE, 0);
+    }
+    write_own("more", FITS);
+    cr_expect(eq(uint, count_held("kept", 500), 100), "those are newer than the verdict");
+}
+
+static bool
+keeps_all(void *arg, struct slice key, uint64_t hash)
+{
+    (void)arg, (void)key, (void)hash;
+    return true;
+}
+
+Test(standing, write_succeeds_when_the_keeper_keeps_everything)
+{
+    store_set_keeper(e.ctx, keeps_all, NULL);
+    write_own("own", FITS + 500);
+    cr_expect(gt(uint, count_held("own", FITS + 500), FITS / 2));
+}
