@@ -107,6 +107,7 @@ libtypes_a_SOURCES = \
 	src/types/command.c \
 	src/types/command.h \
 	src/types/commands.def \
+	src/types/hit_report.h \
 	src/types/limits.h \
 	src/types/metrics.c \
 	src/types/metrics.def \
@@ -441,6 +442,8 @@ libnode_a_SOURCES = \
 	src/node/session/worker_turn.h \
 	src/node/stats/history.c \
 	src/node/stats/history.h \
+	src/node/stats/hit_meter.c \
+	src/node/stats/hit_meter.h \
 	src/node/stats/hotkeys.c \
 	src/node/stats/hotkeys.h \
 	src/node/stats/metadump.c \
@@ -457,6 +460,8 @@ libnode_a_SOURCES = \
 	src/node/stats/stats_persist.c \
 	src/node/stats/stats_prefix.c \
 	src/node/stats/stats_prefix.h \
+	src/node/stats/survival.c \
+	src/node/stats/survival.h \
 	src/node/stats/sync_verdict.c \
 	src/node/stats/sync_verdict.h \
 	src/node/stats/watch.c \
@@ -512,6 +517,7 @@ PAGE_FILES = \
 	src/admin/page/ring.js \
 	src/admin/page/sample.js \
 	src/admin/page/style.css \
+	src/admin/page/survival.js \
 	src/admin/page/table.js \
 	src/admin/page/vendor/uplot-license.txt \
 	src/admin/page/vendor/uplot.min.js \
@@ -755,6 +761,8 @@ magpied_SOURCES = \
 noinst_LIBRARIES += libctl.a
 libctl_a_CFLAGS = $(SRC_CFLAGS) $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
 libctl_a_SOURCES = \
+	src/ctl/cli/copies_text.c \
+	src/ctl/cli/copies_text.h \
 	src/ctl/cli/copy_progress.c \
 	src/ctl/cli/copy_progress.h \
 	src/ctl/cli/interrupt.c \
@@ -1088,6 +1096,7 @@ UNIT_TESTS = \
 	t/unit/crypto/keyring \
 	t/unit/crypto/md5 \
 	t/unit/crypto/secret \
+	t/unit/ctl/cli/copies_text \
 	t/unit/ctl/cli/stat_query \
 	t/unit/ctl/cli/stat_sample \
 	t/unit/ctl/cli/text_table \
@@ -1185,9 +1194,11 @@ UNIT_TESTS = \
 	t/unit/node/session/udp_session_remote \
 	t/unit/node/stats/counters \
 	t/unit/node/stats/history \
+	t/unit/node/stats/hit_meter \
 	t/unit/node/stats/hotkeys \
 	t/unit/node/stats/stats \
 	t/unit/node/stats/stats_prefix \
+	t/unit/node/stats/survival \
 	t/unit/node/stats/sync_verdict \
 	t/unit/node/stats/watch \
 	t/unit/node/wal/record_convert \
@@ -1281,6 +1292,7 @@ t_unit_crypto_aead_LDADD = $(BASE_UNIT)
 t_unit_crypto_hmac_LDADD = $(BASE_UNIT)
 t_unit_crypto_md5_LDADD = $(BASE_UNIT)
 t_unit_crypto_secret_LDADD = $(BASE_UNIT)
+t_unit_ctl_cli_copies_text_LDADD = $(CTL_UNIT)
 t_unit_ctl_cli_stat_query_LDADD = $(CTL_UNIT)
 t_unit_ctl_cli_stat_sample_LDADD = $(CTL_UNIT)
 t_unit_ctl_cli_text_table_LDADD = $(CTL_UNIT)
@@ -1486,9 +1498,11 @@ t_unit_node_session_udp_session_LDADD = $(NODE_UNIT)
 t_unit_node_session_udp_session_remote_LDADD = $(NODE_UNIT)
 t_unit_node_stats_counters_LDADD = $(NODE_UNIT)
 t_unit_node_stats_history_LDADD = $(NODE_UNIT) -lm
+t_unit_node_stats_hit_meter_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_hotkeys_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_stats_LDADD = $(NODE_UNIT)
 t_unit_node_stats_stats_prefix_LDADD = $(NODE_UNIT)
+t_unit_node_stats_survival_LDADD = $(NODE_UNIT) -lm
 t_unit_node_stats_sync_verdict_LDADD = $(NODE_UNIT)
 t_unit_node_stats_watch_LDADD = $(NODE_UNIT)
 t_unit_node_wal_record_convert_LDADD = $(NODE_UNIT)
@@ -1909,7 +1923,8 @@ CLUSTER_TESTS = \
 	t/cluster/slow.py \
 	t/cluster/stop_disk.py \
 	t/cluster/stops.py \
-	t/cluster/strangers.py
+	t/cluster/strangers.py \
+	t/cluster/survival.py
 
 # --- the guard on costs can fail ----------------------------------------------
 
@@ -2258,7 +2273,7 @@ help:
 	@echo 'make bench-cluster   three nodes beside three memcached behind twemproxy, likewise'
 	@echo 'make bench-compression  items, hits and CPU with compression; BENCH_ARGS=--help'
 	@echo 'make bench-copies    what it costs to keep each key on two nodes, likewise'
-	@echo 'make bench-failover  how long clients wait when a node is killed, vanishes or pauses'
+	@echo 'make bench-failover  how long clients wait when a node fails, and what a full cluster loses'
 	@echo 'make bench-keys      what encryption between nodes costs, likewise'
 	@echo 'make bench-log       what it costs to write a log in BENCH_DIR=$(BENCH_DIR)'
 	@echo 'make bench-persist   what it costs to keep data on a disk, also beside Redis, likewise'
@@ -2308,6 +2323,7 @@ EXTRA_DIST += \
 	t/bench/copies.py \
 	t/bench/keys.py \
 	t/bench/failover.py \
+	t/bench/full.py \
 	t/bench/hits.py \
 	t/bench/loads.py \
 	t/bench/main.py \

@@ -214,6 +214,34 @@ put_links(struct prom *p, struct slice rows)
     }
 }
 
+/* Exports what the loss of a node would cost, from "stats cluster". An unknown value has no
+ * sample. */
+static void
+put_survival(struct prom *p, struct slice rows)
+{
+    struct slice partial = stat_rows_find(rows, "partial_copies");
+    struct slice worst = stat_rows_find(rows, "worst_node");
+
+    family(p, "cluster_replicas", "gauge", "Nodes that store a key, while memory lasts.");
+    sample(p, SLICE("cluster_replicas"), stat_rows_find(rows, "replicas"));
+    family(p, "cluster_partial_copies", "gauge",
+           "1 if a live member has been full, so that only hot keys are sure to have replicas.");
+    if (slice_is(partial, "yes") || slice_is(partial, "no")) {
+        sample(p, SLICE("cluster_partial_copies"),
+               slice_is(partial, "yes") ? SLICE("1") : SLICE("0"));
+    }
+    family(p, "cluster_surviving_hits_ratio", "gauge",
+           "Measured share of the cluster's hits that would survive the loss of the worst node.");
+    sample(p, SLICE("cluster_surviving_hits_ratio"), stat_rows_find(rows, "surviving_hits"));
+    family(p, "cluster_worst_node", "gauge",
+           "Always 1; the label names the node with the most hits that have no copy.");
+    if (worst.len > 0 && !slice_is(worst, "-")) {
+        add_text(p, "magpie_cluster_worst_node{member=\"");
+        add_label_value(p, worst);
+        add_text(p, "\"} 1\n");
+    }
+}
+
 /* -- classes ----------------------------------------------------------------------------------- */
 
 /* True if the row is "[items:]<class>:<stat>". */
@@ -427,6 +455,7 @@ admin_metrics(struct call *c)
         put_table(&p, slice_of_buf(&table));
         put_general(&p, slice_of_buf(&general));
         put_links(&p, slice_of_buf(&cluster));
+        put_survival(&p, slice_of_buf(&cluster));
         put_classes(&p, classes);
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));

@@ -71,7 +71,9 @@ const struct admin_route admin_routes[] = {
       .path = "/cluster",
       .run = admin_cluster,
       .answer = JSON_TYPE,
-      .help = "Lists the members, as this node sees them." },
+      .help = "Lists the members, as this node sees them. surviving_hits is the share of hits "
+              "that would survive the loss of worst_node, or null if it is unknown. "
+              "partial_copies is true if only hot keys are sure to have replicas." },
     { .method = "GET",
       .path = "/ring",
       .run = admin_ring,

@@ -12,6 +12,7 @@
 #include "node/replication/request_dedup.h"
 #include "node/session/request_limit.h"
 #include "node/stats/history.h"
+#include "node/stats/hit_meter.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/slow_commands.h"
 #include "node/stats/stats_prefix.h"
@@ -202,8 +203,9 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
+    n->hit_meter = hit_meter_new(now);
     if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->prefixes ||
-        !n->watches || !n->history) {
+        !n->watches || !n->history || !n->hit_meter) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -227,6 +229,7 @@ node_free(struct node *n)
     }
     node_retire(n);
     wal_buffer_free(n->wal, NULL);
+    hit_meter_free(n->hit_meter);
     history_free(n->history);
     watches_free(n->watches);
     stats_prefix_free(n->prefixes);

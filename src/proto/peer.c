@@ -171,6 +171,30 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
     return in.len - PEER_HEADER < ret->body_len ? PEER_MORE : PEER_OK;
 }
 
+void
+peer_write_hits(const struct hit_report *r, char out[PEER_HITS])
+{
+    memcpy(out, &r->rate, 4);
+    memcpy(out + 4, &r->copied, 2);
+}
+
+enum peer_result
+peer_read_hits(struct slice body, struct hit_report *ret)
+{
+    struct hit_report r;
+
+    if (body.len < PEER_HITS) {
+        return PEER_MALFORMED;
+    }
+    memcpy(&r.rate, body.ptr, 4);
+    memcpy(&r.copied, body.ptr + 4, 2);
+    if (r.copied > HIT_REPORT_ALL && r.copied != HIT_REPORT_UNKNOWN) {
+        return PEER_MALFORMED;
+    }
+    *ret = r;
+    return PEER_OK;
+}
+
 /* -- commands ---------------------------------------------------------------------------------- */
 
 /* Wire opcodes; they must stay stable when commands.def changes. */

@@ -16,7 +16,8 @@
  *   PART      more value bytes of command, reply or record number first in frame id; LAST ends it
  *   PING      answered by PONG with the same id.  Unless count is 0, the PONG is a report: count
  *             is the sender's enum sync_fault, ring the node that it concerns, origin the low half
- *             of its ring digest, deadline_ms the age of its oldest unacknowledged write
+ *             of its ring digest, deadline_ms the age of its oldest unacknowledged write.
+ *             Its body is empty, or reports hits if the PING has WITH_HITS (peer_write_hits)
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
  *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
  *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a
@@ -52,6 +53,7 @@
 #include "base/slice.h"
 #include "types/cluster.h"
 #include "types/command.h"
+#include "types/hit_report.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -118,6 +120,7 @@ enum peer_type {
 /* Flags. */
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
+    PEER_WITH_HITS = 1, /* of PING; older releases ignore it */
     PEER_REFUSED = 2, /* of MERGED and VERDICTS */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
@@ -155,6 +158,11 @@ enum peer_result {
 void peer_write_header(const struct peer_frame *f, char out[PEER_HEADER]);
 /* Reads the header at the front of in; OK only if the whole frame is there. */
 enum peer_result peer_read_frame(struct slice in, struct peer_frame *ret);
+
+#define PEER_HITS 6u /* bytes in the body of a PONG: rate u32 . copied u16 */
+void peer_write_hits(const struct hit_report *r, char out[PEER_HITS]);
+/* Ignores further bytes, which a later release may add. */
+enum peer_result peer_read_hits(struct slice body, struct hit_report *ret);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 

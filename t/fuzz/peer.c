@@ -3,8 +3,9 @@
  * meant, and what is cut is not understood.
  *
  * The first byte says what the rest is: a greeting, a frame, commands, entries of answers, or what
- * stands in front of a question for copies, of records, of a page or an offer, and hashes.  All
- * memory handed over is exactly as long as it says, so that a look behind the end is seen.
+ * stands in front of a question for copies, of records, of a page or an offer, and hashes, which
+ * are also read as a hit report.  All memory handed over is exactly as long as it says, so that a
+ * look behind the end is seen.
  *
  * parser: src/proto/peer.c
  */
@@ -262,12 +263,26 @@ offer_run(const uint8_t *bytes, size_t len)
 }
 
 static void
+hits_check(struct slice body)
+{
+    struct hit_report hits;
+    char out[PEER_HITS];
+
+    if (peer_read_hits(body, &hits) == PEER_OK) {
+        assert(hits.copied <= HIT_REPORT_ALL || hits.copied == HIT_REPORT_UNKNOWN);
+        peer_write_hits(&hits, out);
+        assert(memcmp(body.ptr, out, PEER_HITS) == 0);
+    }
+}
+
+static void
 hashes_run(const uint8_t *bytes, size_t len)
 {
     char *copy = exactly(bytes, len), out[PEER_HASH];
     struct slice body = slice_of(copy, len);
     uint64_t hash;
 
+    hits_check(body);
     while (peer_read_hash(&body, &hash) == PEER_OK) {
         peer_write_hash(hash, out);
         assert(memcmp(body.ptr - PEER_HASH, out, PEER_HASH) == 0);

@@ -75,6 +75,7 @@ def shows_the_cluster(page, cluster, address):
     tap.ok(shows(page, "All is well", "#verdict"), "all is well", page.value(VERDICT))
     for node in cluster.running():
         tap.ok(shows(page, "127.0.0.1:%d" % node.port, "#members"), "node %d is there" % node.index)
+    tap.ok(shows(page, "is unknown", "#survival"), "without hits, the cost of a death is unknown")
     tap.is_(page.value("document.querySelectorAll('#ring path').length"), 3, "each is in the ring")
     tap.is_(column(page, "Node"), ["node-2", "node-3", "node-10"], "by name, in natural order")
     version = cluster.node(0).ctl("--version")[1].split()[1]
@@ -96,6 +97,13 @@ def updates(page, cluster):
         tap.ok(any(busy() for _ in range(500)), "requests are counted")
     tap.ok(page.wait("document.querySelector('[aria-label=\"Hit ratio\"] strong').textContent"
                      " === '100 %'"), "all were hits", figure(page, "Hit ratio"))
+    with cluster.conn(1) as c:
+        def is_measured():
+            for _ in range(20):
+                c.ask(b"get %s\r\n" % b" ".join(b"busy-%d" % i for i in range(200)), b"END\r\n")
+            return "% of hits would survive" in page.value(
+                "document.querySelector('#survival').innerText")
+        tap.ok(wait_until(is_measured, browser.PATIENCE), "the surviving share of hits is shown")
     tap.ok(shows(page, "KiB", "#slabs"), "memory is shown by class")
 
 
@@ -330,12 +338,28 @@ FINDINGS = [
     ("nodes[0].lists.cluster.now[1] = { link: 'down' }", "bad", "links"),
     ("nodes[0].lists.cluster.now[1] = { link: 'ok', lacks_writes: true }", "bad", "links"),
     ("view.cluster.in_sync = false", "busy", "sync"),
+    ("view.cluster.surviving_hits = 0.8", "warn", "fragile"),
+    ("view.cluster.surviving_hits = 0.8; view.cluster.replicas = 1", "good", "good"),
+    ("view.cluster.surviving_hits = 0.95", "good", "good"),
+    ("view.cluster.surviving_hits = null", "good", "good"),
+]
+
+# The same, and what the first finding then says of copies.
+OLDER = "delete nodes[1].member.partial_copies; nodes[1].lists.general.now.evictions = %d"
+COPIES = [
+    ("", "3 nodes, each key on 2."),
+    ("nodes[1].member.partial_copies = true", "3 nodes, hot keys on 2."),
+    (OLDER % 0, "3 nodes, each key on 2."),
+    (OLDER % 1, "3 nodes, keys on up to 2."),
+    ("nodes[1].member.state = 'dead'", "replicas of its keys."),
+    ("nodes[1].member.state = 'dead'; nodes[0].member.partial_copies = true",
+     "replicas of its hot keys."),
 ]
 
 EXAMINE = """(async () => {
     const { Doctor } = await import("/page/diagnose.js");
     const node = (id) => ({ id: `${id}`, client: `h:${id}`, name: `n${id}`, error: null, rates: {},
-        member: { state: "alive", place: "up", since: 5 },
+        member: { state: "alive", place: "up", since: 5, partial_copies: false },
         lists: { cluster: { now: { ready: true, ring_digest: "a" } }, persist: { now: {} },
             general: { now: { accepting_conns: 1 } } } });
     const nodes = [node(0), node(1), node(2)];
@@ -344,7 +368,7 @@ EXAMINE = """(async () => {
     const doctor = new Doctor();
     doctor.examine(view, 0);
     const [first] = doctor.examine(view, 60000);
-    return [first.level, first.key, first.what];
+    return [first.level, first.key, first.what, first.todo];
 })()"""
 
 
@@ -352,6 +376,9 @@ def knows_what_is_wrong(page):
     """The finding that comes first, for each thing that may be wrong."""
     for change, level, key in FINDINGS:
         tap.is_(page.value(EXAMINE % change)[:2], [level, key], change or "nothing is wrong")
+    for change, words in COPIES:
+        told = " ".join(page.value(EXAMINE % change)[2:])
+        tap.ok(words in told, "%s: %s" % (change or "the data fits", words), told)
     evicts = ("Object.assign(nodes[1], { isFull: true, rates: { evictions: 1, idle: 540, "
               "limit: 64 } }); nodes[1].lists.slabs = { now: { total_malloced: %d } }")
     for taken, cause in ((64, "Memory is full"), (2, "max_items is reached")):

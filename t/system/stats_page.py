@@ -76,6 +76,18 @@ def collect_compressed(shown):
         return web.ask(node, "GET", "/metrics")[2].decode()
 
 
+def collect_survival() -> str:
+    """Returns the metrics of a cluster that has measured its hits, and would lose some."""
+    def measured() -> str:
+        conn.ask(b"get" + b" key" * 1000 + b"\r\n", b"END\r\n")
+        metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
+        return metrics if "\nmagpie_cluster_worst_node" in metrics else ""
+
+    with Cluster(1, http="127.0.0.1:0", replicas=1) as cluster, cluster.conn() as conn:
+        conn.set(b"key", b"value")
+        return wait_until(measured)
+
+
 def page_matches_running_nodes():
     """A single node with optional features on, a cluster node, and one that compresses."""
     shown = {group: set() for group in GROUPS}
@@ -89,7 +101,7 @@ def page_matches_running_nodes():
         collect(cluster.node(0), shown)
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
-    metrics += more or ""
+    metrics += collect_survival() + (more or "")
     absent = NEED_TLS if more else NEED_TLS | NEED_ZSTD
     text = page("statistics.md")
     sections = dict(part.split("\n", 1) for part in text.split("\n## "))

@@ -10,11 +10,13 @@
 
 import { clock, count, many, percent, printable, roughly, seconds } from "./format.js";
 import { combine } from "./history.js";
+import { copiedKeys, copiesText, survivalText } from "./survival.js";
 
 export const LEVELS = ["bad", "warn", "busy", "note", "good"];
 
 const SOON = 15000; // ms in which what comes with any change of the cluster is over
 const EARLY = 60; // seconds; the alert MagpieEvictsEarly has the same limit
+const FRAGILE = 0.9; // of hits; the alert MagpieFewHitsSurvive has the same limit
 const FULL = 0.95; // of the memory limit
 const NEARLY = 0.8; // the same, for a node that has just evicted
 const name = (node) => node.name;
@@ -32,13 +34,15 @@ function* away({ nodes, cluster, at }) {
     const how = gone.some(({ member }) => member.state === "dead") ? "dead" : "stopped";
     const since = new Date(at - 1000 * Math.max(...gone.map(({ member }) => member.since)));
     const isSafe = cluster.replicas > gone.length;
+    const its = one ? "its" : "their";
+    const kept = { all: `${its} keys`, hot: `${its} hot keys`, unknown: `some of ${its} keys` };
     yield {
         level: isSafe ? "warn" : "bad",
         key: how,
         what:
             `${names(gone)} ${are(gone)} ${how} since ${clock(since).slice(0, 5)}. ` +
             (isSafe
-                ? `Clients are served: other nodes have replicas of ${one ? "its" : "their"} keys.`
+                ? `Clients are served: other nodes have replicas of ${kept[copiedKeys({ nodes })]}.`
                 : "Keys with no live replica are misses."),
         todo:
             (one
@@ -406,6 +410,20 @@ function* suspects({ nodes }) {
     }
 }
 
+// With one replica or one node, the operator has chosen to lose keys.
+function* fragile(view) {
+    const { surviving_hits: share, replicas } = view.cluster;
+    if ((share ?? 1) < FRAGILE && replicas > 1 && view.nodes.length > 1) {
+        yield {
+            level: "warn",
+            key: "fragile",
+            patience: 60000,
+            what: `Only ${survivalText(view)}`,
+            todo: "Raise memory_limit or add a node, so that more keys have replicas.",
+        };
+    }
+}
+
 const CHECKS = [
     minority,
     orphaned,
@@ -425,6 +443,7 @@ const CHECKS = [
     copying,
     suspects,
     versions,
+    fragile,
     evicting,
 ];
 
@@ -445,7 +464,7 @@ function well({ nodes, cluster }) {
         todo:
             here === 1
                 ? "Single node, without replicas."
-                : `${many(here, "node")}, each key on ${Math.min(cluster.replicas, here)}.`,
+                : `${many(here, "node")}, ${copiesText({ nodes, cluster })}.`,
     };
 }
 

@@ -3,6 +3,7 @@
 import { linkFaults } from "./diagnose.js";
 import { byId, say } from "./dom.js";
 import { bytes, count, many, NOTHING, percent, printable, roughly, usec } from "./format.js";
+import { survivalText } from "./survival.js";
 import { Table } from "./table.js";
 
 // How a member is, in a word and a tone.
@@ -53,7 +54,7 @@ function memory({ lists, error, isFull }) {
     };
 }
 
-function copies({ lists, error, rates }) {
+function copies({ member, lists, error, rates }) {
     const {
         ready,
         copying,
@@ -67,6 +68,13 @@ function copies({ lists, error, rates }) {
     const done = copied + kept;
     if (ready && !copying && inSync !== "all") {
         return { text: "not in sync", tone: "warn" };
+    }
+    if (ready && !copying && (member.copied_hits ?? 1) < 1) {
+        return {
+            text: "in sync",
+            note: `${percent(member.copied_hits)} of hits`,
+            title: `${percent(member.copied_hits)} of this node's hits are on keys with a replica`,
+        };
     }
     if (ready && !copying) {
         return { text: "in sync", note: done > 0 ? `${count(done)} copied` : "" };
@@ -113,8 +121,9 @@ export class Members {
         this.#table = new Table(place, "Nodes", COLUMNS, "None.");
     }
 
-    show({ nodes }) {
+    show({ nodes, cluster }) {
         this.#table.show(nodes, (node) => node.id);
         say(byId("links"), linksNote(nodes));
+        say(byId("survival"), survivalText({ cluster }));
     }
 }

@@ -2,6 +2,7 @@
  * cmd_status.c - implements status and version. Tested in t/system/ctl.py.
  */
 #include "base/num.h"
+#include "ctl/cli/copies_text.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
@@ -271,24 +272,43 @@ status_say_releases(struct output *s, struct slice rows)
 }
 
 static void
+status_print_survival(struct slice rows)
+{
+    struct slice share = stat_rows_find(rows, "surviving_hits");
+    struct slice worst = stat_rows_find(rows, "worst_node");
+    char text[COPIES_TEXT_MAX];
+
+    if (!copies_text_survival(share, text)) {
+        puts("failover     cost unknown: too few hits, or a node does not report");
+    } else if (slice_is(worst, "-")) {
+        printf("failover     %s any node\n", text);
+    } else {
+        printf("failover     %s %.*s, the worst case\n", text, (int)worst.len, worst.ptr);
+    }
+}
+
+static void
 status_print_cluster(struct slice rows)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
     uint64_t alive = stat_query_number(rows, "alive");
-    uint64_t replicas = stat_query_number(rows, "replicas");
+    bool is_in_sync = slice_is(stat_rows_find(rows, "in_sync"), "all");
+    enum copies_text_keys keys = copies_text_parse(stat_rows_find(rows, "partial_copies"));
+    char copies[COPIES_TEXT_MAX];
 
     if (slice_is(phase, "joining")) { /* the node may know only itself */
         printf("cluster      %.*s: not joined yet\nphase        joining\n", (int)name.len,
                name.ptr);
         return;
     }
-    printf("cluster      %.*s: %llu of %llu nodes alive, each key on %llu, %s\n"
+    printf("cluster      %.*s: %llu of %llu nodes alive, %s, %s\n"
            "phase        %.*s\n",
            (int)name.len, name.ptr, (unsigned long long)alive,
            (unsigned long long)stat_query_number(rows, "members"),
-           (unsigned long long)(replicas < alive ? replicas : alive),
-           slice_is(stat_rows_find(rows, "in_sync"), "all") ? "in sync" : "not in sync",
-           (int)phase.len, phase.ptr);
+           copies_text_keys(is_in_sync ? keys : COPIES_TEXT_UNKNOWN,
+                            stat_query_number(rows, "replicas"), alive, copies),
+           is_in_sync ? "in sync" : "not in sync", (int)phase.len, phase.ptr);
+    status_print_survival(rows);
     status_print_releases(rows);
     status_print_trouble(rows);
     status_put_faults(NULL, rows);
@@ -347,7 +367,10 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
         "evictions", "cmd_get", "get_hits", "cmd_set", "curr_connections", "max_connections",
         "rejected_connections",
     };
-    static const char *const of_cluster[] = { "self", "name", "phase", "in_sync", "ready" };
+    static const char *const of_cluster[] = {
+        "self", "name", "phase", "in_sync", "ready", "partial_copies", "surviving_hits",
+        "worst_node",
+    };
     static const char *const counts[] = { "alive", "members", "replicas" };
     struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self),
                  cluster = stat_query_of(&st->cluster);

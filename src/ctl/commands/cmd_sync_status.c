@@ -3,6 +3,7 @@
  *
  * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
+#include "ctl/cli/copies_text.h"
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
@@ -26,6 +27,7 @@ struct member {
     char client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
     enum sync_fault link, fault; /* the other node's link to it, and its own report */
     bool            lacks_writes;
+    enum copies_text_keys keys;
 };
 
 /* One node's reply to "stats cluster". */
@@ -35,6 +37,7 @@ struct answer {
     char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
     char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
     char     pending[WORD_MAX], majority[WORD_MAX], quorum[WORD_MAX];
+    char     surviving[WORD_MAX];
     struct member *member;
     size_t   members;
 };
@@ -45,6 +48,7 @@ struct round {
     struct buf          report; /* "STAT name client problem" for each node that is not in sync */
     struct answer       first;  /* that server's reply */
     size_t              replaced; /* dead members without a ring entry */
+    enum copies_text_keys keys;   /* by all members that have answered */
 };
 
 /* -- parsing ----------------------------------------------------------------------------------- */
@@ -68,7 +72,7 @@ member_take(struct answer *a, struct slice id, struct slice name, struct slice v
         }
         a->member = m;
         m = &a->member[a->members++];
-        *m = (struct member){ .id = "" };
+        *m = (struct member){ .keys = COPIES_TEXT_UNKNOWN };
         word_copy(m->id, sizeof m->id, id);
     }
     if (slice_is(name, "client")) {
@@ -88,6 +92,8 @@ member_take(struct answer *a, struct slice id, struct slice name, struct slice v
         m->fault = sync_fault_parse(value);
     } else if (slice_is(name, "lacks_writes")) {
         m->lacks_writes = slice_is(value, "yes");
+    } else if (slice_is(name, "partial_copies")) {
+        m->keys = copies_text_parse(value);
     }
     return true;
 }
@@ -107,6 +113,7 @@ row_take(struct answer *a, struct slice row)
         { "clock_skew", a->skew }, { "clock_peer", a->skew_peer },
         { "clock_refusals", a->refusals },
         { "epoch_pending", a->pending }, { "majority", a->majority }, { "quorum", a->quorum },
+        { "surviving_hits", a->surviving },
     };
     const char *blank = memchr(row.ptr, ' ', row.len);
     struct slice name = slice_of(row.ptr, blank ? (size_t)(blank - row.ptr) : row.len);
@@ -212,6 +219,26 @@ member_report_links(struct round *r, const struct member *m, const struct answer
     return ok;
 }
 
+/* Returns which keys have their copies on a node, from its own answer on the link l. An older
+ * release does not say, but it has all of them unless it has evicted. */
+static enum copies_text_keys
+answer_keys(const struct answer *a, struct text_client *l)
+{
+    struct buf rows = { 0 };
+    bool has_all;
+
+    for (size_t i = 0; i < a->members; i++) {
+        if (says(a->member[i].id, a->self) && a->member[i].keys != COPIES_TEXT_UNKNOWN) {
+            return a->member[i].keys;
+        }
+    }
+    /* Unlike "stats", this counter is not affected by "stats reset". */
+    has_all = !stat_query_ask(l, "stats metrics", &rows, NULL) &&
+              slice_is(stat_rows_find(stat_query_of(&rows), "evictions_total"), "0");
+    buf_free(&rows);
+    return has_all ? COPIES_TEXT_ALL : COPIES_TEXT_UNKNOWN;
+}
+
 /* Queries a member and reports it if it is not in sync. Returns false if out of memory. */
 static bool
 member_ask(struct round *r, const struct member *m, bool *all)
@@ -232,6 +259,9 @@ member_ask(struct round *r, const struct member *m, bool *all)
         snprintf(why, sizeof why, "cannot be queried: %s", d.text);
     }
     if (why[0] == '\0') {
+        enum copies_text_keys keys = answer_keys(a, a == &own ? &l : r->link);
+
+        r->keys = keys > r->keys ? keys : r->keys;
         answer_judge(a, &r->first, why, sizeof why);
         *all = *all && says(a->in_sync, "all");
     }
@@ -283,6 +313,7 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
     r->first = (struct answer){ .cluster = "" };
     r->report.len = 0;
     r->replaced = 0;
+    r->keys = COPIES_TEXT_ALL;
     *ret_all = true;
     e = e ? e : answer_read(r->link, &r->first, d);
     for (size_t i = 0; !e && i < r->first.members; i++) {
@@ -327,6 +358,33 @@ report_next(struct slice *rest, struct slice *ret_name, struct slice *ret_client
     return true;
 }
 
+/* Returns the value as in "stats cluster". A cluster that is not in sync may lack any copy. */
+static struct slice
+partial_copies_of(const struct round *r, bool all)
+{
+    if (!all || r->keys == COPIES_TEXT_UNKNOWN) {
+        return SLICE("-");
+    }
+    return r->keys == COPIES_TEXT_HOT ? SLICE("yes") : SLICE("no");
+}
+
+/* Prints the line of a cluster that is in sync. It has the share of hits only if keys may lack
+ * copies. */
+static void
+round_print_in_sync(const struct round *r)
+{
+    const struct answer *a = &r->first;
+    char text[COPIES_TEXT_MAX];
+
+    printf("in sync: %zu nodes, %s", a->members,
+           copies_text_keys(r->keys, strtoul(a->replicas, NULL, 10), a->members, text));
+    if (r->keys != COPIES_TEXT_ALL &&
+        copies_text_survival(slice_of(a->surviving, strlen(a->surviving)), text)) {
+        printf("; %s a node", text);
+    }
+    putchar('\n');
+}
+
 /* Prints the report as JSON. */
 static err_t
 round_say(const struct round *r, bool all, struct err_detail *d)
@@ -348,6 +406,8 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     output_flag(&s, "in_sync", all);
     output_number(&s, "nodes", (int64_t)r->first.members);
     output_stat(&s, "replicas", slice_of(r->first.replicas, strlen(r->first.replicas)));
+    output_stat(&s, "partial_copies", partial_copies_of(r, all));
+    output_stat(&s, "surviving_hits", slice_of(r->first.surviving, strlen(r->first.surviving)));
     output_table(&s, "problems", &t);
     e = output_end(&s, d);
     text_table_free(&t);
@@ -380,10 +440,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = round_say(&r, all, d);
     } else if (!e && all) {
-        size_t replicas = strtoul(r.first.replicas, NULL, 10);
-
-        printf("in sync: %zu nodes, each key on %zu\n", r.first.members,
-               replicas < r.first.members ? replicas : r.first.members);
+        round_print_in_sync(&r);
         if (says(r.first.quorum, "refused")) {
             fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
                   stderr);

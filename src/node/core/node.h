@@ -24,6 +24,7 @@ struct store;
 struct store_tuning;
 struct conn_table;
 struct history;
+struct hit_meter;
 struct key_filter;
 struct wal_buffer;
 struct latency;
@@ -90,6 +91,7 @@ struct node {
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct history       *history;    /* node/stats/history.h: "stats history" */
+    struct hit_meter     *hit_meter;  /* node/stats/hit_meter.h */
     struct process_info   facts;
     struct worker        *workers[NODE_WORKERS_MAX];
     unsigned              worker_count;

@@ -11,6 +11,7 @@
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync.h"
 #include "node/stats/hotkeys.h"
+#include "node/stats/hit_meter.h"
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer.h"
@@ -473,8 +474,14 @@ serve_ping(struct client *d, const struct peer_frame *f)
     struct peer_frame pong = { .type = PEER_PONG, .id = f->id };
 
     sync_verdict_report(w, &pong);
+    if (f->flags & PEER_WITH_HITS) {
+        struct hit_report hits = hit_meter_read(w->node, w->now);
+
+        peer_write_hits(&hits, w->tx + w->tx_used + PEER_HEADER);
+        pong.body_len = PEER_HITS;
+    }
     peer_write_header(&pong, w->tx + w->tx_used);
-    w->tx_used += PEER_HEADER;
+    w->tx_used += PEER_HEADER + pong.body_len;
 }
 
 /* Executes or continues the frame at the front of the input. */

@@ -525,7 +525,7 @@ static bool
 link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
     if (f->type == PEER_PONG) {
-        link_ping_answered(l, f, now);
+        link_ping_answered(l, f, body, now);
         return true;
     }
     link_hear(l, now);

@@ -25,7 +25,10 @@ works_until(const struct link *l, usec_t pinged)
 static void
 ping_send(struct link *l, usec_t now)
 {
-    if (link_send_frame(l, &(struct peer_frame){ .type = PEER_PING, .id = (uint64_t)now }, "")) {
+    struct peer_frame ping = { .type = PEER_PING, .id = (uint64_t)now };
+
+    ping.flags = l->peers->worker->index == LINK_PING_REPORTER ? PEER_WITH_HITS : 0;
+    if (link_send_frame(l, &ping, "")) {
         l->pinged = now;
     }
 }
@@ -74,6 +77,7 @@ link_ping_connected(struct link *l, usec_t now)
     l->pinged = 0;
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, 0);
     link_stats_set(l->row, PEER_ROW_REPORT, 0);
+    link_stats_set(l->row, PEER_ROW_HITS, 0);
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, works_until(l, now));
     if (l->breaker.state == BREAKER_OPEN) {
         breaker_half_open(&l->breaker, now);
@@ -81,8 +85,29 @@ link_ping_connected(struct link *l, usec_t now)
     }
 }
 
+/* Returns the value of PEER_ROW_HITS: one word, so that no reader sees half of a report. */
+static int64_t
+hits_pack(struct slice body)
+{
+    struct hit_report r;
+
+    return peer_read_hits(body, &r) == PEER_OK ? 1 + ((int64_t)r.copied << 32 | r.rate) : 0;
+}
+
+bool
+link_ping_hits(const struct link_stats_row *row, usec_t now, struct hit_report *ret)
+{
+    int64_t packed = link_stats_get(row, PEER_ROW_HITS) - 1;
+
+    if (packed < 0 || now > link_stats_get(row, PEER_ROW_WORKS_UNTIL)) {
+        return false;
+    }
+    *ret = (struct hit_report){ .rate = (uint32_t)packed, .copied = (uint16_t)(packed >> 32) };
+    return true;
+}
+
 void
-link_ping_answered(struct link *l, const struct peer_frame *pong, usec_t now)
+link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice body, usec_t now)
 {
     usec_t until = works_until(l, l->pinged);
 
@@ -104,6 +129,7 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, usec_t now)
     link_stats_set(l->row, PEER_ROW_REPORT_RING, pong->origin);
     link_stats_set(l->row, PEER_ROW_REPORT, pong->count);
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong->deadline_ms * USEC_PER_MSEC);
+    link_stats_set(l->row, PEER_ROW_HITS, hits_pack(body));
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, until);
     link_show(l, now);
 }

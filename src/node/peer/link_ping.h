@@ -2,16 +2,20 @@
  * link_ping.h - pings a worker's links, to find dead connections and to collect reports.
  *
  * A worker pings all its links in rounds, idle or not. A pong proves for a short time that the link
- * works, and carries the peer's report for node/stats/sync_verdict.h. A connection that stays
- * silent is replaced: after a network fault, TCP's backoff would keep it silent for longer.
+ * works, and carries the peer's reports for node/stats/sync_verdict.h and node/stats/survival.h. A
+ * connection that stays silent is replaced: after a network fault, TCP's backoff would keep it
+ * silent for longer.
  *
- * All calls: the worker's thread. Tested in t/unit/node/stats/sync_verdict.c.
+ * The worker's thread, unless noted. Tested in t/unit/node/stats/sync_verdict.c.
  */
 #pragma once
 #include "base/clock.h"
+#include "base/slice.h"
+#include "types/hit_report.h"
 #include <stdbool.h>
 
 struct link;
+struct link_stats_row;
 struct peer_frame;
 struct peers;
 
@@ -26,4 +30,8 @@ void link_ping_step(struct link *l, bool is_round, usec_t now);
 usec_t link_ping_due(const struct link *l);
 /* Call when the link gets a new connection, after its circuit breaker is updated. */
 void link_ping_connected(struct link *l, usec_t now);
-void link_ping_answered(struct link *l, const struct peer_frame *pong, usec_t now);
+void link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice body,
+                        usec_t now);
+/* Gets the peer's hit report from a row of LINK_PING_REPORTER. Returns false if the peer has sent
+ * none, or if the link is silent. Any thread. */
+bool link_ping_hits(const struct link_stats_row *row, usec_t now, struct hit_report *ret);

@@ -10,6 +10,7 @@
 #include "types/command.h"
 #include "types/reply.h"
 
+struct survival_member;
 struct sync_member;
 
 /* Answers "stats" with any arguments. */
@@ -21,6 +22,7 @@ struct stats_sink {
     const struct command *command;
     bool                  failed; /* no memory: nothing is added any more */
     struct sync_member   *members; /* during "stats cluster", by view index */
+    struct survival_member *hits;  /* likewise */
 };
 
 /* One row; arg is a struct stats_sink. */

@@ -11,6 +11,7 @@
 #include "node/core/conn_table.h"
 #include "node/peer/link_stats.h"
 #include "node/stats/stats.h"
+#include "node/stats/survival.h"
 #include "node/stats/sync_verdict.h"
 
 #include <stdio.h>
@@ -206,6 +207,51 @@ cluster_emit_sync(struct stats_sink *s, node_id id, const struct sync_member *m)
     emit_of_node(s, id, "sync_peer", m->peer != 0 ? peer : "-");
 }
 
+static const char *
+copies_text(enum survival_copies copies)
+{
+    static const char *const text[] = {
+        [SURVIVAL_COPIES_COMPLETE] = "no", [SURVIVAL_COPIES_PARTIAL] = "yes",
+        [SURVIVAL_COPIES_UNKNOWN] = "-",
+    };
+
+    return text[copies];
+}
+
+static void
+cluster_emit_hits(struct stats_sink *s, const struct member_info *info,
+                  const struct survival_member *m)
+{
+    char rate[24] = "-", copied[24] = "-";
+
+    if (m->has_report) {
+        snprintf(rate, sizeof rate, "%.1f", (double)m->report.rate / HIT_REPORT_RATE_UNIT);
+    }
+    if (m->has_report && m->report.copied != HIT_REPORT_UNKNOWN) {
+        snprintf(copied, sizeof copied, "%.4f", (double)m->report.copied / HIT_REPORT_ALL);
+    }
+    emit_of_node(s, info->id, "partial_copies", copies_text(survival_member_copies(info)));
+    emit_of_node(s, info->id, "hit_rate", rate);
+    emit_of_node(s, info->id, "copied_hits", copied);
+}
+
+static void
+cluster_emit_survival(struct stats_sink *s, const struct view *v)
+{
+    char share[24] = "-", worst[CLUSTER_NAME_MAX] = "-";
+    struct survival survival = survival_of(v, s->hits);
+
+    if (survival.is_known) {
+        snprintf(share, sizeof share, "%.4f", survival.share);
+    }
+    if (survival.worst != VIEW_NO_NODE) {
+        (void)cluster_member_name(&v->node[survival.worst].info, worst);
+    }
+    stats_emit(s, "partial_copies", copies_text(survival_cluster_copies(v)));
+    stats_emit(s, "surviving_hits", share);
+    stats_emit(s, "worst_node", worst);
+}
+
 static void
 cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
 {
@@ -231,6 +277,7 @@ cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
     emit_number_of_node(s, id, "version", m->info.version_max);
     emit_of_node(s, id, "magpie_version", cluster_member_release(&m->info));
     cluster_emit_sync(s, id, &s->members[i]);
+    cluster_emit_hits(s, &m->info, &s->hits[i]);
 }
 
 static void
@@ -282,10 +329,12 @@ stats_cluster_emit(struct stats_sink *s)
         return;
     }
     s->members = calloc(v->count + 1u, sizeof *s->members);
-    if (!s->members) {
+    s->hits = calloc(v->count + 1u, sizeof *s->hits);
+    if (!s->members || !s->hits) {
         s->failed = true;
-        return;
+        goto out;
     }
+    survival_collect(s->worker->node, v, s->worker->now, s->hits);
     own = sync_verdict_of(s->worker->node, v, s->worker->now, s->members);
     quorum = quorum_status_of(v);
     stats_emit(s, "cluster", "yes");
@@ -305,13 +354,16 @@ stats_cluster_emit(struct stats_sink *s)
     emit_hex(s, "clock_peer", atomic_load(&s->worker->node->skew.peer));
     cluster_emit_members(s, v);
     stats_emit_number(s, "replicas", v->replicas);
+    cluster_emit_survival(s, v);
     stats_emit_number(s, "ring_ops", v->ring_ops);
     emit_hex(s, "ring_digest", v->ring_digest);
     stats_emit(s, "placement", placement_text(v->placement));
     cluster_emit_quorum(s, &quorum);
     cluster_emit_figures(s);
     emit_by_name(s, v, cluster_emit_member);
+out:
     free(s->members);
+    free(s->hits);
 }
 
 /* -- stats ring -------------------------------------------------------------------------------- */

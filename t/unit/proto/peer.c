@@ -149,6 +149,40 @@ Test(peer, a_header_with_any_wrong_bit_is_refused)
     }
 }
 
+Test(peer, hit_report_is_written_little_endian)
+{
+    char out[PEER_HITS];
+
+    peer_write_hits(&(struct hit_report){ .rate = 0x04030201, .copied = 10000 }, out);
+    cr_expect(memcmp(out, "\1\2\3\4\x10\x27", PEER_HITS) == 0);
+}
+
+Test(peer, hit_report_is_validated)
+{
+    static const struct {
+        const char *why, *bytes;
+        size_t      len;
+        int         copied; /* negative: refused */
+    } rows[] = {
+        { "all", "\1\2\3\4\x10\x27", 6, HIT_REPORT_ALL },
+        { "unknown", "\1\2\3\4\xff\xff", 6, HIT_REPORT_UNKNOWN },
+        { "a later release may add bytes", "\1\2\3\4\0\0more", 10, 0 },
+        { "more than all", "\1\2\3\4\x11\x27", 6, -1 },
+        { "cut", "\1\2\3\4\0", 5, -1 },
+        { "an older release sends none", "", 0, -1 },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        char *in = exactly(rows[i].bytes, rows[i].len);
+        struct hit_report got = { 0 };
+        bool ok = peer_read_hits(slice_of(in, rows[i].len), &got) == PEER_OK;
+
+        cr_expect(eq(int, ok ? got.copied : -1, rows[i].copied), "%s", rows[i].why);
+        cr_expect(eq(u32, got.rate, ok ? 0x04030201u : 0), "%s", rows[i].why);
+        free(in);
+    }
+}
+
 Test(peer, unknown_or_oversized_frames_are_refused)
 {
     struct peer_frame f = frame, got;

@@ -74,7 +74,7 @@ fixture_settle(struct fixture *f)
             link_up(l, 0, f->n.now);
         }
         link_ping_step(l, true, f->n.now);
-        link_ping_answered(l, &(struct peer_frame){ .type = PEER_PONG }, f->n.now);
+        link_ping_answered(l, &(struct peer_frame){ .type = PEER_PONG }, SLICE(""), f->n.now);
     }
 }
 

@@ -1,0 +1,49 @@
+#include "ctl/cli/copies_text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum copies_text_keys
+copies_text_parse(struct slice partial_copies)
+{
+    if (slice_is(partial_copies, "no")) {
+        return COPIES_TEXT_ALL;
+    }
+    return slice_is(partial_copies, "yes") ? COPIES_TEXT_HOT : COPIES_TEXT_UNKNOWN;
+}
+
+const char *
+copies_text_keys(enum copies_text_keys keys, uint64_t replicas, uint64_t nodes,
+                 char out[COPIES_TEXT_MAX])
+{
+    static const char *const words[] = {
+        [COPIES_TEXT_ALL] = "each key on",
+        [COPIES_TEXT_HOT] = "hot keys on",
+        [COPIES_TEXT_UNKNOWN] = "keys on up to",
+    };
+    unsigned long long copies = replicas < nodes ? replicas : nodes;
+
+    snprintf(out, COPIES_TEXT_MAX, "%s %llu", words[copies > 1 ? keys : COPIES_TEXT_ALL], copies);
+    return out;
+}
+
+bool
+copies_text_survival(struct slice surviving_hits, char out[COPIES_TEXT_MAX])
+{
+    char text[16], *end;
+    double share;
+    unsigned percent;
+
+    if (surviving_hits.len == 0 || surviving_hits.len >= sizeof text) {
+        return false;
+    }
+    snprintf(text, sizeof text, "%.*s", (int)surviving_hits.len, surviving_hits.ptr);
+    share = strtod(text, &end);
+    if (end != text + surviving_hits.len || !(share >= 0 && share <= 1)) {
+        return false;
+    }
+    percent = (unsigned)(share * 100 + 0.5);
+    snprintf(out, COPIES_TEXT_MAX, "%u %% of hits survive the loss of",
+             percent == 100 && share < 1 ? 99 : percent);
+    return true;
+}
