@@ -4,6 +4,8 @@ One client for each other node stores and reads 200 keys in turn.  "outage" is t
 fault to the last reply that was an error, a miss or slower than 20 ms.  Cutting a node off needs
 root and nft; that row is left out without them.
 
+A second table tells what such events cost a full cluster; see full.py.
+
 usage: failover.py; MAGPIED names the program, BENCH_ROUNDS the rounds, BENCH_ONLY a word of a row
 """
 
@@ -18,6 +20,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
 sys.dont_write_bytecode = True
 
+import full  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from machines import Load  # noqa: E402
 from network import Network  # noqa: E402
@@ -94,6 +97,8 @@ def measure(fault, nodes, level, network):
 def run():
     rounds = int(os.environ.get("BENCH_ROUNDS") or 4)
     rows = {name: f for name, f in FAULTS.items() if os.environ.get("BENCH_ONLY", "") in name}
+    if not rows:
+        return
     try:
         network = Network(5)
     except (OSError, subprocess.CalledProcessError):
@@ -116,3 +121,5 @@ def run():
 
 if __name__ == "__main__":
     run()
+    print()
+    full.run(os.environ.get("BENCH_ONLY", ""))
