@@ -33,6 +33,16 @@ groups:
         annotations:
           summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} fails"
           description: "Commands fail, or the peer lacks writes. Stop no node. Check TCP on the cluster port between the two, and their load."
+      - alert: MagpieFewHitsSurvive
+        # The ratio is absent while it is unknown.  With replicas=1, no hit is meant to survive.
+        expr: >
+          min by (job) (magpie_cluster_surviving_hits_ratio) < 0.9
+          and max by (job) (magpie_cluster_replicas) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only {{ $value | humanizePercentage }} of the hits of {{ $labels.job }} would survive the loss of a node"
+          description: "magpiectl status names the node. If the cluster is in sync, raise memory_limit or add a node."
       - alert: MagpieViewsDiffer
         # A standalone node has no members.
         expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members > 0)

@@ -122,6 +122,29 @@ def certificates_end(_):
         tap.is_(code, 0, "the alarm about certificates", text)
 
 
+def few_hits_survive(_: int) -> None:
+    """The alert fires for a share that stays low, in a cluster with replicas."""
+    if not PROMTOOL:
+        tap.skip("the alert about surviving hits", "promtool is not installed")
+        return
+    series = []
+    for job, shares, replicas in (("low", "0.8x20", 2), ("high", "0.95x20", 2),
+                                  ("brief", "0.95x10 0.8x10", 2), ("unknown", "_x20", 2),
+                                  ("unreplicated", "0.66x20", 1)):
+        series += [{"series": 'magpie_cluster_%s{job="%s"}' % (name, job), "values": values}
+                   for name, values in (("surviving_hits_ratio", shares),
+                                        ("replicas", "%dx20" % replicas))]
+    check = {"expr": 'sum by (job) (ALERTS{alertname="MagpieFewHitsSurvive",alertstate="firing"})',
+             "eval_time": "20m", "exp_samples": [{"labels": '{job="low"}', "value": 1}]}
+    with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
+        json.dump({"rule_files": [os.path.abspath(os.path.join(FILES, "magpie.rules.yml"))],
+                   "tests": [{"interval": "1m", "input_series": series,
+                              "promql_expr_test": [check]}]}, file)
+        file.flush()
+        code, text = says("test", "rules", file.name)
+        tap.is_(code, 0, "the alert about surviving hits", text)
+
+
 def prometheus_scrapes(port):
     """A real one has the node's figures, and computes the recorded rules."""
     if not PROMETHEUS:
@@ -163,7 +186,7 @@ def main():
             conn.set(b"key", b"value")
             conn.get(b"key")
         for function in (names_are_there, promtool_agrees, python_agrees, certificates_end,
-                         prometheus_scrapes):
+                         few_hits_survive, prometheus_scrapes):
             tap.guarded(function, port)
     tap.done()
 
