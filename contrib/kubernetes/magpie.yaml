@@ -7,7 +7,7 @@
 # With a registry, build -t REGISTRY/magpie:0.2.1, "docker push" it, and set "image:" below.
 # Generated from the Helm chart by contrib/helm/render.
 ---
-# Each key is stored on two pods, so only one may be missing.
+# A key is stored on at most two pods, so only one may be missing.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

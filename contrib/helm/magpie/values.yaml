@@ -1,4 +1,4 @@
-# Number of pods.  Each key is stored on two of them.
+# Number of pods.  A key is stored on up to two of them.
 replicaCount: 3
 
 # Build the image first; doc/containers.md has the commands.

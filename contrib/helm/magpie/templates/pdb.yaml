@@ -1,5 +1,5 @@
 {{- if .Values.pdb.create -}}
-# Each key is stored on two pods, so only one may be missing.
+# A key is stored on at most two pods, so only one may be missing.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
