@@ -102,7 +102,8 @@ hit_meter_read(const struct node *n, usec_t now)
     for (unsigned i = 0; i < n->worker_count; i++) {
         const struct metrics *row = &n->workers[i]->metrics;
 
-        counts.hits += metric_get(row, M_GET_HITS);
+        /* A get that sets the expiry time, such as gat, counts as a touch. */
+        counts.hits += metric_get(row, M_GET_HITS) + metric_get(row, M_TOUCH_HITS);
         counts.sampled += metric_get(row, M_HITS_SAMPLED);
         counts.copied += metric_get(row, M_HITS_COPIED);
     }

@@ -39,7 +39,7 @@ serve(unsigned tenths_of_seconds)
         for (unsigned i = 0; i < NODES; i++) {
             struct metrics *row = &m.node[i].worker->metrics;
 
-            metric_add(row, M_GET_HITS, 100 * (i + 1));
+            metric_add(row, i == 0 ? M_TOUCH_HITS : M_GET_HITS, 100 * (i + 1));
             metric_add(row, M_HITS_SAMPLED, 20);
             metric_add(row, M_HITS_COPIED, i == 1 ? 10 : 18);
         }
