@@ -340,6 +340,7 @@ FINDINGS = [
     ("view.cluster.in_sync = false", "busy", "sync"),
     ("view.cluster.surviving_hits = 0.8", "warn", "fragile"),
     ("view.cluster.surviving_hits = 0.8; view.cluster.replicas = 1", "good", "good"),
+    ("view.cluster.surviving_hits = 0.8; view.cluster.in_sync = false", "busy", "sync"),
     ("view.cluster.surviving_hits = 0.95", "good", "good"),
     ("view.cluster.surviving_hits = null", "good", "good"),
 ]

@@ -16,7 +16,7 @@ export const LEVELS = ["bad", "warn", "busy", "note", "good"];
 
 const SOON = 15000; // ms in which what comes with any change of the cluster is over
 const EARLY = 60; // seconds; the alert MagpieEvictsEarly has the same limit
-const FRAGILE = 0.9; // of hits; the alert MagpieFewHitsSurvive has the same limit
+const FRAGILE = 0.85; // of hits; the alert MagpieFewHitsSurvive has the same limit
 const FULL = 0.95; // of the memory limit
 const NEARLY = 0.8; // the same, for a node that has just evicted
 const name = (node) => node.name;
@@ -410,10 +410,11 @@ function* suspects({ nodes }) {
     }
 }
 
-// With one replica or one node, the operator has chosen to lose keys.
+// With one replica or one node, the operator has chosen to lose keys.  A cluster that is not in
+// sync has a finding with the cause.
 function* fragile(view) {
-    const { surviving_hits: share, replicas } = view.cluster;
-    if ((share ?? 1) < FRAGILE && replicas > 1 && view.nodes.length > 1) {
+    const { surviving_hits: share, replicas, in_sync: inSync } = view.cluster;
+    if ((share ?? 1) < FRAGILE && replicas > 1 && view.nodes.length > 1 && inSync !== false) {
         yield {
             level: "warn",
             key: "fragile",

@@ -2,6 +2,7 @@
 
 import { draw } from "./dom.js";
 import { many, percent } from "./format.js";
+import { copiedKeys } from "./survival.js";
 
 const RADIUS = 88,
     WIDTH = 20,
@@ -36,13 +37,18 @@ function slice(node, from) {
     );
 }
 
+function replicasText({ ring, nodes }) {
+    const isSure = ring?.replicas === 1 || copiedKeys({ nodes }) === "all";
+    return ring ? (isSure ? "" : "up to ") + many(ring.replicas, "replica") : "";
+}
+
 function caption(nodes, ring) {
     const placed = nodes.filter(({ member }) => member.place || member.state === "dead");
     const serving = placed.filter(({ member }) => member.acts);
     return [
         draw("text", { x: MIDDLE, y: 92 }, `${serving.length} of ${placed.length}`),
         draw("text", { x: MIDDLE, y: 112 }, "nodes serve"),
-        draw("text", { x: MIDDLE, y: 129 }, ring ? many(ring.replicas, "replica") : ""),
+        draw("text", { x: MIDDLE, y: 129 }, replicasText({ ring, nodes })),
     ];
 }
 
@@ -56,7 +62,7 @@ export class Ring {
 
     show({ ring, nodes }) {
         const state = JSON.stringify([
-            ring?.replicas,
+            replicasText({ ring, nodes }),
             nodes.map(({ name, member }) => [name, member.share, member.acts, member.place]),
         ]);
         if (state === this.#drawn) {
