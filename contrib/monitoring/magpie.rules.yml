@@ -36,7 +36,7 @@ groups:
       - alert: MagpieFewHitsSurvive
         # The ratio is absent while it is unknown.  With replicas=1, no hit is meant to survive.
         expr: >
-          min by (job) (magpie_cluster_surviving_hits_ratio) < 0.9
+          min by (job) (magpie_cluster_surviving_hits_ratio) < 0.85
           and max by (job) (magpie_cluster_replicas) > 1
         for: 15m
         labels: {severity: warning}

@@ -128,7 +128,7 @@ def few_hits_survive(_: int) -> None:
         tap.skip("the alert about surviving hits", "promtool is not installed")
         return
     series = []
-    for job, shares, replicas in (("low", "0.8x20", 2), ("high", "0.95x20", 2),
+    for job, shares, replicas in (("low", "0.8x20", 2), ("high", "0.88x20", 2),
                                   ("brief", "0.95x10 0.8x10", 2), ("unknown", "_x20", 2),
                                   ("unreplicated", "0.66x20", 1)):
         series += [{"series": 'magpie_cluster_%s{job="%s"}' % (name, job), "values": values}
