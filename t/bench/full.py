@@ -196,14 +196,8 @@ class Memcached(Servers):
             self.start(index)
 
     def start(self, index: int) -> None:
-        path = self.setup.settings.get("memory_file")
-        self.nodes[index] = Server(*self.args, *(("-e", path % index) if path else ()),
-                                   program=memcached(), host=self.hosts[index],
+        self.nodes[index] = Server(*self.args, program=memcached(), host=self.hosts[index],
                                    under=self.under[index])
-
-    def stop(self, index: int, how: signal.Signals) -> None:
-        # memcached saves its memory file only at SIGUSR1.
-        super().stop(index, signal.SIGUSR1 if how == signal.SIGTERM else how)
 
 
 def memcached() -> str | None:
@@ -226,13 +220,13 @@ def death(servers: Servers) -> Figures:
         figures["hints"] = (servers.cluster.total("hint_bytes") - hints) / steady.bytes_read
     with servers.client(seed=4) as client:
         gets = client.draw(20000)
-        hits = len(client.found(gets))
+        hits = client.peek(gets)
     if isinstance(servers, Magpie):
         figures["predicted"], victim = servers.prediction()
     servers.stop(victim, signal.SIGKILL)
     servers.notice_death()
     with servers.client(seed=4) as client:
-        figures["surviving"] = len(client.found(gets)) / hits
+        figures["surviving"] = client.peek(gets) / hits
     return dict(figures, before=steady.miss_ratio, after=servers.first_misses())
 
 
@@ -399,7 +393,9 @@ def case_rows(name: str, variant: Variant) -> list[Row]:
         except (OSError, subprocess.CalledProcessError):
             return []
         ours = measure(Magpie, case, variant, network)
-        theirs = {} if name == "data_dir" else measure(Memcached, case, variant, network)
+        # memcached has no data directory, and no memory file below 39 MB.
+        is_ours_only = name in ("data_dir", "memory_file")
+        theirs = {} if is_ours_only else measure(Memcached, case, variant, network)
     return case.rows(ours, theirs)
 
 

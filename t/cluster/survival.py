@@ -21,7 +21,7 @@ from web import ask  # noqa: E402
 RATIO = "magpie_cluster_surviving_hits_ratio"
 FITTING = Zipf(500, 0.7)
 TOO_MANY = Zipf(40000, 0.7)  # three times the memory, and flat enough to lose several points
-SAMPLES = 4000               # of each node; then its estimate has forgotten the earlier load
+SAMPLES = 3000               # of each node; then its estimate has forgotten the earlier load
 PATIENCE = 10 * AGREE        # seconds for that on a busy machine
 
 
@@ -78,7 +78,7 @@ def fill(c: Cluster, client: CacheAside) -> None:
     """Loads the cluster until it is full, and until the estimates are those of a full cluster."""
     def is_full() -> bool:
         client.run(10000)
-        return c.stat("evictions") > c.stat("curr_items")
+        return c.stat("evictions") > 4 * c.stat("curr_items")
 
     def has_samples() -> bool:
         client.run(10000, 15000)
@@ -112,13 +112,13 @@ def full_cluster_predicts_the_hits_after_a_kill(c: Cluster) -> None:
         with c.conn(0) as conn:
             conn.ask(b"stats reset\r\n")
         outputs_claim_only_hot_keys(c.node(0))
-        gets = client.draw(15000)
-        hits = len(client.found(gets))
+        gets = client.draw(30000)
+        hits = client.peek(gets)
     told = wait_until(lambda: (rows := ask(c.node(0), "GET", "/cluster")[2])["worst_node"] and rows)
     c.kill(int(told["worst_node"].removeprefix("node-")))
     c.agree()
     with CacheAside(c.nodes, TOO_MANY) as client:
-        measured = len(client.found(gets)) / hits
+        measured = client.peek(gets) / hits
     tap.note("predicted %.3f, measured %.3f" % (told["surviving_hits"], measured))
     tap.between(told["surviving_hits"] - measured, -0.03, 0.03, "the prediction holds")
     says(c.running()[0], "2 of 3 nodes alive, keys on up to 2, not in sync$", "status")

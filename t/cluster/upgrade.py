@@ -14,6 +14,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cache_aside import CacheAside, Zipf  # noqa: E402
 from cluster import AGREE  # noqa: E402
 from machines import Machines, Verifier, expire_many, records, run, store  # noqa: E402
 from server import PROGRAM, wait_until  # noqa: E402
@@ -210,9 +211,29 @@ def mixed_names():
             tap.is_(c.node(0).ctl(verb)[0], 0, verb + " works with the old node")
 
 
+def mixed_copies() -> None:
+    """An old node reports no hits. Once it has evicted, no output claims two copies of each key."""
+    with Machines(1, program=OLD, memory_limit="8m") as c:
+        c.program = PROGRAM
+        for _ in range(2):
+            c.add()
+        c.synced()
+        tap.is_(c.node(1).ctl("sync-status", "--wait", "30"),
+                (0, "in sync: 3 nodes, each key on 2\n"), "sync-status knows that the data fits")
+        with CacheAside(c.nodes, Zipf(40000, 0.7)) as client:
+            c.until(lambda: client.run(10000) and c.stat("evictions") > 10000, "the nodes evict")
+        with c.conn(0) as conn:
+            conn.ask(b"stats reset\r\n")
+        for index in range(2):
+            tap.is_(c.node(index).ctl("sync-status", "--wait", "30"),
+                    (0, "in sync: 3 nodes, keys on up to 2\n"), "sync-status of node %d" % index)
+            status = c.node(index).ctl("status")[1]
+            tap.ok("keys on up to 2" in status and "cost unknown" in status, "its status", status)
+
+
 if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
     run([rolling, rolling_at_quorum, rolling_with_disks, rollback, rollback_with_disks, mixed_kill,
-         mixed_cut, mixed_flush, whole_restart] +
+         mixed_cut, mixed_flush, mixed_copies, whole_restart] +
         ([] if OLD_HAS_VOTERS else [mixed_names]), sys.argv[1:])

@@ -1,8 +1,8 @@
 """A cache-aside client: it gets keys of Zipf popularity, and stores those that miss.
 
     with CacheAside(servers, Zipf(100000, 0.9), value_of) as client:
-        client.run(50000)                 Counts of so many gets, with a set for each miss
-        client.found(client.draw(1000))   the keys that hit; stores nothing
+        client.run(50000)                Counts of so many gets, with a set for each miss
+        client.peek(client.draw(1000))   how many would hit; changes nothing
 
 Unlike magpie-bench, it uses several servers: in turn for a cluster, or sharded for memcached.
 """
@@ -71,6 +71,11 @@ class _Connection:
             self.replies.read(int(words[3]) + 2)
         return sizes
 
+    def peek(self, keys: Sequence[bytes]) -> int:
+        """Returns how many of the keys are there. The flag u keeps that from counting as a read."""
+        self.sock.sendall(b"".join(b"mg %b u\r\n" % key for key in keys))
+        return sum(self._line().startswith(b"HD") for _ in keys)
+
     def set(self, items: dict[bytes, bytes]) -> None:
         """Stores the items and waits for the replies."""
         self.sock.sendall(b"".join(b"set %b 0 0 %d\r\n%b\r\n" % (key, len(value), value)
@@ -115,7 +120,11 @@ class CacheAside:
         """Returns so many keys, as numbers, by their popularity."""
         return self.rng.choices(self.zipf.numbers, cum_weights=self.zipf.weights, k=count)
 
-    def found(self, numbers: Sequence[int], key: bytes = KEY) -> list[int]:
+    def peek(self, numbers: Sequence[int]) -> int:
+        """Returns how many of these gets would hit. It makes no key hotter."""
+        return sum(conn.peek([KEY % n for n in batch]) for conn, batch in self._batches(numbers))
+
+    def found(self, numbers: Sequence[int], key: bytes) -> list[int]:
         """Gets the keys. Returns those that hit, once for each get."""
         hits = []
         for conn, batch in self._batches(numbers):
