@@ -194,7 +194,7 @@ status_put_faults(struct output *s, struct slice rows)
     }
 }
 
-/* Takes the name and version of the next member whose version is known. */
+/* Takes the name and version of the next member with a known version. */
 static bool
 release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_release)
 {
