@@ -246,10 +246,12 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
         record_lose(w, r);
         in->wanted_from = w->view ? view_primary(w->view, r->key, hash) : VIEW_NO_NODE;
     }
-    if (verdict == STORE_MISSING) {
+    if (verdict != STORE_MISSING) {
+        if (w->view && w->view->was_away) { /* it may be from the last run */
+            request_dedup_miss(w->node->requests, hash, w->now);
+        }
+    } else if (!from->is_told || r->standing != STORE_SPARE || !store_is_full(w->node->store)) {
         replica_apply_want(in, hash);
-    } else if (w->view && w->view->was_away) { /* it may be from the last run */
-        request_dedup_miss(w->node->requests, hash, w->now);
     }
 }
 

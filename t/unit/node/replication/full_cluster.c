@@ -102,7 +102,7 @@ holds(unsigned node, const char *key)
 /* The first keys of node 0 with a prefix. */
 struct keys {
     unsigned count;
-    char     key[600][32];
+    char     key[600][64];
 };
 
 static void
@@ -207,13 +207,11 @@ Test(full_cluster, write_of_a_cold_key_sends_no_value_and_removes_the_old_copy)
     cr_assert(eq(int, store_merge(m.node[1].worker->ctx, &old), STORE_MERGED));
     pass(1);
     sent = l->position;
-    m.held[1][0] = true; /* it cannot fetch the new value */
     set_as(key, VALUE, 'n');
     cr_expect(lt(u64, l->position - sent, 200));
     cr_expect(not(holds(1, key)));
-    m.held[1][0] = false;
     pass(2);
-    cr_expect(holds(1, key), "the key had a copy, so it gets one again");
+    cr_expect(eq(i64, metric(1, M_COPIES_FETCHED), 0));
 }
 
 Test(full_cluster, copies_are_made_again_after_a_flush)

@@ -109,8 +109,8 @@ Test(key_heat, larger_item_needs_more_reads)
 {
     read_keys(20 * STORED, 0, KEYS, 0.9);
     calibrate(0, 0);
-    cr_expect(ge(flt, key_heat_of(heat, hash_of(100), BYTES), 1));
-    cr_expect(lt(flt, key_heat_of(heat, hash_of(100), 100 * BYTES), 1));
+    cr_expect(ge(flt, key_heat_of(heat, hash_of(400), BYTES), 1));
+    cr_expect(lt(flt, key_heat_of(heat, hash_of(400), 100 * BYTES), 1));
     cr_expect(ge(flt, key_heat_of(heat, hash_of(0), 100 * BYTES), 1), "its counter is full");
 }
 
