@@ -294,6 +294,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_ring.c \
 	src/membership/membership_self.c \
 	src/membership/membership_setup.c \
+	src/membership/membership_stand_in.c \
 	src/membership/membership_state.h \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
@@ -437,6 +438,8 @@ libnode_a_SOURCES = \
 	src/node/replication/request_dedup.h \
 	src/node/replication/resync.c \
 	src/node/replication/resync.h \
+	src/node/replication/stand_in.c \
+	src/node/replication/stand_in.h \
 	src/node/session/dispatch.c \
 	src/node/session/dispatch.h \
 	src/node/session/login.c \

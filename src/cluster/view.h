@@ -46,6 +46,13 @@ struct view_past {
     uint16_t     self;
 };
 
+/* This node serves in place of one other node: node/replication/stand_in.h. */
+struct view_stand_in {
+    node_id  absent; /* 0: it does not, or more has changed since that node stopped serving */
+    uint32_t ring;   /* view->complete_ring of that moment */
+    usec_t   since;
+};
+
 #define VIEW_QUORUM_WORDS (CLUSTER_PARTITIONS / 64)
 
 /* Which keys this node may serve at level quorum, by groups: see view_quorum.h. */
@@ -115,6 +122,9 @@ struct view {
     bool              will_return; /* it stops, and keeps its records for its next run */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
+    uint32_t          complete_ring;   /* names the last ring in which all nodes served and this one
+                                          had verified its records; 0: none, or it has lost some */
+    struct view_stand_in stand_in;
     uint16_t          past_count;
     bool              past_lost;   /* past[] is incomplete: overflow, or view_lose_past() */
     struct view_past  past[VIEW_PAST_MAX];

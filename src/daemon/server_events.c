@@ -354,8 +354,10 @@ static void
 server_on_ended(void *arg)
 {
     struct server *srv = arg;
+    struct buf clean_stop = cluster_io_clean_stop(srv->gossip);
 
-    persist_unserve(srv->persist);
+    persist_unserve(srv->persist, slice_of(clean_stop.ptr, clean_stop.len));
+    buf_free(&clean_stop);
     cyrus_stop(srv->cyrus);
 }
 

@@ -209,6 +209,7 @@ ring_steps_run(struct membership *c, usec_t now)
     }
     if (!c->is_routine) {
         membership_anti_entropy_step(c, now);
+        membership_stand_in_step(c);
     }
     membership_quorum_announce(c, now);
     membership_view_step(c, now);

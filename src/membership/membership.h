@@ -230,6 +230,9 @@ void membership_report_progress(struct membership *c, const struct membership_pr
 /* Appends the ring for the data directory. Save it before any worker uses a view with another
  * ring_digest, degraded_at, split_at or agreed ring. Returns false if out of memory. */
 MUST_CHECK bool membership_write_ring(struct membership *c, struct buf *out);
+/* Appends what has to follow that ring if the node has ended, and its next run will have all its
+ * records. Returns false if out of memory. */
+MUST_CHECK bool membership_write_clean_stop(const struct membership *c, struct buf *out);
 /*
  * Changes the key ring on all nodes. id names the key; fresh is the key to install.
  *

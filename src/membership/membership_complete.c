@@ -23,6 +23,7 @@ membership_data_is_damaged(struct membership *c)
 {
     view_free(c->complete.view);
     c->complete = (struct membership_complete){ 0 };
+    c->stand_in.last_ring = 0;
 }
 
 void

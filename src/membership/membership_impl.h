@@ -280,6 +280,13 @@ void membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_
 /* Tracks whether the cluster is degraded. */
 void membership_anti_entropy_step(struct membership *c, usec_t now);
 
+/* -- membership_stand_in.c --------------------------------------------------------------------- */
+
+/* Tracks whether the ring of c->view is complete. */
+void membership_stand_in_step(struct membership *c);
+/* Completes a view that is about to replace c->view. */
+void membership_stand_in_on_view(struct membership *c, struct view *v, usec_t now);
+
 /* -- membership_self.c ------------------------------------------------------------------------- */
 
 void membership_self_init(struct membership *c, usec_t now);

@@ -71,7 +71,9 @@ former_read(struct membership *c, struct slice saved_ring)
         if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST) {
             continue;
         }
-        if (m.digest != 0) {
+        if (m.digest == MEMBERSHIP_CLEAN_STOP) {
+            c->stand_in.last_ring = (uint32_t)m.ring_digest;
+        } else if (m.digest != 0) {
             time_lower(&c->whole_at, m.digest);
             time_lower(&c->covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
         } else if (m.ring_digest != 0) {

@@ -174,6 +174,9 @@ struct membership_majority {
     uint64_t               skipped;     /* digest of those nodes */
 };
 
+/* The digest of the GOSSIP_DIGEST that marks a clean stop in a saved ring. */
+#define MEMBERSHIP_CLEAN_STOP UINT64_MAX
+
 /* See membership_restore.c. */
 struct membership_restore {
     bool                    has_records;  /* of its last run */
@@ -231,6 +234,12 @@ struct membership_complete {
     bool         ring_has_changed;
 };
 
+/* See membership_stand_in.c. */
+struct membership_stand_in {
+    uint32_t last_ring;   /* view->complete_ring */
+    bool     is_complete; /* that is the ring of the latest view, and it still is complete */
+};
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
@@ -261,6 +270,7 @@ struct membership {
     struct membership_majority majority;
     struct membership_quorum   quorum;
     struct membership_restore  restore;
+    struct membership_stand_in stand_in;
     struct membership_stop     stop;
     struct membership_votes    votes;
     /* The ring. */

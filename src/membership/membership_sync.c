@@ -230,6 +230,17 @@ membership_write_ring(struct membership *c, struct buf *out)
     return ok;
 }
 
+/* Release 0.2.0 takes both numbers for times, and ignores them as too late. */
+bool
+membership_write_clean_stop(const struct membership *c, struct buf *out)
+{
+    struct gossip_message m = { .kind = GOSSIP_DIGEST,
+                                .digest = MEMBERSHIP_CLEAN_STOP,
+                                .ring_digest = UINT64_C(1) << 63 | c->stand_in.last_ring };
+
+    return c->self.phase == PHASE_JOINING || state_add(&m, out);
+}
+
 bool
 membership_sync_write_votes(struct membership *c, struct buf *out)
 {

@@ -205,11 +205,12 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->missed_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->heat = key_heat_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->kept = copy_keep_new();
+    n->stand_in_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
-    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->heat || !n->kept ||
-        !n->prefixes || !n->watches || !n->history) {
+    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
+        !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -243,6 +244,7 @@ node_free(struct node *n)
     key_filter_free(n->missed_keys);
     key_heat_free(n->heat);
     free(n->kept);
+    key_filter_free(n->stand_in_keys);
     store_free(n->store);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->config.relay);

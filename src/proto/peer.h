@@ -32,7 +32,7 @@
  * Only between nodes with CLUSTER_OFFERS:
  *
  *   OFFER     count unverified records after a header (peer_write_offer), with or without their
- *             values; ring is the sender's digest
+ *             values; ring is the sender's digest, origin its view->complete_ring
  *   VERDICTS  reply to OFFER id: one byte of enum peer_offer_verdict for each record;
  *             REFUSED: none, the receiver has a different ring or is busy
  *   FLOORS    before the last page of a RESYNC with WITH_FLOORS: count pairs of a key partition
@@ -42,8 +42,9 @@
  *
  *   REMOVALS  count notes on removed records (entry_write_removal() of block.h).  Either in place
  *             of FLOORS, before each of the last pages of a RESYNC with WITH_REMOVALS.  Or a
- *             request: ring is the sender's digest, and LATER or an empty page is the reply.  Or,
- *             with RELAYED, for the node with the id in ring: another node passes it on, no reply
+ *             request: ring is the sender's digest, origin 0 or the low half of its id, and LATER
+ *             or an empty page is the reply.  Or, with RELAYED, for the node with the id in ring:
+ *             another node passes it on, no reply
  *
  * Only between nodes with CLUSTER_COPIES:
  *
@@ -143,6 +144,7 @@ enum {
     PEER_WITH_REMOVALS = 32, /* with WITH_FLOORS: it prefers REMOVALS */
     PEER_REPLICAS = 32,      /* with REPAIR: also the keys of other primaries */
     PEER_RELAYED = 64,     /* of RECORDS: some come from an offer. Of REMOVALS: see above */
+    PEER_STAYS = 64,       /* of OFFER: the sender accepts PEER_OFFER_VERIFY, and does not stop */
     PEER_COMPARE = 128,    /* with PEER_GAP: it has missed none, and is only asked to compare */
 };
 
@@ -249,6 +251,7 @@ enum peer_offer_verdict {
     PEER_OFFER_KEEP, /* not all replicas have it yet: offer it again later */
     PEER_OFFER_SEND, /* offer it again with its value */
     PEER_OFFER_DROP, /* the replicas have it or something newer, or it is outdated */
+    PEER_OFFER_VERIFY, /* it is current, and stays with the sender, which is about to serve it */
 };
 void peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD]);
 enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);

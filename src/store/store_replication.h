@@ -119,7 +119,7 @@ void store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, u
 /*
  * Marks the key's item or tombstone as unverified if its version is at most newest; returns true if
  * so. After missed updates this saves transferring values that are still current. An unverified
- * record counts as absent and is evicted first, but older records do not replace it.
+ * record counts as absent, but older records do not replace it.
  */
 bool store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
 /* Like store_merge(), but reuses the value of the unverified item with this version and
@@ -134,6 +134,9 @@ uint64_t store_unverified_total(const struct store *s);
  * no doubt.  Returns true if a record became visible.
  */
 bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_of);
+/* Makes the key's unverified value visible if it has that version.  Removes it instead if the store
+ * knows for certain of a newer one. */
+void store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
 /* Removes the key's record if it is unverified and not newer than that version. */
 void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
 /*

@@ -141,6 +141,24 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
 }
 
 void
+store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    struct store_txn t;
+
+    store_lock_fields(c, key, hash, &t);
+    if (txn_is_unverified(&t) && item_load_version(t.raw) == version &&
+        !meta_is_deletion(item_meta(t.raw))) {
+        if (txn_may_be_outdated(&t, UINT64_MAX)) {
+            store_forget(&t);
+        } else {
+            item_set_marks(c, t.raw, 0);
+            metric_add(c->metrics, M_CONFIRMED, 1);
+        }
+    }
+    store_unlock(&t);
+}
+
+void
 store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
 {
     struct store_txn t;

@@ -141,6 +141,8 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
         f->exact, f->executed, f->forwarded, f->frames, f->evictions, (double)f->settled_max / 1e6,
         f->background, f->exempt, f->linearized, f->undecided, (double)f->disputed / 1e6,
         (double)f->talked / 1e6);
+    printf("nodes: %" PRIu64 " records left with a returning node, %" PRIu64 " doubts overruled\n",
+           f->left, f->unchanged);
 }
 
 /* Checks determinism: the same seed must give the same trace hash. */

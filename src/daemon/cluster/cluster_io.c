@@ -443,6 +443,17 @@ cluster_io_stop(struct cluster_io *g)
     ev_async_stop(ev, &g->news);
 }
 
+struct buf
+cluster_io_clean_stop(const struct cluster_io *g)
+{
+    struct buf ret = { 0 };
+
+    if (g != NULL && !membership_write_clean_stop(g->membership, &ret)) {
+        ret.len = 0;
+    }
+    return ret;
+}
+
 void
 cluster_io_free(struct cluster_io *g)
 {

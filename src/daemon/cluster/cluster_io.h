@@ -8,6 +8,7 @@
  * Main thread, unless noted.  Tested in t/cluster/basics.py.
  */
 #pragma once
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
@@ -83,6 +84,9 @@ void cluster_io_keys_reload(struct cluster_io *g);
 void cluster_io_poll(struct cluster_io *g);
 /* Closes all sockets and stops callbacks.  Call before the workers stop.  NULL is allowed. */
 void cluster_io_stop(struct cluster_io *g);
+/* Returns the output of membership_write_clean_stop(); nothing if g is NULL or out of memory.  Call
+ * after cluster_io_stop().  The caller frees the result with buf_free(). */
+struct buf cluster_io_clean_stop(const struct cluster_io *g);
 /* Frees g and all views.  Call after the workers and the node are freed.  NULL is allowed. */
 void cluster_io_free(struct cluster_io *g);
 

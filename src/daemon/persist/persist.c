@@ -233,12 +233,15 @@ persist_wake(struct persist *p)
 }
 
 void
-persist_unserve(struct persist *p)
+persist_unserve(struct persist *p, struct slice clean_stop)
 {
     if (p != NULL && p->writer != NULL) {
         wal_thread_serve(p->writer, NULL);
         /* Sync first: the process may be killed during the final snapshot. */
-        (void)wal_thread_sync(p->writer);
+        if (wal_thread_sync(p->writer) && wal_writer_is_complete(wal_thread_writer(p->writer)) &&
+            clean_stop.len > 0) {
+            ring_file_append(p->ring, clean_stop);
+        }
     }
 }
 

@@ -58,8 +58,8 @@ void persist_set_votes(struct persist *p, struct slice votes, uint64_t number);
 /* Wakes the log writer for an urgent change.  Any thread.  NULL is allowed. */
 void persist_wake(struct persist *p);
 /* Call when the workers have stopped.  Stops waking them and syncs their changes, if the disk
- * works.  NULL is allowed. */
-void persist_unserve(struct persist *p);
+ * works.  If the log is then complete, appends clean_stop to the saved ring.  NULL is allowed. */
+void persist_unserve(struct persist *p, struct slice clean_stop);
 /* Flushes the log, takes a final snapshot and frees p; snapshot_thread_stop() explains
  * snapshot_until.  Call after the last change and before node_free().  NULL is allowed. */
 void persist_close(struct persist *p, usec_t snapshot_until);

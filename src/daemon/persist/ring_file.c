@@ -45,6 +45,14 @@ ring_file_set(struct ring_file *f, struct slice saved_ring)
     pthread_mutex_unlock(&f->lock);
 }
 
+void
+ring_file_append(struct ring_file *f, struct slice more)
+{
+    pthread_mutex_lock(&f->lock);
+    f->changed |= f->bytes.len > 0 && buf_add(&f->bytes, more.ptr, more.len);
+    pthread_mutex_unlock(&f->lock);
+}
+
 static void
 ring_file_set_changed(struct ring_file *f)
 {

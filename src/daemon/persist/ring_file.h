@@ -16,5 +16,7 @@ struct ring_file *ring_file_new(struct datadir *dir);
 void ring_file_free(struct ring_file *f);
 /* Replaces the entries to be saved. */
 void ring_file_set(struct ring_file *f, struct slice saved_ring);
+/* Appends to them, if this run has set any. */
+void ring_file_append(struct ring_file *f, struct slice more);
 /* Writes the file if the entries have changed.  The log writer's thread. */
 void ring_file_step(struct ring_file *f);

@@ -90,6 +90,7 @@ struct request {
         };
         struct { /* RECORDS, OFFER */
             uint64_t               ring_number; /* of the view by which it was sent */
+            uint64_t               held_number; /* OFFER: likewise */
             usec_t                 sent_at;     /* RECORDS: when it was first queued */
             struct request        *older, *newer; /* RECORDS: in the link's list, by sent_at */
             struct held_wait      *held_replies; /* replies that wait for its acknowledgement */

@@ -3,6 +3,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
+#include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
@@ -55,19 +56,23 @@ handoff_flush(struct link *l)
 {
     struct request *r = l->offering;
     const struct worker *w = l->peers->worker;
-    struct peer_frame f = { .type = PEER_OFFER, .ring = w->view->ring_digest };
+    const struct view *v = w->view;
+    struct peer_frame f = { .type = PEER_OFFER, .ring = v->ring_digest };
 
     if (!r) {
         return;
     }
     l->offering = NULL;
-    f.flags = w->view->has_missed ? 0 : PEER_PRESENT;
+    f.origin = v->complete_ring;
+    f.flags = v->has_missed ? 0 : PEER_PRESENT;
+    f.flags |= v->node[v->self].info.phase != PHASE_DRAINING ? PEER_STAYS : 0;
     f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;
     r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
-    r->ring_number = w->view->ring_number;
+    r->ring_number = v->ring_number;
+    r->held_number = v->held_number;
     l->peers->offers->flight++;
     link_send_block(l, r, &f);
 }
@@ -149,6 +154,22 @@ value_send(void *arg, const struct store_record *r, uint8_t class_id)
     o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
 }
 
+/* A record that a later ownership walk has marked may have missed a write since the verdict. */
+static void
+record_verify(const struct request *offer, const struct record *r)
+{
+    struct worker *w = offer->peers->worker;
+    const struct view *v = w->view;
+
+    if (offer->held_number == v->held_number && !view_has_past(v) &&
+        v->node[v->self].info.phase != PHASE_DRAINING) {
+        store_keep_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+        request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
+    } else {
+        offer->peers->offers->failed = true;
+    }
+}
+
 static void
 verdicts_obey(struct request *offer, const char *verdict)
 {
@@ -160,6 +181,8 @@ verdicts_obey(struct request *offer, const char *verdict)
     for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
         if (verdict[i] == PEER_OFFER_DROP) {
             store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
+        } else if (verdict[i] == PEER_OFFER_VERIFY) {
+            record_verify(offer, &r);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
             store_show(ctx, store_hash(r.key), STORE_UNVERIFIED, value_send, offer->link);
         }

@@ -4,7 +4,8 @@
  * A record that is still unverified after resync.h is missing at its primary, or newer, or of a key
  * that this node does not hold any more.  The first worker walks the store and offers each by key
  * and version.  The primary (handoff_server.h) asks for the values that it lacks.  A record is
- * removed only on its verdict.  Walks repeat until no unverified record is left.
+ * removed only on its verdict.  A full primary leaves a current record with the node that is about
+ * to take the key over.  Walks repeat until no unverified record is left.
  *
  * All calls: the worker's thread.
  */

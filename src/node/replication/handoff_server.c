@@ -5,6 +5,7 @@
 #include "node/replication/handoff.h"
 #include "node/replication/quorum.h"
 #include "node/replication/replicate.h"
+#include "node/replication/stand_in.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
@@ -77,6 +78,52 @@ older_values_remove(const struct offer *o, const struct record *r)
     }
 }
 
+/* Judges the record, and overrules a doubt that this node knows to be false. At level quorum the
+ * doubts have rules of their own. */
+static enum store_merged
+record_decide(const struct offer *o, struct store_record *r, uint64_t hash)
+{
+    struct worker *w = o->w;
+    enum store_merged ret = store_decide_handoff(w->ctx, r);
+
+    if (o->head.from != w->view->stand_in.absent) {
+        stand_in_note_write(w, r->key, hash);
+    } else if (ret == STORE_PURGED &&
+               write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM &&
+               stand_in_saw_no_write(w, o->head.from, o->frame->origin, r->key, hash)) {
+        r->ignores = STORE_DOUBTS_ALL;
+        ret = store_decide_handoff(w->ctx, r);
+        metric_add(&w->metrics, M_OFFERS_UNCHANGED, ret == STORE_MISSING);
+    }
+    return ret;
+}
+
+/* Leaves a current record with the sender if this node is full, and the sender is about to take the
+ * key over. That has the effect of storing and evicting it: no older value stays or returns. */
+static bool
+record_leave(const struct offer *o, const struct record *r, struct store_record here, uint64_t hash)
+{
+    struct worker *w = o->w;
+    const struct view *v = w->view;
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    here.standing = STORE_SPARE;
+    if ((o->frame->flags & (PEER_STAYS | PEER_PRESENT)) != PEER_STAYS ||
+        v->node[o->sender].serving || ring_owner(v->next, r->key, hash) != o->sender ||
+        write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
+        !store_decline(w->ctx, &here)) {
+        return false;
+    }
+    if (w->node->wal) {
+        wal_buffer_put_note(w->node->wal, w->index, hash, r->version);
+    }
+    if (v->next != v->ring || view_replicas(v, r->key, hash, replica) > 2) {
+        older_values_remove(o, r);
+    }
+    metric_add(&w->metrics, M_OFFERS_LEFT, 1);
+    return true;
+}
+
 static enum peer_offer_verdict
 verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 {
@@ -93,7 +140,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
     here.ignores = (uint8_t)doubts_to_ignore(o, r, hash);
-    switch (store_decide_handoff(w->ctx, &here)) {
+    switch (record_decide(o, &here, hash)) {
     case STORE_MERGED:
     case STORE_OLDER:
         return verdict_on_held(o, r->key, hash);
@@ -107,6 +154,9 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         return PEER_OFFER_DROP;
     case STORE_MISSING:
         break;
+    }
+    if (record_leave(o, r, here, hash)) {
+        return PEER_OFFER_VERIFY;
     }
     if (r->known) {
         return PEER_OFFER_SEND;

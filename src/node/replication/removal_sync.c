@@ -3,6 +3,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/replicate.h"
+#include "node/replication/stand_in.h"
 #include "node/wal/record_convert.h"
 #include "proto/block.h"
 #include "store/store_replication.h"
@@ -168,7 +169,8 @@ bool
 removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_last)
 {
     struct worker *w = l->peers->worker;
-    struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = w->view->ring_digest };
+    struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = w->view->ring_digest,
+                            .origin = (uint32_t)w->view->node[w->view->self].info.id };
     char body[NOTES_MAX * BLOCK_NOTE];
 
     *ret_is_last = body_fill(w, &f, body, cursor, INVALIDATION_KEYS_MAX);
@@ -222,6 +224,7 @@ removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer
     } else if (!notes_apply(&p, body)) {
         d->closing = d->broken = true;
     } else if (is_repair) {
+        stand_in_note_removals(w, f->origin);
         page_write_empty(w, f->id);
     } else if (w->peers) {
         w->peers->invalidated_at = w->now;

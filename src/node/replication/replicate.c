@@ -8,6 +8,7 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
+#include "node/replication/stand_in.h"
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
@@ -255,6 +256,9 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     r.request = x->request;
     if (r.request != 0) {
         request_dedup_add(w->node->requests, &r);
+    }
+    if (w->view->stand_in.absent != 0) {
+        stand_in_note_write(w, t->key, t->hash);
     }
     for (unsigned i = 0; i < n; i++) {
         if (target[i] != w->view->self) {

@@ -178,6 +178,8 @@ static const struct {
     { "tombstone_bytes", M_TOMBSTONE_BYTES }, { "tombstones_purged", M_TOMBSTONES_PURGED },
     { "disagreed", M_CLUSTER_DISAGREED },
     { "offered_records", M_OFFERS_SENT },     { "offers_taken", M_OFFERS_TAKEN },
+    { "offers_left", M_OFFERS_LEFT },
+    { "offers_unchanged", M_OFFERS_UNCHANGED },
     { "offers_outdated", M_OFFERS_OUTDATED },
     { "repair_deletions", M_REPAIR_DELETIONS },
 };

@@ -385,7 +385,11 @@ run_count(struct run *r, struct run_figures *f)
         f->errors += r->user[i].errors;
     }
     for (unsigned i = 0; i < r->host_count; i++) {
-        f->evictions += r->host[i].running ? (uint64_t)host_metric(&r->host[i], M_EVICTIONS) : 0;
+        if (r->host[i].running) {
+            f->evictions += (uint64_t)host_metric(&r->host[i], M_EVICTIONS);
+            f->left += (uint64_t)host_metric(&r->host[i], M_OFFERS_LEFT);
+            f->unchanged += (uint64_t)host_metric(&r->host[i], M_OFFERS_UNCHANGED);
+        }
     }
     f->talked += r->plan.until;
     for (size_t i = 0; i < r->history.moved.count; i++) {

@@ -85,6 +85,7 @@ struct run_figures {
     uint64_t events, operations, exact, hits, misses, unknown, undecided, errors;
     uint64_t background, exempt, linearized;
     uint64_t executed, forwarded, frames, evictions, key_changes;
+    uint64_t left, unchanged; /* M_OFFERS_LEFT and M_OFFERS_UNCHANGED */
     usec_t settled_max, talked, disputed;
     /* Called before the clients start and before the faults are ended.  Both or none are set. */
     void (*on_begin)(struct run *r, void *arg);

@@ -781,6 +781,8 @@ host_crash(struct host *h, bool silent)
     if (h->disk_is_whole) {
         disk_write(&h->disk, h->upkeep_ctx, host_now(h));
         h->ops->saved(h->ops->arg, h);
+        sim_need(!h->control || h->disk.facts.len == 0 ||
+                 membership_write_clean_stop(h->control, &h->disk.facts));
     }
     h->ops->end(h->ops->arg, h, h->has_left);
     h->running = false;

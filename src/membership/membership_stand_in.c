@@ -1,0 +1,101 @@
+/*
+ * membership_stand_in.c - tracks whether this node alone has executed the writes of an absent one.
+ *
+ * A ring is complete for a node if all its members serve, and the node has nothing to verify or to
+ * hand over. If exactly one other node then stops serving, this node is its stand-in until any
+ * other entry changes. The returning node names its last complete ring in its offers. If that is
+ * the same ring, the two nodes together have seen every write: node/replication/stand_in.h.
+ */
+#include "base/hash.h"
+#include "membership/membership_impl.h"
+
+/* Returns a name for the ring of the view; never 0. */
+static uint32_t
+ring_name(const struct view *v)
+{
+    return (uint32_t)v->ring_digest != 0 ? (uint32_t)v->ring_digest : 1;
+}
+
+static bool
+node_has_entry(const struct view_node *n)
+{
+    return n->in_ring || n->in_next;
+}
+
+/* An older release reports no removals, so its repairs would go unnoticed. */
+static bool
+all_serve(const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (node_has_entry(n) &&
+            (n->place != RING_UP || !n->serving || !(n->info.features & CLUSTER_REMOVALS))) {
+            return false;
+        }
+    }
+    return view_is_serving(v);
+}
+
+static bool
+ring_is_complete(const struct membership *c)
+{
+    const struct view *v = c->view;
+
+    return !v->minority && !v->waits && !v->lacks && !view_has_past(v) && !c->ring_missed &&
+           !c->misses_some && !c->unverified && c->applied_digest == c->digest && all_serve(v);
+}
+
+void
+membership_stand_in_step(struct membership *c)
+{
+    /* A changed ring may start a comparison before it has a view. That does not count. */
+    if (c->digest != c->view_ring_digest) {
+        return;
+    }
+    c->stand_in.is_complete = ring_is_complete(c);
+    if (c->stand_in.is_complete) {
+        c->stand_in.last_ring = ring_name(c->view);
+    }
+}
+
+/* Returns a digest of the owners, and of the entries of all nodes but one. */
+static uint64_t
+others_digest(const struct view *v, node_id absent)
+{
+    uint64_t sum = v->ring_id + v->next_ring_id;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        uint64_t part[] = { n->info.id, (uint64_t)n->entry_stamp, n->place, n->serving };
+
+        sum += node_has_entry(n) && n->info.id != absent ? hash_bytes(part, sizeof part) : 0;
+    }
+    return sum;
+}
+
+/* Returns the first other node that keeps its place in the ring without serving, or 0. */
+static node_id
+absent_find(const struct view *v)
+{
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (i != v->self && v->node[i].in_ring && v->node[i].place == RING_SYNCING) {
+            return v->node[i].info.id;
+        }
+    }
+    return 0;
+}
+
+void
+membership_stand_in_on_view(struct membership *c, struct view *v, usec_t now)
+{
+    const struct view *before = c->view;
+    node_id absent = absent_find(v);
+
+    if (absent != 0 && others_digest(v, absent) == others_digest(before, absent)) {
+        if (before->stand_in.absent == absent) {
+            v->stand_in = before->stand_in;
+        } else if (c->stand_in.is_complete) {
+            v->stand_in = (struct view_stand_in){ absent, c->stand_in.last_ring, now };
+        }
+    }
+    c->stand_in.is_complete &= v->ring_digest == before->ring_digest;
+    v->complete_ring = c->stand_in.last_ring;
+}
