@@ -286,6 +286,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_keys.c \
 	src/membership/membership_leave.c \
 	src/membership/membership_majority.c \
+	src/membership/membership_memfile.c \
 	src/membership/membership_packet.c \
 	src/membership/membership_progress.c \
 	src/membership/membership_progress.h \
@@ -694,6 +695,8 @@ magpied_SOURCES = \
 	src/daemon/maintenance.h \
 	src/daemon/memfile.c \
 	src/daemon/memfile.h \
+	src/daemon/memfile_tail.c \
+	src/daemon/memfile_tail.h \
 	src/daemon/options.c \
 	src/daemon/options.h \
 	src/daemon/os/config_paths.c \

@@ -1,8 +1,10 @@
 #include "daemon/memfile.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "daemon/memfile_tail.h"
 #include "node/node_setup.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -11,6 +13,8 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define DISCARD_BUCKETS 8192u /* at once: some 10 ms */
 
 /* Checks that the file is regular and locks it exclusively. */
 static err_t
@@ -82,14 +86,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
     if (e) {
         return e;
     }
-    if (in_cluster) {
-        log_line(LOG_LEVEL_WARNING, "memory file %s: not reused in a cluster; starting empty",
-                 m->path);
-        m->is_lost = true;
-    }
-    if (in_cluster && ftruncate(m->fd, 0) < 0) {
-        return err_set(d, ERR_IO, "memory file %s (-e): %s", m->path, strerror(errno));
-    }
+    m->in_cluster = in_cluster;
     facts->in_file = true;
     facts->memory_file = m->fd;
     return ERR_OK;
@@ -116,37 +113,112 @@ adoption_log(const struct memfile *m, const struct store_adopted *got, usec_t be
     }
 }
 
+/* Reads the file's tail. Returns NULL if it is what this node needs, else the reason for starting
+ * empty. */
+static const char *
+tail_take(struct memfile *m, struct node *n, usec_t now)
+{
+    enum memfile_tail tail = memfile_tail_take(m->fd, n->store, node_time(n, now), &m->ring);
+
+    if (!m->in_cluster) {
+        return tail != MEMFILE_TAIL_NONE ? "it is that of a cluster node" : NULL;
+    }
+    if (tail == MEMFILE_TAIL_NONE && lseek(m->fd, 0, SEEK_END) > 0) {
+        return "no cluster node has saved it at a clean stop";
+    }
+    return tail == MEMFILE_TAIL_DAMAGED ? "it is damaged" : NULL;
+}
+
 err_t
 memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d)
 {
     usec_t begin = clock_now();
     struct store_adopted got;
     struct err_detail why = { "" };
+    const char *unfit;
     err_t e;
 
     if (!m->is_open) {
         return ERR_OK;
     }
+    unfit = tail_take(m, n, begin);
+    if (unfit != NULL && ftruncate(m->fd, 0) < 0) {
+        return err_set(d, ERR_IO, "memory file %s (-e): %s", m->path, strerror(errno));
+    }
     e = store_restart(n->store, (uint64_t)lseek(m->fd, 0, SEEK_END), &n->shared, &got, &why);
     if (e) {
         return err_set(d, e, "memory file %s (-e): %s", m->path, why.text);
     }
-    m->is_used = !m->is_lost;
+    if (unfit != NULL) {
+        got.is_new = false;
+        (void)err_set(&got.why, ERR_INVALID, "%s", unfit);
+    }
+    m->is_used = true;
+    m->ring.len = got.warm ? m->ring.len : 0;
+    m->until = got.warm ? got.until : 0;
+    m->is_damaged = got.lost > 0;
     adoption_log(m, &got, begin);
     return ERR_OK;
+}
+
+void
+memfile_set_ring(struct memfile *m, struct slice ring)
+{
+    m->ring.len = 0;
+    if (m->is_used && !buf_add(&m->ring, ring.ptr, ring.len)) {
+        buf_free(&m->ring);
+    }
+}
+
+void
+memfile_extend_ring(struct memfile *m, struct slice more)
+{
+    if (m->ring.len > 0 && more.len > 0 && !buf_add(&m->ring, more.ptr, more.len)) {
+        buf_free(&m->ring);
+    }
+}
+
+static void
+record_discard(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    (void)store_drop_foreign(arg, r->key, store_hash(r->key), UINT64_MAX);
+}
+
+bool
+memfile_discard(struct memfile *m, struct node *n)
+{
+    struct store_ctx *ctx = store_ctx_new(n->store, &n->shared);
+    bool is_done;
+
+    m->ring.len = 0;
+    if (ctx == NULL) {
+        return false;
+    }
+    store_turn(ctx, node_time(n, clock_now()));
+    is_done = store_scan_kinds(ctx, &m->cursor, DISCARD_BUCKETS, STORE_ANY | STORE_NO_VALUES,
+                               record_discard, ctx);
+    store_ctx_free(ctx);
+    return is_done;
 }
 
 void
 memfile_save(struct memfile *m, struct node *n)
 {
     struct err_detail d = { "" };
+    err_t e;
 
-    if (!m->is_used) {
+    if (!m->is_used || (m->in_cluster && m->ring.len == 0)) {
         return;
     }
     m->is_used = false;
     node_retire(n);
-    if (store_save(n->store, &d)) {
+    e = store_save(n->store, &d);
+    if (!e && m->in_cluster &&
+        !memfile_tail_append(m->fd, n->store, slice_of(m->ring.ptr, m->ring.len))) {
+        e = err_set(&d, ERR_IO, "%s", strerror(errno));
+    }
+    if (e) {
         log_line(LOG_LEVEL_ERROR, "memory file %s: %s; the cache will be empty after a restart",
                  m->path, d.text);
     }
@@ -158,9 +230,7 @@ memfile_close(struct memfile *m)
     if (!m->is_open) {
         return;
     }
-    if (m->is_lost && ftruncate(m->fd, 0) < 0) { /* release its memory */
-        log_line(LOG_LEVEL_WARNING, "memory file %s: %s", m->path, strerror(errno));
-    }
+    buf_free(&m->ring);
     (void)close(m->fd);
     m->is_open = false;
 }

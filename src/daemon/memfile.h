@@ -2,11 +2,13 @@
  * memfile.h - keeps items in a memory file (-e) for a warm restart.
  *
  * The file is self-contained, without memcached's FILE.meta.  So nothing is created at exit, when
- * the file system may be full or privileges dropped.
+ * the file system may be full or privileges dropped.  A cluster node adds its removals and its ring
+ * (memfile_tail.h).  Items never pass between a standalone node and a cluster.
  *
  * Main thread.  Calls on a zeroed, unopened struct do nothing.  Tested in t/system/memory_file.py.
  */
 #pragma once
+#include "base/buf.h"
 #include "base/err.h"
 #include "node/core/node.h"
 #include <stdbool.h>
@@ -16,15 +18,24 @@ struct memfile {
     int         fd;
     bool        is_open;
     bool        is_used; /* holds a store for the next process */
-    bool        is_lost; /* discarded at exit, because the node is in a cluster */
+    bool        in_cluster;
+    /* Only in a cluster. */
+    struct buf  ring;       /* membership_write_ring(); empty: the items are not saved */
+    usec_t      until;      /* time of day at which the restored items were saved; 0: none were */
+    bool        is_damaged; /* some of them are missing */
+    uint64_t    cursor;     /* of memfile_discard() */
 };
 
-/* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m.
- * With in_cluster, items are neither restored nor saved: other nodes may change them meanwhile. */
+/* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m. */
 MUST_CHECK err_t memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
                               struct process_info *facts, struct err_detail *d);
 /* Restores the file's items into the new node and logs the result. */
 MUST_CHECK err_t memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d);
+/* Replace and extend the ring that is saved with the items.  An empty one is not extended. */
+void memfile_set_ring(struct memfile *m, struct slice ring);
+void memfile_extend_ring(struct memfile *m, struct slice more);
+/* Removes the next few of the restored items.  Returns true if none is left. */
+bool memfile_discard(struct memfile *m, struct node *n);
 /* Makes the file consistent after the node's threads have stopped.  Only node_free() may follow. */
 void memfile_save(struct memfile *m, struct node *n);
 /* Releases the file.  Call after node_free(). */

@@ -283,6 +283,12 @@ server_events_loaded(struct server *srv)
         }
         cluster_io_has_disk(srv->gossip, persist_last_votes(srv->persist));
     }
+    if (srv->gossip != NULL && srv->memfile.until != 0) {
+        const struct memfile *m = &srv->memfile;
+
+        cluster_io_holds_memfile(srv->gossip, m->until, slice_of(m->ring.ptr, m->ring.len),
+                                 m->is_damaged);
+    }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;
         cluster_io_start(srv->gossip, srv->workers);
@@ -357,6 +363,7 @@ server_on_ended(void *arg)
     struct buf clean_stop = cluster_io_clean_stop(srv->gossip);
 
     persist_unserve(srv->persist, slice_of(clean_stop.ptr, clean_stop.len));
+    memfile_extend_ring(&srv->memfile, slice_of(clean_stop.ptr, clean_stop.len));
     buf_free(&clean_stop);
     cyrus_stop(srv->cyrus);
 }
@@ -364,7 +371,18 @@ server_on_ended(void *arg)
 static void
 server_on_ring(void *arg, struct slice facts)
 {
-    persist_set_ring(((struct server *)arg)->persist, facts);
+    struct server *srv = arg;
+
+    persist_set_ring(srv->persist, facts);
+    memfile_set_ring(&srv->memfile, facts);
+}
+
+static bool
+server_on_discard(void *arg)
+{
+    struct server *srv = arg;
+
+    return memfile_discard(&srv->memfile, srv->node);
 }
 
 static void
@@ -393,6 +411,7 @@ server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
     c->changed = server_on_view;
     c->saved_ring = server_on_ring;
     c->saved_votes = server_on_votes;
+    c->discard = server_on_discard;
     c->left = server_on_gone;
     c->arg = srv;
 }

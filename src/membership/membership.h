@@ -52,6 +52,8 @@ enum membership_event_kind {
     MEMBERSHIP_ORPHANED,          /* quorum keys wait (on) for absent owners, or no longer (!on) */
     MEMBERSHIP_OUTAGE,            /* this node gave up waiting for the nodes of its last run */
     MEMBERSHIP_AWAITS,            /* this new node waits for members that have an earlier ring */
+    MEMBERSHIP_DISCARDS,          /* it gives up the records of its memory file: the ring lacks its
+                                     last run (on), or no other node serves (!on) */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
     MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */
     /* the ring's placement or replica count differs from this node's settings */
@@ -119,7 +121,13 @@ struct membership_out {
  * saved_ring: the last output of membership_write_ring() in that run, or empty.
  */
 void membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now);
-/* Right after that: records are missing, so lacking a key does not prove that it was removed. */
+/* In place of that, for the records of a memory file; see membership_memfile.c. */
+void membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring,
+                            usec_t now);
+/* While this is true, the driver has to remove all records, and then report that it has. */
+bool membership_discards(const struct membership *c);
+void membership_has_discarded(struct membership *c);
+/* After a report of records: some are missing, so lacking a key does not prove its removal. */
 void membership_data_is_damaged(struct membership *c);
 /* Returns the time of day until which all members were present in that run; INT64_MAX: until its
  * end; 0: unknown. */

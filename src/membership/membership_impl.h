@@ -341,6 +341,12 @@ bool membership_leave_will_return(const struct membership *c);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */
 bool membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m);
 
+/* -- membership_memfile.c ---------------------------------------------------------------------- */
+
+/* Call when the node is about to enter the ring. Returns false, and sets a timer, while it has
+ * records of a memory file that it may not keep. */
+bool membership_memfile_is_settled(struct membership *c, usec_t now);
+
 /* -- membership_restore.c ---------------------------------------------------------------------- */
 
 /* Records that a packet arrived. */
@@ -348,6 +354,9 @@ void membership_contact(struct membership *c, usec_t now);
 /* Estimates sure_until after missed updates. The resync omits older values. Too early an
  * estimate costs extra values, too late a one an extra request. */
 void membership_contact_lost(struct membership *c, usec_t now);
+/* Takes the state of the last run; the arguments are those of membership_has_data(). */
+void membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring,
+                             usec_t now);
 
 enum restore_result {
     RESTORE_NOT,  /* resync from the serving nodes, if any */

@@ -101,7 +101,7 @@ membership_saved_whole_at(const struct membership *c, struct slice saved_ring)
 }
 
 void
-membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
@@ -110,6 +110,12 @@ membership_has_data(struct membership *c, usec_t until, struct slice saved_ring,
     c->covered_at = c->whole_at;
     c->sure_until = until;
     former_read(c, saved_ring);
+}
+
+void
+membership_has_data(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+{
+    membership_restore_read(c, until, saved_ring, now);
     if (ring_entries_find(c->restore.saved.used, c->self.id)) {
         c->restore.until = now + OTHERS_WAIT;
         /* announced while it joins */

@@ -329,6 +329,9 @@ join_step(struct membership *c, usec_t now)
         membership_wake_by(c, c->join_until);
         return;
     }
+    if (!membership_memfile_is_settled(c, now)) {
+        return;
+    }
     if (!ring_entries_find(c->ops, 0)) {
         placement_propose(c, now);
     }

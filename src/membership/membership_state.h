@@ -188,6 +188,12 @@ struct membership_restore {
     usec_t                  ask_at;       /* earliest time to request a running node's ring */
 };
 
+/* See membership_memfile.c. */
+struct membership_memfile {
+    enum { MEMFILE_SETTLED, MEMFILE_UNDECIDED, MEMFILE_DISCARDS } state;
+    usec_t until; /* end of the wait for a serving node */
+};
+
 /* See membership_facts.c. */
 struct membership_facts {
     bool             in_use;
@@ -268,6 +274,7 @@ struct membership {
     struct membership_exchange exchange;
     struct membership_facts    facts;
     struct membership_majority majority;
+    struct membership_memfile  memfile;
     struct membership_quorum   quorum;
     struct membership_restore  restore;
     struct membership_stand_in stand_in;

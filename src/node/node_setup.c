@@ -169,6 +169,7 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
         .start = now,
         .in_file = facts->in_file,
         .file = facts->memory_file,
+        .saves_removals = !node_is_alone(s),
     };
 }
 

@@ -148,7 +148,7 @@ take_up_clocks(struct store *s, const struct restart_header *k)
     atomic_store_explicit(&s->removed, k->version, memory_order_relaxed);
     atomic_store_explicit(&s->seen, k->version, memory_order_relaxed);
     atomic_store_explicit(&s->reclaim.floor, k->floor, memory_order_relaxed);
-    for (unsigned i = 0; i < STORE_PARTS; i++) {
+    for (unsigned i = 0; i < STORE_PARTS && !s->config.saves_removals; i++) {
         struct removal_note floor = store_floor_note(i, k->purged[i]);
 
         store_resume_removal(s, &floor, s->config.start);

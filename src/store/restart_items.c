@@ -293,6 +293,7 @@ chunk_link(struct adoption *a, struct item *it)
         return;
     }
     if (item_is_dead(a->ctx, it)) {
+        tombstone_gc_note_item(a->ctx, it);
         slab_wipe(it);
         return;
     }

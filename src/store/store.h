@@ -85,6 +85,7 @@ struct store_config {
     usec_t start;            /* time of day now */
     bool in_file; /* items are in a memory file: see store_restart() */
     int file;     /* its read-write descriptor; must outlive the store */
+    bool saves_removals; /* the caller saves them itself, so the file's floors do not apply */
 };
 
 /* Returns NULL on failure, with the reason in *d. */

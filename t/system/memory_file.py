@@ -115,18 +115,22 @@ def cold_starts():
 
 
 def in_a_cluster():
-    """Other nodes may change the items while this one is down, so none are kept."""
+    """Items come back only into a cluster that has kept running; see t/cluster/returns.py."""
     cluster = ("--cluster", "--cluster-port=0")
     with Place() as place:
         with place.server() as s, s.conn() as c:
             fill(c)
-        for _ in range(2):
+        for why, is_damaged in (("no cluster node has saved it", False),
+                                ("no other node has kept running", True), ("it is damaged", False)):
             with place.server(*cluster) as s, s.conn() as c:
                 tap.is_(c.get(b"plain"), None, "a node of a cluster starts empty")
-                tap.ok("not reused in a cluster" in s.stderr(), "and says so", s.stderr())
+                tap.ok(why in s.stderr(), "and says that " + why, s.stderr())
                 fill(c)
-        tap.is_(os.stat(place.file).st_blocks, 0, "and leaves no memory behind")
-        cold(place, "it is new")
+            if is_damaged:
+                with open(place.file, "r+b") as f:
+                    f.seek(-40, os.SEEK_END)
+                    f.write(b"damage")
+        cold(place, "it is that of a cluster node")
 
 
 def failed_start():

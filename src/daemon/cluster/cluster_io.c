@@ -174,6 +174,9 @@ gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
     (void)events;
     view_reclaim_sweep(&g->views);
     cluster_sockets_resume(&g->places);
+    if (membership_discards(g->membership) && g->config.discard(g->config.arg)) {
+        membership_has_discarded(g->membership);
+    }
     membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     shut_out_tell(g);
@@ -370,6 +373,17 @@ cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bo
     if (wait > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
                  "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));
+    }
+}
+
+void
+cluster_io_holds_memfile(struct cluster_io *g, usec_t until, struct slice saved_ring,
+                         bool is_damaged)
+{
+    assert(g->workers == NULL);
+    membership_has_memfile(g->membership, until, saved_ring, clock_now());
+    if (is_damaged) {
+        membership_data_is_damaged(g->membership);
     }
 }
 

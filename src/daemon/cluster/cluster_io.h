@@ -43,6 +43,8 @@ struct cluster_io_config {
     void          (*saved_ring)(void *arg, struct slice saved_ring);
     /* Votes have to be saved, and node->votes_saved set to the number then. */
     void          (*saved_votes)(void *arg, struct slice votes, uint64_t number);
+    /* Has to remove some records; returns true if none is left.  See membership_discards(). */
+    bool          (*discard)(void *arg);
     /* The node has announced its departure; follows cluster_io_leave(). */
     void          (*left)(void *arg);
     void             *arg; /* not owned */
@@ -66,6 +68,9 @@ usec_t cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ri
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  is_damaged: some records are missing.  Call before cluster_io_start(). */
 void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bool is_damaged);
+/* The same for the items of a memory file. */
+void cluster_io_holds_memfile(struct cluster_io *g, usec_t until, struct slice saved_ring,
+                              bool is_damaged);
 /* Reports a data directory and its votes.  Call after cluster_io_holds(), if at all, and before
  * cluster_io_start(). */
 void cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes);

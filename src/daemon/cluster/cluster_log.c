@@ -356,6 +356,10 @@ restart_log(const struct membership_event *n)
     if (n->kind == MEMBERSHIP_OUTAGE) {
         log_line(LOG_LEVEL_WARNING, "cluster: not all nodes are back with the same ring; serving "
                  "the available replicas, which may lack later writes");
+    } else if (n->kind == MEMBERSHIP_DISCARDS) {
+        log_line(LOG_LEVEL_WARNING, "cluster: discarding the items of the memory file, because %s; "
+                 "they may be outdated",
+                 n->on ? "this node is no longer in the ring" : "no other node has kept running");
     } else {
         log_line(LOG_LEVEL_NOTICE, "cluster: other members are restarting with their data; this "
                  "node joins when they serve");
@@ -403,6 +407,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         return;
     case MEMBERSHIP_OUTAGE:
     case MEMBERSHIP_AWAITS:
+    case MEMBERSHIP_DISCARDS:
         restart_log(n);
         return;
     case MEMBERSHIP_DRAINS:

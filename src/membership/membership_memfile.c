@@ -1,0 +1,87 @@
+/*
+ * membership_memfile.c - decides whether a node keeps the records of its memory file.
+ *
+ * With its saved ring and removals, such a file is as good as a data directory. But the other nodes
+ * lose theirs in a crash or reboot, so no node may be left that knows of later writes. The records
+ * therefore count only if a running cluster still has the ring entry of the run that saved them.
+ * Otherwise the driver removes them before the node enters the ring.
+ */
+#include "membership/membership_impl.h"
+#include <assert.h>
+
+/* For the profile "lan"; see membership_scale(). */
+#define CLUSTER_WAIT (3 * USEC_PER_SEC) /* for a serving node; one without seeds has to be called */
+
+void
+membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
+{
+    membership_restore_read(c, until, saved_ring, now);
+    c->memfile.state = MEMFILE_UNDECIDED;
+    c->memfile.until = ring_plan_size(c->restore.saved.used) > 1
+                           ? now + membership_scale(c, CLUSTER_WAIT)
+                           : now;
+}
+
+static bool
+ring_has_last_run(const struct membership *c)
+{
+    const struct ring_entry *is = membership_self_entry(c),
+                            *was = ring_entries_find(c->restore.saved.used, c->self.id);
+
+    return is && was && was->kind == RING_ENTRY_MEMBER && was->run == is->run;
+}
+
+/* Makes this a node without a last run. Returns false if out of memory. */
+static bool
+last_run_forget(struct membership *c, usec_t now)
+{
+    struct membership_rings none = { 0 };
+
+    if (!membership_rings_init(&none)) {
+        membership_rings_fini(&none);
+        return false;
+    }
+    membership_rings_fini(&c->restore.saved);
+    c->restore.saved = none;
+    c->restore.has_records = false;
+    membership_data_is_damaged(c);
+    c->whole_at = c->covered_at = now;
+    c->sure_until = c->clustered_at = 0;
+    c->view_stale = true;
+    c->view_next = now;
+    return true;
+}
+
+bool
+membership_memfile_is_settled(struct membership *c, usec_t now)
+{
+    bool others_serve = membership_others_serve(c);
+
+    if (c->memfile.state == MEMFILE_UNDECIDED) {
+        if (others_serve && ring_has_last_run(c)) {
+            c->memfile.state = MEMFILE_SETTLED;
+        } else if (!others_serve && !membership_is_due(c, c->memfile.until, now)) {
+            return false;
+        } else if (last_run_forget(c, now)) {
+            c->memfile.state = MEMFILE_DISCARDS;
+            (void)membership_note(c, MEMBERSHIP_DISCARDS, others_serve);
+        }
+    }
+    if (c->memfile.state != MEMFILE_SETTLED) {
+        membership_wake_by(c, now + USEC_PER_MSEC);
+    }
+    return c->memfile.state == MEMFILE_SETTLED;
+}
+
+bool
+membership_discards(const struct membership *c)
+{
+    return c->memfile.state == MEMFILE_DISCARDS;
+}
+
+void
+membership_has_discarded(struct membership *c)
+{
+    assert(membership_discards(c));
+    c->memfile.state = MEMFILE_SETTLED;
+}
