@@ -1147,10 +1147,12 @@ UNIT_TESTS = \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
 	t/unit/membership/membership_majority \
+	t/unit/membership/membership_memfile \
 	t/unit/membership/membership_quorum \
 	t/unit/membership/membership_restore \
 	t/unit/membership/membership_self \
 	t/unit/membership/membership_series \
+	t/unit/membership/membership_stand_in \
 	t/unit/membership/membership_sync \
 	t/unit/membership/membership_votes \
 	t/unit/membership/replay_window \
@@ -1194,6 +1196,7 @@ UNIT_TESTS = \
 	t/unit/node/replication/key_filter \
 	t/unit/node/replication/request_dedup \
 	t/unit/node/replication/resync \
+	t/unit/node/replication/stand_in \
 	t/unit/node/session/binary \
 	t/unit/node/session/buffers \
 	t/unit/node/session/conversations \
@@ -1447,10 +1450,12 @@ t_unit_membership_membership_identity_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_memfile_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_quorum_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_series_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_stand_in_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_sync_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_votes_LDADD = $(NODE_UNIT)
 t_unit_membership_replay_window_LDADD = $(NODE_UNIT)
@@ -1493,6 +1498,7 @@ t_unit_node_replication_replicate_LDADD = $(NODE_UNIT)
 t_unit_node_replication_key_filter_LDADD = $(NODE_UNIT)
 t_unit_node_replication_request_dedup_LDADD = $(NODE_UNIT)
 t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
+t_unit_node_replication_stand_in_LDADD = $(NODE_UNIT)
 t_unit_node_session_binary_LDADD = $(NODE_UNIT)
 t_unit_node_session_buffers_LDADD = $(NODE_UNIT)
 t_unit_node_session_conversations_LDADD = $(NODE_UNIT)
@@ -1925,6 +1931,7 @@ CLUSTER_TESTS = \
 	t/cluster/recovery.py \
 	t/cluster/restart.py \
 	t/cluster/restore.py \
+	t/cluster/returns.py \
 	t/cluster/security.py \
 	t/cluster/settings.py \
 	t/cluster/slow.py \

@@ -48,6 +48,7 @@ struct one {
     bool                rejoined; /* it has copied its keys before it served them */
     bool                is_old;   /* its next run acts as release 0.1.0 */
     bool                has_disk; /* it has its records in its next run, */
+    bool                has_memfile; /* or it has them in a memory file, */
     struct buf          facts;    /* ... with these */
     struct buf          votes;    /* ... and these */
     uint64_t            votes_saved;
@@ -371,6 +372,10 @@ start(int i)
     if (n->has_disk) {
         membership_has_data(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);
     }
+    if (n->has_memfile) {
+        membership_has_memfile(n->control, world.now, slice_of(n->facts.ptr, n->facts.len),
+                               world.now);
+    }
     if (n->has_disk && !n->is_old) {
         membership_has_disk(n->control, slice_of(n->votes.ptr, n->votes.len), world.now);
     }
@@ -385,14 +390,33 @@ stop(int i)
 {
     struct one *n = &world.node[i];
 
-    if (n->control && n->has_disk && membership_phase(n->control) != PHASE_JOINING) {
+    if (n->control && (n->has_disk || n->has_memfile) &&
+        membership_phase(n->control) != PHASE_JOINING) {
         n->facts.len = 0;
         cr_assert(membership_write_ring(n->control, &n->facts));
+        if (membership_has_left(n->control)) {
+            cr_assert(membership_write_clean_stop(n->control, &n->facts));
+        }
     }
     membership_free(n->control);
     view_free(n->view);
     n->control = NULL;
     n->view = NULL;
+}
+
+/* Its process ends after it has handed its keys over. */
+static inline void
+stop_cleanly(int i, bool for_good)
+{
+    struct membership_out out;
+
+    membership_leave(world.node[i].control, for_good, world.now, &out);
+    obey(i, &out);
+    while (!membership_has_left(world.node[i].control)) {
+        pass(10 * MSEC);
+    }
+    pass(300 * MSEC);
+    stop(i);
 }
 
 static inline void

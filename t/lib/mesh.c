@@ -64,7 +64,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         member[k].info.id = mesh_id(k);
         member[k].info.addr.port = (uint16_t)(21211 + k);
         member[k].info.client_port = op.client_port;
-        member[k].info.phase = PHASE_UP;
+        member[k].info.phase = m->stops[k] ? PHASE_DRAINING : PHASE_UP;
         member[k].info.weight = 1;
         member[k].info.features =
             m->no_offers[k] ? 0 : CLUSTER_OFFERS | CLUSTER_LONG_IDS | CLUSTER_REMOVALS;
@@ -81,6 +81,8 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->keeps_deletions = m->keeps_deletions;
     v->minority = m->minority;
     v->lag = m->lag;
+    v->stand_in = m->stand_in;
+    v->complete_ring = m->complete_ring;
     v->quorum = m->quorum;
     v->quorum.complete_until = m->complete_until[i];
     if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {
