@@ -134,6 +134,7 @@ persist_recover(struct persist *p, usec_t whole_until, struct err_detail *d)
         .node = p->config.node,
         .dir = &p->dir,
         .threads = recovery_threads(p->config.node->settings),
+        .in_cluster = p->config.id != 0,
         .whole_until = whole_until,
         .done = persist_on_news,
         .arg = p,

@@ -363,6 +363,7 @@ recovery_start_thread(struct recovery *all)
         r->all = all;
         r->ctx = store_ctx_new(all->config.node->store, &r->metrics);
         all->restore[i].ctx = r->ctx;
+        all->restore[i].in_cluster = all->config.in_cluster;
     }
     for (unsigned i = 0; i < all->config.threads; i++) {
         if (all->reader[i].ctx == NULL) {

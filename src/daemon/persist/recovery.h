@@ -19,6 +19,7 @@ struct recovery_config {
     struct node    *node;    /* not owned */
     struct datadir *dir;     /* not owned */
     unsigned        threads; /* 1 at least */
+    bool            in_cluster;
     usec_t          whole_until; /* time of day: see membership_saved_whole_at() */
     /* All is read, or it failed: call recovery_end().  Called in a thread of the recovery. */
     void          (*done)(void *arg);

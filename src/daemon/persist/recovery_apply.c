@@ -43,6 +43,11 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
 
     /* The record was current at shutdown; removals apply only to replicated records. */
     here.as_of = UINT64_MAX;
+    /* Reads that count as hints would make the other nodes copy these keys in place of hot ones. */
+    if (r->in_cluster && !here.tombstone) {
+        here.standing = STORE_MOVED;
+        here.is_bulk = true;
+    }
     if (here.tombstone && here.expires != 0 && here.expires <= store_seconds(r->ctx)) {
         /* A node that was away still needs it. */
         here.expires = store_tombstone_over(r->ctx, here.key, here.version).expires;

@@ -15,9 +15,10 @@
 #include <stdatomic.h>
 #include <stdbool.h>
 
-/* Per-thread state.  Starts zeroed except for ctx; release with recovery_apply_fini(). */
+/* Per-thread state.  Set ctx and in_cluster, and zero the rest; see recovery_apply_fini(). */
 struct recovery_apply {
     struct store_ctx      *ctx;  /* not owned */
+    bool                   in_cluster;
     struct tombstone_index gone; /* evicted or refused records */
     struct buf             notes; /* the same as log entries, for the next start */
     size_t                 uncompressed; /* bytes of records since store_compress_all() */

@@ -21,6 +21,40 @@ put_back(const char *key, const char *value, uint64_t version)
     return recovery_apply_record(&restore, &r);
 }
 
+static void
+own_reads_count(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    *(unsigned *)arg += r->frequency == RECORD_HEAT_MAX && r->fetched;
+}
+
+/* The log holds three times what fits, and every tenth key was read often. */
+Test(recovery_apply, cluster_node_keeps_its_hot_records_and_counts_their_reads_as_its_own)
+{
+    struct store_config config = engine_config(8 << 20);
+    static char value[2000];
+    char key[32];
+    unsigned hot = 0;
+
+    engine_init(&engine, &config);
+    restore = (struct recovery_apply){ .ctx = engine.ctx, .in_cluster = true };
+    store_keep_all_evicted(engine.ctx);
+    for (unsigned n = 0; n < 12000; n++) {
+        struct record r = { .key = slice_of(key, (size_t)sprintf(key, "key%u", n)),
+                            .value = slice_of(value, sizeof value),
+                            .version = HOUR + n,
+                            .heat = n % 10 == 0 ? RECORD_HEAT_MAX : 0 };
+
+        (void)recovery_apply_record(&restore, &r);
+    }
+    for (uint64_t cursor = 0; !store_scan(engine.ctx, &cursor, 1000, own_reads_count, &hot);) {
+    }
+    cr_expect(recovery_apply_was_short(&restore, 1));
+    cr_expect(ge(uint, hot, 1190));
+    recovery_apply_fini(&restore);
+    engine_fini(&engine);
+}
+
 /* The clock was set back by an hour. The last hour of records is the node's own, and older records
  * must not replace them. */
 Test(recovery_apply, newest_record_wins_after_the_clock_was_set_back)
