@@ -111,6 +111,7 @@ struct view {
     bool              lacks;       /* it needs a resync, now or later */
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
+    usec_t            in_sync_at;  /* when it last ceased to be degraded; 0: never */
     usec_t            split_at;    /* since when a member, even a replaced one, may have missed
                                       its writes; not before it had seeds or members */
     usec_t            unflushed_at; /* the same of its flush_all; it is earlier in a merge */

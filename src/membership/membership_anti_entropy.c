@@ -228,6 +228,7 @@ coverage_step(struct membership *c, bool late, usec_t now)
     uncovered |= c->uncovered &&
                  now - c->uncovered_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH);
     c->covered_at = uncovered ? c->covered_at : now;
+    c->in_sync_at = c->uncovered && !uncovered ? now : c->in_sync_at;
     c->view_stale |= uncovered != c->uncovered;
     c->uncovered = uncovered;
 }

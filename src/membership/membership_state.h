@@ -293,6 +293,7 @@ struct membership {
     usec_t degraded_last;            /* when that was last not so */
     usec_t covered_at, uncovered_last; /* the same two, apart from replaced members */
     bool   uncovered;
+    usec_t in_sync_at; /* struct view */
     usec_t informed_until;           /* it has got every flush_all up to this time, */
     bool   informed;                 /* ... or up to now */
     usec_t clustered_at; /* since when it has seeds or members; INT64_MAX: it has neither */

@@ -86,6 +86,7 @@ view_instruct(struct membership *c, struct view *v)
     v->told_from = c->told_from;
     v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
     v->degraded_at = c->uncovered ? c->covered_at : 0;
+    v->in_sync_at = c->in_sync_at;
     v->split_at = !c->degraded ? 0 : c->clustered_at > c->whole_at ? c->clustered_at : c->whole_at;
     v->unflushed_at = c->merges ? c->clustered_at : v->split_at;
     v->grown_at = c->grown_at;

@@ -76,6 +76,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     mesh_need(v != NULL, "no view");
     v->orphans = view_has_orphans(v);
     v->degraded_at = v->split_at = v->unflushed_at = m->degraded_at;
+    v->in_sync_at = m->in_sync_at;
     v->grown_at = m->grown_at;
     v->was_away = v->has_missed = m->was_away[i];
     v->keeps_deletions = m->keeps_deletions;

@@ -31,7 +31,7 @@ struct mesh {
     usec_t            sure_until;               /* ... and until when they missed no update */
     bool              dead[MESH_MAX];           /* in views from now on, like the next four */
     bool              no_offers[MESH_MAX];      /* like 0.1.0, it announces no features */
-    usec_t            degraded_at, grown_at;
+    usec_t            degraded_at, grown_at, in_sync_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     enum view_lag     lag;
     bool              compares[MESH_MAX];       /* it serves, and resyncs all its keys */

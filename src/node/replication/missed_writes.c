@@ -26,9 +26,13 @@ missed_writes_as_of(const struct worker *w)
 }
 
 void
-missed_writes_add_key(struct worker *w, const struct record *r)
+missed_writes_add_key(struct worker *w, const struct record *r, bool is_listed)
 {
-    if (r->version >= missed_writes_as_of(w)) {
+    /* A resync also lists what was written while all nodes served. A full node declines most of
+     * that, and the doubts of its next repair would delete those keys. */
+    usec_t from = missed_since(w) + (is_listed ? MISSED_WRITES_NOTICE : 0);
+
+    if (r->version >= store_version_at(w->node->store, from)) {
         key_filter_add(w->node->missed_keys, store_hash(r->key), missed_since(w), w->now);
     }
 }
@@ -36,7 +40,9 @@ missed_writes_add_key(struct worker *w, const struct record *r)
 bool
 missed_writes_has_key(const struct worker *w, uint64_t hash)
 {
-    return key_filter_has(w->node->missed_keys, hash, missed_since(w));
+    usec_t since = missed_since(w), in_sync_at = w->view->in_sync_at;
+
+    return key_filter_has(w->node->missed_keys, hash, in_sync_at > since ? in_sync_at : since);
 }
 
 static struct missed_writes_range
@@ -113,7 +119,7 @@ missed_writes_find(const struct worker *w, struct slice key, uint64_t hash,
                    struct missed_writes_range *ret)
 {
     return group_find(w, view_quorum_group(w->view, key, hash), ret) &&
-           missed_writes_has_key(w, hash);
+           key_filter_has(w->node->missed_keys, hash, missed_since(w));
 }
 
 /* Writes the serving owners of the group, with ketama of its first keys. Returns their number. */

@@ -38,10 +38,12 @@ uint64_t missed_writes_as_of(const struct worker *w);
 void missed_writes_add(struct worker *w, const struct record *r, enum missed_writes_cause cause);
 /* The same for all records of a frame of replication that has been sent. */
 void missed_writes_add_frame(const struct request *frame, enum missed_writes_cause cause);
-/* Adds only the key, of another primary's write. Call it while any member may miss writes. */
-void missed_writes_add_key(struct worker *w, const struct record *r);
+/* Adds only the key, of another primary's write. Call it while any member may miss writes.
+ * is_listed: the record comes in a page, not by replication. */
+void missed_writes_add_key(struct worker *w, const struct record *r, bool is_listed);
 
-/* Returns false only if no such call had the key since missed_writes_as_of(). */
+/* Returns false only if no such call had the key since missed_writes_as_of(), and since the
+ * cluster last got in sync. */
 bool missed_writes_has_key(const struct worker *w, uint64_t hash);
 /* Returns true and the range if the key's primary may lack a write of this node. */
 bool missed_writes_find(const struct worker *w, struct slice key, uint64_t hash,

@@ -281,7 +281,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
         request_dedup_add(w->node->requests, r);
     }
     if (w->view && w->view->degraded_at != 0) {
-        missed_writes_add_key(w, r);
+        missed_writes_add_key(w, r, !from->is_told);
     }
     if (is_declined) {
         if (!from->has_ids) {

@@ -4,7 +4,9 @@
  * Three nodes keep two copies of a key. FORMER is its first primary, and NEXT its replica.
  */
 #include "mesh.h"
+#include "node/replication/missed_writes.h"
 #include "node/replication/repair.h"
+#include "proto/record_codec.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
@@ -524,6 +526,37 @@ Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_
         take_over(true);
         resync_await();
         cr_expect(!has_value(NEXT) && !has_value(OTHER), "the primary had it: %u", primary_has_it);
+    }
+}
+
+/* A full replica has evicted most of its copies, so its doubts would delete their keys. */
+Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_write)
+{
+    static const struct { bool got_in_sync, is_listed, stays; const char *why; } row[] = {
+        { false, false, false, "it was replicated while a node may have been away" },
+        { true, false, true, "the cluster has got in sync since" },
+        { false, true, true, "a resync has listed it, and all nodes served when it was written" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        struct worker *w = m.node[FORMER].worker;
+        struct record seen = { .key = key_slice(),
+                               .version = store_version_at(w->node->store, w->now - SEC) };
+
+        put(NEXT, "a", seen.version);
+        put(FORMER, "a", seen.version);
+        missed_writes_add_key(w, &seen, row[i].is_listed);
+        evict();
+        removals_flood(seen.version + 256);
+        pass(3 * SEC);
+        m.in_sync_at = row[i].got_in_sync ? w->now : 0;
+        m.sure_until = m.degraded_at = w->now;
+        m.lag = VIEW_LAG_NOTED;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
     }
 }
 
