@@ -1,0 +1,123 @@
+#!/usr/bin/python3
+"""A node that returns to a full cluster keeps its keys, except for those that were changed.
+
+Arguments name the scenarios to run.
+"""
+
+import os
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from machines import Machines, read, records, run, store, write  # noqa: E402
+
+AWAY = 2  # the node that leaves
+OLD, NEW = b"o" * 2000, b"n" * 2000
+SMALL = {"memory_limit": "8m", "compression": "no"}  # for about 3,900 such values
+
+
+def keys_of(c: Machines, keys, indices) -> list:
+    """Returns the keys whose first owner is one of these nodes."""
+    ports, found = [b"%d" % c.client_ports[i] for i in indices], []
+    with c.conn(0) as conn:
+        for key in keys:
+            rows = conn.ask(b"cluster where %s\r\n" % key, b"END\r\n").split(b"\r\n")
+            first = next(row for row in rows if row.startswith(b"STAT holder "))
+            found += [key] if first.split()[3].rpartition(b":")[2] in ports else []
+    return found
+
+
+def write_all(c: Machines, keys, value, ttl=0) -> None:
+    """Writes through node 0, in batches."""
+    keys = list(keys)
+    for at in range(0, len(keys), 500):
+        batch = dict.fromkeys(keys[at:at + 500], value)
+        c.until(lambda b=batch: len(write(c.node(0), b, ttl)) == len(b), "writes are acknowledged")
+
+
+def present(c: Machines, keys) -> dict:
+    """Returns {key: value} of the hits."""
+    keys = list(keys)
+    return {key: value for at in range(0, len(keys), 500)
+            for key, value in read(c.node(0), keys[at:at + 500]).items() if value}
+
+
+def away_and_back(c: Machines, leave, come_back) -> None:
+    """Fills the cluster, and changes some keys of a node during its absence."""
+    c.synced()
+    write_all(c, records(b"key", 15000), OLD)
+    its = list(present(c, keys_of(c, records(b"key", 15000), [AWAY])))
+    foreign = keys_of(c, records(b"other", 15000), [0, 1])
+    tap.ok(len(its) > 1500, "the node is full of its own keys", len(its))
+    evicted, overwritten, deleted, untouched = its[:200], its[200:300], its[300:400], its[400:]
+    leave()
+    c.agree(nodes=[c.node(0), c.node(1)])
+    write_all(c, evicted, NEW)
+    write_all(c, foreign, NEW)
+    write_all(c, foreign, None)  # their removals push the earlier ones into filters
+    write_all(c, records(b"gone", 20000), None)
+    write_all(c, foreign, NEW)
+    tap.ok(len(present(c, evicted)) < 100, "most of the first new values are evicted")
+    write_all(c, overwritten, NEW)
+    write_all(c, deleted, None)
+    come_back()
+    c.synced()
+    changed = present(c, evicted + overwritten + deleted)
+    tap.is_([key for key, value in changed.items() if value != NEW or key in deleted], [],
+            "no old value is back")
+    kept = len(present(c, untouched))
+    tap.ok(kept >= 0.9 * len(untouched), "the untouched keys stay", (kept, len(untouched)))
+    tap.ok(c.total("offers_unchanged") > 0, "some of them against a doubt")
+
+
+def pause() -> None:
+    """The process is suspended."""
+    with Machines(3, **SMALL) as c:
+        away_and_back(c, lambda: c.pause(AWAY), lambda: c.resume(AWAY))
+
+
+def cut() -> None:
+    """The node serves as a minority meanwhile."""
+    def leave():
+        c.cut([0, 1], [AWAY])
+        c.until(lambda: c.node(AWAY).cluster()["acting"] == "1", "it skips the others")
+
+    with Machines(3, **SMALL) as c:
+        away_and_back(c, leave, c.heal)
+
+
+def restart_with_data_dir() -> None:
+    """The stop is clean, so the log is complete."""
+    with Machines(3, disks=True, **SMALL) as c:
+        away_and_back(c, lambda: c.leave(AWAY), lambda: c.restart(AWAY))
+
+
+def restart_with_memory_file() -> None:
+    """The other nodes keep running."""
+    with tempfile.TemporaryDirectory() as folder, \
+            Machines(3, memory_file=os.path.join(folder, "items-%d"), **SMALL) as c:
+        away_and_back(c, lambda: c.leave(AWAY), lambda: c.restart(AWAY))
+
+
+def memory_file_after_all_nodes_were_down() -> None:
+    """No node is left that knows of the later writes."""
+    with tempfile.TemporaryDirectory() as folder, \
+            Machines(3, memory_file=os.path.join(folder, "items-%d"), **SMALL) as c:
+        c.synced()
+        values = store(c.node(0), records(b"key"))
+        c.leave(AWAY)
+        store(c.node(0), records(b"key", value=b"second"))
+        c.power_off()
+        for index in range(3):
+            c.restart(index)
+        c.synced()
+        c.expect(dict.fromkeys(values), "all keys miss")
+        tap.ok("discarding the items of the memory file" in c.node(AWAY).stderr(), "it says so")
+
+
+if __name__ == "__main__":
+    run([pause, cut, restart_with_data_dir, restart_with_memory_file,
+         memory_file_after_all_nodes_were_down], sys.argv[1:])
