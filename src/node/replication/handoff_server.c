@@ -124,6 +124,31 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
     return true;
 }
 
+/*
+ * Merges and relays a current record. One that finds no memory counts as evicted.
+ *
+ * A sender that does not own the key repeats its offer until it finds the record here. In a full
+ * store the record must therefore rank as new, or else the sender must not wait.
+ */
+static enum peer_offer_verdict
+record_take(const struct offer *o, uint16_t number, struct store_record *r, uint64_t hash)
+{
+    struct worker *w = o->w;
+    bool is_repeated = !view_lacks(w->view, o->sender, r->key, hash, true);
+    bool may_be_lost = store_is_full(w->node->store) && r->value.ptr != NULL && !r->tombstone &&
+                       write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
+
+    metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
+    r->as_of = UINT64_MAX; /* it has been judged */
+    if (!r->tombstone && (!is_repeated || may_be_lost)) {
+        r->standing = STORE_MOVED;
+        r->is_bulk = true;
+    }
+    return replica_apply_handoff(w, o->in, o->frame, number, r) && !(is_repeated && may_be_lost)
+               ? PEER_OFFER_KEEP
+               : PEER_OFFER_DROP;
+}
+
 static enum peer_offer_verdict
 verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 {
@@ -161,11 +186,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     if (r->known) {
         return PEER_OFFER_SEND;
     }
-    metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
-    here.as_of = UINT64_MAX; /* it has been judged */
-    /* A record that finds no memory counts as evicted. */
-    return replica_apply_handoff(w, o->in, o->frame, number, &here) ? PEER_OFFER_KEEP
-                                                                    : PEER_OFFER_DROP;
+    return record_take(o, number, &here, hash);
 }
 
 static bool

@@ -344,8 +344,6 @@ bool
 replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       uint16_t number, struct store_record *r)
 {
-    r->standing = STORE_MOVED;
-    r->is_bulk = !r->tombstone;
     if (r->value.len > 0 && !r->value.ptr) {
         struct source from = { .id = f->id, .number = number, .is_offer = true };
 
