@@ -16,10 +16,11 @@
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
- *              [--plant WORD] [--plan] [--trace] [--watch KEY]
+ *              [--returns] [--plant WORD] [--plan] [--trace] [--watch KEY]
  *              [--shrink | --hunt | --failover | --planted [--page FILE]]
  *
- * --basic omits what load_plan.c adds to a plan.
+ * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
+ * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
@@ -172,6 +173,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             one.cuts = strstr(line, " --cuts") != NULL;
             one.quorum = strstr(line, " --quorum") != NULL;
             one.upgrade = strstr(line, " --upgrade") != NULL;
+            one.returns = strstr(line, " --returns") != NULL;
             one.basic = strstr(line, " --basic") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
@@ -208,6 +210,7 @@ run_check(const struct run_options *w)
         one.cuts = seed % 3 == 0;
         one.quorum = seed % 5 == 0;
         one.upgrade = seed % 7 == 0;
+        one.returns = seed % 4 == 0;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
@@ -274,10 +277,10 @@ option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
-                                         "--failover", "--upgrade", "--basic" };
+                                         "--failover", "--upgrade", "--basic", "--returns" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
-                            &w->upgrade, &w->basic };
+                            &w->upgrade, &w->basic, &w->returns };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

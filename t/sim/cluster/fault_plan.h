@@ -101,6 +101,8 @@ void plan_draw_cuts(struct plan *p, uint64_t seed);
 void plan_make_exact(struct plan *p, uint64_t seed);
 /* Adds short-lived and quiet keys, full memories, mixed levels and an episode (load_plan.c). */
 void plan_add_load(struct plan *p, uint64_t seed);
+/* After that: replaces most faults by absences of one node at a time, with full memories. */
+void plan_add_returns(struct plan *p, uint64_t seed);
 enum write_level plan_level(const struct plan *p, unsigned key);
 /* Returns for how long clients send requests. */
 usec_t plan_busy_time(const struct plan *p);

@@ -10,6 +10,7 @@
 #define QUIET_KEYS    64u
 #define EXPIRING_KEYS 12000u /* in a run: three for each of STORE_PARTS */
 #define FILLER_KEYS   1500u  /* in a run, after the memory is full */
+#define RETURNS       3u     /* in a run of plan_add_returns() */
 #define OUTLAST_SEC   63.    /* longer than a tombstone lives */
 
 static unsigned
@@ -167,4 +168,34 @@ plan_add_load(struct plan *p, uint64_t seed)
     p->expiring = expires ? EXPIRING_KEYS / seconds : 0;
     p->filling = fills ? FILLER_KEYS / seconds : 0;
     p->small_memory |= fills;
+}
+
+void
+plan_add_returns(struct plan *p, uint64_t seed)
+{
+    static const enum fault_kind kinds[] = { FAULT_STOP, FAULT_PARTITION, FAULT_LEAVE, FAULT_LEAVE,
+                                             FAULT_CRASH };
+    struct rng r;
+    usec_t at = 4 * USEC_PER_SEC;
+    unsigned seconds;
+
+    rng_init(&r, seed ^ UINT64_C(0x6261636b73));
+    p->faults = pick(&r, 3) ? 0 : p->faults < 3 ? p->faults : 3;
+    p->replicas = p->replicas > 1 ? p->replicas : 2;
+    p->disks = p->small_memory = true;
+    p->outage = p->halt = p->forgets = false;
+    p->busy_until = 0;
+    p->until = p->faults == 0 ? at : p->until;
+    /* With quorum keys, a dead node may be replaced at once. */
+    p->level = p->level == WRITE_LEVEL_ALL ? WRITE_LEVEL_ALL : WRITE_LEVEL_ONE;
+    for (unsigned digit = 0; digit < PLAN_PREFIXES; digit++) {
+        p->level_of[digit] = p->level_of[digit] == WRITE_LEVEL_ALL ? WRITE_LEVEL_ALL : p->level;
+    }
+    for (unsigned n = 0; n < RETURNS; n++) {
+        at = add(p, kinds[pick(&r, sizeof kinds / sizeof *kinds)], pick(&r, p->nodes), at,
+                 between(&r, 2, 6)) + between(&r, -0.5, 4);
+    }
+    seconds = (unsigned)(plan_busy_time(p) / USEC_PER_SEC) + 1;
+    p->expiring = pick(&r, 2) * EXPIRING_KEYS * p->nodes / seconds;
+    p->filling = FILLER_KEYS / seconds;
 }

@@ -29,6 +29,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (!w->basic) {
         plan_add_load(p, seed);
     }
+    if (w->returns && !w->basic && !w->cuts && !w->quorum && !w->upgrade) {
+        plan_add_returns(p, seed);
+    }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
             (w->skip >> i & 1) != 0 || (w->fixed && p->fault[i].kind >= FAULT_LEAVE);
@@ -62,6 +65,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->cuts, " --cuts")
     WORD(w->quorum, " --quorum")
     WORD(w->upgrade, " --upgrade")
+    WORD(w->returns, " --returns")
     WORD(w->basic, " --basic")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {

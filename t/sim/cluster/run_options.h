@@ -16,6 +16,7 @@ struct run_options {
     bool cuts; /* plan_draw_cuts() */
     bool quorum; /* plan_make_exact() */
     bool upgrade; /* plan.upgrades */
+    bool returns; /* plan_add_returns() */
     bool basic; /* without plan_add_load() */
 };
 
