@@ -12,6 +12,7 @@
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
 #define PAUSE_MAX    USEC_PER_SEC
+#define WALKS_MAX    12u /* about 5 s */
 
 /* Returns the version up to which the key's unverified record counts as current. Without a primary
  * to ask, a doubt would remove the only record of a quorum key. */
@@ -170,6 +171,15 @@ record_verify(const struct request *offer, const struct record *r)
     }
 }
 
+/* True if the primary has taken the value of a key that this node does not own, and seems to evict
+ * it each time before the next offer. */
+static bool
+record_is_given_up(const struct request *offer, const struct record *r)
+{
+    return offer->peers->offers->walks >= WALKS_MAX && !r->known && r->value.len > 0 &&
+           !view_holds(offer->peers->worker->view, r->key, store_hash(r->key));
+}
+
 static void
 verdicts_obey(struct request *offer, const char *verdict)
 {
@@ -179,7 +189,8 @@ verdicts_obey(struct request *offer, const char *verdict)
     struct record r;
 
     for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
-        if (verdict[i] == PEER_OFFER_DROP) {
+        if (verdict[i] == PEER_OFFER_DROP ||
+            (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
             store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
         } else if (verdict[i] == PEER_OFFER_VERIFY) {
             record_verify(offer, &r);
@@ -305,6 +316,7 @@ walk_step(struct peers *p, usec_t now)
     if (o->state == HANDOFF_ENDING) {
         o->state = HANDOFF_IDLE;
         o->complete |= !o->failed;
+        o->walks = o->failed || store_unverified(p->worker->node->store) == 0 ? 0 : o->walks + 1;
         o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
         o->next = now + o->pause;
     } else if (links_are_busy(p)) {

@@ -28,6 +28,7 @@ struct handoff {
     enum { HANDOFF_IDLE, HANDOFF_WALKING, HANDOFF_ENDING } state;
     bool     failed;   /* an offer of this walk got no verdict */
     bool     complete; /* a walk of this round has ended without that */
+    unsigned walks;    /* such walks in a row that have left records */
     unsigned flight;   /* frames without an answer */
     unsigned losses;   /* counts the offers that got no verdict, in all rounds */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */

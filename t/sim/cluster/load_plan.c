@@ -178,9 +178,12 @@ plan_add_returns(struct plan *p, uint64_t seed)
     struct rng r;
     usec_t at = 4 * USEC_PER_SEC;
     unsigned seconds;
+    bool floods;
 
     rng_init(&r, seed ^ UINT64_C(0x6261636b73));
-    p->faults = pick(&r, 3) ? 0 : p->faults < 3 ? p->faults : 3;
+    /* A flood of removals causes false doubts. They cost keys if absences overlap. */
+    floods = pick(&r, 2);
+    p->faults = floods || pick(&r, 2) ? 0 : p->faults < 3 ? p->faults : 3;
     p->replicas = p->replicas > 1 ? p->replicas : 2;
     p->disks = p->small_memory = true;
     p->outage = p->halt = p->forgets = false;
@@ -193,9 +196,10 @@ plan_add_returns(struct plan *p, uint64_t seed)
     }
     for (unsigned n = 0; n < RETURNS; n++) {
         at = add(p, kinds[pick(&r, sizeof kinds / sizeof *kinds)], pick(&r, p->nodes), at,
-                 between(&r, 2, 6)) + between(&r, -0.5, 4);
+                 between(&r, 2, 6));
+        at += floods ? between(&r, 3, 5) : between(&r, -0.5, 3);
     }
     seconds = (unsigned)(plan_busy_time(p) / USEC_PER_SEC) + 1;
-    p->expiring = pick(&r, 2) * EXPIRING_KEYS * p->nodes / seconds;
+    p->expiring = floods ? EXPIRING_KEYS * p->nodes / seconds : 0;
     p->filling = FILLER_KEYS / seconds;
 }

@@ -185,6 +185,17 @@ Test(handoff, sender_keeps_its_record_until_the_replica_has_it)
     cr_expect(settled_on(150));
 }
 
+Test(handoff, offers_end_if_the_primary_evicts_the_record_again_and_again)
+{
+    m.held[PRIMARY][REPLICA] = true;
+    put_unverified(OTHER, 150, 9);
+    for (usec_t time = 0; time < 10 * SEC; time += 5 * MSEC) {
+        mesh_wait(&m, 5 * MSEC);
+        store_drop_foreign(m.node[PRIMARY].worker->ctx, key, hash, UINT64_MAX);
+    }
+    cr_expect_eq(unverified(OTHER), 0);
+}
+
 Test(handoff, primary_with_another_ring_refuses_the_offer)
 {
     m.place[REPLICA] = RING_SYNCING;
