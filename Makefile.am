@@ -287,6 +287,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_keys.c \
 	src/membership/membership_leave.c \
 	src/membership/membership_majority.c \
+	src/membership/membership_memfile.c \
 	src/membership/membership_packet.c \
 	src/membership/membership_progress.c \
 	src/membership/membership_progress.h \
@@ -295,6 +296,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_ring.c \
 	src/membership/membership_self.c \
 	src/membership/membership_setup.c \
+	src/membership/membership_stand_in.c \
 	src/membership/membership_state.h \
 	src/membership/membership_sync.c \
 	src/membership/membership_view.c \
@@ -438,6 +440,8 @@ libnode_a_SOURCES = \
 	src/node/replication/request_dedup.h \
 	src/node/replication/resync.c \
 	src/node/replication/resync.h \
+	src/node/replication/stand_in.c \
+	src/node/replication/stand_in.h \
 	src/node/session/dispatch.c \
 	src/node/session/dispatch.h \
 	src/node/session/login.c \
@@ -697,6 +701,8 @@ magpied_SOURCES = \
 	src/daemon/maintenance.h \
 	src/daemon/memfile.c \
 	src/daemon/memfile.h \
+	src/daemon/memfile_tail.c \
+	src/daemon/memfile_tail.h \
 	src/daemon/options.c \
 	src/daemon/options.h \
 	src/daemon/os/config_paths.c \
@@ -1150,10 +1156,12 @@ UNIT_TESTS = \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
 	t/unit/membership/membership_majority \
+	t/unit/membership/membership_memfile \
 	t/unit/membership/membership_quorum \
 	t/unit/membership/membership_restore \
 	t/unit/membership/membership_self \
 	t/unit/membership/membership_series \
+	t/unit/membership/membership_stand_in \
 	t/unit/membership/membership_sync \
 	t/unit/membership/membership_votes \
 	t/unit/membership/replay_window \
@@ -1199,6 +1207,7 @@ UNIT_TESTS = \
 	t/unit/node/replication/key_heat \
 	t/unit/node/replication/request_dedup \
 	t/unit/node/replication/resync \
+	t/unit/node/replication/stand_in \
 	t/unit/node/session/binary \
 	t/unit/node/session/buffers \
 	t/unit/node/session/conversations \
@@ -1456,10 +1465,12 @@ t_unit_membership_membership_identity_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_majority_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_memfile_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_quorum_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_series_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_stand_in_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_sync_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_votes_LDADD = $(NODE_UNIT)
 t_unit_membership_replay_window_LDADD = $(NODE_UNIT)
@@ -1504,6 +1515,7 @@ t_unit_node_replication_key_filter_LDADD = $(NODE_UNIT)
 t_unit_node_replication_key_heat_LDADD = $(NODE_UNIT)
 t_unit_node_replication_request_dedup_LDADD = $(NODE_UNIT)
 t_unit_node_replication_resync_LDADD = $(NODE_UNIT)
+t_unit_node_replication_stand_in_LDADD = $(NODE_UNIT)
 t_unit_node_session_binary_LDADD = $(NODE_UNIT)
 t_unit_node_session_buffers_LDADD = $(NODE_UNIT)
 t_unit_node_session_conversations_LDADD = $(NODE_UNIT)
@@ -1939,6 +1951,7 @@ CLUSTER_TESTS = \
 	t/cluster/recovery.py \
 	t/cluster/restart.py \
 	t/cluster/restore.py \
+	t/cluster/returns.py \
 	t/cluster/security.py \
 	t/cluster/settings.py \
 	t/cluster/slow.py \

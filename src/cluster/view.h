@@ -46,6 +46,13 @@ struct view_past {
     uint16_t     self;
 };
 
+/* This node serves in place of one other node: node/replication/stand_in.h. */
+struct view_stand_in {
+    node_id  absent; /* 0: it does not, or more has changed since that node stopped serving */
+    uint32_t ring;   /* view->complete_ring of that moment */
+    usec_t   since;
+};
+
 #define VIEW_QUORUM_WORDS (CLUSTER_PARTITIONS / 64)
 
 /* Which keys this node may serve at level quorum, by groups: see view_quorum.h. */
@@ -104,6 +111,7 @@ struct view {
     bool              lacks;       /* it needs a resync, now or later */
     usec_t            sure_until;  /* it probably has the values that are older than this time */
     usec_t            degraded_at; /* since when it may have missed writes; 0: it has not */
+    usec_t            in_sync_at;  /* when it last ceased to be degraded; 0: never */
     usec_t            split_at;    /* since when a member, even a replaced one, may have missed
                                       its writes; not before it had seeds or members */
     usec_t            unflushed_at; /* the same of its flush_all; it is earlier in a merge */
@@ -115,6 +123,9 @@ struct view {
     bool              will_return; /* it stops, and keeps its records for its next run */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
+    uint32_t          complete_ring;   /* names the last ring in which all nodes served and this one
+                                          had verified its records; 0: none, or it has lost some */
+    struct view_stand_in stand_in;
     uint16_t          past_count;
     bool              past_lost;   /* past[] is incomplete: overflow, or view_lose_past() */
     struct view_past  past[VIEW_PAST_MAX];

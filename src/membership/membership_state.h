@@ -174,6 +174,9 @@ struct membership_majority {
     uint64_t               skipped;     /* digest of those nodes */
 };
 
+/* The digest of the GOSSIP_DIGEST that marks a clean stop in a saved ring. */
+#define MEMBERSHIP_CLEAN_STOP UINT64_MAX
+
 /* See membership_restore.c. */
 struct membership_restore {
     bool                    has_records;  /* of its last run */
@@ -183,6 +186,12 @@ struct membership_restore {
     usec_t                  until;        /* end of the wait for its nodes; 0: not waiting */
     usec_t                  locked_until; /* it starts no cluster until then; 0: not locked out */
     usec_t                  ask_at;       /* earliest time to request a running node's ring */
+};
+
+/* See membership_memfile.c. */
+struct membership_memfile {
+    enum { MEMFILE_SETTLED, MEMFILE_UNDECIDED, MEMFILE_DISCARDS } state;
+    usec_t until; /* end of the wait for a serving node */
 };
 
 /* See membership_facts.c. */
@@ -231,6 +240,12 @@ struct membership_complete {
     bool         ring_has_changed;
 };
 
+/* See membership_stand_in.c. */
+struct membership_stand_in {
+    uint32_t last_ring;   /* view->complete_ring */
+    bool     is_complete; /* that is the ring of the latest view, and it still is complete */
+};
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
@@ -259,8 +274,10 @@ struct membership {
     struct membership_exchange exchange;
     struct membership_facts    facts;
     struct membership_majority majority;
+    struct membership_memfile  memfile;
     struct membership_quorum   quorum;
     struct membership_restore  restore;
+    struct membership_stand_in stand_in;
     struct membership_stop     stop;
     struct membership_votes    votes;
     /* The ring. */
@@ -276,6 +293,7 @@ struct membership {
     usec_t degraded_last;            /* when that was last not so */
     usec_t covered_at, uncovered_last; /* the same two, apart from replaced members */
     bool   uncovered;
+    usec_t in_sync_at; /* struct view */
     usec_t informed_until;           /* it has got every flush_all up to this time, */
     bool   informed;                 /* ... or up to now */
     usec_t clustered_at; /* since when it has seeds or members; INT64_MAX: it has neither */

@@ -170,6 +170,7 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
         .start = now,
         .in_file = facts->in_file,
         .file = facts->memory_file,
+        .saves_removals = !node_is_alone(s),
     };
 }
 
@@ -206,12 +207,13 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->missed_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->heat = key_heat_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->kept = copy_keep_new();
+    n->stand_in_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
     n->hit_meter = hit_meter_new(now);
-    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->heat || !n->kept ||
-        !n->prefixes || !n->watches || !n->history || !n->hit_meter) {
+    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
+        !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history || !n->hit_meter) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -246,6 +248,7 @@ node_free(struct node *n)
     key_filter_free(n->missed_keys);
     key_heat_free(n->heat);
     free(n->kept);
+    key_filter_free(n->stand_in_keys);
     store_free(n->store);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->config.relay);

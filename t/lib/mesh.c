@@ -81,12 +81,15 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     mesh_need(v != NULL, "no view");
     v->orphans = view_has_orphans(v);
     v->degraded_at = v->split_at = v->unflushed_at = m->degraded_at;
+    v->in_sync_at = m->in_sync_at;
     v->grown_at = m->grown_at;
     v->was_away = v->has_missed = m->was_away[i];
     v->keeps_deletions = m->keeps_deletions;
     v->will_return = m->will_return && m->stops[i];
     v->minority = m->minority;
     v->lag = m->lag;
+    v->stand_in = m->stand_in;
+    v->complete_ring = m->complete_ring;
     v->quorum = m->quorum;
     v->quorum.complete_until = m->complete_until[i];
     if (in[i] && (m->place[i] == RING_JOINING || m->place[i] == RING_SYNCING)) {

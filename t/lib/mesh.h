@@ -34,7 +34,7 @@ struct mesh {
     bool              no_copies[MESH_MAX];      /* like 0.2.0, it lacks CLUSTER_COPIES */
     bool              stops[MESH_MAX];          /* it has announced its stop, */
     bool              will_return;              /* ... and keeps its records */
-    usec_t            degraded_at, grown_at;
+    usec_t            degraded_at, grown_at, in_sync_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     enum view_lag     lag;
     bool              compares[MESH_MAX];       /* it serves, and resyncs all its keys */
@@ -42,6 +42,9 @@ struct mesh {
     bool              keeps_deletions, minority;
     struct view_quorum quorum;
     usec_t            complete_until[MESH_MAX]; /* replaces that of quorum */
+    struct view_stand_in stand_in;
+    uint32_t          complete_ring;
+    bool              stops[MESH_MAX];          /* it has announced a stop */
     uint64_t          view;                     /* number of the last view */
     uint64_t          frames;                   /* transfers from calling nodes so far */
     struct drive     *slow;                     /* a client that reads nothing; or NULL */

@@ -174,6 +174,9 @@ gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
     (void)events;
     view_reclaim_sweep(&g->views);
     cluster_sockets_resume(&g->places);
+    if (membership_discards(g->membership) && g->config.discard(g->config.arg)) {
+        membership_has_discarded(g->membership);
+    }
     membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
     shut_out_tell(g);
@@ -374,6 +377,17 @@ cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bo
 }
 
 void
+cluster_io_holds_memfile(struct cluster_io *g, usec_t until, struct slice saved_ring,
+                         bool is_damaged)
+{
+    assert(g->workers == NULL);
+    membership_has_memfile(g->membership, until, saved_ring, clock_now());
+    if (is_damaged) {
+        membership_data_is_damaged(g->membership);
+    }
+}
+
+void
 cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes)
 {
     membership_has_disk(g->membership, saved_votes, clock_now());
@@ -441,6 +455,17 @@ cluster_io_stop(struct cluster_io *g)
     ev_timer_stop(ev, &g->wake);
     ev_timer_stop(ev, &g->leaving);
     ev_async_stop(ev, &g->news);
+}
+
+struct buf
+cluster_io_clean_stop(const struct cluster_io *g)
+{
+    struct buf ret = { 0 };
+
+    if (g != NULL && !membership_write_clean_stop(g->membership, &ret)) {
+        ret.len = 0;
+    }
+    return ret;
 }
 
 void

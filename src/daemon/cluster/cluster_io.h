@@ -8,6 +8,7 @@
  * Main thread, unless noted.  Tested in t/cluster/basics.py.
  */
 #pragma once
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
@@ -42,6 +43,8 @@ struct cluster_io_config {
     void          (*saved_ring)(void *arg, struct slice saved_ring);
     /* Votes have to be saved, and node->votes_saved set to the number then. */
     void          (*saved_votes)(void *arg, struct slice votes, uint64_t number);
+    /* Has to remove some records; returns true if none is left.  See membership_discards(). */
+    bool          (*discard)(void *arg);
     /* The node has announced its departure; follows cluster_io_leave(). */
     void          (*left)(void *arg);
     void             *arg; /* not owned */
@@ -65,6 +68,9 @@ usec_t cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ri
 /* Reports recovered data: the approximate wall time at which the last run ended, and its last
  * ring entries.  is_damaged: some records are missing.  Call before cluster_io_start(). */
 void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bool is_damaged);
+/* The same for the items of a memory file. */
+void cluster_io_holds_memfile(struct cluster_io *g, usec_t until, struct slice saved_ring,
+                              bool is_damaged);
 /* Reports a data directory and its votes.  Call after cluster_io_holds(), if at all, and before
  * cluster_io_start(). */
 void cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes);
@@ -83,6 +89,9 @@ void cluster_io_keys_reload(struct cluster_io *g);
 void cluster_io_poll(struct cluster_io *g);
 /* Closes all sockets and stops callbacks.  Call before the workers stop.  NULL is allowed. */
 void cluster_io_stop(struct cluster_io *g);
+/* Returns the output of membership_write_clean_stop(); nothing if g is NULL or out of memory.  Call
+ * after cluster_io_stop().  The caller frees the result with buf_free(). */
+struct buf cluster_io_clean_stop(const struct cluster_io *g);
 /* Frees g and all views.  Call after the workers and the node are freed.  NULL is allowed. */
 void cluster_io_free(struct cluster_io *g);
 

@@ -3,6 +3,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
+#include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
@@ -11,6 +12,7 @@
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
 #define PAUSE_MAX    USEC_PER_SEC
+#define WALKS_MAX    12u /* about 5 s */
 
 /* Returns the version up to which the key's unverified record counts as current. Without a primary
  * to ask, a doubt would remove the only record of a quorum key. */
@@ -55,19 +57,23 @@ handoff_flush(struct link *l)
 {
     struct request *r = l->offering;
     const struct worker *w = l->peers->worker;
-    struct peer_frame f = { .type = PEER_OFFER, .ring = w->view->ring_digest };
+    const struct view *v = w->view;
+    struct peer_frame f = { .type = PEER_OFFER, .ring = v->ring_digest };
 
     if (!r) {
         return;
     }
     l->offering = NULL;
-    f.flags = w->view->has_missed ? 0 : PEER_PRESENT;
+    f.origin = v->complete_ring;
+    f.flags = v->has_missed ? 0 : PEER_PRESENT;
+    f.flags |= v->node[v->self].info.phase != PHASE_DRAINING ? PEER_STAYS : 0;
     f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;
     r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
-    r->ring_number = w->view->ring_number;
+    r->ring_number = v->ring_number;
+    r->held_number = v->held_number;
     l->peers->offers->flight++;
     link_send_block(l, r, &f);
 }
@@ -149,6 +155,31 @@ value_send(void *arg, const struct store_record *r, uint8_t class_id)
     o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
 }
 
+/* A record that a later ownership walk has marked may have missed a write since the verdict. */
+static void
+record_verify(const struct request *offer, const struct record *r)
+{
+    struct worker *w = offer->peers->worker;
+    const struct view *v = w->view;
+
+    if (offer->held_number == v->held_number && !view_has_past(v) &&
+        v->node[v->self].info.phase != PHASE_DRAINING) {
+        store_keep_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+        request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
+    } else {
+        offer->peers->offers->failed = true;
+    }
+}
+
+/* True if the primary has taken the value of a key that this node does not own, and seems to evict
+ * it each time before the next offer. */
+static bool
+record_is_given_up(const struct request *offer, const struct record *r)
+{
+    return offer->peers->offers->walks >= WALKS_MAX && !r->known && r->value.len > 0 &&
+           !view_holds(offer->peers->worker->view, r->key, store_hash(r->key));
+}
+
 static void
 verdicts_obey(struct request *offer, const char *verdict)
 {
@@ -158,8 +189,11 @@ verdicts_obey(struct request *offer, const char *verdict)
     struct record r;
 
     for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
-        if (verdict[i] == PEER_OFFER_DROP) {
+        if (verdict[i] == PEER_OFFER_DROP ||
+            (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
             store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
+        } else if (verdict[i] == PEER_OFFER_VERIFY) {
+            record_verify(offer, &r);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
             store_show(ctx, store_hash(r.key), STORE_UNVERIFIED, value_send, offer->link);
         }
@@ -282,6 +316,7 @@ walk_step(struct peers *p, usec_t now)
     if (o->state == HANDOFF_ENDING) {
         o->state = HANDOFF_IDLE;
         o->complete |= !o->failed;
+        o->walks = o->failed || store_unverified(p->worker->node->store) == 0 ? 0 : o->walks + 1;
         o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
         o->next = now + o->pause;
     } else if (links_are_busy(p)) {

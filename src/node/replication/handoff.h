@@ -4,7 +4,8 @@
  * A record that is still unverified after resync.h is missing at its primary, or newer, or of a key
  * that this node does not hold any more.  The first worker walks the store and offers each by key
  * and version.  The primary (handoff_server.h) asks for the values that it lacks.  A record is
- * removed only on its verdict.  Walks repeat until no unverified record is left.
+ * removed only on its verdict.  A full primary leaves a current record with the node that is about
+ * to take the key over.  Walks repeat until no unverified record is left.
  *
  * All calls: the worker's thread.
  */
@@ -27,6 +28,7 @@ struct handoff {
     enum { HANDOFF_IDLE, HANDOFF_WALKING, HANDOFF_ENDING } state;
     bool     failed;   /* an offer of this walk got no verdict */
     bool     complete; /* a walk of this round has ended without that */
+    unsigned walks;    /* such walks in a row that have left records */
     unsigned flight;   /* frames without an answer */
     unsigned losses;   /* counts the offers that got no verdict, in all rounds */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */

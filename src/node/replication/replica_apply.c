@@ -283,7 +283,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
         request_dedup_add(w->node->requests, r);
     }
     if (w->view && w->view->degraded_at != 0) {
-        missed_writes_add_key(w, r);
+        missed_writes_add_key(w, r, !from->is_told);
     }
     if (is_declined) {
         if (!from->has_ids) {
@@ -346,8 +346,6 @@ bool
 replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       uint16_t number, struct store_record *r)
 {
-    r->standing = STORE_MOVED;
-    r->is_bulk = !r->tombstone;
     if (r->value.len > 0 && !r->value.ptr) {
         struct source from = { .id = f->id, .number = number, .is_offer = true };
 
