@@ -44,7 +44,6 @@ struct mesh {
     usec_t            complete_until[MESH_MAX]; /* replaces that of quorum */
     struct view_stand_in stand_in;
     uint32_t          complete_ring;
-    bool              stops[MESH_MAX];          /* it has announced a stop */
     uint64_t          view;                     /* number of the last view */
     uint64_t          frames;                   /* transfers from calling nodes so far */
     struct drive     *slow;                     /* a client that reads nothing; or NULL */
