@@ -25,7 +25,7 @@
 #define MISSES_SPENT  0.1f   /* copies may add this share to the misses, */
 #define HOT_SHARE_MIN 0.08f  /* ... but get at least this share of the memory, */
 #define HOT_SHARE     0.17f  /* ... and at most this one, */
-#define HOT_SHARE_MAX 0.3f   /* ... or this if they take the place of nothing that is read */
+#define HOT_SHARE_MAX 0.33f  /* ... or this with compression, or in place of unread items */
 #define GAIN_MIN      2.0f   /* a hot key is read at least so much more than the coldest items, */
 #define GAIN_MAX      12.0f  /* ... and this much is enough */
 #define NEW_WEIGHT    0.25f  /* of one sample of the store */
@@ -291,6 +291,7 @@ budget_of(const struct key_heat *k, const struct key_heat_sample *s)
     float share = MISSES_SPENT * (float)LOAD(k->misses) / (lost_reads + 1);
     float bytes = clamp(share, HOT_SHARE_MIN, HOT_SHARE) * (float)s->bytes;
 
+    bytes *= s->density > 1 ? s->density : 1; /* what compression gains goes to copies first */
     return bytes > (float)s->free_bytes ? bytes : (float)s->free_bytes;
 }
 

@@ -5,7 +5,7 @@
  * counts decay with the number of samples. A key's score is its count by its size to the power of
  * 3/4, as in eviction. A key is hot if its score reaches a threshold, which key_heat_calibrate()
  * derives from a sample of the stored items: copies get 8 to 17 % of the memory, less if all keys
- * are read alike, and up to 30 % if that costs no hits.
+ * are read alike, and up to a third if compression has made the room or it costs no hits.
  *
  * The sketch takes 1/128 of the store's memory, once it is used. Any thread, without locks; a race
  * can lose a count. Tested in t/unit/node/replication/key_heat.c.
@@ -50,6 +50,7 @@ struct key_heat_sample {
     uint64_t              bytes;      /* of all items, with those of other primaries */
     uint64_t              free_bytes; /* of those, which copies can take without an eviction */
     uint64_t              own_total;  /* number of own items in the whole store */
+    float                 density;    /* bytes of all items, uncompressed, by the memory limit */
 };
 
 /* Adjusts the threshold; reorders the sample. One thread at a time. */

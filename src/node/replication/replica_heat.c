@@ -217,13 +217,16 @@ survey_add(void *arg, const struct store_record *r, uint8_t class_id)
 static void
 survey_apply(struct worker *w, struct survey *s)
 {
+    uint64_t total = store_key_count(w->node->store);
     struct key_heat_sample sample = {
         .own = s->own,
         .count = s->own_count,
         .bytes = s->bytes,
         /* Half of the spare copies are a margin for the noise in the sample. */
         .free_bytes = s->spare_bytes > s->bytes / 32 ? s->copy_bytes + s->spare_bytes / 2 : 0,
-        .own_total = store_key_count(w->node->store) * s->own_count / s->count,
+        .own_total = total * s->own_count / s->count,
+        .density = (float)(total * (s->bytes / s->count)) /
+                   (float)SETTINGS_LIVE(w->node->settings->store.memory_limit),
     };
 
     key_heat_calibrate(w->node->heat, &sample);

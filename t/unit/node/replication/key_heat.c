@@ -52,18 +52,24 @@ read_keys(unsigned reads, unsigned first, unsigned keys, double exponent)
 }
 
 static void
-calibrate(unsigned first, uint64_t free_bytes)
+calibrate_with(unsigned first, uint64_t free_bytes, float density)
 {
     static struct key_heat_item own[STORED];
 
     for (unsigned round = 0; round < 20; round++) {
-        struct key_heat_sample s = { own, STORED, STORED * BYTES, free_bytes, STORED };
+        struct key_heat_sample s = { own, STORED, STORED * BYTES, free_bytes, STORED, density };
 
         for (unsigned i = 0; i < STORED; i++) {
             own[i] = (struct key_heat_item){ .hash = hash_of(first + i), .bytes = BYTES };
         }
         key_heat_calibrate(heat, &s);
     }
+}
+
+static void
+calibrate(unsigned first)
+{
+    calibrate_with(first, 0, 1);
 }
 
 static unsigned
@@ -79,36 +85,39 @@ count_hot(unsigned from, unsigned to)
 
 Test(key_heat, skewed_reads_make_the_top_sixth_hot)
 {
-    calibrate(0, 0);
+    calibrate(0);
     read_keys(40 * STORED, 0, KEYS, 0.9);
-    calibrate(0, 0);
+    calibrate(0);
     cr_expect(ge(uint, count_hot(0, 200), 196));
     cr_expect(le(uint, count_hot(STORED / 2, STORED), STORED / 200));
     cr_expect(ge(uint, count_hot(0, STORED), STORED * 12 / 100));
     cr_expect(le(uint, count_hot(0, STORED), STORED * 18 / 100));
 }
 
-Test(key_heat, free_memory_makes_more_keys_hot)
+Test(key_heat, free_memory_or_compression_makes_more_keys_hot)
 {
-    calibrate(0, 0);
+    calibrate(0);
     read_keys(40 * STORED, 0, KEYS, 0.9);
-    calibrate(0, STORED * BYTES);
-    cr_expect(ge(uint, count_hot(0, STORED), STORED * 25 / 100));
-    cr_expect(le(uint, count_hot(0, STORED), STORED * 31 / 100));
+    for (unsigned is_free = 0; is_free < 2; is_free++) {
+        calibrate(0);
+        calibrate_with(0, is_free * STORED * BYTES, is_free ? 1 : 4);
+        cr_expect(ge(uint, count_hot(0, STORED), STORED * 25 / 100));
+        cr_expect(le(uint, count_hot(0, STORED), STORED * 35 / 100));
+    }
 }
 
 Test(key_heat, even_reads_make_hardly_any_key_hot)
 {
-    calibrate(0, 0);
+    calibrate(0);
     read_keys(60 * STORED, 0, STORED, 0);
-    calibrate(0, 0);
+    calibrate(0);
     cr_expect(le(uint, count_hot(0, STORED), STORED * 3 / 100));
 }
 
 Test(key_heat, larger_item_needs_more_reads)
 {
     read_keys(20 * STORED, 0, KEYS, 0.9);
-    calibrate(0, 0);
+    calibrate(0);
     cr_expect(ge(flt, key_heat_of(heat, hash_of(400), BYTES), 1));
     cr_expect(lt(flt, key_heat_of(heat, hash_of(400), 100 * BYTES), 1));
     cr_expect(ge(flt, key_heat_of(heat, hash_of(0), 100 * BYTES), 1), "its counter is full");
@@ -116,10 +125,10 @@ Test(key_heat, larger_item_needs_more_reads)
 
 Test(key_heat, old_working_set_cools_down)
 {
-    calibrate(0, 0);
+    calibrate(0);
     read_keys(30 * STORED, 0, KEYS, 0.9);
     read_keys(50 * STORED, KEYS, KEYS, 0.9);
-    calibrate(KEYS, 0);
+    calibrate(KEYS);
     cr_expect(le(uint, count_hot(0, 200), 4));
     cr_expect(ge(uint, count_hot(KEYS, KEYS + 200), 196));
 }
@@ -136,7 +145,7 @@ Test(key_heat, grade_rises_with_the_reads)
 {
     cr_expect(eq(uint, key_heat_grade(heat, hash_of(0)), 0), "nothing is known yet");
     read_keys(20 * STORED, 0, KEYS, 0.9);
-    calibrate(0, 0);
+    calibrate(0);
     cr_expect(eq(uint, key_heat_grade(heat, hash_of(10)), 3));
     cr_expect(eq(uint, key_heat_grade(heat, hash_of(10 * KEYS)), 0));
 }
