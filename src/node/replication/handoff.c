@@ -112,9 +112,9 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
 }
 
 void
-handoff_offer(struct link *l, const struct store_record *record)
+handoff_offer(struct link *l, const struct store_record *record, bool with_value)
 {
-    l->peers->offers->losses += !frame_add(l, record, true);
+    l->peers->offers->losses += !frame_add(l, record, with_value);
 }
 
 static void
@@ -145,7 +145,11 @@ value_send(void *arg, const struct store_record *r, uint8_t class_id)
     uint64_t rate = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.resync_rate);
 
     (void)class_id;
-    o->failed |= !frame_add(l, r, true);
+    if ((r->pinned && l->bulk.bytes > LINK_QUEUE_MAX / 4) || !frame_add(l, r, true)) {
+        o->failed = true;
+        o->losses++; /* the walk or the page of the repair is repeated */
+        return;
+    }
     o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
 }
 
@@ -161,7 +165,7 @@ verdicts_obey(struct request *offer, const char *verdict)
         if (verdict[i] == PEER_OFFER_DROP) {
             store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
-            store_show(ctx, store_hash(r.key), STORE_UNVERIFIED, value_send, offer->link);
+            store_show(ctx, store_hash(r.key), STORE_ANY, value_send, offer->link);
         }
     }
     handoff_flush(offer->link);

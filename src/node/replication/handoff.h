@@ -37,8 +37,9 @@ struct handoff {
 
 /* Offers the next records.  Returns true once the primaries have seen all of them in this round. */
 bool handoff_step(struct peers *p, usec_t now);
-/* Offers one record with its value, outside the walk. Call handoff_flush() after the last one. */
-void handoff_offer(struct link *l, const struct store_record *record);
+/* Offers one record outside the walk. Without with_value, the value follows if the primary asks for
+ * it. Call handoff_flush() after the last one. */
+void handoff_offer(struct link *l, const struct store_record *record, bool with_value);
 void handoff_flush(struct link *l);
 /* Handles VERDICTS. Returns false if the frame is malformed. */
 bool handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body);

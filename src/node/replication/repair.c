@@ -80,24 +80,27 @@ tombstone_offer(const struct listed *theirs)
     struct store_record r =
         store_tombstone_over(theirs->primary->peers->worker->ctx, theirs->key, theirs->version);
 
-    handoff_offer(theirs->primary, &r);
+    handoff_offer(theirs->primary, &r, true);
 }
 
 static void
 newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct listed *theirs = arg;
+    const struct settings *settings = theirs->primary->peers->worker->node->settings;
 
     (void)class_id;
     if (!slice_eq(r->key, theirs->key)) {
         return;
     }
     theirs->is_held = true;
-    /* A page of large values would overflow the link. The handoff replaces their tombstones. */
-    if (r->pinned && r->version > theirs->version + 1) {
+    /* A page of large values would overflow the link. The handoff replaces their tombstones. A
+     * quorum key must not miss meanwhile, so its primary has to ask for the value. */
+    if (r->pinned && r->version > theirs->version + 1 &&
+        write_level_of_key(settings, r->key) != WRITE_LEVEL_QUORUM) {
         tombstone_offer(theirs);
     } else if (r->version > theirs->version) {
-        handoff_offer(theirs->primary, r);
+        handoff_offer(theirs->primary, r, !r->pinned);
     }
 }
 

@@ -491,6 +491,43 @@ Test(repair, doubt_spares_the_quorum_value_of_a_node_that_ran_as_long)
     }
 }
 
+/* The writes were never acknowledged, and their values exceed the queue of the link. */
+Test(repair, quorum_key_does_not_miss_while_its_large_value_is_replaced)
+{
+    enum { KEYS = 100 };
+    static char value[LONG];
+    unsigned cursor = 0;
+
+    end();
+    level = "write_level=quorum";
+    begin();
+    m.sure_until = m.node[FORMER].worker->now;
+    uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - 2 * SEC);
+
+    memset(value, 'b', sizeof value);
+    for (unsigned i = 0; i < KEYS; i++) {
+        key_next(&cursor);
+        struct store_record r = { .key = key_slice(), .value = slice_of(value, sizeof value),
+                                  .version = older + 256 };
+
+        put(NEXT, "a", older);
+        cr_assert_eq(store_merge(m.node[FORMER].worker->ctx, &r), STORE_MERGED);
+    }
+    m.lag = VIEW_LAG_ANY;
+    m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+    take_over(true);
+    pass(SEC);
+    cursor = 0;
+    for (unsigned i = 0; i < KEYS; i++) {
+        uint64_t version = 0;
+
+        key_next(&cursor);
+        store_show(m.node[NEXT].worker->ctx, store_hash(key_slice()), STORE_VERIFIED, version_take,
+                   &version);
+        cr_assert(has_value(NEXT) && version == older + 256, "%s", key);
+    }
+}
+
 /* FORMER, alone, writes a key of NEXT and OTHER. Its primary may have evicted the older value. */
 Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_foreign_key)
 {
