@@ -117,12 +117,38 @@ changes_find(struct changes *c, const struct view *v, const struct view *before)
     }
 }
 
+/* Groups, by their owners in the current ring. */
+struct owners {
+    uint64_t none[VIEW_QUORUM_WORDS]; /* none of them serves */
+    uint64_t few[VIEW_QUORUM_WORDS];  /* some serve, but at most half */
+    uint64_t own[VIEW_QUORUM_WORDS];  /* this node is one */
+};
+
+static void
+owners_find(struct owners *o, const struct view *v)
+{
+    for (size_t i = 0; i < ring_points(v->ring); i++) {
+        uint16_t owner[CLUSTER_OWNERS_MAX];
+        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner), serving = 0;
+
+        for (unsigned k = 0; k < count; k++) {
+            serving += v->node[owner[k]].serving;
+            if (owner[k] == v->self) {
+                groups_add(o->own, v, i);
+            }
+        }
+        if (2 * serving <= count) {
+            groups_add(serving == 0 ? o->none : o->few, v, i);
+        }
+    }
+}
+
 bool
 view_quorum_follow(struct view *v, const struct view *before)
 {
-    uint64_t none[VIEW_QUORUM_WORDS] = { 0 }, few[VIEW_QUORUM_WORDS] = { 0 };
-    uint64_t own[VIEW_QUORUM_WORDS] = { 0 }, regained = 0;
     struct changes changes = { .any = { 0 } };
+    struct owners owners = { .none = { 0 } };
+    uint64_t regained = 0;
 
     changes_find(&changes, v, before);
     for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
@@ -132,29 +158,29 @@ view_quorum_follow(struct view *v, const struct view *before)
     if (ring_points(v->ring) == 0 || v->placement != before->placement) {
         memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned);
     }
-    for (size_t i = 0; i < ring_points(v->ring); i++) {
-        uint16_t owner[CLUSTER_OWNERS_MAX];
-        unsigned count = ring_owners_at(v->ring, ring_position_at(v->ring, i), owner), serving = 0;
-
-        for (unsigned k = 0; k < count; k++) {
-            serving += v->node[owner[k]].serving;
-            if (owner[k] == v->self) {
-                groups_add(own, v, i);
-            }
-        }
-        if (2 * serving <= count) {
-            groups_add(serving == 0 ? none : few, v, i);
-        }
-    }
+    owners_find(&owners, v);
     for (unsigned w = 0; ring_points(v->ring) > 0 && w < VIEW_QUORUM_WORDS; w++) {
         uint64_t was = v->quorum.orphaned[w];
 
         v->quorum.orphaned[w] =
-            none[w] | ((was | (v->quorum.moved[w] & changes.failed[w])) & few[w]);
-        v->quorum.is_waiting |= (changes.any[w] & own[w]) != 0;
-        regained |= was & ~v->quorum.orphaned[w] & own[w];
+            owners.none[w] | ((was | (v->quorum.moved[w] & changes.failed[w])) & owners.few[w]);
+        v->quorum.is_waiting |= (changes.any[w] & owners.own[w]) != 0;
+        regained |= was & ~v->quorum.orphaned[w] & owners.own[w];
     }
     return regained != 0;
+}
+
+void
+view_quorum_orphan_gains(struct view *v, const struct view *before)
+{
+    uint64_t gained[VIEW_QUORUM_WORDS] = { 0 };
+    struct owners owners = { .none = { 0 } };
+
+    view_quorum_differ(gained, v, before);
+    owners_find(&owners, v);
+    for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
+        v->quorum.orphaned[w] |= gained[w] & owners.own[w] & owners.few[w];
+    }
 }
 
 static bool

@@ -19,6 +19,9 @@ view_quorum_has(const uint64_t bits[VIEW_QUORUM_WORDS], unsigned group)
 /* Updates the groups of v, which were copied from the view before. Returns true if
  * this node owns a group that is no longer orphaned. */
 bool view_quorum_follow(struct view *v, const struct view *before);
+/* For a node that gets keys without having copied them: orphans those of its new groups in which at
+ * most half of the owners serve. An owner that does not serve may have their only records. */
+void view_quorum_orphan_gains(struct view *v, const struct view *before);
 /* Adds the groups with keys that this node owns either in v, in one of its two rings, or in the
  * current ring of `before`, but not in both views. */
 void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,

@@ -185,7 +185,7 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
         uncopied = view_under_replicated(v, before, copied);
     }
     if (uncopied == VIEW_UNCOPIED_PRIMARY) {
-        membership_quorum_doubt(c);
+        membership_quorum_on_uncopied(c, v);
     }
     if (skipped_is_back || is_unread || uncopied != VIEW_UNCOPIED_NONE ||
         (failed && replicas_may_differ(c))) {

@@ -256,8 +256,8 @@ void membership_quorum_report(struct membership *c, struct consensus_report *rep
 void membership_quorum_refused(struct membership *c, node_id id, usec_t now);
 /* A member was declared dead. A voter probes it: only a refusal spares the wait for its lease. */
 void membership_quorum_died(struct membership *c, const struct member_info *m);
-/* This node may lack acknowledged writes of its keys. */
-void membership_quorum_doubt(struct membership *c);
+/* The next view v makes this node the primary of keys that it has not copied. */
+void membership_quorum_on_uncopied(struct membership *c, struct view *v);
 /* Completes a view that is about to replace c->view. Returns false if out of memory. */
 MUST_CHECK bool membership_quorum_on_view(struct membership *c, struct view *v, usec_t now);
 /* The former primaries have stopped serving the keys that v, a copy of c->view, takes over. */

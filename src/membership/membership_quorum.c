@@ -215,9 +215,12 @@ membership_quorum_on_version(struct membership *c, uint64_t version, usec_t now)
 /* -- views ------------------------------------------------------------------------------------- */
 
 void
-membership_quorum_doubt(struct membership *c)
+membership_quorum_on_uncopied(struct membership *c, struct view *v)
 {
-    consensus_doubt(c->votes.consensus);
+    consensus_doubt(c->votes.consensus); /* it waits for the offers of serving nodes only */
+    if (c->quorum.tracks) {
+        view_quorum_orphan_gains(v, c->view);
+    }
 }
 
 static void

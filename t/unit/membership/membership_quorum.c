@@ -445,6 +445,33 @@ Test(membership_quorum, keys_are_orphaned_if_an_owner_fails_before_the_new_one_h
     cr_expect(gt(uint, view_quorum_orphaned_count(world.node[0].view), 0));
 }
 
+/* Node 3 is a replica that gets the writes, but the voters do not wait for its offers. */
+Test(membership_quorum, keys_wait_for_a_resyncing_owner_if_a_drain_times_out)
+{
+    struct membership_out out;
+
+    set(0, "drain_timeout", "2s");
+    quorum_cluster(4, "2");
+    world.node[1].copies_late = world.node[3].copies_late = true;
+    partition("aaab");
+    pass(10 * SEC);
+    partition("");
+    pass(10 * SEC);
+    cr_assert(shown(1, 3)->in_ring && !shown(1, 3)->serving);
+    cr_assert(eq(uint, view_quorum_orphaned_count(world.node[1].view), 0));
+    membership_leave(world.node[0].control, true, world.now, &out);
+    obey(0, &out);
+    pass(10 * SEC);
+    cr_assert(membership_has_left(world.node[0].control));
+    stop(0);
+    world.node[1].copies_late = false;
+    pass(5 * SEC);
+    cr_expect(view_quorum_orphaned_count(world.node[1].view) > 0);
+    world.node[3].copies_late = false;
+    pass(5 * SEC);
+    expect_all_ready();
+}
+
 /* Without the handover, the new primary would wait until all nodes use the ring. */
 Test(membership_quorum, handover_counts_although_a_new_view_is_due)
 {
