@@ -112,6 +112,7 @@ struct view {
     bool              lags_since_split; /* a node may have been behind before degraded_at */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */
+    bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint16_t          past_count;

@@ -4,6 +4,9 @@
  * That holds while it serves with a lease in an agreed ring: no write is acknowledged without it.
  * If it lacks a key that it owned then, the key itself was removed. So it may refuse or delete an
  * older value later, even after a restart and without a lease (node/replication/quorum.h).
+ *
+ * That does not hold across clusters. A node that joins another cluster has had none of its writes,
+ * and that cluster none of this node's. The node is "foreign" until it has offered its records.
  */
 #include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
@@ -18,11 +21,25 @@ membership_complete_restore(struct membership *c, usec_t until)
     s->until = s->view ? until : 0;
 }
 
+static void
+complete_forget(struct membership *c, uint64_t came_from)
+{
+    view_free(c->complete.view);
+    c->complete = (struct membership_complete){ .came_from = came_from };
+}
+
 void
 membership_data_is_damaged(struct membership *c)
 {
-    view_free(c->complete.view);
-    c->complete = (struct membership_complete){ 0 };
+    complete_forget(c, c->complete.came_from);
+}
+
+void
+membership_complete_on_merge(struct membership *c, uint64_t from, uint64_t to)
+{
+    from = c->complete.came_from != 0 ? c->complete.came_from : from;
+    complete_forget(c, from != to ? from : 0);
+    c->view_stale = true;
 }
 
 void
@@ -30,11 +47,24 @@ membership_complete_on_view(struct membership *c, struct view *v)
 {
     struct membership_complete *s = &c->complete;
 
-    if (s->view && c->self.phase != PHASE_JOINING) {
+    if (!s->view) {
+        v->quorum.complete_until = 0;
+    } else if (c->self.phase != PHASE_JOINING) {
         view_quorum_differ(v->quorum.changed, v, s->view);
         s->ring_has_changed |= v->ring_id != s->view->ring_id;
         v->quorum.complete_until = v->quorum.complete_until != INT64_MAX ? s->until : INT64_MAX;
     }
+}
+
+/* True if this process serves in the ring, and has no record left to offer. */
+static bool
+offers_are_done(const struct membership *c)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    return cluster_entry_is_serving(own) && own->run == c->self.nonce && !c->view_stale &&
+           membership_is_settled(c) && !c->was_away && !c->misses_some &&
+           !view_has_past(c->view) && !c->unverified;
 }
 
 void
@@ -43,6 +73,12 @@ membership_complete_step(struct membership *c, struct view_quorum *state, bool h
     struct membership_complete *s = &c->complete;
     const struct view *v = c->view;
 
+    if (s->came_from != 0 && offers_are_done(c)) {
+        s->came_from = 0;
+        c->view_stale = true;
+        membership_wake_by(c, now + 1);
+    }
+    holds &= s->came_from == 0;
     if (holds && (state->complete_until != INT64_MAX || s->ring_has_changed)) {
         view_free(s->view);
         *s = (struct membership_complete){ .view = view_copy(v, v->number) };

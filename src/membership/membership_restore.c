@@ -77,6 +77,8 @@ former_read(struct membership *c, struct slice saved_ring)
         } else if (m.ring_digest != 0) {
             complete = last_record;
             time_lower(&complete, m.ring_digest);
+        } else {
+            c->complete.came_from = UINT64_MAX; /* the file does not name that cluster */
         }
     }
     if (complete != 0) {

@@ -226,6 +226,8 @@ struct membership_complete {
     struct view *view;  /* of that time; NULL: there was none */
     usec_t       until;
     bool         ring_has_changed;
+    uint64_t     came_from; /* vote_ring.cluster of the records that it has yet to offer, if that is
+                               another cluster; else 0 */
 };
 
 struct membership {

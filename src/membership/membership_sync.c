@@ -210,7 +210,8 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
 }
 
 /* In the file, a GOSSIP_DIGEST has the times since which the cluster is degraded, with and without
- * replaced members. One with a digest of 0 has the time of membership_complete_saved() instead. */
+ * replaced members. One with a digest of 0 has the time of membership_complete_saved() instead. It
+ * is written with a time of 0 only while this node is foreign (membership_complete.c). */
 bool
 membership_write_ring(struct membership *c, struct buf *out)
 {
@@ -224,7 +225,8 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
               (!c->degraded || state_add(&degraded, out)) &&
-              (complete.ring_digest == 0 || state_add(&complete, out));
+              ((complete.ring_digest == 0 && c->complete.came_from == 0) ||
+               state_add(&complete, out));
 
     ring_entries_free(ops);
     return ok;

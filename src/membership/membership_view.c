@@ -91,6 +91,7 @@ view_instruct(struct membership *c, struct view *v)
     v->grown_at = c->grown_at;
     v->was_away = c->was_away;
     v->has_missed = c->was_away || c->had_gap;
+    v->is_foreign = c->complete.came_from != 0;
     v->keeps_deletions = c->keeps_deletions;
     v->compare_round = c->compare_round;
     v->sure_until = c->sure_until;

@@ -83,14 +83,17 @@ ring_use(struct membership *c, const struct ring_entries *entries,
          const struct ring_changes *changes, uint64_t draft, usec_t now)
 {
     struct ring_entries *copy = ring_entries_copy(entries, changes);
+    bool is_first = c->votes.ring.generation == 0 && c->self.phase == PHASE_JOINING;
+    const struct vote_ring *was = is_first ? &c->restore.saved.vote.ring : &c->votes.ring;
 
     if (!copy) {
         metric_add(c->metrics, M_MALLOC_FAILS, 1);
         membership_wake_by(c, now + USEC_PER_SEC);
         return;
     }
-    if (c->votes.ring.generation != 0 && c->votes.ring.cluster != status_of(c)->ring.cluster) {
+    if (was->generation != 0 && was->cluster != status_of(c)->ring.cluster) {
         (void)membership_note_add(c, MEMBERSHIP_MERGED);
+        membership_complete_on_merge(c, was->cluster, status_of(c)->ring.cluster);
     }
     if (c->votes.draft != 0 && draft == 0) {
         c->given_up.count = 0; /* such nodes may run on the voters' side */

@@ -123,6 +123,7 @@ enum {
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_OWNED = 8,   /* with REPAIR: only the keys that the sender owns */
+    PEER_FOREIGN = 8, /* of OFFER: the sender has brought its records from another cluster */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
     PEER_MISSED_FLUSH = 16, /* of OFFER: a member was away at the sender's last flush_all */
     PEER_PRESENT = 32,     /* of OFFER: the sender has missed no updates */

@@ -78,6 +78,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->degraded_at = v->split_at = v->unflushed_at = m->degraded_at;
     v->grown_at = m->grown_at;
     v->was_away = v->has_missed = m->was_away[i];
+    v->is_foreign = m->is_foreign[i];
     v->keeps_deletions = m->keeps_deletions;
     v->minority = m->minority;
     v->lag = m->lag;

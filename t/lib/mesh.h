@@ -33,6 +33,7 @@ struct mesh {
     bool              no_offers[MESH_MAX];      /* like 0.1.0, it announces no features */
     usec_t            degraded_at, grown_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
+    bool              is_foreign[MESH_MAX];     /* they are those of another cluster */
     enum view_lag     lag;
     bool              compares[MESH_MAX];       /* it serves, and resyncs all its keys */
     bool              is_ketama;

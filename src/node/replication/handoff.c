@@ -63,6 +63,7 @@ handoff_flush(struct link *l)
     l->offering = NULL;
     f.flags = w->view->has_missed ? 0 : PEER_PRESENT;
     f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
+    f.flags |= w->view->is_foreign ? PEER_FOREIGN : 0;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;

@@ -54,10 +54,11 @@ static enum store_doubts
 doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
 {
     /* A doubt never removes a quorum key. But if this node has had all its acknowledged writes, and
-     * lacks it, then the key itself was removed. */
+     * lacks it, then the key itself was removed. It has had no write of another cluster. */
     if (write_level_of_key(o->w->node->settings, r->key) == WRITE_LEVEL_QUORUM &&
-        !quorum_has_all_writes(o->w, r->key, hash) &&
-        !quorum_had_write(o->w, r->key, hash, r->version)) {
+        ((o->frame->flags & PEER_FOREIGN) != 0 ||
+         (!quorum_has_all_writes(o->w, r->key, hash) &&
+          !quorum_had_write(o->w, r->key, hash, r->version)))) {
         return STORE_DOUBTS_ALL;
     }
     /* A sender that has missed nothing may be the source of what this node has learned. */

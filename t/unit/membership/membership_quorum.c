@@ -323,6 +323,53 @@ Test(membership_quorum, node_that_started_alone_takes_the_ring_of_the_cluster)
     cr_expect(eq(u64, state_of_node(3)->ring.founded, founded));
 }
 
+Test(membership_quorum, node_of_another_cluster_is_foreign_until_it_has_offered_its_records)
+{
+    struct one *n = &world.node[3];
+
+    quorum_cluster(3, "2");
+    set(3, "write_level", "quorum");
+    n->has_disk = true;
+    start(3);
+    seeds(3, 3, 4);
+    pass(5 * SEC);
+    cr_assert(n->view->is_foreign == false && state_of_node(3)->complete_until == INT64_MAX);
+    n->offers_late = true;
+    seeds(3, 0, 1);
+    pass(15 * SEC);
+    cr_expect(n->view->is_foreign && !world.node[0].view->is_foreign);
+    cr_expect(eq(i64, state_of_node(3)->complete_until, 0), "it has had no write of this cluster");
+    stop(3);
+    start_again(3);
+    pass(15 * SEC);
+    cr_expect(n->view->is_foreign, "its data directory remembers that");
+    n->offers_late = false;
+    pass(5 * SEC);
+    cr_expect(n->view->is_foreign == false && state_of_node(3)->complete_until == INT64_MAX);
+    n->offers_late = true;
+    stop(3);
+    start_again(3);
+    pass(15 * SEC);
+    cr_expect(n->view->is_foreign == false, "it is a member now");
+}
+
+Test(membership_quorum, node_is_foreign_if_its_saved_ring_is_of_another_cluster)
+{
+    struct one *n = &world.node[3];
+
+    quorum_cluster(3, "2");
+    set(3, "write_level", "quorum");
+    n->has_disk = true;
+    start(3);
+    seeds(3, 3, 4);
+    pass(5 * SEC);
+    stop(3);
+    n->offers_late = true;
+    start_again(3);
+    pass(15 * SEC);
+    cr_expect(n->view->is_foreign && serving(3));
+}
+
 /* Otherwise a write that an old primary could not finish would replace later ones. */
 Test(membership_quorum, versions_follow_the_fastest_clock_without_any_write)
 {

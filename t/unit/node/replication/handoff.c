@@ -497,6 +497,28 @@ Test(handoff, primary_without_a_lease_refuses_only_a_quorum_value_that_it_has_ha
     }
 }
 
+Test(handoff, doubt_spares_a_quorum_value_from_another_cluster)
+{
+    static const struct { const char *level; bool is_foreign, is_taken; const char *why; } row[] = {
+        { "write_level=quorum", true, true, "the primary has had none of that cluster's writes" },
+        { "write_level=quorum", false, false, "it has had the write, so the key was removed" },
+        { "write_level=all", true, false, "below quorum, a value that may be outdated misses" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        level = row[i].level;
+        begin();
+        m.was_away[OTHER] = true;
+        m.is_foreign[OTHER] = row[i].is_foreign;
+        mesh_settle_and_sweep(&m);
+        primary_doubts();
+        put_unverified(OTHER, 150, 9);
+        pass(SEC);
+        cr_expect(settled_on(row[i].is_taken ? 150 : 0), "%s", row[i].why);
+    }
+}
+
 Test(handoff, refused_offer_removes_an_older_value_from_the_replica)
 {
     primary_doubts();
