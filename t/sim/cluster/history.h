@@ -91,6 +91,7 @@ struct loss {
 };
 
 struct history_key {
+    uint64_t hash; /* store_hash() of its name */
     enum write_level level;
     usec_t exact_until; /* when its owners were absent, and could be given up; see exactness.h */
     struct key_log log;

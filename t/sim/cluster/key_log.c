@@ -24,8 +24,9 @@ key_log_fini(struct key_log *l)
 void
 key_log_print(const struct key_log *l)
 {
-    static const char *const word[] = { "sees",    "misses", "stores",       "counts",
-                                        "deletes", "evicts", "sees no owner" };
+    static const char *const word[] = { "sees",          "misses",  "stores",
+                                        "counts",        "deletes", "evicts",
+                                        "sees no owner", "doubts",  "finds it too old" };
 
     fprintf(stderr, "what the nodes did with it:\n");
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
@@ -45,6 +46,17 @@ key_log_count(const struct key_log *l, enum key_event_kind kind, usec_t from, us
         count += l->event[i].kind == kind && l->event[i].at >= from;
     }
     return count;
+}
+
+bool
+key_log_has(const struct key_log *l, enum key_event_kind kind, uint64_t version)
+{
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        if (e->kind == kind && e->version >= version) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool

@@ -1,5 +1,5 @@
 /*
- * key_log.h - records what the nodes did with each key: executions, evictions and lack of owners.
+ * key_log.h - records what the nodes did with each key: commands, removals and lack of owners.
  *
  * The probes in the nodes write it. The checks read it to exempt single keys for a limited time.
  */
@@ -17,6 +17,8 @@ enum key_event_kind {
     KEY_DELETED,  /* likewise, a delete */
     KEY_EVICTED,  /* a node removed or declined the record for lack of memory */
     KEY_ORPHANED, /* a serving node saw no serving owner */
+    KEY_DOUBTED,  /* a node refused the record because a filter of removed keys matched */
+    KEY_TOO_OLD,  /* likewise, because it was below a floor */
 };
 
 struct key_event {
@@ -26,7 +28,7 @@ struct key_event {
     uint32_t number; /* of the operation; 0: the command does not show it */
     uint32_t owners; /* mask, in the view of the host */
     uint64_t before; /* the version that the command found; without a record, the newest applied */
-    uint64_t version; /* the newest applied after it; KEY_EVICTED: that of the record */
+    uint64_t version; /* the newest applied after it; if no command: that of the record */
 };
 
 /* The events of one key, oldest first. A zeroed struct is empty. */
@@ -55,6 +57,8 @@ key_event_is_change(const struct key_event *e)
 /* Counts the events of that kind between the two moments. */
 unsigned key_log_count(const struct key_log *l, enum key_event_kind kind, usec_t from,
                        usec_t until);
+/* True if there is such an event for this version or a newer one. */
+bool key_log_has(const struct key_log *l, enum key_event_kind kind, uint64_t version);
 /* True if a node evicted this version or a newer one between the two moments. Version 0: any. */
 bool key_log_was_evicted(const struct key_log *l, uint64_t version, usec_t from, usec_t until);
 /* Returns the mask of the nodes that executed commands between the two moments, and of the owners

@@ -222,6 +222,44 @@ __wrap_store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t has
     }
 }
 
+/* -- doubts ------------------------------------------------------------------------------------ */
+
+/* Returns KEY_ALL if the history records no key with that hash. */
+static unsigned
+key_of_hash(const struct run *r, uint64_t hash)
+{
+    for (unsigned key = 0; key < r->plan.keys; key++) {
+        if (r->history.key[key].hash == hash) {
+            return key;
+        }
+    }
+    return KEY_ALL;
+}
+
+__typeof__(tombstone_gc_judge) __real_tombstone_gc_judge, __wrap_tombstone_gc_judge;
+
+enum tombstone_gc_verdict
+__wrap_tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *record)
+{
+    enum tombstone_gc_verdict verdict = __real_tombstone_gc_judge(s, hash, record);
+    struct run *r = run_current;
+    unsigned key = r && verdict == RECORD_IN_DOUBT ? key_of_hash(r, hash) : KEY_ALL;
+
+    for (unsigned i = 0; key != KEY_ALL && i < r->host_count; i++) {
+        if (r->host[i].node && r->host[i].node->store == s) {
+            uint64_t floor = removals_find(&s->removals, hash).floor;
+            bool is_below = floor >= record->version && floor >= record->as_of;
+
+            key_log_add(&r->history.key[key].log,
+                        &(struct key_event){ .kind = is_below ? KEY_TOO_OLD : KEY_DOUBTED,
+                                             .at = r->world.now,
+                                             .host = i,
+                                             .version = record->version });
+        }
+    }
+    return verdict;
+}
+
 /* -- owners ------------------------------------------------------------------------------------ */
 
 static bool

@@ -294,26 +294,62 @@ op_is_outdated(const struct history *h, const struct operation *o)
     return key_log_was_evicted(l, o->version + 1, 0, o->began);
 }
 
-/* True if a node met the node of o for the first time only long after o. It no longer knew
- * which keys it had removed since, and a value that may be outdated has to miss. */
+/* True if the node gave up its place after o, to resync and offer its records. */
+static bool
+host_has_rejoined(const struct history *h, unsigned host, const struct operation *o)
+{
+    for (const struct loss *l = h->loss; l < h->loss + h->losses; l++) {
+        if (l->host == host && l->at > o->ended) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True if the node of o joined nodes that it had never met, and only long after o. They no longer
+ * knew which keys they had removed since, and refused the value by their floor. */
 static bool
 op_is_too_old_to_merge(const struct history *h, const struct operation *o)
 {
     const struct partition_log *s = &h->sides;
+    unsigned host = o->executed ? o->executor : o->host;
     bool is_too_old = false;
 
-    if (s->count == 0 || s->phase[0].at != 0) {
+    if (s->count == 0 || s->phase[0].at != 0 || !host_has_rejoined(h, host, o) ||
+        !key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version)) {
         return false;
     }
     for (unsigned b = 0; b < s->hosts; b++) {
         bool never_met = true;
 
         for (size_t i = 0; i < s->count && s->phase[i].at <= o->ended + REMEMBERED; i++) {
-            never_met &= partition_log_kept_cut(s, o->host, b, s->phase[i].at, s->phase[i].at);
+            never_met &= partition_log_kept_cut(s, host, b, s->phase[i].at, s->phase[i].at);
         }
         is_too_old |= never_met;
     }
     return is_too_old;
+}
+
+/* True if a filter refused the value of o, and this very key had been removed in another version.
+ * A filter knows only the highest version of all its keys, so it cannot tell which is the newer. */
+static bool
+op_is_like_a_removal(const struct history *h, const struct operation *o)
+{
+    const struct key_log *l = &h->key[o->key].log;
+    bool was_removed = key_log_has(l, KEY_EVICTED, 0) || key_log_has(l, KEY_DELETED, 0);
+
+    for (uint32_t i = h->key_first[o->key]; i; i = h->key_next[i]) {
+        was_removed |= h->op[i].ttl > 0;
+    }
+    return was_removed && key_log_has(l, KEY_DOUBTED, o->version);
+}
+
+/* True if it cannot be known whether o is outdated. Below level quorum, the key then misses. */
+static bool
+op_is_in_doubt(const struct history *h, const struct operation *o)
+{
+    return h->key[o->key].level != WRITE_LEVEL_QUORUM &&
+           (op_is_too_old_to_merge(h, o) || op_is_like_a_removal(h, o));
 }
 
 /* The write whose value the final read r should have found, or 0. */
@@ -329,7 +365,7 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !op_is_gone(h, o, r) && !op_is_outdated(h, o) && !op_is_too_old_to_merge(h, o) &&
+            !op_is_gone(h, o, r) && !op_is_outdated(h, o) && !op_is_in_doubt(h, o) &&
             !key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended)) {
             found = i;
         }

@@ -14,6 +14,7 @@
  *     the key's own nodes were apart. The same holds while the newer value is only on the disk of
  *     a node that is down, or had not reached all replicas when its primary ended.
  *   - A key may miss if a node has evicted that very key, but no older value returns.
+ *   - Below `quorum` it may also miss if a node could not know whether its value was outdated.
  *
  * Which node had which version when a process ended is read from the stores and disks of all nodes
  * (inventory.c); it is not inferred from the operations.

@@ -1,6 +1,7 @@
 #include "history_check.h"
 #include "node/core/node.h"
 #include "run_impl.h"
+#include "store/store.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -149,6 +150,9 @@ run_init_history(struct run *r)
     r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
     r->history.sides.hosts = r->host_count;
     for (unsigned key = 0; key < p->keys; key++) {
+        char text[KEY_NAME_MAX];
+
+        r->history.key[key].hash = store_hash(key_name(key, text));
         r->history.key[key].level = plan_level(p, key);
         r->history.key[key].exact_until = HISTORY_NEVER;
     }

@@ -127,8 +127,10 @@ static const char page_text[] = PAGE_HEADING
     "cluster has settled, a read may return an older value if the key's owners and the nodes of "
     "the two operations were not all in touch, or if no owner served. The same holds while the "
     "newer value is only on the disk of a stopped node. A `flush_all` may remove writes made "
-    "until its reply. So may the first meeting of two sides, if the writes are over a minute "
-    "old.\n"
+    "until its reply. Below `quorum`, a key may also miss if a node refused its record in a doubt. "
+    "That counts in two cases only. Either a floor refused a write of the side that joins, over a "
+    "minute before the sides first met. Or a filter matched, and another version of that very key "
+    "had been removed.\n"
     "\n";
 
 static const char page_modes[] =
