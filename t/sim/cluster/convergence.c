@@ -92,6 +92,15 @@ look_at_view(struct run *r, const struct host *h)
     if (v->held_number != p->held_number) {
         forget_tombstones(r, h->index); /* it dropped the tombstones of keys that it did not own */
     }
+    for (unsigned i = 0; i < r->host_count; i++) {
+        uint16_t at = view_find(v, host_id(i));
+
+        if (at == VIEW_NO_NODE || !v->node[at].in_ring) {
+            p->in_ring_at[i] = 0;
+        } else if (p->in_ring_at[i] == 0) {
+            p->in_ring_at[i] = r->world.now;
+        }
+    }
     p->held_number = v->held_number;
     p->told_from = v->told_from;
     p->served = p->served || view_is_serving(v);
@@ -379,7 +388,24 @@ run_incomplete(struct run *r)
     return "nodes have not settled";
 }
 
-/* True if quorum keys wait for a node that is down. The ring does not change meanwhile. */
+/* True if this node is to join a ring of which at least half the hosts are down. */
+static bool
+join_lacks_majority(const struct run *r, const struct view *v)
+{
+    unsigned all = 0, down = 0;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        uint16_t at = view_find(v, host_id(i));
+
+        if (at != VIEW_NO_NODE && v->node[at].in_ring) {
+            all++;
+            down += !r->host[i].running;
+        }
+    }
+    return v->minority && v->node[v->self].place == RING_JOINING && 2 * down >= all;
+}
+
+/* True if quorum keys or a join wait for a node that is down. The ring stays meanwhile. */
 static bool
 run_awaits_host(const struct run *r)
 {
@@ -391,6 +417,7 @@ run_awaits_host(const struct run *r)
         is_down |= !v && r->host[i].runs > 0;
         awaits |= v && view_is_serving(v) && v->quorum.is_used &&
                   (view_quorum_orphaned_count(v) > 0 || v->quorum.lacks_lease);
+        awaits |= v && join_lacks_majority(r, v);
     }
     return is_down && awaits;
 }

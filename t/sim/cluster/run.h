@@ -27,6 +27,7 @@ struct run_ring_state {
     usec_t told_from; /* struct view */
     uint64_t held_number;
     bool served;
+    usec_t in_ring_at[SITES_MAX]; /* since when its ring has each host; 0: it has not */
     usec_t removed_at; /* when its drain took it out of service; 0: it has not */
     uint64_t orphans_view; /* the arguments of the last key_probe_orphans() */
     bool orphans_lose;

@@ -87,6 +87,16 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
              applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
 }
 
+/* True if a merge has only just put the replica into the primary's ring, and `says` has not heard
+ * of that node at all. */
+static bool
+replica_is_news(const struct run *r, const struct host *says, const struct host *primary,
+                const struct host *replica)
+{
+    return view_find(atomic_load(&says->node->view), replica->id) == VIEW_NO_NODE &&
+           r->world.now - r->place[primary->index].in_ring_at[replica->index] < WRITE_AGE;
+}
+
 static void
 write_check(struct run *r, const struct host *says, const struct operation *w)
 {
@@ -103,8 +113,11 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
     for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
         struct host *replica = host_at(r, says, v, owner[n]);
-        struct copy has = replica ? copy_of(replica, hash) : (struct copy){ UINT64_MAX, true };
 
+        if (!replica || replica_is_news(r, says, primary, replica)) {
+            continue;
+        }
+        struct copy has = copy_of(replica, hash);
         if (has.version < w->version && (has.has_value || (copy_of(primary, hash).has_value &&
                                                            !value_may_lack(r, replica, w)))) {
             history_check_print(&r->history, w->key);
