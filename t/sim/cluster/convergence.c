@@ -95,6 +95,9 @@ look_at_view(struct run *r, const struct host *h)
     for (unsigned i = 0; i < r->host_count; i++) {
         uint16_t at = view_find(v, host_id(i));
 
+        if (at != VIEW_NO_NODE && r->history.met_at[h->index][i] == HISTORY_NEVER) {
+            r->history.met_at[h->index][i] = r->world.now;
+        }
         if (at == VIEW_NO_NODE || !v->node[at].in_ring) {
             p->in_ring_at[i] = 0;
         } else if (p->in_ring_at[i] == 0) {

@@ -119,6 +119,7 @@ struct history {
     size_t losses, losses_size;
     unsigned era;
     struct partition_log sides;
+    usec_t met_at[HISTORY_HOSTS][HISTORY_HOSTS]; /* when a view of one first had the other */
     struct gone *gone;
     struct inventory *inventory;
     size_t gones, inventories;

@@ -311,23 +311,14 @@ host_has_rejoined(const struct history *h, unsigned host, const struct operation
 static bool
 op_is_too_old_to_merge(const struct history *h, const struct operation *o)
 {
-    const struct partition_log *s = &h->sides;
     unsigned host = o->executed ? o->executor : o->host;
-    bool is_too_old = false;
+    bool is_late = false;
 
-    if (s->count == 0 || s->phase[0].at != 0 || !host_has_rejoined(h, host, o) ||
-        !key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version)) {
-        return false;
+    for (unsigned b = 0; b < h->sides.hosts; b++) {
+        is_late |= h->met_at[b][b] <= o->ended && h->met_at[b][host] > o->ended + REMEMBERED;
     }
-    for (unsigned b = 0; b < s->hosts; b++) {
-        bool never_met = true;
-
-        for (size_t i = 0; i < s->count && s->phase[i].at <= o->ended + REMEMBERED; i++) {
-            never_met &= partition_log_kept_cut(s, host, b, s->phase[i].at, s->phase[i].at);
-        }
-        is_too_old |= never_met;
-    }
-    return is_too_old;
+    return is_late && host_has_rejoined(h, host, o) &&
+           key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version);
 }
 
 /* True if a filter refused the value of o, and this very key had been removed in another version.

@@ -149,6 +149,11 @@ run_init_history(struct run *r)
     r->history.only_counts = p->counts;
     r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
     r->history.sides.hosts = r->host_count;
+    for (unsigned a = 0; a < r->host_count; a++) {
+        for (unsigned b = 0; b < r->host_count; b++) {
+            r->history.met_at[a][b] = HISTORY_NEVER;
+        }
+    }
     for (unsigned key = 0; key < p->keys; key++) {
         char text[KEY_NAME_MAX];
 
