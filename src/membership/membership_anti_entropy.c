@@ -50,9 +50,10 @@ void
 membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                  const struct ring_entry *is, usec_t now)
 {
-    /* A node that knows of no primary serves with the lowest stamp. Voters would refuse that. */
-    bool is_unaware =
-        c->facts.in_use && !cluster_entry_is_serving(was) && is->stamp == was->stamp + 1;
+    /* A node that knows of no primary serves with the lowest stamp. Voters would refuse that. In a
+     * merge, gossip can also replay a resync that the node has made within the other cluster. */
+    bool is_unaware = c->facts.in_use && !cluster_entry_is_serving(was) &&
+                      (is->stamp == was->stamp + 1 || c->merges);
     /* A node that serves without a visible resync comes from another cluster or an outage. */
     bool uncopied = cluster_entry_is_serving(is) && is->weight > 0 &&
                     (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
