@@ -183,17 +183,20 @@ plan_has_churn(const struct plan *p, unsigned more_than)
     return count > more_than;
 }
 
-/* True if the host could tell every running node during its stop, directly or through others. */
+/* True if the host could tell every running node during its stop, directly or through others. A
+ * node that has started since is no path between the earlier ones. */
 static bool
 stop_was_heard(const struct run *r, const struct host *h)
 {
-    uint32_t running = 0;
+    usec_t from = h->leaving_at - STOP_NOTICE;
+    uint32_t running = 0, earlier = 0;
 
     for (unsigned i = 0; i < r->host_count; i++) {
         running |= r->host[i].running ? 1u << i : 0;
+        earlier |= r->host[i].started_at <= h->leaving_at ? 1u << i : 0;
     }
-    return partition_log_kept_joined(&r->history.sides, running, h->leaving_at - STOP_NOTICE,
-                                     r->world.now);
+    return partition_log_kept_joined(&r->history.sides, running, from, r->world.now) &&
+           partition_log_kept_joined(&r->history.sides, running & earlier, from, r->world.now);
 }
 
 /* Adds what the other processes and all disks have. */
