@@ -10,6 +10,7 @@
 
 /* The body of a frame of REMOVALS. */
 struct invalidation {
+    bool     is_due; /* even without keys */
     uint16_t count;
     char     body[INVALIDATION_KEYS_MAX * BLOCK_NOTE];
 };
@@ -37,12 +38,13 @@ invalidation_flush(struct link *l)
     struct peer_frame f = { .type = PEER_REMOVALS, .flags = PEER_RELAYED, .ring = l->node };
     unsigned relays = 0, first;
 
-    if (!l->invalidation || l->invalidation->count == 0) {
+    if (!l->invalidation || !l->invalidation->is_due) {
         return;
     }
     f.count = l->invalidation->count;
     f.body_len = f.count * BLOCK_NOTE;
     l->invalidation->count = 0;
+    l->invalidation->is_due = false;
     first = (unsigned)rng_below(&p->rng, p->at_count);
     for (unsigned n = 0; n < p->at_count && relays < RELAYS; n++) {
         unsigned i = (first + n) % p->at_count;
@@ -84,10 +86,12 @@ invalidation_add(struct link *l, const struct record *r)
     /* Without its touches: the tombstone over an earlier touch would replace this record too. */
     struct removal_note key = { .kind = REMOVAL_NOTE_KEY, .hash = store_hash(r->key),
                                 .version = r->version };
+    /* At the other levels the write has failed, and the replica has the last acknowledged one. It
+     * still has to compare after a ring change if another replica may have got the write. */
+    bool is_named = write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
+    bool has_others = w->view->replicas > 2 || w->view->next_ring_id != w->view->ring_id;
 
-    /* At the other levels the write has failed, and the replica has the last acknowledged one. */
-    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
-        !invalidation_is_welcome(l)) {
+    if ((!is_named && !has_others) || !invalidation_is_welcome(l)) {
         return;
     }
     l->invalidation = l->invalidation ? l->invalidation : calloc(1, sizeof *l->invalidation);
@@ -95,8 +99,11 @@ invalidation_add(struct link *l, const struct record *r)
         metric_add(&w->metrics, M_MALLOC_FAILS, 1);
         return;
     }
-    entry_write_removal(&key, l->invalidation->body + (size_t)l->invalidation->count * BLOCK_NOTE);
-    l->invalidation->count++;
+    l->invalidation->is_due = true;
+    if (is_named) {
+        entry_write_removal(&key,
+                            l->invalidation->body + (size_t)l->invalidation->count++ * BLOCK_NOTE);
+    }
     if (l->invalidation->count == INVALIDATION_KEYS_MAX) {
         invalidation_flush(l);
     }

@@ -5,7 +5,8 @@
  * after a failover. So the primary sends the key hashes and versions of overdue writes to two other
  * nodes, which pass them on. The replica deletes its older values (removal_sync.h). The records
  * themselves follow when the link works again. If the ring changes instead, all nodes compare,
- * because another replica may have them.
+ * because another replica may have them. For that alone, a failed write at another level than `one`
+ * causes an invalidation without keys.
  *
  * All calls: the worker's thread. Tested in t/unit/node/replication/repair.c.
  */

@@ -620,3 +620,27 @@ Test(repair, invalidated_key_gets_its_value_when_the_link_works_again)
     mesh_settle_and_sweep(&m);
     cr_expect_eq(get(), 'b');
 }
+
+Test(repair, replica_behind_a_dead_link_compares_if_a_failed_write_has_reached_another)
+{
+    char line[100];
+    struct drive d;
+
+    end();
+    level = "write_level=all";
+    begin();
+    m.replicas = 3;
+    mesh_settle_and_sweep(&m);
+    pass(3 * SEC); /* that ring change does not count */
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][OTHER] = true;
+    mesh_client(&m, FORMER, &d);
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "set %s 0 0 1\r\nb\r\n", key), DRIVE_ALL);
+    pass(1200 * MSEC);
+    drive_fini(&d);
+    cr_expect(has_value(OTHER) && m.node[OTHER].node->gap == 0, "it keeps the acknowledged value");
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    pass(100 * MSEC);
+    cr_expect(m.node[OTHER].node->gap & GAP_COMPARE);
+}
