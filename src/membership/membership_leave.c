@@ -182,12 +182,12 @@ transfer_awaits(struct membership *c, enum membership_unfinished what, usec_t no
 }
 
 /* True if this node may have the last copy of keys that other nodes are still resyncing: too
- * many replicas are in resync, or no other node serves. */
+ * many replicas are in resync or suspected, or no other node serves. */
 static bool
 copies_are_due(const struct membership *c)
 {
     bool others_serve = membership_others_serve(c);
-    unsigned copying = 0;
+    unsigned copying = 0, suspected = 0;
     struct swim_member m;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
@@ -198,8 +198,9 @@ copies_are_due(const struct membership *c)
                         (m.info->features & CLUSTER_OFFERS) != 0;
 
         copying += m.state == MEMBER_ALIVE && m.info->weight > 0 && (returns || compares);
+        suspected += m.state >= MEMBER_SUSPECT && cluster_entry_is_serving(op) && op->weight > 0;
     }
-    return copying > 0 && (!others_serve || copying + 1 >= membership_replicas(c));
+    return copying > 0 && (!others_serve || copying + suspected + 1 >= membership_replicas(c));
 }
 
 static bool
