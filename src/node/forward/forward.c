@@ -541,7 +541,8 @@ forward_on_chunk(struct link *l, const struct peer_frame *f, struct slice body)
 /*
  * Extends the deadline while the link receives data, and returns true if it did. Replies come
  * roughly in order, so the request is probably queued, not lost. Extensions are unlimited while
- * chunks arrive, otherwise at most LINK_RENEWALS_MAX.
+ * chunks arrive, otherwise at most LINK_RENEWALS_MAX. A request that has been redirected twice gets
+ * none of those: each would allow further retries, without an end.
  */
 static bool
 request_may_wait(struct request *r, usec_t now)
@@ -553,7 +554,7 @@ request_may_wait(struct request *r, usec_t now)
         link_renew(l, r, l->parts_at + time);
         return true;
     }
-    if (l->heard + time > now && r->renewals < LINK_RENEWALS_MAX) {
+    if (l->heard + time > now && r->renewals < LINK_RENEWALS_MAX && r->turned_away < 2) {
         r->renewals++;
         link_renew(l, r, l->heard + time);
         return true;
