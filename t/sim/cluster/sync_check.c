@@ -87,6 +87,17 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
              applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
 }
 
+/* True if the primary has evicted the write, and has taken an older value since. */
+static bool
+primary_has_lost(const struct run *r, struct host *primary, const struct operation *w)
+{
+    const struct history_key *k = &r->history.key[w->key];
+    struct copy has = copy_of(primary, k->hash);
+
+    return has.has_value && has.version < w->version &&
+           key_log_was_evicted(&k->log, w->version, 0, r->world.now);
+}
+
 /* True if a merge has only just put the replica into the primary's ring, and `says` has not heard
  * of that node at all. */
 static bool
@@ -107,7 +118,7 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct host *primary = host_at(r, says, v, view_primary(v, name, hash));
     uint16_t owner[CLUSTER_OWNERS_MAX];
 
-    if (!primary || !primary_has_had(r, primary, w)) {
+    if (!primary || !primary_has_had(r, primary, w) || primary_has_lost(r, primary, w)) {
         return;
     }
     v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
