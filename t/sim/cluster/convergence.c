@@ -81,6 +81,9 @@ look_at_view(struct run *r, const struct host *h)
     if (p->removed_at == 0 && h->leaving && p->served &&
         (!v->node[v->self].in_ring || v->node[v->self].place == RING_REPLACED)) {
         p->removed_at = r->world.now;
+        if (!h->has_disk && r->world.now - h->leaving_at >= plan_drain_timeout(&r->plan)) {
+            run_on_removed(r, h);
+        }
     }
     if (v->told_from != p->told_from) {
         forget_tombstones(r, h->index);

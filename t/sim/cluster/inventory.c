@@ -220,6 +220,33 @@ add_others(struct run *r, const struct holdings *left, const struct host *but)
 }
 
 void
+run_on_removed(struct run *r, const struct host *h)
+{
+    struct holdings left = { r->left_at_removal + h->index * r->plan.keys, r->plan.keys };
+
+    memset(left.version, 0, left.keys * sizeof *left.version);
+    add_others(r, &left, h);
+}
+
+/* After a drain that gave up, a later write of the next primary is no copy of the lost version. For
+ * such a key, only what the others had at the ring change counts. */
+static void
+later_writes_discount(const struct run *r, const struct holdings *left, const struct holdings *had,
+                      const struct host *h)
+{
+    usec_t lost_at = loss_time(r, h);
+
+    if (lost_at == r->world.now || lost_at - h->leaving_at < plan_drain_timeout(&r->plan)) {
+        return;
+    }
+    for (unsigned key = 0; key < left->keys; key++) {
+        if (left->version[key] > had->version[key]) {
+            left->version[key] = r->left_at_removal[h->index * left->keys + key];
+        }
+    }
+}
+
+void
 run_on_end(void *arg, struct host *h, bool in_peace)
 {
     struct run *r = arg;
@@ -245,6 +272,7 @@ run_on_end(void *arg, struct host *h, bool in_peace)
         gone_add(r, &left, &had, h, (struct gone){ .for_now = true });
     }
     add_others(r, &left, h);
+    later_writes_discount(r, &left, &had, h);
     gone_add(r, &left, &had, h, (struct gone){ .only_misses = in_peace && stop_was_heard(r, h) });
     free(left.version);
     free(had.version);

@@ -145,6 +145,7 @@ run_init_history(struct run *r)
     r->applied = sim_alloc(r->host_count * p->keys * sizeof *r->applied);
     r->applied_at = sim_alloc(r->host_count * p->keys * sizeof *r->applied_at);
     r->saved = sim_alloc(r->host_count * p->keys * sizeof *r->saved);
+    r->left_at_removal = sim_alloc(r->host_count * p->keys * sizeof *r->left_at_removal);
     r->history.copies = p->replicas;
     r->history.only_counts = p->counts;
     r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
@@ -422,6 +423,7 @@ run_fini(struct run *r)
     free(r->applied);
     free(r->applied_at);
     free(r->saved);
+    free(r->left_at_removal);
     history_fini(&r->history);
     sim_clock_fini(&r->world);
 }

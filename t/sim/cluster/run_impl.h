@@ -53,6 +53,8 @@ void run_compare(struct run *r);
 
 /* host_ops callback: a process is about to end. */
 void run_on_end(void *arg, struct host *h, bool in_peace);
+/* A drain that has timed out takes a node without a disk off the ring. */
+void run_on_removed(struct run *r, const struct host *h);
 /* host_ops callbacks: they keep run.applied and run.saved in step. */
 void run_on_saved(void *arg, struct host *h);
 void run_on_started(void *arg, struct host *h);
