@@ -60,6 +60,19 @@ host_at(struct run *r, const struct host *says, const struct view *v, uint16_t p
     return NULL;
 }
 
+/* True if an acknowledged write with a TTL has replaced w. A new replica gets neither once that has
+ * expired. */
+static bool
+write_may_have_expired(const struct history *h, const struct operation *w)
+{
+    for (const struct operation *o = h->op + 1; o < h->op + h->count; o++) {
+        if (o->key == w->key && o->done == DONE_OK && o->ttl > 0 && o->version > w->version) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if the replica may have no value although the primary has one from w, or a later one. */
 static bool
 value_may_lack(struct run *r, struct host *replica, const struct operation *w)
@@ -70,6 +83,7 @@ value_may_lack(struct run *r, struct host *replica, const struct operation *w)
     store_flush_state(replica->node->store, &floor, &at, &later);
     return w->kind == REQ_DELETE || w->ttl > 0 || w->version <= floor ||
            *key_probe_applied(r, replica->index, w->key) > w->version || /* that has expired */
+           write_may_have_expired(&r->history, w) ||
            key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now);
 }
 
