@@ -91,6 +91,7 @@ struct loss {
 };
 
 struct history_key {
+    uint64_t hash; /* store_hash() of its name */
     enum write_level level;
     usec_t exact_until; /* when its owners were absent, and could be given up; see exactness.h */
     struct key_log log;
@@ -118,6 +119,7 @@ struct history {
     size_t losses, losses_size;
     unsigned era;
     struct partition_log sides;
+    usec_t met_at[HISTORY_HOSTS][HISTORY_HOSTS]; /* when a view of one first had the other */
     struct gone *gone;
     struct inventory *inventory;
     size_t gones, inventories;

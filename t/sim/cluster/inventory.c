@@ -183,17 +183,20 @@ plan_has_churn(const struct plan *p, unsigned more_than)
     return count > more_than;
 }
 
-/* True if the host could tell every running node during its stop, directly or through others. */
+/* True if the host could tell every running node during its stop, directly or through others. A
+ * node that has started since is no path between the earlier ones. */
 static bool
 stop_was_heard(const struct run *r, const struct host *h)
 {
-    uint32_t running = 0;
+    usec_t from = h->leaving_at - STOP_NOTICE;
+    uint32_t running = 0, earlier = 0;
 
     for (unsigned i = 0; i < r->host_count; i++) {
         running |= r->host[i].running ? 1u << i : 0;
+        earlier |= r->host[i].started_at <= h->leaving_at ? 1u << i : 0;
     }
-    return partition_log_kept_joined(&r->history.sides, running, h->leaving_at - STOP_NOTICE,
-                                     r->world.now);
+    return partition_log_kept_joined(&r->history.sides, running, from, r->world.now) &&
+           partition_log_kept_joined(&r->history.sides, running & earlier, from, r->world.now);
 }
 
 /* Adds what the other processes and all disks have. */
@@ -212,6 +215,33 @@ add_others(struct run *r, const struct holdings *left, const struct host *but)
         } else {
             add_disk(left, h);
             add_applied(left, r->saved + h->index * left->keys, NULL);
+        }
+    }
+}
+
+void
+run_on_removed(struct run *r, const struct host *h)
+{
+    struct holdings left = { r->left_at_removal + h->index * r->plan.keys, r->plan.keys };
+
+    memset(left.version, 0, left.keys * sizeof *left.version);
+    add_others(r, &left, h);
+}
+
+/* After a drain that gave up, a later write of the next primary is no copy of the lost version. For
+ * such a key, only what the others had at the ring change counts. */
+static void
+later_writes_discount(const struct run *r, const struct holdings *left, const struct holdings *had,
+                      const struct host *h)
+{
+    usec_t lost_at = loss_time(r, h);
+
+    if (lost_at == r->world.now || lost_at - h->leaving_at < plan_drain_timeout(&r->plan)) {
+        return;
+    }
+    for (unsigned key = 0; key < left->keys; key++) {
+        if (left->version[key] > had->version[key]) {
+            left->version[key] = r->left_at_removal[h->index * left->keys + key];
         }
     }
 }
@@ -242,6 +272,7 @@ run_on_end(void *arg, struct host *h, bool in_peace)
         gone_add(r, &left, &had, h, (struct gone){ .for_now = true });
     }
     add_others(r, &left, h);
+    later_writes_discount(r, &left, &had, h);
     gone_add(r, &left, &had, h, (struct gone){ .only_misses = in_peace && stop_was_heard(r, h) });
     free(left.version);
     free(had.version);

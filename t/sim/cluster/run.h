@@ -27,6 +27,7 @@ struct run_ring_state {
     usec_t told_from; /* struct view */
     uint64_t held_number;
     bool served;
+    usec_t in_ring_at[SITES_MAX]; /* since when its ring has each host; 0: it has not */
     usec_t removed_at; /* when its drain took it out of service; 0: it has not */
     uint64_t orphans_view; /* the arguments of the last key_probe_orphans() */
     bool orphans_lose;
@@ -61,6 +62,7 @@ struct run {
     /* Per node and key: the newest version that it has applied, even if that has expired or was
      * evicted since; and the same at its last snapshot. */
     uint64_t *applied, *saved;
+    uint64_t *left_at_removal; /* what the others had when its drain took the node off the ring */
     usec_t *applied_at; /* when the node got that version */
     struct timer look;
     usec_t talk_at;       /* when the clients started */

@@ -60,6 +60,19 @@ host_at(struct run *r, const struct host *says, const struct view *v, uint16_t p
     return NULL;
 }
 
+/* True if an acknowledged write with a TTL has replaced w. A new replica gets neither once that has
+ * expired. */
+static bool
+write_may_have_expired(const struct history *h, const struct operation *w)
+{
+    for (const struct operation *o = h->op + 1; o < h->op + h->count; o++) {
+        if (o->key == w->key && o->done == DONE_OK && o->ttl > 0 && o->version > w->version) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if the replica may have no value although the primary has one from w, or a later one. */
 static bool
 value_may_lack(struct run *r, struct host *replica, const struct operation *w)
@@ -70,6 +83,7 @@ value_may_lack(struct run *r, struct host *replica, const struct operation *w)
     store_flush_state(replica->node->store, &floor, &at, &later);
     return w->kind == REQ_DELETE || w->ttl > 0 || w->version <= floor ||
            *key_probe_applied(r, replica->index, w->key) > w->version || /* that has expired */
+           write_may_have_expired(&r->history, w) ||
            key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now);
 }
 
@@ -87,6 +101,27 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
              applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
 }
 
+/* True if the primary has evicted the write, and has taken an older value since. */
+static bool
+primary_has_lost(const struct run *r, struct host *primary, const struct operation *w)
+{
+    const struct history_key *k = &r->history.key[w->key];
+    struct copy has = copy_of(primary, k->hash);
+
+    return has.has_value && has.version < w->version &&
+           key_log_was_evicted(&k->log, w->version, 0, r->world.now);
+}
+
+/* True if a merge has only just put the replica into the primary's ring, and `says` has not heard
+ * of that node at all. */
+static bool
+replica_is_news(const struct run *r, const struct host *says, const struct host *primary,
+                const struct host *replica)
+{
+    return view_find(atomic_load(&says->node->view), replica->id) == VIEW_NO_NODE &&
+           r->world.now - r->place[primary->index].in_ring_at[replica->index] < WRITE_AGE;
+}
+
 static void
 write_check(struct run *r, const struct host *says, const struct operation *w)
 {
@@ -97,14 +132,17 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct host *primary = host_at(r, says, v, view_primary(v, name, hash));
     uint16_t owner[CLUSTER_OWNERS_MAX];
 
-    if (!primary || !primary_has_had(r, primary, w)) {
+    if (!primary || !primary_has_had(r, primary, w) || primary_has_lost(r, primary, w)) {
         return;
     }
     v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
     for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
         struct host *replica = host_at(r, says, v, owner[n]);
-        struct copy has = replica ? copy_of(replica, hash) : (struct copy){ UINT64_MAX, true };
 
+        if (!replica || replica_is_news(r, says, primary, replica)) {
+            continue;
+        }
+        struct copy has = copy_of(replica, hash);
         if (has.version < w->version && (has.has_value || (copy_of(primary, hash).has_value &&
                                                            !value_may_lack(r, replica, w)))) {
             history_check_print(&r->history, w->key);

@@ -493,6 +493,43 @@ Test(repair, doubt_spares_the_quorum_value_of_a_node_that_ran_as_long)
     }
 }
 
+/* The writes were never acknowledged, and their values exceed the queue of the link. */
+Test(repair, quorum_key_does_not_miss_while_its_large_value_is_replaced)
+{
+    enum { KEYS = 100 };
+    static char value[LONG];
+    unsigned cursor = 0;
+
+    end();
+    level = "write_level=quorum";
+    begin();
+    m.sure_until = m.node[FORMER].worker->now;
+    uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - 2 * SEC);
+
+    memset(value, 'b', sizeof value);
+    for (unsigned i = 0; i < KEYS; i++) {
+        key_next(&cursor);
+        struct store_record r = { .key = key_slice(), .value = slice_of(value, sizeof value),
+                                  .version = older + 256 };
+
+        put(NEXT, "a", older);
+        cr_assert_eq(store_merge(m.node[FORMER].worker->ctx, &r), STORE_MERGED);
+    }
+    m.lag = VIEW_LAG_ANY;
+    m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+    take_over(true);
+    pass(SEC);
+    cursor = 0;
+    for (unsigned i = 0; i < KEYS; i++) {
+        uint64_t version = 0;
+
+        key_next(&cursor);
+        store_show(m.node[NEXT].worker->ctx, store_hash(key_slice()), STORE_VERIFIED, version_take,
+                   &version);
+        cr_assert(has_value(NEXT) && version == older + 256, "%s", key);
+    }
+}
+
 /* FORMER, alone, writes a key of NEXT and OTHER. Its primary may have evicted the older value. */
 Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_foreign_key)
 {
@@ -615,4 +652,28 @@ Test(repair, invalidated_key_gets_its_value_when_the_link_works_again)
     m.place[FORMER] = RING_SYNCING;
     mesh_settle_and_sweep(&m);
     cr_expect_eq(get(), 'b');
+}
+
+Test(repair, replica_behind_a_dead_link_compares_if_a_failed_write_has_reached_another)
+{
+    char line[100];
+    struct drive d;
+
+    end();
+    level = "write_level=all";
+    begin();
+    m.replicas = 3;
+    mesh_settle_and_sweep(&m);
+    pass(3 * SEC); /* that ring change does not count */
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][OTHER] = true;
+    mesh_client(&m, FORMER, &d);
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "set %s 0 0 1\r\nb\r\n", key), DRIVE_ALL);
+    pass(1200 * MSEC);
+    drive_fini(&d);
+    cr_expect(has_value(OTHER) && m.node[OTHER].node->gap == 0, "it keeps the acknowledged value");
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    pass(100 * MSEC);
+    cr_expect(m.node[OTHER].node->gap & GAP_COMPARE);
 }
