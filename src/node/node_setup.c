@@ -14,6 +14,7 @@
 #include "node/replication/request_dedup.h"
 #include "node/session/request_limit.h"
 #include "node/stats/history.h"
+#include "node/stats/hit_meter.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/slow_commands.h"
 #include "node/stats/stats_prefix.h"
@@ -210,8 +211,9 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
-    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
-        !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history) {
+    n->hit_meter = hit_meter_new(now);
+    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->heat || !n->kept ||
+        !n->stand_in_keys || !n->prefixes || !n->watches || !n->history || !n->hit_meter) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -235,6 +237,7 @@ node_free(struct node *n)
     }
     node_retire(n);
     wal_buffer_free(n->wal, NULL);
+    hit_meter_free(n->hit_meter);
     history_free(n->history);
     watches_free(n->watches);
     stats_prefix_free(n->prefixes);
