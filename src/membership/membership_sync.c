@@ -230,7 +230,7 @@ membership_write_ring(struct membership *c, struct buf *out)
     return ok;
 }
 
-/* Release 0.2.0 takes both numbers for times, and ignores them as too late. */
+/* Readers that take these numbers for times, as release 0.2.0 does, ignore them as too late. */
 bool
 membership_write_clean_stop(const struct membership *c, struct buf *out)
 {

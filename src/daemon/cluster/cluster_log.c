@@ -366,6 +366,16 @@ restart_log(const struct membership_event *n)
     }
 }
 
+static void
+minority_log(const struct membership_event *n)
+{
+    log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
+                 ? "cluster: no majority of the ring is reachable; quorum keys are refused "
+                   "and no node is replaced or added; use \"magpiectl forget\" for "
+                   "permanently lost nodes"
+                 : "cluster: a majority of the ring is reachable again");
+}
+
 void
 cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
@@ -388,11 +398,7 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
                      : "cluster: this node is no longer isolated");
         return;
     case MEMBERSHIP_MINORITY:
-        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
-                     ? "cluster: no majority of the ring is reachable; quorum keys are refused "
-                       "and no node is replaced or added; use \"magpiectl forget\" for "
-                       "permanently lost nodes"
-                     : "cluster: a majority of the ring is reachable again");
+        minority_log(n);
         return;
     case MEMBERSHIP_EPOCH:
     case MEMBERSHIP_NO_LEASE:
