@@ -212,8 +212,8 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
     n->history = history_new();
     n->hit_meter = hit_meter_new(now);
-    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->heat || !n->kept ||
-        !n->stand_in_keys || !n->prefixes || !n->watches || !n->history || !n->hit_meter) {
+    if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
+        !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history || !n->hit_meter) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
