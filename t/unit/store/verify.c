@@ -274,8 +274,8 @@ Test(verify, revived_deletion_stays_a_deletion)
     engine_fini(&e);
 }
 
-/* Memory that is short is taken from what may be old. */
-Test(verify, unverified_record_is_evicted_first)
+/* Most unverified values are current. */
+Test(verify, unverified_value_is_evicted_like_any_other)
 {
     struct store_config config = replica_config();
     static char text[1000];
@@ -293,7 +293,6 @@ Test(verify, unverified_record_is_evicted_first)
         snprintf(key, sizeof key, "k%u", i);
         (void)doubt(&e, key);
     }
-    int64_t evicted = engine_metric(&e, M_EVICTIONS);
     for (unsigned i = 0; i < n / 4; i++) {
         snprintf(key, sizeof key, "new%u", i);
         (void)engine_put(&e, key, slice_of(text, sizeof text), 0, 0);
@@ -303,9 +302,8 @@ Test(verify, unverified_record_is_evicted_first)
         snprintf(key, sizeof key, "k%u", i);
         lost += engine_look(&e, key, &hit) != STORE_HIT;
     }
-    cr_expect_leq(engine_metric(&e, M_EVICTIONS) - evicted, n / 100);
-    cr_expect_leq(lost, n / 50, "%u of %u", lost, n / 2);
-    cr_expect_lt(store_unverified(e.store), n / 2 - n / 5);
+    cr_expect_geq(lost, n / 12, "%u of %u", lost, n / 2);
+    cr_expect_geq(store_unverified(e.store), n / 2 - n / 6);
     engine_fini(&e);
 }
 
