@@ -299,6 +299,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_stand_in.c \
 	src/membership/membership_state.h \
 	src/membership/membership_sync.c \
+	src/membership/membership_takeover.c \
 	src/membership/membership_view.c \
 	src/membership/membership_votes.c \
 	src/membership/replay_window.c \
@@ -1162,6 +1163,7 @@ UNIT_TESTS = \
 	t/unit/membership/membership_self \
 	t/unit/membership/membership_series \
 	t/unit/membership/membership_stand_in \
+	t/unit/membership/membership_takeover \
 	t/unit/membership/membership_sync \
 	t/unit/membership/membership_votes \
 	t/unit/membership/replay_window \
@@ -1471,6 +1473,7 @@ t_unit_membership_membership_restore_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_self_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_series_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_stand_in_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_takeover_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_sync_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_votes_LDADD = $(NODE_UNIT)
 t_unit_membership_replay_window_LDADD = $(NODE_UNIT)

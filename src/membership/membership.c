@@ -400,8 +400,8 @@ membership_report_progress(struct membership *c, const struct membership_progres
     c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
     c->stop.unacked = work->unacked;
     c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
-    c->stop.taken_over = work->taken_over;
-    c->stop.listed_at = (usec_t)work->listed_at;
+    c->stop.takeover.done = work->taken_over;
+    c->stop.takeover.asked_at = (usec_t)work->fetched_at;
     if (work->was_full != 0 && !(c->self.features & CLUSTER_PARTIAL)) {
         c->self.features |= CLUSTER_PARTIAL;
         c->view_stale = true;

@@ -73,6 +73,7 @@ enum membership_event_kind {
 enum membership_unfinished {
     UNFINISHED_COPY,   /* node info has not copied its records; id 0: no single node is the cause */
     UNFINISHED_OFFERS, /* it has records that their primaries may lack */
+    UNFINISHED_TAKEOVER, /* full nodes have not fetched all keys that they take over */
     UNFINISHED_RING,   /* the voters have not decided the change of its entry */
     UNFINISHED_QUORUM, /* it stays in the ring, because it may have the last copies of such keys */
 };
@@ -229,7 +230,7 @@ struct membership_progress {
     uint64_t dropped_at; /* second of the last write that a live replica missed; 0: none */
     uint64_t was_full;   /* not 0: the store has evicted, so it may lack copies */
     uint64_t taken_over; /* nodes that have fetched what they take over from this one */
-    uint64_t listed_at;  /* about the last time that one of them asked for more; 0: none has */
+    uint64_t fetched_at; /* about the last time that one of them asked for more; 0: none has */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
     uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };

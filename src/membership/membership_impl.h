@@ -338,8 +338,6 @@ void membership_leave_begin(struct membership *c, bool for_good, usec_t now);
 /* Gives the transfers drain_timeout from now, as far as the deadline of the stop allows. */
 void membership_leave_allow_transfer(struct membership *c, usec_t now);
 void membership_leave_step(struct membership *c, usec_t now);
-/* True if this node stops for a while, and keeps its records. */
-bool membership_leave_will_return(const struct membership *c);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */
 bool membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m);
 
@@ -348,6 +346,13 @@ bool membership_leave_is_shutdown(const struct membership *c, const struct swim_
 /* Call when the node is about to enter the ring. Returns false, and sets a timer, while it has
  * records of a memory file that it may not keep. */
 bool membership_memfile_is_settled(struct membership *c, usec_t now);
+
+/* -- membership_takeover.c --------------------------------------------------------------------- */
+
+/* True if this node stops for a while, and keeps its records. */
+bool membership_takeover_will_return(const struct membership *c);
+/* True while a stop has to wait for nodes that fetch its keys. */
+bool membership_takeover_is_due(struct membership *c, usec_t now);
 
 /* -- membership_restore.c ---------------------------------------------------------------------- */
 

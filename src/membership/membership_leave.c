@@ -142,13 +142,6 @@ stop_is_for_good(const struct membership *c)
     return c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_AUTO && c->view->replicas < 2;
 }
 
-bool
-membership_leave_will_return(const struct membership *c)
-{
-    return (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING) &&
-           (keeps_records(c) || c->settings->ext.memory_file[0] != '\0');
-}
-
 /* True if another live node can keep records: it has announced no stop, or may save them. */
 static bool
 others_can_keep(const struct membership *c)
@@ -226,29 +219,12 @@ offers_are_due(const struct membership *c)
            (c->stop.stage == STOP_DRAINING || !keeps_records(c));
 }
 
-/* True while full nodes fetch the keys that they take over (node/replication/copy_fetch.h). That
- * gets half of the stage, and ends early if they fall silent. */
-static bool
-takeover_is_due(struct membership *c, usec_t now)
-{
-    const struct settings_cluster *set = &c->settings->cluster;
-    usec_t heard = c->stop.listed_at > c->stop.began ? c->stop.listed_at : c->stop.began;
-    usec_t silent = heard + SETTINGS_LIVE(set->peer_timeout) + ACK_WAIT;
-    usec_t limit = c->stop.began + SETTINGS_LIVE(set->drain_timeout) / 2;
-    uint64_t heirs = 0;
-
-    for (uint16_t i = 0; c->view->replicas > 1 && i < c->view->count; i++) {
-        heirs += i != c->view->self && view_node_takes_over(&c->view->node[i]);
-    }
-    return c->stop.taken_over < heirs &&
-           !membership_is_due(c, silent < limit ? silent : limit, now);
-}
-
 /* True if other nodes still need its records, as after a restart that was not awaited. */
 static bool
 entry_is_needed(struct membership *c, usec_t now)
 {
-    return (entry_is_kept(c) && c->change.kind == CHANGE_NONE && takeover_is_due(c, now)) ||
+    return (entry_is_kept(c) && c->change.kind == CHANGE_NONE &&
+            membership_takeover_is_due(c, now)) ||
            (offers_are_due(c) && transfer_awaits(c, UNFINISHED_OFFERS, now)) ||
            (entry_is_kept(c) && copies_are_due(c) && transfer_awaits(c, UNFINISHED_COPY, now));
 }
@@ -521,7 +497,7 @@ void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
     if (c->stop.stage == STOP_NONE) {
-        c->stop.began = now;
+        c->stop.takeover.began = now;
         c->stop.deadline = now + 2 * SETTINGS_LIVE(c->settings->cluster.drain_timeout) + SPARE;
     }
     c->view_stale = true; /* the workers list keys for the nodes that take over */

@@ -3,12 +3,12 @@
 #include "store/store.h"
 #include "store/store_replication.h"
 
-#define LISTED_STEP (100 * USEC_PER_MSEC) /* each change is reported to membership */
+#define FETCHED_STEP (100 * USEC_PER_MSEC) /* each change is reported to membership */
 
 void
 membership_progress_get(const struct node *n, struct membership_progress *ret)
 {
-    usec_t listed_at = atomic_load_explicit(&n->listed_at, memory_order_relaxed);
+    usec_t fetched_at = atomic_load_explicit(&n->fetched_at, memory_order_relaxed);
 
     *ret = (struct membership_progress){
         .adopted = atomic_load_explicit(&n->maintenance_seen, memory_order_acquire),
@@ -19,7 +19,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .unverified = store_unverified(n->store) > 0,
         .was_full = store_has_been_full(n->store),
         .taken_over = atomic_load_explicit(&n->taken_over, memory_order_relaxed),
-        .listed_at = (uint64_t)(listed_at - listed_at % LISTED_STEP),
+        .fetched_at = (uint64_t)(fetched_at - fetched_at % FETCHED_STEP),
         .uses_quorum = write_level_uses_quorum(n->settings),
         .votes_saved = atomic_load_explicit(&n->votes_saved, memory_order_acquire),
     };

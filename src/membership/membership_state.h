@@ -140,6 +140,14 @@ enum stop_stage {
 };
 #define MEMBERSHIP_POLLED_MAX 16u /* a stopping node polls none if more nodes keep running */
 
+/* membership_takeover.c */
+struct membership_takeover {
+    usec_t   began;    /* the stop */
+    uint64_t done;     /* membership_progress.taken_over */
+    usec_t   asked_at; /* membership_progress.fetched_at */
+    bool     is_given_up;
+};
+
 /* See membership_leave.c. */
 struct membership_stop {
     enum stop_stage     stage;
@@ -153,9 +161,7 @@ struct membership_stop {
     bool                offers_last;    /* it offers records that no other node may have */
     bool                offers_dropped; /* ... or those that a replica has missed */
     usec_t              dropped_at;     /* membership_progress.dropped_at */
-    usec_t              began;
-    uint64_t            taken_over;     /* membership_progress.taken_over, */
-    usec_t              listed_at;      /* ... and listed_at */
+    struct membership_takeover takeover;
     unsigned            others;         /* nodes that had announced a stop at the last check */
     unsigned            polls;          /* times the other nodes were polled since */
     unsigned            unanswered;     /* answers that the last poll still lacks, */

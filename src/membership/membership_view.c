@@ -94,7 +94,7 @@ view_instruct(struct membership *c, struct view *v)
     v->has_missed = c->was_away || c->had_gap;
     v->is_foreign = c->complete.came_from != 0;
     v->keeps_deletions = c->keeps_deletions;
-    v->will_return = membership_leave_will_return(c);
+    v->will_return = membership_takeover_will_return(c);
     v->compare_round = c->compare_round;
     v->sure_until = c->sure_until;
     if (!lacks) {

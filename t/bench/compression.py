@@ -232,7 +232,8 @@ def kept_rows(args):
             yield kept_row("random bytes, against compression=no", ours,
                            keep_alone(args, settings.ours, load, [NO]), 0.99)
     if "cluster" in args.parts:
-        two = cluster.Cluster(2, "-t", 1, "-m", args.memory // 2, program=settings.ours, replicas=2)
+        two = cluster.Cluster(2, "-t", 1, "-m", args.memory // 2, program=settings.ours, replicas=2,
+                              write_level="all")  # at one, a full node drops unread copies
         try:
             two.serves()
             ours = keep(args, two.running(), LOADS[0].kinds, args.cluster_rate)

@@ -58,6 +58,9 @@ struct one {
     bool           sweeps_late; /* nor with removing strays */
     bool           is_stuck;    /* a worker adopts no view */
     unsigned       unacked;     /* frames of records that a replica does not acknowledge */
+    bool           was_full;    /* its store has evicted */
+    unsigned       taken_over;  /* nodes that have fetched the keys of its stop, */
+    usec_t         fetched_at;  /* ... and when one last asked */
     bool           offers_late; /* it keeps unverified records */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
@@ -290,6 +293,9 @@ work(int i, struct membership_out *out)
                                         .swept = n->sweeps_late ? 0 : v->held_number,
                                         .copied = n->copies_late ? 0 : v->copies,
                                         .unverified = n->offers_late,
+                                        .was_full = n->was_full,
+                                        .taken_over = n->taken_over,
+                                        .fetched_at = (uint64_t)n->fetched_at,
                                         .votes_saved = n->votes_saved };
 
     if (n->works_at <= world.now) {

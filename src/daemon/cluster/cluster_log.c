@@ -339,6 +339,10 @@ unfinished_log(const struct view *v, const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the primaries did not take this "
                  "node's records within drain_timeout; some keys may miss");
         return;
+    case UNFINISHED_TAKEOVER:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the next primaries did not "
+                 "fetch this node's keys in time; rarely read keys may miss");
+        return;
     case UNFINISHED_RING:
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the voters (%s) did not change "
                  "the ring; this node exits like a crash", voters_text(v, voters));

@@ -131,7 +131,7 @@ struct node {
     struct copy_keep     *kept;       /* node/replication/copy_keep.h */
     /* During a stop: nodes that have fetched what they take over, and the last time one asked */
     _Atomic uint64_t      taken_over;
-    _Atomic(usec_t)       listed_at;
+    _Atomic(usec_t)       fetched_at;
     struct key_filter    *stand_in_keys;  /* node/replication/stand_in.h */
     _Atomic uint64_t      stand_in_ended; /* view_stand_in.since of the last one that is void */
 };

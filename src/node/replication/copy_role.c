@@ -26,17 +26,32 @@ copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t
     return view_primary(v, key, hash) == index;
 }
 
+/* True if the key's primary is of an older release. No copy that is dropped could be fetched. */
+static bool
+primary_is_older(const struct view *v, struct slice key, uint64_t hash)
+{
+    uint16_t primary = view_primary(v, key, hash);
+
+    return primary != VIEW_NO_NODE && !(v->node[primary].info.features & CLUSTER_COPIES);
+}
+
 enum store_standing
 copy_role_standing(const struct node *n, const struct view *v, const struct store_record *r,
                    bool is_write)
 {
-    if (!v || v->self == VIEW_NO_NODE || r->tombstone) {
+    uint64_t hash = store_hash(r->key);
+
+    if (!v || v->self == VIEW_NO_NODE || r->tombstone ||
+        (is_write && primary_is_older(v, r->key, hash))) {
         return STORE_WRITTEN;
     }
-    if (copy_role_leads(v, v->self, r->key, store_hash(r->key))) {
-        return is_write ? STORE_WRITTEN
-               : write_level_of_key(n->settings, r->key) == WRITE_LEVEL_QUORUM ? STORE_KEPT
-                                                                              : STORE_MOVED;
+    if (copy_role_leads(v, v->self, r->key, hash)) {
+        if (is_write) {
+            return STORE_WRITTEN;
+        }
+        /* The store never declines a record that it is to keep. */
+        return write_level_of_key(n->settings, r->key) == WRITE_LEVEL_ONE ? STORE_MOVED
+                                                                          : STORE_KEPT;
     }
     if (write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
         return STORE_KEPT;
@@ -70,7 +85,8 @@ copy_role_review(const struct node *n, const struct view *v, struct store_ctx *c
     }
     /* Reads without a fetch are the primary's hints. */
     if (is_spare || (r->frequency > 0 && !r->fetched) || copy_role_is_hot(n, r, hash) ||
-        write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
+        write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE ||
+        primary_is_older(v, r->key, hash)) {
         return false;
     }
     store_set_standing(ctx, hash, UINT64_MAX, STORE_SPARE, 0);

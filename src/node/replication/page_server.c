@@ -243,13 +243,13 @@ removals_write(struct worker *w, const struct peer_frame *asked, uint64_t *curso
 
 /* Reports a fetch to a stop that may wait for it. Returns true if it only says that it is done. */
 static bool
-handover_note(struct worker *w, const struct peer_frame *f)
+takeover_note(struct worker *w, const struct peer_frame *f)
 {
     if (f->flags & PEER_LAST) {
         atomic_fetch_add_explicit(&w->node->taken_over, 1, memory_order_relaxed);
     } else if (w->view && w->view->self != VIEW_NO_NODE &&
-               w->view->node[w->view->self].info.phase == PHASE_DRAINING && f->count == 0) {
-        atomic_store_explicit(&w->node->listed_at, w->now, memory_order_relaxed);
+               w->view->node[w->view->self].info.phase == PHASE_DRAINING) {
+        atomic_store_explicit(&w->node->fetched_at, w->now, memory_order_relaxed);
     }
     return (f->flags & PEER_LAST) != 0;
 }
@@ -264,7 +264,7 @@ page_server_run(struct client *d, const struct peer_frame *f, struct slice body)
     bool end = false, floors = (f->flags & PEER_WITH_FLOORS) != 0;
     bool is_fetch = (f->flags & PEER_FETCH) != 0;
 
-    if (is_fetch && handover_note(w, f)) {
+    if (is_fetch && takeover_note(w, f)) {
         return true;
     }
     if (peer_read_resync(&body, &resync) != PEER_OK || body.len != f->count * PEER_HASH ||

@@ -214,6 +214,19 @@ Test(full_cluster, write_of_a_cold_key_sends_no_value_and_removes_the_old_copy)
     cr_expect(eq(i64, metric(1, M_COPIES_FETCHED), 0));
 }
 
+Test(full_cluster, write_of_an_older_primary_is_stored_as_before)
+{
+    char key[64];
+
+    begin(2, NULL);
+    m.no_copies[0] = true;
+    mesh_settle(&m);
+    fill(4 * FITS);
+    mesh_key(&m, 0, "k", 0, key);
+    set_as(key, 10, 'v'); /* an older node sends any value */
+    cr_expect(holds(1, key));
+}
+
 Test(full_cluster, copies_are_made_again_after_a_flush)
 {
     unsigned before;
@@ -355,7 +368,7 @@ Test(full_cluster, next_primary_fetches_what_it_lacks_before_a_stop)
     cr_expect(eq(uint, keys_on(&hot, 1), hot.count));
     cr_expect(ge(uint, keys_on(&warm, 1), warm.count * 97 / 100));
     cr_expect(eq(u64, m.node[0].node->taken_over, 1), "the stop may go on");
-    cr_expect(ne(i64, m.node[0].node->listed_at, 0));
+    cr_expect(ne(i64, m.node[0].node->fetched_at, 0));
     set_as(warm.key[0], VALUE, 'n');
     mesh_key(&m, 0, "late", 0, warm.key[0]);
     set_as(warm.key[0], VALUE, 'n');

@@ -1,0 +1,52 @@
+/*
+ * membership_takeover.c - holds a stop while full nodes fetch the keys that they take over.
+ *
+ * A node that has been full lacks copies of cold keys. When it sees another node's stop, it fetches
+ * them and reports that it is done (node/replication/copy_fetch.h). The stopping node serves until
+ * then. It waits for half of drain_timeout at most, and not for nodes that have fallen silent.
+ */
+#include "membership/membership_impl.h"
+
+#define SILENCE USEC_PER_SEC /* beyond peer_timeout */
+
+bool
+membership_takeover_will_return(const struct membership *c)
+{
+    return (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING) &&
+           (c->settings->disk.data_dir[0] != '\0' || c->settings->ext.memory_file[0] != '\0');
+}
+
+static uint64_t
+takers_count(const struct view *v)
+{
+    uint64_t count = 0;
+
+    for (uint16_t i = 0; v->replicas > 1 && i < v->count; i++) {
+        count += i != v->self && view_node_takes_over(&v->node[i]);
+    }
+    return count;
+}
+
+bool
+membership_takeover_is_due(struct membership *c, usec_t now)
+{
+    const struct settings_cluster *set = &c->settings->cluster;
+    struct membership_takeover *t = &c->stop.takeover;
+    usec_t heard = t->asked_at > t->began ? t->asked_at : t->began;
+    usec_t silent = heard + SETTINGS_LIVE(set->peer_timeout) + SILENCE;
+    usec_t limit = t->began + SETTINGS_LIVE(set->drain_timeout) / 2;
+    struct membership_event *n;
+
+    if (t->is_given_up || t->done >= takers_count(c->view)) {
+        return false;
+    }
+    if (!membership_is_due(c, silent < limit ? silent : limit, now)) {
+        return true;
+    }
+    t->is_given_up = true;
+    n = membership_note_add(c, MEMBERSHIP_UNFINISHED);
+    if (n) {
+        n->change = UNFINISHED_TAKEOVER;
+    }
+    return false;
+}
