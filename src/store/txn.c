@@ -233,7 +233,7 @@ store_link(struct store_txn *t, struct item *it, const struct store_record *r)
 
     /* A write does not make the copy of a hot key colder, nor hotter. */
     return txn_link(t, it,
-                    keeps_rank ? item_age_seen(&s->age, t->raw, item_meta(t->raw))
+                    keeps_rank ? item_age_seen(&s->age, t->raw, item_meta(t->raw)) & ~SEEN_FETCHED
                                : standing_seen(t->ctx, r),
                     r);
 }

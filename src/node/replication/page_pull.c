@@ -120,6 +120,9 @@ page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_fram
     if (f->ring == 0 && !(f->flags & PEER_LAST)) {
         return true; /* the page goes on */
     }
+    if (p->by_name && f->ring == 0) {
+        return false; /* it would be asked the same for ever */
+    }
     if (p->by_name) {
         wanted_strike(&p->applier, f->ring);
     } else {
