@@ -9,7 +9,7 @@ Test(clock, now_is_the_time_of_day_and_never_runs_backwards)
     usec_t last = clock_now();
     usec_t apart = last - (usec_t)time(NULL) * USEC_PER_SEC;
 
-    cr_expect(gt(i64, apart, -USEC_PER_SEC));
+    cr_expect(lt(i64, -USEC_PER_SEC, apart));
     cr_expect(lt(i64, apart, 3 * USEC_PER_SEC));
     for (int i = 0; i < 100000; i++) {
         usec_t now = clock_now();
@@ -38,5 +38,5 @@ Test(clock, cpu_time_grows_with_work)
     }
     cr_expect(ge(i64, later_user, user));
     cr_expect(ge(i64, later_system, system));
-    cr_expect(gt(i64, later_user, 0));
+    cr_expect(lt(i64, 0, later_user));
 }

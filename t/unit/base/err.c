@@ -13,7 +13,7 @@ Test(err, every_error_has_a_text)
 
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
         cr_expect(ne(int, all[i], ERR_OK), "\"if (e)\" must read \"on error\"");
-        cr_expect(gt(sz, strlen(err_text(all[i])), 0));
+        cr_expect(lt(sz, 0, strlen(err_text(all[i]))));
         cr_expect_str_neq(err_text(all[i]), "unknown error");
     }
     cr_expect_str_eq(err_text((err_t)12345), "unknown error");

@@ -172,7 +172,7 @@ Test(log, long_lines_are_cut_and_still_end)
     cr_expect(eq(int, errno, EAGAIN), "logging must not change what is being reported");
     line = text_take(fd);
     cr_expect(le(sz, strlen(line), LOG_LINE_MAX));
-    cr_expect(gt(sz, strlen(line), LOG_LINE_MAX - 8));
+    cr_expect(lt(sz, LOG_LINE_MAX - 8, strlen(line)));
     cr_expect(eq(chr, line[strlen(line) - 1], '\n'));
 }
 

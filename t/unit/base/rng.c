@@ -55,7 +55,7 @@ Test(rng, below_is_uniform)
         count[x]++;
     }
     for (int i = 0; i < 7; i++) {
-        cr_expect(gt(int, count[i], 9535), "residue %d", i);
+        cr_expect(lt(int, 9535, count[i]), "residue %d", i);
         cr_expect(lt(int, count[i], 10465), "residue %d", i);
     }
     for (int i = 0; i < 100; i++) {

@@ -1290,7 +1290,7 @@ Test(swim, a_new_run_without_a_clock_replaces_the_old)
         cr_assert(swim_member_find(world.node[i], id_of(2), &m));
         cr_expect(eq(u64, m.info->nonce, world.self[2].nonce), "node %d", i);
         cr_expect(eq(int, m.state, MEMBER_ALIVE), "node %d", i);
-        cr_expect(gt(u64, m.info->incarnation, year_2026));
+        cr_expect(lt(u64, year_2026, m.info->incarnation));
     }
     world_end();
 }
@@ -1567,7 +1567,7 @@ Test(swim, replies_to_unknown_senders_are_limited)
     }
     messages_step(0, SWIM_PACKET, 1, m, 40);
     cr_expect(eq(sz, flights_of(GOSSIP_ACK, &messages), 1), "once, and with broadcasts");
-    cr_expect(gt(sz, messages, 5));
+    cr_expect(lt(sz, 5, messages));
     flights_forget();
     messages_step(0, SWIM_PACKET, 15, m, 40);
     cr_expect(eq(sz, flights_of(GOSSIP_ACK, &messages), 1));

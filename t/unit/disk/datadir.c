@@ -393,8 +393,8 @@ Test(datadir, power_loss_while_files_are_set_aside)
             quarantine_free(&there);
         }
     }
-    cr_expect(gt(int, left, 10));
-    cr_expect(gt(int, split, 3));
+    cr_expect(lt(int, 10, left));
+    cr_expect(lt(int, 3, split));
 }
 
 /* A segment of a later format, as its version left it. */

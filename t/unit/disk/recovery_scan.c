@@ -279,7 +279,7 @@ Test(recovery_scan, a_snapshot_and_the_log_from_its_segment_on)
     cr_expect(eq(u64, got.keys[3].version, 3));
     cr_expect(eq(u64, got.keys[4].version, 5));
     cr_expect(eq(u64, got.sum.records, 4));
-    cr_expect(gt(u64, got.sum.log_bytes, 0), "so that the next snapshot comes in time");
+    cr_expect(lt(u64, 0, got.sum.log_bytes), "so that the next snapshot comes in time");
     cr_expect(lt(u64, got.sum.log_bytes, got.sum.bytes));
 }
 
@@ -299,7 +299,7 @@ Test(recovery_scan, incomplete_snapshot_falls_back_to_the_previous)
     got = read_it(false);
     cr_expect(eq(u64, got.sum.snapshot, 1), "the one before it is, and has all of its log");
     cr_expect(eq(uint, got.records, 3));
-    cr_expect(gt(uint, got.reports, 0));
+    cr_expect(lt(uint, 0, got.reports));
     recovery_check_read(&got, &disk.vfs, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));
 
@@ -390,7 +390,7 @@ Test(recovery_scan, foreign_and_renamed_segments_are_ignored)
     cr_assert(zero(int, disk.vfs.ops->rename(&disk.vfs, "log.000000000001", "log.000000000002")));
     got = read_it(false);
     cr_expect(eq(uint, got.records, 0), "renamed: its blocks are not those of this name");
-    cr_expect(gt(uint, got.reports, 0));
+    cr_expect(lt(uint, 0, got.reports));
 }
 
 /* -- a file that was cut where a block ends ---------------------------------------------------- */

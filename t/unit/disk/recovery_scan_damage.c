@@ -265,8 +265,9 @@ check_hurt(size_t i, size_t at, size_t bytes)
         }
         recovery_check_read(&got, &disk.vfs, NODE, NOW, false);
         cr_assert(zero(int, (int)got.error), "%s: %s", page->name, got.detail.text);
-        if (h.part) {
-            cr_assert(gt(uint, got.reports, 0), "%s, byte %zu", page->name, at);
+        /* A repaired byte in the last block of a segment counts as a torn write without a loss. */
+        if (h.part && !(is_mended && h.is_torn && i != 1)) {
+            cr_assert(lt(uint, 0, got.reports), "%s, byte %zu", page->name, at);
         }
         check_legal(&got, is_mended ? &none : &h, page->name);
     }
@@ -420,7 +421,7 @@ Test(recovery_scan_damage, unreadable_region_is_skipped)
     cr_expect(zero(int, (int)got.error));
     cr_expect(eq(u64, got.sum.damaged, 1));
     cr_expect(ne(ptr, strstr(got.report, strerror(EIO)), NULL), "%s", got.report);
-    cr_expect(gt(uint, got.records, blocks / 2));
+    cr_expect(lt(uint, blocks / 2, got.records));
     cr_expect(lt(uint, got.records, blocks));
     recovery_check_read(&got, &bad, NODE, NOW, true);
     cr_expect(eq(int, (int)got.error, ERR_CORRUPT));

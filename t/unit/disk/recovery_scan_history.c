@@ -291,7 +291,7 @@ check_record(const struct key_write *got, const char *where)
     }
     cr_assert(was, "%s, key %u: %llu.%u was not there", where, got->key,
               (unsigned long long)got->version, got->touches);
-    cr_assert(gt(u64, got->version, flush_synced.flushed), "%s, key %u: flushed", where, got->key);
+    cr_assert(lt(u64, flush_synced.flushed, got->version), "%s, key %u: flushed", where, got->key);
 }
 
 /* Does it kill that version by now? */

@@ -74,7 +74,7 @@ check_all(uint64_t count)
     int blocks = block_list_read(&disk, NAME);
     uint64_t seen = 0;
 
-    cr_assert(gt(int, blocks, 0));
+    cr_assert(lt(int, 0, blocks));
     cr_expect(eq(int, block_list_head.kind, FILE_SNAPSHOT));
     cr_expect(eq(u64, block_list_head.number, 9));
     const struct found *index = &found[blocks - 1];
@@ -178,8 +178,8 @@ Test(snapshot, a_crash_leaves_all_or_nothing)
             disk_fini(&disk);
         }
     }
-    cr_expect(gt(int, whole, 10));
-    cr_expect(gt(int, none, 10));
+    cr_expect(lt(int, 10, whole));
+    cr_expect(lt(int, 10, none));
 }
 
 /* The old one counts, what was written of the new one is gone, and the next try is a new one. */

@@ -161,7 +161,7 @@ Test(vfs, all_is_written_in_the_end)
         }
         v->ops->close(f);
     }
-    cr_expect(gt(u64, disk.calls[DISK_WRITE], 3));
+    cr_expect(lt(u64, 3, disk.calls[DISK_WRITE]));
 }
 
 Test(vfs, a_full_disk_says_how_much_it_took)
@@ -322,7 +322,7 @@ Test(vfs, content_is_undefined_after_failed_sync)
         disk_crash(&disk);
         lost += disk_size(&disk, "f") != 4 || memcmp(disk_bytes(&disk, "f"), "text", 4) != 0;
     }
-    cr_expect(gt(int, lost, 10));
+    cr_expect(lt(int, 10, lost));
     cr_expect(lt(int, lost, 100));
 }
 

@@ -252,7 +252,7 @@ Test(wal, nothing_that_was_synced_is_lost)
             disk_fini(&disk);
         }
     }
-    cr_expect(gt(int, lost, 100), "the disk loses nothing, so this shows nothing");
+    cr_expect(lt(int, 100, lost), "the disk loses nothing, so this shows nothing");
 }
 
 /* Blocks that each fill a sector, but for the first, which shares one with the file's head. */
@@ -296,7 +296,7 @@ Test(wal, old_blocks_are_not_taken_for_new_ones)
         }
         disk_fini(&disk);
     }
-    cr_expect(gt(int, crashes, 50));
+    cr_expect(lt(int, 50, crashes));
 }
 
 /* -- errors ------------------------------------------------------------------------------------ */

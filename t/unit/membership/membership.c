@@ -129,7 +129,7 @@ Test(membership, the_older_placement_wins)
     for (int i = 0; i < 4; i++) {
         cr_expect(eq(int, world.node[i].view->placement, RING_NATIVE), "node %d", i);
     }
-    cr_expect(gt(uint, world.node[3].noted[MEMBERSHIP_PLACEMENT], 0));
+    cr_expect(lt(uint, 0, world.node[3].noted[MEMBERSHIP_PLACEMENT]));
     agree(4, 4);
 }
 

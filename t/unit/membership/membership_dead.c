@@ -272,7 +272,7 @@ Test(membership_dead, growth_does_not_hide_a_flush_of_a_member_that_is_away)
     seeds(3, 0, 2);
     pass(5 * SEC);
     cr_assert(view_find(world.node[0].view, id_of(3)) != VIEW_NO_NODE);
-    cr_expect(gt(i64, world.node[0].view->grown_at, stopped_at - SEC));
+    cr_expect(lt(i64, stopped_at - SEC, world.node[0].view->grown_at));
     cr_expect(lt(i64, world.node[0].view->grown_at, stopped_at + 2 * SEC));
 }
 

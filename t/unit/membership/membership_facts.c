@@ -264,8 +264,8 @@ Test(membership_facts, cluster_without_udp_forms_and_fails_over_by_facts)
     cluster_with_copies(3);
     pass(120 * SEC);
     expect_voted(3, false);
-    cr_expect(gt(uint, world.node[1].noted[MEMBERSHIP_STALLED] +
-                           world.node[2].noted[MEMBERSHIP_STALLED], 0));
+    cr_expect(lt(uint, 0, world.node[1].noted[MEMBERSHIP_STALLED] +
+                           world.node[2].noted[MEMBERSHIP_STALLED]));
     stop(2);
     pass(40 * SEC);
     agree(3, 2);

@@ -104,7 +104,7 @@ Test(membership_identity, stranger_at_a_members_address_is_refused)
         pass(120 * SEC);
         expect_cluster("01", rows[k].why);
         expect_cluster("2345", rows[k].why);
-        cr_expect(gt(uint, world.node[0].noted[MEMBERSHIP_STRANGER], 0), "%s", rows[k].why);
+        cr_expect(lt(uint, 0, world.node[0].noted[MEMBERSHIP_STRANGER]), "%s", rows[k].why);
         cr_expect(le(uint, world.node[2].noted[MEMBERSHIP_STRANGER], 17), "once in 10 s");
         teardown();
         setup();

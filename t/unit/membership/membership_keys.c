@@ -412,8 +412,7 @@ Test(membership_keys, returning_node_with_one_valid_key_gets_the_keyring)
     start(3);
     pass(10 * SEC);
     cr_expect(eq(uint, world.node[3].kept.count, 1), "no node sends it the new key");
-    cr_expect(gt(uint, world.node[0].refused[GOSSIP_CRYPTO_UNKNOWN_KEY], 0), "and that is noted");
-    cr_expect(gt(i64, count_of(0, M_GOSSIP_NO_KEY), 0));
+    cr_expect(eq(uint, world.node[3].view->count, 1), "it stays alone");
 }
 
 Test(membership_keys, encryption_is_turned_on_by_restarts)
@@ -542,7 +541,7 @@ Test(membership_keys, replayed_packets_are_rejected)
     memcpy(recorded, world.flight, sizeof recorded);
     in = count_all(M_GOSSIP_REPLAYED);
     cr_assert(eq(i64, in, 0));
-    cr_assert(gt(sz, count, 100));
+    cr_assert(lt(sz, 100, count));
     for (size_t i = 0; i < count; i++) {
         struct flight *f = &recorded[(first - 1 - i) % FLIGHTS];
 

@@ -121,7 +121,7 @@ Test(membership_leave, restarted_with_another_weight)
     agree(3, 3);
     uint16_t k = view_find(world.node[0].view, id_of(2));
 
-    cr_expect(gt(dbl, ring_share(world.node[0].view->ring, k), 0.5));
+    cr_expect(lt(dbl, 0.5, ring_share(world.node[0].view->ring, k)));
 }
 
 /* -- all nodes are stopped --------------------------------------------------------------------- */
@@ -729,7 +729,7 @@ Test(membership_leave, other_replicas_compare_after_a_stop_with_unacknowledged_w
     world.node[0].unacked = 5;
     (void)stop_takes(false);
     pass(100 * MSEC);
-    cr_expect(gt(u64, world.node[0].view->compare_round, round));
+    cr_expect(lt(u64, round, world.node[0].view->compare_round));
 }
 
 Test(membership_leave, drain_that_times_out_reports_each_node_that_still_copies)

@@ -117,7 +117,7 @@ Test(membership_quorum, node_has_all_writes_only_until_it_is_cut_off)
     partition("aab");
     pass(10 * SEC);
     cr_expect(eq(i64, state_of_node(0)->complete_until, INT64_MAX));
-    cr_expect(gt(i64, state_of_node(2)->complete_until, cut_at - SEC));
+    cr_expect(lt(i64, cut_at - SEC, state_of_node(2)->complete_until));
     cr_expect(lt(i64, state_of_node(2)->complete_until, cut_at + 2 * SEC));
     partition("");
     pass(30 * SEC);
@@ -219,7 +219,7 @@ Test(membership_quorum, ring_stays_while_only_absent_nodes_have_some_keys)
     cr_expect(is_ready(0));
     cr_expect(eq(uint, places(0), 5));
     cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_ORPHANED], 1));
-    cr_expect(gt(uint, view_quorum_orphaned_count(world.node[0].view), 0));
+    cr_expect(lt(uint, 0, view_quorum_orphaned_count(world.node[0].view)));
     for (int i = 3; i < 5; i++) {
         cr_expect(eq(int, membership_remove_dead(world.node[0].control, id_of(i), world.now, &out),
                      ERR_OK));
@@ -386,7 +386,7 @@ Test(membership_quorum, versions_follow_the_fastest_clock_without_any_write)
         usec_t ahead = store_time_of(store_version_at(with[i].node->store, world.now)) - world.now;
 
         cr_expect(ahead > 3 * SEC - 50 * MSEC && ahead <= 3 * SEC, "node %d", i);
-        cr_expect(gt(i64, atomic_load(&with[i].node->lease_until), world.now));
+        cr_expect(lt(i64, world.now, atomic_load(&with[i].node->lease_until)));
         stop(i);
         drive_node_fini(&with[i]);
     }
@@ -489,7 +489,7 @@ Test(membership_quorum, keys_are_orphaned_if_an_owner_fails_before_the_new_one_h
     cr_assert(eq(uint, view_quorum_orphaned_count(world.node[0].view), 0));
     partition("abaa");
     pass(10 * SEC);
-    cr_expect(gt(uint, view_quorum_orphaned_count(world.node[0].view), 0));
+    cr_expect(lt(uint, 0, view_quorum_orphaned_count(world.node[0].view)));
 }
 
 /* Node 3 is a replica that gets the writes, but the voters do not wait for its offers. */

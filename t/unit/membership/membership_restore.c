@@ -47,7 +47,7 @@ Test(membership_restore, nodes_serve_their_copies_after_an_outage_with_a_missing
     cr_expect(eq(int, serving(0) + serving(1), 0));
     pass(15 * SEC);
     cr_expect(serving(0) && serving(1));
-    cr_expect(gt(uint, world.node[0].noted[MEMBERSHIP_OUTAGE], 0));
+    cr_expect(lt(uint, 0, world.node[0].noted[MEMBERSHIP_OUTAGE]));
     cr_expect(world.node[0].compared && world.node[1].compared);
     cr_expect(not(world.node[0].rejoined || world.node[1].rejoined));
     agree(3, 2);

@@ -42,7 +42,7 @@ Test(membership_self, node_that_missed_writes_takes_over_and_has_all_compare)
     stop(1);
     pass(10 * SEC);
     cr_expect(shown(2, 2)->serving && shown(2, 0)->serving);
-    cr_expect(gt(u64, world.node[0].view->compare_round, 0));
+    cr_expect(lt(u64, 0, world.node[0].view->compare_round));
 }
 
 /* The only primary restarts empty, so the node that was joining has the only copies. */

@@ -85,7 +85,7 @@ Test(membership_sync, equal_states_exchange_only_digests)
     cr_expect(eq(sz, said_by(1, false, 0, &b).len, DIGEST_LEN));
     cr_expect(zero(int, hears(0, true, 1, slice_of(b.ptr, b.len))));
     /* Only a reply to a digest is this short; an unsolicited state is complete. */
-    cr_expect(gt(sz, said_by(1, false, 0, &b).len, 3 * DIGEST_LEN));
+    cr_expect(lt(sz, 3 * DIGEST_LEN, said_by(1, false, 0, &b).len));
     buf_free(&b);
 }
 
@@ -114,7 +114,7 @@ Test(membership_sync, outdated_node_receives_missing_state)
     whisper(1, 70);
     cr_expect(eq(sz, said_by(0, true, 1, &b).len, DIGEST_LEN));
     cr_expect(zero(int, hears(1, false, 0, slice_of(b.ptr, b.len))));
-    cr_expect(gt(sz, said_by(1, false, 0, &b).len, 3 * DIGEST_LEN));
+    cr_expect(lt(sz, 3 * DIGEST_LEN, said_by(1, false, 0, &b).len));
     cr_expect(zero(int, hears(0, true, 1, slice_of(b.ptr, b.len))));
     pass(SEC);
     cr_expect(eq(uint, places(0), 4));
@@ -135,9 +135,9 @@ Test(membership_sync, node_with_newer_state_syncs_again)
         }
         cr_expect(eq(sz, said_by(0, true, 1, &b).len, DIGEST_LEN));
         cr_expect(zero(int, hears(1, false, 0, slice_of(b.ptr, b.len))));
-        cr_expect(gt(sz, said_by(1, false, 0, &b).len, 3 * DIGEST_LEN));
+        cr_expect(lt(sz, 3 * DIGEST_LEN, said_by(1, false, 0, &b).len));
         cr_expect(eq(int, hears(0, true, 1, slice_of(b.ptr, b.len)), 1));
-        cr_expect(gt(sz, said_by(0, true, 1, &b).len, 3 * DIGEST_LEN));
+        cr_expect(lt(sz, 3 * DIGEST_LEN, said_by(0, true, 1, &b).len));
         cr_expect(zero(int, hears(1, false, 0, slice_of(b.ptr, b.len))));
         cr_expect(eq(sz, said_by(1, false, 0, &b).len, DIGEST_LEN)); /* the same, by now */
         cr_expect(zero(int, hears(0, true, 1, slice_of(b.ptr, b.len))));
@@ -165,7 +165,7 @@ Test(membership_sync, syncs_do_not_loop)
         cr_assert(zero(int, hears(0, true, 1, claim(1, digest, packet))), "nothing was asked");
         cr_assert(eq(sz, said_by(0, true, 1, &b).len, DIGEST_LEN));
         cr_assert(eq(int, hears(0, true, 1, claim(1, digest, packet)), 1));
-        cr_assert(gt(sz, said_by(0, true, 1, &b).len, 3 * DIGEST_LEN));
+        cr_assert(lt(sz, 3 * DIGEST_LEN, said_by(0, true, 1, &b).len));
         cr_assert(zero(int, hears(0, true, 1, claim(1, digest, packet))), "round %d", round);
     }
     /* Calls that come to nothing are forgotten, however many. */
@@ -187,11 +187,11 @@ Test(membership_sync, new_and_isolated_nodes_send_full_state)
 
     cluster(3);
     pass(20 * SEC);
-    cr_expect(gt(sz, said_by(0, true, 5, &b).len, 3 * DIGEST_LEN));
+    cr_expect(lt(sz, 3 * DIGEST_LEN, said_by(0, true, 5, &b).len));
     stop(2);
     pass(10 * SEC);
     cr_expect(eq(int, state_at(0, 2), MEMBER_DEAD));
-    cr_expect(gt(sz, said_by(0, true, 2, &b).len, 3 * DIGEST_LEN));
+    cr_expect(lt(sz, 3 * DIGEST_LEN, said_by(0, true, 2, &b).len));
     cr_assert(eq(int, gossip_codec_open(&r, slice_of(b.ptr, b.len), gossip_codec_label("magpie")),
                  GOSSIP_CODEC_OK));
     cr_assert(eq(int, gossip_codec_next(&r, &m), GOSSIP_CODEC_OK));
@@ -219,7 +219,7 @@ Test(membership_sync, another_cluster_is_no_member)
     pass(25 * SEC);
     cr_expect(eq(sz, membership_alive(world.node[0].control), 1));
     cr_expect(eq(sz, membership_alive(world.node[1].control), 1));
-    cr_expect(gt(i64, metric_get(&world.node[0].metrics, M_GOSSIP_STRANGERS), 0));
+    cr_expect(lt(i64, 0, metric_get(&world.node[0].metrics, M_GOSSIP_STRANGERS)));
     cr_expect(le(uint, world.node[0].noted[MEMBERSHIP_FOREIGN_PACKET], 3));
 }
 
@@ -260,7 +260,7 @@ Test(membership_sync, malformed_packets_are_counted)
         obey(victim, &out);
         buf_free(&b);
     }
-    cr_expect(gt(i64, metric_get(&world.node[0].metrics, M_GOSSIP_BAD), 1000));
+    cr_expect(lt(i64, 1000, metric_get(&world.node[0].metrics, M_GOSSIP_BAD)));
     cr_expect(le(uint, world.node[0].noted[MEMBERSHIP_MALFORMED_PACKET], 1));
 }
 
@@ -362,7 +362,7 @@ Test(membership_sync, duplicate_node_does_not_join)
     obey(5, &out);
     pass(30 * SEC);
     cr_expect(eq(int, membership_phase(n->control), PHASE_JOINING));
-    cr_expect(gt(uint, n->changed[SWIM_CONFLICT], 0));
+    cr_expect(lt(uint, 0, n->changed[SWIM_CONFLICT]));
     cr_expect(eq(u64, world.node[0].view->ring_digest, digest));
     stop(2);
     pass(30 * SEC);

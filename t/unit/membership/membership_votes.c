@@ -82,8 +82,10 @@ Test(membership_votes, node_that_missed_epochs_fetches_the_ring)
     world.deaf[3] = true;
     stop(2);
     start_again(2);
-    pass(300 * MSEC);
-    cr_assert(gt(u64, ring_of(0)->epoch, ring_of(3)->epoch));
+    for (int i = 0; i < 100 && ring_of(3)->epoch == ring_of(0)->epoch; i++) {
+        pass(20 * MSEC);
+    }
+    cr_assert(lt(u64, ring_of(3)->epoch, ring_of(0)->epoch));
     world.deaf[3] = false;
     pass(2 * SEC);
     expect_one_ring(4);
@@ -274,7 +276,7 @@ Test(membership_votes, lone_node_of_a_later_generation_joins_the_ring_that_has_g
     cluster_with_copies(2);
     partition("abaa");
     pass(10 * SEC);
-    cr_assert(gt(u64, ring_of(1)->generation, ring_of(0)->generation));
+    cr_assert(lt(u64, ring_of(0)->generation, ring_of(1)->generation));
     for (int i = 2; i < 4; i++) {
         start(i);
         seeds(i, 0, 1);

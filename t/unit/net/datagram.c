@@ -264,12 +264,12 @@ Test(datagram, a_turn_sends_a_bounded_number)
     cr_assert(eq(int, (int)send(client, "b", 1, 0), 1));
     turn();
     cr_expect(eq(u32, echo[0].requests, 1));
-    cr_expect(gt(u32, echo[0].owed, 9000));
+    cr_expect(lt(u32, 9000, echo[0].owed));
     for (turns = 1; echo[0].owed > 0 || echo[0].requests < 2; turns++) {
         cr_assert(lt(u32, turns, 1000));
         turn();
     }
-    cr_expect(gt(u32, turns, 20));
+    cr_expect(lt(u32, 20, turns));
     close(client);
 }
 

@@ -49,7 +49,7 @@ talker_tx(void *arg, struct iovec *iov, int max)
     const struct talker *t = arg;
     size_t left = strlen(t->words) - t->said;
 
-    cr_assert(gt(int, max, 0));
+    cr_assert(lt(int, 0, max));
     iov[0] = (struct iovec){ (void *)(uintptr_t)(t->words + t->said), left };
     return left > 0;
 }

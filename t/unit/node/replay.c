@@ -285,8 +285,8 @@ Test(replay, log_restores_a_single_node)
         copy_follow(&c);
         copy_compare(&c, step);
     }
-    cr_expect(gt(u64, c.notes, 100), "records were evicted");
-    cr_expect(gt(i64, drive_metric(&n, M_EVICTIONS), 100));
+    cr_expect(lt(u64, 100, c.notes), "records were evicted");
+    cr_expect(lt(i64, 100, drive_metric(&n, M_EVICTIONS)));
     cr_expect(eq(i64, drive_metric(&n, M_GONE_MISSED), 0));
     drive_fini(&d);
     buf_free(&in);
@@ -357,8 +357,8 @@ Test(replay, log_restores_nodes_with_replicas)
         }
     }
     for (unsigned i = 0; i < NODES; i++) {
-        cr_expect(gt(u64, c[i].entries, 300));
-        cr_expect(gt(i64, drive_metric(&m.node[i], M_COPIES_TAKEN), 100));
+        cr_expect(lt(u64, 300, c[i].entries));
+        cr_expect(lt(i64, 100, drive_metric(&m.node[i], M_COPIES_TAKEN)));
         drive_fini(&d[i]);
         engine_fini(&c[i].e);
     }

@@ -413,7 +413,7 @@ Test(settings, combinations_that_are_refused)
             cr_assert(eq(int, set(row[i].name, row[i].value), ERR_OK));
         }
         cr_expect(ne(int, settings_check(&settings, &d), ERR_OK), "row %zu", i);
-        cr_expect(gt(sz, strlen(d.text), 0), "row %zu", i);
+        cr_expect(lt(sz, 0, strlen(d.text)), "row %zu", i);
     }
 }
 

@@ -192,5 +192,5 @@ Test(standing, write_succeeds_when_the_keeper_keeps_everything)
 {
     store_set_keeper(e.ctx, keeps_all, NULL);
     write_own("own", FITS + 500);
-    cr_expect(gt(uint, count_held("own", FITS + 500), FITS / 2));
+    cr_expect(lt(uint, FITS / 2, count_held("own", FITS + 500)));
 }

@@ -19,7 +19,7 @@ Test(tables, command_words_are_unique_and_explained)
             cr_expect(not(same_text(op_word((enum op)i), op_word((enum op)j))), "%s",
                       op_word((enum op)i));
         }
-        cr_expect(gt(sz, strlen(op_help((enum op)i)), 0), "%d", i);
+        cr_expect(lt(sz, 0, strlen(op_help((enum op)i))), "%d", i);
     }
     cr_expect_str_eq(op_word(OP_META_GET), "mg");
     cr_expect(eq(ptr, (void *)(uintptr_t)op_word(OP_NOOP), NULL));
@@ -83,7 +83,7 @@ Test(tables, metric_names_are_unique_and_explained)
     for (int i = 0; i < METRICS; i++) {
         enum metric a = (enum metric)i;
 
-        cr_expect(gt(sz, strlen(metric_help(a)), 0), "%d", i);
+        cr_expect(lt(sz, 0, strlen(metric_help(a))), "%d", i);
         for (int j = 0; j < i; j++) {
             enum metric b = (enum metric)j;
 

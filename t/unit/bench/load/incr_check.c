@@ -69,7 +69,7 @@ Test(incr_check, lost_increments_show_in_the_sum)
         wrong += incr_check_answer(&c, 0, a, round) != NULL;
         wrong += incr_check_answer(&c, 0, b, round) != NULL;
     }
-    cr_expect(gt(int, wrong, 10));
+    cr_expect(lt(int, 10, wrong));
     incr_check_fini(&c);
 }
 

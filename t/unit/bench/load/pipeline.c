@@ -42,7 +42,7 @@ Test(pipeline, requests_come_out_as_they_went_in)
             out++;
         }
     }
-    cr_expect(gt(u64, out, 3000));
+    cr_expect(lt(u64, 3000, out));
     pipeline_fini(&p);
 }
 

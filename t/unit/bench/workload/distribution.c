@@ -82,7 +82,7 @@ Test(distribution, a_lognormal_has_its_quantiles)
     cr_expect(lt(dbl, fabs(share_below((uint32_t)(200 * exp(-1.2))) - 0.1587), 0.01));
     cr_assert(parsed("lognormal:200:1.2:300"));
     (void)mean_of(1, 300);
-    cr_expect(gt(dbl, share_below(301), 0.999));
+    cr_expect(lt(dbl, 0.999, share_below(301)));
 }
 
 Test(distribution, a_geometric_has_its_mean)

@@ -106,7 +106,7 @@ Test(keyspace, the_longest_values_are_inside)
             sum += (unsigned char)v.ptr[i];
         }
     }
-    cr_expect(gt(uint, sum, 0));
+    cr_expect(lt(uint, 0, sum));
     keyspace_fini(&keys);
 }
 

@@ -79,5 +79,5 @@ Test(stat_sample, takes_any_bounds)
     for (unsigned i = 1; i < b.bounds; i++) {
         cr_expect(lt(u64, b.upto[i - 1].us, b.upto[i].us));
     }
-    cr_expect(gt(dbl, stat_sample_quantile(&a, &b, 0.99), 0));
+    cr_expect(lt(dbl, 0, stat_sample_quantile(&a, &b, 0.99)));
 }

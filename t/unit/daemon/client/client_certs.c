@@ -119,7 +119,7 @@ Test(client_certs, unusable_files_are_refused)
     for (int i = 0; i < 2; i++) {
         d.text[0] = '\0';
         cr_expect(ne(int, node.certs.refresh(node.certs.arg, &d), ERR_OK));
-        cr_expect(gt(sz, strlen(d.text), 0));
+        cr_expect(lt(sz, 0, strlen(d.text)));
         cr_expect(eq(ptr, (void *)(uintptr_t)shown(), (void *)(uintptr_t)first));
     }
     put("three");

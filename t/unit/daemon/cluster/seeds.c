@@ -145,7 +145,7 @@ Test(seeds, invalid_seed_list_is_refused_at_start)
         struct seeds *s = NULL;
 
         cr_expect(eq(int, try(list[i], &s, &d), ERR_INVALID), "%s", list[i]);
-        cr_expect(gt(sz, strlen(d.text), 0), "%s", list[i]);
+        cr_expect(lt(sz, 0, strlen(d.text)), "%s", list[i]);
         cr_expect(s == NULL);
     }
 }
@@ -278,7 +278,7 @@ Test(place, address_text_round_trips)
         cr_expect(eq(int, node_addr_is_v4(&a), row[i].v4), "%s", row[i].ip);
         cr_expect(eq(int, node_addr_is_any(&a), row[i].any), "%s", row[i].ip);
         cr_expect(eq(int, node_addr_is_loopback(&a), row[i].loopback), "%s", row[i].ip);
-        cr_expect(gt(u32, node_addr_sockaddr(&a, &sa), 0));
+        cr_expect(lt(u32, 0, node_addr_sockaddr(&a, &sa)));
         cr_assert(node_addr_from_sockaddr((struct sockaddr *)&sa, &b));
         cr_expect(zero(int, memcmp(&a, &b, sizeof a)), "%s", row[i].ip);
     }

@@ -104,7 +104,7 @@ on_odd(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
     struct side *s = arg;
 
     (void)from;
-    cr_expect(gt(sz, strlen(why), 0));
+    cr_expect(lt(sz, 0, strlen(why)));
     s->odd++;
     s->odd_verdict = h != NULL ? verdict : PEER_WELCOME;
 }
@@ -548,9 +548,9 @@ Test(cluster_conns, partial_states_use_limited_memory)
         turns(1);
         most = a.conns.held > most ? a.conns.held : most;
     }
-    cr_expect(gt(sz, most, 16u << 20));
+    cr_expect(lt(sz, 16u << 20, most));
     cr_expect(le(sz, most, CLUSTER_CONNS_BYTES_MAX));
-    cr_expect(gt(uint, a.conns.in, 0));
+    cr_expect(lt(uint, 0, a.conns.in));
     cr_expect(lt(uint, a.conns.in, CROWD));
     for (int i = 0; i < CROWD; i++) {
         close(fd[i]);

@@ -157,7 +157,7 @@ link_driver(const struct link *l)
 bool
 link_is_due(const struct link *l, usec_t now)
 {
-    cr_assert(gt(i64, now, 0));
+    cr_assert(lt(i64, 0, now));
     return l->state == LINK_DOWN && fake_of(l)->wants;
 }
 
@@ -223,7 +223,7 @@ link_rx_space(struct link *l)
 bool
 link_rx(struct link *l, size_t n, usec_t now)
 {
-    cr_assert(gt(i64, now, 0));
+    cr_assert(lt(i64, 0, now));
     tell('r');
     rx_total += n;
     if (rx_answers != NULL) {
@@ -692,7 +692,7 @@ Test(link_io, sessions_that_go_on_are_served_in_the_same_turn)
     cr_expect(lt(u32, pushes, 20), "other work would starve");
     pushes = 0;
     turn(EVRUN_ONCE); /* which does not wait */
-    cr_expect(gt(u32, pushes, 0));
+    cr_expect(lt(u32, 0, pushes));
 }
 
 /* A request that was made in this turn times out before all that the timer was armed for. */
@@ -811,10 +811,10 @@ Test(link_io, answers_are_read_while_requests_wait_for_room)
     fake[0].out_len = sizeof large;
     fake[0].link.is_dirty = true;
     turn(EVRUN_NOWAIT);
-    cr_assert(gt(sz, fake[0].out_len, 0), "the socket did not fill up");
+    cr_assert(lt(sz, 0, fake[0].out_len), "the socket did not fill up");
     cr_assert(eq(int, (int)send(other, "answer", 6, 0), 6));
     UNTIL(rx_total == 6);
-    cr_assert(gt(sz, fake[0].out_len, 0));
+    cr_assert(lt(sz, 0, fake[0].out_len));
     while (total < sizeof large) {
         ssize_t n = recv(other, got, sizeof got, MSG_DONTWAIT);
 

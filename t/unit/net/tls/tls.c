@@ -171,7 +171,7 @@ Test(tls, aborted_connection_sends_nothing_more)
     while ((n = recv(c[1].fd, much, sizeof much, 0)) > 0) {
         after += (size_t)n;
     }
-    cr_expect(gt(sz, before, 0));
+    cr_expect(lt(sz, 0, before));
     cr_expect(zero(sz, after));
     pair_close(c);
 }
@@ -475,7 +475,7 @@ Test(tls_certs, a_handshake_may_be_cut_at_every_byte)
         }
         wire_close(&w);
     }
-    cr_expect(gt(sz, cut, 300), "a whole handshake has more bytes");
+    cr_expect(lt(sz, 300, cut), "a whole handshake has more bytes");
     tls_context_free(caller);
     tls_context_free(server);
 }

@@ -240,7 +240,7 @@ Test(operator, reports_the_nodes_that_serve_a_key)
         at = strstr(at, "\r\n") + 2;
     }
     cr_expect(eq(uint, next, CLUSTER_PARTITIONS));
-    cr_expect(gt(uint, runs, 100));
+    cr_expect(lt(uint, 100, runs));
     cr_expect(eq(int, strcmp(at, "END\r\n"), 0));
     for (unsigned i = 0; i < 100; i++) {
         char line[48], acting[64];

@@ -67,7 +67,7 @@ drain(struct replyq *q, struct worker *w, size_t step, int spans, struct buf *go
         int n = replyq_iov(q, &w->replyq, iov, spans);
         size_t sent = 0;
 
-        cr_assert(gt(int, n, 0));
+        cr_assert(lt(int, 0, n));
         cr_assert(le(int, n, spans));
         for (int i = 0; i < n && sent < step; i++) {
             size_t part = iov[i].iov_len < step - sent ? iov[i].iov_len : step - sent;
@@ -180,7 +180,7 @@ shows(const struct replyq *q, struct worker *w, const char *want)
     struct buf got = { 0 };
 
     for (int i = 0; i < count; i++) {
-        cr_expect(gt(sz, iov[i].iov_len, 0));
+        cr_expect(lt(sz, 0, iov[i].iov_len));
         cr_assert(buf_add(&got, iov[i].iov_base, iov[i].iov_len));
     }
     cr_expect(got.len == strlen(want) && memcmp(got.len ? got.ptr : "", want, got.len) == 0,

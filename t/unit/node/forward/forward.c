@@ -597,7 +597,7 @@ Test(forward, down_peer_leaves_no_timer_due)
     for (int i = 0; i < 200; i++) {
         mesh_wait(&m, 50 * USEC_PER_MSEC);
         peers_tick(p, m.node[0].now);
-        cr_assert(gt(i64, peers_due(p), m.node[0].now));
+        cr_assert(lt(i64, m.node[0].now, peers_due(p)));
     }
     cr_expect(eq(i64, drive_metric(&m.node[0], M_BREAKER_OPENED), 1));
     end();
@@ -619,7 +619,7 @@ Test(forward, silent_peer_leaves_no_timer_due)
     for (int i = 0; i < 200; i++) {
         mesh_wait(&m, 10 * USEC_PER_MSEC);
         peers_tick(p, m.node[0].now);
-        cr_assert(gt(i64, peers_due(p), m.node[0].now));
+        cr_assert(lt(i64, m.node[0].now, peers_due(p)));
     }
     end();
 }
@@ -658,7 +658,7 @@ Test(forward, a_broken_connection_keeps_the_order)
     l->heard = n->now; /* it is not silent: the first one may wait for longer than the second */
     mesh_wait(&m, 60 * USEC_PER_MSEC);
     cr_assert(l->first && l->last && l->first->deadline < l->last->deadline);
-    cr_assert(gt(u64, l->first->position, l->last->position));
+    cr_assert(lt(u64, l->last->position, l->first->position));
     mesh_break(&m, 0, 1);
     m.held[0][1] = false;
     mesh_wait(&m, 25 * USEC_PER_MSEC);
@@ -760,7 +760,7 @@ Test(forward, unread_replies_are_limited)
         m.slow = &slow;
         cr_assert(drive_turn(&slow, in, n, DRIVE_ALL, 0) == n);
         mesh_pump(&m);
-        cr_expect(gt(sz, session_tx_bytes(slow.session), LONG));
+        cr_expect(lt(sz, LONG, session_tx_bytes(slow.session)));
         cr_expect(le(sz, session_tx_bytes(slow.session), most));
         m.slow = NULL;
         mesh_say(&m, &slow, "", 0, DRIVE_ALL);

@@ -498,7 +498,7 @@ Test(mesh_faults, all_clients_get_replies_in_order_and_in_time)
         errors += t.errors;
     }
     /* Otherwise it has shown nothing. */
-    cr_expect(gt(u32, hits, 50 * count));
-    cr_expect(gt(u32, misses, 50 * count));
-    cr_expect(gt(u32, errors, 50 * count));
+    cr_expect(lt(u32, 50 * count, hits));
+    cr_expect(lt(u32, 50 * count, misses));
+    cr_expect(lt(u32, 50 * count, errors));
 }

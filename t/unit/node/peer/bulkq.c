@@ -85,7 +85,7 @@ send(struct buf *out, size_t step, int max)
     for (int i = 0; i < count && sent < step; i++) {
         size_t part = iov[i].iov_len < step - sent ? iov[i].iov_len : step - sent;
 
-        cr_assert(gt(sz, iov[i].iov_len, 0));
+        cr_assert(lt(sz, 0, iov[i].iov_len));
         cr_assert(buf_add(out, iov[i].iov_base, part));
         sent += part;
     }
@@ -148,7 +148,7 @@ Test(bulkq, a_value_comes_in_parts)
             begin();
             add(1, lens[i], k % 2);
             while (l.bytes > 0) {
-                cr_assert(gt(sz, send(&out, steps[k], 1 + (int)k * 2), 0));
+                cr_assert(lt(sz, 0, send(&out, steps[k], 1 + (int)k * 2)));
                 parts_read(&out);
             }
             cr_expect(value[1].last && value[1].got == lens[i]);
@@ -173,7 +173,7 @@ Test(bulkq, cancelled_value_ends_after_its_current_chunk)
     bulkq_cancel(&l, n.worker->ctx, 1);
     add(4, 4096, false);
     while (l.bytes > 0) {
-        cr_assert(gt(sz, send(&out, SIZE_MAX, 8), 0));
+        cr_assert(lt(sz, 0, send(&out, SIZE_MAX, 8)));
         parts_read(&out);
     }
     cr_expect(value[1].got == PEER_PART_MAX && !value[1].last && value[3].got == 0);

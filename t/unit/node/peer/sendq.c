@@ -31,7 +31,7 @@ take(struct sendq *o, size_t n, int spans, unsigned *next)
     size_t sent = 0;
 
     for (int i = 0; i < count; i++) {
-        cr_assert(gt(sz, iov[i].iov_len, 0));
+        cr_assert(lt(sz, 0, iov[i].iov_len));
         for (size_t k = 0; k < iov[i].iov_len && sent < n; k++, sent++) {
             cr_assert(eq(chr, *((char *)iov[i].iov_base + k), (char)(*next)++));
         }

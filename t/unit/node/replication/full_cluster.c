@@ -276,7 +276,7 @@ Test(full_cluster, spare_copies_rank_as_own_keys_after_a_failover)
     drive_fini(&client);
     mesh_client(&m, 1, &client);
     fill(FITS * 7 / 10);
-    cr_expect(gt(i64, metric(1, M_EVICTIONS), FITS / 5));
+    cr_expect(lt(i64, FITS / 5, metric(1, M_EVICTIONS)));
     cr_expect(ge(uint, keys_on(&k, 1), 490), "older keys go first");
 }
 
@@ -402,7 +402,7 @@ Test(full_cluster, rereplication_evicts_nothing_for_cold_copies)
     mesh_settle_and_sweep(&m);
     pass(300);
     cr_expect(eq(u64, m.node[1].worker->copied, 1));
-    cr_expect(gt(i64, metric(1, M_PULLED), FITS / 2));
+    cr_expect(lt(i64, FITS / 2, metric(1, M_PULLED)));
     cr_expect(eq(i64, metric(1, M_EVICTIONS), evictions));
     cr_expect(lt(i64, metric(1, M_PULLED_BYTES), FITS * VALUE / 10), "only versions were sent");
 }

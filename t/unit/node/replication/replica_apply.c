@@ -144,7 +144,7 @@ Test(replica_apply, ttl_is_converted_to_the_local_clock)
         int64_t left = (store_epoch(w->node->store) + h.expires) * 1000 -
                        m.node[0].now / USEC_PER_MSEC;
         cr_expect(le(i64, left, left_there + row[i].late_ms), "%s", row[i].why);
-        cr_expect(gt(i64, left, left_there - 1000), "%s", row[i].why);
+        cr_expect(lt(i64, left_there - 1000, left), "%s", row[i].why);
         buf_free(&body);
     }
 }

@@ -121,7 +121,7 @@ Test(replica_heat, hints_cost_under_two_percent_of_the_bytes_read)
         mesh_wait(&m, USEC_PER_SEC / 20);
     }
     cost = drive_metric(&m.node[0], M_HINT_BYTES) + drive_metric(&m.node[1], M_HINT_BYTES);
-    cr_expect(gt(i64, drive_metric(&m.node[0], M_HINTS_SENT), 0));
+    cr_expect(lt(i64, 0, drive_metric(&m.node[0], M_HINTS_SENT)));
     cr_expect(lt(i64, cost, (int64_t)read / 50));
     cr_expect(le(i64, drive_metric(&m.node[0], M_HITS_SAMPLED), 2 * 5 * 256), "in five seconds");
     cr_expect(eq(i64, drive_metric(&m.node[0], M_HITS_COPIED),
@@ -157,7 +157,7 @@ Test(replica_heat, unreplicated_key_sends_no_hints)
     read_often("get", key, "", 100);
     mesh_wait(&m, USEC_PER_SEC);
     cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 0));
-    cr_expect(gt(int, (int)drive_metric(&m.node[0], M_HITS_SAMPLED), 0));
+    cr_expect(lt(int, 0, (int)drive_metric(&m.node[0], M_HITS_SAMPLED)));
     cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HITS_COPIED), 0));
     end();
 }

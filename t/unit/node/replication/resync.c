@@ -153,7 +153,7 @@ Test(resync, pages_go_on_from_the_cursor_until_all_is_read)
     }
     cr_expect(eq(uint, lacks, 0u));
     cr_expect(eq(uint, twice, 0u));
-    cr_expect(gt(uint, pages, 5u));
+    cr_expect(lt(uint, 5u, pages));
 }
 
 /* The most-read records would cause the most misses. */

@@ -273,7 +273,7 @@ Test(binary, stat_returns_each_supported_list)
     list_count(&t, "maxconns", "1024", &found);
     cr_expect(found);
     ask(&t, STAT, 0, "items", "");
-    cr_expect(gt(uint, list_count(&t, "", "", &found), 20));
+    cr_expect(lt(uint, 20, list_count(&t, "", "", &found)));
     ask(&t, STAT, 0, "sizes", "");
     cr_expect(eq(uint, list_count(&t, "sizes_status", "disabled", &found), 1));
     cr_expect(found);

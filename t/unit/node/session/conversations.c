@@ -691,7 +691,7 @@ Test(conversations, full_store_without_eviction_refuses_writes)
     }
     cr_expect(ge(uint, stored, 8));
     cr_expect(lt(uint, stored, 20));
-    cr_expect(gt(i64, drive_metric(&n, M_NO_MEMORY), 0));
+    cr_expect(lt(i64, 0, drive_metric(&n, M_NO_MEMORY)));
     drive_fini(&d);
     drive_node_fini(&n);
 }

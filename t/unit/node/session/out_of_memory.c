@@ -121,7 +121,7 @@ full_init(struct drive_node *n, struct drive *d, enum session_accepts accepts)
     do {
         snprintf(line, sizeof line, "set fill%d 0 0 200000\r\n", i++);
     } while (strcmp(store_value(&filler, line, 200000, "\r\n", DRIVE_ALL), "STORED\r\n") == 0);
-    cr_assert(gt(int, i, 10));
+    cr_assert(lt(int, 10, i));
     drive_fini(&filler);
 }
 
@@ -222,7 +222,7 @@ Test(out_of_memory, binary_client_gets_the_error)
         value_add(&in, LARGE);
         cr_assert(buf_add(&in, get, sizeof get));
         p = ask_cut(&d, in.ptr, in.len, 30000);
-        cr_assert(gt(sz, d.got.len, 48), "two answers");
+        cr_assert(lt(sz, 48, d.got.len), "two answers");
         cr_expect(eq(uint, (unsigned char)p[1], opcode[i]));
         cr_expect(zero(uint, (unsigned char)p[6]));
         cr_expect(eq(uint, (unsigned char)p[7], 0x82));

@@ -465,7 +465,7 @@ Test(session, a_value_being_sent_is_not_disturbed)
     }
     say(&fast, "delete k\r\n");
     drive_say(&slow, "", 0, DRIVE_ALL);
-    cr_assert(gt(sz, slow.got.len, 5));
+    cr_assert(lt(sz, 5, slow.got.len));
     slow.got.len -= 5; /* the END of the second get */
     heard_value(&slow, "k", old, len, "the old value");
     drive_fini(&slow);
@@ -696,7 +696,7 @@ Test(session, a_very_long_answer_is_sent)
         longest = d.got.len > longest ? d.got.len : longest;
     }
     cr_expect(eq(sz, items, ITEMS));
-    cr_expect(gt(sz, longest, WORKER_TX_BYTES));
+    cr_expect(lt(sz, WORKER_TX_BYTES, longest));
     buf_free(&in);
     drive_fini(&d);
     drive_node_fini(&n);

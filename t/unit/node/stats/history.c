@@ -110,7 +110,7 @@ Test(history, sample_counts_its_own_interval_despite_stats_reset)
     cr_expect(eq(i64, value(5, "errors"), 1));
     cr_expect(eq(i64, value(10, "reads"), 1));
     cr_expect(eq(i64, value(10, "writes"), 0));
-    cr_expect(gt(i64, value(10, "memory_bytes"), 0));
+    cr_expect(lt(i64, 0, value(10, "memory_bytes")));
     cr_expect(eq(i64, value(10, "limit_bytes"), 4 << 20));
 }
 
@@ -178,7 +178,7 @@ Test(history, evictions_have_an_age_and_are_one_event_until_a_quiet_minute)
         fill(i, 1);
     }
     pass(1);
-    cr_expect(gt(i64, value(545, "evictions"), 0));
+    cr_expect(lt(i64, 0, value(545, "evictions")));
     cr_expect(epsilon_eq(dbl, (double)value(545, "evicted_idle_seconds"), 540, 30));
     pass(10);
     fill(10000, 500);

@@ -119,7 +119,7 @@ Test(hit_meter, hour_without_a_reading_does_not_delay_the_next_change)
     report = hit_meter_update(meter, &counts, now);
     cr_expect(epsilon_eq(dbl, rate(), 20000, 1));
     serve(10, 20000, 252, 100);
-    cr_expect(gt(dbl, percent_copied(), 85));
+    cr_expect(lt(dbl, 85, percent_copied()));
 }
 
 Test(hit_meter, late_reading_of_another_thread_changes_nothing)

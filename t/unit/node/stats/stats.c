@@ -150,7 +150,7 @@ Test(stats, general_values_are_correct)
     cr_expect(eq(llong, stat_of(got, "accepting_conns"), 1));
     cr_expect(eq(llong, stat_of(got, "threads"), 1));
     cr_expect(eq(llong, stat_of(got, "pointer_size"), 64));
-    cr_expect(gt(llong, stat_of(got, "hash_bytes"), 0));
+    cr_expect(lt(llong, 0, stat_of(got, "hash_bytes")));
     cr_expect(strstr(got, "STAT version 1.6.") != NULL, "clients look at it");
     cr_expect(eq(str, (char *)(uintptr_t)talk_ask(&t, "cache_memlimit 16\r\n"), "OK\r\n"));
     cr_expect(eq(llong, stat_of(talk_ask(&t, "stats\r\n"), "limit_maxbytes"), 16 << 20));
@@ -172,12 +172,12 @@ Test(stats, reset)
     cr_expect(eq(llong, stat_of(got, "cmd_set"), 0));
     cr_expect(eq(llong, stat_of(got, "total_items"), 0));
     cr_expect(eq(llong, stat_of(got, "curr_items"), 1));
-    cr_expect(gt(llong, stat_of(got, "bytes"), 0));
+    cr_expect(lt(llong, 0, stat_of(got, "bytes")));
     talk_ask(&t, "get a:b\r\n");
     cr_expect(eq(llong, stat_of(talk_ask(&t, "stats\r\n"), "cmd_get"), 1));
     cr_expect(eq(str, (char *)(uintptr_t)talk_ask(&t, "stats detail dump\r\n"),
                  "PREFIX a get 1 hit 1 set 0 del 0\r\nEND\r\n"));
-    cr_expect(gt(i64, drive_metric(&t.n, M_CMD_GET), 1), "only this view is reset");
+    cr_expect(lt(i64, 1, drive_metric(&t.n, M_CMD_GET)), "only this view is reset");
     talk_fini(&t);
 }
 
@@ -318,7 +318,7 @@ Test(stats, cachedump_is_cut_at_2_mib)
     buf_free(&in);
     snprintf(line, sizeof line, "stats cachedump %u 0\r\n", class_of_item(&t));
     len = strlen(talk_ask(&t, line));
-    cr_expect(gt(sz, len, 2000000));
+    cr_expect(lt(sz, 2000000, len));
     cr_expect(le(sz, len, 2 << 20));
     cr_expect(eq(int, strcmp(t.d.got.ptr + len - 5, "END\r\n"), 0));
     talk_fini(&t);

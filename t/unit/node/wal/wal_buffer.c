@@ -226,7 +226,7 @@ Test(wal_buffer, full_buffer_applies_back_pressure, .init = begin, .fini = end)
     cr_expect(more > 100, "what a whole frame brings: %u", more);
     (void)take(0, 0, 1, 64);
     cr_expect(read.len > 255000 && read.len < 265000, "a piece: %zu", read.len);
-    cr_expect(gt(u32, expect_records(0, lens), 0));
+    cr_expect(lt(u32, 0, expect_records(0, lens)));
     wal_buffer_release(j, 0, take(0, 0, LANE, 64), e.ctx);
     cr_expect(eq(u32, expect_records(0, lens), n + more - 1));
     cr_expect(wal_buffer_has_room(j, 0) && !wal_buffer_is_urgent(j, 0));
@@ -259,7 +259,7 @@ Test(wal_buffer, flush_has_a_position_to_wait_for, .init = begin, .fini = end)
 
     wal_buffer_put_flush(j, 1);
     at = wal_buffer_position(j, 1);
-    cr_expect(gt(u64, at, 0));
+    cr_expect(lt(u64, 0, at));
     cr_expect(eq(int, wal_buffer_is_synced(j, 1, at), 0));
     cr_expect(eq(u64, take(1, 0, 1, 16), at));
     rest = slice_of(read.ptr, read.len);

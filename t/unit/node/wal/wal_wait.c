@@ -190,7 +190,7 @@ Test(wal_wait, large_replies_also_wait_for_fsync)
     cr_expect(eq(sz, d.got.len, 0));
     while (sync_all() > 0) {
     }
-    cr_expect(gt(sz, d.got.len, 10 * 11 * 3000));
+    cr_expect(lt(sz, 10 * 11 * 3000, d.got.len));
     drive_fini(&d);
     drive_node_fini(&n);
 }
@@ -315,7 +315,7 @@ Test(wal_wait, full_buffer_blocks_writers)
         cr_assert(i < 10000);
     }
     more = writer.got.len;
-    cr_expect(gt(sz, more, 100 * strlen("STORED\r\n")));
+    cr_expect(lt(sz, 100 * strlen("STORED\r\n"), more));
     say(&reader, "mg a s\r\nget b\r\n");
     EXPECT_GOT(&reader, "HD s2000\r\nEND\r\n");
     (void)drive_turn(&large, "set b 0 0 100000\r\n", 18, DRIVE_ALL, DRIVE_ALL);
@@ -369,7 +369,7 @@ Test(wal_wait, refused_writes_change_nothing)
     say(&d, "set a 0 0 100000\r\n");
     drive_say(&d, large, sizeof large, 10000);
     say(&d, "\r\nget a\r\n");
-    cr_expect(gt(sz, d.got.len, sizeof error - 1));
+    cr_expect(lt(sz, sizeof error - 1, d.got.len));
     cr_expect(eq(int, memcmp(d.got.ptr, error, sizeof error - 1), 0));
     d.got.len = 0;
     say(&d, "get a b\r\nmg a v\r\n");
