@@ -1687,6 +1687,8 @@ t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/cluster/background.c \
 	t/sim/cluster/background.h \
+	t/sim/cluster/cache_aside.c \
+	t/sim/cluster/cache_aside.h \
 	t/sim/cluster/convergence.c \
 	t/sim/cluster/exactness.c \
 	t/sim/cluster/exactness.h \
@@ -1695,6 +1697,8 @@ t_sim_nodes_SOURCES = \
 	t/sim/cluster/fault_inject.c \
 	t/sim/cluster/fault_plan.c \
 	t/sim/cluster/fault_plan.h \
+	t/sim/cluster/full_cache.c \
+	t/sim/cluster/full_cache.h \
 	t/sim/cluster/history.c \
 	t/sim/cluster/history.h \
 	t/sim/cluster/history_check.c \

@@ -17,7 +17,7 @@
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
  *              [--returns] [--plant WORD] [--plan] [--trace] [--watch KEY]
- *              [--shrink | --hunt | --failover | --planted [--page FILE]]
+ *              [--shrink | --hunt | --failover | --full | --planted [--page FILE]]
  *
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
  * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
@@ -27,9 +27,11 @@
  * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
  * t/sim/seeds, the mutants with their known seeds, and 600 seeds as time allows. SIM_SECONDS in the
  * environment runs seeds for that long. --failover checks the waits after single faults
- * (failover_times.h); so does the default, with two seeds.
+ * (failover_times.h); so does the default, with two seeds. --full checks the hits that a full
+ * cluster loses (full_cache.h); so does the default, with one seed.
  */
 #include "cluster/failover_times.h"
+#include "cluster/full_cache.h"
 #include "cluster/seed_search.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -199,6 +201,7 @@ run_check(const struct run_options *w)
     count = run_listed(w, path, &figures);
 #ifndef MAGPIE_SANITIZERS /* virtual times and the checks are the same in every build */
     failover_times_check(seed, 2, false);
+    full_cache_check(1, 1, false);
     if (seed_search_known() != 0) {
         return 1;
     }
@@ -268,7 +271,7 @@ skip_read(char *list)
 
 /* The selected mode. If none is set, the seeds are simply run. */
 struct task {
-    bool shrink, hunt, planted, failover;
+    bool shrink, hunt, planted, failover, full;
     const char *page;
 };
 
@@ -277,10 +280,11 @@ option_flag(struct run_options *w, struct task *t, const char *name)
 {
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
-                                         "--failover", "--upgrade", "--basic", "--returns" };
+                                         "--failover", "--upgrade", "--basic", "--returns",
+                                         "--full" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
-                            &w->upgrade, &w->basic, &w->returns };
+                            &w->upgrade, &w->basic, &w->returns, &t->full };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {
@@ -352,6 +356,10 @@ main(int argc, char **argv)
     }
     if (t.failover) {
         failover_times_check(w.seed, w.seeds, w.trace);
+        return 0;
+    }
+    if (t.full) {
+        full_cache_check(w.seed, w.seeds, w.trace);
         return 0;
     }
     if (t.hunt) {
