@@ -198,12 +198,12 @@ cache_aside_run(struct cache_aside *c, unsigned gets, unsigned per_second)
 }
 
 void
-cache_aside_read_each(struct cache_aside *c, char prefix, unsigned count)
+cache_aside_read_each(struct cache_aside *c, char prefix, unsigned first, unsigned count)
 {
-    for (unsigned next = 0; next < count;) {
+    for (unsigned next = first; next < first + count;) {
         unsigned number[BATCH_KEYS], n = 0;
 
-        while (n < BATCH_KEYS && next < count) {
+        while (n < BATCH_KEYS && next < first + count) {
             number[n++] = next++;
         }
         batch_run(c, prefix, number, n);

@@ -33,5 +33,5 @@ double cache_aside_share(const struct cache_aside *c, unsigned rank);
 
 /* Sends about so many gets for Zipf keys, at most per_second in a second. */
 void cache_aside_run(struct cache_aside *c, unsigned gets, unsigned per_second);
-/* Reads the first count keys with that prefix, and stores those that miss. */
-void cache_aside_read_each(struct cache_aside *c, char prefix, unsigned count);
+/* Reads count keys with that prefix, from the number first on, and stores those that miss. */
+void cache_aside_read_each(struct cache_aside *c, char prefix, unsigned first, unsigned count);

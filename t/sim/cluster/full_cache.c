@@ -15,7 +15,10 @@
 #define SETTLE_GETS (24 * ITEMS)
 #define RATE        20000u /* gets a second */
 #define LIGHT_RATE  (ITEMS / 100)
-#define SESSIONS    600u
+#define ROUNDS      16u  /* of sessions; the memory turns over about twice */
+#define IN_USE      300u /* sessions that are read in each round */
+#define NEW         100u /* sessions that begin in a round, and are not read again */
+#define SESSIONS    (IN_USE + ROUNDS * NEW)
 #define PAUSE_SEC   10u
 #define WAIT_MAX    (90 * USEC_PER_SEC)
 
@@ -260,7 +263,7 @@ check_crash(struct trial *t)
     trial_end(t);
 }
 
-/* The sessions are written once and read now and then, while the memory turns over twice. */
+/* A session is live while its primary has it. The unread ones get no hints. */
 static void
 check_sessions(struct trial *t)
 {
@@ -268,15 +271,16 @@ check_sessions(struct trial *t)
     bool was_there[SESSIONS];
 
     trial_begin(t, "write_levels=s=all");
-    for (unsigned round = 0; round < 8; round++) {
-        cache_aside_read_each(&t->load, 's', SESSIONS);
-        cache_aside_run(&t->load, ITEMS, RATE);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        cache_aside_read_each(&t->load, 's', 0, IN_USE);
+        cache_aside_read_each(&t->load, 's', IN_USE + round * NEW, NEW);
+        cache_aside_run(&t->load, ITEMS / 2, RATE);
     }
     for (unsigned i = 0; i < SESSIONS; i++) {
         was_there[i] = hit_host(t, 's', i) == 1;
         live += was_there[i];
     }
-    if (live < SESSIONS / NODES / 2) {
+    if (live < IN_USE / NODES / 2) {
         sim_fail(&t->world, "only %u sessions are left on a node before its crash", live);
     }
     node_crash(t, 1);
