@@ -1040,6 +1040,8 @@ libtest_a_SOURCES = \
 	t/lib/engine_load.h \
 	t/lib/fake_node.h \
 	t/lib/frames.h \
+	t/lib/fuzz_requests.h \
+	t/lib/fuzz_setup.h \
 	t/lib/keyed_peer.h \
 	t/lib/membership_net.h \
 	t/lib/old_release.h \

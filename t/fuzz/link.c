@@ -5,14 +5,19 @@
  * The first byte sets the read size of links; if it is odd, items are compressed. The second sets
  * how slowly clients read, whether keys have replicas, and whether this node lacks them. Steps
  * follow: clients of one of three nodes request keys of the other two, which reply with the
- * fuzzer's bytes; connections break, clients disconnect, time passes.
+ * fuzzer's bytes; connections break, clients disconnect, time passes. A setup (fuzz_setup.h) may
+ * precede the steps.
  */
 #include "node/peer/link.h"
 #include "frames.h"
+#include "fuzz_requests.h"
+#include "fuzz_setup.h"
 #include "mesh.h"
+#include "node/replication/copy_fetch.h"
 #include "node/replication/handoff.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
+#include "node/stats/survival.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <stdio.h>
@@ -20,7 +25,7 @@
 
 #define CLIENTS 4
 #define ASKED   64 /* ids of frames that are remembered of a link */
-#define LONG    70000
+#define STEP_FULL 0xff /* selects step_full() */
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
@@ -39,10 +44,10 @@ struct fuzz {
     struct buf out[MESH_MAX]; /* what was sent to each */
 };
 
-static char near[64], far[64], own[64];
+static struct fuzz_requests_keys keys;
+static const bool all_nodes[MESH_MAX] = { true, true, true, true, true };
 
-/* -- clients --------------------------------------------------------------------------------------
- */
+/* -- clients ----------------------------------------------------------------------------------- */
 
 static void
 client_renew(struct fuzz *f, unsigned i)
@@ -77,92 +82,16 @@ say(struct fuzz *f, unsigned i, const char *bytes, size_t len)
 }
 
 static void
-packet_put(struct buf *out, unsigned opcode, const char *key, size_t extras, size_t value)
+say_any(struct fuzz *f, unsigned i, unsigned which)
 {
-    char head[24] = { (char)0x80, (char)opcode, 0, (char)strlen(key), (char)extras };
-    char zero[64] = { 0 };
-    size_t body = extras + strlen(key) + value;
-
-    head[10] = (char)(body >> 8);
-    head[11] = (char)body;
-    frames_add(out, head, sizeof head);
-    frames_add(out, zero, extras);
-    frames_add(out, key, strlen(key));
-    frames_add(out, zero, value);
-}
-
-static void
-say_binary(struct fuzz *f, unsigned which)
-{
-    static const uint8_t opcode[] = { 0x00, 0x0d, 0x01, 0x11, 0x05, 0x0a, 0x08, 0x1d };
-    static const uint8_t extras[] = { 0, 0, 8, 8, 20, 0, 0, 4 };
     struct buf out = { 0 };
-    unsigned n = which % 8;
 
-    packet_put(&out, opcode[n],
-               opcode[n] == 0x0a || n == 6 ? ""
-               : which & 8                 ? near
-                                           : far,
-               extras[n], n == 2 || n == 3 ? 40 : 0);
-    say(f, CLIENTS - 1, out.ptr, out.len);
+    (i == CLIENTS - 1 ? fuzz_requests_binary : fuzz_requests_text)(&keys, which, &out);
+    say(f, i, out.ptr, out.len);
     buf_free(&out);
 }
 
-static void
-say_text(struct fuzz *f, unsigned i, unsigned which)
-{
-    static char line[LONG + 1000];
-    const char *k = which & 64 ? near : far;
-    int n = 0;
-
-    switch (which % 12) {
-    case 0:
-        n = sprintf(line, "get %s\r\n", k);
-        break;
-    case 1:
-        n = sprintf(line, "get %s %s %s %s\r\n", near, own, far, k);
-        break;
-    case 2:
-        n = sprintf(line, "gets %s %s\r\ngats 9 %s\r\n", near, far, k);
-        break;
-    case 3:
-        n = sprintf(line, "set %s 0 0 3\r\nabc\r\nget %s\r\n", k, k);
-        break;
-    case 4:
-        n = sprintf(line, "set %s 0 0 3 noreply\r\nabc\r\ndelete %s noreply\r\n", k, near);
-        break;
-    case 5:
-        n = sprintf(line, "mg %s s v k O1\r\nmg %s v q\r\nms %s 1 q\r\nx\r\nmn\r\n", k, far, k);
-        break;
-    case 6:
-        n = sprintf(line, "flush_all\r\n");
-        break;
-    case 7: /* goes in parts */
-        n = sprintf(line, "set %s 0 0 %d\r\n", k, LONG);
-        memset(line + n, 'v', LONG);
-        n += LONG;
-        n += sprintf(line + n, "\r\n");
-        break;
-    case 8:
-        n = sprintf(line, "incr %s 1\r\nme %s\r\nma %s N0 v\r\n", k, k, k);
-        break;
-    case 9:
-        n = sprintf(line, "set %s 0 0 5\r\nab", k); /* not whole */
-        break;
-    case 10:
-        for (unsigned j = 0; j < 300; j++) {
-            n += sprintf(line + n, "get %s\r\n", j % 2 ? near : far);
-        }
-        break;
-    default:
-        n = sprintf(line, "get %s\r\nquit\r\n", k);
-        break;
-    }
-    say(f, i, line, (size_t)n);
-}
-
-/* -- links ----------------------------------------------------------------------------------------
- */
+/* -- links ------------------------------------------------------------------------------------- */
 
 static struct link *
 link_to(struct fuzz *f, unsigned node)
@@ -184,7 +113,11 @@ asked_read(struct fuzz *f, unsigned node)
 
         assert(h.type == PEER_COMMANDS || h.type == PEER_PART || h.type == PEER_PING ||
                h.type == PEER_RECORDS || h.type == PEER_RESYNC || h.type == PEER_OFFER ||
-               h.type == PEER_REMOVALS);
+               h.type == PEER_REMOVALS || h.type == PEER_HOT || h.type == PEER_LOOKUP);
+        if (h.type == PEER_HOT || h.type == PEER_LOOKUP) {
+            assert(h.count > 0 && body.len == h.count * PEER_HASH);
+            assert(h.type == PEER_LOOKUP || h.ring == mesh_id(0));
+        }
         if (h.type == PEER_OFFER) {
             assert(f->offer_count[node] < ASKED);
             f->offer[node][f->offer_count[node]++] = h;
@@ -293,8 +226,7 @@ hear(struct fuzz *f, unsigned node, struct slice bytes)
     }
 }
 
-/* -- steps ----------------------------------------------------------------------------------------
- */
+/* -- steps ------------------------------------------------------------------------------------- */
 
 /* An id that was asked, or any. */
 static uint64_t
@@ -366,12 +298,14 @@ merge_all(struct fuzz *f, unsigned node)
 
     for (unsigned i = 0; i < all; i++) {
         struct buf body = { 0 }, out = { 0 };
+        /* To a request by hash, ring says how many of the hashes are answered. */
+        struct peer_frame page = { .type = PEER_RECORDS, .id = f->told[node][i],
+                                   .flags = PEER_LAST, .ring = UINT16_MAX };
 
         frames_put(&out, (struct peer_frame){ .type = PEER_MERGED, .id = f->told[node][i] },
                    slice_of("", 0));
         frames_records(&f->in, 0, false, 1, 0, &body);
-        frames_put(&out, (struct peer_frame){ .type = PEER_RECORDS, .id = f->told[node][i],
-                                              .flags = PEER_LAST }, slice_of(body.ptr, body.len));
+        frames_put(&out, page, slice_of(body.ptr, body.len));
         hear(f, node, slice_of(out.ptr, out.len));
         buf_free(&body);
         buf_free(&out);
@@ -437,6 +371,58 @@ step_frame(struct fuzz *f, unsigned node)
     buf_free(&out);
 }
 
+/* Whatever the other nodes report, the share of surviving hits is a share. */
+static void
+survival_check(struct fuzz *f)
+{
+    const struct worker *w = f->mesh.node[0].worker;
+    struct survival_member members[MESH_MAX];
+    struct survival s;
+
+    survival_collect(w->node, w->view, w->now, members);
+    s = survival_of(w->view, members);
+    assert(!s.is_known || (s.share >= 0 && s.share <= 1));
+}
+
+/* Writes a key of this node, and reads it often enough for hints and lookups. */
+static void
+say_own(struct fuzz *f, unsigned reads)
+{
+    char line[1200];
+
+    say(f, 0, line, (size_t)sprintf(line, "set %s 0 0 1000\r\n%01000d\r\n", keys.own, 0));
+    while (reads-- > 0) {
+        say(f, 0, line, (size_t)sprintf(line, "mg %s\r\n", keys.own));
+    }
+}
+
+/* What the nodes of a full cluster do. step_copies() has the pages that answer a fetch. */
+static void
+step_full(struct fuzz *f)
+{
+    static const char zero[PEER_BODY_MAX];
+    const struct worker *w = f->mesh.node[0].worker;
+    unsigned what = frames_u8(&f->in), node = 1 + (what >> 3) % 2;
+    struct peer_frame part = { .type = PEER_PART, .flags = what >> 5 & PEER_LAST,
+                               .id = f->told[node][(f->told_count[node] - 1) % ASKED] };
+    struct buf out = { 0 };
+
+    if (what % 4 == 0) {
+        say_own(f, frames_u8(&f->in));
+    } else if (what % 4 == 1) { /* as after a HOT */
+        copy_fetch_want(link_to(f, node), frames_key_hash(frames_u8(&f->in)));
+    } else if (what % 4 == 2) {
+        frames_put_found(&f->in, w->view->ring_digest, store_last_version(w->ctx), &out);
+    } else if (what & 16) { /* a long value of frames_record() */
+        frames_put(&out, part, slice_of(zero, PEER_INLINE_MAX + 1 + frames_u8(&f->in)));
+    } else {
+        frames_put(&out, (struct peer_frame){ .type = PEER_PONG }, frames_bytes(&f->in, PEER_HITS));
+    }
+    hear(f, node, slice_of(out.ptr, out.len));
+    survival_check(f);
+    buf_free(&out);
+}
+
 static void
 step_time(struct fuzz *f, usec_t time)
 {
@@ -460,11 +446,7 @@ step(struct fuzz *f)
     switch (what % 8) {
     case 0:
     case 1:
-        if (client == CLIENTS - 1) {
-            say_binary(f, frames_u8(&f->in));
-        } else {
-            say_text(f, client, frames_u8(&f->in));
-        }
+        say_any(f, client, frames_u8(&f->in));
         break;
     case 2:
         step_answers(f, node, false);
@@ -488,7 +470,9 @@ step(struct fuzz *f)
         step_time(f, (usec_t)frames_u8(&f->in) * 4 * USEC_PER_MSEC);
         break;
     default:
-        if (what & 64) {
+        if (what == STEP_FULL) {
+            step_full(f);
+        } else if (what & 64) {
             client_renew(f, client);
         } else {
             break_link(f, node);
@@ -532,7 +516,7 @@ settle(struct fuzz *f)
 static void
 unverified_add(struct worker *w, const char *key, size_t len)
 {
-    static const char zero[LONG];
+    static const char zero[FUZZ_REQUESTS_LONG];
     struct store_record r = { .key = slice_of(key, strlen(key)), .value = slice_of(zero, len),
                               .version = store_version_at(w->node->store, w->now) };
     bool ok = store_merge(w->ctx, &r) == STORE_MERGED &&
@@ -546,27 +530,25 @@ unverified_add(struct worker *w, const char *key, size_t len)
 static void
 copies_begin_at(struct mesh *m, unsigned mode)
 {
-    static const bool all[MESH_MAX] = { true, true, true, true, true };
-
     if (mode > 0) {
         m->replicas = 2;
         m->place[0] = mode == 2 ? RING_SYNCING : RING_UP;
         m->copies = 1;
-        mesh_view(m, 0, all);
+        mesh_view(m, 0, all_nodes);
         (void)mesh_sweep(m, 0);
     }
     if (mode == 3) {
-        unverified_add(m->node[0].worker, own, 5);
-        unverified_add(m->node[0].worker, near, 5);
-        unverified_add(m->node[0].worker, far, LONG);
+        unverified_add(m->node[0].worker, keys.own, 5);
+        unverified_add(m->node[0].worker, keys.near, 5);
+        unverified_add(m->node[0].worker, keys.far, FUZZ_REQUESTS_LONG);
     }
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    static const char *const options[] = { "memory_limit=8m", "item_size_max=256k", NULL };
     static struct fuzz f;
+    unsigned setup;
 
     if (len < 2) {
         return 0;
@@ -575,12 +557,18 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     f.in = (struct frames_in){ bytes + 2, len - 2 };
     f.cut = bytes[0] == 255 ? WORKER_RX_BYTES : 1 + bytes[0] * 4u;
     f.slow = bytes[1] == 0 ? DRIVE_ALL : bytes[1];
-    mesh_init(&f.mesh, 3, options);
-    mesh_key(&f.mesh, 0, "own", 0, own);
-    mesh_key(&f.mesh, 1, "near", 0, near);
-    mesh_key(&f.mesh, 2, "far", 0, far);
+    setup = fuzz_setup_read(&f.in);
+    fuzz_setup_init(&f.mesh, 3, setup, "memory_limit=8m");
+    mesh_key(&f.mesh, 0, "own", 0, keys.own);
+    mesh_key(&f.mesh, 1, "near", 0, keys.near);
+    mesh_key(&f.mesh, 2, "far", 0, keys.far);
     drive_node_pack(&f.mesh.node[0], bytes[0] % 2 == 1);
+    f.mesh.stops[1] = (setup & FUZZ_SETUP_STOPS) != 0;
     copies_begin_at(&f.mesh, bytes[1] % 4);
+    if (setup & FUZZ_SETUP_FULL) {
+        fuzz_setup_fill(&f.mesh, setup);
+        mesh_view(&f.mesh, 0, all_nodes); /* in which it has been full, and so takes over */
+    }
     for (unsigned i = 0; i < CLIENTS; i++) {
         mesh_client(&f.mesh, 0, &f.client[i]);
     }

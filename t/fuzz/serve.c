@@ -5,17 +5,19 @@
  * The first byte sets the read size, the second how slowly the replies are read. If that is odd,
  * the peer is joining and may resync. Frames follow: a byte of type (0: bytes without a header),
  * flags, count, first, id, whether the ring is ours, two bytes of length, and the body. Those of
- * RECORDS, RESYNC, OFFER and REMOVALS may be generated from the bytes instead. The node is one of
- * two, so it is the primary of only some keys. In the run with split input, its items are
- * compressed.
+ * RECORDS, RESYNC, OFFER, REMOVALS, HOT and LOOKUP may be generated from the bytes instead. The
+ * node is one of two, so it is the primary of only some keys. In the run with split input, its
+ * items are compressed. A setup (fuzz_setup.h) may precede the frames.
  */
 #include "base/hash.h"
 #include "proto/block.h"
 #include "frames.h"
+#include "fuzz_setup.h"
 #include "mesh.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
 #include "store/store_replication.h"
+#include "types/record.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
@@ -52,16 +54,26 @@ offer_make(struct frames_in *in, const struct worker *w, const struct peer_frame
     }
 }
 
+/* The hashes of count keys, from number f->first on. */
+static void
+hashes_make(const struct peer_frame *f, struct buf *ret)
+{
+    for (unsigned i = 0; i < f->count; i++) {
+        frames_add_hash(ret, f->first + i);
+    }
+}
+
 /* A body that a node would send; false: it is as the fuzzer has it. */
 static bool
 body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, struct buf *ret)
 {
     uint64_t version = store_last_version(w->ctx);
     struct peer_resync pull = { .goal = w->view->next_ring_id, .from = mesh_id(1) };
-    char bytes[PEER_RESYNC_HEAD + 4 * PEER_HASH] = { 0 };
+    char bytes[PEER_RESYNC_HEAD];
 
     if (!(f->flags & MADE) || (f->type != PEER_RECORDS && f->type != PEER_RESYNC &&
-                               f->type != PEER_OFFER && f->type != PEER_REMOVALS)) {
+                               f->type != PEER_OFFER && f->type != PEER_REMOVALS &&
+                               f->type != PEER_HOT && f->type != PEER_LOOKUP)) {
         return false;
     }
     f->flags &= (uint8_t)~MADE;
@@ -78,12 +90,19 @@ body_made(struct frames_in *in, const struct worker *w, struct peer_frame *f, st
         frames_removals(in, f->count, version, ret);
         return true;
     }
+    if (f->type == PEER_HOT || f->type == PEER_LOOKUP) {
+        f->ring = f->type == PEER_HOT ? mesh_id((unsigned)f->id % 3) : f->ring;
+        f->count = (uint16_t)(f->count + (f->flags & 64 ? 128 : 0)); /* beyond a LOOKUP's limit */
+        hashes_make(f, ret);
+        return true;
+    }
     pull.goal += f->first > 250;
     pull.cursor = f->first == 250 ? UINT64_MAX : (uint64_t)f->first << (f->count % 64);
     pull.since = f->first % 3 == 0 ? version : 0;
     f->count %= 5; /* names of keys */
     peer_write_resync(&pull, bytes);
-    frames_add(ret, bytes, PEER_RESYNC_HEAD + f->count * PEER_HASH);
+    frames_add(ret, bytes, sizeof bytes);
+    hashes_make(f, ret);
     return true;
 }
 
@@ -96,7 +115,7 @@ frames_of(struct frames_in in, const struct worker *w)
     while (in.left > 0) {
         unsigned type = frames_u8(&in);
         struct peer_frame f = {
-            .type = (enum peer_type)(type <= PEER_REMOVALS ? type : type % 11)
+            .type = (enum peer_type)(type <= PEER_FOUND ? type : type % 11)
         };
 
         f.flags = (uint8_t)frames_u8(&in);
@@ -180,6 +199,19 @@ items_read(const struct peer_frame *f, struct slice body, size_t size, struct ou
     ret->entries = mix(mix(ret->entries, f->id << 8 | f->flags), hash_bytes(body.ptr, body.len));
 }
 
+static void
+found_read(const struct peer_frame *f, struct slice body, struct outcome *ret)
+{
+    size_t size = f->flags & PEER_EACH ? PEER_HASH + 1 : 0;
+
+    assert(f->first <= f->count && body.len == f->count * size);
+    for (size_t at = PEER_HASH; at < body.len; at += size) {
+        assert((uint8_t)body.ptr[at] <= 1 + RECORD_HEAT_MAX);
+    }
+    ret->entries = mix(ret->entries, (uint64_t)f->count << 16 | f->first);
+    ret->entries = mix(ret->entries, hash_bytes(body.ptr, body.len));
+}
+
 /* The answers are whole frames, of the kinds that a serving node sends. */
 static void
 answers_check(struct slice got, bool closed, struct outcome *ret)
@@ -189,6 +221,7 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
     while (got.len > 0) {
         struct peer_frame f;
         enum peer_result is = peer_read_frame(got, &f);
+        struct hit_report hits;
         struct slice body;
 
         if (is == PEER_MORE && closed) {
@@ -210,7 +243,11 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
             items_read(&f, body, f.type == PEER_FLOORS ? 2 * PEER_HASH : 1, ret);
         } else if (f.type == PEER_REMOVALS) {
             items_read(&f, body, BLOCK_NOTE, ret);
+        } else if (f.type == PEER_FOUND) {
+            found_read(&f, body, ret);
         } else {
+            assert(body.len == 0 ||
+                   (f.type == PEER_PONG && peer_read_hits(body, &hits) == PEER_OK));
             assert(f.type == PEER_PONG || f.type == PEER_MERGED || f.type == PEER_LATER);
             ret->pongs += f.type == PEER_PONG;
             ret->merged += f.type == PEER_MERGED;
@@ -224,18 +261,22 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
 static void
 run(const uint8_t *bytes, size_t len, size_t cut, size_t sent, bool joins, struct outcome *ret)
 {
-    static const char *const options[] = { "memory_limit=16m", "item_size_max=256k", NULL };
+    struct frames_in input = { bytes, len };
+    unsigned setup = fuzz_setup_read(&input);
     struct mesh m;
     struct drive d;
     struct buf in;
     size_t at = 0;
 
-    mesh_init(&m, 2, options);
+    fuzz_setup_init(&m, 2, setup, "memory_limit=16m");
+    m.stops[0] = (setup & FUZZ_SETUP_STOPS) != 0;
+    m.will_return = (setup & FUZZ_SETUP_RETURNS) != 0;
     m.replicas = 2;
     m.place[1] = joins ? RING_JOINING : RING_UP;
     mesh_settle(&m);
     drive_node_pack(&m.node[0], cut != DRIVE_ALL);
-    in = frames_of((struct frames_in){ bytes, len }, m.node[0].worker);
+    fuzz_setup_fill(&m, setup);
+    in = frames_of(input, m.node[0].worker);
     frames_add(&in, "", 1); /* so that the buffer is allocated */
     in.len--;
     drive_init(&d, &m.node[0], SESSION_PEER);
@@ -254,6 +295,9 @@ run(const uint8_t *bytes, size_t len, size_t cut, size_t sent, bool joins, struc
                       drive_metric(&m.node[0], M_COMPRESSION_SAVED);
     ret->total = drive_metric(&m.node[0], M_TOTAL_ITEMS);
     drive_fini(&d);
+    if (setup != 0) {
+        mesh_wait(&m, 20 * USEC_PER_MSEC); /* the node fetches the keys that it now wants */
+    }
     buf_free(&in);
     mesh_fini(&m);
 }
@@ -266,9 +310,13 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     if (len < 2) {
         return 0;
     }
-    run(bytes + 2, len - 2, DRIVE_ALL, DRIVE_ALL, bytes[1] % 2, &whole);
     run(bytes + 2, len - 2, bytes[0] == 0 ? 1 : bytes[0], bytes[1] ? bytes[1] * 16u : DRIVE_ALL,
         bytes[1] % 2, &parts);
+    /* What a full node evicts depends on which values wait to be sent. */
+    if (fuzz_setup_read(&(struct frames_in){ bytes + 2, len - 2 }) & FUZZ_SETUP_FULL) {
+        return 0;
+    }
+    run(bytes + 2, len - 2, DRIVE_ALL, DRIVE_ALL, bytes[1] % 2, &whole);
     assert(whole.closed == parts.closed);
     assert(whole.entries == parts.entries && whole.pongs == parts.pongs);
     assert(whole.merged == parts.merged && whole.later == parts.later);

@@ -162,3 +162,41 @@ frames_removals(struct frames_in *in, unsigned count, uint64_t version, struct b
         frames_add(body, bytes, sizeof bytes);
     }
 }
+
+/* Returns the hash of a key of frames_record(). */
+static inline uint64_t
+frames_key_hash(unsigned number)
+{
+    char key[16];
+
+    return hash_bytes(key, (size_t)snprintf(key, sizeof key, "k%u", number % 64));
+}
+
+/* Appends that hash. */
+static inline void
+frames_add_hash(struct buf *body, unsigned number)
+{
+    char bytes[PEER_HASH];
+
+    peer_write_hash(frames_key_hash(number), bytes);
+    frames_add(body, bytes, sizeof bytes);
+}
+
+/* Appends a FOUND for keys of frames_record(). Its ring, version or length may be wrong. */
+static inline void
+frames_put_found(struct frames_in *in, uint64_t ring, uint64_t version, struct buf *out)
+{
+    unsigned how = frames_u8(in);
+    struct peer_frame f = { .type = PEER_FOUND, .flags = how & PEER_EACH, .id = ring + (how & 1),
+                            .ring = how & 4 ? 0 : version };
+    struct buf body = { 0 };
+
+    f.count = (uint16_t)frames_u8(in);
+    f.first = (uint16_t)frames_u8(in);
+    for (unsigned i = how >> 7; (how & PEER_EACH) && i < f.count; i++) {
+        frames_add_hash(&body, f.first + i);
+        frames_add(&body, &(uint8_t){ (uint8_t)frames_u8(in) }, 1);
+    }
+    frames_put(out, f, slice_of(body.ptr, body.len));
+    buf_free(&body);
+}
