@@ -78,6 +78,8 @@ void membership_clock_step(struct membership *c, usec_t now);
 /* The last run was complete up to this time, in the saved ring. */
 void membership_complete_restore(struct membership *c, usec_t until);
 /* Updates a view that is about to replace c->view. */
+/* This node goes from one vote_ring.cluster to another. */
+void membership_complete_on_merge(struct membership *c, uint64_t from, uint64_t to);
 void membership_complete_on_view(struct membership *c, struct view *v);
 /* Updates a copy of c->view's state. holds: this node has every acknowledged write now. */
 void membership_complete_step(struct membership *c, struct view_quorum *state, bool holds,
@@ -256,8 +258,8 @@ void membership_quorum_report(struct membership *c, struct consensus_report *rep
 void membership_quorum_refused(struct membership *c, node_id id, usec_t now);
 /* A member was declared dead. A voter probes it: only a refusal spares the wait for its lease. */
 void membership_quorum_died(struct membership *c, const struct member_info *m);
-/* This node may lack acknowledged writes of its keys. */
-void membership_quorum_doubt(struct membership *c);
+/* The next view v makes this node the primary of keys that it has not copied. */
+void membership_quorum_on_uncopied(struct membership *c, struct view *v);
 /* Completes a view that is about to replace c->view. Returns false if out of memory. */
 MUST_CHECK bool membership_quorum_on_view(struct membership *c, struct view *v, usec_t now);
 /* The former primaries have stopped serving the keys that v, a copy of c->view, takes over. */

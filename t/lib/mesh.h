@@ -36,6 +36,7 @@ struct mesh {
     bool              will_return;              /* ... and keeps its records */
     usec_t            degraded_at, grown_at, in_sync_at;
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
+    bool              is_foreign[MESH_MAX];     /* they are those of another cluster */
     enum view_lag     lag;
     bool              compares[MESH_MAX];       /* it serves, and resyncs all its keys */
     bool              is_ketama;

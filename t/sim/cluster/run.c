@@ -1,6 +1,7 @@
 #include "history_check.h"
 #include "node/core/node.h"
 #include "run_impl.h"
+#include "store/store.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -144,11 +145,20 @@ run_init_history(struct run *r)
     r->applied = sim_alloc(r->host_count * p->keys * sizeof *r->applied);
     r->applied_at = sim_alloc(r->host_count * p->keys * sizeof *r->applied_at);
     r->saved = sim_alloc(r->host_count * p->keys * sizeof *r->saved);
+    r->left_at_removal = sim_alloc(r->host_count * p->keys * sizeof *r->left_at_removal);
     r->history.copies = p->replicas;
     r->history.only_counts = p->counts;
     r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
     r->history.sides.hosts = r->host_count;
+    for (unsigned a = 0; a < r->host_count; a++) {
+        for (unsigned b = 0; b < r->host_count; b++) {
+            r->history.met_at[a][b] = HISTORY_NEVER;
+        }
+    }
     for (unsigned key = 0; key < p->keys; key++) {
+        char text[KEY_NAME_MAX];
+
+        r->history.key[key].hash = store_hash(key_name(key, text));
         r->history.key[key].level = plan_level(p, key);
         r->history.key[key].exact_until = HISTORY_NEVER;
     }
@@ -417,6 +427,7 @@ run_fini(struct run *r)
     free(r->applied);
     free(r->applied_at);
     free(r->saved);
+    free(r->left_at_removal);
     history_fini(&r->history);
     sim_clock_fini(&r->world);
 }

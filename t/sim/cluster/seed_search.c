@@ -127,8 +127,10 @@ static const char page_text[] = PAGE_HEADING
     "cluster has settled, a read may return an older value if the key's owners and the nodes of "
     "the two operations were not all in touch, or if no owner served. The same holds while the "
     "newer value is only on the disk of a stopped node. A `flush_all` may remove writes made "
-    "until its reply. So may the first meeting of two sides, if the writes are over a minute "
-    "old.\n"
+    "until its reply. Below `quorum`, a key may also miss if a node refused its record in a doubt. "
+    "That counts in two cases only. Either a floor refused a write of the side that joins, over a "
+    "minute before the sides first met. Or a filter matched, and another version of that very key "
+    "had been removed.\n"
     "\n";
 
 static const char page_modes[] =
@@ -158,6 +160,11 @@ static const char page_modes[] =
     "that each primary has, and limits their rise after a crash, a rolling restart with and "
     "without disks, a pause and a drain. It also checks the sessions that a crash loses at level "
     "`all`, the reported share of surviving hits, and the bytes of hints.\n"
+    "\n"
+    "`--returns`, and about every eighth seed of `make check`, fills all memories and takes three"
+    " nodes away in turn: by a pause, a cut, a stop or a crash. Each returns with its records. In"
+    " half of these runs so many keys expire that most removals are in filters. In the others the"
+    " absences may overlap, also with other faults. These runs have no `quorum` keys.\n"
     "\n"
     "Mutants test the checks: the linker injects bugs between a node's modules. `make check` runs"
     " each with `--basic` and a seed known to detect it.\n"
