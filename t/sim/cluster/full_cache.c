@@ -206,7 +206,7 @@ survival_reported(struct trial *t)
     survival_collect(h->node, v, host_now(h), members);
     s = survival_of(v, members);
     if (!s.is_known || s.worst == VIEW_NO_NODE) {
-        sim_fail(&t->world, "node 0 names no node whose death would cost hits");
+        sim_fail(&t->world, "node 0 reports no share of surviving hits, or no worst node");
     }
     s.worst = (uint16_t)site_of(&v->node[s.worst].info.addr);
     return s;
