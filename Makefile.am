@@ -1041,6 +1041,8 @@ libtest_a_SOURCES = \
 	t/lib/engine_load.h \
 	t/lib/fake_node.h \
 	t/lib/frames.h \
+	t/lib/fuzz_requests.h \
+	t/lib/fuzz_setup.h \
 	t/lib/keyed_peer.h \
 	t/lib/membership_net.h \
 	t/lib/old_release.h \
@@ -1690,6 +1692,8 @@ t_sim_nodes_LDADD = $(NODE_LIBS)
 t_sim_nodes_SOURCES = \
 	t/sim/cluster/background.c \
 	t/sim/cluster/background.h \
+	t/sim/cluster/cache_aside.c \
+	t/sim/cluster/cache_aside.h \
 	t/sim/cluster/convergence.c \
 	t/sim/cluster/exactness.c \
 	t/sim/cluster/exactness.h \
@@ -1698,6 +1702,8 @@ t_sim_nodes_SOURCES = \
 	t/sim/cluster/fault_inject.c \
 	t/sim/cluster/fault_plan.c \
 	t/sim/cluster/fault_plan.h \
+	t/sim/cluster/full_cache.c \
+	t/sim/cluster/full_cache.h \
 	t/sim/cluster/history.c \
 	t/sim/cluster/history.h \
 	t/sim/cluster/history_check.c \
