@@ -8,6 +8,7 @@
 #define LINES_MIN    256u
 #define LINE_WORDS   7u /* of eight counters each */
 #define LINE_CELLS   (8 * LINE_WORDS)
+#define MISSED_SLOTS 8192u
 #define MARK_BITS    48u
 #define PERIOD_SHIFT 48
 #define STEP_SHIFT   56
@@ -46,6 +47,7 @@ struct key_heat {
     _Atomic uint64_t misses;    /* decays like the counts */
     _Atomic uint64_t window;    /* reads */
     _Atomic uint64_t reads, stepped_at;
+    _Atomic uint32_t missed[MISSED_SLOTS]; /* hashes of the last misses */
 };
 
 #define LOAD(x)     atomic_load_explicit(&(x), memory_order_relaxed)
@@ -144,12 +146,15 @@ line_count(const struct line *l, uint64_t hash)
 }
 
 void
-key_heat_count(struct key_heat *k, uint64_t hash)
+key_heat_count(struct key_heat *k, uint64_t hash, bool is_miss)
 {
     struct line *l = line_of(k, hash);
     uint64_t head = LOAD(l->head);
     unsigned steps = steps_due(k, head), count;
 
+    if (is_miss) {
+        STORE(k->missed[hash % MISSED_SLOTS], (uint32_t)(hash >> 16));
+    }
     if (steps > 0) {
         STORE(l->head, head + ((uint64_t)steps << STEP_SHIFT));
         for (unsigned i = 0; i < LINE_WORDS; i++) {
@@ -238,10 +243,15 @@ key_heat_of(const struct key_heat *k, uint64_t hash, uint32_t bytes)
 unsigned
 key_heat_grade(const struct key_heat *k, uint64_t hash)
 {
-    float cold = LOAD(k->cold), count = cold > 0 ? (float)count_of(k, hash) : 0;
+    float cold = LOAD(k->cold), count;
 
-    if (count < HOT_MIN || count < cold) {
+    if (cold == 0) {
         return 0;
+    }
+    count = (float)count_of(k, hash);
+    /* Keys that have missed once are evicted early. A new session or lock is not one of them. */
+    if (count < HOT_MIN || count < cold) {
+        return LOAD(k->missed[hash % MISSED_SLOTS]) != (uint32_t)(hash >> 16);
     }
     return count < cold * GRADE_STEP ? 1 : count < cold * GRADE_STEP * GRADE_STEP ? 2 : 3;
 }

@@ -22,7 +22,7 @@ struct key_heat *key_heat_new(uint64_t store_bytes);
 void key_heat_free(struct key_heat *k);
 
 /* Counts a read. */
-void key_heat_count(struct key_heat *k, uint64_t hash);
+void key_heat_count(struct key_heat *k, uint64_t hash, bool is_miss);
 /* Reports how many reads the thread has counted since its last call, and how many of them were
  * misses. That ages all counts. */
 void key_heat_advance(struct key_heat *k, uint32_t reads, uint32_t misses);
@@ -31,7 +31,8 @@ uint64_t key_heat_reads(const struct key_heat *k);
 
 /* Returns the score of an item of that size, in units of the threshold: it is hot from 1 on. */
 float key_heat_of(const struct key_heat *k, uint64_t hash, uint32_t bytes);
-/* Returns 0 to 3 for a key that is read less than the coldest stored items, up to much more. */
+/* Returns 0 to 3 for a new item if its key is read less than the coldest stored ones, up to much
+ * more. It is at least 1 unless the key has just missed. */
 unsigned key_heat_grade(const struct key_heat *k, uint64_t hash);
 /* Marks the key for this period. Returns false if it, or rarely another key, had that mark. */
 bool key_heat_mark(struct key_heat *k, uint64_t hash, uint32_t period);

@@ -173,7 +173,7 @@ replica_heat_note(struct worker *w, const struct command *c, uint32_t bytes)
         hit_look_up(w, c);
     }
     if (w->view->replicas > 1) {
-        key_heat_count(w->node->heat, c->hash);
+        key_heat_count(w->node->heat, c->hash, bytes == 0);
         if (bytes > 0) {
             hit_hint(w, c, bytes);
         }

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 #define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
+#define PREFERRED_READS 2u
 
 /* A long value of a frame. It stays pinned until the frame is acknowledged or times out. */
 struct replicate_value {
@@ -267,6 +268,23 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     }
 }
 
+/* Gives a new item the rank that its key has earned before an eviction or expiry. That regains
+ * hits which copies cost. A key with a higher level than the default counts as read already. */
+static void
+item_rank(const struct exec_ctx *x, struct store_txn *t)
+{
+    const struct node *n = x->worker->node;
+    unsigned reads = store_is_full(n->store) ? key_heat_grade(n->heat, t->hash) : 0;
+
+    if (x->acks.level > (enum write_level)SETTINGS_LIVE(n->settings->cluster.write_level) &&
+        reads < PREFERRED_READS) {
+        reads = PREFERRED_READS;
+    }
+    if (reads > 0) {
+        store_recall_reads(t, reads);
+    }
+}
+
 void
 replicate_change(struct exec_ctx *x, struct store_txn *t)
 {
@@ -274,9 +292,8 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
     struct wal_buffer *j = w->node->wal;
     struct store_record r;
 
-    /* A key that was evicted or has expired gets its rank back. That pays for most copies. */
-    if (w->view && store_is_full(w->node->store)) {
-        store_recall_reads(t, key_heat_grade(w->node->heat, t->hash));
+    if (w->view) {
+        item_rank(x, t);
     }
     if ((j && !w->view && wal_buffer_put_plain(j, w->index, t)) || !store_txn_record(t, &r)) {
         store_unlock(t);

@@ -286,12 +286,12 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
 {
     static struct keys live, idle;
 
-    begin(2, "write_levels=s:=all");
+    begin(2, "write_level=all");
     fill(3 * FITS);
-    keys_set(&live, "s:live", 200);
-    keys_set(&idle, "s:idle", 200);
+    keys_set(&live, "live", 200);
+    keys_set(&idle, "idle", 200);
     for (unsigned round = 0; round < 40; round++) {
-        fill(FITS / 4);
+        fill(FITS / 8);
         for (unsigned i = 0; i < live.count; i++) { /* the replica learns nothing of these reads */
             struct slice key = slice_of(live.key[i], strlen(live.key[i]));
             struct store_hit h;
@@ -306,6 +306,19 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
     cr_expect(eq(uint, keys_on(&live, 1), live.count));
     cr_expect(eq(uint, keys_on(&idle, 0), 0));
     cr_expect(le(uint, keys_on(&idle, 1), 10));
+}
+
+Test(full_cluster, unread_key_with_a_level_of_its_own_outlives_other_unread_keys)
+{
+    static struct keys session, other;
+
+    begin(2, "write_levels=s:=all");
+    fill(3 * FITS);
+    keys_set(&session, "s:", 200);
+    keys_set(&other, "o:", 200);
+    fill(3 * FITS);
+    cr_expect(le(uint, keys_on(&other, 0), 10));
+    cr_expect(ge(uint, keys_on(&session, 0), 190));
 }
 
 Test(full_cluster, all_keys_at_level_all_have_both_copies)

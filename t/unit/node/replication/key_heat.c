@@ -46,7 +46,7 @@ read_keys(unsigned reads, unsigned first, unsigned keys, double exponent)
     while (reads-- > 0) {
         unsigned rank = (unsigned)(pow(low + rng_unit(&rng) * (high - low), 1 / e) - 0.5);
 
-        key_heat_count(heat, hash_of(first + rank));
+        key_heat_count(heat, hash_of(first + rank), rank >= STORED);
         key_heat_advance(heat, 1, rank >= STORED);
     }
 }
@@ -135,9 +135,9 @@ Test(key_heat, old_working_set_cools_down)
 
 Test(key_heat, single_read_proves_nothing)
 {
-    key_heat_count(heat, hash_of(1));
+    key_heat_count(heat, hash_of(1), false);
     cr_expect(eq(flt, key_heat_of(heat, hash_of(1), 1), 0));
-    key_heat_count(heat, hash_of(1));
+    key_heat_count(heat, hash_of(1), false);
     cr_expect(ge(flt, key_heat_of(heat, hash_of(1), 1), 1));
 }
 
@@ -147,6 +147,8 @@ Test(key_heat, grade_rises_with_the_reads)
     read_keys(20 * STORED, 0, KEYS, 0.9);
     calibrate(0);
     cr_expect(eq(uint, key_heat_grade(heat, hash_of(10)), 3));
+    cr_expect(eq(uint, key_heat_grade(heat, hash_of(10 * KEYS)), 1), "written without a miss");
+    key_heat_count(heat, hash_of(10 * KEYS), true);
     cr_expect(eq(uint, key_heat_grade(heat, hash_of(10 * KEYS)), 0));
 }
 
