@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/quorum.h"
 #include "proto/record_codec.h"
@@ -57,6 +58,14 @@ repair_until(const struct link *l)
     uint64_t missed = missed_writes_until(w, at), lag = lag_until(w);
 
     return !node_takes_offers(w->view, at) ? 0 : missed > lag ? missed : lag;
+}
+
+bool
+repair_needs_late_notes(const struct link *l)
+{
+    const struct worker *w = l->peers->worker;
+
+    return lag_until(w) != 0 && store_has_been_full(w->node->store) && invalidation_is_welcome(l);
 }
 
 bool

@@ -14,6 +14,8 @@
  * listed value (quorum.h).
  *
  * The repair comes first, because later pages bring the older values and evict the newer ones.
+ * A node that is behind may still hand an older value over afterwards. If this node evicts its
+ * newer record before the handoff, only the note is left. So it then sends its exact notes again.
  *
  * All calls: the worker's thread.
  */
@@ -26,7 +28,9 @@ struct worker;
 
 /* Returns the highest version that the link's node has to list; 0 if it needs no repair. */
 uint64_t repair_until(const struct link *l);
-/* True if that list needs only the keys that this node owns. */
+/* True if the link's node needs this node's exact notes after the handoff. */
+bool repair_needs_late_notes(const struct link *l);
+/* True if the list of a repair needs only the keys that this node owns. */
 bool repair_is_of_owned_keys(const struct link *l);
 /* For the listing node: true if the key has the level quorum, and this node has had its writes for
  * as long as the one that asks with `until`. That one's doubts must then not apply. */

@@ -17,12 +17,13 @@
 /* The state of the resync from one node. */
 struct resync {
     struct page_pull pull;
-    uint64_t round;        /* view->copies */
-    uint64_t repair_until; /* not 0: the pages are those of the repair pass (repair.h) */
-    unsigned losses;       /* of the worker's offers, when the page was requested */
-    bool     pushes;       /* the repair is at this node's removals; the cursor is in those */
-    bool     has_removals; /* the primary has sent its own */
-    bool     done;
+    uint64_t round;         /* view->copies */
+    uint64_t repair_until;  /* not 0: the pages are those of the repair pass (repair.h) */
+    unsigned losses;        /* of the worker's offers, when the page was requested */
+    bool     pushes;        /* it sends this node's removals; the cursor is in those */
+    bool     has_removals;  /* the primary has sent its own */
+    bool     done;          /* all pages are read */
+    bool     is_handed_off; /* the handoff is complete; only the late notes (repair.h) remain */
 };
 
 struct resync *
@@ -56,10 +57,12 @@ static void
 repair_push(struct link *l, usec_t now)
 {
     struct page_pull *p = &l->resync->pull;
+    enum removal_sync_notes which =
+        l->resync->is_handed_off ? REMOVAL_SYNC_OWN_KEYS : REMOVAL_SYNC_ALL;
     uint64_t id = (uint64_t)now << 8 | 3;
 
     p->after = p->cursor;
-    page_pull_sent(p, removal_sync_push(l, id, &p->after, &p->is_last), id, now);
+    page_pull_sent(p, removal_sync_push(l, id, which, &p->after, &p->is_last), id, now);
 }
 
 /* Returns the version up to which pages need no values. A full store declines most records. */
@@ -106,13 +109,19 @@ repair_page_end(struct link *l)
     r->pull.id = 0;
 }
 
+static void
+round_begin(struct link *l, uint64_t round)
+{
+    *l->resync = (struct resync){ .round = round, .pull.applier = l->resync->pull.applier };
+    resync_disconnected(l); /* drops what is left of the previous round */
+}
+
 /* Requests the next page if due. Returns true if the resync from this node is complete. */
 static bool
 resync_link(struct link *l, uint64_t round, usec_t now)
 {
     if (l->resync->round != round) {
-        *l->resync = (struct resync){ .round = round, .pull.applier = l->resync->pull.applier };
-        resync_disconnected(l); /* drops what is left of the previous round */
+        round_begin(l, round);
         l->resync->repair_until = repair_until(l);
         l->resync->pushes = l->resync->repair_until != 0 && invalidation_is_welcome(l);
     }
@@ -146,6 +155,38 @@ others_have_pulled(struct peers *p, usec_t now)
     return true;
 }
 
+/* Sends the next of the late notes if due. Returns true once none remain for this node. */
+static bool
+late_notes_link(struct link *l, uint64_t round, usec_t now)
+{
+    struct resync *r = l->resync;
+
+    if (r->round != round || !r->is_handed_off) {
+        round_begin(l, round);
+        r->done = r->is_handed_off = true;
+        r->pushes = repair_needs_late_notes(l);
+    }
+    if (r->pushes && page_pull_is_due(l, &r->pull, now)) {
+        repair_push(l, now);
+    }
+    return !r->pushes;
+}
+
+/* The same for all primaries, also those that other workers have read. */
+static bool
+late_notes_step(struct peers *p, usec_t now)
+{
+    const struct view *v = p->worker->view;
+    bool all = true;
+
+    for (unsigned i = 0; v->copies && i < p->at_count; i++) {
+        if (v->node[i].serving && p->at[i]) {
+            all = late_notes_link(p->at[i], v->copies, now) && all;
+        }
+    }
+    return all;
+}
+
 void
 resync_run(struct peers *p, usec_t now)
 {
@@ -164,7 +205,7 @@ resync_run(struct peers *p, usec_t now)
         }
     }
     if (all && w->index == 0 && (v->copies || !v->lacks)) {
-        all = others_have_pulled(p, now) && handoff_step(p, now);
+        all = others_have_pulled(p, now) && handoff_step(p, now) && late_notes_step(p, now);
         if (all && !v->lacks && !p->offers->is_pruned &&
             now - p->ring_since > MISSED_WRITES_NOTICE) {
             p->offers->is_pruned = true;

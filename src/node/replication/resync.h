@@ -10,7 +10,8 @@
  * hash before the next page.
  *
  * A repair pass (repair.h) comes first if the primary may lack writes of this node. The
- * primary's notes on removed records (removal_sync.h) come last.
+ * primary's notes on removed records (removal_sync.h) come last. The first worker then hands the
+ * remaining records off (handoff.h), and sends the late notes of a repair.
  *
  * Each worker handles a share of the primaries. All calls: the worker's thread.
  */

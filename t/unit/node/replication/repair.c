@@ -415,6 +415,33 @@ removals_flood(uint64_t version)
     }
 }
 
+static const char long_value[LONG];
+
+/* Like put(), with a value of the size that memory_flood() competes with. */
+static void
+put_long(unsigned i, uint64_t version)
+{
+    struct store_record r = { .key = key_slice(), .value = slice_of(long_value, LONG),
+                              .version = version };
+
+    cr_assert_eq(store_merge(m.node[i].worker->ctx, &r), STORE_MERGED);
+}
+
+/* FORMER stores records of other keys, until it has evicted its unverified one. */
+static void
+memory_flood(void)
+{
+    struct worker *w = m.node[FORMER].worker;
+
+    for (unsigned n = 0; n < 100000 && store_unverified(w->node->store) > 0; n++) {
+        struct store_record r = { .key = slice_of((const char *)&n, sizeof n),
+                                  .value = slice_of(long_value, LONG),
+                                  .version = store_version_at(w->node->store, w->now) + n };
+
+        (void)store_merge(w->ctx, &r);
+    }
+}
+
 static bool
 has_value(unsigned i)
 {
@@ -462,6 +489,37 @@ Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and
         m.lag = row[i].lag;
         m.complete_until[FORMER] = row[i].complete_for ? written + row[i].complete_for * SEC : 0;
         take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
+    }
+}
+
+/* The primary gets the older value after the repair, as from a third node's handoff. */
+Test(repair, older_value_goes_if_the_newer_one_is_evicted_between_repair_and_handoff)
+{
+    static const struct { uint64_t ahead; bool stays; const char *why; } row[] = {
+        { 256, false, "the evicted record was newer" },
+        { 0, true, "it was the same" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put_long(FORMER, older + row[i].ahead);
+        cr_assert(store_mark_unverified(m.node[FORMER].worker->ctx, key_slice(),
+                                        store_hash(key_slice()), UINT64_MAX));
+        m.lag = VIEW_LAG_ANY;
+        m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+        take_over(true);
+        pass(100 * MSEC);
+        cr_assert_eq(store_unverified(m.node[FORMER].node->store), 1);
+        memory_flood();
+        cr_assert_eq(store_unverified(m.node[FORMER].node->store), 0);
+        put(NEXT, "a", older);
+        m.held[FORMER][OTHER] = false;
         resync_await();
         cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
     }
