@@ -152,12 +152,34 @@ lag_mark(const struct membership *c, struct view *v)
     }
 }
 
+/* Returns true if a node serves again that may be the only one with keys which this node owns. This
+ * node got them in a ring change while no owner served, so it had no primary to copy them from. */
+static bool
+orphans_track(struct membership *c, const struct view *v)
+{
+    const struct view *before = c->view;
+    bool is_back = false, is_away = false;
+
+    c->owns_orphans |= before->orphans && v->ring_id != before->ring_id && view_gains(before);
+    for (uint16_t i = 0; c->owns_orphans && i < before->count; i++) {
+        uint16_t at = view_find(v, before->node[i].info.id);
+
+        if (at != VIEW_NO_NODE && i != before->self && before->node[i].place == RING_SYNCING) {
+            is_back |= v->node[at].serving;
+            is_away |= !v->node[at].serving;
+        }
+    }
+    c->owns_orphans = is_away;
+    return is_back;
+}
+
 void
 membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
 {
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
-    bool skipped_is_back = false, primary_went = false, failed = false, is_unread = false;
+    bool skipped_is_back = orphans_track(c, v);
+    bool primary_went = false, failed = false, is_unread = false;
 
     for (uint16_t i = 0; i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);

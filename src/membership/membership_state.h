@@ -310,6 +310,7 @@ struct membership {
     bool   degraded, keeps_deletions, was_away; /* struct view */
     bool   had_gap;                  /* its unverified records may predate missed updates */
     bool   unverified;               /* the store has such records */
+    bool   owns_orphans;             /* only a resyncing node may have some of its keys */
     uint64_t compare_round;
     /* This node's ring entry. */
     usec_t slept_until;   /* after a pause of the process: being declared dead is justified */

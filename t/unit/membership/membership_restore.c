@@ -433,3 +433,25 @@ Test(membership_restore, nodes_without_disks_do_not_wait_for_each_other)
         }
     }
 }
+
+/* Node 3 has the only records of the keys that it shared with node 0. It serves them only after the
+ * ring has given them a new owner, which found no primary to copy from. */
+Test(membership_restore, all_compare_if_the_last_owner_of_keys_serves_after_their_ring_change)
+{
+    uint64_t round;
+
+    cluster_with_copies(4);
+    world.node[3].copies_late = true;
+    partition("aaab");
+    pass(10 * SEC);
+    partition("");
+    pass(10 * SEC);
+    stop(0);
+    pass(10 * SEC);
+    cr_assert(world.node[1].view->orphans);
+    round = world.node[1].view->compare_round;
+    world.node[3].copies_late = false;
+    pass(10 * SEC);
+    agree(3, 3);
+    cr_expect(lt(u64, round, world.node[1].view->compare_round));
+}
