@@ -13,6 +13,7 @@
 #include "store/item_lock.h"
 
 #define BULK_AGE_STEP 16u  /* epochs, for each read that a record has less than the most */
+#define REPRIEVE_AGE  24u  /* epochs; a younger copy that is kept counts as new */
 #define FULL_EPOCHS   8u   /* after an eviction, for which the store counts as full */
 #define ROOM_SHARE    8    /* of the memory is free: it is not full, whatever was evicted before */
 #define SHRINK_GAIN   4.0f /* of worth, that a record may get from being compressed later */
@@ -197,15 +198,19 @@ bool
 standing_reprieve(struct store_ctx *c, const struct item_lock *g)
 {
     uint64_t room[KEY_MAX / 8 + 3];
-    uint32_t reads = item_reads(g->it), len = meta_key_len(g->meta);
+    const struct item_age_clock *a = &c->store->age;
+    uint32_t seen = item_age_seen(a, g->it, g->meta), len = meta_key_len(g->meta), age;
 
-    if (seen_is_spare(reads) || (g->meta & ITEM_TOMBSTONE) ||
+    if (seen_is_spare(seen) || (g->meta & ITEM_TOMBSTONE) ||
         !c->keeps(c->keeps_arg,
                   slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len), g->hash)) {
         return false;
     }
-    item_age_set_seen(&c->store->age, g->it, g->meta,
-                      item_age_stamp(&c->store->age, c->sec) | (reads & SEEN_FREQ_MASK));
+    /* An unread item of the primary has about this age too, and is evicted soon. */
+    age = item_age_of(a, seen, c->sec) * 3 / 4;
+    age = (seen & SEEN_FREQ_MASK) == 0 && age >= REPRIEVE_AGE && age < STAMP_EPOCHS ? age : 0;
+    item_age_set_seen(a, g->it, g->meta,
+                      item_age_stamp_before(a, age, c->sec) | (seen & SEEN_FREQ_MASK));
     c->has_kept = true;
     return true;
 }

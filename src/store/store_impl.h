@@ -401,7 +401,7 @@ standing_note_loss(struct store *s)
 /* Notices that memory has become free. For store_tick(). */
 void standing_tick(struct store *s);
 bool standing_reprieve(struct store_ctx *c, const struct item_lock *g);
-/* True if the ctx's keeper wants a locked victim to stay; the item then counts as new. */
+/* True if the ctx's keeper wants a locked victim to stay; the item then gets younger. */
 static inline bool
 standing_keeps(struct store_ctx *c, const struct item_lock *g)
 {

@@ -209,7 +209,7 @@ void store_note_spares(struct store *s);
 /* Returns true if an item must not be evicted now. Runs with a class and a bucket locked. */
 typedef bool store_keep_fn(void *arg, struct slice key, uint64_t hash);
 /* Makes this ctx ask before it evicts a live item that is not spare; NULL: it does not. An item
- * that is kept counts as new. It is evicted anyway if there is no other way to make room. */
+ * that is kept gets younger. It is evicted anyway if there is no other way to make room. */
 void store_set_keeper(struct store_ctx *c, store_keep_fn *keeps, void *arg);
 
 /* -- flushes and scans ------------------------------------------------------------------------- */

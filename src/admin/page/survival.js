@@ -19,7 +19,8 @@ export function copiedKeys({ nodes }) {
 export function copiesText(view) {
     const copies = Math.min(view.cluster.replicas, view.nodes.filter(isLive).length);
     const words = { all: "each key on", hot: "hot keys on", unknown: "keys on up to" };
-    return `${words[copies > 1 ? copiedKeys(view) : "all"]} ${copies}`;
+    const keys = copies > 1 ? copiedKeys(view) : "all";
+    return `${words[keys]} ${keys === "hot" && copies > 2 ? "2 to " : ""}${copies}`;
 }
 
 export function survivalText({ cluster: { surviving_hits: share, worst_node: worst } }) {

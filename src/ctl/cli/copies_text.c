@@ -23,7 +23,9 @@ copies_text_keys(enum copies_text_keys keys, uint64_t replicas, uint64_t nodes,
     };
     unsigned long long copies = replicas < nodes ? replicas : nodes;
 
-    snprintf(out, COPIES_TEXT_MAX, "%s %llu", words[copies > 1 ? keys : COPIES_TEXT_ALL], copies);
+    /* Only the hottest keys have more than two copies. */
+    snprintf(out, COPIES_TEXT_MAX, "%s %s%llu", words[copies > 1 ? keys : COPIES_TEXT_ALL],
+             keys == COPIES_TEXT_HOT && copies > 2 ? "2 to " : "", copies);
     return out;
 }
 

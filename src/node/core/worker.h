@@ -78,6 +78,7 @@ struct worker {
     struct peers         *peers;      /* links to the other nodes; NULL until there is a view */
     /* reads until the next sample for replica_heat.h; 0: off */
     uint32_t              hint_in;
+    _Atomic uint32_t      lookup_interval; /* the least that this worker needs: replica_heat.c */
     struct copy_keeper   *keeper;     /* node/replication/copy_keep.h */
     uint32_t              hot_in;     /* commands until the next sample: hotkeys.h */
     uint32_t              done[LATENCY_TURN_KINDS]; /* commands of this loop iteration, by kind */

@@ -6,11 +6,13 @@
 
 #define QUESTIONS_MAX 4096u /* a further copy stays, and is asked about at its next turn */
 #define OWN_SHARE_MIN 0.5f  /* of the even share of the memory, that is left for own keys */
+#define NEW_WEIGHT    0.125f /* of one sample, which a few large items can distort */
 
 struct copy_keep {
     struct spin               lock; /* a leaf */
     _Atomic unsigned          count;
     _Atomic bool              is_crowded;
+    float                     share; /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };
 
@@ -86,6 +88,7 @@ copy_keep_take(struct copy_keep *q, struct copy_keep_question *ret, unsigned max
 void
 copy_keep_set_share(struct copy_keep *q, float share, unsigned replicas)
 {
-    atomic_store_explicit(&q->is_crowded, share > 1 - OWN_SHARE_MIN / (float)replicas,
+    q->share += NEW_WEIGHT * (share - q->share);
+    atomic_store_explicit(&q->is_crowded, q->share > 1 - OWN_SHARE_MIN / (float)replicas,
                           memory_order_relaxed);
 }

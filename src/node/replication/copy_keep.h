@@ -35,5 +35,5 @@ void copy_keep_attach(struct copy_keeper *k, struct node *n, const struct view *
                       struct store_ctx *ctx);
 /* Takes up to max questions, and returns their number. Any thread. */
 unsigned copy_keep_take(struct copy_keep *q, struct copy_keep_question *ret, unsigned max);
-/* Reports the share of the store's bytes that such copies take. Any thread. */
+/* Reports the share of the store's bytes that such copies take. One thread at a time. */
 void copy_keep_set_share(struct copy_keep *q, float share, unsigned replicas);

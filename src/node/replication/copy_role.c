@@ -2,7 +2,9 @@
 #include "node/replication/key_heat.h"
 #include "settings/write_level.h"
 #include "store/store.h"
-#include "types/record.h"
+
+#define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
+#define ITEM_HEAD   16u /* bytes, about */
 
 bool
 copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash)
@@ -56,7 +58,30 @@ copy_role_standing(const struct node *n, const struct view *v, const struct stor
     if (write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
         return STORE_KEPT;
     }
-    return !is_write && r->frequency == RECORD_HEAT_MAX ? STORE_HOT : STORE_SPARE;
+    return r->frequency == RECORD_HEAT_MAX ? STORE_HOT : STORE_SPARE;
+}
+
+void
+copy_role_adapt_write(const struct node *n, const struct view *v, uint16_t index, struct record *r,
+                      struct copy_role_replica to)
+{
+    uint64_t hash = store_hash(r->key);
+    uint32_t bytes = (uint32_t)(ITEM_HEAD + r->key.len + r->value.len);
+    bool lacks_room = to.is_full || (v->node[index].info.features & CLUSTER_PARTIAL) != 0;
+
+    if (copy_role_leads(v, index, r->key, hash)) {
+        return;
+    }
+    /* A hot key that has expired or was deleted is written as new. */
+    if (lacks_room &&
+        key_heat_of(n->heat, hash, bytes) >= (to.is_next ? 1 : COPY_ROLE_FURTHER_HEAT)) {
+        r->heat = RECORD_HEAT_MAX;
+    } else if (r->heat == RECORD_HEAT_MAX) {
+        r->heat--; /* the replica may have a copy, and keeps it */
+    } else if (to.is_full && r->value.len > OMITTED_MIN) {
+        r->value.ptr = NULL;
+        r->known = true;
+    }
 }
 
 bool

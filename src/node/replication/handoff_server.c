@@ -125,6 +125,32 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
     return true;
 }
 
+/* True if this node is full, and a replica offers a copy that has outlived the evicted key. */
+static bool
+record_is_declined(const struct offer *o, const struct record *r, struct store_record here)
+{
+    struct worker *w = o->w;
+    node_id absent = w->view->stand_in.absent;
+
+    here.standing = STORE_MOVED;
+    here.is_bulk = true;
+    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+        /* A stand-in has had every acknowledged write of the keys that it owns. */
+        here.standing = absent != 0 && absent != o->head.from ? STORE_SPARE : STORE_KEPT;
+    }
+    if (!(o->frame->flags & PEER_PRESENT) || !w->view->node[o->sender].serving ||
+        !store_decline(w->ctx, &here)) {
+        return false;
+    }
+    if (w->node->wal) {
+        wal_buffer_put_note(w->node->wal, w->index, store_hash(r->key), r->version);
+    }
+    here = store_tombstone_over(w->ctx, r->key, r->version - 1);
+    here.only_over = true;
+    replicate_relay(w, &here); /* a further replica may have an older value */
+    return true;
+}
+
 /*
  * Merges and relays a current record. One that finds no memory counts as evicted.
  *
@@ -183,6 +209,9 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     }
     if (record_leave(o, r, here, hash)) {
         return PEER_OFFER_VERIFY;
+    }
+    if (record_is_declined(o, r, here)) {
+        return PEER_OFFER_DROP;
     }
     if (r->known) {
         return PEER_OFFER_SEND;

@@ -1,6 +1,7 @@
 #include "node/replication/replica_heat.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_keep.h"
+#include "node/replication/copy_role.h"
 #include "node/replication/key_heat.h"
 #include "node/replication/key_lookup.h"
 #include "store/store_replication.h"
@@ -17,7 +18,6 @@
 
 #define PERIOD_EPOCHS  16u /* a hot key gets one hint in so many epochs, */
 #define PERIOD_SECONDS 16u /* ... or seconds */
-#define FURTHER_HEAT   4.0f /* of a key with a copy on every replica */
 
 #define SURVEY_ITEMS   512u
 #define SURVEY_BUCKETS 1024u /* at most */
@@ -25,7 +25,7 @@
 
 struct replica_heat {
     uint32_t interval;        /* reads for each sample, on average; 0: there are none */
-    uint32_t lookup_interval; /* sampled hits for each lookup, likewise */
+    uint32_t lookup_interval; /* hits for each lookup, likewise; the same in all workers */
     uint32_t samples, misses; /* since adapted_at */
     usec_t   adapted_at;
     int64_t  evictions;       /* of the node at that time */
@@ -64,6 +64,21 @@ interval_for(float events, float samples)
     return interval < 1 ? 1 : (uint32_t)(interval < INTERVAL_MAX ? interval + 0.5f : INTERVAL_MAX);
 }
 
+/* The workers' counts are added up, so all look up the share of hits that the busiest one can. */
+static void
+lookups_adapt(struct worker *w, struct replica_heat *h, uint32_t own)
+{
+    const struct node *n = w->node;
+
+    h->lookup_interval = own > h->interval ? own : h->interval;
+    atomic_store_explicit(&w->lookup_interval, h->lookup_interval, memory_order_relaxed);
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        uint32_t its = atomic_load_explicit(&n->workers[i]->lookup_interval, memory_order_relaxed);
+
+        h->lookup_interval = its > h->lookup_interval ? its : h->lookup_interval;
+    }
+}
+
 static void
 rate_adapt(struct worker *w, struct replica_heat *h)
 {
@@ -88,7 +103,7 @@ rate_adapt(struct worker *w, struct replica_heat *h)
         lookups = LOOKUP_SAMPLES * h->recent_seconds;
     }
     h->interval = interval_for(reads, samples + EVICTION_SAMPLES * h->recent_evictions);
-    h->lookup_interval = interval_for(reads / (float)h->interval, lookups);
+    lookups_adapt(w, h, interval_for(reads, lookups));
 }
 
 /* The distance is random, so that a cycle of keys does not have the same ones sampled. */
@@ -137,7 +152,7 @@ hit_hint(struct worker *w, const struct command *c, uint32_t bytes)
     const struct node *n = w->node;
     float heat = write_level_of_key(n->settings, c->key) == WRITE_LEVEL_ONE
                      ? key_heat_of(n->heat, c->hash, bytes)
-                     : FURTHER_HEAT;
+                     : COPY_ROLE_FURTHER_HEAT;
     uint16_t replica[VIEW_REPLICAS_MAX];
 
     if (heat < 1 || !key_heat_mark(n->heat, c->hash,
@@ -146,7 +161,7 @@ hit_hint(struct worker *w, const struct command *c, uint32_t bytes)
         return;
     }
     for (unsigned i = 0, count = replica_links(w, c, replica); i < count; i++) {
-        if (i == 0 || heat >= FURTHER_HEAT) {
+        if (i == 0 || heat >= COPY_ROLE_FURTHER_HEAT) {
             key_lookup_add(peers_at(w->peers, replica[i]), KEY_LOOKUP_HOT, c->hash);
         }
     }
@@ -169,7 +184,8 @@ replica_heat_note(struct worker *w, const struct command *c, uint32_t bytes)
     if (c->op == OP_META_GET && (c->meta.has & META_BIT('u')) != 0) {
         return; /* it is not to count as an access */
     }
-    if (bytes > 0 && op_is_read(c->op) && rng_below(&w->peers->rng, h->lookup_interval) == 0) {
+    if (bytes > 0 && op_is_read(c->op) &&
+        rng_below(&w->peers->rng, h->lookup_interval) < h->interval) {
         hit_look_up(w, c);
     }
     if (w->view->replicas > 1) {

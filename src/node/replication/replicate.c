@@ -17,7 +17,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
 #define PREFERRED_READS 2u
 
 /* A long value of a frame. It stays pinned until the frame is acknowledged or times out. */
@@ -206,37 +205,26 @@ record_miss(struct link *l, const struct view_node *n, const struct record *r)
     }
 }
 
-/* True if the replica would decline the record. It then only has to drop an older value. */
-static bool
-value_is_wasted(const struct exec_ctx *x, const struct link *l, uint16_t target,
-                const struct record *r)
-{
-    return l->is_full && x->acks.level == WRITE_LEVEL_ONE && r->heat < RECORD_HEAT_MAX &&
-           r->value.len > OMITTED_MIN &&
-           !copy_role_leads(x->worker->view, target, r->key, store_hash(r->key));
-}
-
 /* Sends the record to one current or future replica. */
 static void
-send_to_replica(struct exec_ctx *x, uint16_t target, struct record *r, struct item *pinned)
+send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *written,
+                struct item *pinned, bool is_next)
 {
     struct worker *w = x->worker;
     const struct view_node *n = &w->view->node[target];
     struct link *l = peers_at(w->peers, target);
-    struct record version_only;
+    struct record r = *written;
 
     if (!l) {
         return;
     }
-    if (value_is_wasted(x, l, target, r)) {
-        version_only = *r;
-        version_only.value.ptr = NULL;
-        version_only.known = true;
-        r = &version_only;
-        pinned = NULL;
+    if (x->acks.level == WRITE_LEVEL_ONE && !r.tombstone &&
+        (r.heat == RECORD_HEAT_MAX || l->is_full || (n->info.features & CLUSTER_PARTIAL))) {
+        copy_role_adapt_write(w->node, w->view, target, &r,
+                              (struct copy_role_replica){ l->is_full, is_next });
     }
-    if (view_node_is_out(n) || !frame_add(l, r, pinned)) {
-        record_miss(l, n, r);
+    if (view_node_is_out(n) || !frame_add(l, &r, r.known ? NULL : pinned)) {
+        record_miss(l, n, &r);
         x->acks.missed = x->acks.missed || n->serving;
         return;
     }
@@ -261,9 +249,10 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     if (w->view->stand_in.absent != 0) {
         stand_in_note_write(w, t->key, t->hash);
     }
-    for (unsigned i = 0; i < n; i++) {
+    for (unsigned i = 0, sent = 0; i < n; i++) {
         if (target[i] != w->view->self) {
-            send_to_replica(x, target[i], &r, record->pinned);
+            send_to_replica(x, target[i], &r, record->pinned, sent == 0);
+            sent += !view_node_is_out(&w->view->node[target[i]]);
         }
     }
 }
@@ -350,12 +339,29 @@ replicate_delete(struct exec_ctx *x, struct store_txn *t)
 }
 
 void
+replicate_miss(struct exec_ctx *x, struct store_txn *t)
+{
+    const struct worker *w = x->worker;
+    struct exec_ctx unawaited;
+
+    /* An owner that has never been full lacks only keys that are gone everywhere. */
+    if (!w->view || !store_has_been_full(w->node->store) ||
+        !view_lacks(w->view, w->view->self, t->key, t->hash, true)) {
+        store_unlock(t);
+        return;
+    }
+    exec_ctx_init(&unawaited, x->client);
+    replicate_delete(&unawaited, t);
+}
+
+void
 replicate_relay(struct worker *w, const struct store_record *record)
 {
     struct record r = record_convert_to_wire(w->node->store, record);
     uint16_t target[VIEW_REPLICAS_MAX];
     unsigned n = view_replicas(w->view, record->key, store_hash(record->key), target);
 
+    r.heat = r.heat < RECORD_HEAT_MAX ? r.heat : RECORD_HEAT_MAX - 1; /* it has not proved hot */
     for (unsigned i = 0; i < n; i++) {
         struct link *l = peers_at(w->peers, target[i]);
 

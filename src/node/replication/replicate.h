@@ -27,13 +27,16 @@ struct replyq_segment;
 void replicate_change(struct exec_ctx *x, struct store_txn *t);
 /* The same for deleting a key that is absent here, but may exist on replicas. */
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
+/* The same for a command that would have changed the key, had it been here. Its client takes the
+ * key for absent, so a value that only another node has must not come back. */
+void replicate_miss(struct exec_ctx *x, struct store_txn *t);
 
 /* Ends a transaction. Costs one test on a single node without a write-ahead log. */
 static inline void
 replicate_unlock(struct exec_ctx *x, struct store_txn *t)
 {
-    if (__builtin_expect(x->worker->replicates, 0) && t->changed) {
-        replicate_change(x, t);
+    if (__builtin_expect(x->worker->replicates, 0) && (t->changed || !t->old)) {
+        (t->changed ? replicate_change : replicate_miss)(x, t);
     } else {
         store_unlock(t);
     }

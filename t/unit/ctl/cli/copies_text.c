@@ -20,6 +20,7 @@ Test(copies_text, each_key_is_claimed_only_if_no_node_has_been_full)
     } rows[] = {
         { "the data fits", "no", 2, 3, "each key on 2" },
         { "a node has been full", "yes", 2, 3, "hot keys on 2" },
+        { "few keys have a third copy", "yes", 3, 3, "hot keys on 2 to 3" },
         { "a member is older", "-", 2, 3, "keys on up to 2" },
         { "the server is older", "", 2, 3, "keys on up to 2" },
         { "fewer nodes than replicas", "no", 3, 2, "each key on 2" },

@@ -214,6 +214,54 @@ Test(full_cluster, write_of_a_cold_key_sends_no_value_and_removes_the_old_copy)
     cr_expect(eq(i64, metric(1, M_COPIES_FETCHED), 0));
 }
 
+Test(full_cluster, hot_key_has_its_copy_at_once_when_it_is_stored_again)
+{
+    char key[64], text[100];
+
+    begin(2, NULL);
+    fill(4 * FITS);
+    mesh_key(&m, 0, "k", 0, key);
+    set_as(key, VALUE, 'v');
+    get(key, 1000);
+    pass(60);
+    snprintf(text, sizeof text, "touch %s 1\r\n", key);
+    say(text);
+    pass(110);
+    cr_assert(not(holds(0, key) || holds(1, key)));
+    set_as(key, VALUE, 'n');
+    cr_expect(holds(1, key));
+}
+
+Test(full_cluster, write_that_misses_removes_a_copy_that_only_the_replica_has)
+{
+    static const struct {
+        const char *before, *after;
+    } row[] = {
+        { "replace", "0 0 1\r\nx" }, { "append", "0 0 1\r\nx" }, { "prepend", "0 0 1\r\nx" },
+        { "cas", "0 0 1 7\r\nx" },   { "incr", "1" },             { "decr", "1" },
+        { "touch", "-1" },           { "ma", "v" },               { "ms", "1 MR\r\nx" },
+        { "md", "I" },               { "mg", "T-1" },
+    };
+    char key[64], text[200];
+
+    begin(2, NULL);
+    fill(4 * FITS);
+    for (unsigned i = 0; i < 2 * sizeof row / sizeof row[0]; i++) {
+        struct store_record old = { .value = slice_of("1", 1), .standing = STORE_HOT };
+
+        m.keeps_deletions = i % 2;
+        mesh_settle(&m);
+        mesh_key(&m, 0, "k", i, key);
+        old.key = slice_of(key, strlen(key));
+        old.version = store_last_version(m.node[1].worker->ctx) + 1;
+        cr_assert(eq(int, store_merge(m.node[1].worker->ctx, &old), STORE_MERGED));
+        pass(1);
+        snprintf(text, sizeof text, "%s %s %s\r\n", row[i / 2].before, key, row[i / 2].after);
+        say(text);
+        cr_expect(not(holds(1, key)), "%s", row[i / 2].before);
+    }
+}
+
 Test(full_cluster, write_of_an_older_primary_is_stored_as_before)
 {
     char key[64];
