@@ -393,6 +393,26 @@ Test(full_cluster, small_replica_keeps_room_for_its_own_keys)
     cr_expect(ge(uint, fillers_on(1, 0, true), FITS / 6));
 }
 
+Test(full_cluster, copies_of_evicted_keys_evict_nothing_after_a_death)
+{
+    int64_t evictions;
+
+    begin(3, "write_level=all");
+    m.replicas = 3;
+    mesh_settle(&m);
+    fill(4 * FITS);
+    evictions = metric(0, M_EVICTIONS);
+    m.dead[2] = m.compares[1] = true;
+    m.place[2] = RING_SYNCING;
+    m.stand_in = (struct view_stand_in){ mesh_id(2), 1, m.node[0].now };
+    m.copies = 1;
+    mesh_settle_and_sweep(&m);
+    pass(300);
+    cr_expect(lt(i64, 20, metric(1, M_OFFERS_SENT)));
+    cr_expect(eq(i64, metric(0, M_OFFERS_TAKEN), 0));
+    cr_expect(le(i64, metric(0, M_EVICTIONS), evictions + 5));
+}
+
 /* -- planned changes --------------------------------------------------------------------------- */
 
 /* Node 0 has keys that were read a little, and hot ones. Node 1 has no copy of either. */

@@ -3,6 +3,7 @@
  */
 #include "node/replication/replica_heat.h"
 #include "mesh.h"
+#include "node/node_setup.h"
 #include "store/store.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -126,6 +127,24 @@ Test(replica_heat, hints_cost_under_two_percent_of_the_bytes_read)
     cr_expect(le(i64, drive_metric(&m.node[0], M_HITS_SAMPLED), 2 * 5 * 256), "in five seconds");
     cr_expect(eq(i64, drive_metric(&m.node[0], M_HITS_COPIED),
                  drive_metric(&m.node[0], M_HITS_SAMPLED)));
+    end();
+}
+
+/* The counts of all workers are added up, so each hit must have the same chance. */
+Test(replica_heat, idle_worker_looks_up_the_same_share_as_the_busiest)
+{
+    char key[64];
+
+    begin(2, 2, NULL);
+    node_add_worker(m.node[0].node)->lookup_interval = 200;
+    mesh_key(&m, 0, "k", 0, key);
+    set(key, 10);
+    for (unsigned second = 0; second < 10; second++) {
+        mesh_wait(&m, USEC_PER_SEC);
+        read_often("get", key, "", 1000);
+    }
+    mesh_wait(&m, USEC_PER_SEC);
+    cr_expect(epsilon_eq(dbl, (double)drive_metric(&m.node[0], M_HITS_SAMPLED), 50, 25));
     end();
 }
 
