@@ -1686,6 +1686,7 @@ t_sim_nodes_LDFLAGS = \
 	-Wl,--wrap=replica_apply_records,--wrap=resync_on_page,--wrap=request_dedup_find \
 	-Wl,--wrap=store_verify,--wrap=store_mark_unverified,--wrap=store_merge \
 	-Wl,--wrap=store_merge_lock,--wrap=store_decline,--wrap=store_drop_outdated \
+	-Wl,--wrap=replicate_miss \
 	-Wl,--wrap=store_drop_unverified,--wrap=item_lock_remove,--wrap=tombstone_gc_judge \
 	-Wl,--wrap=view_quorum_follow,--wrap=peer_write_resync,--wrap=tombstone_gc_note_item
 t_sim_nodes_LDADD = $(NODE_LIBS)

@@ -5,6 +5,7 @@
 #include "node/command/execute.h"
 #include "node/core/route.h"
 #include "run_impl.h"
+#include "node/replication/replicate.h"
 #include "store/item_lock.h"
 
 /* A command is being executed that may remove its key on purpose. */
@@ -140,6 +141,23 @@ key_probe_changed(struct store_ctx *c, struct slice key)
     if (!is_deleting && host_of_store(c, key) && run_current->plan.small_memory &&
         !key_has_value(c, key)) {
         key_probe_evicted(c, key, UINT64_MAX);
+    }
+}
+
+__typeof__(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
+
+/* A write that misses on a full node deletes the key. At level quorum, only an eviction can have
+ * caused that miss. */
+void
+__wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
+{
+    struct worker *w = x->worker;
+    struct slice key = t->key;
+
+    __real_replicate_miss(x, t);
+    if (store_has_been_full(w->node->store) &&
+        write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM) {
+        key_probe_evicted(w->ctx, key, store_last_version(w->ctx));
     }
 }
 

@@ -404,9 +404,11 @@ Test(full_cluster, copies_of_evicted_keys_evict_nothing_after_a_death)
     evictions = metric(0, M_EVICTIONS);
     m.dead[2] = m.compares[1] = true;
     m.place[2] = RING_SYNCING;
+    m.held[2][0] = m.held[2][1] = true;
     m.stand_in = (struct view_stand_in){ mesh_id(2), 1, m.node[0].now };
     m.copies = 1;
-    mesh_settle_and_sweep(&m);
+    mesh_settle(&m);
+    (void)mesh_sweep(&m, 1);
     pass(300);
     cr_expect(lt(i64, 20, metric(1, M_OFFERS_SENT)));
     cr_expect(eq(i64, metric(0, M_OFFERS_TAKEN), 0));
