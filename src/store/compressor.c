@@ -219,7 +219,7 @@ reserve_fill(struct store_ctx *c, unsigned budget)
 
     for (unsigned spent = 0; (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
         uint32_t epoch = item_age_epoch(&s->age);
-        uint32_t written = epoch + atomic_load_explicit(&s->bulk_steps, memory_order_relaxed);
+        uint32_t written = store_written_epochs(s);
         bool rests = z->page == 0 && written - z->rest_since < z->rest;
 
         z->kept_up = rests || free_bytes >= reserve * 3 / 4 ? epoch : z->kept_up;

@@ -231,7 +231,7 @@ kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
 static bool
 kind_is_due(const struct store_ctx *c, const struct compressor_kind *k)
 {
-    uint32_t epochs = item_age_epoch(&c->store->age) - k->epoch;
+    uint32_t epochs = store_written_epochs(c->store) - k->epoch;
     uint32_t seconds = c->store->compressor.untimed ? epochs / UNTIMED_EPOCHS : c->sec - k->second;
 
     if (epochs == 0 || (int32_t)seconds <= (int32_t)k->pause) {
@@ -255,10 +255,11 @@ compressor_train(struct store_ctx *c)
             continue;
         }
         size_t bytes = kind_bytes(&s->slab, kind);
-        k->epoch = item_age_epoch(&s->age);
+        k->epoch = store_written_epochs(s);
         /* For fewer values, a first dictionary would cost about what it saves. */
         if (k->dictionary != 0 || bytes >= room * SAMPLE_TIMES) {
             k->second = c->sec;
+            atomic_store_explicit(&s->compressor.behind, true, memory_order_relaxed);
             kind_train(c, kind, bytes, room);
             return true;
         }

@@ -16,7 +16,6 @@
 #define REPRIEVE_AGE  24u  /* epochs; a younger copy that is kept counts as new */
 #define FULL_EPOCHS   8u   /* after an eviction, for which the store counts as full */
 #define ROOM_SHARE    8    /* of the memory is free: it is not full, whatever was evicted before */
-#define SHRINK_GAIN   4.0f /* of worth, that a record may get from being compressed later */
 
 /* -- fullness ---------------------------------------------------------------------------------- */
 
@@ -101,6 +100,8 @@ standing_seen(const struct store_ctx *c, const struct store_record *r)
     const struct item_age_clock *a = &c->store->age;
     uint32_t age = BULK_AGE_STEP * (SEEN_FREQ_MASK - (r->frequency & SEEN_FREQ_MASK));
 
+    /* A copy would otherwise count as new, and outrank the node's own hottest keys. */
+    age += r->standing == STORE_HOT ? BULK_AGE_STEP : 0;
     return (r->is_bulk ? item_age_stamp_before(a, age, c->sec) : item_age_stamp(a, c->sec)) |
            standing_reads(r->standing, r->frequency);
 }
@@ -124,15 +125,17 @@ record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
 {
     const struct store *s = c->store;
     uint32_t bytes = (uint32_t)(sizeof(struct item) + r->key.len + r->value.len);
-    bool shrinks = atomic_load_explicit(&s->compressor.active, memory_order_relaxed);
+    bool shrinks = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
+                   store_compress_is_behind(s);
 
     if (r->tombstone || !store_is_full(s) || r->standing == STORE_WRITTEN ||
         r->standing == STORE_KEPT) {
         return false;
     }
+    /* The compressor may make room without evicting; else the record competes by its rank. */
     return r->standing == STORE_SPARE ||
-           evict_rank_worth_of_new(c, bytes, standing_seen(c, r)) * (shrinks ? SHRINK_GAIN : 1) <
-               atomic_load_explicit(&s->victim_worth, memory_order_relaxed);
+           (!shrinks && evict_rank_worth_of_new(c, bytes, standing_seen(c, r)) <
+                            atomic_load_explicit(&s->victim_worth, memory_order_relaxed));
 }
 
 bool

@@ -243,6 +243,13 @@ enum store_found store_liveness(const struct store *s, uint32_t sec, const struc
 /* True if the item or tombstone has expired or was flushed. */
 bool item_is_dead(const struct store_ctx *c, const struct item *it);
 
+/* Returns a clock for the compressor: epochs, and the steps of bulk transfers, which end none. */
+static inline uint32_t
+store_written_epochs(const struct store *s)
+{
+    return item_age_epoch(&s->age) + atomic_load_explicit(&s->bulk_steps, memory_order_relaxed);
+}
+
 /* hlc.c */
 uint64_t store_next_version(struct store_ctx *c, uint64_t above);
 void store_note_removed(struct store_ctx *c, uint64_t version);

@@ -4,15 +4,23 @@
 #include "node/wal/wal_buffer.h"
 #include "store/store_admin.h"
 
-#define COMPRESS_PAUSE (2 * USEC_PER_MSEC) /* to compress a page, with a wide margin */
+#define COMPRESS_LOOK USEC_PER_MSEC
+#define COMPRESS_WAIT (25 * USEC_PER_MSEC) /* for each page at most: clients may keep it busy */
 
 bool
 page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
 {
-    if (p->id == 0 && p->next > now && p->next < l->peers->due) {
-        l->peers->due = p->next;
+    usec_t next = p->next;
+
+    /* Records arrive uncompressed.  Too many at once would evict those that came before. */
+    if (next <= now && now < p->asked + COMPRESS_WAIT &&
+        store_compress_is_behind(l->peers->worker->node->store)) {
+        next = now + COMPRESS_LOOK;
     }
-    return l->state == LINK_UP && p->id == 0 && now >= p->next;
+    if (p->id == 0 && next > now && next < l->peers->due) {
+        l->peers->due = next;
+    }
+    return l->state == LINK_UP && p->id == 0 && now >= next;
 }
 
 void
@@ -84,15 +92,10 @@ usec_t
 page_pull_pause(const struct link *l, const struct page_pull *p, size_t bytes, usec_t now)
 {
     const struct worker *w = l->peers->worker;
-    unsigned sources = sources_count(w->view);
-    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / sources;
+    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / sources_count(w->view);
     usec_t by_rate = p->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
     usec_t by_time = now + (now - p->asked);
 
-    /* Records arrive uncompressed.  Too many at once would evict those that came before. */
-    if (store_compress_is_behind(w->node->store)) {
-        by_time += COMPRESS_PAUSE * (usec_t)(sources * w->node->worker_count);
-    }
     return by_rate > by_time ? by_rate : by_time;
 }
 

@@ -42,6 +42,30 @@ Test(compressor, items_are_compressed_before_any_is_evicted_and_the_oldest_go_fi
     engine_fini(&e);
 }
 
+/* A resync does not advance the clock of ages. */
+Test(compressor, bulk_transfer_into_an_empty_store_is_compressed)
+{
+    struct store_config config = compress_config();
+    char room[TEXT_VALUE_ROOM];
+    struct engine e;
+
+    needs_zstd();
+    engine_init(&e, &config);
+    for (uint32_t n = 0; n < PLAIN_ITEMS * 2; n++) {
+        struct store_record r = { .key = engine_text(user_key(n)),
+                                  .value = text_value(TEXT_JSON, n, room),
+                                  .version = store_last_version(e.ctx) + 1,
+                                  .standing = STORE_MOVED, .is_bulk = true };
+
+        cr_assert_eq(store_merge(e.ctx, &r), STORE_MERGED);
+        if (store_is_asked(e.store)) {
+            compress_settle(&e);
+        }
+    }
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
+    engine_fini(&e);
+}
+
 static void
 key_read(struct engine *e, uint32_t n, unsigned times)
 {

@@ -158,6 +158,13 @@ Test(standing, bulk_transfer_keeps_the_hottest_whatever_their_order)
     cr_expect(ge(uint, count_held("hot", FITS / 2), FITS / 2 * 95 / 100));
 }
 
+Test(standing, bulk_copies_of_hot_keys_do_not_evict_own_hot_keys)
+{
+    receive("own", FITS / 2, STORE_MOVED, 3, true);
+    receive("copy", 2 * FITS, STORE_HOT, 3, true);
+    cr_expect(ge(uint, count_held("own", FITS / 2), FITS / 2 * 97 / 100));
+}
+
 static bool
 keeps_by_prefix(void *arg, struct slice key, uint64_t hash)
 {
