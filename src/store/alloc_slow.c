@@ -132,7 +132,7 @@ alloc_spare_page(struct store_ctx *c, struct slab_class *to)
     for (classes &= ~slab_class_bit(to); classes != 0; classes &= classes - 1) {
         struct slab_class *from = &s->classes[__builtin_ctzll(classes)];
 
-        if (atomic_load_explicit(&from->stuck, memory_order_relaxed) == c->sec) {
+        if (atomic_load_explicit(&from->stuck, memory_order_relaxed) == store_moment(c)) {
             continue;
         }
         for (int i = 0; i < PAGE_TRIES; i++) {
@@ -141,7 +141,7 @@ alloc_spare_page(struct store_ctx *c, struct slab_class *to)
             }
         }
         if (atomic_load_explicit(&s->with_spare, memory_order_relaxed) & slab_class_bit(from)) {
-            atomic_store_explicit(&from->stuck, c->sec, memory_order_relaxed);
+            atomic_store_explicit(&from->stuck, store_moment(c), memory_order_relaxed);
         }
     }
     return false;

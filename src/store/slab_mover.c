@@ -4,7 +4,7 @@
  * The page leaves its class's lists, and its items are moved to other chunks (rescue) or evicted.
  * The class loses its items of lowest rank, not those that happen to be in the page. The empty page
  * goes to the pool or another class. A page with a pinned value or a private chunk returns to its
- * class, and is not chosen again in that second.
+ * class, and is not chosen again at that moment (store_moment()).
  */
 #include "store/slab_mover.h"
 #include "store/evict_rank.h"
@@ -237,7 +237,7 @@ page_emptiest_locked(const struct store_ctx *c, const struct slab_class *k)
     uint32_t best = SLAB_NO_PAGE, most = 0, page = k->partial;
 
     for (unsigned i = 0; i < PAGE_LOOKS && page != SLAB_NO_PAGE && most < k->per_page; i++) {
-        if (pages[page].free_count > most && pages[page].stuck != c->sec) {
+        if (pages[page].free_count > most && pages[page].stuck != store_moment(c)) {
             best = page;
             most = pages[page].free_count;
         }
@@ -257,7 +257,8 @@ page_cheapest_locked(struct store_ctx *c, struct slab_class *k)
     }
     while (v->next < v->count) {
         uint64_t slot = v->pick[v->next++] / k->per_page;
-        if (slot < k->page_count && c->store->slab.pages[k->pages[slot]].stuck != c->sec) {
+        if (slot < k->page_count &&
+            c->store->slab.pages[k->pages[slot]].stuck != store_moment(c)) {
             return k->pages[slot];
         }
     }
@@ -347,7 +348,7 @@ slab_mover_look(struct store_ctx *c, struct move *m, unsigned rounds_max)
         m->rounds = free_count > m->freed ? 1 : m->rounds + 1;
         if (m->rounds >= rounds_max) {
             slab_page_restore_locked(s, k, m->page);
-            s->pages[m->page].stuck = c->sec;
+            s->pages[m->page].stuck = store_moment(c);
             r = SLAB_MOVER_GAVE_UP;
         }
     }

@@ -250,6 +250,14 @@ store_written_epochs(const struct store *s)
     return item_age_epoch(&s->age) + atomic_load_explicit(&s->bulk_steps, memory_order_relaxed);
 }
 
+/* Returns a number that changes with each second and with each of those epochs. What has failed is
+ * retried at the next one. Recovery holds the seconds still. */
+static inline uint32_t
+store_moment(const struct store_ctx *c)
+{
+    return c->sec + store_written_epochs(c->store);
+}
+
 /* hlc.c */
 uint64_t store_next_version(struct store_ctx *c, uint64_t above);
 void store_note_removed(struct store_ctx *c, uint64_t version);

@@ -33,7 +33,7 @@ struct page {
     uint16_t free_count;
     uint32_t slot;       /* where in its class's pages[] */
     uint32_t next, prev; /* list of pages with free chunks; spare pages use next */
-    uint32_t stuck;       /* slab_mover.c: store second in which it could not be emptied */
+    uint32_t stuck;       /* slab_mover.c: store_moment() at which it could not be emptied */
     uint32_t swept;       /* reclaim.c: store second of the last sweep, */
     _Atomic uint32_t due; /* and of the first expiry; 0: none */
 };
@@ -77,7 +77,7 @@ struct slab_class {
     uint32_t victim_age; /* seconds since the last victim was used when it was evicted */
     /* alloc_slow.c */
     _Atomic uint32_t short_until; /* epoch until which it counts as short of memory */
-    _Atomic uint32_t stuck;       /* store second in which its free chunks gave no page */
+    _Atomic uint32_t stuck;       /* store_moment() at which its free chunks gave no page */
     uint32_t wants_since;         /* store second since when a move would pay; 0: it would not */
     /* slab_automove.c */
     uint32_t spare_since; /* store second since when it has had chunks to spare */

@@ -66,6 +66,28 @@ Test(compressor, bulk_transfer_into_an_empty_store_is_compressed)
     engine_fini(&e);
 }
 
+/* Recovery holds the clock still. Here the pages of all classes have failed to move once. */
+Test(compressor, stuck_pages_are_tried_again_while_the_clock_stands)
+{
+    struct store_config config = compress_config();
+    char room[TEXT_VALUE_ROOM];
+    struct engine e;
+
+    needs_zstd();
+    engine_init(&e, &config);
+    for (uint32_t n = 0; n < PLAIN_ITEMS * 5 / 2; n++) {
+        cr_assert(engine_put(&e, user_key(n), text_value(TEXT_JSON, n, room), 0, 0));
+        for (unsigned id = 1; n == PLAIN_ITEMS * 9 / 10 && id <= e.store->slab.table.count; id++) {
+            e.store->slab.classes[id].stuck = store_moment(e.ctx);
+        }
+        if (n % 200 == 0) {
+            store_compress_all(e.ctx);
+        }
+    }
+    cr_expect_gt(engine_metric(&e, M_CURR_ITEMS), PLAIN_ITEMS * 12 / 5);
+    engine_fini(&e);
+}
+
 static void
 key_read(struct engine *e, uint32_t n, unsigned times)
 {
