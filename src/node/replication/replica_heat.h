@@ -2,8 +2,8 @@
  * replica_heat.h - samples the primary's reads, and tells replicas which keys deserve a copy.
  *
  * Only the primary sees reads. It counts a sample of them (key_heat.h): one in 16, and up to all
- * while the store evicts. At a hit of a hot key it sends a hint: again after 16 s, or when an eighth
- * of the memory has been written. The replica counts it as a read, or fetches the key
+ * while the store evicts. At a hit of a hot key it sends a hint, and again after 16 s or when an
+ * eighth of the memory has been written. The replica counts the hint as a read, or fetches the key
  * (copy_fetch.h). Replicas after the first get only the hottest keys. At all and quorum every key
  * counts as hot.
  *
