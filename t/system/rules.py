@@ -286,6 +286,19 @@ def evicts_late():
     return [(before, {**during, "magpie_evicted_idle_seconds": 540})]
 
 
+def surviving(share=None):
+    """A cluster that has measured its hits; or the same, if only that share had a copy."""
+    name = "magpie_cluster_surviving_hits_ratio"
+    with Cluster(2, http="127.0.0.1:0") as c, c.conn() as conn:
+        def sample():
+            conn.ask(b"get %s\r\n" % b" ".join(wanted), b"END\r\n")
+            now = scrape(c.node(0))
+            return name in now and not link_faults(now) and now
+        wanted = list(c.owners(b"k%d" % number for number in range(200)))
+        before = wait_until(sample, 60)
+    return [(before, before if share is None else {**before, name: share})]
+
+
 def memory():
     """Nothing may be evicted, and there is no room."""
     with Server(HTTP, "-M", "-m", "8") as s:
@@ -353,6 +366,8 @@ CONDITIONS = [
     ("a primary hangs", forwarding, "ForwardingFails"),
     ("new items are evicted", evicts_early, "EvictsEarly"),
     ("old items are evicted", evicts_late, ""),
+    ("all hits have a copy", surviving, ""),
+    ("few hits have a copy", lambda: surviving(0.8), "FewHitsSurvive"),
     ("memory is full without evictions", memory, "RefusesWrites"),
     ("connections are rejected", connections, "RefusesConnections"),
     ("connections wait", lambda: connections("-o", "no_maxconns_fast"), "RefusesConnections"),
@@ -389,6 +404,7 @@ PANELS = {
     ("Memory", "limit"): 128 << 20,
     ("Versions", "{{version}}"): 2,
 }
+SURVIVING = ("Hits that survive the loss of a node", "{{job}}")  # needs more hits than that
 
 
 def panels_compute():
@@ -403,8 +419,11 @@ def panels_compute():
         return (expression.replace("$job", "magpie").replace("$node", ".*")
                 .replace("$__rate_interval", "5m"), END)
     age = [asked(expression) for (title, _), expression in lines if title == "Eviction age"]
-    *got, evicted = compute((series(BUSY), [asked(expression) for _, expression in lines]),
-                            (series(evicts_late()), age))
+    share = [asked(expression) for line, expression in lines if line == SURVIVING]
+    lines = [(line, expression) for line, expression in lines if line != SURVIVING]
+    *got, evicted, kept = compute((series(BUSY), [asked(expression) for _, expression in lines]),
+                                  (series(evicts_late()), age), (series(surviving(0.8)), share))
+    tap.is_(float(kept.split()[-1]), 0.8, "with enough hits there is a surviving share")
     tap.is_([line for (line, _), text in zip(lines, got) if text == "nil"],
             [("Eviction age", "{{instance}}")], "all lines have data, but no age without evictions")
     tap.is_(float(evicted.split()[-1]), 540, "with evictions there is an age")
