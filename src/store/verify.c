@@ -40,13 +40,15 @@ store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     return ret;
 }
 
-/* True if the unverified item matches the record in value, expiry and marks. */
+/* True if the unverified item matches the record in value, expiry and marks. Its expiry time is
+ * too late if the clock was set back while this node was down. */
 static bool
 raw_is(const struct store_txn *t, const struct store_record *r)
 {
     uint32_t meta = item_meta(t->raw);
 
     return item_load_version(t->raw) == r->version &&
+           item_ext(t->raw, meta).expires <= (uint64_t)r->expires + 1 &&
            item_plain_size(&t->ctx->store->slab, t->raw, meta) == r->value.len &&
            item_ext(t->raw, meta).touches == r->touches && merge_marks(r) == 0 &&
            !meta_is_deletion(meta);

@@ -382,3 +382,20 @@ Test(verify, unverified_record_counts_as_absent_except_for_older_versions)
     engine_fini(&one);
     engine_fini(&two);
 }
+
+/* The clock was set back while the node was down, so its item would outlive the primary's. */
+Test(verify, item_that_expires_later_than_the_record_is_not_confirmed)
+{
+    struct store_config config = replica_config();
+    struct store_record r = { .key = engine_text("k"), .value = slice_of(NULL, 1) };
+    struct engine e;
+
+    engine_init(&e, &config);
+    r.version = engine_put(&e, "k", engine_text("v"), 100, 0);
+    cr_assert(doubt(&e, "k"));
+    r.expires = store_expiry(e.ctx, 90);
+    cr_expect_eq(store_verify(e.ctx, &r), STORE_MISSING);
+    r.expires = store_expiry(e.ctx, 99); /* seconds are rounded */
+    cr_expect_eq(store_verify(e.ctx, &r), STORE_MERGED);
+    engine_fini(&e);
+}
