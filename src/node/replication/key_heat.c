@@ -243,17 +243,19 @@ key_heat_of(const struct key_heat *k, uint64_t hash, uint32_t bytes)
 unsigned
 key_heat_grade(const struct key_heat *k, uint64_t hash)
 {
-    float cold = LOAD(k->cold), count;
+    float cold = LOAD(k->cold);
+    unsigned count;
 
     if (cold == 0) {
         return 0;
     }
-    count = (float)count_of(k, hash);
+    count = count_of(k, hash);
     /* Keys that have missed once are evicted early. A new session or lock is not one of them. */
-    if (count < HOT_MIN || count < cold) {
+    if (count < HOT_MIN || (float)count < cold) {
         return LOAD(k->missed[hash % MISSED_SLOTS]) != (uint32_t)(hash >> 16);
     }
-    return count < cold * GRADE_STEP ? 1 : count < cold * GRADE_STEP * GRADE_STEP ? 2 : 3;
+    cold *= GRADE_STEP;
+    return (float)count < cold ? 1 : (float)count < cold * GRADE_STEP ? 2 : 3;
 }
 
 /* -- calibration ------------------------------------------------------------------------------- */

@@ -241,7 +241,7 @@ survey_apply(struct worker *w, struct survey *s)
         /* Half of the spare copies are a margin for the noise in the sample. */
         .free_bytes = s->spare_bytes > s->bytes / 32 ? s->copy_bytes + s->spare_bytes / 2 : 0,
         .own_total = total * s->own_count / s->count,
-        .density = (float)(total * (s->bytes / s->count)) /
+        .density = (float)total * (float)s->bytes / (float)s->count /
                    (float)SETTINGS_LIVE(w->node->settings->store.memory_limit),
     };
 
