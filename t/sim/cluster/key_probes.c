@@ -144,10 +144,32 @@ key_probe_changed(struct store_ctx *c, struct slice key)
     }
 }
 
+static void
+value_find(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    (void)class_id;
+    *(bool *)arg |= !record->tombstone;
+}
+
+static bool
+key_is_stored(struct slice key)
+{
+    const struct run *r = run_current;
+    bool is_stored = false;
+
+    for (unsigned i = 0; i < r->host_count; i++) {
+        if (r->host[i].running) {
+            store_show(r->host[i].upkeep_ctx, store_hash(key), STORE_ANY | STORE_NO_VALUES,
+                       value_find, &is_stored);
+        }
+    }
+    return is_stored;
+}
+
 __typeof__(replicate_miss) __real_replicate_miss, __wrap_replicate_miss;
 
-/* A write that misses on a full node deletes the key. At level quorum, only an eviction can have
- * caused that miss. */
+/* A write that misses on a full node deletes the key. At level quorum that counts only if another
+ * node has a value at that moment. */
 void
 __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
 {
@@ -156,7 +178,7 @@ __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
 
     __real_replicate_miss(x, t);
     if (store_has_been_full(w->node->store) &&
-        write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM) {
+        (write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM || key_is_stored(key))) {
         key_probe_evicted(w->ctx, key, store_last_version(w->ctx));
     }
 }
