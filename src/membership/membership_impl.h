@@ -77,9 +77,9 @@ void membership_clock_step(struct membership *c, usec_t now);
 
 /* The last run was complete up to this time, in the saved ring. */
 void membership_complete_restore(struct membership *c, usec_t until);
-/* Updates a view that is about to replace c->view. */
 /* This node goes from one vote_ring.cluster to another. */
 void membership_complete_on_merge(struct membership *c, uint64_t from, uint64_t to);
+/* Updates a view that is about to replace c->view. */
 void membership_complete_on_view(struct membership *c, struct view *v);
 /* Updates a copy of c->view's state. holds: this node has every acknowledged write now. */
 void membership_complete_step(struct membership *c, struct view_quorum *state, bool holds,

@@ -491,7 +491,7 @@ is_told(const struct node *n, unsigned k, uint64_t digest, uint16_t place)
     return true;
 }
 
-/* Worker k of node i asks node j for a page: resync_ask(), resync_serve(), page_wants(). */
+/* Worker k of node i asks node j for a page: resync_ask(), page_server_run(), page_wants(). */
 bool
 worker_pull(struct world *w, int i, int j, unsigned k)
 {
