@@ -25,6 +25,7 @@ from checking_clients import LATE, CheckingClients  # noqa: E402
 SECONDS = float(os.environ.get("SOAK_SECONDS", "40")) / 40  # between two blows
 TABLE = os.environ.get("COPIES_TABLE", "") not in ("", "0")
 UNSENT = 0.005  # s of writes that a killed node may not have replicated, at level one
+SWEEPS = 5  # at most, until one sees no eviction
 RATE = float(os.environ.get("COPIES_RATE", "6000"))  # operations a second, of all clients
 POINT = 0.01
 MOMENT = 0.05  # s
@@ -175,12 +176,26 @@ class Trial:
                  if row["hits"] + row["misses"] > 100]
         return min(rates, default=0)
 
+    def evictions(self):
+        """The counter of each node."""
+        counts = []
+        for node in self.cluster.running():
+            with node.conn() as conn:
+                counts.append(conn.stats()["evictions"])
+        return counts
+
     def swept(self):
         """What is there in the end, through each node."""
         found = {}
-        for node in self.cluster.running():
-            with node.conn() as conn:
-                found[node.index] = self.load.read_all(conn)
+        for _ in range(SWEEPS):  # the last hints of the load may still make replicas evict
+            before = self.evictions()
+            for node in self.cluster.running():
+                with node.conn() as conn:
+                    found[node.index] = self.load.read_all(conn)
+            if self.evictions() == before:
+                break
+        else:
+            raise AssertionError(self.name + ": the nodes keep evicting without a load")
         first = next(iter(found.values()))
         differ = [k for k in first if any(f.get(k) != first[k] for f in found.values())]
         tap.is_(differ, [], self.name + ": in the end all nodes say the same",

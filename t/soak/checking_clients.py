@@ -520,16 +520,26 @@ class CheckingClients:
 
     def read_all(self, conn):
         """What one node says of every key: {key: number, None if it is no value of this key}."""
+        def peek(key):
+            """A get would count as a read, and replicas would evict for copies of hot keys."""
+            conn.send(b"mg " + key + b" v u\r\n")
+            head = conn.line()
+            if head == b"EN\r\n":
+                return None
+            if not head.startswith(b"VA "):
+                raise ValueError("mg %r: %r" % (key, head))
+            return conn.exact(int(head.split()[1]) + 2)[:-2]
+
         found = {}
         for index in range(self.board.clients * self.board.keys):
             key = plain(index)
-            value = conn.get(key)
+            value = peek(key)
             if value is not None:
                 found[key] = number_of(key, value)
         for i in range(COUNTERS):
-            found[b"all-%d" % i] = int(conn.get(b"all-%d" % i) or -1)
+            found[b"all-%d" % i] = int(peek(b"all-%d" % i) or -1)
         for me in range(self.board.clients):
-            found[b"own-%d" % me] = int(conn.get(b"own-%d" % me) or -1)
+            found[b"own-%d" % me] = int(peek(b"own-%d" % me) or -1)
         return found
 
     def sweep(self, found, name, lost=0):
