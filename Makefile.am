@@ -148,6 +148,8 @@ libproto_a_SOURCES = \
 	src/proto/resp.c \
 	src/proto/resp.h \
 	src/proto/resp_command.c \
+	src/proto/resp_inline.c \
+	src/proto/resp_inline.h \
 	src/proto/resp_reply.c \
 	src/proto/text.c \
 	src/proto/text.h \

@@ -1,19 +1,11 @@
 #include "proto/resp.h"
 #include "base/num.h"
+#include "proto/resp_inline.h"
 #include <assert.h>
 #include <stddef.h>
 
 #define NUMBER_LINE_MAX 32 /* bytes of a length line */
-
-/* Result of reading an argument. */
-enum word_end {
-    WORD_OK,
-    WORD_MORE, /* incomplete */
-    WORD_LONG, /* too long to buffer */
-    WORD_NONE, /* end of line */
-    WORD_ROOM, /* quoted: needs the scratch buffer */
-    WORD_BAD,  /* protocol error; the reason is in command.opaque */
-};
+#define PREVIEW_WORDS   1024 /* checked before the first key of a command is written */
 
 bool
 resp_integer(struct slice text, int64_t *ret)
@@ -101,108 +93,6 @@ bulk_take(struct slice *rest, size_t max, struct slice *ret, struct command *c)
 
 /* -- inline commands --------------------------------------------------------------------------- */
 
-static bool
-is_space(char ch)
-{
-    return ch == ' ' || (ch >= '\t' && ch <= '\r');
-}
-
-static int
-hex_digit(char ch)
-{
-    return ch >= '0' && ch <= '9'   ? ch - '0'
-           : ch >= 'a' && ch <= 'f' ? ch - 'a' + 10
-           : ch >= 'A' && ch <= 'F' ? ch - 'A' + 10
-                                    : -1;
-}
-
-/* Returns NUL past the end.  An embedded NUL also ends the line. */
-static char
-char_at(struct slice line, size_t i)
-{
-    return i < line.len ? line.ptr[i] : '\0';
-}
-
-/* Consumes the escape sequence after a backslash in double quotes. */
-static char
-escape_take(struct slice line, size_t *i)
-{
-    static const char letter[] = "nrtba", meant[] = "\n\r\t\b\a";
-    char ch = char_at(line, *i);
-    const char *found = strchr(letter, ch);
-    int high = hex_digit(char_at(line, *i + 1)), low = hex_digit(char_at(line, *i + 2));
-
-    if (ch == 'x' && high >= 0 && low >= 0) {
-        *i += 3;
-        return (char)(high << 4 | low);
-    }
-    *i += 1;
-    return found ? meant[found - letter] : ch;
-}
-
-/* Unquotes the string at *i into *out.  False if it is not terminated correctly. */
-static bool
-quotes_take(struct slice line, size_t *i, char **out)
-{
-    char quote = line.ptr[(*i)++], ch;
-
-    while ((ch = char_at(line, *i)) != quote) {
-        char next = char_at(line, *i + 1);
-
-        if (ch == '\0') {
-            return false;
-        }
-        *i += 1;
-        if (ch == '\\' && quote == '"' && next != '\0') {
-            *(*out)++ = escape_take(line, i);
-        } else if (ch == '\\' && quote == '\'' && next == '\'') {
-            *(*out)++ = '\'';
-            *i += 1;
-        } else {
-            *(*out)++ = ch;
-        }
-    }
-    *i += 1;
-    ch = char_at(line, *i);
-    return ch == '\0' || is_space(ch);
-}
-
-/* Consumes the next word.  A quoted word is built at *room, which advances and may be NULL. */
-static enum word_end
-inline_take(struct slice *line, char **room, struct slice *ret)
-{
-    size_t i = 0, start;
-    char *out = *room, ch;
-    bool quoted = false;
-
-    while (i < line->len && is_space(line->ptr[i])) {
-        i++;
-    }
-    if (char_at(*line, i) == '\0') {
-        return WORD_NONE;
-    }
-    start = i;
-    while (!quoted && (ch = char_at(*line, i)) != '\0' && ch != ' ' && ch != '\n' && ch != '\r' &&
-           ch != '\t') {
-        if (ch == '"' || ch == '\'') {
-            quoted = true; /* the closing quote ends the word */
-            if (!*room || !quotes_take(*line, &i, &out)) {
-                return *room ? WORD_BAD : WORD_ROOM;
-            }
-        } else {
-            if (*room) {
-                *out++ = ch;
-            }
-            i++;
-        }
-    }
-    *ret = quoted ? slice_of(*room, (size_t)(out - *room))
-                  : slice_of(line->ptr + start, i - start);
-    *room = quoted ? out : *room;
-    *line = slice_from(*line, i);
-    return WORD_OK;
-}
-
 /* Finds the first line.  *line excludes the line end; *len includes it.  False if incomplete. */
 static bool
 line_find(struct slice in, struct slice *line, size_t *len)
@@ -246,6 +136,64 @@ verb_keys(enum redis_verb verb, uint32_t words)
     default:
         return 0;
     }
+}
+
+/* Returns why argument i (from 0) of a multi-key write is unacceptable, or RESP_REFUSALS. */
+static enum resp_refusal
+argument_check(const struct resp_env *env, enum redis_verb verb, uint32_t i, size_t len,
+               size_t len_before)
+{
+    if (verb != REDIS_MSET || i % 2 == 0) {
+        return len == 0 || len > KEY_MAX ? RESP_BAD_KEY : RESP_REFUSALS;
+    }
+    return len > env->word_max || (env->fits && !env->fits(env->arg, len_before, len))
+               ? RESP_TOO_LONG
+               : RESP_REFUSALS;
+}
+
+/* Checks the arguments of a multi-key command, so that a refusal comes before any change.  Looks
+ * at PREVIEW_WORDS words and env->word_max bytes at most.  False if more input is needed. */
+static bool
+keys_preview(const struct resp_env *env, enum redis_verb verb, uint32_t count, struct slice in,
+             enum resp_refusal *ret)
+{
+    size_t at = 0, len_before = 0;
+
+    for (uint32_t i = 0; i < count && i < PREVIEW_WORDS && at <= env->word_max; i++) {
+        struct slice rest = slice_from(in, at < in.len ? at : in.len);
+        int64_t len = 0;
+        enum word_end end = number_take(&rest, &len);
+
+        if (end == WORD_MORE) {
+            return false;
+        }
+        if (end != WORD_OK || in.ptr[at] != '$' || len < 0 || len > RESP_BULK_MAX) {
+            break; /* keys_next() reports the protocol error */
+        }
+        *ret = argument_check(env, verb, i, (size_t)len, len_before);
+        if (*ret != RESP_REFUSALS) {
+            break;
+        }
+        len_before = (size_t)len;
+        at = in.len - rest.len + (size_t)len + 2;
+    }
+    return true;
+}
+
+/* The same for the rest of an inline command, which is complete. */
+static enum resp_refusal
+keys_preview_inline(const struct resp_env *env, enum redis_verb verb, struct slice line, char *room)
+{
+    enum resp_refusal why = RESP_REFUSALS;
+    struct slice word;
+    size_t len_before = 0;
+
+    for (uint32_t i = 0; why == RESP_REFUSALS && resp_inline_take(&line, &room, &word) == WORD_OK;
+         i++) {
+        why = argument_check(env, verb, i, word.len, len_before);
+        len_before = word.len;
+    }
+    return why;
 }
 
 /* Starts yielding one command per key or pair. */
@@ -307,10 +255,10 @@ keys_next_inline(struct resp_parser *p, const struct resp_env *env, struct slice
 {
     struct slice line = slice_of(in.ptr, p->line), key = { 0 }, value = { 0 };
     char *room = line_room(env, line);
-    enum word_end end = inline_take(&line, &room, &key);
+    enum word_end end = resp_inline_take(&line, &room, &key);
 
     if (end == WORD_OK && p->verb == REDIS_MSET) {
-        end = inline_take(&line, &room, &value);
+        end = resp_inline_take(&line, &room, &value);
     }
     if (end == WORD_ROOM) {
         *used = p->line;
@@ -388,7 +336,7 @@ word_skip(struct resp_parser *p, struct slice in, struct command *ret, size_t *u
     (void)number_take(&rest, &len);
     p->skip--;
     /* Leave the last line end for the function that finishes the command. */
-    p->line_end = (p->in_keys || p->too_long) && p->skip == 0;
+    p->line_end = (p->in_keys || p->is_refused) && p->skip == 0;
     *used = in.len - rest.len;
     *skip = (uint64_t)len + (p->line_end ? 0 : 2);
     return RESP_SKIP;
@@ -402,9 +350,19 @@ skipped_refuse(struct resp_parser *p, struct slice in, struct command *ret, size
         return RESP_MORE;
     }
     *used = 2;
-    p->too_long = false;
-    resp_refuse(ret, RESP_TOO_LONG, SLICE(""));
+    p->is_refused = false;
+    resp_refuse(ret, (enum resp_refusal)p->refusal, SLICE(""));
     return RESP_CMD;
+}
+
+/* Starts to skip the remaining words of a command that is refused. */
+static enum resp_result
+skipping_begin(struct resp_parser *p, uint32_t words, enum resp_refusal why)
+{
+    p->skip = words;
+    p->is_refused = true;
+    p->refusal = (uint8_t)why;
+    return RESP_EMPTY;
 }
 
 static bool
@@ -418,9 +376,13 @@ words_fit(enum redis_verb verb, uint32_t count)
 
 /* Builds the command once all needed arguments are read. */
 static enum resp_result
-command_build(const struct resp_parser *p, const struct resp_env *env, enum redis_verb verb,
+command_build(struct resp_parser *p, const struct resp_env *env, enum redis_verb verb,
               const struct resp_words *words, struct command *ret)
 {
+    if ((p->barred || verb == REDIS_VERBS || resp_row(verb)->first == 0) &&
+        resp_intercept(p, verb, words, ret)) {
+        return RESP_CMD;
+    }
     if (verb != REDIS_VERBS && !words_fit(verb, words->count)) {
         resp_refuse(ret, RESP_ARITY, slice_of(resp_row(verb)->name, strlen(resp_row(verb)->name)));
         return RESP_CMD;
@@ -442,6 +404,28 @@ word_is_http(struct slice word)
     return resp_is(word, "post") || resp_is(word, "host:");
 }
 
+/* Starts or refuses an inline multi-key command; its keys are the last p->line bytes of line. */
+static enum resp_result
+keys_begin_inline(struct resp_parser *p, const struct resp_env *env, const struct resp_words *words,
+                  struct slice line, struct command *ret, size_t *used)
+{
+    enum redis_verb verb = resp_verb(words->word[0]);
+    struct slice keys = slice_from(line, line.len - p->line);
+    enum resp_refusal why = resp_row(verb)->access == RESP_WRITE
+                                ? keys_preview_inline(env, verb, keys, line_room(env, line))
+                                : RESP_REFUSALS;
+    enum resp_result result;
+
+    if (why != RESP_REFUSALS) {
+        resp_refuse(ret, why, SLICE(""));
+        return RESP_CMD;
+    }
+    result = keys_begin(p, verb, verb_keys(verb, words->count), ret);
+    p->is_inline = true;
+    *used = line.len - keys.len;
+    return result;
+}
+
 static enum resp_result
 inline_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
              struct resp_words *words, struct command *ret, size_t *used)
@@ -461,7 +445,7 @@ inline_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
     rest = line;
     room = line_room(env, line);
     words->count = 0;
-    while ((end = inline_take(&rest, &room, &word)) == WORD_OK) {
+    while ((end = resp_inline_take(&rest, &room, &word)) == WORD_OK) {
         if (words->count < RESP_WORDS_MAX) {
             words->word[words->count] = word;
         }
@@ -482,15 +466,26 @@ inline_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
         return input_refuse(ret, RESP_WEB_PAGE, SLICE(""), in, used);
     }
     keys = verb_keys(verb, words->count);
-    if (keys > 0) {
-        enum resp_result result = keys_begin(p, verb, keys, ret);
-
-        p->is_inline = true;
+    if (keys > 0 && !p->barred) {
         p->line = (uint32_t)behind.len;
-        *used = line.len - behind.len;
-        return result;
+        return keys_begin_inline(p, env, words, line, ret, used);
     }
     return command_build(p, env, verb, words, ret);
+}
+
+/* Starts or refuses a multi-key command; rest starts at its first key. */
+static enum resp_result
+keys_begin_bulk(struct resp_parser *p, const struct resp_env *env, enum redis_verb verb,
+                uint32_t count, struct slice rest, struct command *ret)
+{
+    enum resp_refusal why = resp_barred(p);
+
+    if (why == RESP_REFUSALS && resp_row(verb)->access == RESP_WRITE &&
+        !keys_preview(env, verb, count - 1, rest, &why)) {
+        return RESP_MORE;
+    }
+    return why == RESP_REFUSALS ? keys_begin(p, verb, verb_keys(verb, count), ret)
+                                : skipping_begin(p, count - 1, why);
 }
 
 /* Parses the arguments after the array header; rest starts at the first. */
@@ -513,10 +508,8 @@ words_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
             return input_refuse(ret, (enum resp_refusal)ret->opaque, ret->args, in, used);
         }
         if (end == WORD_LONG) {
-            p->skip = words->count - i;
             *used = in.len - rest.len;
-            p->too_long = true;
-            return RESP_EMPTY;
+            return skipping_begin(p, words->count - i, RESP_TOO_LONG);
         }
         rest = slice_from(rest, 2);
         room -= words->word[i].len;
@@ -524,7 +517,7 @@ words_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
         keys = i == 0 ? verb_keys(verb, words->count) : 0;
         if (keys > 0) {
             *used = in.len - rest.len;
-            return keys_begin(p, verb, keys, ret);
+            return keys_begin_bulk(p, env, verb, words->count, rest, ret);
         }
     }
     p->skip = words->count > RESP_WORDS_MAX ? words->count - RESP_WORDS_MAX : 0;
@@ -545,7 +538,7 @@ resp_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
     if (p->skip > 0) {
         return word_skip(p, in, ret, used, skip);
     }
-    if (p->too_long) {
+    if (p->is_refused) {
         return skipped_refuse(p, in, ret, used);
     }
     if (p->in_keys) {

@@ -35,13 +35,22 @@ struct resp_row {
 };
 const struct resp_row *resp_row(enum redis_verb verb);
 
+/* Refused commands that would have changed the meaning of later ones.  Clients often send on
+ * without reading the error, so the later commands are refused too. */
+enum resp_bar {
+    RESP_BAR_MULTI = 1,  /* until EXEC or DISCARD */
+    RESP_BAR_SELECT = 2, /* of a database other than 0, until SELECT 0 */
+};
+
 struct resp_parser {
     uint8_t  verb;      /* in_keys: the command */
     bool     in_keys;   /* the input starts with the rest of a multi-key command */
     bool     is_inline; /* that command is inline */
     bool     line_end;  /* the previous argument's CRLF is not yet consumed */
     bool     three;     /* RESP3; set by the HELLO handler */
-    bool     too_long;  /* the command is being skipped, and is refused at its end */
+    bool     is_refused; /* the command is being skipped, and is refused at its end */
+    uint8_t  refusal;   /* is_refused: an enum resp_refusal */
+    uint8_t  barred;    /* bits of enum resp_bar */
     uint32_t left;      /* remaining keys or pairs */
     uint32_t line;      /* bytes left of the line, without its end */
     uint32_t skip;      /* arguments to discard */
@@ -87,6 +96,9 @@ enum resp_refusal {
     RESP_BAD_KEY,
     RESP_TOO_LONG,
     RESP_UNAUTH,
+    RESP_NO_MULTI,
+    RESP_EXEC_ABORTED,
+    RESP_OTHER_DATABASE,
     RESP_WRONG_COUNT, /* this and the following close the connection */
     RESP_WRONG_BULK,
     RESP_WRONG_SIGIL,
@@ -95,6 +107,7 @@ enum resp_refusal {
     RESP_WEB_PAGE,
     RESP_UNAUTH_COUNT,
     RESP_UNAUTH_BULK,
+    RESP_NO_REPLY_MODE,
     RESP_REFUSALS
 };
 
@@ -116,6 +129,9 @@ struct resp_env {
     size_t  word_max;  /* bytes per command; longer ones are rejected, not buffered */
     char   *room;      /* scratch buffer for quoted arguments, or NULL */
     size_t  room_size;
+    /* True if the store accepts an item of these sizes.  NULL: any. */
+    bool  (*fits)(const void *arg, size_t key_len, size_t value_len);
+    const void *arg;
 };
 
 struct resp_words {
@@ -136,6 +152,11 @@ enum resp_result resp_parse(struct resp_parser *p, const struct resp_env *env, s
 /* Builds a command from arguments of valid arity.  False if the caller handles it (RESP_OWN). */
 bool resp_build(enum redis_verb verb, const struct resp_env *env,
                 const struct resp_words *words, struct command *ret);
+/* Tracks p->barred.  Returns true if that decides the command; *ret then holds its reply. */
+bool resp_intercept(struct resp_parser *p, enum redis_verb verb, const struct resp_words *words,
+                    struct command *ret);
+/* Returns why commands on keys are refused now, or RESP_REFUSALS if they are not. */
+enum resp_refusal resp_barred(const struct resp_parser *p);
 /* Looks up a command name, ignoring case.  Returns REDIS_VERBS if unknown. */
 enum redis_verb resp_verb(struct slice word);
 /* True if word equals name, ignoring case.  name is in lower case. */

@@ -126,7 +126,11 @@ build_expire(enum redis_verb verb, const struct resp_env *env, const struct resp
     uint32_t options = 0;
     int64_t number, ms;
 
-    for (uint32_t i = 3; i < w->count && i < RESP_WORDS_MAX; i++) {
+    if (w->count > RESP_WORDS_MAX) {
+        resp_refuse(c, RESP_SYNTAX, SLICE(""));
+        return;
+    }
+    for (uint32_t i = 3; i < w->count; i++) {
         uint32_t option = resp_is(w->word[i], "nx")   ? RESP_IF_NEVER
                           : resp_is(w->word[i], "xx") ? RESP_IF_TIMED
                           : resp_is(w->word[i], "gt") ? RESP_IF_LATER
@@ -367,4 +371,78 @@ resp_build(enum redis_verb verb, const struct resp_env *env, const struct resp_w
         resp_refuse(ret, RESP_BAD_KEY, SLICE(""));
     }
     return true;
+}
+
+/* -- commands after a refused one -------------------------------------------------------------- */
+
+enum resp_refusal
+resp_barred(const struct resp_parser *p)
+{
+    return p->barred & RESP_BAR_MULTI    ? RESP_NO_MULTI
+           : p->barred & RESP_BAR_SELECT ? RESP_OTHER_DATABASE
+                                         : RESP_REFUSALS;
+}
+
+static void
+select_track(struct resp_parser *p, const struct resp_words *w)
+{
+    int64_t number;
+
+    if (w->count != 2 || !resp_integer(w->word[1], &number)) {
+        return; /* Redis stays in its database, too */
+    }
+    if (number != 0) {
+        p->barred |= RESP_BAR_SELECT;
+    } else if (!(p->barred & RESP_BAR_MULTI)) {
+        p->barred = 0;
+    }
+}
+
+/* Answers a command between MULTI and its end. */
+static void
+transaction_answer(struct resp_parser *p, struct slice name, struct command *c)
+{
+    if (resp_is(name, "discard")) {
+        p->barred &= (uint8_t)~RESP_BAR_MULTI;
+        build_plain(c, OP_NOOP, RESP_STATUS);
+    } else if (resp_is(name, "exec")) {
+        p->barred &= (uint8_t)~RESP_BAR_MULTI;
+        resp_refuse(c, RESP_EXEC_ABORTED, SLICE(""));
+    } else {
+        p->barred |= RESP_BAR_MULTI;
+        resp_refuse(c, RESP_NO_MULTI, SLICE(""));
+    }
+}
+
+/* True for CLIENT REPLY OFF and SKIP.  The client would not read the error, and would take every
+ * later reply for that of another command. */
+static bool
+command_mutes(enum redis_verb verb, const struct resp_words *w)
+{
+    return verb == REDIS_CLIENT && w->count == 3 && resp_is(w->word[1], "reply") &&
+           (resp_is(w->word[2], "off") || resp_is(w->word[2], "skip"));
+}
+
+bool
+resp_intercept(struct resp_parser *p, enum redis_verb verb, const struct resp_words *words,
+               struct command *ret)
+{
+    if (verb == REDIS_SELECT) {
+        select_track(p, words);
+    }
+    if (command_mutes(verb, words)) {
+        resp_refuse(ret, RESP_NO_REPLY_MODE, SLICE(""));
+        ret->close_after = true;
+        return true;
+    }
+    if (p->barred & RESP_BAR_MULTI ? verb != REDIS_QUIT : resp_is(words->word[0], "multi")) {
+        transaction_answer(p, words->word[0], ret);
+        return true;
+    }
+    if (p->barred & RESP_BAR_SELECT && verb != REDIS_VERBS &&
+        (resp_row(verb)->access != RESP_NONE || verb == REDIS_DBSIZE)) {
+        resp_refuse(ret, RESP_OTHER_DATABASE, SLICE(""));
+        return true;
+    }
+    return false;
 }

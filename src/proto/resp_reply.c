@@ -20,6 +20,9 @@ static const char *const refusals[RESP_REFUSALS] = {
     [RESP_BAD_KEY] = "ERR a key must have 1 to 250 bytes",
     [RESP_TOO_LONG] = "ERR the value is larger than item_size_max",
     [RESP_UNAUTH] = "NOAUTH Authentication required.",
+    [RESP_NO_MULTI] = "ERR MULTI is not supported; commands are refused until EXEC or DISCARD",
+    [RESP_EXEC_ABORTED] = "EXECABORT Transaction discarded because of previous errors.",
+    [RESP_OTHER_DATABASE] = "ERR only database 0 exists; commands are refused until SELECT 0",
     [RESP_WRONG_COUNT] = "ERR Protocol error: invalid multibulk length",
     [RESP_WRONG_BULK] = "ERR Protocol error: invalid bulk length",
     [RESP_WRONG_SIGIL] = "ERR Protocol error: expected '$', got '%s'",
@@ -28,6 +31,7 @@ static const char *const refusals[RESP_REFUSALS] = {
     [RESP_WEB_PAGE] = "ERR Protocol error: this is no port for HTTP",
     [RESP_UNAUTH_COUNT] = "ERR Protocol error: unauthenticated multibulk length",
     [RESP_UNAUTH_BULK] = "ERR Protocol error: unauthenticated bulk length",
+    [RESP_NO_REPLY_MODE] = "ERR CLIENT REPLY is not supported; closing the connection",
 };
 
 /* -- errors ------------------------------------------------------------------------------------ */

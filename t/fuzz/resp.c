@@ -5,7 +5,7 @@
  * All memory handed to the parser is exactly as long as it says, so that a look behind the end is
  * seen.
  *
- * parser: src/proto/resp.c src/proto/resp_reply.c src/proto/resp_command.c
+ * parser: src/proto/resp.c src/proto/resp_reply.c src/proto/resp_command.c src/proto/resp_inline.c
  */
 #include "proto/resp.h"
 

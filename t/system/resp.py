@@ -102,7 +102,7 @@ def command(rng):
         lambda: [b"PSETEX", key, rng.choice([b"100000", b"0", b"x"]), b"v"],
         lambda: [b"PING"] + [b"hello"] * rng.randrange(3),
         lambda: [b"ECHO", rng.choice(VALUES)],
-        lambda: [b"SELECT", rng.choice([b"0", b"1", b"x"])],
+        lambda: [b"SELECT", rng.choice([b"0", b"x"])],
         lambda: [b"CLIENT", rng.choice([b"GETNAME", b"SETNAME", b"FOO"])] +
                 [b"me"] * rng.randrange(2),
         lambda: [b"FLUSHALL"] + [b"ASYNC"] * rng.randrange(2) + [b"x"] * (rng.random() < .2),
@@ -224,8 +224,48 @@ def test_limits():
             tap.is_(resp.ask(c, b"MSET", b"j", b"1", b"k", bytes(size), b"l", b"2"), large,
                     "and among others")
             tap.is_(resp.ask(c, b"APPEND", b"k", bytes(size)), large, "and appended")
-        tap.is_(resp.ask(c, b"MGET", b"j", b"k", b"l"),
-                b"*3\r\n$1\r\n1\r\n$3\r\nold\r\n$1\r\n2\r\n", "nothing else is changed")
+        for line in (b"DEL k " + b"k" * 251, b"MSET k new '' 2"):
+            c.send(line + b"\r\n")
+            tap.is_(resp.answer(c), key, "inline %s of a wrong key" % line[:4].decode())
+        tap.is_(resp.ask(c, b"UNLINK", b"k", b""), key, "UNLINK of a wrong key")
+        tap.is_(resp.ask(c, b"EXPIRE", b"k", b"0", *[b"lt"] * 60, b"xx"), b"-ERR syntax error\r\n",
+                "options beyond the words that are kept")
+        tap.is_(resp.ask(c, b"MGET", b"a", b"j", b"k", b"l"),
+                b"*4\r\n$-1\r\n$-1\r\n$3\r\nold\r\n$-1\r\n", "nothing is changed")
+
+
+WRITES = [["SET", "k", "new"], ["MSET", "k", "new", "j", "new"], ["DEL", "k", "j"], ["INCR", "j"],
+          ["DEL"] + ["k"] * 100, ["EXPIRE", "k", "0"], ["FLUSHDB"], ["FLUSHALL"], ["GET", "k"],
+          ["MGET", "k", "j"], ["DBSIZE"]]
+IGNORED_ERRORS = [  # what comes before the writes, what follows them, and the last reply
+    (["MULTI"], ["DISCARD"], b"+OK"),
+    (["multi"], ["exec"], b"-EXECABORT"),
+    (["WATCH k", "MULTI", "MULTI", "SELECT 0"], ["EXEC"], b"-EXECABORT"),
+    (["SELECT 1"], ["SELECT 0"], b"+OK"),
+    (["SELECT 15", "SELECT x", "RESET", "HELLO 4", "MULTI", "SELECT 0", "DISCARD"], ["SELECT 0"],
+     b"+OK"),
+    (["MULTI", "SELECT 1", "EXEC"], ["SELECT 0"], b"+OK"),
+]
+
+
+def test_ignored_errors():
+    """A client that sends on after a refused command changes nothing."""
+    with Server(PORT) as s:
+        for encode in (resp.encode, lambda *words: " ".join(words).encode() + b"\r\n"):
+            for before, behind, last in IGNORED_ERRORS:
+                with connect(port_of(s)) as c:
+                    resp.ask(c, "SET", "k", "old")
+                    commands = [line.split() for line in before] + WRITES + [behind[0].split()]
+                    c.send(b"".join(encode(*words) for words in commands))
+                    got = [resp.answer(c) for _ in commands][len(before):]
+                    tap.ok(all(a.startswith(b"-ERR") for a in got[:-1]) and got[-1].startswith(last),
+                           "commands after %s are refused" % ", ".join(before), got)
+                    tap.is_(resp.ask(c, "MGET", "k", "j"), b"*2\r\n$3\r\nold\r\n$-1\r\n",
+                            "after %s, the connection works and nothing is changed" % behind[0])
+        for mode in (b"OFF", b"skip"):
+            tap.is_(said(port_of(s), b"CLIENT REPLY %s\r\nDEL k\r\nGET k\r\n" % mode),
+                    b"-ERR CLIENT REPLY is not supported; closing the connection\r\n",
+                    "CLIENT REPLY %s ends the connection" % mode.decode())
 
 
 def test_web_page():
@@ -339,8 +379,8 @@ def test_redis_py():
 
 
 program_exists()
-TESTS = [test_lines, test_limits, test_web_page, test_half_closed, test_shared, test_expiry,
-         test_redis_cli, test_redis_benchmark, test_redis_py]
+TESTS = [test_lines, test_limits, test_ignored_errors, test_web_page, test_half_closed, test_shared,
+         test_expiry, test_redis_cli, test_redis_benchmark, test_redis_py]
 if redis_server.PROGRAM is None:
     tap.skip("the same as Redis", "Debian package redis-server is missing")
     TESTS.remove(test_lines)

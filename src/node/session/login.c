@@ -213,8 +213,8 @@ redis_step(struct client *d)
     d->discard = skip;
     if (what == RESP_SUM) {
         resp_refuse(c, RESP_UNAUTH, SLICE(""));
-    } else if (d->parser.resp.too_long) { /* Redis closes at once, too */
-        resp_refuse(c, RESP_TOO_LONG, SLICE(""));
+    } else if (d->parser.resp.is_refused && d->parser.resp.refusal == RESP_TOO_LONG) {
+        resp_refuse(c, RESP_TOO_LONG, SLICE("")); /* Redis closes at once, too */
         what = RESP_CMD;
     }
     /* The further keys of a multi-key command get no reply of their own. */

@@ -184,6 +184,14 @@ batch_add(struct client *d, const struct resp_env *env, unsigned n)
     return STEP_ADDED;
 }
 
+static bool
+item_fits(const void *store, size_t key_len, size_t value_len)
+{
+    struct store_spec spec = { .key.len = key_len, .value_len = (uint32_t)value_len };
+
+    return store_fits(store, &spec);
+}
+
 unsigned
 redis_session_batch(struct client *d, unsigned most, bool *ret_more)
 {
@@ -204,6 +212,8 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
             .word_max = w->node->settings->store.item_size_max + WORDS_BYTES,
             .room = n == 0 ? r->room.ptr : NULL, /* its content must last until the batch has run */
             .room_size = n == 0 ? r->room.cap : 0,
+            .fits = item_fits,
+            .arg = w->node->store,
         };
 
         step = batch_add(d, &env, n);

@@ -227,7 +227,8 @@ Test(resp, long_words_are_refused_and_skipped)
         { "*5\r\n$3\r\nSET\r\n$1\r\nk\r\n$150\r\n", "\r\n$2\r\nEX\r\n$1\r\n5\r\nPING\r\n",
           "skip 152; skip 4; skip 1; -ERR the value is larger than item_size_max; NOOP/9; " },
         { "*5\r\n$4\r\nMSET\r\n$1\r\na\r\n$150\r\n", "\r\n$1\r\nb\r\n$1\r\n2\r\nPING\r\n",
-          "sum; v; skip 150; SET/3 b=2; total; NOOP/9; " },
+          "skip 3; skip 152; skip 3; skip 1; -ERR the value is larger than item_size_max; "
+          "NOOP/9; " },
         { "*3\r\n$4\r\nMGET\r\n$1\r\na\r\n$150\r\n", "\r\nPING\r\n",
           "NOOP/8 by 2; GET/0 a; -ERR the value is larger than item_size_max; skip 150; NOOP/9; " },
     };
