@@ -1888,6 +1888,7 @@ SYSTEM_TESTS = \
 	t/system/crawler.py \
 	t/system/ctl.py \
 	t/system/ctl_habits.py \
+	t/system/defaults.py \
 	t/system/drop_in.py \
 	t/system/drop_in_memory.py \
 	t/system/fairness.py \

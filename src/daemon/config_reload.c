@@ -30,6 +30,7 @@ config_reload_new(const struct settings *s)
 
     if (r != NULL) {
         r->first = r->last = *s;
+        r->obstacle = settings_warning_of_compression(s); /* logged at startup */
     }
     return r;
 }
@@ -157,9 +158,13 @@ config_reload_warn(struct config_reload *r, const struct node *n)
     const struct settings *s = n->settings;
     bool is_wanted = SETTINGS_LIVE(s->given[SETTING_compression]) &&
                      SETTINGS_LIVE(s->store.compression) == SETTINGS_COMPRESSION_AUTO;
-    const char *obstacle = is_wanted ? stats_compression_obstacle(n) : NULL;
+    const char *warning = settings_warning_of_compression(s);
+    /* Only a build without libzstd remains, which no setting has caused. */
+    const char *obstacle = warning == NULL && is_wanted ? stats_compression_obstacle(n) : warning;
 
-    if (obstacle != NULL && obstacle != r->obstacle) {
+    if (warning != NULL && warning != r->obstacle) {
+        log_line(LOG_LEVEL_WARNING, "warning: %s", warning);
+    } else if (obstacle != NULL && obstacle != r->obstacle) {
         log_line(LOG_LEVEL_WARNING, "warning: compression=auto has no effect: %s", obstacle);
     }
     r->obstacle = obstacle;

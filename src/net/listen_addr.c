@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define GAP " ,;" /* between entries; an empty template variable leaves an empty entry */
+
 struct text {
     const char *ptr;
     size_t      len;
@@ -173,6 +175,9 @@ place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
             return e;
         }
     }
+    if (host.len == 0) {
+        return err_set(d, ERR_INVALID, "an address is missing; write * for all addresses");
+    }
     if (text_is(host, "*")) {
         host.len = 0;
     }
@@ -191,15 +196,11 @@ listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **r
                   struct err_detail *d)
 {
     struct listen_addr_spec spec = { .port = LISTEN_ADDR_PORT_NONE };
-    struct text t = { list, strcspn(list, ",;") };
-    const char *after = list[t.len] == '\0' ? NULL : list + t.len + 1;
+    const char *entry = list[0] == '\0' ? "*" : list + strspn(list, GAP);
+    struct text t = { entry, strcspn(entry, ",;") };
+    const char *after = entry + t.len + strspn(entry + t.len, GAP);
     err_t e;
 
-    /* Configuration files often have spaces around an entry. */
-    while (t.len > 0 && t.ptr[0] == ' ') {
-        t.ptr++;
-        t.len--;
-    }
     while (t.len > 0 && t.ptr[t.len - 1] == ' ') {
         t.len--;
     }
@@ -211,8 +212,21 @@ listen_addr_parse(const char *list, struct listen_addr_spec *ret, const char **r
         return e;
     }
     *ret = spec;
-    *rest = after;
+    *rest = *after != '\0' ? after : NULL;
     return ERR_OK;
+}
+
+err_t
+listen_addr_check(const char *list, struct err_detail *d)
+{
+    struct listen_addr_spec spec;
+    struct err_detail why = { "" };
+    err_t e = ERR_OK;
+
+    for (const char *rest = list; !e && rest != NULL;) {
+        e = listen_addr_parse(rest, &spec, &rest, &why);
+    }
+    return e ? err_set(d, e, "listen (-l): \"%.100s\": %.140s", list, why.text) : ERR_OK;
 }
 
 err_t

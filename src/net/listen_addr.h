@@ -45,10 +45,14 @@ struct listen_addr_spec {
  *     [prefix:]... host | host:port | [v6] | [v6]:port | v6 | * | *:port
  *
  * The prefixes are notls, btls, mtls, proto[ascii|binary|negotiating], tag[name] and tag_name_.
- * An empty entry names every interface, as in memcached for a lone "-l ''".
+ * Empty entries are skipped.  An empty list means "*"; a list of only empty entries and an entry
+ * without a host are errors.
  */
 MUST_CHECK err_t listen_addr_parse(const char *list, struct listen_addr_spec *ret,
                                    const char **rest, struct err_detail *d);
+
+/* Parses all entries of the setting listen, without resolving them. */
+MUST_CHECK err_t listen_addr_check(const char *list, struct err_detail *d);
 
 /* Resolves an entry to stream socket addresses.  port is the default; family is AF_UNSPEC,
  * AF_INET or AF_INET6.  The caller frees *ret with freeaddrinfo(). */

@@ -99,6 +99,23 @@ settings_alias(const struct setting *row)
     return alias[settings_id(row)];
 }
 
+const char *
+settings_nominal(const struct setting *row)
+{
+    static const char *const nominal[SETTINGS] = {
+#define NOMINAL(name, value) [SETTING_##name] = (value),
+#include "settings/settings.def"
+    };
+
+    return nominal[settings_id(row)];
+}
+
+bool
+settings_is_blank(const struct settings *s, enum setting_id id)
+{
+    return s->chosen[id] && *((const char *)s + setting_table[id].offset) == '\0';
+}
+
 const struct setting *
 settings_find(const char *name)
 {
@@ -457,8 +474,10 @@ settings_set_row(struct settings *s, const struct setting *row, const char *text
                  enum setting_unit unit, struct err_detail *d)
 {
     struct value v = { 0 };
-    err_t e = settings_id(row) == SETTING_memory_limit ? memory_parse(s, text, unit, &v)
-                                                       : value_parse(row, text, unit, &v);
+    bool is_nominal = settings_nominal(row) != NULL && strcmp(text, row->def) == 0;
+    err_t e = is_nominal ? value_parse(row, settings_nominal(row), SETTING_UNIT_ONE, &v)
+              : settings_id(row) == SETTING_memory_limit ? memory_parse(s, text, unit, &v)
+                                                         : value_parse(row, text, unit, &v);
 
     text = settings_is_secret(row) ? "(secret)" : text; /* messages go to the log */
     if (e == ERR_INVALID) {
@@ -472,6 +491,7 @@ settings_set_row(struct settings *s, const struct setting *row, const char *text
                        text);
     }
     value_store(s, row, &v);
+    __atomic_store_n(&s->chosen[settings_id(row)], !is_nominal, __ATOMIC_RELAXED);
     __atomic_store_n(&s->given[settings_id(row)], SETTINGS_FROM_NAME, __ATOMIC_RELAXED);
     return ERR_OK;
 }
@@ -540,6 +560,8 @@ settings_copy(struct settings *to, const struct settings *from, const struct set
                                                   : settings_number(from, row);
     }
     value_store(to, row, &v);
+    __atomic_store_n(&to->chosen[settings_id(row)], from->chosen[settings_id(row)],
+                     __ATOMIC_RELAXED);
     __atomic_store_n(&to->given[settings_id(row)], from->given[settings_id(row)], __ATOMIC_RELAXED);
 }
 
@@ -555,4 +577,5 @@ settings_defaults(struct settings *s)
         (void)e;
     }
     memset(s->given, 0, sizeof s->given);
+    memset(s->chosen, 0, sizeof s->chosen);
 }

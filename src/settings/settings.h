@@ -98,6 +98,7 @@ struct settings {
 #define SECTION(name, title) struct settings_##name name;
 #include "settings/settings.def"
     unsigned char given[SETTINGS]; /* enum settings_source: nonzero if set explicitly */
+    bool chosen[SETTINGS];         /* set, and not to a default that is a word (NOMINAL) */
     struct settings_machine machine; /* the caller sets it right after the defaults */
 };
 
@@ -159,6 +160,10 @@ extern const size_t         setting_count;
 
 /* Returns the setting's former name, which stays valid, or NULL. */
 const char *settings_alias(const struct setting *row);
+/* Returns what the field holds while the setting has a default such as "auto", or NULL. */
+const char *settings_nominal(const struct setting *row);
+/* True if a TEXT setting was explicitly set to an empty value. */
+bool settings_is_blank(const struct settings *s, enum setting_id id);
 /* Returns the row with this name or alias, or NULL.  Dashes may replace underscores. */
 const struct setting *settings_find(const char *name);
 const struct setting *settings_find_letter(char letter);
@@ -238,6 +243,8 @@ MUST_CHECK err_t settings_check(const struct settings *s, struct err_detail *d);
 MUST_CHECK err_t settings_refuse(const struct settings *s, struct err_detail *d);
 /* Returns warning number which (from 0) about valid but dubious settings; NULL after the last. */
 const char *settings_warning(const struct settings *s, unsigned which);
+/* Returns the warning that other settings turn compression off, or NULL.  Any thread. */
+const char *settings_warning_of_compression(const struct settings *s);
 
 /* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
 size_t settings_memory_auto(size_t total);

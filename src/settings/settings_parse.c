@@ -214,6 +214,10 @@ variable_parse(struct settings *s, const char *variable, struct err_detail *d)
     for (char *at = name; *at != '\0'; at++) {
         *at = *at >= 'A' && *at <= 'Z' ? (char)(*at - 'A' + 'a') : *at;
     }
+    if (sign[1] == '\0' && strcmp(name, "listen") == 0 && s->net.listen[0] != '\0') {
+        return err_set(d, ERR_INVALID, "environment: " ENV_PREFIX "LISTEN is empty and would "
+                       "override listen; unset it, or write * for all addresses");
+    }
     e = settings_set_from(s, name, sign + 1, SETTINGS_FROM_ENVIRONMENT, &why);
     return e == ERR_OK ? ERR_OK
                        : err_set(d, e, "environment: " ENV_PREFIX "%.*s: %s", (int)(sign - start),
@@ -299,8 +303,8 @@ settings_slab_sizes(const struct settings *s, uint32_t ret[SETTINGS_SLAB_SIZES_M
 bool
 settings_has_geometry(const struct settings *s)
 {
-    return s->given[SETTING_growth_factor] || s->given[SETTING_chunk_size] ||
-           s->given[SETTING_slab_chunk_max] || s->store.slab_sizes[0] != '\0';
+    return s->chosen[SETTING_growth_factor] || s->chosen[SETTING_chunk_size] ||
+           s->chosen[SETTING_slab_chunk_max] || s->store.slab_sizes[0] != '\0';
 }
 
 static err_t
@@ -311,7 +315,7 @@ geometry_check(const struct settings *s, struct err_detail *d)
     unsigned count;
 
     /* A small -I alone is allowed; memcached also requires a lower slab_chunk_max. */
-    if (s->given[SETTING_slab_chunk_max] && t->slab_chunk_max > t->item_size_max) {
+    if (s->chosen[SETTING_slab_chunk_max] && t->slab_chunk_max > t->item_size_max) {
         return err_set(d, ERR_RANGE,
                        "slab_chunk_max (bytes: %zu) cannot be larger than -I (item_size_max %zu)",
                        (size_t)t->slab_chunk_max, (size_t)t->item_size_max);
@@ -412,7 +416,10 @@ login_options_check(const struct settings *s, struct err_detail *d)
 {
     bool has_udp = s->net.udp_port != 0 && s->net.unix_socket[0] == '\0';
 
-    if (s->auth.sasl && s->net.protocol != SETTINGS_PROTOCOL_BINARY && s->given[SETTING_protocol]) {
+    /* memcached refuses -S with -B auto.  Elsewhere, auto is only the default written out. */
+    if (s->auth.sasl && s->net.protocol != SETTINGS_PROTOCOL_BINARY &&
+        (s->net.protocol != SETTINGS_PROTOCOL_AUTO ||
+         s->given[SETTING_protocol] == SETTINGS_FROM_LETTER)) {
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_SASL_TEXT, none, none);
     }
     if (s->auth.auth_file[0] != '\0' && !s->auth.sasl &&
@@ -459,11 +466,32 @@ peers_check(const struct settings_cluster *s, struct err_detail *d)
                          "peer_cert: needs peer_ca, a CA that signs only this cluster's nodes");
 }
 
+/* Refuses memcached's options with an empty value where their absence would open the node. */
+static err_t
+empty_options_check(const struct settings *s, struct err_detail *d)
+{
+    static const enum setting_id guarded[] = { SETTING_listen, SETTING_unix_socket,
+                                               SETTING_auth_file };
+
+    for (size_t i = 0; i < sizeof guarded / sizeof *guarded; i++) {
+        const struct setting *row = &setting_table[guarded[i]];
+
+        if (s->given[guarded[i]] == SETTINGS_FROM_LETTER && settings_is_blank(s, guarded[i])) {
+            return err_set(d, ERR_INVALID, "%s (-%c): the value is empty; give one, or remove the "
+                           "option", row->name, row->letter);
+        }
+    }
+    return ERR_OK;
+}
+
 err_t
 settings_check(const struct settings *s, struct err_detail *d)
 {
     err_t e = store_check(s, d);
 
+    if (!e) {
+        e = empty_options_check(s, d);
+    }
     if (!e) {
         e = settings_memory_check(s, d);
     }

@@ -133,7 +133,7 @@ settings_check_ports(const struct settings *s, struct err_detail *d)
         return e;
     }
     /* A conflict with the default HTTP port is not fatal: the node runs without HTTP. */
-    if (http.is_on && s->given[SETTING_http] && http_shares_address(s, &http)) {
+    if (http.is_on && s->chosen[SETTING_http] && http_shares_address(s, &http)) {
         row[3].port = http.port;
     }
     for (size_t i = 1; i < sizeof row / sizeof *row; i++) {

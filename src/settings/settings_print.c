@@ -44,9 +44,19 @@ real_get(const struct settings *s, const struct setting *row)
     return value;
 }
 
+/* True if the setting has a default that is a word, such as "auto". */
+static bool
+value_is_word(const struct settings *s, const struct setting *row)
+{
+    return settings_nominal(row) != NULL && !SETTINGS_LIVE(s->chosen[settings_id(row)]);
+}
+
 bool
 settings_equal(const struct settings *a, const struct settings *b, const struct setting *row)
 {
+    if (value_is_word(a, row) != value_is_word(b, row)) {
+        return false;
+    }
     if (row->type == SETTING_TYPE_TEXT) {
         return strcmp((const char *)a + row->offset, (const char *)b + row->offset) == 0;
     }
@@ -116,8 +126,8 @@ scaled_print(int64_t value, enum setting_type type, char *out, size_t size)
     return snprintf(out, size, "%lld%s", (long long)(value / times[i].factor), times[i].suffix);
 }
 
-size_t
-settings_print(const struct settings *s, const struct setting *row, char *out, size_t size)
+static size_t
+field_print(const struct settings *s, const struct setting *row, char *out, size_t size)
 {
     struct slice word;
     int          n = 0;
@@ -156,6 +166,13 @@ settings_print(const struct settings *s, const struct setting *row, char *out, s
     }
     assert(n >= 0);
     return (size_t)n;
+}
+
+size_t
+settings_print(const struct settings *s, const struct setting *row, char *out, size_t size)
+{
+    return value_is_word(s, row) ? (size_t)snprintf(out, size, "%s", row->def)
+                                 : field_print(s, row, out, size);
 }
 
 bool
@@ -458,7 +475,7 @@ plain_print(const struct settings *s, const struct setting *row, char *out, size
     case SETTING_TYPE_OCTAL:
     case SETTING_TYPE_TEXT:
     case SETTING_TYPE_CHOICE:
-        settings_print(s, row, out, size);
+        field_print(s, row, out, size);
         break;
     }
 }

@@ -50,16 +50,33 @@ option_set(struct settings *s, const struct setting *row, const char *text, enum
 
 /* -- short options ----------------------------------------------------------------------------- */
 
-/* Appends to the list from earlier short options; replaces one from a file or the environment. */
+/* True if entry is one of the comma-separated entries of list. */
+static bool
+list_has(const char *list, const char *entry)
+{
+    for (size_t len; *list != '\0'; list += len + (list[len] == ',')) {
+        len = strcspn(list, ",");
+        if (slice_is(slice_of(list, len), entry)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Appends to the list from earlier short options; replaces one from a file or the environment.
+ * As in memcached, a repeated entry counts once. */
 static err_t
 list_extend(struct settings *s, const struct setting *row, const char *text, struct err_detail *d)
 {
-    char        joined[2 * SETTINGS_TEXT_MAX];
-    const char *old = (const char *)s + row->offset;
-    int         n;
+    char joined[2 * SETTINGS_TEXT_MAX], old[SETTINGS_TEXT_MAX];
+    int  n;
 
-    if (s->given[settings_id(row)] != SETTINGS_FROM_LETTER || *old == '\0') {
+    if (s->given[settings_id(row)] != SETTINGS_FROM_LETTER ||
+        settings_print(s, row, old, sizeof old) == 0) {
         return settings_set_row(s, row, text, row->unit, d);
+    }
+    if (*text == '\0' || list_has(old, text)) {
+        return ERR_OK;
     }
     n = snprintf(joined, sizeof joined, "%s,%s", old, text);
     if (n < 0 || (size_t)n >= sizeof joined) {

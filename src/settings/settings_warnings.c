@@ -1,9 +1,17 @@
 /*
- * settings_warnings.c - finds configurations that are valid but risky.
+ * settings_warnings.c - finds configurations that are valid but risky, or turn a feature off.
  *
  * Tested in t/unit/settings/settings_tls.c.
  */
 #include "settings/settings.h"
+
+#define NO_COMPRESSION        "compression=auto has no effect: "
+#define COMPRESSION_LIMIT_MIN (16u << 20) /* the store's; t/system/compression.py compares them */
+
+struct warning {
+    bool        is_so;
+    const char *text;
+};
 
 /* True if all addresses are loopback, judging by the text.  "file:" entries are assumed local. */
 static bool
@@ -11,6 +19,7 @@ list_is_local(const char *list)
 {
     static const char *const own[] = { "127.", "localhost", "::1", "[::1]", "file:" };
 
+    list += strspn(list, ", ");
     while (*list != '\0') {
         size_t i = 0;
 
@@ -26,8 +35,90 @@ list_is_local(const char *list)
     return true;
 }
 
+/* Returns the text of true row number *which, or NULL after subtracting the true rows. */
+static const char *
+row_pick(const struct warning *row, size_t count, unsigned *which)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (row[i].is_so && (*which)-- == 0) {
+            return row[i].text;
+        }
+    }
+    return NULL;
+}
+
 const char *
-settings_warning(const struct settings *s, unsigned which)
+settings_warning_of_compression(const struct settings *s)
+{
+    const struct settings_store *t = &s->store;
+
+    if (SETTINGS_LIVE(t->compression) != SETTINGS_COMPRESSION_AUTO) {
+        return NULL;
+    }
+    if (settings_has_geometry(s)) {
+        return NO_COMPRESSION "an option such as -f or -n selects memcached's slab classes";
+    }
+    if (!SETTINGS_LIVE(t->slab_reassign) || SETTINGS_LIVE(t->slab_automove) == 0) {
+        return NO_COMPRESSION "slab_automove or slab_reassign is off";
+    }
+    return SETTINGS_LIVE(t->memory_limit) < COMPRESSION_LIMIT_MIN
+               ? NO_COMPRESSION "memory_limit is below 16m"
+               : NULL;
+}
+
+/* Settings that turn off a feature other than the one that they name. */
+static const char *
+side_effect_pick(const struct settings *s, unsigned *which)
+{
+    const char *compression = settings_warning_of_compression(s);
+    bool has_unix = s->net.unix_socket[0] != '\0';
+    const struct warning row[] = {
+        { compression != NULL, compression },
+        { has_unix && (s->net.listen[0] != '\0' || s->net.udp_port != 0),
+          "unix_socket (-s) turns TCP and UDP off; listen and udp_port serve no memcached client" },
+        { (has_unix || s->net.port == 0) && !s->chosen[SETTING_http],
+          "without a TCP port for clients, the dashboard and metrics are off; set http to an "
+          "address, or to no" },
+        { s->auth.sasl && s->net.protocol == SETTINGS_PROTOCOL_AUTO,
+          "sasl (-S) turns the text protocol off; confirm it with protocol=binary" },
+        { s->store.preallocate, "preallocate (-L): memory_limit cannot change at run time" },
+    };
+
+    return row_pick(row, sizeof row / sizeof *row, which);
+}
+
+/* True if a variable or an argument sets an empty value.  A file may just repeat the default. */
+static bool
+variable_is_blank(const struct settings *s, enum setting_id id)
+{
+    return s->given[id] > SETTINGS_FROM_FILE && settings_is_blank(s, id);
+}
+
+/* Empty values that are valid, but probably come from an unset template variable. */
+static const char *
+blank_pick(const struct settings *s, unsigned *which)
+{
+    bool is_member = s->cluster.cluster || s->cluster.join[0] != '\0';
+    const struct warning row[] = {
+        { settings_is_blank(s, SETTING_listen),
+          "listen is empty: the node listens on all addresses; write * if that is intended" },
+        { variable_is_blank(s, SETTING_unix_socket),
+          "unix_socket is empty: the node listens on TCP" },
+        { variable_is_blank(s, SETTING_auth_file) && !s->auth.sasl,
+          "auth_file is empty: clients need no password" },
+        { variable_is_blank(s, SETTING_http_token), "http_token is empty: HTTP needs no token" },
+        { variable_is_blank(s, SETTING_cluster_keys) && is_member,
+          "cluster_keys is empty: traffic between nodes is unencrypted, and any node can join" },
+        { variable_is_blank(s, SETTING_join) && !is_member,
+          "join is empty: the node runs alone, and no other node can join it" },
+        { variable_is_blank(s, SETTING_data_dir), "data_dir is empty: no data is kept on disk" },
+    };
+
+    return row_pick(row, sizeof row / sizeof *row, which);
+}
+
+static const char *
+risk_pick(const struct settings *s, unsigned *which)
 {
     bool has_udp = settings_has_udp(s), has_unix = s->net.unix_socket[0] != '\0';
     const struct settings_cluster *c = &s->cluster;
@@ -36,13 +127,10 @@ settings_warning(const struct settings *s, unsigned which)
     struct settings_http http = settings_http_of(s);
     bool has_secret = s->admin.http_token[0] != '\0' || s->auth.auth_file[0] != '\0' ||
                       s->auth.sasl;
-    const struct {
-        bool is_so;
-        const char *text;
-    } row[] = {
+    const struct warning row[] = {
         { s->net.port == 0 && s->net.resp_port == 0 && !has_udp && !has_unix,
           "port: -p 0 turns TCP off, and there is no UDP or Unix socket; no client can connect" },
-        { (s->net.port == 80 || s->net.port == 8080) && !s->given[SETTING_http],
+        { (s->net.port == 80 || s->net.port == 8080) && !s->chosen[SETTING_http],
           "port (-p) serves memcached's protocol, not HTTP; for curl and browsers, set http" },
         { s->net.udp_port != 0 && !has_udp && !has_unix,
           "udp_port (-U): UDP would bypass client certificates; UDP stays off" },
@@ -69,10 +157,14 @@ settings_warning(const struct settings *s, unsigned which)
           "cluster_encrypt=prefer: nodes without a key can join; continue with require" },
     };
 
-    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        if (row[i].is_so && which-- == 0) {
-            return row[i].text;
-        }
-    }
-    return NULL;
+    return row_pick(row, sizeof row / sizeof *row, which);
+}
+
+const char *
+settings_warning(const struct settings *s, unsigned which)
+{
+    const char *text = risk_pick(s, &which);
+
+    text = text != NULL ? text : blank_pick(s, &which);
+    return text != NULL ? text : side_effect_pick(s, &which);
 }

@@ -322,7 +322,7 @@ def nodes_with_and_without_compression_share_items():
 
 
 def obstacles_are_reported():
-    """In the log only if the operator has asked for compression."""
+    """A setting that turns compression off is reported once; a build without it, on request."""
     warning = "warning: compression=auto has no effect: "
     for options, reason in (
             [(("-m", 8), "memory_limit is below 16m"),
@@ -332,11 +332,17 @@ def obstacles_are_reported():
         with Server(*options) as node, node.conn() as c:
             rows = c.stats(b"compression")
             tap.is_((rows["state"], rows["reason"]), ("off", reason), "stats: " + reason)
-            tap.ok(warning not in node.stderr(), "the default causes no warning")
+            tap.is_(node.logs(warning + reason) if BUILT_IN else warning in node.stderr(), BUILT_IN,
+                    "the log at the start")
             c.ask(b"config set compression=auto\r\n")
-            tap.ok(wait_until(lambda: warning + reason in node.stderr()), "config set does")
+            tap.ok(node.logs(warning + reason), "the log after config set")
         with Server(*options, "--compression=auto") as node:
-            tap.ok(wait_until(lambda: warning + reason in node.stderr()), "and so does the option")
+            tap.ok(wait_until(lambda: warning + reason in node.stderr()), "the log with the option")
+    with Server("-m", 16) as node, node.conn() as c:
+        tap.is_((c.stats(b"compression")["state"] != "off", warning in node.stderr()),
+                (BUILT_IN, False), "16m is enough")
+        c.ask(b"config set memory_limit=15m\r\n")
+        tap.ok(node.logs(warning + "memory_limit is below 16m"), "a live change is reported")
 
 
 program_exists()

@@ -9,6 +9,7 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "ctl/commands/config_convert.h"
+#include "net/listen_addr.h"
 #include "settings/settings.h"
 #include <errno.h>
 #include <stdio.h>
@@ -59,7 +60,8 @@ text_check(struct slice text, struct text_table *wrong, struct text_table *warni
         }
         text = slice_from(text, len + (end != NULL));
     }
-    if (wrong->cells == 0 && (settings_check(&s, &why) || settings_refuse(&s, &why))) {
+    if (wrong->cells == 0 && (settings_check(&s, &why) || settings_refuse(&s, &why) ||
+                              listen_addr_check(s.net.listen, &why))) {
         text_table_add(wrong, SLICE(""));
         text_table_add(wrong, slice_of(why.text, strlen(why.text)));
     }

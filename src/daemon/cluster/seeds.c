@@ -277,6 +277,9 @@ list_check(const char *list, bool *ret_repeats, struct err_detail *d)
         struct err_detail why = { "" };
         struct listen_addr_spec spec;
 
+        if (strcmp(entry, "file:") == 0 || strcmp(entry, "srv:") == 0) {
+            return err_set(d, ERR_INVALID, "join: a name is missing after \"%s\"", entry);
+        }
         if (strncmp(entry, "file:", 5) == 0 || strncmp(entry, "srv:", 4) == 0) {
             *ret_repeats = true;
         } else if (*entry != '\0') {

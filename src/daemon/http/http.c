@@ -425,7 +425,7 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
     }
     /* A default HTTP port would bypass the file permissions of a node that serves only a Unix
      * socket. */
-    if (!place.is_on || (config->client_port == 0 && !s->given[SETTING_http])) {
+    if (!place.is_on || (config->client_port == 0 && !s->chosen[SETTING_http])) {
         return ERR_OK;
     }
     h = calloc(1, sizeof *h);
@@ -443,7 +443,7 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
         return ERR_OK;
     }
     http_free(h);
-    if (s->given[SETTING_http]) {
+    if (s->chosen[SETTING_http]) {
         return err_set(d, e, "failed to serve HTTP at %.80s (http): %.140s", s->admin.http,
                        why.text);
     }
@@ -456,7 +456,7 @@ http_open(const struct http_config *config, struct http **ret, struct err_detail
 void
 http_write_ports(const struct http *h, FILE *out)
 {
-    bool asked = h != NULL && h->config.node->settings->given[SETTING_http];
+    bool asked = h != NULL && h->config.node->settings->chosen[SETTING_http];
 
     for (unsigned i = 0; asked && http_listener_number(&h->port, i) != 0; i++) {
         fprintf(out, "HTTP: %u\n", http_listener_number(&h->port, i));

@@ -15,14 +15,14 @@ node_tuning(const struct settings *s)
         .moves_eager = automove == 2,
         .move_ratio = ratio,
         /* Pages move at once unless a window is given. */
-        .move_window = SETTINGS_LIVE(s->given[SETTING_slab_automove_window])
+        .move_window = SETTINGS_LIVE(s->chosen[SETTING_slab_automove_window])
                            ? (unsigned)SETTINGS_LIVE(t->slab_automove_window)
                            : 0,
         .crawler = SETTINGS_LIVE(t->lru_crawler),
         .crawler_sleep = SETTINGS_LIVE(t->lru_crawler_sleep),
         .crawler_max = (uint32_t)SETTINGS_LIVE(t->lru_crawler_tocrawl),
         .flat = !SETTINGS_LIVE(t->lru_segmented),
-        .new_percent = SETTINGS_LIVE(s->given[SETTING_hot_lru_pct])
+        .new_percent = SETTINGS_LIVE(s->chosen[SETTING_hot_lru_pct])
                              ? (unsigned)SETTINGS_LIVE(t->hot_lru_pct)
                              : 0,
         .compress = SETTINGS_LIVE(t->compression) == SETTINGS_COMPRESSION_AUTO,

@@ -29,7 +29,7 @@ time_slice_init(struct time_slice *q, const struct settings *s)
     uint32_t count = s->net.reqs_per_event > 0 ? (uint32_t)s->net.reqs_per_event : 1;
 
     /* The default counts batches: a send after every 20 commands would slow pipelines down. */
-    *q = (struct time_slice){ .is_exact = s->given[SETTING_reqs_per_event] != 0 };
+    *q = (struct time_slice){ .is_exact = s->chosen[SETTING_reqs_per_event] };
     q->requests_max = q->is_exact ? count : count * BATCH_MAX;
 }
 

@@ -64,6 +64,10 @@ Test(listen_addr, invalid_address_is_refused)
         { "127.0.0.1:65536", "past the last port" },
         { "127.0.0.1:99999999999999999999", "past every number" },
         { "127.0.0.1:-1", "a sign" },
+        { ",", "only empty entries" },
+        { ":11211", "an empty variable in front of the port" },
+        { "notls:", "the same behind a prefix" },
+        { "[]:1", "the same in brackets" },
         { "[::1", "no closing bracket" },
         { "[::1]x", "something behind the bracket" },
         { "proto[http]:*", "not a protocol of ours" },
@@ -93,7 +97,7 @@ Test(listen_addr, invalid_address_is_refused)
 Test(listen_addr, a_list_is_walked_entry_by_entry)
 {
     static const char *const host[] = { "a", "b", "c", "::1" };
-    const char *rest = "a,b:7;c,[::1]:8";
+    const char *rest = ",a,b:7; ;c,,[::1]:8, ";
     size_t n = 0;
 
     for (; rest != NULL; n++) {

@@ -90,7 +90,10 @@ Test(settings_set, address_list_is_limited, .init = start)
     size_t n = 0;
 
     for (; n < 10000 && e == ERR_OK; n++) {
-        e = letter('l', "10.0.0.1");
+        char name[32];
+
+        snprintf(name, sizeof name, "host%04zu", n);
+        e = letter('l', name);
     }
     cr_expect(eq(int, e, ERR_RANGE));
     cr_expect(eq(sz, n, SETTINGS_TEXT_MAX / 9 + 1));

@@ -68,7 +68,7 @@ Test(settings_tls, risky_settings_cause_warnings)
     } row[] = {
         { "", NULL },
         { "udp_port=11211", NULL },
-        { "port=0", "port: -p 0" },
+        { "port=0 http=no", "port: -p 0" },
         { "listen=mtls:10.0.0.1 tls_cert=a", "tls_ca (-o ssl_ca_cert): not set" },
         { "listen=mtls:10.0.0.1 tls_cert=a tls_ca=b udp_port=11211", "udp_port (-U): UDP would" },
         { "udp_port=11211 tls=yes tls_cert=a", "TLS does not protect UDP" },
