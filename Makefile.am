@@ -215,6 +215,8 @@ libstore_a_SOURCES = \
 	src/store/store_raise.h \
 	src/store/store_replication.h \
 	src/store/store_stats.c \
+	src/store/tiny_items.c \
+	src/store/tiny_items.h \
 	src/store/tombstone_gc.c \
 	src/store/txn.c \
 	src/store/txn_record.c \
@@ -1276,6 +1278,7 @@ UNIT_TESTS = \
 	t/unit/store/slab_automove \
 	t/unit/store/standing \
 	t/unit/store/store \
+	t/unit/store/tiny_items \
 	t/unit/store/tombstone_gc \
 	t/unit/store/txn_record \
 	t/unit/store/verify \
@@ -1587,6 +1590,7 @@ t_unit_store_slab_item_LDADD = $(STORE_UNIT)
 t_unit_store_slab_slab_class_LDADD = $(STORE_UNIT)
 t_unit_store_standing_LDADD = $(STORE_UNIT)
 t_unit_store_store_LDADD = $(STORE_UNIT)
+t_unit_store_tiny_items_LDADD = $(STORE_UNIT)
 t_unit_store_tombstone_gc_LDADD = $(STORE_UNIT)
 t_unit_store_txn_record_LDADD = $(STORE_UNIT)
 t_unit_store_verify_LDADD = $(STORE_UNIT)
@@ -1879,6 +1883,7 @@ t_fuzz_binary_LDADD = $(PROTO_LIBS)
 
 SYSTEM_TESTS = \
 	t/system/abuse.py \
+	t/system/access.py \
 	t/system/aside.py \
 	t/system/auth.py \
 	t/system/binary.py \

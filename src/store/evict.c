@@ -166,6 +166,7 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
 void
 evict_survey(struct store_ctx *c, struct slab_class *k)
 {
+    tiny_items_survey(c);
     spin_lock(&k->lock);
     evict_survey_locked(c, k);
     spin_unlock(&k->lock);

@@ -48,11 +48,18 @@ worth_unused(uint32_t seen, uint32_t age)
     return WORTH_UNUSED / idle;
 }
 
+/* Bytes of an item. */
+struct sizes {
+    uint32_t head;          /* with the key */
+    uint32_t stored, plain; /* of the value */
+};
+
 /* Worth of an ordinary item. If compressed, it brings the hits of its plain size for less. */
 static inline __attribute__((always_inline)) float
-worth_by_reads(const struct store *s, uint32_t bytes, uint32_t plain, uint32_t seen, uint32_t age)
+worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t age)
 {
-    unsigned percent = TUNED(s, new_percent), category = reuse_distance_category(plain, seen);
+    unsigned percent = TUNED(s, new_percent);
+    unsigned category = reuse_distance_category(size.head + size.plain, seen);
 
     if (TUNED(s, flat)) {
         return worth_unused(0, age);
@@ -60,7 +67,8 @@ worth_by_reads(const struct store *s, uint32_t bytes, uint32_t plain, uint32_t s
     if (percent == 0) {
         percent = reuse_distance_is_loop(s->reuse, category) ? NEW_PERCENT_LOOP : NEW_PERCENT;
     }
-    if (!(seen & SEEN_FETCHED) && age * 100 <= percent * ITEM_AGE_TURNOVER) {
+    if ((!(seen & SEEN_FETCHED) && age * 100 <= percent * ITEM_AGE_TURNOVER) ||
+        tiny_items_protects(&s->tiny, size.plain, seen, age)) {
         return WORTH_NEW / (float)(age + 1);
     }
     float density = reuse_distance_density(s->reuse, category, age);
@@ -68,15 +76,15 @@ worth_by_reads(const struct store *s, uint32_t bytes, uint32_t plain, uint32_t s
         return worth_unused(seen, age);
     }
     /* Per bytes^(3/4), not per byte: a hit on a large value usually saves more work. */
-    float root = sqrtf((float)bytes);
+    float root = sqrtf((float)(size.head + size.stored));
     return density / (root * sqrtf(root)) + worth_unused(seen, age);
 }
 
 static float
 worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
 {
-    uint32_t head = meta_value_at(meta), bytes = head + item_size(it, meta);
-    uint32_t plain = meta & ITEM_COMPRESSED ? head + item_plain_size(&s->slab, it, meta) : bytes;
+    uint32_t stored = item_size(it, meta);
+    uint32_t plain = meta & ITEM_COMPRESSED ? item_plain_size(&s->slab, it, meta) : stored;
 
     if (seen_is_spare(seen)) {
         return WORTH_SPARE / (float)(age + 1);
@@ -84,13 +92,16 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
     if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
         return WORTH_TEMPORARY / (float)(age + 1);
     }
-    return worth_by_reads(s, bytes, plain, seen, age);
+    return worth_by_reads(s, (struct sizes){ meta_value_at(meta), stored, plain }, seen, age);
 }
 
 float
-evict_rank_worth_of_new(const struct store_ctx *c, uint32_t bytes, uint32_t seen)
+evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r, uint32_t seen)
 {
-    return worth_by_reads(c->store, bytes, bytes, seen, item_age_of(&c->store->age, seen, c->sec));
+    uint32_t len = (uint32_t)r->value.len;
+    struct sizes size = { (uint32_t)(sizeof(struct item) + r->key.len), len, len };
+
+    return worth_by_reads(c->store, size, seen, item_age_of(&c->store->age, seen, c->sec));
 }
 
 uint64_t

@@ -7,7 +7,7 @@
  *   2. a replica's spare copies (standing.c), oldest first
  *   3. items for which no hits are expected, least recently used first
  *   4. other items, by expected hits (reuse_distance.h) and size
- *   5. items that were stored a moment ago and not read yet
+ *   5. items that were stored a moment ago and not read yet, and protected tiny ones (tiny_items.h)
  *   6. temporary items (tuning.temporary_ttl) and tombstones
  *
  * Also passes the accesses to the clock and the model.  Private to store/.
@@ -23,8 +23,9 @@
 uint64_t evict_rank_of(struct store_ctx *c, const struct item *it);
 /* Returns the worth in a rank; the ratio of two is meaningful. */
 float evict_rank_worth(uint64_t rank);
-/* Returns the worth that a plain item of that size would have with this `seen` word. */
-float evict_rank_worth_of_new(const struct store_ctx *c, uint32_t bytes, uint32_t seen);
+/* Returns the worth that the record's plain item would have with this `seen` word. */
+float evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r,
+                              uint32_t seen);
 /* Returns true if a worth stems from expected hits, and not from age alone. */
 bool evict_rank_is_estimate(float worth);
 

@@ -305,6 +305,7 @@ size_learn(struct reuse_distance *r, unsigned size, float epochs, bool misses)
         }
     }
     atomic_store_explicit(&r->loops[size], least > 0 && !stopped, memory_order_relaxed);
+    atomic_store_explicit(&r->scans[size], scan, memory_order_relaxed);
 }
 
 void

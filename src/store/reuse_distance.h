@@ -50,6 +50,7 @@ struct reuse_distance {
     _Atomic float density[REUSE_DISTANCE_CATEGORIES][REUSE_DISTANCE_BINS];
     /* the keys are read in a loop that exceeds the memory */
     _Atomic bool loops[REUSE_DISTANCE_SIZES];
+    _Atomic bool scans[REUSE_DISTANCE_SIZES]; /* new items follow misses, and are not read again */
     struct reuse_distance_cell cell[REUSE_DISTANCE_CATEGORIES][REUSE_DISTANCE_BINS];
     _Atomic uint32_t inserts, misses; /* of all keys, since the last reuse_distance_learn() */
     uint32_t epoch;                   /* of that call */

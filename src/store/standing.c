@@ -124,7 +124,6 @@ static bool
 record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
 {
     const struct store *s = c->store;
-    uint32_t bytes = (uint32_t)(sizeof(struct item) + r->key.len + r->value.len);
     bool shrinks = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
                    store_compress_is_behind(s);
 
@@ -134,7 +133,7 @@ record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
     }
     /* The compressor may make room without evicting; else the record competes by its rank. */
     return r->standing == STORE_SPARE ||
-           (!shrinks && evict_rank_worth_of_new(c, bytes, standing_seen(c, r)) <
+           (!shrinks && evict_rank_worth_of_new(c, r, standing_seen(c, r)) <
                             atomic_load_explicit(&s->victim_worth, memory_order_relaxed));
 }
 

@@ -307,6 +307,8 @@ void store_mark(struct store_txn *t, bool stale, bool win_sent);
 bool store_new_version(struct store_txn *t, uint64_t cas);
 /* Counts an access, as store_get() does. */
 void store_bump(struct store_txn *t);
+/* Counts as a read of t->old for eviction, but not as a fetch or a hit. */
+void store_use(struct store_txn *t);
 /* Pins the old item if its value is large, else copies it to the ctx's scratch: fills t->hit.value
  * or .pinned. */
 void store_fetch(struct store_txn *t);

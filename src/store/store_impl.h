@@ -19,6 +19,7 @@
 #include "store/store_admin.h"
 #include "store/store_raise.h"
 #include "store/store_replication.h"
+#include "store/tiny_items.h"
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
@@ -191,6 +192,7 @@ struct store {
     struct store_class_stats *reset_base; /* by class; under ctx_lock */
     struct store_class_stats *gone;       /* counts of ctxs that were freed */
     struct item_age_clock age;
+    struct tiny_items tiny;
     struct reclaim reclaim;
     _Atomic usec_t reuse_learned;  /* steady time of the last reuse_distance_learn() */
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
@@ -346,8 +348,6 @@ void item_count(struct store_ctx *c, const struct item *it, int sign);
 
 /* get.c */
 void store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret);
-/* Counts as a read of t->old for eviction, but not as a fetch or a hit. */
-void store_use(struct store_txn *t);
 /* Returns the item with this key hash, even if dead, or NULL. Bucket locked. */
 struct item *store_find_hash(const struct store *s, const struct bucket *b, uint64_t hash);
 

@@ -390,7 +390,6 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     }
     meta = item_meta(t->old);
     item_put_bytes(t->old, meta_value_at(meta), bytes.ptr, bytes.len);
-    store_use(t);
     return true;
 }
 

@@ -251,6 +251,17 @@ sum_run(struct exec_ctx *x, const struct command *c, const struct sum *s, struct
     return code;
 }
 
+/* Counts an access, also if the command was refused. */
+static inline void
+counter_unlock(struct exec_ctx *x, const struct command *c, struct store_txn *t, bool was_there)
+{
+    if (was_there && t->old) {
+        store_use(t);
+    }
+    replicate_unlock(x, t);
+    replica_heat_read(x->worker, c, t->old ? t->hit.size : 0);
+}
+
 void
 exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
 {
@@ -265,9 +276,9 @@ exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, s
     r->key_binary = c->op == OP_META_ARITH && c->key_binary;
     store_lock(x->worker->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
+    bool was_there = t.old != NULL;
     r->code = sum_run(x, c, &s, &t, r);
-    replicate_unlock(x, &t);
-    replica_heat_read(x->worker, c, t.old ? t.hit.size : 0);
+    counter_unlock(x, c, &t, was_there);
     /* "ma" returns the number only with the v flag. */
     if (r->code == RPL_NUMBER && c->op == OP_META_ARITH && !exec_has(c, 'v')) {
         r->code = RPL_DONE;
@@ -332,8 +343,8 @@ exec_arith_count(struct exec_ctx *x, const struct command *c, struct item *item,
     exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
     sum_count(w, &s, t.old ? STORE_HIT : STORE_MISS, t.old ? t.hit.class_id : 0);
+    bool was_there = t.old != NULL;
     r->code = signed_run(w, c, &t, &number);
     r->number = (uint64_t)number;
-    replicate_unlock(x, &t);
-    replica_heat_read(w, c, t.old ? t.hit.size : 0);
+    counter_unlock(x, c, &t, was_there);
 }

@@ -6,6 +6,7 @@
  */
 #pragma once
 #include "node/command/execute.h"
+#include "node/replication/replica_heat.h"
 #include "node/replication/replicate.h"
 #include "node/stats/watch.h"
 #include "store/store_admin.h"
@@ -180,6 +181,20 @@ exec_new_expiry(const struct worker *w, const struct command *c, uint8_t before)
         by_N = m->at_N > m->at_T;
     }
     return by_N ? exec_expiry(w, m->vivify_ttl) : by_T ? exec_expiry(w, m->ttl) : 0;
+}
+
+/* Unlocks a key. If its item is still there, the command counts as an access, here and at the
+ * replicas. So a lock that clients try to take stays as long as an item that they read. */
+static inline void
+exec_unlock_used(struct exec_ctx *x, const struct command *c, struct store_txn *t)
+{
+    if (t->old) {
+        store_use(t);
+    }
+    replicate_unlock(x, t);
+    if (t->old) {
+        replica_heat_read(x->worker, c, t->hit.size);
+    }
 }
 
 /* Unlocks after the delete of a missing key. Still replicates it: a replica may have the key. */

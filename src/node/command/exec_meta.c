@@ -295,7 +295,7 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct item *item,
     if (r->code == RPL_NOT_FOUND) {
         exec_unlock_absent(x, &t);
     } else {
-        replicate_unlock(x, &t);
+        exec_unlock_used(x, c, &t);
     }
 }
 

@@ -19,11 +19,11 @@ exec_look(struct exec_ctx *x, const struct command *c, struct item *item, struct
 {
     struct worker *w = x->worker;
     struct store_hit h;
-    enum store_found found =
-        store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h);
+    enum store_found found = store_get(w->ctx, c->key, c->hash, STORE_NO_VALUE, &h);
 
     (void)item;
     exec_saw(x, found, &h);
+    replica_heat_read(w, c, found == STORE_HIT ? h.size : 0);
     if (found != STORE_HIT) {
         exec_count_gone(w, found);
         r->code = RPL_MISS;
@@ -66,7 +66,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, stru
             }
         }
     }
-    replicate_unlock(x, &t);
+    exec_unlock_used(x, c, &t);
     exec_count_touch(w, t.found, class_id);
 }
 

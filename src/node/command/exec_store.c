@@ -378,6 +378,8 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     }
     exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);
+    /* A plain set renews the item, but has no use for the old one. */
+    const bool uses = t.old && (p->mode != PUT_SET || p->compare || returns);
     code = put_decide(p, c, &t, &stale);
     if (returns && !put_look(w, &t, &old)) {
         code = RPL_NO_MEMORY;
@@ -395,7 +397,11 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
         store_remove(&t);
     }
     class_id = t.old ? t.hit.class_id : class_id;
-    replicate_unlock(x, &t);
+    if (uses) {
+        exec_unlock_used(x, c, &t);
+    } else {
+        replicate_unlock(x, &t);
+    }
     put_count(w, p, code, class_id);
     r->code = code;
     if (exec_is_observed(w)) {

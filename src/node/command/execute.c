@@ -95,11 +95,12 @@ exec_delete(struct exec_ctx *x, const struct command *c, struct item *item, stru
     }
     if (c->cas != 0 && c->cas != t.hit.cas) {
         r->code = RPL_EXISTS;
-    } else {
-        exec_count_delete(w, STORE_HIT, t.hit.class_id);
-        store_remove(&t);
-        r->code = RPL_DELETED;
+        exec_unlock_used(x, c, &t);
+        return;
     }
+    exec_count_delete(w, STORE_HIT, t.hit.class_id);
+    store_remove(&t);
+    r->code = RPL_DELETED;
     replicate_unlock(x, &t);
 }
 

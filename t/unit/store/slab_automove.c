@@ -253,7 +253,7 @@ Test(slab_automove, the_eager_rebalancer_asks_for_no_gap)
         config.tuning.moves_eager = eager != 0;
         engine_init(&e, &config);
         for (; n < 60000; n++) {
-            (void)put_sized(&e, n, 60);
+            (void)put_sized(&e, n, 130); /* tiny items would get their pages anyway */
             (void)put_sized(&e, n + 1000000, 1500);
             if (n % 2000 == 0) {
                 engine_pass(&e, 1);
@@ -262,7 +262,7 @@ Test(slab_automove, the_eager_rebalancer_asks_for_no_gap)
         }
         int64_t before = engine_metric(&e, M_PAGES_MOVED);
         for (; n < 120000; n++) { /* both go on, in other proportions */
-            (void)put_sized(&e, n, n % 8 == 0 ? 1500 : 60);
+            (void)put_sized(&e, n, n % 8 == 0 ? 1500 : 130);
         }
         moved[eager] = engine_metric(&e, M_PAGES_MOVED) - before;
         engine_fini(&e);

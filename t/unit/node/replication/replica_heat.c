@@ -81,6 +81,9 @@ Test(replica_heat, only_replicas_receive_read_hints)
         { "get", "", true },
         { "gets", "", true },
         { "mg", " v", true },
+        { "add", " 0 0 1\r\nx", true }, /* refused, as are the next two */
+        { "cas", " 0 0 1 1\r\nx", true },
+        { "md", " C1", true },
         { "mg", " v u", false }, /* the client asked not to count the read */
     };
     char key[64];
@@ -98,7 +101,7 @@ Test(replica_heat, only_replicas_receive_read_hints)
         told = looks_read(1, key) + looks_read(2, key);
         cr_expect(eq(uint, told, row[i].counts), "%s%s", row[i].before, row[i].after);
     }
-    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 3), "each key once");
+    cr_expect(eq(int, (int)drive_metric(&m.node[0], M_HINTS_SENT), 6), "each key once");
     end();
 }
 
