@@ -286,6 +286,7 @@ libnode_a_SOURCES = \
 	src/membership/membership_disk.c \
 	src/membership/membership_entries.c \
 	src/membership/membership_facts.c \
+	src/membership/membership_former_keys.c \
 	src/membership/membership_identity.c \
 	src/membership/membership_impl.h \
 	src/membership/membership_keys.c \

@@ -382,8 +382,8 @@ only_owner_keeps(const struct view *v, uint32_t position)
            (v->node[owner[0]].place == RING_UP || v->node[owner[0]].place == RING_LEAVING);
 }
 
-static uint16_t
-primary_at(const struct view *v, uint32_t position)
+uint16_t
+view_primary_at(const struct view *v, uint32_t position)
 {
     uint16_t i = ring_primary(v, v->ring, position);
 
@@ -406,7 +406,7 @@ view_name(const struct view *v, node_id id, char out[CLUSTER_NAME_MAX])
 uint16_t
 view_primary_other(const struct view *v, struct slice key, uint64_t hash)
 {
-    return primary_at(v, ring_position(v->ring, key, hash));
+    return view_primary_at(v, ring_position(v->ring, key, hash));
 }
 
 unsigned
@@ -526,6 +526,17 @@ view_is_promoted(const struct view *v)
 }
 
 bool
+view_has_former_keys(const struct view *v)
+{
+    uint64_t any = 0;
+
+    for (unsigned i = 0; i < VIEW_QUORUM_WORDS; i++) {
+        any |= v->former[i];
+    }
+    return any != 0;
+}
+
+bool
 view_has_orphans(const struct view *v)
 {
     bool all_act = true;
@@ -576,7 +587,7 @@ view_under_replicated(const struct view *v, const struct view *before, bool copi
         bool owned = ring_names_at(before->ring, before->self, at);
         if (copied ? owned || ring_names_at(before->next, before->self, at)
                    : (acted && owned && !before->copies_all) ||
-                         primary_at(before, at) == before->self) {
+                         view_primary_at(before, at) == before->self) {
             continue;
         }
         if (ring_primary(v, v->ring, at) == v->self) {
@@ -595,7 +606,7 @@ view_take_over(struct view *v, const struct view *before)
     assert(!v->before && v->placement == before->placement);
     v->before = view_copy(before, before->number);
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
-        uint16_t was = primary_at(v, at) == v->self ? primary_at(before, at) : before->self;
+        uint16_t was = view_primary_at(v, at) == v->self ? view_primary_at(before, at) : before->self;
 
         if (was != VIEW_NO_NODE && was != before->self &&
             (was = view_find(v, before->node[was].info.id)) != VIEW_NO_NODE) {

@@ -118,6 +118,8 @@ struct view {
     usec_t            grown_at;    /* an older flush_all that it lacks is a new node's; 0: none */
     enum view_lag     lag;
     bool              lags_since_split; /* a node may have been behind before degraded_at */
+    uint64_t          former[VIEW_QUORUM_WORDS]; /* with VIEW_LAG_ANY: groups (view_quorum.h) of
+                                                    keys that it has served, but does not own */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
@@ -202,6 +204,9 @@ view_primary(const struct view *v, struct slice key, uint64_t hash)
     return view_primary_other(v, key, hash);
 }
 
+/* The same for the keys at a position of the ring. */
+uint16_t view_primary_at(const struct view *v, uint32_t position);
+
 #define VIEW_REPLICAS_MAX (2 * CLUSTER_OWNERS_MAX)
 
 /* Writes the key's current owners, then its future ones. Returns their number. */
@@ -233,6 +238,9 @@ enum view_under_replicated { VIEW_UNCOPIED_NONE, VIEW_UNCOPIED_REPLICA, VIEW_UNC
  * view before was complete. */
 enum view_under_replicated view_under_replicated(const struct view *v, const struct view *before,
                                                  bool copied);
+
+/* True if any bit of v->former is set. */
+bool view_has_former_keys(const struct view *v);
 
 /* True if an ownership walk is pending. */
 static inline bool

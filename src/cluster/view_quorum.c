@@ -220,6 +220,35 @@ view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
     }
 }
 
+void
+view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v)
+{
+    for (size_t i = 0; i < ring_points(v->ring); i++) {
+        uint32_t at = ring_position_at(v->ring, i);
+
+        if (view_primary_at(v, at) == v->self && !self_owns(v, v->ring, at)) {
+            groups_add(bits, v, i);
+        }
+    }
+}
+
+void
+view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v)
+{
+    uint64_t foreign[VIEW_QUORUM_WORDS] = { 0 };
+
+    for (size_t i = 0; i < ring_points(v->next); i++) {
+        uint32_t at = ring_position_at(v->next, i);
+
+        if (!self_owns(v, v->next, at) && !self_owns(v, v->ring, at)) {
+            groups_add_of(foreign, v, v->next, i);
+        }
+    }
+    for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {
+        bits[w] &= foreign[w];
+    }
+}
+
 bool
 view_quorum_awaits(const struct view *v, bool (*may_have_records)(const void *arg, uint16_t index),
                    const void *arg)

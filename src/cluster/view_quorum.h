@@ -26,6 +26,10 @@ void view_quorum_orphan_gains(struct view *v, const struct view *before);
  * current ring of `before`, but not in both views. */
 void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                         const struct view *before);
+/* Adds the groups with keys whose primary is this node, although the current ring names others. */
+void view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
+/* Removes the groups whose keys this node all owns, in one of the two rings. */
+void view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
 /* True if an orphaned group has an owner for which may_have_records() holds. */
 bool view_quorum_awaits(const struct view *v,
                         bool (*may_have_records)(const void *arg, uint16_t index), const void *arg);

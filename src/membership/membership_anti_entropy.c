@@ -252,6 +252,9 @@ coverage_step(struct membership *c, bool late, usec_t now)
                  now - c->uncovered_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH);
     c->covered_at = uncovered ? c->covered_at : now;
     c->in_sync_at = c->uncovered && !uncovered ? now : c->in_sync_at;
+    if (!uncovered) {
+        membership_former_keys_forget(c);
+    }
     c->view_stale |= uncovered != c->uncovered;
     c->uncovered = uncovered;
 }

@@ -108,6 +108,20 @@ void membership_disk_discard(struct membership *c, usec_t now);
 /* Encodes the votes if they have to be saved. Call after membership_votes_step(). */
 void membership_disk_step(struct membership *c, usec_t now);
 
+/* -- membership_former_keys.c ------------------------------------------------------------------ */
+
+/* Takes a GOSSIP_DIGEST of the saved ring. Returns false if it is of another kind. */
+bool membership_former_keys_read(struct membership *c, const struct gossip_message *m);
+/* Makes such a message, for a word below VIEW_QUORUM_WORDS. Returns false if it says nothing. */
+bool membership_former_keys_message(const struct membership *c, unsigned word,
+                                    struct gossip_message *ret);
+/* Call it once the saved ring is read. */
+void membership_former_keys_restore(struct membership *c);
+/* Updates a view that is about to replace c->view, after its lag is known. */
+void membership_former_keys_on_view(struct membership *c, struct view *v);
+/* No node lacks a write of this one any more, or it has no records. Frees the state. */
+void membership_former_keys_forget(struct membership *c);
+
 /* -- membership_identity.c --------------------------------------------------------------------- */
 
 /* Returns the identity for the header of a packet. */

@@ -45,6 +45,7 @@ last_run_forget(struct membership *c, usec_t now)
     c->restore.saved = none;
     c->restore.has_records = false;
     membership_data_is_damaged(c);
+    membership_former_keys_forget(c);
     c->whole_at = c->covered_at = now;
     c->sure_until = c->clustered_at = 0;
     c->view_stale = true;

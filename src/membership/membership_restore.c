@@ -68,7 +68,8 @@ former_read(struct membership *c, struct slice saved_ring)
     usec_t last_record = c->whole_at, complete = 0;
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
-        if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST) {
+        if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST ||
+            membership_former_keys_read(c, &m)) {
             continue;
         }
         if (m.digest == MEMBERSHIP_CLEAN_STOP) {
@@ -86,6 +87,7 @@ former_read(struct membership *c, struct slice saved_ring)
     if (complete != 0) {
         membership_complete_restore(c, complete);
     }
+    membership_former_keys_restore(c);
 }
 
 usec_t

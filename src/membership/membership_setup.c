@@ -93,6 +93,7 @@ membership_free(struct membership *c)
     }
     membership_quorum_fini(c);
     membership_complete_fini(c);
+    membership_former_keys_forget(c);
     gossip_crypto_free(c->crypto);
     swim_free(c->swim);
     ring_entries_free(c->ops);

@@ -183,6 +183,12 @@ struct membership_majority {
 /* The digest of the GOSSIP_DIGEST that marks a clean stop in a saved ring. */
 #define MEMBERSHIP_CLEAN_STOP UINT64_MAX
 
+/* See membership_former_keys.c. */
+struct membership_former_keys {
+    struct view *saved; /* of the saved ring; NULL: none */
+    uint64_t     groups[VIEW_QUORUM_WORDS];
+};
+
 /* See membership_restore.c. */
 struct membership_restore {
     bool                    has_records;  /* of its last run */
@@ -281,6 +287,7 @@ struct membership {
     struct membership_disk     disk;
     struct membership_exchange exchange;
     struct membership_facts    facts;
+    struct membership_former_keys former_keys;
     struct membership_majority majority;
     struct membership_memfile  memfile;
     struct membership_quorum   quorum;

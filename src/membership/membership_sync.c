@@ -228,6 +228,11 @@ membership_write_ring(struct membership *c, struct buf *out)
               ((complete.ring_digest == 0 && c->complete.came_from == 0) ||
                state_add(&complete, out));
 
+    for (unsigned word = 0; ok && word < VIEW_QUORUM_WORDS; word++) {
+        struct gossip_message groups;
+
+        ok = !membership_former_keys_message(c, word, &groups) || state_add(&groups, out);
+    }
     ring_entries_free(ops);
     return ok;
 }

@@ -199,6 +199,7 @@ membership_view_step(struct membership *c, usec_t now)
         membership_wake_by(c, now + 1);
     }
     membership_anti_entropy_on_view(c, v, now);
+    membership_former_keys_on_view(c, v);
     membership_stand_in_on_view(c, v, now);
     if (c->ring_missed) {
         view_lose_past(v);

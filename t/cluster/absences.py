@@ -143,9 +143,9 @@ def damaged_node_returns() -> None:
         c.expect(values, "no lock is lost")
 
 
-def minority_writes_foreign_keys() -> None:
+def minority_writes_foreign_keys(restarts: int = 0) -> None:
     """So many keys expire after them that the isolated node knows none exactly."""
-    with Machines(3) as c:
+    with Machines(3, disks=restarts > 0) as c:
         c.synced()
         values = store(c.node(0), records(b"page", 900))
         c.synced()
@@ -156,12 +156,19 @@ def minority_writes_foreign_keys() -> None:
         store(c.node(2), changed, ttl=1)
         c.until(lambda: not any(read(c.node(2), changed).values()), "the new values expire")
         expire_many(c.node(2), 40000)
+        for _ in range(restarts):
+            c.kill(2)
+            c.restart(2)
         c.heal()
         c.synced()
         got = read(c.node(0), values)
         tap.is_([key for key in changed if got[key]], [], "no old value is back")
         lost = [key for key in values.keys() - changed.keys() if not got[key]]
         tap.ok(len(lost) <= 6, "at most 1 % of the other keys are lost", lost)
+
+
+def minority_writes_foreign_keys_and_restarts() -> None:
+    minority_writes_foreign_keys(restarts=2)
 
 
 def primary_ends_behind_a_cut() -> None:
@@ -190,4 +197,4 @@ def primary_ends_behind_a_cut() -> None:
 if __name__ == "__main__":
     run([owners_return, isolated_node_returns, absent_node_starts_first,
          absent_node_starts_first_at_quorum, damaged_node_returns, minority_writes_foreign_keys,
-         primary_ends_behind_a_cut], sys.argv[1:])
+         minority_writes_foreign_keys_and_restarts, primary_ends_behind_a_cut], sys.argv[1:])

@@ -1,5 +1,5 @@
 #include "node/replication/repair.h"
-#include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
 #include "node/replication/handoff.h"
 #include "node/replication/invalidation.h"
@@ -73,7 +73,8 @@ repair_is_of_owned_keys(const struct link *l)
 {
     const struct worker *w = l->peers->worker;
 
-    return missed_writes_until(w, view_find(w->view, l->node)) == 0;
+    return missed_writes_until(w, view_find(w->view, l->node)) == 0 &&
+           !view_has_former_keys(w->view);
 }
 
 bool
@@ -120,9 +121,12 @@ value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
     if (r->version > lag_until(w)) {
         return false;
     }
+    if (w->view->lag == VIEW_LAG_NOTED) {
+        return missed_writes_has_key(w, hash);
+    }
     /* This node lacks all other nodes' keys, so any false match would delete one. */
-    return w->view->lag == VIEW_LAG_NOTED ? missed_writes_has_key(w, hash)
-                                          : view_holds(w->view, r->key, hash);
+    return view_holds(w->view, r->key, hash) ||
+           view_quorum_has(w->view->former, view_quorum_group(w->view, r->key, hash));
 }
 
 /* Sets which of this node's doubts apply to the value. */

@@ -1,0 +1,71 @@
+/*
+ * membership_former_keys.c - tracks the keys that this node has served, but does not own.
+ *
+ * A node serves other nodes' keys while their owners are out of reach. It also loses keys in ring
+ * changes, even while it is down. The owners may lack its writes of those keys, so its repair
+ * (node/replication/repair.h) has to cover them. That ends when the node is in sync again.
+ *
+ * Keys count by groups (cluster/view_quorum.h), which are saved with the ring. A doubt in a repair
+ * can delete an untouched key, so few nodes may count any one group.
+ */
+#include "cluster/view_quorum.h"
+#include "membership/membership_impl.h"
+#include <string.h>
+
+/* A saved word of groups is a GOSSIP_DIGEST whose digest is this plus its index. Release 0.2.0
+ * takes that for a time, and ignores it as too late. */
+#define SAVED_WORD (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS)
+
+bool
+membership_former_keys_read(struct membership *c, const struct gossip_message *m)
+{
+    if (m->digest < SAVED_WORD || m->digest - SAVED_WORD >= VIEW_QUORUM_WORDS) {
+        return false;
+    }
+    c->former_keys.groups[m->digest - SAVED_WORD] |= m->ring_digest;
+    return true;
+}
+
+bool
+membership_former_keys_message(const struct membership *c, unsigned word,
+                               struct gossip_message *ret)
+{
+    *ret = (struct gossip_message){ .kind = GOSSIP_DIGEST,
+                                    .digest = SAVED_WORD + word,
+                                    .ring_digest = c->former_keys.groups[word] };
+    return ret->ring_digest != 0;
+}
+
+void
+membership_former_keys_restore(struct membership *c)
+{
+    c->former_keys.saved = view_new(0, c->self.id, NULL, 0, c->restore.saved.used);
+}
+
+void
+membership_former_keys_on_view(struct membership *c, struct view *v)
+{
+    struct membership_former_keys *s = &c->former_keys;
+
+    if (s->saved && ring_points(v->ring) > 0) {
+        view_quorum_differ(s->groups, v, s->saved);
+    }
+    if (view_is_serving(c->view)) {
+        view_quorum_differ(s->groups, v, c->view);
+    }
+    if (view_is_serving(v) && v->orphans) {
+        view_quorum_add_borrowed(s->groups, v);
+    }
+    memset(v->former, 0, sizeof v->former);
+    if (v->lag == VIEW_LAG_ANY) {
+        memcpy(v->former, s->groups, sizeof v->former);
+        view_quorum_drop_owned(v->former, v);
+    }
+}
+
+void
+membership_former_keys_forget(struct membership *c)
+{
+    view_free(c->former_keys.saved);
+    c->former_keys = (struct membership_former_keys){ 0 };
+}
