@@ -74,7 +74,8 @@ exactness_until(const struct history *h, unsigned key)
 
     until = h->key[key].exact_until < until ? h->key[key].exact_until : until;
     for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
-        usec_t at = g->key == key && g->at < until ? gone_exact_until(h, g) : HISTORY_NEVER;
+        bool counts = g->key == key && g->at < until && !g->is_of_host;
+        usec_t at = counts ? gone_exact_until(h, g) : HISTORY_NEVER;
 
         until = at < until ? at : until;
     }

@@ -246,6 +246,20 @@ later_writes_discount(const struct run *r, const struct holdings *left, const st
     }
 }
 
+/* Records what the disk of h lacks. A higher version on another side is no copy of that. */
+static void
+host_losses_add(struct run *r, const struct holdings *had, const struct host *h)
+{
+    struct holdings saved = { sim_alloc(had->keys * sizeof *saved.version), had->keys };
+
+    add_flush(&saved, h, true);
+    add_disk(&saved, h);
+    add_applied(&saved, r->saved + h->index * saved.keys, NULL);
+    gone_add(r, &saved, had, h,
+             (struct gone){ .for_now = true, .is_of_host = true, .host = h->index });
+    free(saved.version);
+}
+
 void
 run_on_end(void *arg, struct host *h, bool in_peace)
 {
@@ -270,6 +284,9 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     }
     if (plan_has_churn(&r->plan, 0) || is_apart) {
         gone_add(r, &left, &had, h, (struct gone){ .for_now = true });
+    }
+    if (is_apart && !in_peace) {
+        host_losses_add(r, &had, h);
     }
     add_others(r, &left, h);
     later_writes_discount(r, &left, &had, h);

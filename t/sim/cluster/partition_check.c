@@ -114,7 +114,10 @@ partition_check_print(const struct history *h, unsigned key)
         if (g->key == key) {
             fprintf(stderr, "  %11.6f versions above %" PRIx64 " up to %" PRIx64 " %s\n",
                     (double)g->at / 1e6, g->left, g->had,
-                    g->for_now ? "unavailable" : g->only_misses ? "lost in a stop" : "lost");
+                    g->is_of_host    ? "lost by one node"
+                    : g->for_now     ? "unavailable"
+                    : g->only_misses ? "lost in a stop"
+                                     : "lost");
         }
     }
     key_log_print(&h->key[key].log);
@@ -132,16 +135,21 @@ op_changed(const struct operation *o)
 static bool
 op_is_gone(const struct history *h, const struct operation *o, const struct operation *r)
 {
+    uint32_t lost_by = 0;
+
     for (size_t i = 0; i < h->gones; i++) {
         const struct gone *g = &h->gone[i];
 
         if (g->key == r->key && g->at >= o->began && g->at <= r->ended && g->until >= r->began &&
             !(g->for_now && r->is_last) && !(g->only_misses && r->done == DONE_OK) &&
             (o->version == 0 || (o->version > g->left && o->version <= g->had))) {
-            return true;
+            if (!g->is_of_host) {
+                return true;
+            }
+            lost_by |= 1u << g->host;
         }
     }
-    return false;
+    return o->held_by != 0 && (o->held_by & ~lost_by) == 0;
 }
 
 /* True if node b could not hear from node a between the two moments. With clock skew, a process
@@ -275,23 +283,40 @@ version_was_written(const struct key_log *l, uint64_t version)
     return false;
 }
 
+/* Returns the version of an acknowledged write, or 0. If the probes could not tell its command from
+ * others, that is the highest of those which ran meanwhile. */
+static uint64_t
+op_version(const struct history *h, const struct operation *o)
+{
+    const struct key_log *l = &h->key[o->key].log;
+    uint64_t version = o->version;
+
+    for (const struct key_event *e = l->event; o->version == 0 && e < l->event + l->count; e++) {
+        if (key_event_is_change(e) && e->number == 0 && e->at >= o->began && e->at <= o->ended) {
+            version = e->version > version ? e->version : version;
+        }
+    }
+    return version;
+}
+
 /* True if a write with a higher version than o is gone, and has taken the value of o along. It was
  * evicted, on another side even before o; or it was lost, and a tombstone stands for it. */
 static bool
 op_is_outdated(const struct history *h, const struct operation *o)
 {
     const struct key_log *l = &h->key[o->key].log;
+    uint64_t version = op_version(h, o);
 
-    if (o->version == 0) {
+    if (version == 0) {
         return false;
     }
     for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
-        if (g->key == o->key && !g->for_now && g->left > o->version &&
+        if (g->key == o->key && !g->for_now && g->left > version &&
             !version_was_written(l, g->left) && version_was_written(l, g->left - 1)) {
             return true;
         }
     }
-    return key_log_was_evicted(l, o->version + 1, 0, o->began);
+    return key_log_was_evicted(l, version + 1, 0, o->began);
 }
 
 /* True if the node gave up its place after o, to resync and offer its records. */

@@ -33,6 +33,9 @@ struct gone {
     bool only_misses;
     /* they include a flush_all that the disk of that process lacks */
     bool has_flush;
+    /* only that host has lost them; a write is unavailable if all that applied it have done so */
+    bool is_of_host;
+    unsigned host;
     uint64_t left, had;
     uint64_t saved; /* the version on the disk of that process */
 };
