@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/peer/peers.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/repair.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -248,6 +249,11 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     struct link *l = peers_at(p, primary);
 
     (void)class_id;
+    /* Before its resync, this node lacks the notes to judge a record by itself. */
+    if (p->offers->stage == HANDOFF_EARLY &&
+        (primary == v->self || !repair_needs_record(w, r, hash))) {
+        return;
+    }
     p->offers->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
     if (primary == v->self) {
         handoff_revive(w, r->key, hash);
@@ -276,7 +282,7 @@ walk_begin(struct peers *p)
     o->state = HANDOFF_WALKING;
     o->cursor = 0;
     o->failed = false;
-    for (unsigned i = 0; !o->complete && i < p->at_count; i++) {
+    for (unsigned i = 0; o->stage == HANDOFF_MAIN && i < p->at_count; i++) {
         if (p->at[i] && v->node[i].serving && node_takes_offers(&v->node[i])) {
             o->failed |= !frame_open(p->at[i], 0);
         }
@@ -318,9 +324,12 @@ walk_step(struct peers *p, usec_t now)
 {
     struct handoff *o = p->offers;
 
-    if (o->state == HANDOFF_ENDING) {
+    if (o->state == HANDOFF_ENDING && o->stage == HANDOFF_EARLY && !o->failed) {
         o->state = HANDOFF_IDLE;
-        o->complete |= !o->failed;
+        o->stage = HANDOFF_MAIN;
+    } else if (o->state == HANDOFF_ENDING) {
+        o->state = HANDOFF_IDLE;
+        o->stage = o->failed ? o->stage : HANDOFF_COMPLETE;
         o->walks = o->failed || store_unverified(p->worker->node->store) == 0 ? 0 : o->walks + 1;
         o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
         o->next = now + o->pause;
@@ -335,28 +344,60 @@ walk_step(struct peers *p, usec_t now)
     }
 }
 
-bool
-handoff_step(struct peers *p, usec_t now)
+/* Begins anew after a ring change, but keeps the stage within a round. */
+static void
+round_follow(struct handoff *o, const struct view *v)
 {
-    const struct view *v = p->worker->view;
-    struct handoff *o = p->offers;
-
     if (o->round != v->copies || o->ring_number != v->ring_number) {
-        bool complete = v->copies == 0 || (o->round == v->copies && o->complete);
+        enum handoff_stage stage = o->round == v->copies ? o->stage : HANDOFF_EARLY;
 
         *o = (struct handoff){ .round = v->copies,
                                .ring_number = v->ring_number,
                                .flight = o->flight,
                                .losses = o->losses,
-                               .complete = complete };
+                               .stage = stage };
     }
-    if (o->flight > 0 || v->waits || view_has_past(v) ||
-        (o->complete && store_unverified(p->worker->node->store) == 0)) {
-        return o->complete;
+    o->stage = v->copies == 0 ? HANDOFF_COMPLETE : o->stage;
+}
+
+static void
+walk_run(struct peers *p, usec_t now)
+{
+    const struct view *v = p->worker->view;
+    struct handoff *o = p->offers;
+
+    if (o->flight > 0 || v->waits || view_has_past(v)) {
+        return;
     }
     if (now >= o->next) {
         walk_step(p, now);
     }
     p->due = o->flight == 0 && o->next < p->due ? o->next : p->due;
-    return o->complete;
+}
+
+bool
+handoff_early_step(struct peers *p, usec_t now)
+{
+    struct handoff *o = p->offers;
+
+    round_follow(o, p->worker->view);
+    if (o->stage == HANDOFF_EARLY && !repair_needs_records(p->worker)) {
+        o->state = HANDOFF_IDLE;
+        o->stage = HANDOFF_MAIN;
+    } else if (o->stage == HANDOFF_EARLY) {
+        walk_run(p, now);
+    }
+    return o->stage != HANDOFF_EARLY;
+}
+
+bool
+handoff_step(struct peers *p, usec_t now)
+{
+    struct handoff *o = p->offers;
+
+    if (handoff_early_step(p, now) &&
+        (o->stage == HANDOFF_MAIN || store_unverified(p->worker->node->store) != 0)) {
+        walk_run(p, now);
+    }
+    return o->stage == HANDOFF_COMPLETE;
 }

@@ -7,6 +7,8 @@
  * removed only on its verdict.  A full primary leaves a current record with the node that is about
  * to take the key over.  Walks repeat until no unverified record is left.
  *
+ * Before a repair (repair.h), an early walk offers the records that other nodes may have missed.
+ *
  * All calls: the worker's thread.
  */
 #pragma once
@@ -20,6 +22,8 @@ struct request;
 struct store_record;
 struct worker;
 
+enum handoff_stage { HANDOFF_EARLY, HANDOFF_MAIN, HANDOFF_COMPLETE };
+
 /* A zeroed struct is an idle one. */
 struct handoff {
     uint64_t round;    /* view->copies, for which the walk began */
@@ -27,7 +31,7 @@ struct handoff {
     uint64_t cursor;   /* in the store */
     enum { HANDOFF_IDLE, HANDOFF_WALKING, HANDOFF_ENDING } state;
     bool     failed;   /* an offer of this walk got no verdict */
-    bool     complete; /* a walk of this round has ended without that */
+    enum handoff_stage stage; /* a walk that ends without that advances it */
     unsigned walks;    /* such walks in a row that have left records */
     unsigned flight;   /* frames without an answer */
     unsigned losses;   /* counts the offers that got no verdict, in all rounds */
@@ -37,6 +41,8 @@ struct handoff {
     usec_t   pause;    /* between two walks */
 };
 
+/* Offers the next records of the early walk.  Returns true once it has ended in this round. */
+bool handoff_early_step(struct peers *p, usec_t now);
 /* Offers the next records.  Returns true once the primaries have seen all of them in this round. */
 bool handoff_step(struct peers *p, usec_t now);
 /* Offers one record outside the walk. Without with_value, the value follows if the primary asks for

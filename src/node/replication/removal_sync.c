@@ -12,37 +12,23 @@
 #define READS_MAX  512u  /* calls of store_read_removals() for one frame */
 #define FLOORS_MAX 2048u /* in one frame */
 
+/* Fills a body with the next notes, up to about so many exact ones. Returns true after the last. */
 static bool
-note_is_selected(const struct removal_note *note, enum removal_sync_notes which)
-{
-    return which == REMOVAL_SYNC_ALL || (note->kind == REMOVAL_NOTE_KEY && !note->is_learned);
-}
-
-/* Which notes go into a frame. */
-struct selection {
-    enum removal_sync_notes which;
-    unsigned                key_limit; /* the frame ends once it has so many keys */
-};
-
-/* Fills a body with the next notes. Returns true after the last. */
-static bool
-body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, struct selection s)
+body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, unsigned key_limit)
 {
     struct store_removals some;
     unsigned keys = 0;
 
-    for (unsigned n = 0; n < READS_MAX && keys < s.key_limit &&
+    for (unsigned n = 0; n < READS_MAX && keys < key_limit &&
                          f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
         if (!store_read_removals(w->node->store, cursor, &some)) {
             return true;
         }
         for (unsigned i = 0; i < some.count; i++) {
-            if (note_is_selected(&some.note[i], s.which)) {
-                entry_write_removal(&some.note[i], body + f->body_len);
-                f->count++;
-                f->body_len += BLOCK_NOTE;
-                keys += some.note[i].kind == REMOVAL_NOTE_KEY;
-            }
+            entry_write_removal(&some.note[i], body + f->body_len);
+            f->count++;
+            f->body_len += BLOCK_NOTE;
+            keys += some.note[i].kind == REMOVAL_NOTE_KEY;
         }
     }
     return false;
@@ -107,8 +93,7 @@ removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor)
 {
     struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = store_last_version(w->ctx) };
     char *head = w->tx + w->tx_used;
-    bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor,
-                             (struct selection){ REMOVAL_SYNC_ALL, NOTES_MAX });
+    bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor, NOTES_MAX);
 
     peer_write_header(&f, head);
     w->tx_used += PEER_HEADER + f.body_len;
@@ -183,16 +168,14 @@ removal_sync_assume_floors(struct worker *w)
 /* -- requests ---------------------------------------------------------------------------------- */
 
 bool
-removal_sync_push(struct link *l, uint64_t id, enum removal_sync_notes which, uint64_t *cursor,
-                  bool *ret_is_last)
+removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_last)
 {
     struct worker *w = l->peers->worker;
     struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = w->view->ring_digest,
                             .origin = (uint32_t)w->view->node[w->view->self].info.id };
-    struct selection selection = { which, INVALIDATION_KEYS_MAX };
     char body[NOTES_MAX * BLOCK_NOTE];
 
-    *ret_is_last = body_fill(w, &f, body, cursor, selection);
+    *ret_is_last = body_fill(w, &f, body, cursor, INVALIDATION_KEYS_MAX);
     return link_send_frame(l, &f, body);
 }
 

@@ -3,8 +3,7 @@
  *
  * Notes travel in three ways:
  * - A resync (resync.h) ends with all notes of the primary. So they outlive that node.
- * - A repair (repair.h) begins with all notes of the returning node. Its exact ones may follow
- *   again after the handoff.
+ * - A repair (repair.h) begins with all notes of the returning node.
  * - A primary names the writes that a live replica lacks (invalidation.h).
  *
  * In each case, a key's primary deletes the value that a note proves to be outdated. It may have
@@ -22,11 +21,6 @@
 
 struct link;
 
-enum removal_sync_notes {
-    REMOVAL_SYNC_ALL,
-    REMOVAL_SYNC_OWN_KEYS, /* only the exact notes on records that this node has removed itself */
-};
-
 /* Appends a frame of notes for RESYNC id to the worker's replies: PEER_BODY_MAX bytes at most.
  * *cursor starts at 0. Returns true after the last notes. */
 bool removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor);
@@ -41,8 +35,7 @@ void removal_sync_assume_floors(struct worker *w);
 
 /* Sends the next notes as a request with that id, and advances *cursor. Sets *ret_is_last. The
  * reply is an empty page of RECORDS, or LATER. Returns false if out of memory. */
-bool removal_sync_push(struct link *l, uint64_t id, enum removal_sync_notes which,
-                       uint64_t *cursor, bool *ret_is_last);
+bool removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_last);
 /* Handles REMOVALS as a request. Tombstones are merged through `in`. */
 void removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer_frame *f,
                         struct slice body);

@@ -61,11 +61,17 @@ repair_until(const struct link *l)
 }
 
 bool
-repair_needs_late_notes(const struct link *l)
+repair_needs_records(const struct worker *w)
 {
-    const struct worker *w = l->peers->worker;
+    return lag_until(w) != 0 && store_unverified(w->node->store) > 0;
+}
 
-    return lag_until(w) != 0 && store_has_been_full(w->node->store) && invalidation_is_welcome(l);
+bool
+repair_needs_record(const struct worker *w, const struct store_record *r, uint64_t hash)
+{
+    /* A touch keeps the version. */
+    return (r->version >= lag_from(w) || r->touches > 0) &&
+           (w->view->lag != VIEW_LAG_NOTED || missed_writes_has_key(w, hash));
 }
 
 bool

@@ -14,8 +14,9 @@
  * listed value (quorum.h).
  *
  * The repair comes first, because later pages bring the older values and evict the newer ones.
- * A node that is behind may still hand an older value over afterwards. If this node evicts its
- * newer record before the handoff, only the note is left. So it then sends its exact notes again.
+ * A node that is behind may still hand an older value over afterwards, when this node has evicted
+ * its newer record. So the early walk of handoff.h precedes the notes: the primary gets to know of
+ * each such write by one of the two.
  *
  * All calls: the worker's thread.
  */
@@ -24,12 +25,14 @@
 #include "proto/peer.h"
 
 struct link;
+struct store_record;
 struct worker;
 
 /* Returns the highest version that the link's node has to list; 0 if it needs no repair. */
 uint64_t repair_until(const struct link *l);
-/* True if the link's node needs this node's exact notes after the handoff. */
-bool repair_needs_late_notes(const struct link *l);
+/* True if the repair has to begin with an early walk; true if that has to offer this record. */
+bool repair_needs_records(const struct worker *w);
+bool repair_needs_record(const struct worker *w, const struct store_record *r, uint64_t hash);
 /* True if the list of a repair needs only the keys that this node owns. */
 bool repair_is_of_owned_keys(const struct link *l);
 /* For the listing node: true if the key has the level quorum, and this node has had its writes for

@@ -23,7 +23,6 @@ struct resync {
     bool     pushes;        /* it sends this node's removals; the cursor is in those */
     bool     has_removals;  /* the primary has sent its own */
     bool     done;          /* all pages are read */
-    bool     is_handed_off; /* the handoff is complete; only the late notes (repair.h) remain */
 };
 
 struct resync *
@@ -57,12 +56,10 @@ static void
 repair_push(struct link *l, usec_t now)
 {
     struct page_pull *p = &l->resync->pull;
-    enum removal_sync_notes which =
-        l->resync->is_handed_off ? REMOVAL_SYNC_OWN_KEYS : REMOVAL_SYNC_ALL;
     uint64_t id = (uint64_t)now << 8 | 3;
 
     p->after = p->cursor;
-    page_pull_sent(p, removal_sync_push(l, id, which, &p->after, &p->is_last), id, now);
+    page_pull_sent(p, removal_sync_push(l, id, &p->after, &p->is_last), id, now);
 }
 
 /* Returns the version up to which pages need no values. A full store declines most records. */
@@ -155,36 +152,24 @@ others_have_pulled(struct peers *p, usec_t now)
     return true;
 }
 
-/* Sends the next of the late notes if due. Returns true once none remain for this node. */
+/* True once the first worker has ended its early walk. If not, another one looks again soon. */
 static bool
-late_notes_link(struct link *l, uint64_t round, usec_t now)
+round_may_begin(struct peers *p, usec_t now)
 {
-    struct resync *r = l->resync;
+    struct worker *w = p->worker;
+    _Atomic uint64_t *offered = &w->node->offered_early;
 
-    if (r->round != round || !r->is_handed_off) {
-        round_begin(l, round);
-        r->done = r->is_handed_off = true;
-        r->pushes = repair_needs_late_notes(l);
+    if (w->index == 0 && handoff_early_step(p, now)) {
+        atomic_store_explicit(offered, w->view->copies, memory_order_release);
     }
-    if (r->pushes && page_pull_is_due(l, &r->pull, now)) {
-        repair_push(l, now);
+    if (!repair_needs_records(w) ||
+        atomic_load_explicit(offered, memory_order_acquire) == w->view->copies) {
+        return true;
     }
-    return !r->pushes;
-}
-
-/* The same for all primaries, also those that other workers have read. */
-static bool
-late_notes_step(struct peers *p, usec_t now)
-{
-    const struct view *v = p->worker->view;
-    bool all = true;
-
-    for (unsigned i = 0; v->copies && i < p->at_count; i++) {
-        if (v->node[i].serving && p->at[i]) {
-            all = late_notes_link(p->at[i], v->copies, now) && all;
-        }
+    if (w->index != 0 && now + PAGE_PULL_RETRY < p->due) {
+        p->due = now + PAGE_PULL_RETRY;
     }
-    return all;
+    return false;
 }
 
 void
@@ -192,12 +177,13 @@ resync_run(struct peers *p, usec_t now)
 {
     struct worker *w = p->worker;
     const struct view *v = w->view;
-    bool all = true;
+    bool has_begun, all;
 
     if (!v) {
         return;
     }
-    for (unsigned i = 0; v->copies && i < p->at_count; i++) {
+    all = has_begun = v->copies == 0 || round_may_begin(p, now);
+    for (unsigned i = 0; v->copies && has_begun && i < p->at_count; i++) {
         struct link *l = p->at[i];
 
         if (v->node[i].serving && l && l->node % w->node->worker_count == w->index) {
@@ -205,7 +191,7 @@ resync_run(struct peers *p, usec_t now)
         }
     }
     if (all && w->index == 0 && (v->copies || !v->lacks)) {
-        all = others_have_pulled(p, now) && handoff_step(p, now) && late_notes_step(p, now);
+        all = others_have_pulled(p, now) && handoff_step(p, now);
         if (all && !v->lacks && !p->offers->is_pruned &&
             now - p->ring_since > MISSED_WRITES_NOTICE) {
             p->offers->is_pruned = true;

@@ -417,16 +417,6 @@ removals_flood(uint64_t version)
 
 static const char long_value[LONG];
 
-/* Like put(), with a value of the size that memory_flood() competes with. */
-static void
-put_long(unsigned i, uint64_t version)
-{
-    struct store_record r = { .key = key_slice(), .value = slice_of(long_value, LONG),
-                              .version = version };
-
-    cr_assert_eq(store_merge(m.node[i].worker->ctx, &r), STORE_MERGED);
-}
-
 /* FORMER stores records of other keys, until it has evicted its unverified one. */
 static void
 memory_flood(void)
@@ -494,34 +484,54 @@ Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and
     }
 }
 
-/* The primary gets the older value after the repair, as from a third node's handoff. */
-Test(repair, older_value_goes_if_the_newer_one_is_evicted_between_repair_and_handoff)
+/* NEXT takes the value as it does from the handoff of a third node, unless it knows better. */
+static void
+older_value_offer(uint64_t version)
 {
-    static const struct { uint64_t ahead; bool stays; const char *why; } row[] = {
-        { 256, false, "the evicted record was newer" },
-        { 0, true, "it was the same" },
+    struct store_record r = { .key = key_slice(), .version = version };
+
+    if (store_decide_handoff(m.node[NEXT].worker->ctx, &r) == STORE_MISSING) {
+        put(NEXT, "a", version);
+    }
+}
+
+Test(repair, older_value_stays_out_if_the_newer_one_is_lost_between_repair_and_handoff)
+{
+    static const struct { bool expires, floods; const char *why; } row[] = {
+        { false, false, "it is evicted" },
+        { false, true, "it is evicted, and its removal is not known exactly" },
+        { true, false, "it expires on a node that has never been full" },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
         end();
         begin();
-        m.sure_until = m.node[FORMER].worker->now;
-        uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+        struct store_ctx *ctx = m.node[FORMER].worker->ctx;
 
-        put_long(FORMER, older + row[i].ahead);
-        cr_assert(store_mark_unverified(m.node[FORMER].worker->ctx, key_slice(),
-                                        store_hash(key_slice()), UINT64_MAX));
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t older = store_version_at(store_of(ctx), m.sure_until - SEC);
+        struct store_record newer = { .key = key_slice(), .value = slice_of(long_value, LONG),
+                                      .version = older + 256,
+                                      .expires = row[i].expires ? store_seconds(ctx) + 2 : 0 };
+
+        cr_assert_eq(store_merge(ctx, &newer), STORE_MERGED);
+        cr_assert(store_mark_unverified(ctx, key_slice(), store_hash(key_slice()), UINT64_MAX));
         m.lag = VIEW_LAG_ANY;
         m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
         take_over(true);
         pass(100 * MSEC);
-        cr_assert_eq(store_unverified(m.node[FORMER].node->store), 1);
-        memory_flood();
-        cr_assert_eq(store_unverified(m.node[FORMER].node->store), 0);
-        put(NEXT, "a", older);
+        if (row[i].floods) {
+            removals_flood(older + 512);
+        }
+        if (row[i].expires) {
+            pass(3 * SEC);
+        } else {
+            memory_flood();
+        }
+        older_value_offer(older);
         m.held[FORMER][OTHER] = false;
         resync_await();
-        cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
+        cr_expect_neq(get(), 'a', "%s", row[i].why);
     }
 }
 

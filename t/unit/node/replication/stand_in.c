@@ -177,8 +177,7 @@ removals_come_from(unsigned i)
     m.dead[ABSENT] = false;
     mesh_settle_and_sweep(&m);
     pass(SEC);
-    cr_assert(removal_sync_push(m.wire[i][STAND_IN].link, 3, REMOVAL_SYNC_ALL, &(uint64_t){ 0 },
-                                &is_last));
+    cr_assert(removal_sync_push(m.wire[i][STAND_IN].link, 3, &(uint64_t){ 0 }, &is_last));
     pass(100 * MSEC);
 }
 
