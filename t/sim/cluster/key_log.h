@@ -16,6 +16,7 @@ enum key_event_kind {
     KEY_COUNTED,  /* likewise, an incr */
     KEY_DELETED,  /* likewise, a delete */
     KEY_EVICTED,  /* a node removed or declined the record for lack of memory */
+    KEY_VOIDED,   /* a write that missed left a tombstone, while no node had a value */
     KEY_ORPHANED, /* a serving node saw no serving owner */
     KEY_DOUBTED,  /* a node refused the record because a filter of removed keys matched */
     KEY_TOO_OLD,  /* likewise, because it was below a floor */

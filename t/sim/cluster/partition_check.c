@@ -316,6 +316,11 @@ op_is_outdated(const struct history *h, const struct operation *o)
             return true;
         }
     }
+    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
+        if (e->kind == KEY_VOIDED && e->at <= o->began && e->version > version) {
+            return true;
+        }
+    }
     return key_log_was_evicted(l, version + 1, 0, o->began);
 }
 
