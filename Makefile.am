@@ -1160,6 +1160,7 @@ UNIT_TESTS = \
 	t/unit/membership/membership_dead \
 	t/unit/membership/membership_disk \
 	t/unit/membership/membership_facts \
+	t/unit/membership/membership_former_keys \
 	t/unit/membership/membership_identity \
 	t/unit/membership/membership_keys \
 	t/unit/membership/membership_leave \
@@ -1471,6 +1472,7 @@ t_unit_membership_membership_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_dead_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_disk_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_facts_LDADD = $(NODE_UNIT)
+t_unit_membership_membership_former_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_identity_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_keys_LDADD = $(NODE_UNIT)
 t_unit_membership_membership_leave_LDADD = $(NODE_UNIT)
