@@ -526,17 +526,6 @@ view_is_promoted(const struct view *v)
 }
 
 bool
-view_has_former_keys(const struct view *v)
-{
-    uint64_t any = 0;
-
-    for (unsigned i = 0; i < VIEW_QUORUM_WORDS; i++) {
-        any |= v->former[i];
-    }
-    return any != 0;
-}
-
-bool
 view_has_orphans(const struct view *v)
 {
     bool all_act = true;
@@ -606,7 +595,8 @@ view_take_over(struct view *v, const struct view *before)
     assert(!v->before && v->placement == before->placement);
     v->before = view_copy(before, before->number);
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
-        uint16_t was = view_primary_at(v, at) == v->self ? view_primary_at(before, at) : before->self;
+        uint16_t was =
+            view_primary_at(v, at) == v->self ? view_primary_at(before, at) : before->self;
 
         if (was != VIEW_NO_NODE && was != before->self &&
             (was = view_find(v, before->node[was].info.id)) != VIEW_NO_NODE) {

@@ -239,9 +239,6 @@ enum view_under_replicated { VIEW_UNCOPIED_NONE, VIEW_UNCOPIED_REPLICA, VIEW_UNC
 enum view_under_replicated view_under_replicated(const struct view *v, const struct view *before,
                                                  bool copied);
 
-/* True if any bit of v->former is set. */
-bool view_has_former_keys(const struct view *v);
-
 /* True if an ownership walk is pending. */
 static inline bool
 view_has_past(const struct view *v)

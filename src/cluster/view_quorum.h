@@ -16,6 +16,17 @@ view_quorum_has(const uint64_t bits[VIEW_QUORUM_WORDS], unsigned group)
     return (bits[group / 64] >> group % 64 & 1) != 0;
 }
 
+static inline bool
+view_quorum_has_any(const uint64_t bits[VIEW_QUORUM_WORDS])
+{
+    uint64_t any = 0;
+
+    for (unsigned i = 0; i < VIEW_QUORUM_WORDS; i++) {
+        any |= bits[i];
+    }
+    return any != 0;
+}
+
 /* Updates the groups of v, which were copied from the view before. Returns true if
  * this node owns a group that is no longer orphaned. */
 bool view_quorum_follow(struct view *v, const struct view *before);
@@ -26,9 +37,9 @@ void view_quorum_orphan_gains(struct view *v, const struct view *before);
  * current ring of `before`, but not in both views. */
 void view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                         const struct view *before);
-/* Adds the groups with keys whose primary is this node, although the current ring names others. */
+/* Adds the groups with keys that this node serves, although the current ring names other owners. */
 void view_quorum_add_borrowed(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
-/* Removes the groups whose keys this node all owns, in one of the two rings. */
+/* Removes the groups in which this node owns every key, by one of the two rings. */
 void view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v);
 /* True if an orphaned group has an owner for which may_have_records() holds. */
 bool view_quorum_awaits(const struct view *v,

@@ -12,7 +12,7 @@
 #include "membership/membership_impl.h"
 #include <string.h>
 
-/* A saved word of groups is a GOSSIP_DIGEST whose digest is this plus its index. Release 0.2.0
+/* A saved word of groups is a GOSSIP_DIGEST with this plus its index as digest. Release 0.2.0
  * takes that for a time, and ignores it as too late. */
 #define SAVED_WORD (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS)
 

@@ -124,7 +124,7 @@ struct node {
     _Atomic int64_t       clock_shift; /* usec; debugtime: see node_time() */
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
     struct node_config    config;
-    _Atomic uint64_t      offered_early; /* view->copies, once its early walk has ended: handoff.h */
+    _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
     struct key_filter    *missed_keys;                /* likewise */

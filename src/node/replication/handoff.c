@@ -2,7 +2,6 @@
 #include "cluster/view.h"
 #include "node/peer/peers.h"
 #include "node/replication/missed_writes.h"
-#include "node/replication/repair.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -251,7 +250,7 @@ walk_record(void *arg, const struct store_record *r, uint8_t class_id)
     (void)class_id;
     /* Before its resync, this node lacks the notes to judge a record by itself. */
     if (p->offers->stage == HANDOFF_EARLY &&
-        (primary == v->self || !repair_needs_record(w, r, hash))) {
+        (primary == v->self || !p->offers->selects(w, r, hash))) {
         return;
     }
     p->offers->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
@@ -376,12 +375,13 @@ walk_run(struct peers *p, usec_t now)
 }
 
 bool
-handoff_early_step(struct peers *p, usec_t now)
+handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t now)
 {
     struct handoff *o = p->offers;
 
     round_follow(o, p->worker->view);
-    if (o->stage == HANDOFF_EARLY && !repair_needs_records(p->worker)) {
+    o->selects = selects;
+    if (o->stage == HANDOFF_EARLY && !selects) {
         o->state = HANDOFF_IDLE;
         o->stage = HANDOFF_MAIN;
     } else if (o->stage == HANDOFF_EARLY) {
@@ -395,8 +395,9 @@ handoff_step(struct peers *p, usec_t now)
 {
     struct handoff *o = p->offers;
 
-    if (handoff_early_step(p, now) &&
-        (o->stage == HANDOFF_MAIN || store_unverified(p->worker->node->store) != 0)) {
+    round_follow(o, p->worker->view);
+    if (o->stage == HANDOFF_MAIN ||
+        (o->stage == HANDOFF_COMPLETE && store_unverified(p->worker->node->store) != 0)) {
         walk_run(p, now);
     }
     return o->stage == HANDOFF_COMPLETE;

@@ -22,6 +22,9 @@ struct request;
 struct store_record;
 struct worker;
 
+/* Returns true if the early walk is to offer the record. */
+typedef bool handoff_select_fn(const struct worker *w, const struct store_record *r, uint64_t hash);
+
 enum handoff_stage { HANDOFF_EARLY, HANDOFF_MAIN, HANDOFF_COMPLETE };
 
 /* A zeroed struct is an idle one. */
@@ -32,6 +35,7 @@ struct handoff {
     enum { HANDOFF_IDLE, HANDOFF_WALKING, HANDOFF_ENDING } state;
     bool     failed;   /* an offer of this walk got no verdict */
     enum handoff_stage stage; /* a walk that ends without that advances it */
+    handoff_select_fn *selects;
     unsigned walks;    /* such walks in a row that have left records */
     unsigned flight;   /* frames without an answer */
     unsigned losses;   /* counts the offers that got no verdict, in all rounds */
@@ -41,9 +45,11 @@ struct handoff {
     usec_t   pause;    /* between two walks */
 };
 
-/* Offers the next records of the early walk.  Returns true once it has ended in this round. */
-bool handoff_early_step(struct peers *p, usec_t now);
-/* Offers the next records.  Returns true once the primaries have seen all of them in this round. */
+/* Offers the next records of the early walk, or skips it if selects is NULL.  Returns true once it
+ * has ended in this round. */
+bool handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t now);
+/* Offers the next records after that.  Returns true once the primaries have seen all of them in
+ * this round. */
 bool handoff_step(struct peers *p, usec_t now);
 /* Offers one record outside the walk. Without with_value, the value follows if the primary asks for
  * it. Call handoff_flush() after the last one. */

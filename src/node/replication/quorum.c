@@ -78,16 +78,13 @@ bool
 quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash)
 {
     const struct view *v = w->view;
-    uint64_t agreed = 0;
 
     if (!v->quorum.has_leases) {
         return !v->minority && !v->orphans && !v->was_away;
     }
     /* A ring change takes single groups out for a moment. A doubt takes out all. */
-    for (unsigned i = 0; i < VIEW_QUORUM_WORDS; i++) {
-        agreed |= v->quorum.agreed[i];
-    }
-    return agreed != 0 && !view_quorum_has(v->quorum.orphaned, view_quorum_group(v, key, hash));
+    return view_quorum_has_any(v->quorum.agreed) &&
+           !view_quorum_has(v->quorum.orphaned, view_quorum_group(v, key, hash));
 }
 
 /* True if view_quorum.complete_until applies to the key. */

@@ -80,7 +80,7 @@ repair_is_of_owned_keys(const struct link *l)
     const struct worker *w = l->peers->worker;
 
     return missed_writes_until(w, view_find(w->view, l->node)) == 0 &&
-           !view_has_former_keys(w->view);
+           !view_quorum_has_any(w->view->former);
 }
 
 bool

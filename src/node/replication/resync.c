@@ -158,12 +158,12 @@ round_may_begin(struct peers *p, usec_t now)
 {
     struct worker *w = p->worker;
     _Atomic uint64_t *offered = &w->node->offered_early;
+    bool is_needed = repair_needs_records(w);
 
-    if (w->index == 0 && handoff_early_step(p, now)) {
+    if (w->index == 0 && handoff_early_step(p, is_needed ? repair_needs_record : NULL, now)) {
         atomic_store_explicit(offered, w->view->copies, memory_order_release);
     }
-    if (!repair_needs_records(w) ||
-        atomic_load_explicit(offered, memory_order_acquire) == w->view->copies) {
+    if (!is_needed || atomic_load_explicit(offered, memory_order_acquire) == w->view->copies) {
         return true;
     }
     if (w->index != 0 && now + PAGE_PULL_RETRY < p->due) {
