@@ -1,5 +1,8 @@
 # Prometheus recording rules and alerts for Magpie.
 # See doc/troubleshooting.md for causes and remedies.
+#
+# Targets belong to one Magpie cluster if they agree in the labels cluster, namespace, job, service
+# and app.  Any of these may be absent.
 groups:
   - name: magpie
     rules:
@@ -8,12 +11,17 @@ groups:
           sum without (result) (rate(magpie_lookups_total{command="get",result="hit"}[5m]))
           / sum without (result) (rate(magpie_lookups_total{command="get",result=~"hit|miss"}[5m]))
       - record: magpie:command_duration_seconds:p99_5m
-        expr: >
-          histogram_quantile(0.99,
-          sum by (job, instance, command, le) (rate(magpie_command_duration_seconds_bucket[5m])))
+        expr: histogram_quantile(0.99, rate(magpie_command_duration_seconds_bucket[5m]))
 
       - alert: MagpieNodeDown
-        expr: up{job=~"magpie.*"} == 0
+        # A target is a node if it had Magpie's metrics within a day, or has the label of the chart's
+        # pods.  So is each target of a job named magpie..., unless that job has only other metrics.
+        expr: >
+          up == 0 and on (cluster, namespace, job, pod, instance)
+          (last_over_time(magpie_build_info[1d]) or up{app_kubernetes_io_name="magpie"})
+          or up{job=~"magpie.*"} == 0 unless on (cluster, namespace, job)
+          (max_over_time(up{job=~"magpie.+"}[1d]) == 1
+          unless on (cluster, namespace, job) last_over_time(magpie_build_info[1d]))
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -36,20 +44,22 @@ groups:
       - alert: MagpieFewHitsSurvive
         # The ratio is absent while it is unknown.  With replicas=1, no hit is meant to survive.
         expr: >
-          min by (job) (magpie_cluster_surviving_hits_ratio) < 0.85
-          and max by (job) (magpie_cluster_replicas) > 1
+          min by (cluster, namespace, job, service, app) (magpie_cluster_surviving_hits_ratio) < 0.85
+          and max by (cluster, namespace, job, service, app) (magpie_cluster_replicas) > 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Only {{ $value | humanizePercentage }} of the hits of {{ $labels.job }} would survive the loss of a node"
+          summary: "Only {{ $value | humanizePercentage }} of the hits of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} would survive the loss of a node"
           description: "magpiectl status names the node. If the cluster is in sync, raise memory_limit or add a node."
       - alert: MagpieViewsDiffer
         # A standalone node has no members.
-        expr: max by (job) (magpie_cluster_members) != min by (job) (magpie_cluster_members > 0)
+        expr: >
+          max by (cluster, namespace, job, service, app) (magpie_cluster_members)
+          != min by (cluster, namespace, job, service, app) (magpie_cluster_members > 0)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Nodes of {{ $labels.job }} disagree about membership"
+          summary: "Nodes of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} disagree about membership"
           description: "Check for a network partition, or a firewall that drops UDP on the cluster port."
       - alert: MagpieNoMajority
         # Also covers a partition into equal halves, in which all nodes count the same members.
@@ -81,11 +91,13 @@ groups:
           summary: "The cluster_keys of {{ $labels.instance }} differ from those of other nodes"
           description: "A node without the active key is cut off. Run magpiectl keys install."
       - alert: MagpieVersionsDiffer
-        expr: count by (job) (count by (job, version) (magpie_build_info)) > 1
+        expr: >
+          count by (cluster, namespace, job, service, app)
+          (count by (cluster, namespace, job, service, app, version) (magpie_build_info)) > 1
         for: 30m
         labels: {severity: info}
         annotations:
-          summary: "The nodes of {{ $labels.job }} run {{ $value }} different versions"
+          summary: "The nodes of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} run {{ $value }} different versions"
           description: "Normal during an upgrade. Finish it node by node; magpiectl nodes shows the versions."
       - alert: MagpieDiskFailed
         expr: magpie_disk_failed == 1

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What contrib/monitoring has for Prometheus and Grafana fits the metrics that a node has."""
 
+import contextlib
 import json
 import os
 import re
@@ -21,9 +22,11 @@ try:
     from prometheus_client.openmetrics import parser as openmetrics
 except ImportError:
     prometheus_client = None
+import grafana  # noqa: E402
 import tap  # noqa: E402
-from cluster import free_ports  # noqa: E402
+from cluster import Cluster, free_ports  # noqa: E402
 from server import Server, wait_until  # noqa: E402
+from web import port_of  # noqa: E402
 
 FILES = os.path.join(TOP, "contrib", "monitoring")
 PROMTOOL, PROMETHEUS = shutil.which("promtool"), shutil.which("prometheus")
@@ -145,37 +148,93 @@ def few_hits_survive(_: int) -> None:
         tap.is_(code, 0, "the alert about surviving hits", text)
 
 
+@contextlib.contextmanager
+def prometheus(config, own):
+    """Runs Prometheus on the port own.  Yields a function that returns the samples of a query."""
+    def query(text):
+        answer = fetch(own, "/api/v1/query?query=" + urllib.parse.quote(text))
+        return json.loads(answer)["data"]["result"] if answer else []
+
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
+        shutil.copy(os.path.join(FILES, "magpie.rules.yml"), folder)
+        with open(os.path.join(folder, "prometheus.yml"), "w") as file:
+            file.write(config)
+        with subprocess.Popen([PROMETHEUS, "--config.file=prometheus.yml",
+                               "--storage.tsdb.path=data",
+                               "--web.listen-address=127.0.0.1:%d" % own],
+                              cwd=folder, stderr=subprocess.DEVNULL) as running:
+            try:
+                yield query
+            finally:
+                running.terminate()
+
+
+def values(samples):
+    return [sample["value"][1] for sample in samples]
+
+
 def prometheus_scrapes(port):
     """A real one has the node's figures, and computes the recorded rules."""
     if not PROMETHEUS:
         tap.skip("prometheus", "not installed")
         return
-    folder = tempfile.mkdtemp(prefix="magpie-t-")
-    own = free_ports(1)[0]
     with open(os.path.join(FILES, "prometheus.yml")) as file:
         config = file.read()
-    config = config.replace("127.0.0.1:8080", "127.0.0.1:%d" % port).replace("15s", "1s")
-    shutil.copy(os.path.join(FILES, "magpie.rules.yml"), folder)
-    with open(os.path.join(folder, "prometheus.yml"), "w") as file:
-        file.write(config)
-    running = subprocess.Popen(
-        [PROMETHEUS, "--config.file=prometheus.yml", "--storage.tsdb.path=data",
-         "--web.listen-address=127.0.0.1:%d" % own], cwd=folder, stderr=subprocess.DEVNULL)
-
-    def value(query):
-        answer = fetch(own, "/api/v1/query?query=" + urllib.parse.quote(query))
-        found = json.loads(answer)["data"]["result"] if answer else []
-        return found[0]["value"][1] if found else None
-
-    try:
-        tap.ok(wait_until(lambda: value("up") == "1", 60), "it scrapes the node")
-        tap.ok(wait_until(lambda: value("magpie_items") == "1", 60), "it has its figures")
-        tap.ok(wait_until(lambda: value("magpie:hit_ratio:rate5m") is not None, 60),
+    config = config.replace("127.0.0.1:8080", "127.0.0.1:%d" % port)
+    config = config.replace("15s", "1s\n  evaluation_interval: 1s")
+    with prometheus(config, free_ports(1)[0]) as query:
+        tap.ok(wait_until(lambda: values(query("up")) == ["1"], 60), "it scrapes the node")
+        tap.ok(wait_until(lambda: values(query("magpie_items")) == ["1"], 60), "it has its figures")
+        tap.ok(wait_until(lambda: query("magpie:hit_ratio:rate5m"), 60),
                "the rules have something to reckon with")
-    finally:
-        running.terminate()
-        running.wait()
-        shutil.rmtree(folder, ignore_errors=True)
+
+
+def shared_config(releases, own, silent):
+    """Returns a configuration with the labels of a ServiceMonitor for each {namespace: cluster}.
+    The other targets are Prometheus itself, and a port without a server."""
+    def targets(port, **labels):
+        return {"targets": ["127.0.0.1:%d" % port], "labels": labels}
+
+    jobs = {"magpie": [targets(port_of(node), namespace=name, service="magpie-nodes",
+                               pod="magpie-%d" % node.index)
+                       for name, cluster in releases.items() for node in cluster.nodes],
+            "others": [targets(port, namespace="shop") for port in (own, silent)]}
+    return json.dumps({"global": {"scrape_interval": "1s", "evaluation_interval": "1s"},
+                       "rule_files": ["magpie.rules.yml"],
+                       "scrape_configs": [{"job_name": name, "static_configs": jobs[name]}
+                                          for name in jobs]})
+
+
+def two_releases_share_a_prometheus(_):
+    """Clusters of three and two nodes have one job, and the same names in two namespaces."""
+    if not PROMETHEUS:
+        tap.skip("two releases", "prometheus is not installed")
+        return
+    own, silent = free_ports(2)
+    with Cluster(3, http="127.0.0.1:0") as shop, Cluster(2, http="127.0.0.1:0") as blog, \
+            prometheus(shared_config({"shop": shop, "blog": blog}, own, silent), own) as query:
+        def drawn(**selected):
+            return [(title, query(grafana.expand(text, selected)))
+                    for (title, _), text in grafana.lines()]
+
+        def alerts():
+            return {(sample["metric"]["alertname"], sample["metric"].get("namespace"))
+                    for sample in query("ALERTS")}
+
+        tap.ok(wait_until(lambda: values(query("count(count_over_time(up[1m]) > 2)")) == ["7"], 60),
+               "Prometheus scrapes all targets")
+        for selected, count in (({}, "5"), ({"namespace": "shop"}, "3"),
+                                ({"namespace": "blog"}, "2")):
+            panels = drawn(**selected)
+            tap.is_(values(dict(panels)["Nodes up"]), [count], "the nodes of %s" % selected)
+            tap.is_({title for title, samples in panels if not samples},
+                    {"Eviction age", "Hits that survive the loss of a node", "Latency",
+                     "Memory by slab class"}, "only the panels that need requests are empty")
+        shop.kill(2)
+        wanted = {("MagpieNodeDown", "shop"), ("MagpieMemberDead", "shop")}
+        tap.ok(wait_until(lambda: alerts() == wanted, 60), "a death alerts its namespace", alerts())
+        tap.is_([values(dict(drawn(namespace=name))["Dead members"]) for name in ("shop", "blog")],
+                [["1"], ["0"]], "and shows in its panel")
 
 
 def main():
@@ -186,7 +245,7 @@ def main():
             conn.set(b"key", b"value")
             conn.get(b"key")
         for function in (names_are_there, promtool_agrees, python_agrees, certificates_end,
-                         few_hits_survive, prometheus_scrapes):
+                         few_hits_survive, prometheus_scrapes, two_releases_share_a_prometheus):
             tap.guarded(function, port)
     tap.done()
 

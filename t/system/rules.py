@@ -3,7 +3,8 @@
 episode and ends with the condition.  Grafana's panels compute what the nodes did.
 
 Real nodes are brought into the condition.  What they tell before and during it is extrapolated, and
-promtool computes the rules from that: so names, labels and waiting times have to fit.
+promtool computes the rules from that: so names, labels and waiting times have to fit.  Other
+clusters and other programs in the same Prometheus change no result.
 """
 
 import glob
@@ -22,6 +23,7 @@ TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
 import datadirs  # noqa: E402
+import grafana  # noqa: E402
 import tap  # noqa: E402
 from certs import Authority  # noqa: E402
 from cluster import CTL, Cluster  # noqa: E402
@@ -30,10 +32,19 @@ from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
 
 RULES = os.path.abspath(os.path.join(TOP, "contrib", "monitoring", "magpie.rules.yml"))
-GRAFANA = os.path.join(os.path.dirname(RULES), "grafana.json")
 HTTP = "--http=127.0.0.1:0"
 BEGIN, END, LAST = 5, 45, 55  # minutes: the condition's first and last, and the last computed
 AT_ONCE = {"MagpieDiskFailed", "MagpieCertificateEnds"}  # these fire for a short episode too
+
+STATIC = {"job": "magpie"}
+MONITOR = {"cluster": "eu", "namespace": "shop", "job": "magpie", "service": "a-nodes"}
+ANNOTATED = {"cluster": "eu", "namespace": "shop", "job": "kubernetes-pods", "app": "a"}
+# The labels of a cluster's targets, and those of a cluster that differs in one label only.
+NEIGHBOURS = [(MONITOR, {**MONITOR, "namespace": "blog"}),
+              (MONITOR, {**MONITOR, "service": "b-nodes"}),
+              (MONITOR, {**MONITOR, "cluster": "us"}),
+              (ANNOTATED, {**ANNOTATED, "app": "b"}),
+              (STATIC, {"job": "magpie-sessions"})]
 
 
 class Unavailable(Exception):
@@ -46,7 +57,7 @@ def text_of(path):
         return file.read()
 
 
-USED = set(re.findall(r"\bmagpie_\w+", text_of(RULES) + text_of(GRAFANA)))
+USED = set(re.findall(r"\bmagpie_\w+", text_of(RULES) + text_of(grafana.FILE)))
 
 
 def scrape(node):
@@ -72,21 +83,23 @@ def scrape_when(node, name, links_work=True):
     return wait_until(sample) or scrape(node)
 
 
-def series(nodes, end=END):
+def series(nodes, end=END, target=STATIC):
     """promtool's input for a list of (before, during), one for each node.  From BEGIN to end,
-    counters grow each minute by what they grew, and gauges have their second value."""
+    counters grow each minute by what they grew, and gauges have their second value.  target has
+    the labels that Prometheus adds."""
+    added = ",".join('%s="%s"' % pair for pair in target.items())
     rows = []
     for index, (before, during) in enumerate(nodes):
         for name in {**before, **during}:
             family, _, labels = name.rstrip("}").partition("{")
             minutes = range(LAST + 1)
-            if re.search(r"_(total|bucket)$", family):
+            if re.search(r"_(total|bucket)$", family) and during.get("up", 1):
                 grows = during.get(name, 0) - before.get(name, 0)
                 values = [grows * max(0, min(at, end) - BEGIN + 1) for at in minutes]
             else:
                 values = [(during if BEGIN <= at <= end else before).get(name, "stale")
                           for at in minutes]
-            rows.append({"series": '%s{job="magpie",instance="n%d",%s}' % (family, index, labels),
+            rows.append({"series": '%s{%s,instance="n%d",%s}' % (family, added, index, labels),
                          "values": " ".join(map(str, values))})
     return rows
 
@@ -142,7 +155,7 @@ def busy():
 
 def down():
     """Prometheus itself says that a node does not answer."""
-    return [({"up": 1}, {"up": 0})]
+    return [(BUSY[0][0], {"up": 0})]
 
 
 def dead():
@@ -377,6 +390,30 @@ CONDITIONS = [
 ]
 
 
+def neighbour(target):
+    """The series of a healthy cluster with another size, version and number of replicas.  Its
+    nodes have the same instance labels, as pods do in separate networks."""
+    def changed(samples):
+        samples = {name.replace('version="', 'version="8'): samples[name] for name in samples
+                   if not re.search(r'_bucket{command="(?!get)', name)}  # promtool is slow
+        return {**samples, "magpie_cluster_members": 7, "magpie_cluster_replicas": 3,
+                "magpie_cluster_surviving_hits_ratio": 0.99}
+    return series([(changed(before), changed(during)) for before, during in BUSY], target=target)
+
+
+def strangers(target):
+    """The series of other programs: one answers, and one stops answering."""
+    nodes = [({}, {})] * 8 + [({"up": 1}, {"up": 1}), ({"up": 1}, {"up": 0})]
+    jobs = {"node", "magpie-hosts", target["job"]} - {"magpie"}
+    return [row for job in jobs for row in series(nodes, target={**target, "job": job})]
+
+
+def crowd(own):
+    """The series of all neighbours of the cluster with these labels, and of other programs."""
+    return strangers(own) + [row for target, other in NEIGHBOURS if target == own
+                             for row in neighbour(other)]
+
+
 def alerts_fit(reason, condition, wanted):
     """Makes one condition true."""
     try:
@@ -392,6 +429,30 @@ def alerts_fit(reason, condition, wanted):
     for text in texts:
         tap.is_(text, re.compile(r'.*summary="[^"]*\b(n\d|magpie)\b.*', re.S),
                 "the summary names the node or the job")
+    for own in (MONITOR, ANNOTATED):
+        labelled = "%s,%s}" % (FIRING[:-1], ",".join('%s="%s"' % pair for pair in own.items()))
+        mine, others = compute((series(nodes, target=own) + crowd(own),
+                                [(labelled, END), (FIRING + " unless " + labelled, END)]))
+        tap.is_([alerts_in(mine), alerts_in(others)], [wanted, set()],
+                "%s: among other targets, only its cluster in job %s alerts" % (reason, own["job"]))
+
+
+def targets_that_never_answered_are_nodes_by_their_labels():
+    """A node that is down from the start has no metrics to be recognized by."""
+    for target, wanted in ((STATIC, {"MagpieNodeDown"}),
+                           ({"job": "magpie-new"}, {"MagpieNodeDown"}),
+                           ({**ANNOTATED, "app_kubernetes_io_name": "magpie"}, {"MagpieNodeDown"}),
+                           ({**ANNOTATED, "app_kubernetes_io_name": "web"}, set())):
+        got, = compute((series([({"up": 0}, {"up": 0})], target=target), [(FIRING, END)]))
+        tap.is_(alerts_in(got), wanted, "a silent target with %s" % target)
+
+
+def replicas_of_a_neighbour_do_not_count():
+    """With replicas=1, no hit is meant to survive."""
+    samples = {"magpie_cluster_replicas": 1, "magpie_cluster_surviving_hits_ratio": 0.5}
+    got = compute(*((series([(samples, samples)], target=own) + neighbour(other), [(FIRING, END)])
+                    for own, other in NEIGHBOURS))
+    tap.is_(got, ["nil"] * len(NEIGHBOURS), "a cluster without replicas beside one with them")
 
 
 # The value of a panel's line for the busy cluster, whose work is repeated each minute.
@@ -404,33 +465,60 @@ PANELS = {
     ("Memory", "limit"): 128 << 20,
     ("Versions", "{{version}}"): 2,
 }
-SURVIVING = ("Hits that survive the loss of a node", "{{job}}")  # needs more hits than that
+SURVIVING = "Hits that survive the loss of a node"  # needs more hits than that
 
 
 def panels_compute():
     """Every line of Grafana has data, and some have known values."""
-    lines = [((panel["title"], target["legendFormat"]), target["expr"])
-             for panel in json.loads(text_of(GRAFANA))["panels"] for target in panel["targets"]]
+    lines = grafana.lines()
     lines.append((("Hit ratio", ""), "avg(magpie:hit_ratio:rate5m * %(gets)s) / avg(%(gets)s)" % {
         "gets": 'sum without (result) (rate(magpie_lookups_total{command="get",'
                 'result=~"hit|miss"}[5m]))'}))
 
     def asked(expression):
-        return (expression.replace("$job", "magpie").replace("$node", ".*")
-                .replace("$__rate_interval", "5m"), END)
+        return grafana.expand(expression, STATIC), END
     age = [asked(expression) for (title, _), expression in lines if title == "Eviction age"]
-    share = [asked(expression) for line, expression in lines if line == SURVIVING]
-    lines = [(line, expression) for line, expression in lines if line != SURVIVING]
+    share = [asked(expression) for line, expression in lines if line[0] == SURVIVING]
+    lines = [(line, expression) for line, expression in lines if line[0] != SURVIVING]
     *got, evicted, kept = compute((series(BUSY), [asked(expression) for _, expression in lines]),
                                   (series(evicts_late()), age), (series(surviving(0.8)), share))
     tap.is_(float(kept.split()[-1]), 0.8, "with enough hits there is a surviving share")
-    tap.is_([line for (line, _), text in zip(lines, got) if text == "nil"],
-            [("Eviction age", "{{instance}}")], "all lines have data, but no age without evictions")
+    tap.is_([title for ((title, _), _), text in zip(lines, got) if text == "nil"],
+            ["Eviction age"], "all lines have data, but no age without evictions")
     tap.is_(float(evicted.split()[-1]), 540, "with evictions there is an age")
     tap.is_(set(PANELS) - {line for line, _ in lines}, set(), "the lines with known values exist")
     for (line, _), text in zip(lines, got):
         if line in PANELS:
             tap.between(float(text.split()[-1]) / PANELS[line], 0.999, 1.001, " ".join(line))
+
+
+def panels_keep_clusters_apart():
+    """A selected cluster looks as if it were alone.  Without a selection, no line is lost."""
+    lines = grafana.lines()
+    nodes = [(before, {**during, "magpie_cluster_dead": 1,
+                       "magpie_cluster_surviving_hits_ratio": 0.9}) for before, during in BUSY]
+
+    def drawn(rows, selected):
+        return compute((rows, [(grafana.expand(text, selected), END) for _, text in lines]))
+
+    def numbers(text):
+        return sorted("%.6g" % float(number) for number in re.findall(r"\} ([^\s,]+)", text))
+
+    for own in (STATIC, MONITOR, ANNOTATED):
+        rows = series(nodes, target=own)
+        tap.is_([line for (line, _), alone, among in
+                 zip(lines, drawn(rows, {}), drawn(rows + crowd(own), own))
+                 if numbers(alone) != numbers(among)], [], "the panels of %s" % own)
+    for own, other in NEIGHBOURS:
+        rows = series(nodes, target=own)
+        pairs = list(zip(lines, drawn(rows, {}),
+                         drawn(rows + series(nodes, target=other) + strangers(own), {})))
+        tap.is_([title for ((title, legend), _), one, both in pairs
+                 if re.search("instance|job", legend)
+                 and sorted(numbers(one) * 2) != numbers(both)],
+                [], "each node and cluster has its own line beside %s" % other)
+        tap.is_([numbers(both) for ((title, _), _), _, both in pairs
+                 if title in ("Nodes up", "Dead members")], [["4"], ["2"]], "and the counts add up")
 
 
 def main():
@@ -445,7 +533,9 @@ def main():
     BUSY.extend(busy())
     for row in rows:
         tap.guarded(alerts_fit, *row)
-    tap.guarded(panels_compute)
+    for test in (targets_that_never_answered_are_nodes_by_their_labels,
+                 replicas_of_a_neighbour_do_not_count, panels_compute, panels_keep_clusters_apart):
+        tap.guarded(test)
     tap.done()
 
 
