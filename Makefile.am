@@ -1937,6 +1937,7 @@ SYSTEM_TESTS = \
 AROUND_TESTS = \
 	t/package/installed \
 	t/system/bench.py \
+	t/system/chart.py \
 	t/system/compare.py \
 	t/system/containers.py \
 	t/system/dashboard.py \

@@ -14,8 +14,8 @@ metadata:
   name: magpie
   labels:
     app: magpie
+    app.kubernetes.io/instance: magpie
     app.kubernetes.io/name: magpie
-    app.kubernetes.io/instance: "magpie"
 spec:
   maxUnavailable: 1
   selector:
@@ -27,8 +27,8 @@ metadata:
   name: magpie
   labels:
     app: magpie
+    app.kubernetes.io/instance: magpie
     app.kubernetes.io/name: magpie
-    app.kubernetes.io/instance: "magpie"
 spec:
   type: ClusterIP
   selector: {app: magpie}
@@ -42,8 +42,9 @@ metadata:
   name: magpie-nodes
   labels:
     app: magpie
+    app.kubernetes.io/instance: magpie
     app.kubernetes.io/name: magpie
-    app.kubernetes.io/instance: "magpie"
+    prometheus-job: magpie
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -60,13 +61,14 @@ metadata:
   name: magpie
   labels:
     app: magpie
+    app.kubernetes.io/instance: magpie
     app.kubernetes.io/name: magpie
-    app.kubernetes.io/instance: "magpie"
 spec:
   serviceName: magpie-nodes
   replicas: 3
   # The nodes look for each other before they are ready.
   podManagementPolicy: Parallel
+  revisionHistoryLimit: 10
   selector:
     matchLabels: {app: magpie}
   template:
@@ -89,8 +91,8 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      # Longer than twice drain_timeout, plus preStop.
-      terminationGracePeriodSeconds: 135
+      # Twice drain_timeout plus 10 s, and 5 s of preStop.
+      terminationGracePeriodSeconds: 475
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -118,8 +120,8 @@ spec:
             - {name: MAGPIE_MEMORY_LIMIT, value: auto}
             # A pod cannot tell a restart from a scale-down, so it keeps its place.
             - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
-            # A pod waits this long for others to copy from it: 32 s for each GiB, at least 60 s.
-            - {name: MAGPIE_DRAIN_TIMEOUT, value: 60s}
+            # A pod waits at most this long for others to copy from it: 224 s for each GiB of items.
+            - {name: MAGPIE_DRAIN_TIMEOUT, value: 230s}
           ports:
             - {name: memcached, containerPort: 11211}
             - {name: cluster, containerPort: 21211}
@@ -129,14 +131,20 @@ spec:
           lifecycle:
             preStop:
               exec: {command: [sleep, "5"]}
-          readinessProbe:
-            httpGet: {path: /health, port: http, scheme: HTTP}
-            periodSeconds: 2
           livenessProbe:
-            httpGet: {path: /health/live, port: http, scheme: HTTP}
+            failureThreshold: 6
+            httpGet:
+              path: /health/live
+              port: http
+              scheme: HTTP
             initialDelaySeconds: 10
             periodSeconds: 10
-            failureThreshold: 6
+          readinessProbe:
+            httpGet:
+              path: /health
+              port: http
+              scheme: HTTP
+            periodSeconds: 2
           resources:
             limits:
               memory: 1400Mi

@@ -5,29 +5,23 @@ t/container/install-tools installs the tools.  "make check-image check-kubernete
 """
 
 import base64
-import contextlib
 import json
 import os
 import re
-import shutil
 import socket
-import ssl
 import subprocess
 import sys
 import tempfile
-import time
-import urllib.request
 
 sys.dont_write_bytecode = True
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
 import tap  # noqa: E402
-from cluster import free_ports  # noqa: E402
-from server import PROGRAM, Server, program_exists, wait_until  # noqa: E402
+from kube import CHART, PATIENCE, api_server, has, read, run  # noqa: E402
+from server import PROGRAM, Server, program_exists  # noqa: E402
 
 BUILD = os.path.dirname(PROGRAM)
-CHART = "contrib/helm/magpie"
 PLAIN = "contrib/kubernetes/magpie.yaml"
 EVERYTHING = ("auth.enabled=true,tls.enabled=true,redis.enabled=true,persistence.enabled=true,"
               "persistence.storageClass=fast,extraArgs={--threads=2},nodeSelector.disk=ssd,"
@@ -35,29 +29,6 @@ EVERYTHING = ("auth.enabled=true,tls.enabled=true,redis.enabled=true,persistence
               "tolerations[0].operator=Exists,service.port=11311,memoryLimit=64m,"
               "networkPolicy.enabled=true,"
               "metrics.serviceMonitor.enabled=true")
-PATIENCE = 120  # seconds for a tool
-
-
-def run(*command, stdin=None, cwd=TOP, env=None):
-    """Returns the output; raises an error with it if the command fails."""
-    done = subprocess.run(command, input=stdin, cwd=cwd, env=dict(os.environ, **(env or {})),
-                          capture_output=True, text=True, timeout=PATIENCE, check=False)
-    if done.returncode != 0:
-        raise RuntimeError("%s: %s%s" % (" ".join(command), done.stdout[-999:], done.stderr))
-    return done.stdout
-
-
-def read(path):
-    with open(os.path.join(TOP, path)) as file:
-        return file.read()
-
-
-def has(name, *tools):
-    """Skips a check if a tool is missing."""
-    missing = [tool for tool in tools if not shutil.which(tool)]
-    if missing:
-        tap.skip(name, "missing: " + " ".join(missing))
-    return not missing
 
 
 def files_name_the_current_version():
@@ -167,74 +138,6 @@ def chart_names_each_installation() -> None:
     tap.ok("MAGPIE_INSTALLATION" not in text, "an image without that setting does not get it")
 
 
-def chart_refuses_bad_values():
-    if not has("bad values", "helm"):
-        return
-    for value, word in (("replicas=5", "replicas"),  # the name of other charts
-                        ("auth.username=a;b", "username"),  # it stands in a shell command
-                        ("memoryLimit=2Gi", "below resources.limits.memory"),
-                        ("auth.password=secret", "auth.enabled"),
-                        ("resources.limits=null", "resources.limits.memory")):
-        done = subprocess.run(["helm", "template", CHART, "--set", value], cwd=TOP, check=False,
-                              capture_output=True, text=True, timeout=PATIENCE)
-        tap.ok(done.returncode != 0 and word in done.stderr, value + " is refused", done.stderr)
-
-
-def time_to_stop_follows_the_memory():
-    """A pod that stops before the previous one has copied from it loses the last replicas."""
-    if not has("time to stop", "helm"):
-        return
-    for values, drain in (("replicaCount=3", 60), ("resources.limits.memory=16Gi", 512),
-                          ("resources.limits=null,memoryLimit=64g", 2048)):
-        text = run("helm", "template", CHART, "--set", values)
-        tap.is_(re.findall(r"(?:GracePeriodSeconds: |DRAIN_TIMEOUT, value: )(\d+)", text),
-                [str(2 * drain + 15), str(drain)], values)
-
-
-@contextlib.contextmanager
-def api_server(top):
-    """Runs a Kubernetes API server on loopback.  Yields the command of its kubectl."""
-    store, peer, port = free_ports(3)
-    token = os.urandom(16).hex()
-    with open(top + "/tokens", "w") as file:
-        file.write(token + ",test,1,system:masters\n")
-    run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", top + "/key")
-    url = "http://127.0.0.1:%d"
-    kubectl = ["kubectl", "--kubeconfig=/dev/null", "--cache-dir", top, "--token", token,
-               "-s", "https://127.0.0.1:%d" % port, "--insecure-skip-tls-verify"]
-    with contextlib.ExitStack() as stack:
-        log = stack.enter_context(open(top + "/log", "w+"))
-        for command in (
-                ["etcd", "--listen-client-urls", url % store, "--advertise-client-urls",
-                 url % store, "--listen-peer-urls", url % peer],
-                ["kube-apiserver", "--etcd-servers", url % store, "--secure-port=%d" % port,
-                 "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--cert-dir=.",
-                 "--endpoint-reconciler-type=none", "--token-auth-file=tokens",
-                 "--service-account-key-file=key", "--service-account-signing-key-file=key",
-                 "--service-account-issuer=test",
-                 "--disable-admission-plugins=ServiceAccount,Priority"]):
-            process = subprocess.Popen(command, cwd=top, stdout=log, stderr=log)
-            stack.enter_context(process)
-            stack.callback(process.kill)
-        if not wait_until(lambda: is_ready(port, token), PATIENCE):
-            raise RuntimeError("the API server does not start: " + read(top + "/log")[-2000:])
-        yield kubectl
-
-
-def is_ready(port, token):
-    request = urllib.request.Request("https://127.0.0.1:%d/readyz" % port,
-                                     headers={"Authorization": "Bearer " + token})
-    opener = urllib.request.build_opener(
-        urllib.request.ProxyHandler({}),
-        urllib.request.HTTPSHandler(context=ssl._create_unverified_context()))
-    try:
-        with opener.open(request, timeout=PATIENCE):
-            return True
-    except OSError:
-        time.sleep(0.2)
-        return False
-
-
 def accepted(kubectl, manifest):
     """Returns the objects as the API server would store them, by kind and name."""
     listed = json.loads(run(*kubectl, "-n", "strict", "apply", "--dry-run=server", "-o", "json",
@@ -297,12 +200,10 @@ def api_server_accepts_the_manifests():
 
 def main():
     program_exists()
-    os.environ["PATH"] = os.path.join(TOP, "build-check/tools/bin:") + os.environ["PATH"]
     tap.run([files_name_the_current_version, build_context_is_enough_to_build,
              image_files_are_enough_to_run, compose_files_are_valid,
              plain_manifest_equals_the_chart, chart_names_each_installation,
-             chart_refuses_bad_values,
-             time_to_stop_follows_the_memory, api_server_accepts_the_manifests])
+             api_server_accepts_the_manifests])
 
 
 if __name__ == "__main__":

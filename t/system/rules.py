@@ -455,7 +455,7 @@ def replicas_of_a_neighbour_do_not_count():
     tap.is_(got, ["nil"] * len(NEIGHBOURS), "a cluster without replicas beside one with them")
 
 
-# The value of a panel's line for the busy cluster, whose work is repeated each minute.
+# The value of a panel's line for the busy cluster, which repeats its work each minute.
 PANELS = {
     ("Hit ratio", ""): 1 / 3,  # not a quarter: a flushed key is also a miss
     ("Nodes up", ""): 2,

@@ -1,36 +1,81 @@
 # Number of pods.  A key is stored on up to two of them.
 replicaCount: 3
+# As in charts of memcached.  standalone allows only one pod.
+architecture: high-availability
+
+# Refuse an installation with too little memory, volume or time to stop.  false: only warn.
+strict: true
 
 # Build the image first; doc/containers.md has the commands.
 image:
+  registry: ""
   repository: magpie
   # Empty: the chart's appVersion.
   tag: ""
+  digest: ""
   pullPolicy: IfNotPresent
+  # Names of Secrets, added to imagePullSecrets.
+  pullSecrets: []
 imagePullSecrets: []
+
+# Values that a parent chart shares.
+global:
+  # Overrides image.registry, unless image.repository names a registry.
+  imageRegistry: ""
+  imagePullSecrets: []
+  # The first that is set is the default of persistence.storageClass.
+  storageClass: ""
+  defaultStorageClass: ""
 
 # Name of the Service and the StatefulSet.  Empty: derived from the release.
 fullnameOverride: ""
+# Replaces "magpie" in the derived name and in the label app.kubernetes.io/name.
+nameOverride: ""
+# For all objects and pods.  The label "app" is reserved.
+commonLabels: {}
+commonAnnotations: {}
 
 # Kubernetes also requests the memory of the limit.
 resources:
   requests: {cpu: 100m}
   limits: {memory: 1400Mi}
 # Memory for items in each pod, such as 1Gi.  auto: 75 % of resources.limits.memory, less below 600Mi.
+# Units are those of Kubernetes: 1G is 953Mi.  magpied's m, g and t mean Mi, Gi and Ti.
 memoryLimit: auto
 
 # Arguments of magpied, such as [--max-connections=4096, --write-level=all]; see doc/settings.md.
 extraArgs: []
 # Variables of magpied, as in a container's "env".
 extraEnvVars: []
+# A ConfigMap and a Secret with more variables.  They cannot override those of the chart.
+extraEnvVarsCM: ""
+extraEnvVarsSecret: ""
 # Files for magpied, as in a pod's "volumes" and a container's "volumeMounts".
 extraVolumes: []
 extraVolumeMounts: []
+# More containers in each pod, and more objects.  These three may contain Helm templates.
+sidecars: []
+initContainers: []
+extraDeploy: []
 
 service:
   type: ClusterIP
   port: 11211
+  # {memcached: PORT} overrides port.
+  ports: {}
+  labels: {}
   annotations: {}
+  clusterIP: ""
+  sessionAffinity: ""
+  sessionAffinityConfig: {}
+  # Ports of sidecars.  The NetworkPolicy admits them too.
+  extraPorts: []
+  # For the types NodePort and LoadBalancer.
+  nodePorts: {memcached: ""}
+  externalTrafficPolicy: ""
+  # For the type LoadBalancer.
+  loadBalancerIP: ""
+  loadBalancerSourceRanges: []
 # Also serve the Redis protocol.
 redis:
   enabled: false
@@ -50,6 +95,8 @@ auth:
   # A Secret with the password, instead of auth.password.
   existingSecret: ""
   existingSecretPasswordKey: password
+  # As existingSecret, with the key memcached-password.
+  existingPasswordSecret: ""
 
 # Require TLS from clients, also for HTTP.
 tls:
@@ -58,6 +105,8 @@ tls:
   existingSecret: ""
   # A name in that certificate.  Empty: the name of the Service.
   serverName: ""
+# The DNS domain in a generated certificate.
+clusterDomain: cluster.local
 
 # With auth or tls, a cluster key encrypts the traffic between the pods.
 clusterKeys:
@@ -67,17 +116,41 @@ clusterKeys:
 # Keep the data across a restart of all pods.  Cannot be changed after the installation.
 persistence:
   enabled: false
-  # Four times the data of a pod, plus 200 MB.
-  size: 5Gi
-  # Empty: the cluster's default.
+  # Empty: four times the memory for items plus 200Mi, and at least 5Gi.  An upgrade keeps the size.
+  size: ""
+  # Empty: the cluster's default.  "-": no class.
   storageClass: ""
+  accessModes: [ReadWriteOnce]
+  labels: {}
+  annotations: {}
+  selector: {}
 
+# Every pod serves /metrics on port 8080.
 metrics:
-  # Needs the Prometheus Operator.
+  # Give the pods the annotations prometheus.io/scrape, port and scheme.
+  enabled: true
+  # The next two need the Prometheus Operator.  Their labels and additionalLabels are joined.
   serviceMonitor:
     enabled: false
-    interval: 30s
+    # Empty: that of the release.
+    namespace: ""
     labels: {}
+    additionalLabels: {}
+    interval: 30s
+    scrapeTimeout: ""
+    # A label of the Service that names the job, such as app.  Empty: the job is "magpie".
+    jobLabel: ""
+    honorLabels: false
+    relabelings: []
+    metricRelabelings: []
+  # The alerts of contrib/monitoring, limited to this release by the labels namespace and pod.
+  prometheusRule:
+    enabled: false
+    namespace: ""
+    labels: {}
+    additionalLabels: {}
+    # More rules.  Helm expands the templates in their expr, and Prometheus all others.
+    rules: []
 
 # Admit only the nodes to the cluster port, which gives full access without a cluster key.
 networkPolicy:
@@ -86,9 +159,36 @@ networkPolicy:
 pdb:
   create: true
   maxUnavailable: 1
+  # Replaces maxUnavailable.
+  minAvailable: ""
 
-# 0: twice drain_timeout, which follows the memory of a pod, plus 15.
+# magpied does not use the Kubernetes API, but a sidecar may.
+serviceAccount:
+  create: false
+  # Empty: the name of the StatefulSet if the account is created, otherwise "default".
+  name: ""
+  # For a created account.
+  annotations: {}
+  automountServiceAccountToken: false
+# Either this or the value above mounts the token.
+automountServiceAccountToken: false
+
+# As in a StatefulSet: type RollingUpdate or OnDelete; rollingUpdate with partition or maxUnavailable.
+updateStrategy: {}
+minReadySeconds: 0
+revisionHistoryLimit: 10
+
+# 0: twice drain_timeout, which follows the memory of a pod, plus 15.  A lower value shortens
+# drain_timeout to fit.
 terminationGracePeriodSeconds: 0
+# postStart and preStop of magpied.  preStop replaces a pause of 5 s.
+lifecycleHooks: {}
+
+# Each takes enabled, initialDelaySeconds, periodSeconds, timeoutSeconds, failureThreshold and
+# successThreshold.  The startup probe is disabled by default.
+readinessProbe: {}
+livenessProbe: {}
+startupProbe: {}
 
 podAnnotations: {}
 podLabels: {}
@@ -96,9 +196,17 @@ priorityClassName: ""
 nodeSelector: {}
 tolerations: []
 affinity: {}
+# hard: never two pods on one machine.  soft: rather not.
+podAntiAffinityPreset: ""
 # Empty: prefer different machines.
 topologySpreadConstraints: []
+schedulerName: ""
+runtimeClassName: ""
+hostAliases: []
+dnsPolicy: ""
+dnsConfig: {}
 
+# "enabled: false" omits a context, as OpenShift needs for the pod's.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

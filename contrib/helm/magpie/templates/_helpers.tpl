@@ -1,32 +1,101 @@
+{{/* "helm upgrade --reuse-values" supplies no defaults for values that version 0.2.0 lacked. */}}
+
 {{/* The pods of a StatefulSet with a longer name cannot be created. */}}
 {{- define "magpie.name" -}}
-{{- $name := contains "magpie" .Release.Name | ternary .Release.Name (print .Release.Name "-magpie") -}}
+{{- $chart := .Values.nameOverride | default "magpie" -}}
+{{- $name := contains $chart .Release.Name | ternary .Release.Name (print .Release.Name "-" $chart) -}}
 {{- .Values.fullnameOverride | default $name | trunc 52 | trimSuffix "-" -}}
 {{- end }}
 
-{{- define "magpie.labels" -}}
-app: {{ include "magpie.name" . }}
-app.kubernetes.io/name: magpie
-app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{/* A name that is unique in a namespace that releases share.  Takes the context and the namespace. */}}
+{{- define "magpie.nameIn" -}}
+{{- $top := first . -}}
+{{- if ne (last . | default $top.Release.Namespace) $top.Release.Namespace }}{{ $top.Release.Namespace }}.{{ end }}
+{{- include "magpie.name" $top -}}
 {{- end }}
 
+{{/* The StatefulSet of this release as JSON; empty at an installation and in "helm template". */}}
+{{- define "magpie.existing" -}}
+{{- if not (hasKey . "existing") }}
+{{- $_ := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "magpie.name" .) | set . "existing" }}
+{{- end }}
+{{- toJson .existing -}}
+{{- end }}
+
+{{/* The labels and annotations of an object.  Takes the context, then optionally its own of each. */}}
+{{- define "magpie.metadata" -}}
+{{- $top := first . -}}
+{{- $own := concat (rest .) (list dict dict) -}}
+{{- $standard := dict "app.kubernetes.io/name" ($top.Values.nameOverride | default "magpie") "app.kubernetes.io/instance" $top.Release.Name -}}
+labels:
+  {{- merge (dict "app" (include "magpie.name" $top)) (index $own 0 | default dict) ($top.Values.commonLabels | default dict) $standard | toYaml | nindent 2 }}
+{{- with merge dict (index $own 1 | default dict) ($top.Values.commonAnnotations | default dict) }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* Prints the members of a map that are not empty.  Takes the map, then the names of members. */}}
+{{- define "magpie.given" -}}
+{{- range $key := rest . }}
+{{- with get (first $) $key }}
+{{ toYaml (dict $key .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Prints a map as a member, unless its "enabled" is false.  Takes the name and the map. */}}
+{{- define "magpie.unlessDisabled" -}}
+{{- $map := last . | default dict -}}
+{{- if ne (toString $map.enabled) "false" }}
+{{- omit $map "enabled" | dict (first .) | toYaml }}
+{{- end }}
+{{- end }}
+
+{{/* The registry of a parent chart does not apply to a repository that names its own. */}}
 {{- define "magpie.image" -}}
-image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- $image := .Values.image -}}
+{{- $global := regexMatch "^([^/]*[.:][^/]*|localhost)/" $image.repository | ternary "" (.Values.global).imageRegistry -}}
+{{- $path := list ($global | default $image.registry | default "" | trimSuffix "/") $image.repository | compact | join "/" -}}
+image: "{{ $path }}:{{ $image.tag | default .Chart.AppVersion }}{{ with $image.digest }}@{{ . }}{{ end }}"
+imagePullPolicy: {{ $image.pullPolicy }}
+{{- end }}
+
+{{- define "magpie.serviceAccount" -}}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{- $account.name | default (empty $account.create | ternary "" (include "magpie.name" .)) -}}
 {{- end }}
 
 {{/* What the nodes' pods and the test's pod share. */}}
 {{- define "magpie.pod" -}}
 # Services named "magpie..." would set variables MAGPIE_..., which are settings.
 enableServiceLinks: false
-automountServiceAccountToken: false
-securityContext:
-  {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
-{{- with get $.Values $key }}
-{{ toYaml (dict $key .) }}
+automountServiceAccountToken: {{ or .Values.automountServiceAccountToken (.Values.serviceAccount).automountServiceAccountToken false }}
+{{- with include "magpie.serviceAccount" . }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{ include "magpie.unlessDisabled" (list "securityContext" .Values.podSecurityContext) }}
+{{- $secrets := list }}
+{{- range list .Values.imagePullSecrets .Values.image.pullSecrets (.Values.global).imagePullSecrets }}
+{{- range . }}
+{{- $secrets = kindIs "string" . | ternary (dict "name" .) . | append $secrets }}
 {{- end }}
 {{- end }}
+{{- include "magpie.given" (list (dict "imagePullSecrets" (uniq $secrets)) "imagePullSecrets") }}
+{{- include "magpie.given" (list .Values "nodeSelector" "tolerations" "priorityClassName" "schedulerName" "runtimeClassName" "hostAliases" "dnsPolicy" "dnsConfig") }}
+{{- end }}
+
+{{/* extraArgs as a JSON list of strings.  Helm would print 2000000 as 2e+06. */}}
+{{- define "magpie.args" -}}
+{{- $args := list }}
+{{- range .Values.extraArgs }}
+{{- $args = kindIs "string" . | ternary . (toJson .) | append $args }}
+{{- end }}
+{{- toJson $args -}}
+{{- end }}
+
+{{- define "magpie.port" -}}
+{{- (.Values.service.ports).memcached | default .Values.service.port -}}
 {{- end }}
 
 {{/* Not empty if the nodes need a cluster key: without one, their port bypasses logins and TLS. */}}
@@ -35,7 +104,16 @@ securityContext:
 {{- end }}
 
 {{- define "magpie.authSecret" -}}
-{{- .Values.auth.existingSecret | default (include "magpie.name" . | printf "%s-auth") -}}
+{{- coalesce .Values.auth.existingSecret .Values.auth.existingPasswordSecret (include "magpie.name" . | printf "%s-auth") -}}
+{{- end }}
+
+{{- define "magpie.passwordKey" -}}
+{{- $auth := .Values.auth -}}
+{{- if and $auth.existingPasswordSecret (not $auth.existingSecret) (eq $auth.existingSecretPasswordKey "password") -}}
+memcached-password
+{{- else }}
+{{- $auth.existingSecretPasswordKey }}
+{{- end }}
 {{- end }}
 
 {{- define "magpie.tlsSecret" -}}
@@ -61,44 +139,11 @@ securityContext:
 {{- if .Values.auth.enabled }}
 - secret:
     name: {{ include "magpie.authSecret" . }}
-    items: [{key: {{ .Values.auth.existingSecretPasswordKey | quote }}, path: password}]
+    items: [{key: {{ include "magpie.passwordKey" . | quote }}, path: password}]
 {{- end }}
 {{- if .Values.tls.enabled }}
 - secret:
     name: {{ include "magpie.tlsSecret" . }}
     items: [{key: ca.crt, path: ca.crt}]
 {{- end }}
-{{- end }}
-
-{{/* A size such as 1400Mi, 2G or 512m, in MiB and rounded down.  0 for any other text. */}}
-{{- define "magpie.mebibytes" -}}
-{{- $unit := regexFind "[kmgtKMGT]" . | lower -}}
-{{- $factor := get (dict "" 0.00000095367431640625 "k" 0.0009765625 "m" 1 "g" 1024 "t" 1048576) $unit -}}
-{{- regexFind "^[0-9.]+(e\\+?[0-9]+)?" . | float64 | mulf $factor | floor | int -}}
-{{- end }}
-
-{{/* Ends the rendering if the values cannot work. */}}
-{{- define "magpie.validate" -}}
-{{- $limit := ((.Values.resources).limits).memory -}}
-{{- if and (eq .Values.memoryLimit "auto") (not $limit) }}
-{{- fail "set resources.limits.memory or memoryLimit: each pod would take 75 % of its machine" }}
-{{- end }}
-{{- if and $limit (ge (include "magpie.mebibytes" .Values.memoryLimit | int) (toString $limit | include "magpie.mebibytes" | int)) }}
-{{- fail "memoryLimit must be below resources.limits.memory" }}
-{{- end }}
-{{- if and (or .Values.auth.password .Values.auth.existingSecret) (not .Values.auth.enabled) }}
-{{- fail "a password is given, but auth.enabled is false: the cache would be open" }}
-{{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "magpie.name" .) }}
-{{- $hadKeys := toJson .spec.template.spec | contains "/run/magpie/cluster.keys" }}
-{{- if and .spec.replicas (ne $hadKeys (include "magpie.hasKeys" $ | empty | not)) }}
-{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release" }}
-{{- end }}
-{{- end }}
-{{- end }}
-
-{{/* Seconds that a stopping pod waits for others to copy from it: its memory at 32 MiB/s. */}}
-{{- define "magpie.drainSeconds" -}}
-{{- $memory := eq .Values.memoryLimit "auto" | ternary ((.Values.resources).limits).memory .Values.memoryLimit -}}
-{{- div (toString $memory | include "magpie.mebibytes" | int) 32 | max 60 -}}
 {{- end }}

@@ -4,8 +4,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {app: {{ $name }}}
@@ -15,6 +14,9 @@ spec:
         - {port: 8080}
         {{- if .Values.redis.enabled }}
         - {port: 6379}
+        {{- end }}
+        {{- range .Values.service.extraPorts }}
+        - {port: {{ .targetPort | default .port }}, protocol: {{ .protocol | default "TCP" }}}
         {{- end }}
     - from:
         - podSelector:

@@ -1,7 +1,7 @@
 {{- $name := include "magpie.name" . }}
 {{- $auth := .Values.auth }}
 
-{{- if and $auth.enabled (not $auth.existingSecret) }}
+{{- if and $auth.enabled (not $auth.existingSecret) (not $auth.existingPasswordSecret) }}
 {{- $secret := include "magpie.authSecret" . }}
 {{- $old := (lookup "v1" "Secret" .Release.Namespace $secret).data | default dict }}
 {{- $key := $auth.existingSecretPasswordKey }}
@@ -10,8 +10,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $secret }}
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
 data:
   {{ $key | quote }}: {{ coalesce (b64enc $auth.password) (get $old $key) (randAlphaNum 32 | b64enc) | quote }}
 {{- end }}
@@ -23,8 +22,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-user
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
 data:
   username: {{ b64enc $auth.username | quote }}
 {{- end }}
@@ -36,8 +34,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $secret }}
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
 type: kubernetes.io/tls
 data:
   {{- with (lookup "v1" "Secret" .Release.Namespace $secret).data }}
@@ -46,7 +43,7 @@ data:
   {{- $hosts := list "localhost" (include "magpie.serverName" .) }}
   {{- range $host := list $name (printf "*.%s-nodes" $name) }}
   {{- $long := printf "%s.%s" $host $.Release.Namespace }}
-  {{- $hosts = append $hosts $host | concat (list $long (print $long ".svc") (print $long ".svc.cluster.local")) }}
+  {{- $hosts = append $hosts $host | concat (list $long (print $long ".svc") (print $long ".svc." ($.Values.clusterDomain | default "cluster.local"))) }}
   {{- end }}
   {{- $ca := genCA (print $name " CA") 3650 }}
   {{- $cert := genSignedCert $name (list "127.0.0.1") (uniq $hosts) 3650 $ca }}
@@ -64,8 +61,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $secret }}
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
 data:
   cluster.keys: {{ get $old "cluster.keys" | default (randBytes 32 | printf "%s\n" | b64enc) | quote }}
 {{- end }}

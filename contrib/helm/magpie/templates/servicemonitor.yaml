@@ -4,18 +4,25 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ $name }}
-  labels:
-    {{- merge (include "magpie.labels" . | fromYaml) $monitor.labels | toYaml | nindent 4 }}
+  name: {{ include "magpie.nameIn" (list $ $monitor.namespace) }}
+  {{- with $monitor.namespace }}
+  {{- if and (ne . $.Release.Namespace) (or $.Values.auth.enabled $.Values.tls.enabled) }}
+  {{- fail "with auth or tls, metrics.serviceMonitor.namespace must be that of the release, which has the Secrets" }}
+  {{- end }}
+  namespace: {{ quote . }}
+  {{- end }}
+  {{- include "magpie.metadata" (list $ (merge dict ($monitor.labels | default dict) ($monitor.additionalLabels | default dict))) | nindent 2 }}
 spec:
-  # The job is "magpie", as the alerts in contrib/monitoring expect.
-  jobLabel: app.kubernetes.io/name
+  # The job is "magpie".  The labels namespace and service tell releases apart.
+  jobLabel: {{ $monitor.jobLabel | default "prometheus-job" | quote }}
+  namespaceSelector:
+    matchNames: [{{ quote .Release.Namespace }}]
   # Only the headless Service has the port "http".
   selector:
     matchLabels: {app: {{ $name }}}
   endpoints:
     - port: http
-      interval: {{ $monitor.interval }}
+      {{- include "magpie.given" (list $monitor "interval" "scrapeTimeout" "honorLabels" "relabelings" "metricRelabelings") | indent 6 }}
       {{- if .Values.tls.enabled }}
       scheme: https
       tlsConfig:
@@ -28,6 +35,6 @@ spec:
         username: {name: {{ $name }}-user, key: username}
         password:
           name: {{ include "magpie.authSecret" . }}
-          key: {{ .Values.auth.existingSecretPasswordKey | quote }}
+          key: {{ include "magpie.passwordKey" . | quote }}
       {{- end }}
 {{- end }}

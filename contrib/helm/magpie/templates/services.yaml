@@ -1,21 +1,29 @@
-{{- $name := include "magpie.name" . -}}
+{{- $name := include "magpie.name" . }}
+{{- $service := .Values.service }}
+{{- $isExternal := ne $service.type "ClusterIP" -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
-  {{- with .Values.service.annotations }}
-  annotations:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
+  {{- include "magpie.metadata" (list $ $service.labels $service.annotations) | nindent 2 }}
 spec:
-  type: {{ .Values.service.type }}
+  type: {{ $service.type }}
+  {{- include "magpie.given" (list $service "clusterIP" "sessionAffinity" "sessionAffinityConfig") | indent 2 }}
+  {{- if $isExternal }}
+  {{- include "magpie.given" (list $service "externalTrafficPolicy") | indent 2 }}
+  {{- end }}
+  {{- if eq $service.type "LoadBalancer" }}
+  {{- include "magpie.given" (list $service "loadBalancerIP" "loadBalancerSourceRanges") | indent 2 }}
+  {{- end }}
   selector: {app: {{ $name }}}
   ports:
-    - {name: memcached, port: {{ .Values.service.port }}, targetPort: 11211}
+    - {name: memcached, port: {{ include "magpie.port" . }}, targetPort: 11211
+      {{- with and $isExternal ($service.nodePorts).memcached }}, nodePort: {{ . }}{{ end }}}
     {{- if .Values.redis.enabled }}
     - {name: redis, port: {{ .Values.redis.port }}, targetPort: redis}
+    {{- end }}
+    {{- with $service.extraPorts }}
+    {{- toYaml . | nindent 4 }}
     {{- end }}
 ---
 # The nodes find each other by this name, which lists all pods, ready or not.
@@ -23,8 +31,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}-nodes
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $ (dict "prometheus-job" "magpie")) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

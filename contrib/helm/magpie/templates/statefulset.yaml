@@ -2,10 +2,17 @@
 {{- $hasKeys := include "magpie.hasKeys" . }}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
 {{- include "magpie.validate" . }}
-{{- $drain := include "magpie.drainSeconds" . | int }}
-{{- $annotations := dict "prometheus.io/scrape" "true" "prometheus.io/port" "8080" }}
+{{- $sizes := include "magpie.sizes" . | fromJson }}
+{{- $extraEnv := list }}
+{{- range .Values.extraEnvVars }}
+{{- $extraEnv = append $extraEnv .name }}
+{{- end }}
+{{- $annotations := dict }}
+{{- if ne (toString .Values.metrics.enabled) "false" }}
+{{- $annotations = dict "prometheus.io/scrape" "true" "prometheus.io/port" "8080" }}
 {{- if .Values.tls.enabled }}
 {{- $_ := set $annotations "prometheus.io/scheme" "https" }}
+{{- end }}
 {{- end }}
 {{- if and .Values.auth.enabled .Values.auth.password }}
 {{- $_ := set $annotations "checksum/password" (print $name .Values.auth.password | sha256sum | trunc 4) }}
@@ -14,26 +21,40 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "magpie.labels" . | nindent 4 }}
+  {{- include "magpie.metadata" (list $) | nindent 2 }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicaCount }}
   # The nodes look for each other before they are ready.
   podManagementPolicy: Parallel
+  {{- include "magpie.given" (list .Values "minReadySeconds" "revisionHistoryLimit") | indent 2 }}
+  {{- with .Values.updateStrategy }}
+  {{- if eq (toString .type) "OnDelete" }}
+  # In "kubectl apply", the null removes a default that OnDelete forbids.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- else }}
+  updateStrategy:
+    type: RollingUpdate
+    {{- include "magpie.given" (list . "rollingUpdate") | indent 4 }}
+  {{- end }}
+  {{- end }}
   selector:
     matchLabels: {app: {{ $name }}}
   template:
     metadata:
-      labels:
-        {{- merge (include "magpie.labels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
-      annotations:
-        {{- mergeOverwrite $annotations .Values.podAnnotations | toYaml | nindent 8 }}
+      {{- include "magpie.metadata" (list $ .Values.podLabels (mergeOverwrite $annotations (.Values.podAnnotations | default dict))) | nindent 6 }}
     spec:
       {{- include "magpie.pod" . | nindent 6 }}
-      # Longer than twice drain_timeout, plus preStop.
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default (mul 2 $drain | add 15) }}
-      {{- with .Values.affinity }}
+      # Twice drain_timeout plus 10 s, and 5 s of preStop.
+      terminationGracePeriodSeconds: {{ int $sizes.grace }}
+      {{- $affinity := .Values.affinity | default dict }}
+      {{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (dict "app" $name)) }}
+      {{- $presets := dict "hard" (list $apart | dict "requiredDuringSchedulingIgnoredDuringExecution") }}
+      {{- $_ := dict "weight" 1 "podAffinityTerm" $apart | list | dict "preferredDuringSchedulingIgnoredDuringExecution" | set $presets "soft" }}
+      {{- with .Values.podAntiAffinityPreset }}
+      {{- $affinity = merge dict $affinity (get $presets . | dict "podAntiAffinity") }}
+      {{- end }}
+      {{- with $affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -47,6 +68,10 @@ spec:
           labelSelector:
             matchLabels: {app: {{ $name }}}
         {{- end }}
+      {{- with .Values.initContainers }}
+      initContainers:
+        {{- tpl (toYaml .) $ | nindent 8 }}
+      {{- end }}
       containers:
         - name: magpied
           {{- include "magpie.image" . | nindent 10 }}
@@ -67,9 +92,9 @@ spec:
           {{- else }}
           command: [wait-for-seeds, magpied]
           {{- end }}
-          {{- with .Values.extraArgs }}
+          {{- with include "magpie.args" . | fromJsonArray }}
           args:
-            {{- toStrings . | toYaml | nindent 12 }}
+            {{- toYaml . | nindent 12 }}
           {{- end }}
           env:
             - name: POD_IP
@@ -87,11 +112,15 @@ spec:
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_JOIN, value: {{ $name }}-nodes}
             - {name: MAGPIE_HTTP, value: "*:8080"}
-            - {name: MAGPIE_MEMORY_LIMIT, value: {{ .Values.memoryLimit }}}
+            {{- if not (has "MAGPIE_MEMORY_LIMIT" $extraEnv) }}
+            - {name: MAGPIE_MEMORY_LIMIT, value: {{ include "magpie.memoryLimit" . }}}
+            {{- end }}
             # A pod cannot tell a restart from a scale-down, so it keeps its place.
             - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
-            # A pod waits this long for others to copy from it: 32 s for each GiB, at least 60 s.
-            - {name: MAGPIE_DRAIN_TIMEOUT, value: {{ $drain }}s}
+            {{- if not (has "MAGPIE_DRAIN_TIMEOUT" $extraEnv) }}
+            # A pod waits at most this long for others to copy from it: 224 s for each GiB of items.
+            - {name: MAGPIE_DRAIN_TIMEOUT, value: {{ int $sizes.drain }}s}
+            {{- end }}
             {{- if .Values.redis.enabled }}
             - {name: MAGPIE_RESP_PORT, value: "6379"}
             {{- end }}
@@ -112,6 +141,15 @@ spec:
             {{- with .Values.extraEnvVars }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+          {{- if or .Values.extraEnvVarsCM .Values.extraEnvVarsSecret }}
+          envFrom:
+            {{- with .Values.extraEnvVarsCM }}
+            - configMapRef: {name: {{ quote . }}}
+            {{- end }}
+            {{- with .Values.extraEnvVarsSecret }}
+            - secretRef: {name: {{ quote . }}}
+            {{- end }}
+          {{- end }}
           ports:
             - {name: memcached, containerPort: 11211}
             - {name: cluster, containerPort: 21211}
@@ -122,20 +160,26 @@ spec:
             {{- end }}
           # The node serves until every machine has removed it from the Service.
           lifecycle:
+            {{- if not (.Values.lifecycleHooks).preStop }}
             preStop:
               exec: {command: [sleep, "5"]}
-          readinessProbe:
-            httpGet: {path: /health, port: http, scheme: {{ $scheme }}}
-            periodSeconds: 2
-          livenessProbe:
-            httpGet: {path: /health/live, port: http, scheme: {{ $scheme }}}
-            initialDelaySeconds: 10
-            periodSeconds: 10
-            failureThreshold: 6
+            {{- end }}
+            {{- with .Values.lifecycleHooks }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
+          {{- $ready := dict "httpGet" (dict "path" "/health" "port" "http" "scheme" $scheme) }}
+          {{- $live := dict "httpGet" (dict "path" "/health/live" "port" "http" "scheme" $scheme) }}
+          {{- $probes := dict "startupProbe" (merge (dict "enabled" false "failureThreshold" 30) $live) }}
+          {{- $_ := merge (dict "periodSeconds" 2) $ready | set $probes "readinessProbe" }}
+          {{- $_ := merge (dict "initialDelaySeconds" 10 "periodSeconds" 10 "failureThreshold" 6) $live | set $probes "livenessProbe" }}
+          {{- range $key, $probe := $probes }}
+          {{- with list $key (get $.Values $key | default dict | mergeOverwrite $probe) | include "magpie.unlessDisabled" }}
+          {{- nindent 10 . }}
+          {{- end }}
+          {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            {{- toYaml .Values.containerSecurityContext | nindent 12 }}
+          {{- include "magpie.unlessDisabled" (list "securityContext" .Values.containerSecurityContext) | nindent 10 }}
           {{- if or $hasKeys .Values.persistence.enabled .Values.extraVolumeMounts }}
           volumeMounts:
             {{- if $hasKeys }}
@@ -149,6 +193,9 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
           {{- end }}
+        {{- with .Values.sidecars }}
+        {{- tpl (toYaml .) $ | nindent 8 }}
+        {{- end }}
       {{- if or $hasKeys .Values.extraVolumes }}
       volumes:
       {{- end }}
@@ -173,13 +220,18 @@ spec:
               {{- include "magpie.clientFiles" . | indent 14 }}
       {{- end }}
   {{- if .Values.persistence.enabled }}
+  {{- $volume := include "magpie.volume" . | fromJson }}
+  # Immutable, and therefore without commonLabels.
   volumeClaimTemplates:
-    - metadata: {name: data}
+    - metadata:
+        name: data
+        {{- include "magpie.given" (list .Values.persistence "labels" "annotations") | indent 8 }}
       spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ quote . }}
+        accessModes: {{ .Values.persistence.accessModes | default (list "ReadWriteOnce") | toJson }}
+        {{- include "magpie.given" (list .Values.persistence "selector") | indent 8 }}
+        {{- if hasKey $volume "storageClassName" }}
+        storageClassName: {{ quote $volume.storageClassName }}
         {{- end }}
         resources:
-          requests: {storage: {{ .Values.persistence.size }}}
+          requests: {storage: {{ $volume.size }}}
   {{- end }}

@@ -5,9 +5,17 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ $name }}-test
+  {{- /* With the label "app", the Services would select this pod. */}}
+  {{- with omit (.Values.commonLabels | default dict) "app" }}
+  labels:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
+    {{- with .Values.commonAnnotations }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
 spec:
   {{- include "magpie.pod" . | nindent 2 }}
   restartPolicy: Never
@@ -18,7 +26,7 @@ spec:
         - sh
         - -ec
         - |
-          ctl() { magpiectl -s {{ $name }}:{{ .Values.service.port }}{{ include "magpie.ctlOptions" . }} "$@"; }
+          ctl() { magpiectl -s {{ $name }}:{{ include "magpie.port" . }}{{ include "magpie.ctlOptions" . }} "$@"; }
           ctl sync-status --wait 120
           ctl nodes
           ctl sync-status | grep -q ' {{ .Values.replicaCount }} node'
@@ -27,8 +35,7 @@ spec:
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 32Mi}
-      securityContext:
-        {{- toYaml .Values.containerSecurityContext | nindent 8 }}
+      {{- include "magpie.unlessDisabled" (list "securityContext" .Values.containerSecurityContext) | nindent 6 }}
   {{- if $files }}
       volumeMounts:
         - {name: secrets, mountPath: /etc/magpie, readOnly: true}

@@ -1,0 +1,102 @@
+{{/* Finds values that cannot work. */}}
+
+{{/* Ends the rendering if the values cannot work. */}}
+{{- define "magpie.validate" -}}
+{{- $limit := ((.Values.resources).limits).memory -}}
+{{- $items := (include "magpie.sizes" . | fromJson).items | int -}}
+{{- if and (not $limit) (not $items) }}
+{{- fail "set resources.limits.memory or memoryLimit: each pod would take 75 % of its machine" }}
+{{- end }}
+{{- if and $limit (lt (include "magpie.mebibytes" $limit | int) 8) }}
+{{- fail (printf "resources.limits.memory=%v is less than 8Mi; mebibytes are written Mi" $limit) }}
+{{- end }}
+{{- if lt $items 2 }}
+{{- fail "memoryLimit must be at least 2Mi" }}
+{{- end }}
+{{- if and $limit (ge $items (include "magpie.mebibytes" $limit | int)) }}
+{{- fail (printf "memoryLimit (%dMi) must be below resources.limits.memory (%sMi)" $items (include "magpie.mebibytes" $limit)) }}
+{{- end }}
+{{- if and (or .Values.auth.password .Values.auth.existingSecret .Values.auth.existingPasswordSecret) (not .Values.auth.enabled) }}
+{{- fail "a password is given, but auth.enabled is false: the cache would be open" }}
+{{- end }}
+{{- if and (eq (toString .Values.architecture) "standalone") (gt (int .Values.replicaCount) 1) }}
+{{- fail "architecture=standalone needs replicaCount=1" }}
+{{- end }}
+{{- if include "magpie.existing" . | fromJson }}
+{{- include "magpie.validateChange" . }}
+{{- else if and (not .Release.IsUpgrade) (ne (toString .Values.strict) "false") }}
+{{- with include "magpie.problems" . | trim }}
+{{- fail (print . "\nTo continue anyway, set strict=false.") }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Ends the rendering if the existing StatefulSet cannot take the values. */}}
+{{- define "magpie.validateChange" -}}
+{{- $old := (include "magpie.existing" . | fromJson).spec -}}
+{{- $hadKeys := toJson $old.template.spec | contains "/run/magpie/cluster.keys" }}
+{{- if and $old.replicas (ne $hadKeys (include "magpie.hasKeys" . | empty | not)) }}
+{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release" }}
+{{- end }}
+{{- $recreate := printf "run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again" .Release.Namespace (include "magpie.name" .) }}
+{{- if and (eq (toString (.Values.updateStrategy).type) "OnDelete") $old.updateStrategy.rollingUpdate }}
+{{- fail (print "Helm cannot change the updateStrategy of a StatefulSet to OnDelete: " $recreate) }}
+{{- end }}
+{{- if eq (empty $old.volumeClaimTemplates) .Values.persistence.enabled }}
+{{- fail (print "persistence.enabled of a StatefulSet cannot change: " $recreate) }}
+{{- end }}
+{{- if .Values.persistence.enabled }}
+{{- $volume := include "magpie.volume" . | fromJson }}
+{{- $has := include "magpie.mebibytes" $volume.size | int }}
+{{- $sizes := include "magpie.sizes" . | fromJson }}
+{{- if ne $has (.Values.persistence.size | default $volume.size | include "magpie.mebibytes" | int) }}
+{{- fail (printf "persistence.size of a StatefulSet cannot change from %s: expand its claims, %s" $volume.size $recreate) }}
+{{- end }}
+{{- with .Values.persistence.storageClass }}
+{{- if not (has (get $volume "storageClassName") (list . (trimPrefix "-" .))) }}
+{{- fail "persistence.storageClass of a StatefulSet cannot change: install a second release" }}
+{{- end }}
+{{- end }}
+{{- $grows := gt (int $sizes.items) (first $old.template.spec.containers | include "magpie.itemsOf" | int) }}
+{{- if and $grows (lt $has (int $sizes.volume)) (ne (toString .Values.strict) "false") }}
+{{- fail (printf "volumes of %s are too small for this memory: expand the claims to %dMi, %s" $volume.size (int $sizes.volume) $recreate) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Prints a line for each problem with which the pods still start.  An installation is refused for it.
+An upgrade only warns, because the release may always have had it.
+*/}}
+{{- define "magpie.problems" -}}
+{{- $sizes := include "magpie.sizes" . | fromJson }}
+{{- $items := int $sizes.items }}
+{{- with ((.Values.resources).limits).memory }}
+{{- $needed := div (mul $items 11) 10 | add (div $items 4 | min 100) }}
+{{- $limit := include "magpie.mebibytes" . | int }}
+{{- if and (lt $limit $needed) (gt $items (div (mul $limit 3) 4)) }}
+A pod with {{ $items }}Mi of items would be killed when it is full: raise resources.limits.memory to {{ $needed }}Mi, or lower memoryLimit.
+{{- end }}
+{{- end }}
+{{- if .Values.persistence.enabled }}
+{{- $size := (include "magpie.volume" . | fromJson).size }}
+{{- if lt (include "magpie.mebibytes" $size | int) (int $sizes.volume) }}
+Volumes of {{ $size }} overflow with {{ $items }}Mi of items: persistence.size must be at least {{ int $sizes.volume }}Mi.
+{{- end }}
+{{- end }}
+{{- $stop := mul 2 (int $sizes.drain) | add 15 }}
+{{- if lt (int $sizes.grace) $stop }}
+A pod would be killed while it stops: terminationGracePeriodSeconds must be at least {{ $stop }}.
+{{- end }}
+{{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
+tls.existingSecret has no effect, because tls.enabled is false.
+{{- end }}
+{{- range $key := list "commonLabels" "podLabels" }}
+{{- if ne (get (get $.Values $key | default dict) "app" | default (include "magpie.name" $)) (include "magpie.name" $) }}
+{{ $key }}.app has no effect, because the chart selects its pods by that label.
+{{- end }}
+{{- end }}
+{{- if eq (toString .Values.enabled) "false" }}
+enabled=false has no effect, unless a parent chart names it as the condition of this chart.
+{{- end }}
+{{- end }}

@@ -1,0 +1,106 @@
+{{/* Derives the volume and the time to stop from the memory of a pod. */}}
+
+{{/* A Kubernetes quantity such as 1400Mi, 1400M or 1.5e9, in MiB and rounded down. */}}
+{{- define "magpie.mebibytes" -}}
+{{- $number := regexFind "^[0-9.]+([eE][-+]?[0-9]+)?" (toString .) -}}
+{{- $units := dict "" 1 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 -}}
+{{- $units = dict "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 | merge $units -}}
+{{- $factor := get $units (toString . | trimPrefix $number) -}}
+{{- if not (and $number $factor) }}
+{{- fail (printf "%v is not a Kubernetes quantity; write it like 1400Mi or 2G" .) }}
+{{- end }}
+{{- divf (mulf $number $factor) 1048576 | floor | int -}}
+{{- end }}
+
+{{/* A size as magpied reads it, in MiB.  Its units are binary.  Takes the text and a default unit. */}}
+{{- define "magpie.settingMebibytes" -}}
+{{- $unit := regexFind "[kmgtKMGT]" (first .) | default (last .) | upper -}}
+{{- print (regexFind "^[0-9]+" (first .) | default "0") $unit (empty $unit | ternary "" "i") | include "magpie.mebibytes" -}}
+{{- end }}
+
+{{/*
+The value that extraArgs or extraEnvVars give to a setting, or nothing.  Takes the arguments, the
+variables, and a regular expression for the names of the setting.
+*/}}
+{{- define "magpie.setting" -}}
+{{- $names := last . -}}
+{{- $value := "" -}}
+{{- range index . 1 }}
+{{- if regexMatch (printf "^magpie_(%s)$" $names) (lower .name) }}{{ $value = .value | default "" }}{{ end }}
+{{- end }}
+{{- $option := printf " --(%s)[= ]" (replace "_" "[-_]" $names) -}}
+{{- if eq $names "memory_limit" }}{{ $option = print $option "| -[A-Zv]*m *" }}{{ end }}
+{{- range regexFindAll (printf "(%s)[^ ]+" $option) (first . | default list | join " " | print " ") -1 }}
+{{- $value = regexReplaceAll $option . "" }}
+{{- end }}
+{{- $value -}}
+{{- end }}
+
+{{/* memoryLimit for magpied, which would read Kubernetes' 1400M as MiB. */}}
+{{- define "magpie.memoryLimit" -}}
+{{- if regexMatch "^(auto|[0-9]+([mgtK]|[KMGT]i))$" .Values.memoryLimit }}
+{{- .Values.memoryLimit }}
+{{- else }}
+{{- include "magpie.mebibytes" .Values.memoryLimit }}m
+{{- end }}
+{{- end }}
+
+{{/* MiB for the items of a container; for "auto", the most that it takes. */}}
+{{- define "magpie.itemsOf" -}}
+{{- $size := list .args .env "memory_limit" | include "magpie.setting" | default "auto" -}}
+{{- if eq $size "auto" }}
+{{- div (((.resources).limits).memory | default 0 | include "magpie.mebibytes" | mul 3) 4 }}
+{{- else }}
+{{- list $size "m" | include "magpie.settingMebibytes" }}
+{{- end }}
+{{- end }}
+
+{{/* A time as magpied reads it, in seconds and rounded up. */}}
+{{- define "magpie.seconds" -}}
+{{- $factor := get (dict "us" 1e-6 "ms" 1e-3 "m" 60 "h" 3600 "d" 86400) (regexFind "[a-z]+$" .) | default 1 -}}
+{{- regexFind "^[0-9.]+" . | mulf $factor | ceil | int -}}
+{{- end }}
+
+{{/*
+The sizes of a pod, as JSON:
+  items        MiB of memory for items
+  volume       MiB that the data directory may need
+  fullDrain    seconds of drain_timeout in which a full pod hands over all items
+  drain, grace seconds of drain_timeout and of the grace period
+*/}}
+{{- define "magpie.sizes" -}}
+{{- $args := include "magpie.args" . | fromJsonArray -}}
+{{- $env := prepend (.Values.extraEnvVars | default list) (dict "name" "MAGPIE_MEMORY_LIMIT" "value" (include "magpie.memoryLimit" .)) -}}
+{{- $items := dict "args" $args "env" $env "resources" .Values.resources | include "magpie.itemsOf" | int -}}
+
+{{- /* Items are sent uncompressed, at resync_rate, within half of drain_timeout. */ -}}
+{{- $density := list $args $env "compression" | include "magpie.setting" | eq "no" | ternary 1 7 -}}
+{{- $rate := list $args $env "resync_rate|copy_rate" | include "magpie.setting" | default "64m" -}}
+{{- $rate = list $rate "" | include "magpie.settingMebibytes" | max 1 -}}
+{{- $fullDrain := divf (mul 2 $density $items) $rate | ceil | max 60 | min 86400 -}}
+
+{{- /* A stop takes 5 s of preStop, twice drain_timeout, and 10 s. */ -}}
+{{- $grace := int .Values.terminationGracePeriodSeconds -}}
+{{- $drain := $fullDrain -}}
+{{- if $grace }}{{ $drain = div (sub $grace 15) 2 | max 1 | min $fullDrain }}{{ end }}
+{{- with list $args $env "drain_timeout" | include "magpie.setting" }}{{ $drain = include "magpie.seconds" . | int }}{{ end }}
+{{- $grace = $grace | default (mul 2 $drain | add 15) -}}
+
+{{- dict "items" $items "volume" (mul 4 $items | add 200) "fullDrain" $fullDrain "drain" $drain "grace" $grace | toJson -}}
+{{- end }}
+
+{{/*
+The size and storageClassName of a pod's volume, as JSON.  Kubernetes cannot change those of an
+existing StatefulSet, so they stay.  5Gi is the least, as it was the default of version 0.2.0.
+*/}}
+{{- define "magpie.volume" -}}
+{{- $needed := (include "magpie.sizes" . | fromJson).volume -}}
+{{- $size := .Values.persistence.size | default (divf $needed 1024 | ceil | max 5 | printf "%dGi") -}}
+{{- $class := coalesce .Values.persistence.storageClass (.Values.global).storageClass (.Values.global).defaultStorageClass -}}
+{{- $volume := dict "size" $size -}}
+{{- with $class }}{{ $_ := set $volume "storageClassName" (eq . "-" | ternary "" .) }}{{ end }}
+{{- range ((include "magpie.existing" . | fromJson).spec).volumeClaimTemplates }}
+{{- $volume = set (pick .spec "storageClassName") "size" .spec.resources.requests.storage }}
+{{- end }}
+{{- toJson $volume -}}
+{{- end }}

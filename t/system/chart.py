@@ -1,0 +1,385 @@
+#!/usr/bin/python3
+"""Each value of the Helm chart has an effect, sizes follow the memory, and releases upgrade.
+
+Helm renders the chart and installs it into an API server; no pod runs.
+"""
+
+import contextlib
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+try:
+    import yaml
+except ImportError:
+    yaml = None
+import tap  # noqa: E402
+from kube import CHART, PATIENCE, TOP, api_server, has, read, run  # noqa: E402
+from server import Server, program_exists  # noqa: E402
+
+RELEASED = "5a675a3"  # version 0.2.0, the first with a chart
+RULES = "contrib/monitoring/magpie.rules.yml"
+CONTAINER = {"name": "extra", "image": "{{ .Release.Name }}"}
+HOOK = {"exec": {"command": ["true"]}}
+RELABEL = [{"action": "labeldrop", "regex": "endpoint"}]
+
+# Samples for the values that need more than the right type.
+SAMPLES = {
+    "affinity": {"podAffinity": {}},
+    "architecture": "standalone",
+    "containerSecurityContext": {"enabled": True, "runAsGroup": 7},
+    "dnsConfig": {"options": [{"name": "ndots", "value": "2"}]},
+    "dnsPolicy": "Default",
+    "enabled": False,
+    "extraArgs": ["-c", 2000],
+    "extraDeploy": [{"apiVersion": "v1", "kind": "ConfigMap",
+                     "metadata": {"name": "{{ .Release.Name }}"}}],
+    "extraEnvVars": [{"name": "MAGPIE_THREADS", "value": "2"}],
+    "extraVolumeMounts": [{"name": "extra", "mountPath": "/extra"}],
+    "extraVolumes": [{"name": "extra", "emptyDir": {}}],
+    "hostAliases": [{"ip": "192.0.2.1", "hostnames": ["example"]}],
+    "image.digest": "sha256:" + "0" * 64,
+    "image.pullPolicy": "Always",
+    "initContainers": [{**CONTAINER, "name": "first"}],
+    "lifecycleHooks.postStart": HOOK,
+    "lifecycleHooks.preStop": HOOK,
+    "livenessProbe.enabled": False,
+    "livenessProbe.successThreshold": 1,
+    "memoryLimit": "1G",
+    "metrics.enabled": False,
+    "metrics.prometheusRule.rules": [{"alert": "Own", "expr": "vector(1)"}],
+    "metrics.serviceMonitor.interval": "7s",
+    "metrics.serviceMonitor.metricRelabelings": RELABEL,
+    "metrics.serviceMonitor.relabelings": RELABEL,
+    "metrics.serviceMonitor.scrapeTimeout": "7s",
+    "pdb.create": False,
+    "persistence.accessModes": ["ReadWriteOncePod"],
+    "persistence.selector": {"matchLabels": {"a": "b"}},
+    "persistence.size": "8Gi",
+    "podAntiAffinityPreset": "hard",
+    "podSecurityContext": {"enabled": False},
+    "readinessProbe.enabled": False,
+    "resources": {"limits": {"cpu": 2}},
+    "service.clusterIP": "None",
+    "service.externalTrafficPolicy": "Local",
+    "service.extraPorts": [{"name": "extra", "port": 9150}],
+    "service.loadBalancerIP": "192.0.2.1",
+    "service.loadBalancerSourceRanges": ["192.0.2.0/24"],
+    "service.nodePorts.memcached": 30011,
+    "service.sessionAffinity": "ClientIP",
+    "service.sessionAffinityConfig": {"clientIP": {"timeoutSeconds": 7}},
+    "service.type": "NodePort",
+    "sidecars": [CONTAINER],
+    "startupProbe.successThreshold": 1,
+    "strict": False,
+    "tolerations": [{"operator": "Exists"}],
+    "topologySpreadConstraints": [{"topologyKey": "zone", "maxSkew": 1,
+                                   "whenUnsatisfiable": "DoNotSchedule"}],
+    "updateStrategy.type": "OnDelete",
+}
+# The values that a value needs, by a pattern of its name.  The first match applies.
+NEEDS = [
+    (r"(auth|redis|tls|persistence|startupProbe|metrics\.\w+)\.(?!enabled)", r"\1.enabled=true"),
+    (r"clusterDomain", "tls.enabled=true"),
+    (r"extraVolumeMounts", "extraVolumes[0].name=extra"),
+    (r"global\..*torageClass", "persistence.enabled=true"),
+    (r"service\.(load|node|external)", "service.type=LoadBalancer"),
+    (r"service\.sessionAffinityConfig", "service.sessionAffinity=ClientIP"),
+    (r"serviceAccount\.annotations", "serviceAccount.create=true"),
+    (r"strict", "memoryLimit=1399Mi"),
+]
+CHECKS = {"architecture", "enabled", "strict"}  # these decide whether other values are refused
+
+
+def helm(*args, stdin=None):
+    """Returns whether Helm succeeds, and its output or error."""
+    done = subprocess.run(["helm", *args], input=stdin, cwd=TOP, check=False, capture_output=True,
+                          text=True, timeout=PATIENCE)
+    return done.returncode == 0, done.stderr if done.returncode else done.stdout
+
+
+def objects_in(text):
+    """Returns the first object of each kind."""
+    found = yaml.load_all(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))
+    return {item["kind"]: item for item in reversed(list(found)) if item}
+
+
+def render(values):
+    return objects_in(run("helm", "template", "a", CHART, "--set", values))
+
+
+def pod_of(objects):
+    return objects["StatefulSet"]["spec"]["template"]["spec"]
+
+
+def variables(pod):
+    return {row["name"]: row.get("value") for row in pod["containers"][0]["env"]}
+
+
+def leaves(schema, definitions, path=()):
+    """Yields the name and schema of each value that has no fixed members."""
+    schema = definitions[schema["$ref"].split("/")[-1]] if "$ref" in schema else schema
+    if "properties" not in schema:
+        yield ".".join(path), schema
+    for name, member in schema.get("properties", {}).items():
+        yield from leaves(member, definitions, (*path, name))
+
+
+def sample_for(name, schema):
+    """Returns the values in which only this one is set."""
+    kind = schema.get("type")
+    by_type = {"boolean": True, "integer": 77, "string": "sample", "object": {"sample": "yes"},
+               "array": ["sample"]}
+    kind = kind[0] if isinstance(kind, list) else kind
+    value = SAMPLES[name] if name in SAMPLES else by_type[kind]
+    for key in reversed(name.split(".")):
+        value = {key: value}
+    return value
+
+
+def without_chance(text):
+    """Replaces generated secrets; a certificate by the names in it."""
+    def names(found):
+        return run("sh", "-c", "base64 -d | openssl x509 -noout -ext subjectAltName",
+                   stdin=found[1])
+    text = re.sub(r"(?m)^  tls\.crt: (.*)", names, text)
+    return re.sub(r'(?m)^(  (ca\.crt|tls\.key|cluster\.keys):.*|  "\w+": "[\w+/]{43}=")$', "", text)
+
+
+def every_value_has_an_effect(kubectl):
+    """The API server also checks each result, except the objects of the Prometheus Operator."""
+    schema = json.loads(read(CHART + "/values.schema.json"))
+    values = dict(leaves(schema, schema["definitions"]))
+    tap.is_(set(SAMPLES) - set(values), set(), "each sample is for a value")
+    before, idle, documents = {}, [], {}
+    for name, member in values.items():
+        needs = next((found.expand(wanted) for pattern, wanted in NEEDS
+                      for found in [re.match(pattern, name)] if found), "")
+        command = ["template", "a", CHART, "--set", needs]
+        if needs not in before:
+            before[needs] = [helm(*command) for _ in range(2)]
+            if len({without_chance(text) for _, text in before[needs]}) != 1:
+                raise ValueError("two renderings differ with " + needs)
+        works, text = helm(*command, "-f", "-", stdin=json.dumps(sample_for(name, member)))
+        worked, was = before[needs][0]
+        if (works != worked) != (name in CHECKS) or without_chance(text) == without_chance(was):
+            idle.append((name, "" if works else text))
+        if works:
+            documents.update(dict.fromkeys(text.split("\n---\n")))
+    tap.is_(idle, [], "each of %d values changes the objects" % len(values))
+    text = "\n---\n".join(one for one in documents if "monitoring.coreos.com" not in one)
+    tap.ok(run(*kubectl, "create", "--dry-run=server", "--validate=strict", "-f", "-", stdin=text),
+           "and the API server accepts them")
+    words = set(re.findall(r"\w+", read(CHART + "/values.yaml")))
+    tap.is_([name for name in values if not set(name.split(".")) <= words], [],
+            "values.yaml names each of them")
+
+
+def values_of_other_charts_mean_the_same():
+    objects = render("commonLabels.team=x,commonAnnotations.note=y,nameOverride=cache,"
+                     "serviceAccount.create=true,pdb.minAvailable=0,auth.enabled=true,"
+                     "networkPolicy.enabled=true,persistence.enabled=true,"
+                     "metrics.serviceMonitor.enabled=true,metrics.prometheusRule.enabled=true")
+    spec = objects["StatefulSet"]["spec"]
+    tap.is_({(item["metadata"]["labels"]["team"], item["metadata"]["annotations"]["note"])
+             for item in (*objects.values(), spec["template"])}, {("x", "y")},
+            "all %d kinds of objects, and the pods, have the common labels" % len(objects))
+    tap.is_((spec["selector"], spec["volumeClaimTemplates"][0]["metadata"]),
+            ({"matchLabels": {"app": "a-cache"}}, {"name": "data"}), "but no immutable field has")
+    tap.is_((objects["ServiceAccount"]["metadata"]["name"], pod_of(objects)["serviceAccountName"]),
+            ("a-cache", "a-cache"), "the pods use the created account")
+    tap.is_(objects["PodDisruptionBudget"]["spec"],
+            {"minAvailable": 0, "selector": spec["selector"]},
+            "minAvailable replaces maxUnavailable, even if it is 0")
+    for values, image in (("image.registry=a.example", "a.example/magpie"),
+                          ("image.registry=a.example,global.imageRegistry=b:5000", "b:5000/magpie"),
+                          ("image.repository=a.example/m,global.imageRegistry=b", "a.example/m")):
+        tap.is_(pod_of(render(values + ",image.tag=x"))["containers"][0]["image"], image + ":x",
+                values)
+
+
+def values_that_cannot_work_are_refused():
+    for values, word in (
+            ("replicas=5", "replicas"),  # the name of other charts
+            ("auth.username=a;b", "username"),  # it stands in a shell command
+            ("auth.password=secret", "auth.enabled"),
+            ("tls.existingSecret=mine", "tls.enabled"),
+            ("podLabels.app=mine", "podLabels.app"),
+            ("pdb.minAvailable=2,pdb.maxUnavailable=2", "only one"),
+            ("resources.limits=null", "resources.limits.memory"),
+            ("memoryLimit=2Gi", "below resources.limits.memory"),
+            ("extraArgs={-m,2048}", "below resources.limits.memory"),
+            ("resources.limits.memory=1400M,memoryLimit=1350Mi", "(1335Mi)"),
+            ("resources.limits.memory=1400m", "written Mi"),  # 1.4 bytes
+            ("resources.limits.memory=2GB", "not a Kubernetes quantity"),
+            ("resources.limits.memory=160Mi,memoryLimit=155Mi", "killed when it is full"),
+            ("persistence.enabled=true,persistence.size=5Gi,resources.limits.memory=16Gi",
+             "49352Mi"),
+            ("persistence.enabled=true,persistence.size=4400M", "4400Mi"),
+            ("terminationGracePeriodSeconds=10", "killed while it stops"),
+            ("terminationGracePeriodSeconds=99,extraArgs={--drain-timeout=1m}", "at least 135"),
+            ("auth.enabled=true,metrics.serviceMonitor.enabled=true,"
+             "metrics.serviceMonitor.namespace=other", "Secrets")):
+        works, text = helm("template", CHART, "--set", values)
+        tap.ok(not works and word in text, values + " is refused", text[:500])
+
+
+def sizes_follow_the_memory():
+    """A pod that stops before the previous one has copied from it loses the last replicas."""
+    large = "resources.limits.memory=16Gi"
+    for values, volume, drain, grace in (
+            ("", "5Gi", 230, 475),  # the volume of 0.2.0
+            ("resources.limits.memory=200Mi", "5Gi", 60, 135),
+            (large, "49Gi", 2688, 5391),
+            ("resources.limits.memory=16G", "45Gi", 2504, 5023),
+            ("resources.limits.memory=16e9", "45Gi", 2504, 5023),
+            ("resources.limits.memory=17179869184", "49Gi", 2688, 5391),
+            (large + ",memoryLimit=1.5Gi", "7Gi", 336, 687),
+            (large + ",extraArgs={-m,2048}", "9Gi", 448, 911),
+            (large + ",extraArgs={-m1g,--memory-limit=2g}", "9Gi", 448, 911),  # the last counts
+            (large + ",extraEnvVars[0].name=MAGPIE_MEMORY_LIMIT,extraEnvVars[0].value=2g",
+             "9Gi", 448, 911),
+            (large + ",extraArgs={--compression=no}", "49Gi", 384, 783),
+            (large + ",extraArgs={--resync-rate,1g}", "49Gi", 168, 351),
+            ("resources.limits=null,memoryLimit=1t", "4097Gi", 86400, 172815),  # the maximum
+            ("terminationGracePeriodSeconds=135", "5Gi", 60, 135),
+            ("extraArgs={--drain-timeout=10m}", "5Gi", 600, 1215)):
+        objects = render("persistence.enabled=true," + values)
+        claim, = objects["StatefulSet"]["spec"]["volumeClaimTemplates"]
+        pod = pod_of(objects)
+        tap.is_((claim["spec"]["resources"]["requests"]["storage"],
+                 variables(pod)["MAGPIE_DRAIN_TIMEOUT"], pod["terminationGracePeriodSeconds"]),
+                (volume, "%ds" % drain, grace), values or "the defaults")
+
+
+def magpied_gets_the_memory_that_kubernetes_means():
+    for size, mebibytes in (("100M", 95), ("100Mi", 100), ("100m", 100), ("0.1G", 95)):
+        limit = variables(pod_of(render("memoryLimit=" + size)))["MAGPIE_MEMORY_LIMIT"]
+        with Server(env={"MAGPIE_MEMORY_LIMIT": limit}) as node, node.conn() as conn:
+            tap.is_(int(conn.stats()["limit_maxbytes"]), mebibytes << 20, "memoryLimit=" + size)
+
+
+def each_release_alerts_for_its_own_pods():
+    """All four releases have a dead member and a pod that is down."""
+    tap.ok(read(CHART + "/files/magpie.rules.yml") == read(RULES), "the chart has the same rules",
+           "run: cp %s %s/files" % (RULES, CHART))
+    if not has("rules of a release", "promtool"):
+        return
+    releases = [("shop", "a"), ("blog", "a"), ("shop", "b"), ("shop", "a-magpie-1")]
+    series, wanted, files = [], [], []
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
+        for namespace, release in releases:
+            rule = objects_in(run("helm", "template", release, CHART, "-n", namespace, "--set",
+                                  "metrics.prometheusRule.enabled=true"))["PrometheusRule"]
+            pods = 'job="magpie",namespace="%s",pod="%s-0"' % (namespace, rule["metadata"]["name"])
+            series += [{"series": "%s{%s}" % (name, pods), "values": "%dx9" % value}
+                       for name, value in (("up", 0), ("magpie_cluster_dead", 1))]
+            wanted.append({"labels": "{%s}" % pods, "value": 2})
+            files.append("%s/%d.yml" % (top, len(files)))
+            with open(files[-1], "w") as file:
+                json.dump(rule["spec"], file)
+        for count in (1, len(releases)):
+            with open(top + "/test.yml", "w") as file:
+                json.dump({"rule_files": files[:count], "tests": [{
+                    "interval": "1m", "input_series": series, "promql_expr_test": [{
+                        "expr": "count by (job, namespace, pod) (ALERTS)", "eval_time": "9m",
+                        "exp_samples": wanted[:count]}]}]}, file)
+            tap.ok(run("promtool", "test", "rules", top + "/test.yml"),
+                   "the rules of %d releases alert for these only" % count)
+
+
+class Release:
+    """A release in a namespace of its own."""
+
+    def __init__(self, kubectl, top, namespace, chart, values):
+        self.kubectl = [*kubectl, "-n", namespace]
+        self.options = ["--kubeconfig", top + "/kubeconfig", "-n", namespace]
+        run("helm", "install", "a", chart, "--create-namespace", "--set", values, *self.options,
+            env={"KUBECACHEDIR": top})
+        self.top = top
+
+    def upgrade(self, values, *more):
+        """Returns the notes, or the error."""
+        try:
+            return run("helm", "upgrade", "a", CHART, "--set", values, *more, *self.options,
+                       env={"KUBECACHEDIR": self.top})
+        except RuntimeError as error:
+            return str(error)
+
+    def spec(self):
+        return json.loads(run(*self.kubectl, "get", "statefulset/a-magpie", "-o", "json"))["spec"]
+
+    def claim(self):
+        return self.spec()["volumeClaimTemplates"][0]["spec"]
+
+
+def released_chart_upgrades(kubectl, top):
+    """Version 0.2.0 accepted volumes and times that are too small, and ignored global values."""
+    try:
+        run("git", "archive", "-o", top + "/old.tar", RELEASED, CHART)
+    except (OSError, RuntimeError):
+        tap.skip("upgrade from 0.2.0", "needs the Git history")
+        return
+    run("tar", "-xf", "old.tar", cwd=top)
+    values = ("persistence.enabled=true,resources.limits.memory=16Gi,global.storageClass=fast,"
+              "auth.enabled=true,terminationGracePeriodSeconds=10")
+    for namespace, more in (("given", []), ("reused", ["--reuse-values"])):
+        release = Release(kubectl, top, namespace, os.path.join(top, CHART), values)
+        before = release.claim()
+        notes = release.upgrade(values + ",commonLabels.team=x", *more)
+        tap.ok(re.search(r"deployed.*WARNING: Volumes of 5Gi.*WARNING: A pod", notes, re.S),
+               "0.2.0 upgrades with the values %s, and is warned" % namespace, notes)
+        tap.is_(release.claim(), before, "its claims stay")
+
+
+def volumes_grow_as_the_error_says(kubectl, top):
+    release = Release(kubectl, top, "grows", CHART,
+                      "persistence.enabled=true,resources.limits.memory=4Gi")
+    for values, said in (("resources.limits.memory=2Gi", "deployed"),
+                         ("updateStrategy.rollingUpdate.partition=1", "deployed"),
+                         ("updateStrategy.type=OnDelete", "to OnDelete"),
+                         ("persistence.size=13312Mi", "deployed"),  # the same size
+                         ("persistence.size=20Gi", "cannot change from 13Gi"),
+                         ("persistence.storageClass=fast", "storageClass of a StatefulSet"),
+                         ("persistence.enabled=false", "enabled of a StatefulSet"),
+                         ("persistence.size=,resources.limits.memory=8Gi", "too small")):
+        text = release.upgrade(values, "--reuse-values")
+        tap.ok(said in text, "upgrade with %s: %s" % (values, said), text)
+    advice = re.search(r'run "kubectl -n \w+ (.*?)"', text)[1]
+    run(*release.kubectl, *advice.split(), "--wait=false")
+    # The API server has no garbage collector, which would remove the finalizer.
+    run(*release.kubectl, "patch", "statefulset/a-magpie", "-p", '{"metadata":{"finalizers":null}}')
+    text = release.upgrade(values, "--reuse-values")
+    tap.is_(release.claim()["resources"]["requests"], {"storage": "25Gi"},
+            "the new StatefulSet has larger volumes", text)
+
+
+def api_server_takes_the_chart():
+    if not has("API server", "etcd", "kube-apiserver", "kubectl", "openssl"):
+        return
+    with contextlib.ExitStack() as stack:
+        top = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-t-"))
+        kubectl = stack.enter_context(api_server(top))
+        tap.guarded(every_value_has_an_effect, kubectl)
+        tap.guarded(released_chart_upgrades, kubectl, top)
+        tap.guarded(volumes_grow_as_the_error_says, kubectl, top)
+
+
+def main():
+    program_exists()
+    if not yaml:
+        tap.skip_all("PyYAML is not installed")
+    tap.run([values_of_other_charts_mean_the_same, values_that_cannot_work_are_refused,
+             sizes_follow_the_memory, magpied_gets_the_memory_that_kubernetes_means,
+             each_release_alerts_for_its_own_pods, api_server_takes_the_chart]
+            if has("chart", "helm") else [])
+
+
+if __name__ == "__main__":
+    main()
