@@ -338,6 +338,8 @@ libnode_a_SOURCES = \
 	src/node/command/exec_watch.c \
 	src/node/command/execute.c \
 	src/node/command/execute.h \
+	src/node/core/buffer_budget.c \
+	src/node/core/buffer_budget.h \
 	src/node/core/client.c \
 	src/node/core/client.h \
 	src/node/core/clock_skew.c \
@@ -374,11 +376,16 @@ libnode_a_SOURCES = \
 	src/node/forward/forward.h \
 	src/node/forward/forward_coalesce.c \
 	src/node/forward/forward_coalesce.h \
+	src/node/forward/forward_pull.c \
+	src/node/forward/forward_pull.h \
+	src/node/forward/forward_replies.c \
 	src/node/forward/forward_retry.c \
 	src/node/forward/forward_retry.h \
 	src/node/forward/forward_stall.h \
 	src/node/forward/link_handlers.c \
 	src/node/forward/link_handlers.h \
+	src/node/forward/peer_answers.c \
+	src/node/forward/peer_answers.h \
 	src/node/forward/peer_server.c \
 	src/node/forward/peer_server.h \
 	src/node/forward/remote.c \
@@ -393,6 +400,7 @@ libnode_a_SOURCES = \
 	src/node/peer/frame_iter.h \
 	src/node/peer/link.c \
 	src/node/peer/link.h \
+	src/node/peer/link_bytes.c \
 	src/node/peer/link_ping.c \
 	src/node/peer/link_ping.h \
 	src/node/peer/link_stats.c \
@@ -400,6 +408,7 @@ libnode_a_SOURCES = \
 	src/node/peer/peers.c \
 	src/node/peer/peers.h \
 	src/node/peer/peers_evidence.c \
+	src/node/peer/peers_requests.c \
 	src/node/peer/sendq.c \
 	src/node/peer/sendq.h \
 	src/node/replication/copy_fetch.c \
@@ -459,6 +468,8 @@ libnode_a_SOURCES = \
 	src/node/session/request_limit.h \
 	src/node/session/session.c \
 	src/node/session/session.h \
+	src/node/session/session_impl.h \
+	src/node/session/session_memory.c \
 	src/node/session/udp_session.c \
 	src/node/session/udp_session.h \
 	src/node/session/upload_value.c \
@@ -650,8 +661,11 @@ magpied_SOURCES = \
 	src/daemon/client/auth_file.h \
 	src/daemon/client/client_certs.c \
 	src/daemon/client/client_certs.h \
+	src/daemon/client/client_conn.h \
 	src/daemon/client/client_conns.c \
 	src/daemon/client/client_conns.h \
+	src/daemon/client/client_memory.c \
+	src/daemon/client/client_memory.h \
 	src/daemon/client/cyrus.c \
 	src/daemon/client/cyrus.h \
 	src/daemon/client/internal_client.c \
@@ -713,6 +727,8 @@ magpied_SOURCES = \
 	src/daemon/options.h \
 	src/daemon/os/config_paths.c \
 	src/daemon/os/config_paths.h \
+	src/daemon/os/heap.c \
+	src/daemon/os/heap.h \
 	src/daemon/os/log_limit.h \
 	src/daemon/os/logger.c \
 	src/daemon/os/logger.h \
@@ -1198,6 +1214,7 @@ UNIT_TESTS = \
 	t/unit/node/core/time_slice \
 	t/unit/node/forward/flush_all \
 	t/unit/node/forward/forward \
+	t/unit/node/forward/forward_pull \
 	t/unit/node/forward/forward_retry \
 	t/unit/node/forward/mesh \
 	t/unit/node/forward/mesh_faults \
@@ -1509,6 +1526,7 @@ t_unit_node_core_replyq_LDADD = $(NODE_UNIT)
 t_unit_node_core_time_slice_LDADD = $(NODE_UNIT)
 t_unit_node_forward_flush_all_LDADD = $(NODE_UNIT)
 t_unit_node_forward_forward_LDADD = $(NODE_UNIT)
+t_unit_node_forward_forward_pull_LDADD = $(NODE_UNIT)
 t_unit_node_forward_forward_retry_LDADD = $(NODE_UNIT)
 t_unit_node_forward_mesh_LDADD = $(NODE_UNIT)
 t_unit_node_forward_mesh_faults_LDADD = $(NODE_UNIT)
@@ -1963,6 +1981,7 @@ CLUSTER_TESTS = \
 	t/cluster/joins.py \
 	t/cluster/keys.py \
 	t/cluster/links.py \
+	t/cluster/memory.py \
 	t/cluster/names.py \
 	t/cluster/network.py \
 	t/cluster/manual.py \

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/panic.h"
 #include "daemon/client/worker_threads.h"
+#include "daemon/os/heap.h"
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
 #include "node/replication/copy_keep.h"
@@ -13,15 +14,14 @@
 #include "store/store.h"
 #include "store/store_admin.h"
 
-#include "config.h"
-
-#include <malloc.h>
 #include <pthread.h>
 #include <stdlib.h>
 
 #define TICK_BUDGET 1000u /* items per tick */
 #define SLEEP_MAX   USEC_PER_SEC
 #define SLEEP_MIN   ((usec_t)100) /* so that it never takes a whole CPU */
+#define TRIM_EVERY  (2 * USEC_PER_SEC)
+#define TRIMS       2u        /* after a burst; the workers free their spare requests later */
 
 struct maintenance {
     struct node           *node;
@@ -30,7 +30,9 @@ struct maintenance {
     struct ownership_cursor ownership;
     struct copy_keeper     keeper;
     uint64_t               swept; /* last value signalled to the workers */
-    int64_t                trainings; /* at the last malloc_trim() */
+    int64_t                trainings; /* at the last heap_trim() */
+    unsigned               trims_left;
+    usec_t                 trim_at;   /* the earliest time of the next */
     struct thread_worker thread;
 };
 
@@ -66,15 +68,26 @@ maintenance_compress(struct maintenance *u)
     usec_t began = clock_now();
     bool more = store_compress(u->ctx, TICK_BUDGET);
 
-#ifdef HAVE_MALLOC_TRIM
-    /* A training needs 10 MB for a moment, which glibc would keep. */
-    if (u->trainings != metric_get(&u->node->maintenance, M_DICTIONARY_TRAININGS)) {
-        u->trainings = metric_get(&u->node->maintenance, M_DICTIONARY_TRAININGS);
-        (void)malloc_trim(0);
-    }
-#endif
     metric_add(&u->node->maintenance, M_COMPRESS_USEC, clock_now() - began);
     return more;
+}
+
+/* Returns free heap memory to the system, which glibc would keep.  A burst of buffers leaves some,
+ * and so does a training, which needs 10 MB for a moment. */
+static void
+maintenance_trim(struct maintenance *u, usec_t now)
+{
+    int64_t trainings = metric_get(&u->node->maintenance, M_DICTIONARY_TRAININGS);
+
+    if (now >= u->trim_at && buffer_budget_has_shrunk(&u->node->buffers)) {
+        u->trims_left = TRIMS;
+    }
+    if (u->trainings != trainings || (u->trims_left > 0 && now >= u->trim_at)) {
+        u->trainings = trainings;
+        u->trims_left -= u->trims_left > 0;
+        u->trim_at = now + TRIM_EVERY;
+        heap_trim();
+    }
 }
 
 /* Runs one step and emits its events to watchers.  Returns the time to sleep. */
@@ -93,6 +106,7 @@ maintenance_step(struct maintenance *u)
     if (maintenance_ownership(u)) {
         sleep = 0;
     }
+    maintenance_trim(u, clock_now());
     history_sample(n, clock_now(), clock_wall());
     if (n->wal != NULL) {
         wal_buffer_put_evicted(n->wal, n->worker_count, u->ctx);
@@ -138,6 +152,7 @@ maintenance_start(struct node *n, struct worker_threads *workers, struct mainten
     if (u == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for the maintenance thread");
     }
+    heap_trim();
     u->node = n;
     u->workers = workers;
     u->ctx = store_ctx_new(n->store, &n->maintenance);

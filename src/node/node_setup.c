@@ -2,7 +2,6 @@
 #include "node/auth/auth.h"
 #include "node/auth/login_check.h"
 #include "node/core/conn_table.h"
-#include "node/core/reply_writer.h"
 #include "node/core/upload.h"
 #include "node/core/worker.h"
 #include "node/peer/link_stats.h"
@@ -83,7 +82,7 @@ worker_new(struct node *n, unsigned index)
     }
     memset(w->rx + WORKER_RX_BYTES, 0, RX_SLACK);
     replyq_pool_init(&w->replyq, w->ctx);
-    reply_writer_update_limit(w);
+    buffer_budget_update(w);
     time_slice_init(&w->time_slice, n->settings);
     request_limit_init(w);
     w->replicates = n->wal != NULL;

@@ -163,7 +163,7 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
     take(&t, &ret->origin, sizeof ret->origin);
     take(&t, &check, sizeof check);
     if (magic != PEER_MAGIC || version != CLUSTER_VERSION || type < PEER_COMMANDS ||
-        type > PEER_FOUND || ret->body_len > PEER_BODY_MAX ||
+        type > PEER_PULL || ret->body_len > PEER_BODY_MAX ||
         check != (uint32_t)hash_bytes(in.ptr, CHECKED)) {
         return PEER_MALFORMED;
     }
@@ -430,12 +430,11 @@ peer_read_command(struct slice *body, struct command *c, enum peer_value *value)
 void
 peer_write_entry(const struct peer_entry *e, char out[PEER_ENTRY])
 {
-    uint16_t spare = 0;
     char *p = out;
 
     put_u8(&p, e->kind);
     put_u8(&p, e->tail);
-    put(&p, &spare, sizeof spare);
+    put(&p, &e->kib, sizeof e->kib);
     put(&p, &e->len, sizeof e->len);
     assert(p == out + PEER_ENTRY);
 }
@@ -445,13 +444,12 @@ peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes)
 {
     struct take t = { .rest = *body };
     uint8_t kind = take_u8(&t);
-    uint16_t spare;
 
     ret->tail = take_u8(&t);
-    take(&t, &spare, sizeof spare);
+    take(&t, &ret->kib, sizeof ret->kib);
     take(&t, &ret->len, sizeof ret->len);
     *bytes = take_bytes(&t, ret->len);
-    if (t.is_short || kind > PEER_EXPIRED || ret->tail > ret->len ||
+    if (t.is_short || kind > PEER_ANSWER_HELD || ret->tail > ret->len ||
         (kind == PEER_NOT_OWNER && ret->len != sizeof(node_id)) ||
         (kind == PEER_EXPIRED && ret->len != 0)) {
         return PEER_MALFORMED;

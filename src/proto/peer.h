@@ -56,6 +56,13 @@
  *             the requester takes over.  With LAST too: it has them all; no body and no reply
  *   RECORDS   may replicate a write without its value, after a MERGED with FULL
  *
+ * The flags of COMMANDS, unless 0, are the binary logarithm of an allowance in bytes.  The receiver
+ * holds back long values beyond it (PEER_ANSWER_HELD).  Releases up to 0.2.0 ignore the flags.
+ *
+ *   PULL      asks for `ring` more bytes of the held value of reply number first to frame id.  They
+ *             come in PARTs; an empty one with REFUSED and LAST means that the value is gone.
+ *             DROP: releases the value instead.  SHARE: also holds it as reply 0 to frame `ring`
+ *
  * The initiator numbers COMMANDS, RECORDS and RESYNCs in one sequence.  Replies may arrive out of
  * order and are matched by id.  No allocation; all parsers check lengths first.
  */
@@ -128,12 +135,15 @@ enum peer_type {
     PEER_REMOVALS,
     PEER_LOOKUP,
     PEER_FOUND,
+    PEER_PULL,
 };
 /* Flags. */
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
     PEER_WITH_HITS = 1, /* of PING; older releases ignore it */
-    PEER_REFUSED = 2, /* of MERGED and VERDICTS */
+    PEER_DROP = 1,    /* of PULL */
+    PEER_SHARE = 2,   /* of PULL */
+    PEER_REFUSED = 2, /* of MERGED, VERDICTS and PART */
     PEER_FETCH = 2,   /* of RESYNC */
     PEER_EACH = 2,    /* of LOOKUP and FOUND */
     PEER_FULL = 4,    /* of MERGED: the sender declines copies of cold keys */
@@ -216,11 +226,13 @@ enum peer_entry_kind {
     PEER_ANSWER_PARTS, /* the same; the value comes in PARTs and goes before the last tail bytes */
     PEER_NOT_OWNER, /* 8 bytes: id of the presumed owner, or 0 */
     PEER_EXPIRED,   /* empty: not executed, because the deadline passed */
+    PEER_ANSWER_HELD, /* as ANSWER_PARTS, but the PARTs await a PULL */
 };
 struct peer_entry {
     enum peer_entry_kind kind;
-    uint8_t              tail;  /* ANSWER_PARTS */
+    uint8_t              tail;  /* ANSWER_PARTS and ANSWER_HELD */
     uint32_t             len;
+    uint16_t             kib;   /* likewise: about the size of the value; 0: unknown */
 };
 void peer_write_entry(const struct peer_entry *e, char out[PEER_ENTRY]);
 /* Reads one entry and advances *body; *bytes is its content. */

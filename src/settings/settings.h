@@ -246,6 +246,8 @@ const char *settings_warning(const struct settings *s, unsigned which);
 /* Returns the warning that other settings turn compression off, or NULL.  Any thread. */
 const char *settings_warning_of_compression(const struct settings *s);
 
+/* Returns the bytes that all buffers of connections and links may take together.  Any thread. */
+size_t settings_buffer_total(const struct settings *s);
 /* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
 size_t settings_memory_auto(size_t total);
 /* Part of settings_check(): memory_limit fits s->machine. */

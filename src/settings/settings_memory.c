@@ -8,9 +8,23 @@
 #define MIB ((size_t)1 << 20)
 
 #define OVERHEAD_BYTES (100 * MIB) /* threads, buffers and code */
+#define BUFFERS_BASE   (24 * MIB)  /* room for the longest command line */
+#define BUFFERS_MAX    (64 * MIB)
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
 #define AUTO_UNKNOWN (2048 * MIB)
 #define AUTO_32_BIT  (1024 * MIB) /* the store reserves twice as much address space */
+
+size_t
+settings_buffer_total(const struct settings *s)
+{
+    size_t total = BUFFERS_BASE + SETTINGS_LIVE(s->store.memory_limit) / 8;
+    /* The Redis protocol buffers whole values. */
+    size_t given = s->net.read_buf_mem_limit, value = s->store.item_size_max;
+    size_t needed = 2 * (given > value ? given : value);
+
+    total = total < BUFFERS_MAX ? total : BUFFERS_MAX;
+    return total > needed ? total : needed;
+}
 
 size_t
 settings_memory_auto(size_t total)

@@ -113,7 +113,8 @@ asked_read(struct fuzz *f, unsigned node)
 
         assert(h.type == PEER_COMMANDS || h.type == PEER_PART || h.type == PEER_PING ||
                h.type == PEER_RECORDS || h.type == PEER_RESYNC || h.type == PEER_OFFER ||
-               h.type == PEER_REMOVALS || h.type == PEER_HOT || h.type == PEER_LOOKUP);
+               h.type == PEER_REMOVALS || h.type == PEER_HOT || h.type == PEER_LOOKUP ||
+               h.type == PEER_PULL);
         if (h.type == PEER_HOT || h.type == PEER_LOOKUP) {
             assert(h.count > 0 && body.len == h.count * PEER_HASH);
             assert(h.type == PEER_LOOKUP || h.ring == mesh_id(0));

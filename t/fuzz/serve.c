@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
 /* What came of one run. */
 struct outcome {
+    bool     has_held; /* a value was held for a PULL */
     uint64_t entries; /* a digest of the answers, in their order */
     uint64_t parts;   /* and one of parts, in any order */
     uint64_t part_bytes, promised;
@@ -115,7 +116,7 @@ frames_of(struct frames_in in, const struct worker *w)
     while (in.left > 0) {
         unsigned type = frames_u8(&in);
         struct peer_frame f = {
-            .type = (enum peer_type)(type <= PEER_FOUND ? type : type % 11)
+            .type = (enum peer_type)(type <= PEER_PULL ? type : type % 11)
         };
 
         f.flags = (uint8_t)frames_u8(&in);
@@ -160,8 +161,9 @@ answers_read(const struct peer_frame *f, struct slice body, struct outcome *ret)
         struct slice bytes;
         bool ok = peer_read_entry(&body, &e, &bytes) == PEER_OK;
 
-        assert(ok && (e.kind == PEER_ANSWER_PARTS || e.tail == 0));
+        assert(ok && (e.kind == PEER_ANSWER_PARTS || e.kind == PEER_ANSWER_HELD || e.tail == 0));
         ret->promised += e.kind == PEER_ANSWER_PARTS;
+        ret->has_held |= e.kind == PEER_ANSWER_HELD;
         ret->entries = mix(mix(ret->entries, f->id << 8 | (f->first + i)), (uint64_t)e.kind);
         ret->entries = mix(ret->entries, hash_bytes(bytes.ptr, bytes.len));
     }
@@ -231,10 +233,12 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
         body = slice_of(got.ptr + PEER_HEADER, f.body_len);
         if (f.type == PEER_ANSWERS) {
             answers_read(&f, body, ret);
+        } else if (f.type == PEER_PART && (f.flags & PEER_REFUSED)) {
+            assert(f.body_len == 0 && (f.flags & PEER_LAST));
         } else if (f.type == PEER_PART) {
             assert(f.body_len > 0 && f.body_len <= PEER_INLINE_MAX);
             last += (f.flags & PEER_LAST) != 0;
-            assert(last <= ret->promised);
+            assert(last <= ret->promised || ret->has_held);
             ret->parts += mix(mix(f.id << 8 | f.first, f.flags), hash_bytes(body.ptr, body.len));
             ret->part_bytes += f.body_len;
         } else if (f.type == PEER_RECORDS) {
@@ -255,7 +259,7 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
         }
         got = slice_from(got, PEER_HEADER + f.body_len);
     }
-    assert(closed || last == ret->promised);
+    assert(closed || last == ret->promised || (ret->has_held && last > ret->promised));
 }
 
 static void
@@ -320,8 +324,9 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     assert(whole.closed == parts.closed);
     assert(whole.entries == parts.entries && whole.pongs == parts.pongs);
     assert(whole.merged == parts.merged && whole.later == parts.later);
-    assert(whole.closed || whole.parts == parts.parts);
-    assert(whole.closed || whole.part_bytes == parts.part_bytes);
+    /* A pull that overtakes the sending of the previous piece is refused. */
+    assert(whole.closed || whole.has_held || whole.parts == parts.parts);
+    assert(whole.closed || whole.has_held || whole.part_bytes == parts.part_bytes);
     assert(whole.items == parts.items && whole.item_bytes == parts.item_bytes);
     assert(whole.total == parts.total);
     return 0;

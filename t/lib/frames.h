@@ -72,7 +72,8 @@ static inline void
 frames_entries(struct frames_in *in, unsigned count, struct buf *body)
 {
     for (; count > 0 && in->left > 0; count--) {
-        struct peer_entry e = { .kind = (enum peer_entry_kind)(frames_u8(in) % 5) };
+        unsigned kind = frames_u8(in); /* the highest values are invalid */
+        struct peer_entry e = { .kind = (enum peer_entry_kind)(kind < 240 ? kind % 5 : kind) };
         char head[PEER_ENTRY];
         struct slice bytes;
 

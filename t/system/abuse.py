@@ -16,11 +16,13 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import resp  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from netns import private_address  # noqa: E402
 from packets import packet  # noqa: E402
-from server import REFERENCE, SANITIZED, Server, program_exists, wait_until  # noqa: E402
+from server import (REFERENCE, SANITIZED, Conn, Server, program_exists,  # noqa: E402
+                    wait_until)
 
 MIB = 1 << 20
 CROWD = 200 if SANITIZED else 2000  # concurrent hostile connections
@@ -48,6 +50,11 @@ def disperse(held):
 def resident(s):
     """Bytes of memory in use."""
     return s.status("VmRSS") * 1024
+
+
+def peaks(s, before, most, name):
+    """The node has never had more than so many bytes beyond those."""
+    grows(s, before - (s.status("VmHWM") * 1024 - resident(s)), most, name)
 
 
 def grows(s, before, most, name):
@@ -113,15 +120,55 @@ def endless_commands_are_limited():
         grows(s, before, 24 * MIB, "read_buf_mem_limit is kept")
         tap.is_(c.set(b"a", b"1"), b"STORED\r\n", "others are served")
         disperse(held)
-    with Server("-t", 1) as s, s.conn() as c:
-        before = resident(s)
+    with Server() as s, s.conn() as c:
+        before, line = resident(s), b"get " + b"kkkkkkk " * (10 * MIB // 8)
         held = [s.socket() for _ in range(40)]
-        for sock in held:
-            with contextlib.suppress(ConnectionError):
-                sock.sendall(b"get " + b"kkkkkkk " * (10 * MIB // 8))
-        grows(s, before, 300 * MIB, "without one, 256 MiB are")
+        senders = [threading.Thread(target=send_until_closed, args=(sock, line)) for sock in held]
+        for thread in senders:
+            thread.start()
+        tap.ok(wait_until(lambda: "out of buffer memory; closed" in s.stderr()),
+               "without one, lines that never end are closed when others wait")
+        peaks(s, before, 44 * MIB, "and the total is kept, apart from holes in the heap")
         tap.is_(c.set(b"a", b"1"), b"STORED\r\n", "others are served")
+        for sock, thread in zip(held, senders):
+            with contextlib.suppress(OSError):
+                sock.shutdown(socket.SHUT_RDWR)
+            thread.join()
         disperse(held)
+
+
+def send_until_closed(sock, data):
+    """The node may close the connection first."""
+    with contextlib.suppress(OSError):
+        sock.sendall(data)
+
+
+def long_requests_wait_for_buffers():
+    """The Redis protocol buffers whole values.  Four times the total arrive at the same time."""
+    request = resp.encode(b"SET", b"k", b"v" * 1000000)
+    with Server("--resp-port=-1") as s:
+        before = resident(s)
+        place = ("127.0.0.1", s.ports["RESP INET"][0])
+        conns = [Conn(socket.create_connection(place, 30)) for _ in range(128)]
+        half = threading.Barrier(len(conns))
+        answers = []
+
+        def upload(conn):
+            conn.send(request[:100000])
+            half.wait()
+            for at in range(100000, len(request), 100000):
+                conn.send(request[at:at + 100000])
+            answers.append(conn.line())
+            conn.close()
+        threads = [threading.Thread(target=upload, args=(conn,)) for conn in conns]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        tap.is_(answers, [b"+OK\r\n"] * len(conns), "all values are stored")
+        peaks(s, before, 44 * MIB, "within the total")
+        tap.ok(SANITIZED or wait_until(lambda: resident(s) < before + 16 * MIB),
+               "which returns to the system", resident(s) - before)
 
 
 def unsent(s):
@@ -140,7 +187,7 @@ def unread_replies_are_limited():
         before = resident(s)
         held = crowd(s, 600, b"get a\r\n" * asks, window=4096)
         tap.ok(wait_until(lambda: int(c.stats()["response_obj_count"]) >= 600), "600 do not read")
-        grows(s, before, 96 * MIB, "64 MiB for all of them, and some KiB for each")
+        grows(s, before, 34 * MIB, "the total for buffers is kept")
         tap.ok(wait_until(lambda: unsent(s) < 600 * 320 * 1024), "and as much in the kernel",
                unsent(s))
         tap.is_(c.get(b"a"), b"v" * 3000, "others are served")
@@ -382,6 +429,7 @@ def main():
         tap.skip_all("memcached has other limits")
     tap.run((idle_partial_commands_cost_little, unauthenticated_clients_are_closed,
              announced_sizes_reserve_no_memory, endless_commands_are_limited,
+             long_requests_wait_for_buffers,
              unread_replies_are_limited, clients_that_pin_all_memory_are_closed,
              watchers_and_prefixes_are_limited, descriptor_exhaustion_spares_open_clients,
              idle_cluster_connections_block_no_join, idle_http_connections_block_no_request,

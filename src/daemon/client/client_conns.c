@@ -1,5 +1,7 @@
 #include "daemon/client/client_conns.h"
 #include "base/log.h"
+#include "daemon/client/client_conn.h"
+#include "daemon/client/client_memory.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
@@ -17,24 +19,6 @@
 #define FAULT_INTERVAL        (10 * USEC_PER_SEC) /* between two lines about TLS */
 #define HANDSHAKES_MAX        16384u /* at once in the handshake thread; the worker runs the rest */
 
-enum client_phase {
-    CLIENT_STREAM,    /* the stream has the channel */
-    CLIENT_HANDSHAKE, /* the handshake thread has it */
-    CLIENT_CANCELLED, /* ... and the client is closed when it comes back */
-};
-
-struct client_conn {
-    struct stream stream;
-    struct session *session;
-    struct conn_row *row;
-    struct client_conns *owner;
-    struct client_conn *next, *prev;
-    struct channel channel; /* until the stream has it */
-    enum session_accepts accepts;
-    enum client_phase phase;
-    bool hidden;
-};
-
 /* -- stream callbacks -------------------------------------------------------------------------- */
 
 static bool
@@ -46,7 +30,13 @@ client_wants_more(void *arg)
 static struct iovec
 client_rx_space(void *arg)
 {
-    return session_rx_space(((struct client_conn *)arg)->session);
+    struct client_conn *c = arg;
+    struct iovec space = session_rx_space(c->session);
+
+    if (space.iov_len == 0 && session_awaits_buffer(c->session)) {
+        client_memory_wait(c);
+    }
+    return space;
 }
 
 static void
@@ -113,19 +103,6 @@ end_reason(const struct client_conn *c, enum stream_end why)
         return c->owner->ending ? "shutdown" : "idle_timeout";
     }
     return why == STREAM_DONE && !session_is_broken(c->session) ? "normal" : "error";
-}
-
-static bool
-client_is_peer(const struct client_conn *c)
-{
-    return c->accepts == SESSION_PEER;
-}
-
-/* Other nodes and internal clients are not counted or limited as clients. */
-static bool
-client_counts(const struct client_conn *c)
-{
-    return !client_is_peer(c) && !c->hidden;
 }
 
 static void
@@ -440,6 +417,7 @@ client_conns_init(struct client_conns *all, struct worker *worker, struct loop *
     *all = (struct client_conns){ .worker = worker, .loop = loop, .left = left, .arg = arg };
     ev_timer_init(&all->sweep, clients_on_sweep, CLIENTS_SWEEP_SECONDS, CLIENTS_SWEEP_SECONDS);
     all->sweep.data = all;
+    client_memory_init(all);
 }
 
 void
@@ -518,38 +496,6 @@ client_conns_drain(struct client_conns *all, bool peers)
     }
 }
 
-/* True if it holds item memory and makes no progress.  A slow reader wakes the worker rarely, so
- * the kernel is asked too. */
-static bool
-client_hoards(const struct client_conn *c)
-{
-    return session_rx_stalled_for(c->session) > CLIENT_CONNS_HOARD_MAX ||
-           (session_tx_stalled_for(c->session) > CLIENT_CONNS_HOARD_MAX &&
-            stream_stalled_for(&c->stream) > CLIENT_CONNS_HOARD_MAX * USEC_PER_SEC);
-}
-
-void
-client_conns_shed(struct client_conns *all)
-{
-    struct client_conn *next;
-    unsigned closed = 0;
-
-    for (struct client_conn *c = all->first; c != NULL; c = next) {
-        next = c->next;
-        if (client_counts(c) && client_hoards(c)) {
-            stream_kill(&c->stream);
-            closed++;
-        }
-    }
-    metric_add(&all->worker->metrics, M_HOARD_KICKS, closed);
-    if (closed > 0) {
-        log_line(LOG_LEVEL_WARNING,
-                 "clients: out of item memory; closed %u connections that held it for unfinished "
-                 "uploads or unread replies",
-                 closed);
-    }
-}
-
 void
 client_conns_fini(struct client_conns *all)
 {
@@ -567,4 +513,6 @@ client_conns_fini(struct client_conns *all)
         }
     }
     ev_timer_stop(all->loop->ev, &all->sweep);
+    ev_timer_stop(all->loop->ev, &all->resume);
+    ev_timer_stop(all->loop->ev, &all->look);
 }

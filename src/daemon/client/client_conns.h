@@ -18,8 +18,6 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define CLIENT_CONNS_HOARD_MAX 2 /* seconds */
-
 struct client_conn;
 struct node;
 struct tls_handshakes;
@@ -40,6 +38,7 @@ struct client_conns {
     usec_t                 fault_next; /* earliest time to log the next TLS failure */
     unsigned               faults_missed; /* TLS failures not logged */
     struct ev_timer sweep;             /* runs while a connection may time out */
+    struct ev_timer resume, look;      /* run while buffers are scarce: client_memory.h */
 };
 
 void client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,
@@ -56,9 +55,6 @@ void client_conns_push(struct session *s);
  * other nodes if peers is set, else to clients.
  */
 void client_conns_drain(struct client_conns *all, bool peers);
-/* Nothing can be stored: closes clients that hold item memory and have made no progress for over
- * CLIENT_CONNS_HOARD_MAX. */
-void client_conns_shed(struct client_conns *all);
 /* Closes everything at once.  May be called again. */
 void client_conns_fini(struct client_conns *all);
 

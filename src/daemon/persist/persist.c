@@ -88,6 +88,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         wal.always = fsync == SETTINGS_FSYNC_ALWAYS;
     }
     if (!e) {
+        wal.queue_bytes = wal_buffer_queue_bytes(settings_buffer_total(s) / 2, s->net.threads);
         config->node->wal = wal_buffer_new(&wal);
         e = config->node->wal == NULL ? err_set(d, ERR_NOMEM,
                                                     "out of memory for the write-ahead log")

@@ -88,6 +88,8 @@ struct client {
     bool                     has_timed_out; /* its input waits behind that: forward_stall.h */
     /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
+    uint32_t                 credit;   /* bytes asked of a held value: forward_pull.h */
+    uint32_t                 held;     /* reserved replies with a held value */
     struct request          *requests; /* list of frames that await replies */
     struct held_reply       *held_replies; /* replies that wait for replicas: replica_wait.h */
     uint16_t                 ring;         /* of those requests: enum client_ring */
@@ -105,13 +107,24 @@ struct client {
 };
 
 #define CLIENT_EXPECT      (32u << 10)  /* bytes; initial estimate of a remote reply */
-#define CLIENT_EXPECT_LONG (256u << 10) /* the estimate after a chunked reply */
+#define CLIENT_EXPECT_NEW  (2u << 10)   /* the same for client_allowance() */
+#define CLIENT_EXPECT_LONG (256u << 10) /* the estimate after a chunked reply of unknown size */
+#define CLIENT_ALLOWANCE   (64u << 10)  /* bytes; a frame's least allowance while there is room */
 
 /* Returns the estimated size of the next remote reply in bytes. */
 static inline size_t
 client_expected_reply(const struct client *d)
 {
     return d->expect > 0 ? d->expect : CLIENT_EXPECT;
+}
+
+/* Returns the bytes of values that other nodes may send at once for so many replies. */
+static inline size_t
+client_allowance(const struct client *d, size_t replies)
+{
+    size_t bytes = replies * (d->expect > 0 ? d->expect : CLIENT_EXPECT_NEW);
+
+    return bytes < d->worker->owes_max ? bytes : d->worker->owes_max;
 }
 
 /* Stops executing commands until there is room for replies. */

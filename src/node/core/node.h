@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/spin.h"
 #include "crypto/keyring.h"
+#include "node/core/buffer_budget.h"
 #include "node/core/clock_skew.h"
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
@@ -113,6 +114,7 @@ struct node {
     _Atomic uint64_t      votes_saved; /* for struct membership_progress */
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
+    struct buffer_budget  buffers;
     _Atomic int           request;    /* enum node_request */
     _Atomic uint64_t      forget;     /* node_id of a dead member to remove; 0: none */
     _Atomic(char *)       join;       /* a new seed, as in the join setting, or NULL. The

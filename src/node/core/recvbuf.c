@@ -1,7 +1,21 @@
 #include "node/core/recvbuf.h"
 #include <assert.h>
+#include <stdlib.h>
 
 #define OWN_ROOM (16u << 10) /* bytes; minimum room for a read into own */
+
+/* Makes the capacity exactly cap bytes. Doubling would waste up to half of the node's budget. */
+static bool
+own_resize(struct buf *b, size_t cap)
+{
+    char *ptr = realloc(b->ptr, cap);
+
+    if (ptr) {
+        b->ptr = ptr;
+        b->cap = cap;
+    }
+    return ptr != NULL;
+}
 
 /* Copies the remainder to a buffer of its size. */
 static bool
@@ -9,7 +23,8 @@ rest_copy(struct recvbuf *in)
 {
     struct buf fresh = { 0 };
 
-    if (!buf_add(&fresh, in->rest.ptr, in->rest.len)) {
+    if ((in->rest.len > RECVBUF_GATHER_MAX && !own_resize(&fresh, in->rest.len)) ||
+        !buf_add(&fresh, in->rest.ptr, in->rest.len)) {
         return false;
     }
     buf_free(&in->own);
@@ -37,7 +52,8 @@ recvbuf_space(struct recvbuf *in, char *rx, size_t size)
     } else {
         buf_shift(&in->own, (size_t)(in->rest.ptr - in->own.ptr));
     }
-    if (!buf_reserve(&in->own, OWN_ROOM)) {
+    if (in->own.cap - in->own.len < OWN_ROOM &&
+        !own_resize(&in->own, in->own.len + in->own.len / 4 + OWN_ROOM)) {
         in->rest.ptr = in->own.ptr;
         return (struct iovec){ 0 };
     }

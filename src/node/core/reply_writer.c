@@ -69,20 +69,6 @@ reply_writer_tail(const struct command *c, const struct reply *r, char *out)
     return c->protocol == PROTO_BINARY ? 0 : resp_write_tail(c, r, out);
 }
 
-void
-reply_writer_update_limit(struct worker *w)
-{
-    size_t share = REPLY_WRITER_MEMORY / (size_t)w->node->settings->net.threads;
-    size_t limit = worker_buffer_share(w);
-
-    share = limit < share ? limit : share;
-    if ((size_t)metric_get(&w->metrics, M_RESP_BUF_BYTES) >= share) {
-        w->owes_max = REPLY_WRITER_QUEUE_MIN;
-    } else {
-        w->owes_max = limit < REPLY_WRITER_QUEUE_MAX ? limit : REPLY_WRITER_QUEUE_MAX;
-    }
-}
-
 /* Writes a value and its trailer. */
 static bool
 answer_value(struct worker *w, struct replyq *q, const struct command *c, const struct reply *r)

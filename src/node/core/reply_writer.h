@@ -19,13 +19,6 @@
  */
 #define REPLY_WRITER_ROOM (PROTO_HEAD_MAX + PROTO_TAIL_MAX + 8192u)
 
-/* Backpressure limit: a session with this many unsent bytes takes no input. Values sent from the
- * slab count too. One reply may overshoot the limit. */
-#define REPLY_WRITER_QUEUE_MAX (1u << 20)
-/* The limit once the buffers of all slow readers reach REPLY_WRITER_MEMORY. */
-#define REPLY_WRITER_QUEUE_MIN (16u << 10)
-#define REPLY_WRITER_MEMORY    (64u << 20) /* of all workers together; read_buf_mem_limit if less */
-
 /* Write the text before the value (or the whole reply) and after it. Return the length. */
 size_t reply_writer_head(const struct command *c, const struct reply *r, char *out);
 size_t reply_writer_tail(const struct command *c, const struct reply *r, char *out);
@@ -44,9 +37,6 @@ reply_writer_has_room(const struct worker *w, const struct replyq *q)
            q->reserved < REPLY_WRITER_SLOTS_MAX &&
            q->bytes + (w->tx_used - w->tx_queued) < w->owes_max;
 }
-
-/* Sets w->owes_max from the memory that the worker's unsent replies use. */
-void reply_writer_update_limit(struct worker *w);
 
 /* Writes one reply, for which there must be room. Takes ownership of r->pinned. Returns false if
  * out of memory; the connection must then close. */

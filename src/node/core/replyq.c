@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #define POOL_MAX  1024u          /* spare segments a worker keeps */
-#define HOLD_MAX  (16u << 10)    /* bytes; a longer run is sent without waiting for a boundary */
 #define PIECE_MAX 1024u          /* bytes; longer pieces are not worth a copy */
 #define BLOCK_MAX (64u << 10)    /* bytes; only a single larger piece makes a larger block */
 
@@ -18,7 +17,7 @@ struct replyq_segment {
     union {
         struct {
             const char          *ptr;
-            struct replyq_block *block; /* SEG_BLOCK */
+            struct replyq_block *block; /* SEG_BLOCK; SEG_RESERVED: its note, or NULL */
             char                *blob;  /* SEG_BLOB: the allocation */
             size_t               blob_cap;
         } bytes;
@@ -54,6 +53,7 @@ segment_new(struct replyq_pool *p)
 
     if (s) {
         s->is_marked = false;
+        s->u.bytes.block = NULL;
     }
     return s;
 }
@@ -67,6 +67,7 @@ segment_drop(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)
         break;
     case SEG_RESERVED:
         q->reserved--;
+        replyq_free_note(q, p, s->u.bytes.block);
         break;
     case SEG_BLOCK:
         assert(s->u.bytes.block->refs > 0);
@@ -364,7 +365,7 @@ replyq_limit(const struct replyq *q)
         n += s->left;
         limit = s->is_marked ? s->next : limit;
     }
-    return n > HOLD_MAX ? s : limit;
+    return n > REPLYQ_HOLD_MAX ? s : limit;
 }
 
 /* True if the segment is worth copying and fits in room. */
@@ -585,6 +586,43 @@ replyq_detach(struct replyq *q, struct replyq_pool *p)
         segment_free(q, p, s);
     }
     return true;
+}
+
+struct replyq_block *
+replyq_add_note(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot, size_t n)
+{
+    assert(slot->kind == SEG_RESERVED && !slot->u.bytes.block);
+    slot->u.bytes.block = block_new(q, p, n);
+    return slot->u.bytes.block;
+}
+
+struct replyq_block *
+replyq_take_note(struct replyq_segment *slot)
+{
+    struct replyq_block *note = slot->u.bytes.block;
+
+    assert(slot->kind == SEG_RESERVED);
+    slot->u.bytes.block = NULL;
+    return note;
+}
+
+void
+replyq_free_note(struct replyq *q, struct replyq_pool *p, struct replyq_block *note)
+{
+    if (note) {
+        block_free(q, p, note);
+    }
+}
+
+const struct replyq_segment *
+replyq_find_reserved(const struct replyq *q, size_t *ret_ahead)
+{
+    const struct replyq_segment *s = q->first;
+
+    for (*ret_ahead = 0; s->kind != SEG_RESERVED; s = s->next) {
+        *ret_ahead += s->left;
+    }
+    return s;
 }
 
 const struct item *

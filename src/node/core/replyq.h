@@ -21,6 +21,8 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
+#define REPLYQ_HOLD_MAX (16u << 10) /* bytes; a longer run does not wait for a boundary */
+
 struct replyq_segment; /* replyq.c */
 struct replyq_block;   /* replyq.c */
 
@@ -66,6 +68,14 @@ struct replyq_segment *replyq_fill_partial(struct replyq *q, struct replyq_pool 
                                            struct replyq_segment *slot, struct slice front,
                                            struct slice back);
 
+/* Attaches a block of n bytes to a reserved reply, for the caller's use. Returns NULL if out of
+ * memory. The caller must take the note before it fills the reply. */
+struct replyq_block *replyq_add_note(struct replyq *q, struct replyq_pool *p,
+                                     struct replyq_segment *slot, size_t n);
+/* Returns NULL if there is none. The caller frees the result with replyq_free_note(). */
+struct replyq_block *replyq_take_note(struct replyq_segment *slot);
+void replyq_free_note(struct replyq *q, struct replyq_pool *p, struct replyq_block *note);
+
 /* Removes all bytes after slot, which must include no item; other reservations stay. Copies up
  * to size of them to room. Returns the number removed. */
 size_t replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot,
@@ -79,6 +89,8 @@ void replyq_sent(struct replyq *q, struct replyq_pool *p, size_t n);
 /* Copies borrowed bytes to the heap. Returns false if out of memory; only replyq_clear() may
  * follow. */
 MUST_CHECK bool replyq_detach(struct replyq *q, struct replyq_pool *p);
+/* Returns the first reserved reply, which must exist, and the bytes before it. */
+const struct replyq_segment *replyq_find_reserved(const struct replyq *q, size_t *ret_ahead);
 /* Returns the first pinned item, or NULL. */
 const struct item *replyq_find_pinned(const struct replyq *q);
 /* Drops all replies and pins. */

@@ -22,6 +22,10 @@
 
 #define WORKER_RX_BYTES (64u << 10)  /* room for one read */
 #define WORKER_TX_BYTES (256u << 10) /* for replies; parsing stops when it is full */
+/* The range of owes_max. A session with that many unsent bytes takes no input. Values sent from the
+ * slab count too. One reply may overshoot the limit. */
+#define WORKER_OWES_MIN (16u << 10)
+#define WORKER_OWES_MAX (1u << 20)
 
 struct held_reply;
 struct client;        /* node/core/client.h */
@@ -97,12 +101,12 @@ struct worker {
     char                 *tx;         /* WORKER_TX_BYTES */
     size_t                tx_used;    /* bytes of tx that hold replies of the holder */
     size_t                tx_queued; /* of these, already in its queue */
-    /* limit on a client's unsent bytes: reply_writer_update_limit() */
-    size_t                owes_max;
+    size_t                owes_max;   /* limit on a client's unsent bytes: buffer_budget.h */
+    size_t                read_max;   /* ... and on one read, so that its bytes can be kept */
+    struct buffer_use     buffers;
     struct time_slice     time_slice; /* of the holder */
     bool                  limits_requests; /* request_limit.h applies */
     size_t                replies_max; /* ... with this bound on stacked replies */
-    size_t                read_max; /* ... and on the bytes of one read, so that they can be kept */
     _Atomic(struct session *) session; /* see worker_session() */
     struct command        batch[BATCH_MAX];
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
@@ -152,8 +156,17 @@ worker_waits_for(const struct worker *w, const struct command *c)
             view_primary(w->view->before, c->key, c->hash) != w->view->before->self);
 }
 
-/* Returns the worker's share of read_buf_mem_limit, in bytes. */
+/* Returns the worker's share of read_buf_mem_limit in bytes, or the node's total without one. */
 size_t worker_buffer_share(const struct worker *w);
+
+/* Counts a change in the size of buffers. */
+static inline void
+worker_count_buffers(struct worker *w, enum buffer_kind kind, int64_t bytes)
+{
+    if (buffer_budget_count(&w->buffers, kind, bytes)) {
+        buffer_budget_update(w);
+    }
+}
 
 /* Returns the time of day of this iteration in ms; w->now is steady time (base/clock.h). */
 static inline int64_t

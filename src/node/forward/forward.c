@@ -1,15 +1,14 @@
 #include "node/forward/forward.h"
-#include "base/num.h"
 #include "node/core/reply_writer.h"
 #include "node/core/worker.h"
 #include "node/forward/forward_coalesce.h"
+#include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/forward_stall.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
 #include "node/stats/slow_commands.h"
-#include "store/store_replication.h"
 #include "types/tracepoints.h"
 
 #include <assert.h>
@@ -189,7 +188,14 @@ forward_cancel(struct client *d)
         struct request *r = d->requests;
 
         d->requests = r->waiter_next;
+        if (r->held != 0) {
+            forward_pull_fail_all(r, RPL_NOTHING);
+        }
         r->waiter = NULL;
+        if (r->held != 0 && r->missing == 0) {
+            link_take_off(r->link, r);
+            forward_end(r);
+        }
     }
     if (d->worker->peers) {
         peers_forget_client(d->worker->peers, d);
@@ -231,20 +237,22 @@ forward_fail(struct request *r, enum reply_code why)
     struct client *d = r->waiter;
     struct frame_iter_walk k;
 
+    if (d && r->held != 0) {
+        forward_pull_fail_all(r, why);
+    }
     while (r->joiners) {
         struct request *j = r->joiners;
 
         r->joiners = j->join_next;
         forward_fail(j, why); /* which has no joiners itself */
     }
-    frame_iter_walk(&k, r);
     for (unsigned i = 0; i < r->count && d; i++) {
-        frame_iter_next(&k);
         if ((r->begun >> i & 1) != 0 && r->slot[i]) {
             /* The value's header is already queued, so no error reply can follow. */
             replyq_fill(&d->out, r->slot[i], NULL, 0);
             d->lost = true;
         } else if (r->slot[i]) {
+            frame_iter_find(&k, r, i);
             forward_fail_reply(d, r->slot[i], &k.c, why);
             forward_record_latency(r, i);
         }
@@ -254,286 +262,6 @@ forward_fail(struct request *r, enum reply_code why)
     }
     forward_stall_note(r);
     forward_end(r);
-}
-
-/* -- receiving replies ------------------------------------------------------------------------- */
-
-/* Fails the i-th command, which the peer did not execute. */
-static void
-answer_failure(struct request *r, unsigned i, enum reply_code why)
-{
-    struct frame_iter_walk k;
-
-    frame_iter_walk(&k, r);
-    for (unsigned n = 0; n <= i; n++) {
-        frame_iter_next(&k);
-    }
-    forward_fail_reply(r->waiter, r->slot[i], &k.c, why);
-    forward_record_latency(r, i);
-}
-
-/* Makes `one` a request for the i-th command of r, with the same reserved reply. */
-static void
-forward_copy(struct request *one, const struct request *r, unsigned i)
-{
-    struct frame_iter_walk k;
-
-    frame_iter_find(&k, r, i);
-    one->waiter = r->waiter;
-    one->block = r->block;
-    sendq_hold(one->block);
-    one->at = (uint32_t)(k.entry.ptr - r->block->bytes) - PEER_HEADER; /* as if it had a frame */
-    one->len = PEER_HEADER + (uint32_t)k.entry.len;
-    one->deadline = r->deadline;
-    one->asked = r->asked;
-    one->is_unsure = r->is_unsure;
-    one->slot[0] = r->slot[i];
-    one->count = 1;
-    one->missing = 1;
-    link_await(one);
-}
-
-/* Handles NOT_OWNER, which means that the views differ; named is the peer's primary, or 0.
- * Retries at once, then with backoff. Without replicas, a repeated redirect fails the command. */
-static void
-answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
-{
-    struct request *one = peers_request_new(r->peers);
-    bool again = r->turned_away == 0 || named == 0 || r->waiter->worker->view->replicas > 1;
-
-    metric_add(&r->waiter->worker->metrics, M_NOT_OWNER, 1);
-    if (!one || !again) {
-        if (one) {
-            peers_request_free(r->peers, one);
-        }
-        answer_failure(r, i, RPL_PEER_DOWN);
-        return;
-    }
-    forward_copy(one, r, i);
-    one->item = r->item;
-    r->item = NULL;
-    one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
-    one->named = named != r->link->node ? named : 0;
-    forward_retry_start(one, now + forward_retry_backoff(r->turned_away));
-}
-
-/* Takes a node's version for flush_all, unless its clock is wrong. Nodes of 0.1.0 report none. */
-static void
-answer_flush(struct client *d, struct slice reply)
-{
-    usec_t max = d->worker->node->settings->cluster.max_clock_ahead;
-    uint64_t version;
-
-    if (reply.len < 2 || !num_parse_u64(slice_of(reply.ptr, reply.len - 2), &version)) {
-        d->flush_failed |= !slice_is(reply, "OK\r\n");
-        return;
-    }
-    d->flush_again |= (version & PEER_FLUSH_AGAIN) != 0;
-    version &= ~PEER_FLUSH_AGAIN;
-    if (version > d->flush_version &&
-        (max == 0 || store_time_of(version) - store_time_of(d->flush_version) <= max)) {
-        d->flush_version = version;
-    }
-}
-
-/* Updates the estimated reply size from a reply of n bytes, or the start of a chunked one. */
-static void
-answer_learn(struct client *d, size_t n, bool is_long)
-{
-    size_t was = client_expected_reply(d);
-
-    if (!is_long) {
-        d->expect = (uint32_t)(was - was / 4 + n / 4);
-    } else if (was < CLIENT_EXPECT_LONG) {
-        d->expect = CLIENT_EXPECT_LONG;
-    }
-}
-
-/* Delivers the reply to the i-th command. Returns true if it is complete. */
-static bool
-answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
-{
-    struct client *d = r->waiter;
-    struct replyq_segment *between;
-
-    if (r->kind == REQUEST_FLUSH) {
-        if (d) {
-            answer_flush(d, e->kind == PEER_ANSWER ? bytes : slice_of("", 0));
-        }
-        return true;
-    }
-    if (e->kind == PEER_ANSWER_PARTS) {
-        if (d) {
-            between = replyq_fill_partial(&d->out, &d->worker->replyq, r->slot[i],
-                                          slice_of(bytes.ptr, bytes.len - e->tail),
-                                          slice_from(bytes, bytes.len - e->tail));
-            d->lost = d->lost || !between;
-            r->slot[i] = between ? between : r->slot[i];
-            answer_learn(d, bytes.len, true);
-        }
-        r->begun |= UINT64_C(1) << i;
-        return false;
-    }
-    if (d && e->kind == PEER_NOT_OWNER) {
-        node_id named;
-
-        memcpy(&named, bytes.ptr, sizeof named);
-        answer_not_owner(r, i, named, d->worker->now);
-    } else if (d && e->kind == PEER_EXPIRED) {
-        answer_failure(r, i, RPL_PEER_BUSY);
-    } else if (d) {
-        replyq_fill(&d->out, r->slot[i], bytes.ptr, bytes.len);
-        answer_learn(d, bytes.len, false);
-        forward_record_latency(r, i);
-    }
-    r->slot[i] = NULL;
-    return true;
-}
-
-/* Wakes the client of a coalesced request, which has borrowed part of a reply. */
-static void
-joiner_answered(const struct request *j)
-{
-    if (j->waiter) {
-        peers_answered(j->link->peers, j->waiter);
-    }
-}
-
-/* Delivers the reply to the coalesced requests. */
-static void
-joiners_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
-{
-    for (struct request **at = &r->joiners, *j; (j = *at) != NULL;) {
-        if (j->join_index != i) {
-            at = &j->join_next;
-        } else if (answer_take(j, 0, e, bytes)) {
-            *at = j->join_next;
-            forward_end(j);
-        } else {
-            joiner_answered(j);
-            at = &j->join_next;
-        }
-    }
-}
-
-/* Accounts for `answered` completed replies. */
-static void
-request_answered(struct link *l, struct request *r, unsigned answered)
-{
-    r->missing = (uint16_t)(r->missing - answered);
-    link_stats_add(l->row, PEER_ROW_ANSWERED, answered);
-    if (r->missing == 0) {
-        link_take_off(l, r);
-        forward_end(r);
-    } else if (r->waiter) {
-        peers_answered(l->peers, r->waiter);
-    }
-}
-
-/* Returns the request with this id if it is in flight on this link, else NULL. */
-static struct request *
-request_find(const struct link *l, uint64_t id)
-{
-    struct request *r = peers_request(l->peers, id);
-
-    if (!r || r->link != l) {
-        return NULL;
-    }
-    return r->kind == REQUEST_COMMANDS || r->kind == REQUEST_FLUSH ? r : NULL;
-}
-
-bool
-forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body)
-{
-    struct request *r = request_find(l, f->id);
-    unsigned answered = 0;
-    bool good = true;
-
-    if (!r) {
-        return true; /* late reply */
-    }
-    if ((unsigned)f->first + f->count > r->count) {
-        return false;
-    }
-    if (__builtin_expect(r->item != NULL, 0)) { /* a refusal comes before the value's end */
-        bulkq_cancel(&l->bulk, l->peers->worker->ctx, r->id);
-    }
-    for (unsigned i = f->first; i < (unsigned)f->first + f->count; i++) {
-        struct peer_entry e;
-        struct slice bytes;
-
-        if (peer_read_entry(&body, &e, &bytes) != PEER_OK) {
-            good = false; /* earlier entries stay delivered */
-            break;
-        }
-        if (r->slot[i] || r->kind == REQUEST_FLUSH) {
-            joiners_take(r, i, &e, bytes);
-            answered += answer_take(r, i, &e, bytes);
-        }
-    }
-    request_answered(l, r, answered);
-    return good && body.len == 0;
-}
-
-/* Delivers a chunk of the reply to the i-th command. */
-static void
-part_take(struct request *r, unsigned i, struct slice body, bool last)
-{
-    struct client *d = r->waiter;
-    struct replyq_segment *rest;
-
-    if (d && last) {
-        replyq_fill(&d->out, r->slot[i], body.ptr, body.len);
-        forward_record_latency(r, i);
-    } else if (d) {
-        rest =
-            replyq_fill_partial(&d->out, &d->worker->replyq, r->slot[i], body, (struct slice){ 0 });
-        d->lost = d->lost || !rest;
-        r->slot[i] = rest ? rest : r->slot[i];
-    }
-    if (last) {
-        r->slot[i] = NULL;
-    }
-}
-
-/* Delivers the chunk to the coalesced requests. */
-static void
-joiners_part(struct request *r, unsigned i, struct slice body, bool last)
-{
-    for (struct request **at = &r->joiners, *j; (j = *at) != NULL;) {
-        if (j->join_index != i) {
-            at = &j->join_next;
-            continue;
-        }
-        part_take(j, 0, body, last);
-        if (last) {
-            *at = j->join_next;
-            forward_end(j);
-        } else {
-            joiner_answered(j);
-            at = &j->join_next;
-        }
-    }
-}
-
-bool
-forward_on_chunk(struct link *l, const struct peer_frame *f, struct slice body)
-{
-    struct request *r = request_find(l, f->id);
-    bool last = (f->flags & PEER_LAST) != 0;
-
-    if (!r) {
-        return true;
-    }
-    if (f->first >= r->count || !r->slot[f->first] || (r->begun >> f->first & 1) == 0) {
-        return false;
-    }
-    joiners_part(r, f->first, body, last);
-    part_take(r, f->first, body, last);
-    /* A large reply does not time out while chunks arrive. */
-    l->parts_at = l->peers->worker->now;
-    request_answered(l, r, last);
-    return true;
 }
 
 /* -- timeouts ---------------------------------------------------------------------------------- */

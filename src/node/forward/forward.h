@@ -46,6 +46,8 @@ void forward_cancel(struct client *d);
 
 /* Records the latency of the i-th command, which has completed or failed. */
 void forward_record_latency(const struct request *r, unsigned i);
+/* Queues the borrowed text around the value of the i-th reply; tail bytes follow the value. */
+void forward_fill_around(struct request *r, unsigned i, struct slice text, size_t tail);
 /* Ends a request that has all its replies and is on no link. */
 void forward_end(struct request *r);
 /* Fails all unanswered commands of the request and ends it. */

@@ -1,6 +1,14 @@
 #include "node/forward/forward_coalesce.h"
 #include "node/peer/peers.h"
 
+/* True if d has room for a value that the primary may send at once for r. */
+static bool
+allowance_fits(const struct client *d, const struct request *r)
+{
+    return !r->waiter || r->waiter->expect <= CLIENT_ALLOWANCE ||
+           r->waiter->expect / 2 <= client_allowance(d, 1);
+}
+
 static struct request *
 recent_find(const struct client *d, const struct link *l, const struct link_get *g, uint64_t hash,
             const char *bytes, size_t n)
@@ -12,7 +20,7 @@ recent_find(const struct client *d, const struct link *l, const struct link_get 
     }
     r = peers_request(l->peers, g->id);
     if (!r || r->link != l || r->waiter == d || (r != l->open_frame && link_has_sent(l, r)) ||
-        memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0) {
+        memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0 || !allowance_fits(d, r)) {
         return NULL;
     }
     return r;

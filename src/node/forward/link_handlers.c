@@ -71,6 +71,7 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
     case PEER_HOT:
     case PEER_LOOKUP:
     case PEER_OFFER:
+    case PEER_PULL:
         break;
     }
     return false;

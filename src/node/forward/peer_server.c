@@ -4,6 +4,7 @@
 #include "node/command/execute.h"
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
+#include "node/forward/peer_answers.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_fetch.h"
 #include "node/replication/handoff_server.h"
@@ -23,7 +24,6 @@
 #include <stdlib.h>
 
 #define BULK_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
-#define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
 #define RECEIVING_MAX 256u        /* concurrent chunked uploads */
 
 enum serve_end {
@@ -38,16 +38,8 @@ struct peer_server {
     struct upload       *receiving; /* chunked uploads, by frame id */
     unsigned             receiving_count;
     unsigned             executed;  /* commands of the frame at the front of the input */
+    size_t               allowance; /* bytes of long values that its replies may still have */
     usec_t               heard;  /* time of the last read; all input is at least that old */
-};
-
-/* The open reply frame. */
-struct answers {
-    struct client          *d;
-    const struct peer_frame *asked;
-    char                   *head;  /* room for its header; NULL: no frame is open */
-    uint64_t                start; /* answer_made() after the header */
-    uint16_t                first, count;
 };
 
 struct peer_server *
@@ -89,103 +81,6 @@ struct bulkq *
 peer_server_bulkq(struct peer_server *s)
 {
     return &s->bulk;
-}
-
-/* -- replies ----------------------------------------------------------------------------------- */
-
-/* Returns the unsent bytes, including those not queued yet. */
-static size_t
-answer_made(const struct client *d)
-{
-    return d->out.bytes + (d->worker->tx_used - d->worker->tx_queued);
-}
-
-static void
-answers_begin(struct answers *a, unsigned first)
-{
-    struct worker *w = a->d->worker;
-
-    a->head = w->tx + w->tx_used;
-    w->tx_used += PEER_HEADER;
-    a->start = answer_made(a->d);
-    a->first = (uint16_t)first;
-    a->count = 0;
-}
-
-/* Finishes the open frame, if any. */
-static void
-answers_end(struct answers *a)
-{
-    struct peer_frame f = {
-        .type = PEER_ANSWERS,
-        .id = a->asked->id,
-        .count = a->count,
-        .first = a->first,
-    };
-    const struct view *v = a->d->worker->view;
-
-    if (!a->head) {
-        return;
-    }
-    f.ring = v ? v->ring_digest : 0;
-    f.body_len = (uint32_t)(answer_made(a->d) - a->start);
-    peer_write_header(&f, a->head);
-    a->head = NULL;
-}
-
-/* Writes the reply to the i-th command. */
-static void
-answers_put(struct answers *a, unsigned i, const struct command *c, struct reply *r)
-{
-    struct client *d = a->d;
-    struct worker *w = d->worker;
-    struct peer_entry e = { .kind = PEER_ANSWER };
-    size_t before;
-    char *entry;
-
-    if (a->head && (i != (unsigned)a->first + a->count ||
-                    answer_made(d) - a->start > ANSWERS_BYTES ||
-                    (r->pinned && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
-        answers_end(a);
-    }
-    if (!a->head) {
-        answers_begin(a, i);
-    }
-    entry = w->tx + w->tx_used;
-    w->tx_used += PEER_ENTRY;
-    before = answer_made(d);
-    if (r->code == RPL_HIT && r->pinned && r->value_len > PEER_INLINE_MAX) {
-        e.kind = PEER_ANSWER_PARTS;
-        w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);
-        e.tail = (uint8_t)reply_writer_tail(c, r, w->tx + w->tx_used);
-        w->tx_used += e.tail;
-        d->lost = !bulkq_add(&d->serve->bulk, w->ctx, a->asked->id, (uint16_t)i, r->pinned) ||
-                  d->lost;
-    } else {
-        d->lost = !reply_writer_write(w, &d->out, c, r) || d->lost;
-    }
-    e.len = (uint32_t)(answer_made(d) - before);
-    peer_write_entry(&e, entry);
-    a->count++;
-}
-
-/* Reports why the i-th command is not executed. */
-static void
-answers_refuse(struct answers *a, unsigned i, enum peer_entry_kind why, node_id owner)
-{
-    struct worker *w = a->d->worker;
-    struct peer_entry e = { .kind = why, .len = why == PEER_NOT_OWNER ? sizeof owner : 0 };
-
-    if (a->head && i != (unsigned)a->first + a->count) {
-        answers_end(a);
-    }
-    if (!a->head) {
-        answers_begin(a, i);
-    }
-    peer_write_entry(&e, w->tx + w->tx_used);
-    memcpy(w->tx + w->tx_used + PEER_ENTRY, &owner, e.len);
-    w->tx_used += PEER_ENTRY + e.len;
-    a->count++;
 }
 
 /* -- commands ---------------------------------------------------------------------------------- */
@@ -237,7 +132,8 @@ serve_expect(const struct exec_origin *from, const struct command *c, struct rep
 }
 
 static void
-serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value value, bool check)
+serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_value value,
+              bool check)
 {
     struct worker *w = a->d->worker;
     struct reply r = { 0 };
@@ -246,7 +142,7 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
     bool is_ready;
 
     if (check && !serve_owns(w, c, &owner)) {
-        answers_refuse(a, i, PEER_NOT_OWNER, owner);
+        peer_answers_refuse(a, i, PEER_NOT_OWNER, owner);
         return;
     }
     /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
@@ -261,9 +157,9 @@ serve_command(struct answers *a, unsigned i, struct command *c, enum peer_value 
         hotkeys_command(w, c);
     }
     if (exec_owned_is_failed_get(c, &r)) {
-        answers_refuse(a, i, PEER_EXPIRED, 0);
+        peer_answers_refuse(a, i, PEER_EXPIRED, 0);
     } else if (from.item ? serve_expect(&from, c, &r) : is_ready) {
-        answers_put(a, i, c, &r);
+        peer_answers_put(a, i, c, &r);
     }
 }
 
@@ -294,7 +190,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
     struct peer_server *s = d->serve;
-    struct answers a = { .d = d, .asked = f };
+    struct peer_answers a = { .d = d, .asked = f, .allowance = s->allowance };
     enum peer_value value[BATCH_MAX];
     bool check = !w->view || f->ring != w->view->ring_digest || !view_is_serving(w->view) ||
                  worker_is_blocked(w) || w->uses_quorum;
@@ -303,22 +199,26 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
         d->closing = d->broken = true;
         return SERVE_GO;
     }
+    if (s->executed == 0) {
+        a.allowance = f->flags > 0 && f->flags < 32 ? (size_t)1 << f->flags : SIZE_MAX;
+    }
     for (unsigned i = s->executed; i < f->count; i++) {
         store_prefetch_item(w->node->store, w->batch[i].hash);
     }
     for (; s->executed < f->count; s->executed++) {
         if (!reply_writer_has_room(w, &d->out) || s->bulk.bytes > BULK_MAX ||
             !wal_wait_has_room(w) || !time_slice_admit(&w->time_slice, w->batch[s->executed].op)) {
-            answers_end(&a);
+            peer_answers_end(&a);
+            s->allowance = a.allowance;
             return SERVE_FULL;
         }
         if (w->now - s->heard > (usec_t)f->deadline_ms * USEC_PER_MSEC) {
-            answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
+            peer_answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
             continue;
         }
         serve_command(&a, s->executed, &w->batch[s->executed], value[s->executed], check);
     }
-    answers_end(&a);
+    peer_answers_end(&a);
     s->executed = 0;
     return SERVE_GO;
 }
@@ -341,7 +241,7 @@ static void
 serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at, bool whole)
 {
     struct worker *w = d->worker;
-    struct answers a = { .d = d, .asked = f };
+    struct peer_answers a = { .d = d, .asked = f, .allowance = SIZE_MAX };
     struct upload *p = *at;
     struct item *item = p->item;
     struct reply r = { 0 };
@@ -354,18 +254,18 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     p->item = NULL;
     if (!serve_owns(w, &p->command, &owner)) { /* the ring has changed */
         store_drop(w->ctx, item);
-        answers_refuse(&a, 0, PEER_NOT_OWNER, owner);
+        peer_answers_refuse(&a, 0, PEER_NOT_OWNER, owner);
     } else if (!whole) {
         struct exec_ctx x;
 
         store_drop(w->ctx, item);
         exec_ctx_init(&x, d);
         execute_starved(&x, &p->command, &r);
-        answers_put(&a, 0, &p->command, &r);
+        peer_answers_put(&a, 0, &p->command, &r);
     } else if (exec_owned(&from, &p->command, &r)) {
-        answers_put(&a, 0, &p->command, &r);
+        peer_answers_put(&a, 0, &p->command, &r);
     }
-    answers_end(&a);
+    peer_answers_end(&a);
     upload_free(w, p);
 }
 
@@ -477,12 +377,67 @@ serve_ping(struct client *d, const struct peer_frame *f)
     w->tx_used += PEER_HEADER + pong.body_len;
 }
 
+static void
+serve_pull(struct client *d, const struct peer_frame *f)
+{
+    struct worker *w = d->worker;
+    struct peer_frame gone = { .type = PEER_PART, .flags = PEER_LAST | PEER_REFUSED, .id = f->id,
+                               .first = f->first };
+
+    if (!bulkq_pull(d->bulk, w->ctx, f)) {
+        peer_write_header(&gone, w->tx + w->tx_used);
+        w->tx_used += PEER_HEADER;
+    }
+}
+
+/* Executes a whole frame. */
+static enum serve_end
+serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    switch (f->type) {
+    case PEER_COMMANDS:
+        return serve_commands(d, f, body);
+    case PEER_PART:
+        serve_part(d, f, body);
+        break;
+    case PEER_RECORDS:
+        serve_records(d, f, body);
+        break;
+    case PEER_RESYNC:
+        return page_server_run(d, f, body) ? SERVE_GO : SERVE_FULL;
+    case PEER_OFFER:
+        return handoff_server_run(d, &d->serve->applier, f, body) ? SERVE_GO : SERVE_FULL;
+    case PEER_REMOVALS:
+        removal_sync_serve(d, &d->serve->applier, f, body);
+        break;
+    case PEER_HOT:
+    case PEER_LOOKUP:
+        return key_lookup_serve(d, f, body) ? SERVE_GO : SERVE_FULL;
+    case PEER_PULL:
+        serve_pull(d, f);
+        break;
+    case PEER_PING:
+        serve_ping(d, f);
+        break;
+    case PEER_ANSWERS:
+    case PEER_PONG:
+    case PEER_MERGED:
+    case PEER_LATER:
+    case PEER_VERDICTS:
+    case PEER_FLOORS:
+    case PEER_FOUND:
+        d->closing = d->broken = true;
+        break;
+    }
+    return SERVE_GO;
+}
+
 /* Executes or continues the frame at the front of the input. */
 static enum serve_end
 serve_frame(struct client *d)
 {
     struct peer_frame f = { 0 };
-    enum serve_end end = SERVE_GO;
+    enum serve_end end;
     struct slice body;
 
     switch (peer_read_frame(d->in.rest, &f)) {
@@ -498,42 +453,7 @@ serve_frame(struct client *d)
     if (f.type != PEER_COMMANDS && !time_slice_admit(&d->worker->time_slice, OP_CLUSTER)) {
         return SERVE_FULL;
     }
-    switch (f.type) {
-    case PEER_COMMANDS:
-        end = serve_commands(d, &f, body);
-        break;
-    case PEER_PART:
-        serve_part(d, &f, body);
-        break;
-    case PEER_RECORDS:
-        serve_records(d, &f, body);
-        break;
-    case PEER_RESYNC:
-        end = page_server_run(d, &f, body) ? SERVE_GO : SERVE_FULL;
-        break;
-    case PEER_OFFER:
-        end = handoff_server_run(d, &d->serve->applier, &f, body) ? SERVE_GO : SERVE_FULL;
-        break;
-    case PEER_REMOVALS:
-        removal_sync_serve(d, &d->serve->applier, &f, body);
-        break;
-    case PEER_HOT:
-    case PEER_LOOKUP:
-        end = key_lookup_serve(d, &f, body) ? SERVE_GO : SERVE_FULL;
-        break;
-    case PEER_PING:
-        serve_ping(d, &f);
-        break;
-    case PEER_ANSWERS:
-    case PEER_PONG:
-    case PEER_MERGED:
-    case PEER_LATER:
-    case PEER_VERDICTS:
-    case PEER_FLOORS:
-    case PEER_FOUND:
-        d->closing = d->broken = true;
-        break;
-    }
+    end = serve_dispatch(d, &f, body);
     if (end == SERVE_GO && !d->closing) {
         d->in.rest = slice_from(d->in.rest, PEER_HEADER + f.body_len);
     }

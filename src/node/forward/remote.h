@@ -16,6 +16,7 @@
 #pragma once
 #include "cluster/view.h"
 #include "node/core/client.h"
+#include "node/peer/peers.h"
 #include "proto/peer.h"
 #include "types/reply.h"
 
@@ -31,6 +32,15 @@ remote_must_wait_for_ring(struct client *d, const struct command *c)
     return __builtin_expect(w->replicates && w->view &&
                                 (w->view->ring_number & CLIENT_RING_NUMBER) != d->ring, 0) &&
            remote_wait_for_ring(d, c);
+}
+/* Makes a client wait with its value while slow links fill their buffers. True if it waits. */
+static inline bool
+remote_must_wait_for_links(struct client *d, const struct command *c)
+{
+    const struct worker *w = d->worker;
+
+    return __builtin_expect(w->buffers.links != BUFFER_AMPLE, 0) && c->has_value && w->peers &&
+           peers_hold_writer(w->peers, d);
 }
 /* Answers a command that cannot be executed with that error, or a miss. */
 void remote_fail(struct client *d, const struct command *c, enum reply_code why);

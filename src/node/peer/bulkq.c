@@ -7,6 +7,9 @@ struct bulkq_value {
     uint64_t            id;
     uint16_t            first;
     bool                is_cancelled; /* its current chunk is the last */
+    bool                is_pulled;    /* it is or was held */
+    uint32_t            credit;       /* bytes that may be sent; 0: it is held */
+    uint32_t            since;        /* store second since which it is held */
     struct item        *item;
     struct value_cursor cursor;
 };
@@ -16,7 +19,7 @@ struct bulkq_value {
 static void
 value_free(struct bulkq *l, struct bulkq_value *v, struct store_ctx *ctx)
 {
-    l->bytes -= v->cursor.left;
+    l->bytes -= v->credit;
     store_unpin(ctx, v->item);
     freelist_release(&l->spare, v, SPARE_MAX);
 }
@@ -33,21 +36,59 @@ bulk_append(struct bulkq *l, struct bulkq_value *v)
     l->last = v;
 }
 
-bool
-bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item)
+/* Returns a value without credit. Ends the pin and returns NULL if out of memory. */
+static struct bulkq_value *
+value_new(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item)
 {
     struct bulkq_value *v = freelist_alloc(&l->spare, sizeof(struct bulkq_value));
 
     if (!v) {
         store_unpin(ctx, item);
-        return false;
+        return NULL;
     }
     *v = (struct bulkq_value){ .id = id, .first = first, .item = item };
     value_cursor_init(&v->cursor, store_of(ctx), item);
     assert(v->cursor.left > 0);
-    l->bytes += v->cursor.left;
-    bulk_append(l, v);
-    return true;
+    return v;
+}
+
+/* Lets the value send up to so many more bytes. */
+static void
+value_credit(struct bulkq *l, struct bulkq_value *v, uint64_t bytes)
+{
+    uint32_t most = v->cursor.left - v->credit, more = bytes < most ? (uint32_t)bytes : most;
+
+    v->credit += more;
+    l->bytes += more;
+}
+
+bool
+bulkq_add(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item)
+{
+    struct bulkq_value *v = value_new(l, ctx, id, first, item);
+
+    if (v) {
+        value_credit(l, v, UINT64_MAX);
+        bulk_append(l, v);
+    }
+    return v != NULL;
+}
+
+static struct bulkq_value **
+held_bucket(struct bulkq *l, uint64_t id, uint16_t first)
+{
+    return &l->held[(id + first) % BULKQ_BUCKETS];
+}
+
+static void
+held_add(struct bulkq *l, struct store_ctx *ctx, struct bulkq_value *v)
+{
+    struct bulkq_value **bucket = held_bucket(l, v->id, v->first);
+
+    v->is_pulled = true;
+    v->since = store_seconds(ctx);
+    v->next = *bucket;
+    *bucket = v;
 }
 
 /* Writes the header of the first value's next chunk. */
@@ -55,7 +96,7 @@ static void
 part_begin(struct bulkq *l)
 {
     const struct bulkq_value *v = l->first;
-    size_t n = v->cursor.left < PEER_PART_MAX ? v->cursor.left : PEER_PART_MAX;
+    size_t n = v->credit < PEER_PART_MAX ? v->credit : PEER_PART_MAX;
     struct peer_frame f = {
         .type = PEER_PART,
         .flags = n == v->cursor.left ? PEER_LAST : 0,
@@ -123,7 +164,7 @@ bulkq_is_complete(const struct bulkq *l, const struct iovec *iov, int count)
     return spans_bytes(iov, count) == l->head_left + l->part_left;
 }
 
-/* After a chunk, moves the value to the back of the queue, or frees it if it is complete. */
+/* After a chunk, moves the value to the back of the queue, holds it, or frees it. */
 static void
 part_end(struct bulkq *l, struct store_ctx *ctx)
 {
@@ -136,6 +177,8 @@ part_end(struct bulkq *l, struct store_ctx *ctx)
     }
     if (v->cursor.left == 0 || v->is_cancelled) {
         value_free(l, v, ctx);
+    } else if (v->credit == 0) {
+        held_add(l, ctx, v);
     } else {
         bulk_append(l, v);
     }
@@ -152,6 +195,9 @@ bulkq_done(struct bulkq *l, struct store_ctx *ctx, size_t n)
     ret = head + body;
     l->part_left -= body;
     l->bytes -= body;
+    if (body > 0) {
+        l->first->credit -= (uint32_t)body;
+    }
     while (body > 0) {
         size_t span, step;
 
@@ -167,12 +213,16 @@ bulkq_done(struct bulkq *l, struct store_ctx *ctx, size_t n)
     return ret;
 }
 
-void
-bulkq_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id)
+/* Cancels a queued value of frame id: the pulled one of that entry, or any if first is negative. */
+static void
+queued_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id, int first)
 {
     struct bulkq_value **at = &l->first, *before = NULL, *v;
 
-    for (; *at && (*at)->id != id; at = &(*at)->next) {
+    for (; *at; at = &(*at)->next) {
+        if ((*at)->id == id && (first < 0 || ((*at)->is_pulled && (*at)->first == first))) {
+            break;
+        }
         before = *at;
     }
     v = *at;
@@ -186,8 +236,15 @@ bulkq_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id)
 }
 
 void
+bulkq_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id)
+{
+    queued_cancel(l, ctx, id, -1);
+}
+
+void
 bulkq_drop(struct bulkq *l, struct store_ctx *ctx)
 {
+    bulkq_pull_all(l);
     while (l->first) {
         struct bulkq_value *v = l->first;
 
@@ -196,4 +253,73 @@ bulkq_drop(struct bulkq *l, struct store_ctx *ctx)
     }
     freelist_fini(&l->spare);
     *l = (struct bulkq){ 0 };
+}
+
+/* -- held values ------------------------------------------------------------------------------- */
+
+bool
+bulkq_hold(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, struct item *item)
+{
+    struct bulkq_value *v = value_new(l, ctx, id, first, item);
+
+    if (v) {
+        held_add(l, ctx, v);
+    }
+    return v != NULL;
+}
+
+bool
+bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_frame *f)
+{
+    struct bulkq_value **at = held_bucket(l, f->id, f->first), *v;
+
+    while (*at && ((*at)->id != f->id || (*at)->first != f->first)) {
+        at = &(*at)->next;
+    }
+    v = *at;
+    if (v && (f->flags & PEER_DROP)) {
+        *at = v->next;
+        value_free(l, v, ctx);
+    } else if (f->flags & PEER_DROP) {
+        queued_cancel(l, ctx, f->id, f->first);
+    } else if (v && (f->flags & PEER_SHARE)) {
+        store_pin(ctx, v->item);
+        if (!bulkq_hold(l, ctx, f->ring, 0, v->item)) {
+            return true; /* its first pull reports that */
+        }
+    } else if (v && f->ring > 0) {
+        *at = v->next;
+        value_credit(l, v, f->ring);
+        bulk_append(l, v);
+    }
+    return v || (f->flags & (PEER_DROP | PEER_SHARE));
+}
+
+void
+bulkq_pull_all(struct bulkq *l)
+{
+    for (unsigned i = 0; i < BULKQ_BUCKETS; i++) {
+        for (struct bulkq_value *v; (v = l->held[i]) != NULL;) {
+            l->held[i] = v->next;
+            bulk_append(l, v);
+        }
+    }
+    for (struct bulkq_value *v = l->first; v; v = v->next) {
+        value_credit(l, v, UINT64_MAX);
+    }
+}
+
+void
+bulkq_shed(struct bulkq *l, struct store_ctx *ctx, uint32_t seconds)
+{
+    for (unsigned i = 0; i < BULKQ_BUCKETS; i++) {
+        for (struct bulkq_value **at = &l->held[i], *v; (v = *at) != NULL;) {
+            if (store_seconds(ctx) - v->since > seconds) {
+                *at = v->next;
+                value_free(l, v, ctx);
+            } else {
+                at = &v->next;
+            }
+        }
+    }
 }

@@ -5,6 +5,8 @@
  * starts only when no other frame waits, and values are served round-robin. So a large value delays
  * others by one chunk at most. Bytes are sent from the slab without a copy.
  *
+ * A held value is sent only as far as its receiver pulls it (node/forward/forward_pull.h).
+ *
  * All calls: the worker's thread.
  */
 #pragma once
@@ -18,6 +20,7 @@
 #include <sys/uio.h>
 
 #define PEER_PART_MAX (32u << 10) /* bytes */
+#define BULKQ_BUCKETS 64u         /* of held values */
 
 struct bulkq_value; /* bulkq.c */
 
@@ -25,11 +28,12 @@ struct bulkq_value; /* bulkq.c */
 struct bulkq {
     struct bulkq_value *first, *last;
     struct freelist     spare;
-    size_t              bytes;     /* of values that are not sent yet */
+    size_t              bytes;     /* of values that may be sent, and are not yet */
     size_t              part_left; /* unsent value bytes of the current chunk */
     unsigned            head_left; /* unsent bytes of its header */
     bool                begun;    /* the chunk is partly sent and must not be interrupted */
     char                head[PEER_HEADER];
+    struct bulkq_value *held[BULKQ_BUCKETS]; /* values that await a pull, by id and entry */
 };
 
 /* Queues an item's value for entry `first` of frame id. Takes over the caller's pin, and ends it
@@ -48,3 +52,13 @@ size_t bulkq_done(struct bulkq *l, struct store_ctx *ctx, size_t n);
 /* Sends no further chunk of the only value of frame id. The receiver must not expect one. */
 void bulkq_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id);
 void bulkq_drop(struct bulkq *l, struct store_ctx *ctx);
+
+/* As bulkq_add(), but holds the value. */
+MUST_CHECK bool bulkq_hold(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first,
+                           struct item *item);
+/* Executes a PULL frame. Returns false if it asks for bytes of a value that is not held. */
+bool bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_frame *f);
+/* Queues all the rest of held values, because no pull can arrive any more. */
+void bulkq_pull_all(struct bulkq *l);
+/* Drops the values that have awaited a pull for more than so many seconds. */
+void bulkq_shed(struct bulkq *l, struct store_ctx *ctx, uint32_t seconds);

@@ -11,6 +11,7 @@
 #define REDIAL_BASE  (100 * USEC_PER_MSEC) /* after a failed connect; times 1.5 each time */
 #define REDIAL_MAX   (5 * USEC_PER_SEC)
 #define REDIAL_ALIVE (400 * USEC_PER_MSEC) /* the limit for a live member: commands need its link */
+#define PACK_FLIGHT  8u /* from so many frames in flight on, short ones share blocks */
 
 struct link *
 link_new(struct peers *p, const struct view_node *n, usec_t now)
@@ -37,7 +38,7 @@ link_free(struct link *l)
     if (!l) {
         return;
     }
-    assert(!l->first && !l->open_frame && !l->copying && l->state == LINK_DOWN);
+    assert(!l->first && !l->paused && !l->open_frame && !l->copying && l->state == LINK_DOWN);
     p = l->peers;
     sendq_drop(&l->out, &p->pool);
     bulkq_drop(&l->bulk, p->worker->ctx);
@@ -79,9 +80,18 @@ link_may_be_replaced(const struct link *l, usec_t now)
 }
 
 bool
+link_is_slow(const struct link *l)
+{
+    size_t backlog = l->oldest ? (size_t)(l->position - l->oldest->position) : 0;
+
+    backlog = backlog > l->out.unsent ? backlog : l->out.unsent;
+    return backlog + l->flight * sizeof(struct request) > l->peers->worker->buffers.link_floor;
+}
+
+bool
 link_allow(struct link *l, usec_t now)
 {
-    if (l->is_gone || l->out.unsent >= LINK_QUEUE_MAX || l->flight >= LINK_FLIGHT_MAX) {
+    if (l->is_gone || !link_has_room(l, l->peers->worker)) {
         return false;
     }
     if (l->state != LINK_UP) {
@@ -132,8 +142,39 @@ flight_add(struct link *l, struct request *r)
 }
 
 void
+link_adopt(struct link *l, struct request *r)
+{
+    flight_add(l, r);
+}
+
+void
+link_pause(struct link *l, struct request *r)
+{
+    link_take_off(l, r);
+    r->is_paused = true;
+    r->prev = NULL;
+    r->next = l->paused;
+    if (r->next) {
+        r->next->prev = r;
+    }
+    l->paused = r;
+    if (r->block) {
+        sendq_release(&l->peers->pool, r->block);
+        r->block = NULL;
+    }
+}
+
+void
 link_take_off(struct link *l, struct request *r)
 {
+    if (__builtin_expect(r->is_paused, 0)) {
+        *(r->prev ? &r->prev->next : &l->paused) = r->next;
+        if (r->next) {
+            r->next->prev = r->prev;
+        }
+        r->is_paused = false;
+        return;
+    }
     if (r->prev) {
         r->prev->next = r->next;
     } else {
@@ -226,6 +267,18 @@ link_timeout(const struct worker *w)
     return (1 + LINK_RENEWALS_MAX) * SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
 }
 
+/* Returns the binary logarithm of the frame's allowance for long values. */
+static uint8_t
+frame_allowance(const struct request *r)
+{
+    size_t most = r->waiter->worker->owes_max, bytes = client_allowance(r->waiter, r->count);
+
+    if (bytes < CLIENT_ALLOWANCE) {
+        bytes = CLIENT_ALLOWANCE < most ? CLIENT_ALLOWANCE : most;
+    }
+    return (uint8_t)(32 - __builtin_clz((unsigned)bytes - 1));
+}
+
 /* Writes the header of a complete frame. */
 static void
 frame_head(struct link *l, struct request *r)
@@ -234,6 +287,7 @@ frame_head(struct link *l, struct request *r)
     usec_t age_ms = r->is_unsure ? 1 + (w->now - r->asked) / USEC_PER_MSEC : 0;
     struct peer_frame f = {
         .type = PEER_COMMANDS,
+        .flags = frame_allowance(r),
         .first = age_ms < UINT16_MAX ? (uint16_t)age_ms : UINT16_MAX,
         .body_len = r->len - PEER_HEADER,
         .id = r->id,
@@ -272,9 +326,13 @@ link_finish(struct link *l)
 struct request *
 link_take_all(struct link *l)
 {
-    struct request *all = l->first;
+    struct request *all;
 
     assert(!l->open_frame && !l->copying);
+    while (l->paused) {
+        link_renew(l, l->paused, l->paused->deadline);
+    }
+    all = l->first;
     sendq_drop(&l->out, &l->peers->pool);
     bulkq_drop(&l->bulk, l->peers->worker->ctx);
     l->first = NULL;
@@ -314,6 +372,10 @@ link_send_block(struct link *l, struct request *r, const struct peer_frame *f)
 {
     link_finish(l); /* an open frame must not span blocks */
     peer_write_header(f, r->block->bytes);
+    /* A slow peer would otherwise cost a whole block for each write. */
+    if (l->flight >= PACK_FLIGHT && r->len < SENDQ_BLOCK / 2 && link_send_again(l, r)) {
+        return;
+    }
     r->position = l->position;
     l->position += r->len;
     sendq_append(&l->out, &l->peers->pool, r->block, r->len);
@@ -503,100 +565,4 @@ bool
 link_is_over(const struct link *l)
 {
     return l->is_gone || l->is_bad;
-}
-
-/* -- input and output -------------------------------------------------------------------------- */
-
-struct iovec
-link_rx_space(struct link *l)
-{
-    return recvbuf_space(&l->in, l->peers->rx, WORKER_RX_BYTES);
-}
-
-static void
-link_hear(struct link *l, usec_t now)
-{
-    l->heard = now;
-    l->news_good = true;
-}
-
-/* Handles one received frame.  Returns false on a protocol error. */
-static bool
-link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
-{
-    if (f->type == PEER_PONG) {
-        link_ping_answered(l, f, body, now);
-        return true;
-    }
-    link_hear(l, now);
-    return l->peers->ops->frame(l, f, body, now);
-}
-
-bool
-link_rx(struct link *l, size_t n, usec_t now)
-{
-    enum peer_result got = PEER_OK;
-    struct peer_frame f;
-
-    recvbuf_received(&l->in, l->peers->rx, n);
-    while (l->in.rest.len > 0) {
-        got = peer_read_frame(l->in.rest, &f);
-        if (got != PEER_OK) {
-            link_hear(l, now);
-            break;
-        }
-        if (!link_frame(l, &f, slice_of(l->in.rest.ptr + PEER_HEADER, f.body_len), now)) {
-            got = PEER_MALFORMED;
-            break;
-        }
-        l->in.rest = slice_from(l->in.rest, PEER_HEADER + f.body_len);
-    }
-    return got != PEER_MALFORMED;
-}
-
-bool
-link_park(struct link *l)
-{
-    return recvbuf_detach(&l->in);
-}
-
-int
-link_tx(struct link *l, struct iovec *iov, int max)
-{
-    const struct store *store = l->peers->worker->node->store;
-    int count;
-
-    if (l->state != LINK_UP) {
-        return 0;
-    }
-    l->part_first = l->bulk.begun;
-    if (l->part_first) {
-        count = bulkq_iov(&l->bulk, store, iov, max);
-        if (!bulkq_is_complete(&l->bulk, iov, count)) {
-            return count;
-        }
-        return count + sendq_iov(&l->out, iov + count, max - count);
-    }
-    count = sendq_iov(&l->out, iov, max);
-    return bulkq_append_iov(&l->bulk, store, iov, count, max, l->out.unsent);
-}
-
-void
-link_tx_done(struct link *l, size_t n)
-{
-    struct peers *p = l->peers;
-    size_t frames;
-
-    if (l->part_first) {
-        n -= bulkq_done(&l->bulk, p->worker->ctx, n);
-        sendq_done(&l->out, &p->pool, n);
-        return;
-    }
-    frames = n < l->out.unsent ? n : l->out.unsent;
-    sendq_done(&l->out, &p->pool, frames);
-    n -= frames;
-    if (n > 0) {
-        n -= bulkq_done(&l->bulk, p->worker->ctx, n);
-    }
-    assert(n == 0);
 }

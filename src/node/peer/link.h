@@ -69,16 +69,19 @@ struct request {
     uint16_t            count;         /* commands or records */
     uint16_t            missing;       /* replies that have not arrived */
     enum request_kind   kind;
+    bool                is_paused;     /* in the link's list of paused requests, without a block */
     bool                in_parts;      /* has records with a value in the bulk queue */
     union {
         struct { /* COMMANDS, FLUSH, COALESCED */
             usec_t          asked;       /* when its first command arrived */
             uint64_t        begun;       /* bit i: the client has a part of reply i, so that the
                                             command can neither fail nor be retried */
+            uint64_t        held;        /* bit i: the primary holds its value: forward_pull.h */
             node_id         named;       /* the primary that the last NOT_OWNER named, or 0 */
             struct request *joiners;     /* COALESCED requests that share one of its replies */
             uint32_t        origin;      /* of its first attempt, once it is retried */
             uint8_t         renewals;    /* of its deadline */
+            uint8_t         pulled;      /* 1 + the reply that has the client's credit, or 0 */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             bool            has_no_id;   /* its receiver would execute a retry again */
@@ -157,6 +160,7 @@ struct link {
     usec_t                 told;       /* when evidence was last reported */
     struct request        *first, *last; /* in flight */
     unsigned               flight;
+    struct request        *paused;       /* they wait for their clients, not for the peer */
     struct request        *oldest, *newest; /* frames of records that are not acknowledged */
     struct request        *open_frame; /* the frame that is being filled, or NULL */
     struct request        *copying;    /* the frame of records that is being filled, or NULL */
@@ -186,6 +190,15 @@ void link_free(struct link *l);
 
 /* -- for node/ --------------------------------------------------------------------------------- */
 
+/* True if so much is unsent or unacknowledged that the link counts against the buffer budget. */
+bool link_is_slow(const struct link *l);
+/* True if the link may queue another frame. */
+static inline bool
+link_has_room(const struct link *l, const struct worker *w)
+{
+    return l->out.unsent < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
+           (w->buffers.links != BUFFER_EXHAUSTED || !link_is_slow(l));
+}
 /* True if the link and its circuit breaker admit a command now. */
 bool link_allow(struct link *l, usec_t now);
 /* Returns room for n <= PEER_COMMAND_MAX + PEER_INLINE_MAX bytes in the waiter's open frame.
@@ -207,7 +220,12 @@ void link_take_off(struct link *l, struct request *r);
 usec_t link_timeout(const struct worker *w);
 /* Adds the request to its client's list. */
 void link_await(struct request *r);
+/* Sets a new deadline, and ends a pause. */
 void link_renew(struct link *l, struct request *r, usec_t deadline);
+/* Adds a request that the peer knows without a frame of its own. */
+void link_adopt(struct link *l, struct request *r);
+/* Suspends the deadline of a request that can no longer be retried, and releases its frame. */
+void link_pause(struct link *l, struct request *r);
 /* True if part of the frame was sent, so that it may have been executed. */
 bool link_has_sent(const struct link *l, const struct request *r);
 /* Removes and returns the list of requests in flight. Discards unsent bytes and values. */

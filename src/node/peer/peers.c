@@ -9,6 +9,7 @@
 #define TICK_IDLE   USEC_PER_SEC
 #define HELD_LOOK   (20 * USEC_PER_MSEC)
 #define RX_SLACK    64u
+#define SPARE_BLOCKS 64u /* of all workers together: 4 MiB */
 
 struct peers *
 peers_new(struct worker *w, const struct link_ops *ops, uint64_t seed)
@@ -26,6 +27,7 @@ peers_new(struct worker *w, const struct link_ops *ops, uint64_t seed)
     }
     p->worker = w;
     p->ops = ops;
+    p->pool.spare_max = 1 + SPARE_BLOCKS / (unsigned)w->node->settings->net.threads;
     rng_init(&p->rng, seed);
     p->origin = (uint32_t)seed;
     return p;
@@ -268,6 +270,9 @@ peers_finish(struct peers *p)
         if (l->copying) {
             p->ops->flush_records(l);
         }
+        if (__builtin_expect(l->out.first != l->out.last, 0)) {
+            peers_count_buffers(p); /* a backlog can grow fast within one loop iteration */
+        }
     }
 }
 
@@ -282,89 +287,6 @@ peers_may_open(const struct peers *p)
     }
     /* One or two peers are too few to indicate a local fault. */
     return all <= 2 || 2 * open <= all;
-}
-
-/* -- requests ---------------------------------------------------------------------------------- */
-
-/* Doubles the request table. */
-static bool
-requests_grow(struct peers *p)
-{
-    uint32_t count = p->request_count == 0 ? 64 : 2 * p->request_count;
-    struct request **grown = realloc(p->request, count * sizeof *grown);
-
-    if (!grown) {
-        return false;
-    }
-    p->request = grown;
-    while (p->request_count < count) {
-        struct request *r = malloc(sizeof *r);
-
-        if (!r) {
-            break;
-        }
-        r->index = p->request_count;
-        r->id = p->request_count;
-        r->link = NULL;
-        r->next = p->request_spare;
-        p->request_spare = r;
-        p->request[p->request_count++] = r;
-    }
-    return p->request_spare != NULL;
-}
-
-struct request *
-peers_request_new(struct peers *p)
-{
-    struct request *r;
-
-    if (!p->request_spare && !requests_grow(p)) {
-        return NULL;
-    }
-    r = p->request_spare;
-    p->request_spare = r->next;
-    /* slot[] is set as commands are added. */
-    memset(r, 0, offsetof(struct request, index));
-    r->position = 0;
-    r->count = r->missing = 0;
-    r->begun = 0;
-    r->joiners = NULL;
-    r->renewals = 0;
-    r->kind = REQUEST_COMMANDS;
-    r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
-    r->origin = 0;
-    r->turned_away = 0;
-    r->named = 0;
-    r->peers = p;
-    return r;
-}
-
-void
-peers_request_free(struct peers *p, struct request *r)
-{
-    assert(!r->waiter && !(request_has_records(r) && r->held_replies));
-    if (r->block) {
-        sendq_release(&p->pool, r->block);
-    }
-    if (__builtin_expect(r->item != NULL, 0)) {
-        store_drop(p->worker->ctx, r->item);
-    }
-    r->block = NULL;
-    r->link = NULL;
-    r->id += UINT64_C(1) << 32;
-    r->next = p->request_spare;
-    p->request_spare = r;
-}
-
-struct request *
-peers_request(const struct peers *p, uint64_t id)
-{
-    uint32_t index = (uint32_t)id;
-
-    if (index >= p->request_count || p->request[index]->id != id) {
-        return NULL;
-    }
-    return p->request[index]->link ? p->request[index] : NULL;
 }
 
 /* -- clients with new replies ------------------------------------------------------------------ */
@@ -476,6 +398,18 @@ peers_hold(struct peers *p, struct client *d)
     p->due = p->worker->now + HELD_LOOK < p->due ? p->worker->now + HELD_LOOK : p->due;
 }
 
+bool
+peers_hold_writer(struct peers *p, struct client *d)
+{
+    for (const struct link *l = p->first; l; l = l->next) {
+        if (l->state == LINK_UP && p->worker->now - l->heard < LINK_SILENCE && link_is_slow(l)) {
+            peers_hold(p, d);
+            return true;
+        }
+    }
+    return false;
+}
+
 void
 peers_unhold(struct peers *p, struct client *d)
 {
@@ -546,6 +480,9 @@ peers_tick(struct peers *p, usec_t now)
 
     p->ping_at = is_round ? now + link_ping_interval(p) : p->ping_at;
     p->due = p->first && p->ping_at < now + TICK_IDLE ? p->ping_at : now + TICK_IDLE;
+    if (is_round) {
+        peers_shrink_requests(p);
+    }
     held_release(p);
     p->ops->peers_tick(p, now);
     if (p->held && now + HELD_LOOK < p->due) {
@@ -575,4 +512,5 @@ peers_tick(struct peers *p, usec_t now)
         link_show(l, now);
     }
     peers_finish(p); /* report_gap() opens frames, and a link must not be freed with one */
+    peers_count_buffers(p);
 }

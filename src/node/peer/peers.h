@@ -62,7 +62,10 @@ struct peers {
     struct client    *answered_last;
     struct request  **request;     /* all of them, by index */
     uint32_t          request_count;
+    uint32_t          request_used;
+    uint64_t          request_generation; /* of new ones; above that of any freed one */
     struct request   *request_spare;
+    size_t            counted;     /* bytes of requests and blocks in the buffer budget */
     /* requests to retry, oldest first: forward_retry.h */
     struct request   *retrying;
     struct request   *retrying_last;
@@ -137,6 +140,16 @@ peers_mark_open(struct peers *p, struct link *l)
         p->open_links = l;
     }
 }
+/* Updates the buffer budget. */
+static inline void
+peers_count_buffers(struct peers *p)
+{
+    size_t bytes =
+        p->pool.used * sizeof(struct sendq_block) + p->request_used * sizeof(struct request);
+
+    worker_count_buffers(p->worker, BUFFER_LINKS, (int64_t)bytes - (int64_t)p->counted);
+    p->counted = bytes;
+}
 /* Finishes all open frames. */
 void peers_finish(struct peers *p);
 
@@ -146,6 +159,9 @@ struct request *peers_request_new(struct peers *p);
 void peers_request_free(struct peers *p, struct request *r);
 /* Returns the request with this id, or NULL if it has ended. */
 struct request *peers_request(const struct peers *p, uint64_t id);
+
+/* Frees the upper part of the table of requests if a burst has left it unused. */
+void peers_shrink_requests(struct peers *p);
 
 /* Queues the client for peers_next_answered(). */
 void peers_answered(struct peers *p, struct client *d);
@@ -158,6 +174,9 @@ void peers_copies_sent(struct peers *p, struct request *r);
 void peers_copies_over(struct peers *p, const struct request *r);
 /* Suspends the client until the next view, or briefly, if it is not blocked by then. */
 void peers_hold(struct peers *p, struct client *d);
+/* Suspends a writing client briefly if slow links need the buffers, and a peer still takes data.
+ * Returns true if it did.  A silent peer misses the writes instead.  For scarce link buffers. */
+bool peers_hold_writer(struct peers *p, struct client *d);
 void peers_unhold(struct peers *p, struct client *d);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */
 bool peers_may_open(const struct peers *p);

@@ -2,8 +2,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define SPARE_MAX 64u /* blocks: 4 MiB */
-
 void
 sendq_pool_fini(struct sendq_pool *p)
 {
@@ -23,7 +21,8 @@ sendq_release(struct sendq_pool *p, struct sendq_block *b)
     if (--b->held > 0) {
         return;
     }
-    freelist_release(&p->spare, b, SPARE_MAX);
+    p->used--;
+    freelist_release(&p->spare, b, p->spare_max);
 }
 
 struct sendq_block *
@@ -34,6 +33,7 @@ sendq_block(struct sendq_pool *p)
     if (!b) {
         return NULL;
     }
+    p->used++;
     b->next = NULL;
     b->held = 1;
     b->used = 0;

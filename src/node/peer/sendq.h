@@ -25,6 +25,8 @@ struct sendq_block {
 
 struct sendq_pool {
     struct freelist spare;
+    unsigned        spare_max; /* blocks */
+    unsigned        used;      /* blocks that are not spare */
 };
 
 /* A zeroed struct is an empty queue. */

@@ -171,7 +171,7 @@ static bool
 frame_add(struct link *l, struct record *r, struct item *pinned)
 {
     /* Long values count too: they stay pinned until sent, even under memory pressure. */
-    return l->out.unsent + l->bulk.bytes < LINK_QUEUE_MAX && l->flight < LINK_FLIGHT_MAX &&
+    return l->out.unsent + l->bulk.bytes < LINK_QUEUE_MAX && link_has_room(l, l->peers->worker) &&
            frame_open(l, replicate_record_bytes(r)) && replicate_frame_put(l->copying, r, pinned);
 }
 

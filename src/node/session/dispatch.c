@@ -319,6 +319,9 @@ batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
     if (__builtin_expect(d->begun == BEGUN_LINE, 0)) {
         return remote_end_multiget(d, c); /* even if peer_error has changed meanwhile */
     }
+    if (remote_must_wait_for_links(d, c)) {
+        return false;
+    }
     if (__builtin_expect(loud, 0)) {
         d->line_failed = d->line_failed && mark->parser.text.in_keys;
         d->line_loud = true;

@@ -10,7 +10,6 @@ request_limit_init(struct worker *w)
     bool has_limit = w->node->settings->net.read_buf_mem_limit > 0;
 
     w->replies_max = has_limit ? worker_buffer_share(w) / REQUEST_LIMIT_REPLY_BYTES : SIZE_MAX;
-    w->read_max = worker_buffer_share(w) / 2;
     w->limits_requests = has_limit || q->is_exact;
     q->ignores_clock = q->is_exact && q->requests_max > w->replies_max;
 }

@@ -6,6 +6,7 @@
 #include "node/peer/peers.h"
 #include "node/session/dispatch.h"
 #include "node/session/redis_session.h"
+#include "node/session/session_impl.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_wait.h"
@@ -19,25 +20,6 @@
 
 /* Bytes of a value that count as progress: a trickle of single bytes must not hold memory. */
 #define PROGRESS_BYTES 4096u
-/* Memory is scarce when unsent replies pin more than this part of the cache. */
-#define PINNED_PART 16u
-
-/* Where session_rx_space() sent the bytes. */
-enum rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
-
-struct session {
-    struct client client_state;
-    void *driver;
-    struct session *watching_next; /* in worker.watching */
-    uint32_t rx_room;   /* bytes offered by session_rx_space() */
-    uint32_t tx_since;  /* store second since which replies wait and no byte was taken */
-    size_t in_counted;  /* this session's share of READ_BUF_BYTES */
-    size_t out_counted; /* this session's share of RESP_BUF_BYTES */
-    enum rx_target rx_target;
-    bool ended; /* the peer sends no more */
-    bool tx_waits; /* tx_since is valid */
-};
-_Static_assert(sizeof(struct session) <= 320, "an idle connection is small");
 
 struct session *
 session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row)
@@ -98,31 +80,6 @@ bool
 session_is_begun(const struct session *s)
 {
     return s->client_state.begun != BEGUN_NOTHING;
-}
-
-/* Updates the count and byte gauges after a buffer's size has changed. */
-static void
-gauge_follow(struct metrics *m, enum metric count, enum metric bytes, size_t *counted, size_t is)
-{
-    if (*counted == is) {
-        return;
-    }
-    metric_add(m, count, (int64_t)(is > 0) - (int64_t)(*counted > 0));
-    metric_add(m, bytes, (int64_t)is - (int64_t)*counted);
-    *counted = is;
-}
-
-static void
-session_account(struct session *s)
-{
-    struct client *d = &s->client_state;
-    struct metrics *m = &d->worker->metrics;
-
-    gauge_follow(m, M_READ_BUFS, M_READ_BUF_BYTES, &s->in_counted, d->in.own.cap);
-    if (s->out_counted != d->out.heap_bytes) {
-        gauge_follow(m, M_RESP_BUFS, M_RESP_BUF_BYTES, &s->out_counted, d->out.heap_bytes);
-        reply_writer_update_limit(d->worker);
-    }
 }
 
 /* Gives the worker's buffers back, if this session holds them. */
@@ -273,7 +230,8 @@ session_park(struct session *s)
         dispatch_reap(d);
         ok = false;
     }
-    if (!replyq_detach(&d->out, &d->worker->replyq)) {
+    if (!replyq_detach(&d->out, &d->worker->replyq) ||
+        session_is_over_budget(s, d->out.heap_bytes, s->out_counted)) {
         client_fail(d, M_RESP_BUF_OOM);
         dispatch_reap(d);
         ok = false;
@@ -290,18 +248,20 @@ session_park(struct session *s)
     return ok;
 }
 
-/* True if the remaining input fits the worker's share of read_buf_mem_limit, as in memcached. */
+/* True if the remaining input fits the budget, and the worker's share of read_buf_mem_limit. */
 static inline bool
 session_may_keep(const struct session *s)
 {
     const struct worker *w = s->client_state.worker;
-    size_t others;
+    size_t len = s->client_state.in.rest.len, others;
 
-    if (s->client_state.in.rest.len == 0) {
+    if (len == 0) {
         return true;
     }
     others = (size_t)metric_get(&w->metrics, M_READ_BUF_BYTES) - WORKER_RX_BYTES - s->in_counted;
-    return others + s->client_state.in.rest.len <= worker_buffer_share(w);
+    return !session_is_over_budget(s, len, s->in_counted) &&
+           (w->node->settings->net.read_buf_mem_limit == 0 ||
+            others + len <= worker_buffer_share(w));
 }
 
 /* Handles input that may not be kept.  A pipeline that has only yielded runs on instead. */
@@ -365,12 +325,21 @@ session_item_space(struct session *s)
 }
 
 bool
+session_awaits_buffer(const struct session *s)
+{
+    const struct client *d = &s->client_state;
+
+    return d->in.rest.len > SESSION_REQUEST_LONG && d->worker->buffers.level != BUFFER_AMPLE &&
+           !s->has_claim && !d->serve;
+}
+
+bool
 session_wants_more(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
     return !d->closing && !s->ended && !d->work && d->wait == CLIENT_READY &&
-           d->out.bytes < d->worker->owes_max;
+           d->out.bytes < d->worker->owes_max && !session_awaits_buffer(s);
 }
 
 struct iovec
@@ -423,6 +392,10 @@ session_rx(struct session *s, size_t n, usec_t now)
         value_cursor_advance(&d->pending->cursor, w->node->store, n);
         d->active = now;
     } else {
+        if (d->in.rest.len > RECVBUF_GATHER_MAX &&
+            (d->in.rest.len % PROGRESS_BYTES + n >= PROGRESS_BYTES)) {
+            s->rx_since = store_seconds(w->ctx);
+        }
         recvbuf_received(&d->in, w->rx, n);
     }
     if (d->serve) {
@@ -436,6 +409,9 @@ void
 session_rx_end(struct session *s)
 {
     s->ended = true;
+    if (s->client_state.serve) {
+        bulkq_pull_all(s->client_state.bulk);
+    }
 }
 
 bool
@@ -546,35 +522,6 @@ session_is_unauthenticated(const struct session *s)
     const struct client *d = &s->client_state;
 
     return d->protocol < CLIENT_TEXT && d->worker->node->auth && d->accepts != SESSION_TRUSTED;
-}
-
-uint32_t
-session_rx_stalled_for(const struct session *s)
-{
-    const struct upload *p = s->client_state.pending;
-
-    return p && p->item ? store_seconds(s->client_state.worker->ctx) - p->since : 0;
-}
-
-uint32_t
-session_tx_stalled_for(const struct session *s)
-{
-    const struct client *d = &s->client_state;
-
-    return replyq_find_pinned(&d->out) ? store_seconds(d->worker->ctx) - s->tx_since : 0;
-}
-
-bool
-session_pins_scarce_memory(const struct session *s)
-{
-    const struct worker *w = s->client_state.worker;
-    const struct settings *set = w->node->settings;
-    size_t share = SETTINGS_LIVE(set->store.memory_limit) / PINNED_PART / (size_t)set->net.threads;
-    const struct item *item =
-        w->replyq.pinned_bytes > share ? replyq_find_pinned(&s->client_state.out) : NULL;
-
-    /* Many readers of one value hold its memory only once. */
-    return item && w->replyq.pinned_bytes / value_pins(item) > share;
 }
 
 bool

@@ -68,6 +68,12 @@ struct iovec session_rx_space(struct session *s);
  * client may write a long pipeline before it reads. */
 bool session_wants_more(const struct session *s);
 
+/* True if its long request waits because buffers are scarce (buffer_budget.h). The driver then
+ * polls session_claim_buffer(). */
+bool session_awaits_buffer(const struct session *s);
+/* Returns true if that wait has ended. */
+bool session_claim_buffer(struct session *s);
+
 /* Reports n bytes read into that space, and executes the complete commands. */
 void session_rx(struct session *s, size_t n, usec_t now);
 
@@ -103,8 +109,16 @@ usec_t session_last_active(const struct session *s);
 bool session_is_busy(const struct session *s);
 /* Returns for how many seconds a half-received value has made no progress; 0 if there is none. */
 uint32_t session_rx_stalled_for(const struct session *s);
-/* Returns for how many seconds the client has taken no byte of replies that pin items, or 0. */
+/* The same for a long request in a buffer. */
+uint32_t session_request_stalled_for(const struct session *s);
+/* Returns for how many seconds the client has taken no byte of the replies that are ready, or 0. */
 uint32_t session_tx_stalled_for(const struct session *s);
+/* Returns the bytes of its buffers. */
+size_t session_buffer_bytes(const struct session *s);
+/* True if its unsent replies pin items. */
+bool session_pins_items(const struct session *s);
+/* Unpins the values that another node has not pulled for so many seconds. Requires SESSION_PEER. */
+void session_shed_held(struct session *s, uint32_t seconds);
 /* True if its replies pin items, and those of the worker pin a large part of the cache. */
 bool session_pins_scarce_memory(const struct session *s);
 

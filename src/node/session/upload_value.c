@@ -165,7 +165,7 @@ upload_value_continue(struct client *d)
     if (p->cursor.left > 0) {
         return false;
     }
-    if (remote_must_wait_for_ring(d, c) ||
+    if (remote_must_wait_for_ring(d, c) || remote_must_wait_for_links(d, c) ||
         (c->value_len > PEER_INLINE_MAX && route_command(w, c) != ROUTE_HERE &&
          remote_must_wait(d))) {
         return false;

@@ -73,7 +73,11 @@ worker_turn(struct worker *w, usec_t now)
     w->now = now;
     store_turn(w->ctx, now);
     worker_adopt(w);
+    if (w->buffers.seen != atomic_load_explicit(&w->node->buffers.changes, memory_order_relaxed)) {
+        buffer_budget_update(w);
+    }
     if (__builtin_expect(w->view != NULL, 0)) {
+        peers_count_buffers(w->peers);
         w->unverified = view_has_past(w->view) || store_unverified(w->node->store) > 0;
         w->uses_quorum = write_level_uses_quorum(w->node->settings);
     }

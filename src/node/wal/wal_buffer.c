@@ -69,6 +69,17 @@ struct wal_buffer {
 #define STORE(v, x) atomic_store_explicit(&(v), (x), memory_order_relaxed)
 #define PUBLISH(v, x) atomic_store_explicit(&(v), (x), memory_order_release)
 
+size_t
+wal_buffer_queue_bytes(size_t total, int64_t workers)
+{
+    size_t bytes = QUEUE_BYTES;
+
+    while (bytes > total / (size_t)workers && bytes / 2 >= 2 * RESERVE) {
+        bytes /= 2;
+    }
+    return bytes;
+}
+
 struct wal_buffer *
 wal_buffer_new(const struct wal_buffer_config *config)
 {

@@ -29,6 +29,8 @@ struct wal_buffer_config {
     bool          always;     /* replies wait for fsync */
 };
 
+/* Returns the queue_bytes with which the buffers of so many workers fit total bytes, if any do. */
+size_t wal_buffer_queue_bytes(size_t total, int64_t workers);
 /* Returns NULL if out of memory. */
 struct wal_buffer *wal_buffer_new(const struct wal_buffer_config *config);
 /* All its threads must have ended. ctx unpins values; NULL if the store is freed too. j may be

@@ -878,7 +878,7 @@ const char *
 host_bounds(struct host *h)
 {
     for (struct conn *c = h->conns; c; c = c->next) {
-        if (c->session && session_tx_bytes(c->session) > 4u * REPLY_WRITER_QUEUE_MAX) {
+        if (c->session && session_tx_bytes(c->session) > 4u * WORKER_OWES_MAX) {
             return "a session has more than 4 MiB to send";
         }
         if (c->link && c->link->out.unsent > LINK_QUEUE_MAX + SENDQ_BLOCK) {

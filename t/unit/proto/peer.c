@@ -189,7 +189,7 @@ Test(peer, unknown_or_oversized_frames_are_refused)
     char out[PEER_HEADER];
 
     for (int type = 0; type < 256; type++) {
-        bool good = type >= PEER_COMMANDS && type <= PEER_FOUND;
+        bool good = type >= PEER_COMMANDS && type <= PEER_PULL;
 
         f.type = (enum peer_type)type;
         f.body_len = 0;
@@ -581,8 +581,8 @@ Test(peer, invalid_meta_arguments_are_refused)
 Test(peer, an_entry_is_read_as_it_was_written)
 {
     static const struct peer_entry row[] = {
-        { PEER_ANSWER, 0, 0 },         { PEER_ANSWER, 0, 11 },   { PEER_ANSWER_PARTS, 7, 11 },
-        { PEER_ANSWER_PARTS, 11, 11 }, { PEER_NOT_OWNER, 0, 8 },
+        { PEER_ANSWER, 0, 0, 0 }, { PEER_ANSWER, 0, 11, 0 }, { PEER_ANSWER_PARTS, 7, 11, 0 },
+        { PEER_ANSWER_PARTS, 11, 11, 0 }, { PEER_NOT_OWNER, 0, 8, 0 },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
@@ -613,11 +613,11 @@ Test(peer, an_entry_is_read_as_it_was_written)
 Test(peer, invalid_entries_are_refused)
 {
     static const struct peer_entry row[] = {
-        { (enum peer_entry_kind)4, 0, 8 }, { (enum peer_entry_kind)255, 0, 8 },
-        { PEER_EXPIRED, 0, 8 },
-        { PEER_NOT_OWNER, 0, 7 },          { PEER_NOT_OWNER, 0, 9 },
-        { PEER_NOT_OWNER, 0, 0 },          { PEER_ANSWER_PARTS, 9, 8 },
-        { PEER_ANSWER, 0, UINT32_MAX },    { PEER_ANSWER, 0, UINT32_MAX - PEER_ENTRY + 1 },
+        { (enum peer_entry_kind)5, 0, 8, 0 }, { (enum peer_entry_kind)255, 0, 8, 0 },
+        { PEER_EXPIRED, 0, 8, 0 },
+        { PEER_NOT_OWNER, 0, 7, 0 },          { PEER_NOT_OWNER, 0, 9, 0 },
+        { PEER_NOT_OWNER, 0, 0, 0 },          { PEER_ANSWER_PARTS, 9, 8, 0 },
+        { PEER_ANSWER, 0, UINT32_MAX, 0 },    { PEER_ANSWER, 0, UINT32_MAX - PEER_ENTRY + 1, 0 },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {

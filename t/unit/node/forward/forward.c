@@ -754,15 +754,13 @@ Test(forward, unread_replies_are_limited)
     each = LONG + strlen(keyed("VALUE %n 0 200000\r\n\r\nEND\r\n"));
     mesh_client(&m, 0, &slow);
     for (int i = 0; i < 2; i++) {
-        /* It is known by then that they are long. */
-        size_t most = i == 0 ? 32 * each : (1 << 20) + 4 * each;
-
         m.slow = &slow;
         cr_assert(drive_turn(&slow, in, n, DRIVE_ALL, 0) == n);
         mesh_pump(&m);
         cr_expect(lt(sz, LONG, session_tx_bytes(slow.session)));
-        cr_expect(le(sz, session_tx_bytes(slow.session), most));
+        cr_expect(le(sz, session_tx_bytes(slow.session), (1 << 20) + 4 * each));
         m.slow = NULL;
+        (void)drive_turn(&slow, "", 0, DRIVE_ALL, DRIVE_ALL);
         mesh_say(&m, &slow, "", 0, DRIVE_ALL);
         cr_expect(eq(sz, slow.got.len, GETS * each));
         slow.got.len = 0;
@@ -979,7 +977,7 @@ Test(forward, replies_before_a_broken_one_are_delivered)
     peer_write_header(&f, frame);
     peer_write_entry(&e, frame + PEER_HEADER);
     memset(frame + PEER_HEADER + PEER_ENTRY, 'x', LONG);
-    e = (struct peer_entry){ .kind = (enum peer_entry_kind)4 };
+    e = (struct peer_entry){ .kind = (enum peer_entry_kind)5 };
     peer_write_entry(&e, frame + ALL - PEER_ENTRY);
     for (size_t at = 0, n; at < ALL && ok; at += n) {
         struct iovec room = link_rx_space(l);

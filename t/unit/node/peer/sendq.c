@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct sendq_pool pool;
+static struct sendq_pool pool = { .spare_max = 64 };
 
 /* Puts n bytes into it, each one more than the last; returns the block they are in. */
 static struct sendq_block *

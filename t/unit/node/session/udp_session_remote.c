@@ -535,7 +535,8 @@ Test(udp_session_remote, endless_reply_is_dropped)
         parts++;
         cr_assert(lt(u32, parts, 2000));
     }
-    cr_expect(ge(u32, parts, (size_t)UDP_SESSION_MAX * UDP_SESSION_DATA / sizeof body));
+    cr_expect(eq(sz, parts * sizeof body >> 20, settings_buffer_total(&m.node[0].settings) >> 20),
+              "it may take the MiB of all buffers");
     cr_expect(eq(u32, sent_count, 0));
     answer_frame(l, &part, NULL, body, sizeof body); /* matches no request */
     ask_mesh("mn\r\n");

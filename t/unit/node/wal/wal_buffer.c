@@ -283,3 +283,10 @@ Test(wal_buffer, waiting_client_makes_the_write_urgent, .init = begin, .fini = e
     wal_buffer_set_read_only(j, true);
     cr_expect(wal_buffer_is_read_only(j));
 }
+
+Test(wal_buffer, queues_shrink_to_fit_a_total)
+{
+    cr_expect_eq(wal_buffer_queue_bytes(32 << 20, 1), 8 << 20, "no more than the maximum");
+    cr_expect_eq(wal_buffer_queue_bytes(14 << 20, 4), 2 << 20, "a power of two");
+    cr_expect_eq(wal_buffer_queue_bytes(14 << 20, 64), 1 << 20, "room for a command");
+}

@@ -1,0 +1,38 @@
+/*
+ * client_conn.h - defines one connection, for the files behind client_conns.h.
+ */
+#pragma once
+#include "daemon/client/client_conns.h"
+#include "net/stream.h"
+
+enum client_phase {
+    CLIENT_STREAM,    /* the stream has the channel */
+    CLIENT_HANDSHAKE, /* the handshake thread has it */
+    CLIENT_CANCELLED, /* ... and the client is closed when it comes back */
+};
+
+struct client_conn {
+    struct stream stream;
+    struct session *session;
+    struct conn_row *row;
+    struct client_conns *owner;
+    struct client_conn *next, *prev;
+    struct channel channel; /* until the stream has it */
+    enum session_accepts accepts;
+    enum client_phase phase;
+    bool hidden;
+    bool awaits_buffer; /* it is not read until client_memory.c resumes it */
+};
+
+static inline bool
+client_is_peer(const struct client_conn *c)
+{
+    return c->accepts == SESSION_PEER;
+}
+
+/* Other nodes and internal clients are not counted or limited as clients. */
+static inline bool
+client_counts(const struct client_conn *c)
+{
+    return !client_is_peer(c) && !c->hidden;
+}

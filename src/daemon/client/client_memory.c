@@ -1,0 +1,134 @@
+#include "daemon/client/client_memory.h"
+#include "base/log.h"
+#include "daemon/client/client_conn.h"
+#include "node/core/worker.h"
+
+#define RESUME_SECONDS 0.005 /* other workers free buffers too, so waiting clients are polled */
+#define LOOK_SECONDS   0.5
+#define HOLDS_MUCH     (64u << 10) /* bytes; smaller holders stay until buffers are critical */
+
+/* A slow reader wakes the worker rarely, so the kernel is asked too. */
+static bool
+reader_is_stalled(const struct client_conn *c)
+{
+    return session_tx_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX &&
+           stream_stalled_for(&c->stream) > CLIENT_MEMORY_STALL_MAX * USEC_PER_SEC;
+}
+
+static void
+closed_report(struct client_conns *all, unsigned closed, const char *memory)
+{
+    metric_add(&all->worker->metrics, M_HOARD_KICKS, closed);
+    if (closed > 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "clients: out of %s memory; closed %u connections that held it for unfinished "
+                 "uploads or unread replies",
+                 memory, closed);
+    }
+}
+
+void
+client_memory_shed_items(struct client_conns *all)
+{
+    struct client_conn *next;
+    unsigned closed = 0;
+
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (client_is_peer(c)) {
+            session_shed_held(c->session, CLIENT_MEMORY_STALL_MAX);
+        } else if (client_counts(c) &&
+                   (session_rx_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX ||
+                    (session_pins_items(c->session) && reader_is_stalled(c)))) {
+            stream_kill(&c->stream);
+            closed++;
+        }
+    }
+    closed_report(all, closed, "item");
+}
+
+/* Closes stalled clients with at least so many bytes of buffers, until the level is lower. */
+static unsigned
+buffers_shed(struct client_conns *all, size_t least, enum buffer_level level)
+{
+    struct client_conn *next;
+    unsigned closed = 0;
+
+    for (struct client_conn *c = all->first; c != NULL && all->worker->buffers.level >= level;
+         c = next) {
+        next = c->next;
+        if (client_counts(c) && c->phase == CLIENT_STREAM &&
+            session_buffer_bytes(c->session) >= least &&
+            (reader_is_stalled(c) ||
+             (!c->awaits_buffer &&
+              session_request_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX))) {
+            stream_kill(&c->stream);
+            closed++;
+        }
+    }
+    return closed;
+}
+
+/* Looks for stalled clients while buffers are scarce. */
+static void
+memory_on_look(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct client_conns *all = w->data;
+    unsigned closed = buffers_shed(all, HOLDS_MUCH, BUFFER_SCARCE);
+
+    (void)events;
+    closed += buffers_shed(all, 1, BUFFER_CRITICAL);
+    closed_report(all, closed, "buffer");
+    if (all->worker->buffers.level == BUFFER_AMPLE) {
+        ev_timer_stop(ev, w);
+    }
+}
+
+static void
+memory_on_resume(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct client_conns *all = w->data;
+    struct client_conn *next;
+    bool waits = false;
+
+    (void)events;
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (c->awaits_buffer && session_claim_buffer(c->session)) {
+            c->awaits_buffer = false;
+            stream_push(&c->stream);
+            waits = true; /* it may have to wait again at once */
+        } else {
+            waits = waits || c->awaits_buffer;
+        }
+    }
+    if (!waits) {
+        ev_timer_stop(ev, w);
+    }
+}
+
+void
+client_memory_init(struct client_conns *all)
+{
+    ev_timer_init(&all->resume, memory_on_resume, RESUME_SECONDS, RESUME_SECONDS);
+    ev_timer_init(&all->look, memory_on_look, LOOK_SECONDS, LOOK_SECONDS);
+    all->resume.data = all;
+    all->look.data = all;
+}
+
+void
+client_memory_wait(struct client_conn *c)
+{
+    c->awaits_buffer = true;
+    if (!ev_is_active(&c->owner->resume)) {
+        ev_timer_again(c->owner->loop->ev, &c->owner->resume);
+    }
+}
+
+void
+client_memory_watch(struct client_conns *all)
+{
+    if (!ev_is_active(&all->look)) {
+        ev_timer_again(all->loop->ev, &all->look);
+    }
+}

@@ -1,0 +1,214 @@
+#include "node/forward/forward_pull.h"
+#include "node/forward/forward.h"
+#include "node/peer/frame_iter.h"
+#include "node/peer/peers.h"
+
+/* Begins the note of a reserved reply. The text and the encoded command follow. */
+struct pull_note {
+    size_t text, tail, command; /* bytes */
+};
+
+/* Sends a PULL for the i-th reply to frame id. A link that is down has no held values any more. */
+static void
+pull_send(struct link *l, uint64_t id, unsigned i, uint8_t flags, uint64_t number)
+{
+    struct peer_frame f = { .type = PEER_PULL, .flags = flags, .id = id, .first = (uint16_t)i,
+                            .ring = number };
+
+    if (l->state == LINK_UP && !link_send_frame(l, &f, "")) {
+        l->is_bad = true; /* otherwise the value would stay pinned */
+    }
+}
+
+void
+forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct peer_entry e;
+    struct slice bytes;
+
+    for (unsigned i = 0; i < f->count && peer_read_entry(&body, &e, &bytes) == PEER_OK; i++) {
+        if (e.kind == PEER_ANSWER_HELD) {
+            pull_send(l, f->id, f->first + i, PEER_DROP, 0);
+        }
+    }
+}
+
+/* Returns false if out of memory. */
+static bool
+note_add(struct request *r, unsigned i, struct slice text, size_t tail)
+{
+    struct client *d = r->waiter;
+    struct frame_iter_walk k;
+
+    frame_iter_find(&k, r, i);
+    struct pull_note head = { .text = text.len, .tail = tail, .command = k.entry.len };
+    struct replyq_block *note = replyq_add_note(&d->out, &d->worker->replyq, r->slot[i],
+                                                sizeof head + head.text + head.command);
+    if (note) {
+        memcpy(note->bytes, &head, sizeof head);
+        memcpy(note->bytes + sizeof head, text.ptr, head.text);
+        memcpy(note->bytes + sizeof head + head.text, k.entry.ptr, head.command);
+    }
+    return note != NULL;
+}
+
+bool
+forward_pull_begin(struct request *r, unsigned i, struct slice text, size_t tail)
+{
+    struct client *d = r->waiter;
+
+    r->held |= UINT64_C(1) << i;
+    if (!d) {
+        pull_send(r->link, r->id, i, PEER_DROP, 0);
+        r->slot[i] = NULL;
+        return true;
+    }
+    d->held++;
+    d->lost = !note_add(r, i, text, tail) || d->lost;
+    forward_record_latency(r, i); /* the rest depends on the client */
+    return false;
+}
+
+void
+forward_pull_share(const struct request *r, unsigned i, struct request *j)
+{
+    pull_send(r->link, r->id, i, PEER_SHARE, j->id);
+    j->kind = REQUEST_COMMANDS;
+    j->position = r->position;
+    j->deadline = r->deadline;
+    link_adopt(r->link, j);
+}
+
+/* Ends the credit of the i-th reply, if it has one. */
+static void
+credit_end(struct request *r, unsigned i)
+{
+    if (r->pulled == i + 1) {
+        r->pulled = 0;
+        r->waiter->credit = 0;
+    }
+}
+
+/* Queues the text of the i-th reply, if that is still to be done. */
+static void
+note_deliver(struct request *r, unsigned i)
+{
+    struct client *d = r->waiter;
+    struct replyq_block *note = replyq_take_note(r->slot[i]);
+    struct pull_note head;
+
+    if (note) {
+        memcpy(&head, note->bytes, sizeof head);
+        forward_fill_around(r, i, slice_of(note->bytes + sizeof head, head.text), head.tail);
+        d->lost = !replyq_detach(&d->out, &d->worker->replyq) || d->lost;
+        replyq_free_note(&d->out, &d->worker->replyq, note);
+    }
+}
+
+void
+forward_pull_received(struct request *r, unsigned i, size_t n, bool last)
+{
+    struct client *d = r->waiter;
+
+    note_deliver(r, i);
+    if (last || n >= d->credit) {
+        credit_end(r, i);
+    } else if (r->pulled == i + 1) { /* a primary that stops sends its values unasked */
+        d->credit -= (uint32_t)n;
+    }
+    if (last) {
+        r->held &= ~(UINT64_C(1) << i);
+        d->held--;
+    }
+}
+
+void
+forward_pull_settle(struct request *r)
+{
+    unsigned held = 0;
+
+    for (unsigned i = 0; i < r->count; i++) {
+        held += (r->held >> i & 1) != 0 && r->slot[i];
+    }
+    if (!r->is_paused && r->pulled == 0 && held == r->missing) {
+        link_pause(r->link, r);
+    }
+}
+
+void
+forward_pull_fail(struct request *r, unsigned i, enum reply_code why)
+{
+    struct client *d = r->waiter;
+    struct replyq_block *note = replyq_take_note(r->slot[i]);
+
+    if (note && why != RPL_NOTHING) {
+        struct pull_note head;
+        struct frame_iter_walk k;
+
+        memcpy(&head, note->bytes, sizeof head);
+        k.rest = slice_of(note->bytes + sizeof head + head.text, head.command);
+        frame_iter_next(&k);
+        forward_fail_reply(d, r->slot[i], &k.c, why);
+    } else {
+        replyq_fill(&d->out, r->slot[i], NULL, 0);
+        d->lost = d->lost || why != RPL_NOTHING;
+    }
+    replyq_free_note(&d->out, &d->worker->replyq, note);
+    pull_send(r->link, r->id, i, PEER_DROP, 0);
+    credit_end(r, i);
+    r->slot[i] = NULL; /* its bit stays set: chunks may be on their way */
+    d->held--;
+}
+
+void
+forward_pull_fail_all(struct request *r, enum reply_code why)
+{
+    for (unsigned i = 0; i < r->count; i++) {
+        if ((r->held >> i & 1) != 0 && r->slot[i]) {
+            forward_pull_fail(r, i, why);
+            r->missing--;
+        }
+    }
+}
+
+/* Asks for as much of the i-th value as the client may queue. */
+static void
+pull_piece(struct request *r, unsigned i)
+{
+    struct client *d = r->waiter;
+    struct worker *w = d->worker;
+    size_t room = w->owes_max > d->out.bytes ? w->owes_max - d->out.bytes : 0;
+
+    d->credit = (uint32_t)(room > WORKER_OWES_MIN ? room : WORKER_OWES_MIN);
+    d->credit = d->is_datagram ? UINT32_MAX / 2 : d->credit; /* it sends only whole replies */
+    r->pulled = (uint8_t)(i + 1);
+    r->renewals = 0;
+    link_renew(r->link, r, w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout));
+    pull_send(r->link, r->id, i, 0, d->credit);
+}
+
+void
+forward_pull_next(struct client *d)
+{
+    const struct replyq_segment *next;
+    size_t ahead;
+
+    if (d->credit > 0) {
+        return;
+    }
+    next = replyq_find_reserved(&d->out, &ahead);
+    /* The queue holds back a short run before a reserved reply, so that cannot be awaited. */
+    if (ahead > REPLYQ_HOLD_MAX && ahead > d->worker->owes_max / 2 && !d->is_datagram) {
+        return;
+    }
+    for (struct request *r = d->requests; r; r = r->waiter_next) {
+        for (uint64_t held = r->held; held != 0; held &= held - 1) {
+            unsigned i = (unsigned)__builtin_ctzll(held);
+
+            if (r->slot[i] == next) {
+                pull_piece(r, i);
+                return;
+            }
+        }
+    }
+}

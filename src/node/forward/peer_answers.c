@@ -1,0 +1,126 @@
+#include "node/forward/peer_answers.h"
+#include "node/core/reply_writer.h"
+#include "node/peer/bulkq.h"
+
+#define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
+
+/* Returns the unsent bytes, including those not queued yet. */
+static size_t
+answer_made(const struct client *d)
+{
+    return d->out.bytes + (d->worker->tx_used - d->worker->tx_queued);
+}
+
+static void
+answers_begin(struct peer_answers *a, unsigned first)
+{
+    struct worker *w = a->d->worker;
+
+    a->head = w->tx + w->tx_used;
+    w->tx_used += PEER_HEADER;
+    a->start = answer_made(a->d);
+    a->first = (uint16_t)first;
+    a->count = 0;
+}
+
+void
+peer_answers_end(struct peer_answers *a)
+{
+    struct peer_frame f = {
+        .type = PEER_ANSWERS,
+        .id = a->asked->id,
+        .count = a->count,
+        .first = a->first,
+    };
+    const struct view *v = a->d->worker->view;
+
+    if (!a->head) {
+        return;
+    }
+    f.ring = v ? v->ring_digest : 0;
+    f.body_len = (uint32_t)(answer_made(a->d) - a->start);
+    peer_write_header(&f, a->head);
+    a->head = NULL;
+}
+
+/* Writes the text around a long value, and queues or holds the value. */
+static void
+answers_put_long(struct peer_answers *a, unsigned i, const struct command *c,
+                 const struct reply *r, struct peer_entry *e)
+{
+    struct client *d = a->d;
+    struct worker *w = d->worker;
+    bool ok;
+
+    e->kib = (uint16_t)(r->value_len >> 10 < UINT16_MAX ? (r->value_len >> 10) + 1 : UINT16_MAX);
+    w->tx_used += reply_writer_head(c, r, w->tx + w->tx_used);
+    e->tail = (uint8_t)reply_writer_tail(c, r, w->tx + w->tx_used);
+    w->tx_used += e->tail;
+    ok = (e->kind == PEER_ANSWER_HELD ? bulkq_hold : bulkq_add)(d->bulk, w->ctx, a->asked->id,
+                                                               (uint16_t)i, r->pinned);
+    d->lost = !ok || d->lost;
+}
+
+/* Decides how a pinned value travels, and charges it to the frame's allowance. */
+static enum peer_entry_kind
+answers_admit(struct peer_answers *a, size_t len)
+{
+    if (len > 0) {
+        if (len > a->allowance) {
+            return PEER_ANSWER_HELD;
+        }
+        a->allowance -= len;
+    }
+    return len > PEER_INLINE_MAX ? PEER_ANSWER_PARTS : PEER_ANSWER;
+}
+
+void
+peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, struct reply *r)
+{
+    struct client *d = a->d;
+    struct worker *w = d->worker;
+    struct peer_entry e = { .kind = PEER_ANSWER };
+    size_t before;
+    char *entry;
+
+    if (a->head && (i != (unsigned)a->first + a->count ||
+                    answer_made(d) - a->start > ANSWERS_BYTES ||
+                    (r->pinned && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
+        peer_answers_end(a);
+    }
+    if (!a->head) {
+        answers_begin(a, i);
+    }
+    entry = w->tx + w->tx_used;
+    w->tx_used += PEER_ENTRY;
+    before = answer_made(d);
+    if (r->code == RPL_HIT && r->pinned) {
+        e.kind = answers_admit(a, r->value_len);
+    }
+    if (e.kind != PEER_ANSWER) {
+        answers_put_long(a, i, c, r, &e);
+    } else {
+        d->lost = !reply_writer_write(w, &d->out, c, r) || d->lost;
+    }
+    e.len = (uint32_t)(answer_made(d) - before);
+    peer_write_entry(&e, entry);
+    a->count++;
+}
+
+void
+peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why, node_id owner)
+{
+    struct worker *w = a->d->worker;
+    struct peer_entry e = { .kind = why, .len = why == PEER_NOT_OWNER ? sizeof owner : 0 };
+
+    if (a->head && i != (unsigned)a->first + a->count) {
+        peer_answers_end(a);
+    }
+    if (!a->head) {
+        answers_begin(a, i);
+    }
+    peer_write_entry(&e, w->tx + w->tx_used);
+    memcpy(w->tx + w->tx_used + PEER_ENTRY, &owner, e.len);
+    w->tx_used += PEER_ENTRY + e.len;
+    a->count++;
+}

@@ -1,0 +1,102 @@
+/*
+ * link_bytes.c - parses the bytes that a link receives, and hands out those that it sends.
+ */
+#include "node/peer/link.h"
+#include "node/peer/link_ping.h"
+#include "node/peer/peers.h"
+
+#include <assert.h>
+
+struct iovec
+link_rx_space(struct link *l)
+{
+    return recvbuf_space(&l->in, l->peers->rx, WORKER_RX_BYTES);
+}
+
+static void
+link_hear(struct link *l, usec_t now)
+{
+    l->heard = now;
+    l->news_good = true;
+}
+
+/* Handles one received frame.  Returns false on a protocol error. */
+static bool
+link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    if (f->type == PEER_PONG) {
+        link_ping_answered(l, f, body, now);
+        return true;
+    }
+    link_hear(l, now);
+    return l->peers->ops->frame(l, f, body, now);
+}
+
+bool
+link_rx(struct link *l, size_t n, usec_t now)
+{
+    enum peer_result got = PEER_OK;
+    struct peer_frame f;
+
+    recvbuf_received(&l->in, l->peers->rx, n);
+    while (l->in.rest.len > 0) {
+        got = peer_read_frame(l->in.rest, &f);
+        if (got != PEER_OK) {
+            link_hear(l, now);
+            break;
+        }
+        if (!link_frame(l, &f, slice_of(l->in.rest.ptr + PEER_HEADER, f.body_len), now)) {
+            got = PEER_MALFORMED;
+            break;
+        }
+        l->in.rest = slice_from(l->in.rest, PEER_HEADER + f.body_len);
+    }
+    return got != PEER_MALFORMED;
+}
+
+bool
+link_park(struct link *l)
+{
+    return recvbuf_detach(&l->in);
+}
+
+int
+link_tx(struct link *l, struct iovec *iov, int max)
+{
+    const struct store *store = l->peers->worker->node->store;
+    int count;
+
+    if (l->state != LINK_UP) {
+        return 0;
+    }
+    l->part_first = l->bulk.begun;
+    if (l->part_first) {
+        count = bulkq_iov(&l->bulk, store, iov, max);
+        if (!bulkq_is_complete(&l->bulk, iov, count)) {
+            return count;
+        }
+        return count + sendq_iov(&l->out, iov + count, max - count);
+    }
+    count = sendq_iov(&l->out, iov, max);
+    return bulkq_append_iov(&l->bulk, store, iov, count, max, l->out.unsent);
+}
+
+void
+link_tx_done(struct link *l, size_t n)
+{
+    struct peers *p = l->peers;
+    size_t frames;
+
+    if (l->part_first) {
+        n -= bulkq_done(&l->bulk, p->worker->ctx, n);
+        sendq_done(&l->out, &p->pool, n);
+        return;
+    }
+    frames = n < l->out.unsent ? n : l->out.unsent;
+    sendq_done(&l->out, &p->pool, frames);
+    n -= frames;
+    if (n > 0) {
+        n -= bulkq_done(&l->bulk, p->worker->ctx, n);
+    }
+    assert(n == 0);
+}

@@ -1,0 +1,52 @@
+/*
+ * session_impl.h - defines a session, for the files behind session.h.
+ */
+#pragma once
+#include "node/core/client.h"
+#include "node/session/session.h"
+
+#define SESSION_REQUEST_LONG (64u << 10) /* bytes; a longer one waits while buffers are scarce */
+#define SESSION_KEEP_ALWAYS  2048u       /* bytes that it may keep beyond the budget */
+
+/* Where session_rx_space() sent the bytes. */
+enum __attribute__((packed)) rx_target { RX_NOWHERE, RX_INPUT, RX_ITEM };
+
+struct session {
+    struct client client_state;
+    void *driver;
+    struct session *watching_next; /* in worker.watching */
+    uint32_t rx_room;   /* bytes offered by session_rx_space() */
+    uint32_t tx_since;  /* store second since which replies wait and no byte was taken */
+    uint32_t rx_since;  /* store second of the last progress of a long request */
+    uint32_t promised;  /* this session's share of BUFFER_PROMISED */
+    uint32_t in_counted;  /* ... of READ_BUF_BYTES */
+    uint32_t out_counted; /* ... of RESP_BUF_BYTES */
+    enum rx_target rx_target;
+    bool ended; /* the peer sends no more */
+    bool tx_waits; /* tx_since is valid */
+    bool has_claim; /* buffer_budget_claim() */
+};
+_Static_assert(sizeof(struct session) <= 328, "an idle connection is small");
+
+/* The part of session_account() for a change. */
+void session_recount(struct session *s);
+
+/* Updates the gauges and the buffer budget, and asks other nodes for more of a held value. */
+static inline void
+session_account(struct session *s)
+{
+    const struct client *d = &s->client_state;
+
+    if (s->in_counted != d->in.own.cap || s->out_counted != d->out.heap_bytes ||
+        (d->out.reserved | s->promised) != 0) {
+        session_recount(s);
+    }
+}
+
+/* True if the session may not get more memory. Other nodes have small limits of their own. */
+static inline bool
+session_is_over_budget(const struct session *s, size_t needs, size_t has)
+{
+    return needs > has && needs > SESSION_KEEP_ALWAYS && !s->client_state.serve &&
+           s->client_state.worker->buffers.level == BUFFER_EXHAUSTED;
+}
