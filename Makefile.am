@@ -570,6 +570,8 @@ src/admin/page.c: $(PAGE_FILES) src/admin/page/bundle.sh
 noinst_LIBRARIES += libdisk.a
 libdisk_a_CFLAGS = $(SRC_CFLAGS)
 libdisk_a_SOURCES = \
+	src/disk/block_compress.c \
+	src/disk/block_compress.h \
 	src/disk/block_reader.c \
 	src/disk/block_reader.h \
 	src/disk/block_writer.c \
@@ -640,12 +642,13 @@ libnet_a_SOURCES = \
 BASE_LIBS = libbase.a $(MATH_LIBS) $(THREAD_LIBS)
 TYPES_LIBS = libtypes.a $(BASE_LIBS)
 PROTO_LIBS = libproto.a $(TYPES_LIBS)
+DISK_LIBS = libdisk.a $(ZSTD_LIBS) $(PROTO_LIBS)
 STORE_LIBS = libstore.a $(ZSTD_LIBS) $(TYPES_LIBS)
 CLUSTER_LIBS = libcluster.a $(TYPES_LIBS) $(CRYPTO_LIBS)
 NODE_LIBS = libnode.a libproto.a libstore.a $(ZSTD_LIBS) $(CLUSTER_LIBS)
 ADMIN_LIBS = libadmin.a $(JANSSON_LIBS)
 NET_LIBS = libnet.a $(EV_LIBS) $(SSL_LIBS) $(BASE_LIBS)
-CTL_LIBS = libctl.a libnet.a libdisk.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS) $(SMARTCOLS_LIBS) $(EDIT_LIBS)
+CTL_LIBS = libctl.a libnet.a $(DISK_LIBS) $(EV_LIBS) $(SSL_LIBS) $(SMARTCOLS_LIBS) $(EDIT_LIBS)
 BENCH_LIBS = libbench.a libnet.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS)
 
 # --- the programs -----------------------------------------------------------
@@ -1089,10 +1092,10 @@ CLUSTER_UNIT = $(WHOLE) libcluster.a $(NO_WHOLE) $(TYPES_LIBS) $(CRYPTO_LIBS) $(
 NODE_UNIT = libtest.a $(WHOLE) libnode.a $(NO_WHOLE) libproto.a libstore.a $(ZSTD_LIBS) \
 	$(CLUSTER_LIBS) $(CRITERION_LIBS)
 BENCH_UNIT = $(WHOLE) libbench.a $(NO_WHOLE) libnet.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS) $(CRITERION_LIBS)
-CTL_UNIT = $(WHOLE) libctl.a $(NO_WHOLE) libnet.a libdisk.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS) $(SMARTCOLS_LIBS) \
+CTL_UNIT = $(WHOLE) libctl.a $(NO_WHOLE) libnet.a $(DISK_LIBS) $(EV_LIBS) $(SSL_LIBS) $(SMARTCOLS_LIBS) \
 	$(EDIT_LIBS) $(CRITERION_LIBS)
 DAEMON_UNIT = libnet.a $(PROTO_LIBS) $(EV_LIBS) $(SSL_LIBS) $(CRITERION_LIBS)
-DISK_UNIT = libtest.a $(WHOLE) libdisk.a $(NO_WHOLE) $(PROTO_LIBS) $(CRITERION_LIBS)
+DISK_UNIT = libtest.a $(WHOLE) libdisk.a $(NO_WHOLE) $(ZSTD_LIBS) $(PROTO_LIBS) $(CRITERION_LIBS)
 NET_UNIT = $(WHOLE) libnet.a $(NO_WHOLE) $(EV_LIBS) $(SSL_LIBS) $(BASE_LIBS) $(CRITERION_LIBS)
 
 UNIT_TESTS = \
@@ -1159,6 +1162,7 @@ UNIT_TESTS = \
 	t/unit/daemon/persist/vote_file \
 	t/unit/daemon/persist/wal_thread \
 	t/unit/daemon/persist/wal_writer \
+	t/unit/disk/block_compress \
 	t/unit/disk/datadir \
 	t/unit/disk/quarantine \
 	t/unit/disk/recovery_scan \
@@ -1475,6 +1479,7 @@ t_unit_daemon_persist_wal_writer_SOURCES = \
 	src/daemon/persist/wal_writer.h \
 	src/daemon/persist/wal_writer_impl.h \
 	t/unit/daemon/persist/wal_writer.c
+t_unit_disk_block_compress_LDADD = $(DISK_UNIT)
 t_unit_disk_datadir_LDADD = $(DISK_UNIT)
 t_unit_disk_quarantine_LDADD = $(DISK_UNIT)
 t_unit_disk_recovery_scan_LDADD = $(DISK_UNIT)
@@ -1826,6 +1831,7 @@ FUZZ_TESTS = \
 	t/fuzz/admin \
 	t/fuzz/answers \
 	t/fuzz/binary \
+	t/fuzz/blocks \
 	t/fuzz/datadir \
 	t/fuzz/dictionary \
 	t/fuzz/gossip \
@@ -1854,8 +1860,10 @@ t_fuzz_admin_SOURCES = t/fuzz/replay.c t/fuzz/admin.c
 t_fuzz_admin_LDADD = $(ADMIN_LIBS) $(TYPES_LIBS)
 t_fuzz_answers_SOURCES = t/fuzz/replay.c t/fuzz/answers.c
 t_fuzz_answers_LDADD = $(BENCH_FUZZ)
+t_fuzz_blocks_SOURCES = t/fuzz/replay.c t/fuzz/blocks.c
+t_fuzz_blocks_LDADD = libtest.a $(DISK_LIBS)
 t_fuzz_datadir_SOURCES = t/fuzz/replay.c t/fuzz/datadir.c
-t_fuzz_datadir_LDADD = libtest.a libdisk.a $(PROTO_LIBS)
+t_fuzz_datadir_LDADD = libtest.a $(DISK_LIBS)
 t_fuzz_dictionary_SOURCES = t/fuzz/replay.c t/fuzz/dictionary.c
 t_fuzz_dictionary_LDADD = $(STORE_LIBS)
 t_fuzz_gossip_SOURCES = t/fuzz/replay.c t/fuzz/gossip.c
@@ -1875,7 +1883,7 @@ t_fuzz_packets_LDADD = $(TEST_LIBS)
 t_fuzz_peer_SOURCES = t/fuzz/replay.c t/fuzz/peer.c
 t_fuzz_peer_LDADD = $(PROTO_LIBS)
 t_fuzz_recall_SOURCES = t/fuzz/replay.c t/fuzz/recall.c
-t_fuzz_recall_LDADD = libtest.a libdisk.a $(PROTO_LIBS)
+t_fuzz_recall_LDADD = libtest.a $(DISK_LIBS)
 t_fuzz_record_SOURCES = t/fuzz/replay.c t/fuzz/record.c
 t_fuzz_record_LDADD = $(PROTO_LIBS)
 t_fuzz_redis_SOURCES = t/fuzz/replay.c t/fuzz/redis.c
@@ -2205,7 +2213,7 @@ BENCH_SECONDS =
 BENCH_DIR = .
 EXTRA_PROGRAMS = t/bench/readers t/bench/recall t/bench/replay t/bench/traces
 t_bench_readers_LDADD = $(TEST_LIBS)
-t_bench_recall_LDADD = libdisk.a $(PROTO_LIBS)
+t_bench_recall_LDADD = $(DISK_LIBS)
 t_bench_replay_LDADD = $(TEST_LIBS)
 t_bench_traces_LDADD = $(TEST_LIBS)
 if PLAIN
@@ -2266,7 +2274,7 @@ endif
 # --- what a log costs ----------------------------------------------------------
 
 EXTRA_PROGRAMS += t/bench/log
-t_bench_log_LDADD = libdisk.a $(PROTO_LIBS)
+t_bench_log_LDADD = $(DISK_LIBS)
 if PLAIN
 bench-log: t/bench/log$(EXEEXT)
 	@t/bench/log$(EXEEXT) '$(BENCH_DIR)/log.tmp'; code=$$?; rm -rf '$(BENCH_DIR)/log.tmp'; exit $$code

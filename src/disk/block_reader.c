@@ -200,11 +200,19 @@ walk_take(struct block_reader *w)
     if (in.len < w->block.len) {
         return BLOCK_READER_DAMAGE;
     }
-    if (block_check(w->payload) == w->block.payload_check) {
-        return BLOCK_READER_BLOCK;
+    bool is_intact = block_check(w->payload) == w->block.payload_check;
+    if (!is_intact && !block_repair(&w->block, w->room + (w->payload.ptr - w->room))) {
+        return BLOCK_READER_DAMAGE;
     }
-    w->is_mended = block_repair(&w->block, w->room + (w->payload.ptr - w->room));
-    return w->is_mended ? BLOCK_READER_BLOCK : BLOCK_READER_DAMAGE;
+    if (w->block.kind == BLOCK_COMPRESSED) {
+        in = block_compress_decode(&w->compress, w->payload);
+        if (in.len == 0) {
+            return BLOCK_READER_DAMAGE;
+        }
+        w->payload = in;
+    }
+    w->is_mended = !is_intact;
+    return BLOCK_READER_BLOCK;
 }
 
 /* Tries to repair one wrong byte in the header. */
@@ -280,6 +288,20 @@ walk_guess(struct block_reader *w, const struct file_head *expected, struct slic
     }
 }
 
+err_t
+block_reader_check_format(uint32_t format, const char *name, struct err_detail *d)
+{
+    if (format > FILE_FORMAT) {
+        return err_set(d, ERR_FORMAT, "%s is of format %u, which a later version wrote; this one "
+                       "reads formats up to %u", name, (unsigned)format, FILE_FORMAT);
+    }
+    if (format > FILE_FORMAT_PLAIN && !block_compress_is_available()) {
+        return err_set(d, ERR_DENIED, "%s is compressed, and this program was built without "
+                       "libzstd; use a build that has it", name);
+    }
+    return ERR_OK;
+}
+
 /* Checks the file header. */
 static err_t
 walk_judge(struct block_reader *w, const char *name, const struct file_head *expected,
@@ -287,10 +309,10 @@ walk_judge(struct block_reader *w, const char *name, const struct file_head *exp
 {
     struct slice in = walk_see(w, 0, FILE_HEAD);
     enum block_result result = file_read_head(in, &w->head);
+    err_t e = block_reader_check_format(file_format(in), name, d);
 
-    if (result == BLOCK_FORMAT) {
-        return err_set(d, ERR_FORMAT, "%s is of format %u, which a later version wrote; this one "
-                       "reads formats up to %u", name, (unsigned)file_format(in), FILE_FORMAT);
+    if (e) {
+        return e;
     }
     /* A header with another number may be left over from a removed file. */
     *ret_damaged = result != BLOCK_OK || w->head.kind != expected->kind ||
@@ -325,5 +347,6 @@ block_reader_close(struct block_reader *w)
         w->vfs->ops->close(w->file);
     }
     free(w->room);
+    block_compress_fini(&w->compress);
     *w = (struct block_reader){ 0 };
 }

@@ -103,9 +103,21 @@ block_writer_append(struct block_writer *b, const struct block *what, const stru
 {
     struct block block = *what;
     char head[BLOCK_HEAD];
+    struct iovec packed;
     uint64_t len;
 
     assert(b->file != NULL);
+    if (block.kind == BLOCK_ENTRIES && b->head.is_compressed) {
+        struct slice payload =
+            block_compress_encode(&b->compress, entries, count, b->head.kind == FILE_LOG);
+
+        if (payload.len > 0) {
+            packed = (struct iovec){ (void *)(uintptr_t)payload.ptr, payload.len };
+            block.kind = BLOCK_COMPRESSED;
+            entries = &packed;
+            count = 1;
+        }
+    }
     block.payload_check = entries_check(entries, count, &block.sums, &len);
     assert(len <= BLOCK_MAX);
     block.len = (uint32_t)len;
@@ -149,4 +161,5 @@ block_writer_close(struct block_writer *b)
         b->vfs->ops->close(b->file);
         b->file = NULL;
     }
+    block_compress_fini(&b->compress);
 }

@@ -1,4 +1,5 @@
 #include "disk/datadir.h"
+#include "disk/block_reader.h"
 #include "disk/file_list.h"
 
 #include <assert.h>
@@ -275,25 +276,31 @@ format_of(struct vfs *v, const char *name)
     return error == 0 ? file_format(slice_of(head, len)) : 0;
 }
 
-err_t
-datadir_check_formats(struct vfs *v, struct err_detail *d)
+static err_t
+formats_check(struct vfs *v, bool *ret_compressed, struct err_detail *d)
 {
     struct file_list files = { 0 };
     struct owner owner;
-    char name[DATADIR_NAME_MAX];
+    char name[DATADIR_NAME_MAX], path[128 + DATADIR_NAME_MAX];
     err_t e = owner_read(v, &owner, d) == ERR_FORMAT ? ERR_FORMAT : file_list_read(v, &files, d);
 
     for (size_t i = 0; i < files.count && e == ERR_OK; i++) {
         datadir_name(files.list[i].head.kind, files.list[i].head.number, false, name);
         uint32_t format = format_of(v, name);
-        if (format > FILE_FORMAT) {
-            e = err_set(d, ERR_FORMAT, "%.130s/%s is of format %u, which a later version wrote; "
-                        "this one reads formats up to %u", v->path, name, (unsigned)format,
-                        FILE_FORMAT);
-        }
+        snprintf(path, sizeof path, "%.120s/%s", v->path, name);
+        e = block_reader_check_format(format, path, d);
+        *ret_compressed = *ret_compressed || format > FILE_FORMAT_PLAIN;
     }
     file_list_free(&files);
     return e;
+}
+
+err_t
+datadir_check_formats(struct vfs *v, struct err_detail *d)
+{
+    bool is_compressed = false;
+
+    return formats_check(v, &is_compressed, d);
 }
 
 /* -- opening and cleaning ---------------------------------------------------------------------- */
@@ -303,6 +310,7 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
              struct err_detail *d)
 {
     struct census c;
+    bool is_compressed = false;
     err_t e = census_take(v, 0, &c, d);
 
     *ret = (struct datadir){ .vfs = v, .node = node };
@@ -314,12 +322,13 @@ datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret
     /* List again: another process may have held the lock until now. */
     e = e != ERR_OK ? e : census_take(v, 0, &c, d);
     e = e != ERR_OK ? e : owner_check(v, c.has_owner, node, name, d);
-    e = e != ERR_OK ? e : datadir_check_formats(v, d);
+    e = e != ERR_OK ? e : formats_check(v, &is_compressed, d);
     e = e != ERR_OK ? e : mark_make(v, &c, d);
     if (e == ERR_OK) {
         ret->next = c.log < c.snapshot ? c.snapshot : c.log + 1;
         ret->snapshot = c.snapshot;
         ret->behind = c.behind;
+        ret->compresses = is_compressed;
         /* Leftover files are harmless. */
         (void)datadir_clean(ret, 0, NULL);
     }
@@ -502,6 +511,7 @@ datadir_set_aside(struct datadir *dir, enum quarantine_why why, int64_t now,
     dir->next = 1; /* otherwise earlier segments would seem missing */
     dir->end = 0;
     dir->snapshot = 0;
+    dir->compresses = false;
     dir->behind = e != ERR_OK;
     return e;
 }

@@ -39,6 +39,8 @@ struct datadir {
     bool        behind;    /* when it was opened */
     /* True after a write failed on a full disk, until space is freed. Any thread. */
     _Atomic bool is_full;
+    /* New files are compressed. Starts as true if an existing one is. Any thread. */
+    _Atomic bool compresses;
 };
 
 /*
@@ -48,7 +50,7 @@ struct datadir {
  *
  * - ERR_INUSE: another process holds the lock.
  * - ERR_DENIED: not a data directory, or that of another node by id or name. A standalone node may
- *   become a cluster member and back.
+ *   become a cluster member and back. Also: the files are compressed, and libzstd is missing.
  * - ERR_CORRUPT: the owner file is unreadable.
  * - ERR_FORMAT: a file has a newer format. Nothing was changed; datadir_set_aside() may follow.
  * - ERR_IO.
@@ -56,7 +58,7 @@ struct datadir {
 MUST_CHECK err_t datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret,
                               struct err_detail *d);
 /* Returns ERR_FORMAT if the directory or any file has a newer format: the other files alone
- * would yield stale values. *d names both formats. Also ERR_IO, ERR_NOMEM. */
+ * would yield stale values. *d names both formats. Also ERR_DENIED, ERR_IO, ERR_NOMEM. */
 MUST_CHECK err_t datadir_check_formats(struct vfs *v, struct err_detail *d);
 /* "log.000000000017" or, with a temporary one, "snapshot.000000000015.new". */
 void datadir_name(enum file_kind kind, uint64_t number, bool temporary, char out[DATADIR_NAME_MAX]);

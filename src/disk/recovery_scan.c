@@ -203,14 +203,20 @@ static err_t
 loss_salvage(struct recovery_scan *r, const struct file_list_file *f, const char *name,
              const struct damage *loss, struct err_detail *d)
 {
+    struct block_compress z = { 0 };
     struct block_reader w;
     uint64_t from = loss->offset > FILE_HEAD ? loss->offset : FILE_HEAD;
     err_t ret = block_reader_open_at(&w, r->config.dir->vfs, name, &f->head, from,
                                      loss->offset + loss->bytes, d);
 
     while (!ret && block_reader_next(&w) == BLOCK_READER_DAMAGE) {
-        ret = payload_salvage(r, w.payload) ? ERR_OK : out_of_memory(d);
+        /* If the notes of a compressed block are damaged, its entries may be intact. */
+        ret = payload_salvage(r, w.payload) &&
+                      payload_salvage(r, block_compress_decode(&z, w.payload))
+                  ? ERR_OK
+                  : out_of_memory(d);
     }
+    block_compress_fini(&z);
     block_reader_close(&w);
     return ret;
 }

@@ -35,7 +35,7 @@ snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret, stru
 {
     struct file_head head = {
         .kind = FILE_SNAPSHOT, .node = dir->node, .number = number,
-        .created = clock_now() + clock_step()
+        .created = clock_now() + clock_step(), .is_compressed = dir->compresses
     };
     struct snapshot *s = malloc(sizeof *s);
     char name[DATADIR_NAME_MAX];
@@ -161,7 +161,7 @@ snapshot_add_removal(struct snapshot *s, const struct removal_note *note, struct
 uint64_t
 snapshot_bytes(const struct snapshot *s)
 {
-    return s->file.end + s->used;
+    return s->file.end + (s->file.head.is_compressed ? 0 : s->used);
 }
 
 static err_t

@@ -43,7 +43,7 @@ MUST_CHECK err_t snapshot_add(struct snapshot *s, const struct record *record,
 /* Adds a note on records that the store has removed. */
 MUST_CHECK err_t snapshot_add_removal(struct snapshot *s, const struct removal_note *note,
                                       struct err_detail *d);
-/* Bytes so far. */
+/* Bytes of the file so far. */
 uint64_t snapshot_bytes(const struct snapshot *s);
 /*
  * Writes the index with the flush state (see wal_append()), syncs and renames the file. Always

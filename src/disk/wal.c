@@ -122,7 +122,7 @@ wal_rotate(struct wal *l, struct err_detail *d)
 {
     struct file_head head = {
         .kind = FILE_LOG, .node = l->dir->node, .number = l->dir->next,
-        .created = clock_now() + clock_step()
+        .created = clock_now() + clock_step(), .is_compressed = l->dir->compresses
     };
     char name[DATADIR_NAME_MAX];
 

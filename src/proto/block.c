@@ -35,7 +35,7 @@ file_write_head(const struct file_head *h, char out[FILE_HEAD])
 {
     struct file_bytes b = {
         .magic = FILE_MAGIC,
-        .format = FILE_FORMAT,
+        .format = h->is_compressed ? FILE_FORMAT : FILE_FORMAT_PLAIN,
         .kind = h->kind,
         .node = h->node,
         .number = h->number,
@@ -79,7 +79,7 @@ file_read_head(struct slice in, struct file_head *ret)
     if (b.format > FILE_FORMAT) {
         return BLOCK_FORMAT;
     }
-    if (b.format != FILE_FORMAT || (b.kind != FILE_LOG && b.kind != FILE_SNAPSHOT)) {
+    if (b.format < FILE_FORMAT_PLAIN || (b.kind != FILE_LOG && b.kind != FILE_SNAPSHOT)) {
         return BLOCK_DAMAGED;
     }
     *ret = (struct file_head){
@@ -89,6 +89,7 @@ file_read_head(struct slice in, struct file_head *ret)
         .created = b.created,
         .last_end = b.last_end,
         .last_synced = b.last_synced,
+        .is_compressed = b.format != FILE_FORMAT_PLAIN,
     };
     return BLOCK_OK;
 }
@@ -146,7 +147,7 @@ block_write_head(const struct block *b, const struct file_head *file, uint64_t o
         .count = b->kind == BLOCK_INDEX ? b->count : b->sums,
     };
 
-    assert((b->kind == BLOCK_ENTRIES || b->kind == BLOCK_INDEX) && offset % BLOCK_ALIGN == 0);
+    assert(b->kind >= BLOCK_ENTRIES && b->kind <= BLOCK_COMPRESSED && offset % BLOCK_ALIGN == 0);
     bytes.check = head_check(&bytes, file, offset);
     memcpy(out, &bytes, sizeof bytes);
 }
@@ -163,7 +164,7 @@ block_read_head(struct slice in, const struct file_head *file, uint64_t offset, 
     memcpy(&b, in.ptr, sizeof b);
     kind = b.kind & 0xff;
     if (b.magic != BLOCK_MAGIC || b.check != head_check(&b, file, offset) ||
-        (kind != BLOCK_ENTRIES && kind != BLOCK_INDEX) ||
+        kind < BLOCK_ENTRIES || kind > BLOCK_COMPRESSED ||
         (file->created != 0 && b.kind - kind != file_tag(file))) {
         return BLOCK_NONE;
     }

@@ -16,6 +16,9 @@
  * bit of kind is is_learned, and the index of a KEY holds its touches.  Release 0.2.0 ignores those
  * three fields, and reads each note of a snapshot as a FLOOR.
  *
+ * Format 2 adds blocks with compressed entries (disk/block_compress.h).  A file without them
+ * is written in format 1, which all releases read.
+ *
  * Integers are little-endian and checksums are XXH3.  A block header's checksum is seeded with
  * node, file number and offset, so stale or misplaced blocks are rejected.  The tag is the low bits
  * of the file's creation time: a crash can lose a directory entry, and a new file may then reuse
@@ -35,7 +38,8 @@
 #include <stdint.h>
 
 #define FILE_HEAD    64u
-#define FILE_FORMAT  1u
+#define FILE_FORMAT  2u /* the latest */
+#define FILE_FORMAT_PLAIN 1u
 #define BLOCK_HEAD   64u
 #define BLOCK_ALIGN  8u
 #define BLOCK_NOTE   24u         /* bytes of a note */
@@ -57,6 +61,7 @@ struct file_head {
     int64_t        created; /* unix microseconds; may be 0 (unknown) for reading blocks */
     /* Segments only: end offset and synced offset of the previous segment; 0: unknown. */
     uint64_t       last_end, last_synced;
+    bool           is_compressed; /* it may have BLOCK_COMPRESSED blocks */
 };
 
 void file_write_head(const struct file_head *h, char out[FILE_HEAD]);
@@ -69,6 +74,7 @@ uint32_t file_format(struct slice in);
 enum block_kind {
     BLOCK_ENTRIES = 1,
     BLOCK_INDEX = 2, /* completes a snapshot: the offsets of all other blocks, u64 each */
+    BLOCK_COMPRESSED = 3, /* entries too */
 };
 
 struct block {
@@ -82,7 +88,7 @@ struct block {
     uint64_t        flush_version;
     int64_t         flush_at;
     uint64_t        count;  /* BLOCK_INDEX: total number of records */
-    uint64_t        sums;   /* BLOCK_ENTRIES: see struct block_sums */
+    uint64_t        sums;   /* other kinds: see struct block_sums */
 };
 
 /* Bytes from a block's start to the next one's. */

@@ -38,6 +38,17 @@ store_compression(const struct store *s)
 }
 
 bool
+store_has_compressed(const struct store *s)
+{
+    for (unsigned id = 0; id < DICTIONARY_IDS; id++) {
+        if (atomic_load_explicit(&s->dictionaries[id].items, memory_order_relaxed) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 store_compress_is_behind(const struct store *s)
 {
     return atomic_load_explicit(&s->compressor.behind, memory_order_relaxed);

@@ -47,6 +47,8 @@ enum store_compression {
 #define STORE_COMPRESSION_LIMIT_MIN (16u << 20)
 /* Returns whether store_compress() works, or why not.  Any thread. */
 enum store_compression store_compression(const struct store *s);
+/* Returns true if any item is compressed.  Any thread. */
+bool store_has_compressed(const struct store *s);
 
 /* Presizes the hash table of a nearly empty store, as far as the memory limit allows. */
 void store_expect(struct store_ctx *c, uint64_t records);

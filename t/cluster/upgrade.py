@@ -13,11 +13,14 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import compressing  # noqa: E402
+import datadirs  # noqa: E402
 import tap  # noqa: E402
 from cache_aside import CacheAside, Zipf  # noqa: E402
 from cluster import AGREE  # noqa: E402
 from machines import Machines, Verifier, expire_many, records, run, store  # noqa: E402
-from server import PROGRAM, wait_until  # noqa: E402
+from server import PROGRAM, Server, wait_until  # noqa: E402
+from values import kind  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
 OLD_HAS_VOTERS = os.path.isfile(OLD) and b" 0.1.0" not in subprocess.check_output([OLD, "-V"])
@@ -119,6 +122,30 @@ def rollback_with_disks():
             for index in range(3):
                 upgrade(c, index)
             c.expect(values, "and so has this build afterwards")
+
+
+def rollback_of_a_compressed_cache():
+    """The release sets compressed files aside, and reads those that compression=no writes."""
+    items = [(b"user:%d" % i, value) for i, value in enumerate(kind("json").many(0, 70000))]
+
+    def count_at_release(folder):
+        with Server("--data-dir", folder.path, program=OLD) as old, old.conn() as conn:
+            wait_until(lambda: datadirs.state(old) == "ok")
+            return int(conn.stats()["curr_items"])
+
+    for is_prepared in True, False:
+        with datadirs.Folder() as folder:
+            with datadirs.start(folder, "-m", 16) as node:
+                compressing.fill(node, items)
+                wait_until(lambda node=node: snapshots(node))
+                if is_prepared:
+                    node.once(b"config set compression=no\r\n")
+            count = count_at_release(folder)
+            if is_prepared:
+                tap.between(count, 0.95 * len(items), len(items), "the release has the items")
+            else:
+                aside = [name for name in os.listdir(folder.path) if name.endswith("-later")]
+                tap.ok(count == 0 and aside, "without that step it starts empty, and keeps the files")
 
 
 def snapshots(node):
@@ -235,5 +262,5 @@ if __name__ == "__main__":
     if not os.path.isfile(OLD):
         sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
     run([rolling, rolling_at_quorum, rolling_with_disks, rollback, rollback_with_disks, mixed_kill,
-         mixed_cut, mixed_flush, mixed_copies, whole_restart] +
+         mixed_cut, mixed_flush, mixed_copies, whole_restart, rollback_of_a_compressed_cache] +
         ([] if OLD_HAS_VOTERS else [mixed_names]), sys.argv[1:])

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Compression of cold items: no client notices it, restarts and clusters keep the items."""
 
+import json
 import os
 import re
 import shutil
@@ -277,20 +278,41 @@ def random_values_are_left_alone():
 # -- disk and cluster ----------------------------------------------------------------------------
 
 
+def inspect(folder, *options):
+    """The output of magpiectl inspect."""
+    return subprocess.run([CTL, "inspect", folder.path, *options], check=False,
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout
+
+
+def formats(folder):
+    """The formats of all files."""
+    return {json.loads(line)["format"] for line in inspect(folder, "--json").splitlines()}
+
+
 def data_directory_restores_more_than_fits_plainly():
-    """From the log, then from a snapshot of compressed items."""
+    """The files are compressed as long as the items are."""
     with datadirs.Folder() as folder:
         node = datadirs.start(folder, *SMALL)
         try:
             compressing.fill(node, ITEMS, FLAGS, TTL)
-            size = sum(len(key) + len(value) for key, value in ITEMS)
-            wait_until(lambda: datadirs.figure(node, "journal_bytes") > size)
+            node.once(b"set last 0 0 1\r\nx\r\n")
+            wait_until(lambda: b"record key=last " in inspect(folder, "--dump"))
         finally:
             datadirs.crash(node)
-        for source in ("log", "snapshot"):  # a clean stop writes one
-            tap.is_(bool(folder.files("snapshot.")), source == "snapshot", "it reads the " + source)
+        for end in ("a crash", "a clean stop"):
             with datadirs.start(folder, *SMALL) as node:
-                tap.between(len(held(node)), NEARLY_ALL, len(ITEMS), "and restores nearly all")
+                tap.between(len(held(node)), NEARLY_ALL, len(ITEMS),
+                            "nearly all are back after " + end)
+        tap.is_(formats(folder), {2}, "the files are compressed")
+        tap.between(os.path.getsize(folder.files("snapshot.")[-1]), 1, 8 << 20,
+                    "the snapshot takes less than half of the memory")
+        with datadirs.start(folder, *SMALL) as node:
+            node.once(b"config set compression=no\r\n")
+            tap.ok(wait_until(lambda: formats(folder) == {1}),
+                   "compression=no replaces them by files that every release reads")
+        with datadirs.start(folder, *SMALL) as node:
+            tap.between(len(held(node)), NEARLY_ALL, len(ITEMS), "those have the items too")
+            tap.ok(wait_until(lambda: formats(folder) == {2}), "and are compressed again")
 
 
 def nodes_with_and_without_compression_share_items():

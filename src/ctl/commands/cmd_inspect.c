@@ -214,6 +214,7 @@ tally_print(const struct inspect *i, const struct file_list_file *f, const struc
     output_number(&s, "blocks", (int64_t)t->blocks);
     output_number(&s, "records", (int64_t)t->records);
     output_number(&s, "evicted", (int64_t)t->notes);
+    output_number(&s, "format", w->head.is_compressed ? FILE_FORMAT : FILE_FORMAT_PLAIN);
     return output_end(&s, d);
 }
 

@@ -12,6 +12,7 @@
 #include "daemon/persist/wal_writer.h"
 #include "node/core/node.h"
 #include "store/store.h"
+#include "store/store_admin.h"
 #include "store/store_replication.h"
 
 #include <pthread.h>
@@ -46,6 +47,7 @@ struct snapshot_thread {
     usec_t            retry_urgent; /* the same while the log is incomplete */
     usec_t            log_next;   /* no further failure is logged before */
     bool              works;      /* the last attempt succeeded */
+    bool              is_mixed;   /* older files have another format than new ones get */
     usec_t            aside_warned; /* of persist_quarantine_step() */
     usec_t            step;       /* wall clock offset of the last one's expiry times */
     usec_t            last_until; /* the final snapshot is abandoned then */
@@ -57,6 +59,28 @@ struct pace {
     double allowed;
     usec_t at;
 };
+
+/*
+ * Files are compressed while items are; otherwise they would take many times the memory.  Other
+ * caches keep the format that all releases and builds read.
+ */
+static bool
+snapshots_want_compression(const struct snapshot_thread *all)
+{
+    const struct store *s = all->config.node->store;
+
+    return store_compression(s) != STORE_COMPRESSION_OFF && store_has_compressed(s);
+}
+
+/* True if the format must change now.  Without compressed items it can wait for the next snapshot,
+ * unless the operator has switched compression off. */
+static bool
+snapshots_have_wrong_format(const struct snapshot_thread *all)
+{
+    return all->config.dir->compresses
+               ? store_compression(all->config.node->store) == STORE_COMPRESSION_OFF
+               : snapshots_want_compression(all);
+}
 
 /* Throttles to snapshot_rate, to leave disk and CPU to clients.  Does not throttle if the log is
  * incomplete, or grows faster than the snapshot and would fill the disk. */
@@ -99,7 +123,8 @@ snapshots_last_continues(const struct snapshot_thread *all, usec_t now)
     return now < all->last_until;
 }
 
-/* Writes the whole store.  ERR_TIMEOUT: interrupted by shutdown, or by its deadline if last. */
+/* Writes the whole store.  ERR_TIMEOUT: interrupted by shutdown or a change of the format, or by
+ * its deadline if last. */
 static err_t
 snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
                struct err_detail *d)
@@ -119,7 +144,8 @@ snapshots_scan(struct snapshot_thread *all, struct snapshot_scan *c, bool last,
             /* Backpressure: the log must not grow faster than the snapshot. */
             wal_thread_bound(all->config.writer, all->begun + snapshot_bytes(c->out) + LOG_AHEAD);
             snapshots_pace(all, c, &pace);
-            if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {
+            if (atomic_load_explicit(&all->thread.stop, memory_order_relaxed) ||
+                snapshots_have_wrong_format(all)) {
                 return ERR_TIMEOUT;
             }
         } else if (!snapshots_last_continues(all, now) && !end) {
@@ -225,8 +251,12 @@ snapshots_renew(struct snapshot_thread *all, bool last)
     err_t e;
 
     all->works = false;
-    if (snapshots_have_old_dates(all)) {
-        /* Recovery reads the segment before a snapshot for records that have expired. */
+    if (all->config.dir->compresses != snapshots_want_compression(all)) {
+        all->config.dir->compresses = !all->config.dir->compresses;
+        all->is_mixed = true;
+    }
+    if (snapshots_have_old_dates(all) || all->is_mixed) {
+        /* The segment before a snapshot stays.  Recovery reads it for records that have expired. */
         (void)wal_thread_rotate(all->config.writer, &lacks);
     }
     number = wal_thread_rotate(all->config.writer, &lacks);
@@ -247,6 +277,7 @@ snapshots_renew(struct snapshot_thread *all, bool last)
         return;
     }
     all->works = true;
+    all->is_mixed = false;
     all->retry = 0;
     all->covered = all->begun;
     all->step = step;
@@ -299,7 +330,8 @@ snapshots_due(const struct snapshot_thread *all)
     }
     return now >= all->retry &&
            (snapshots_unverified(all) != all->unverified_total ||
-            snapshots_log(all) > snapshots_after(all) || snapshots_have_old_dates(all));
+            snapshots_log(all) > snapshots_after(all) || snapshots_have_old_dates(all) ||
+            all->is_mixed || snapshots_have_wrong_format(all));
 }
 
 /* Limits log growth until the next snapshot starts, unless snapshots are failing. */
@@ -380,7 +412,8 @@ snapshot_thread_stop(struct snapshot_thread *all, usec_t until)
     thread_worker_stop(&all->thread);
     all->last_until = until;
     if (last && (snapshots_log(all) > NOTHING_NEW || !wal_writer_is_complete(wal_writer) ||
-                 snapshots_unverified(all) != all->unverified_total)) {
+                 snapshots_unverified(all) != all->unverified_total || all->is_mixed ||
+                 snapshots_have_wrong_format(all))) {
         snapshots_renew(all, true);
     }
     if (last && !wal_writer_is_complete(wal_writer)) {

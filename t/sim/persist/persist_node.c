@@ -3,6 +3,7 @@
  */
 #include "base/hash.h"
 #include "daemon/persist/recovery_apply.h"
+#include "disk/block_compress.h"
 #include "disk/recovery_scan.h"
 #include "node/node_setup.h"
 #include "node/session/worker_turn.h"
@@ -197,6 +198,8 @@ dir_open(struct persist_sim *v, struct guarantee *p)
     struct err_detail d = { "" };
     err_t e = datadir_open(&v->disk.vfs, 0, "one", &v->dir, &d);
 
+    /* Runs of both formats follow each other. */
+    v->dir.compresses = block_compress_is_available() && v->dir.next % 2 == 0;
     if (!e && (v->dir.behind || v->unmarked)) {
         if (!v->faulted) {
             persist_sim_fail(v, "the directory is marked incomplete without a disk fault");

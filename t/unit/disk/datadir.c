@@ -423,7 +423,7 @@ Test(datadir, later_formats_are_refused_and_can_be_set_aside)
     file("snapshot.000000000002.new", "x");
     cr_expect(eq(int, open_as(1), ERR_FORMAT));
     cr_expect(strstr(detail.text, "disk/log.000000000003 is of format 3, which a later version "
-                                  "wrote; this one reads formats up to 1") != NULL,
+                                  "wrote; this one reads formats up to 2") != NULL,
               "%s", detail.text);
     cr_expect(search("snapshot.000000000002.new").here, "it may be of use to the later version");
 

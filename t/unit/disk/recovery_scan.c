@@ -378,7 +378,7 @@ Test(recovery_scan, foreign_and_renamed_segments_are_ignored)
     cr_expect(zero(int, (int)got.error), "a node that was one of a cluster and is alone now");
 
     memcpy(head, disk_bytes(&disk, "log.000000000001"), sizeof head);
-    head[8]++;
+    head[8] = FILE_FORMAT + 1;
     check = hash_bytes(head, FILE_HEAD - 8);
     memcpy(head + FILE_HEAD - 8, &check, 8);
     disk_patch(&disk, "log.000000000001", 0, head, sizeof head);

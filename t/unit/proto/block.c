@@ -65,12 +65,12 @@ Test(block, newer_format_is_distinguished_from_damage)
     struct file_head back;
 
     file_write_head(&file, out);
-    for (int format = 0; format < 3; format++) {
+    for (int format = 0; format < 4; format++) {
         out[8] = (char)format;
         uint64_t check = hash_bytes(out, sizeof out - sizeof check);
         memcpy(out + sizeof out - sizeof check, &check, sizeof check);
         cr_expect(eq(int, file_read_head(slice_of(out, sizeof out), &back),
-                     format == 0 ? BLOCK_DAMAGED : format == 1 ? BLOCK_OK : BLOCK_FORMAT));
+                     format == 0 ? BLOCK_DAMAGED : format <= 2 ? BLOCK_OK : BLOCK_FORMAT));
     }
 }
 

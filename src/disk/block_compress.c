@@ -1,0 +1,162 @@
+#include "disk/block_compress.h"
+
+#include "config.h"
+
+#ifdef MAGPIE_ZSTD
+
+#include "base/hash.h"
+#include "proto/block.h"
+
+#include <string.h>
+#include <zstd.h>
+
+#define LEVEL       1
+#define ENTRIES_MIN 1024u /* bytes; fewer gain little without a dictionary */
+
+struct lengths {
+    uint32_t entries, notes;
+};
+
+bool
+block_compress_is_available(void)
+{
+    return true;
+}
+
+/* Returns the entries in one piece; empty if they are too short or too long, or out of memory. */
+static struct slice
+entries_join(struct buf *to, const struct iovec *entries, int count)
+{
+    size_t len = 0;
+
+    for (int i = 0; i < count; i++) {
+        len += entries[i].iov_len;
+    }
+    to->len = 0;
+    if (len < ENTRIES_MIN || len > BLOCK_COMPRESS_MAX) {
+        return SLICE("");
+    }
+    if (count == 1) {
+        return slice_of(entries->iov_base, len);
+    }
+    for (int i = 0; i < count; i++) {
+        if (!buf_add(to, entries[i].iov_base, entries[i].iov_len)) {
+            return SLICE("");
+        }
+    }
+    return slice_of(to->ptr, len);
+}
+
+/* Appends a note for each entry, on the versions that it replaces. Returns false if the entries are
+ * malformed, or if out of memory. */
+static bool
+notes_add(struct buf *to, struct slice entries)
+{
+    char note[BLOCK_NOTE];
+    struct entry e;
+
+    while (entries.len > 0) {
+        const struct record *r = &e.record;
+
+        if (entry_read(&entries, &e) != BLOCK_OK) {
+            return false;
+        }
+        if (e.is_note) {
+            entry_write_note(e.hash, e.version, note);
+        } else {
+            entry_write_note(hash_bytes(r->key.ptr, r->key.len),
+                             r->version - (!r->tombstone && r->touches == 0), note);
+        }
+        if (!buf_add(to, note, sizeof note)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct slice
+block_compress_encode(struct block_compress *z, const struct iovec *entries, int count,
+                      bool with_notes)
+{
+    struct slice plain = entries_join(&z->entries, entries, count);
+    struct lengths lengths = { .entries = (uint32_t)plain.len };
+    size_t most = plain.len - plain.len / 8;
+    struct buf *out = &z->payload;
+
+    out->len = 0;
+    if (plain.len == 0 || !buf_reserve(out, most)) {
+        return SLICE("");
+    }
+    out->len = sizeof lengths;
+    if ((with_notes && !notes_add(out, plain)) || out->len >= most ||
+        (z->encoder == NULL && (z->encoder = ZSTD_createCCtx()) == NULL)) {
+        return SLICE("");
+    }
+    lengths.notes = (uint32_t)(out->len - sizeof lengths);
+    memcpy(out->ptr, &lengths, sizeof lengths);
+    size_t n = ZSTD_compressCCtx(z->encoder, out->ptr + out->len, most - out->len, plain.ptr,
+                                 plain.len, LEVEL);
+    return ZSTD_isError(n) ? SLICE("") : slice_of(out->ptr, out->len + n);
+}
+
+struct slice
+block_compress_decode(struct block_compress *z, struct slice payload)
+{
+    struct lengths lengths;
+
+    if (payload.len < sizeof lengths) {
+        return SLICE("");
+    }
+    memcpy(&lengths, payload.ptr, sizeof lengths);
+    payload = slice_from(payload, sizeof lengths);
+    z->entries.len = 0;
+    if (lengths.entries == 0 || lengths.entries > BLOCK_COMPRESS_MAX ||
+        lengths.notes > payload.len || !buf_reserve(&z->entries, lengths.entries) ||
+        (z->decoder == NULL && (z->decoder = ZSTD_createDCtx()) == NULL)) {
+        return SLICE("");
+    }
+    payload = slice_from(payload, lengths.notes);
+    size_t n =
+        ZSTD_decompressDCtx(z->decoder, z->entries.ptr, lengths.entries, payload.ptr, payload.len);
+    return n == lengths.entries ? slice_of(z->entries.ptr, n) : SLICE("");
+}
+
+void
+block_compress_fini(struct block_compress *z)
+{
+    (void)ZSTD_freeCCtx(z->encoder);
+    (void)ZSTD_freeDCtx(z->decoder);
+    buf_free(&z->entries);
+    buf_free(&z->payload);
+    *z = (struct block_compress){ 0 };
+}
+
+#else
+
+#pragma GCC diagnostic ignored "-Wunused-parameter"
+
+bool
+block_compress_is_available(void)
+{
+    return false;
+}
+
+struct slice
+block_compress_encode(struct block_compress *z, const struct iovec *entries, int count,
+                      bool with_notes)
+{
+    return SLICE("");
+}
+
+struct slice
+block_compress_decode(struct block_compress *z, struct slice payload)
+{
+    return SLICE("");
+}
+
+void
+block_compress_fini(struct block_compress *z)
+{
+}
+
+#endif
