@@ -63,7 +63,7 @@ alloc_survey_next(struct store_ctx *c)
 static bool
 class_is_idle(const struct store *s, const struct slab_class *k)
 {
-    return atomic_load_explicit(&k->short_until, memory_order_relaxed) - item_age_epoch(&s->age) >
+    return atomic_load_explicit(&k->short_until, memory_order_relaxed) - store_written_epochs(s) >
            SHORT_EPOCHS;
 }
 
@@ -90,7 +90,7 @@ window_has_passed(const struct store_ctx *c, struct slab_class *k, bool wants)
 {
     unsigned window = TUNED(c->store, move_window);
 
-    if (window == 0) {
+    if (window == 0 || c->recovers) {
         return wants;
     }
     spin_lock(&k->lock);
@@ -152,7 +152,7 @@ take_cheaper_page(struct store_ctx *c, struct slab_class *to)
 {
     struct store *s = c->store;
 
-    atomic_store_explicit(&to->short_until, item_age_epoch(&s->age) + SHORT_EPOCHS,
+    atomic_store_explicit(&to->short_until, store_written_epochs(s) + SHORT_EPOCHS,
                           memory_order_relaxed);
     alloc_survey_next(c);
     for (int i = 0; i < PAGE_TRIES; i++) {

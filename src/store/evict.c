@@ -158,7 +158,7 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     float page_price = evict_rank_worth(lost < l.count ? l.sample[lost].rank : EVICT_RANK_NONE);
     atomic_store_explicit(&v->chunk_price, chunk_price, memory_order_relaxed);
     atomic_store_explicit(&v->page_price, page_price, memory_order_relaxed);
-    atomic_store_explicit(&v->until, item_age_epoch(&c->store->age) + SURVEY_EPOCHS,
+    atomic_store_explicit(&v->until, store_written_epochs(c->store) + SURVEY_EPOCHS,
                           memory_order_relaxed);
     atomic_store_explicit(&v->compared, false, memory_order_relaxed);
 }

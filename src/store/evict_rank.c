@@ -80,6 +80,18 @@ worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t
     return density / (root * sqrtf(root)) + worth_unused(seen, age);
 }
 
+/* A SHORT item cannot be given the age of a bulk record.  It gains that age while a bulk transfer
+ * holds the epoch still; otherwise it would count as new throughout. */
+static uint32_t
+short_extra_age(const struct store *s, uint32_t seen)
+{
+    uint32_t steps = atomic_load_explicit(&s->bulk_steps, memory_order_relaxed) -
+                     atomic_load_explicit(&s->epoch_steps, memory_order_relaxed);
+    uint32_t most = evict_rank_bulk_age(seen);
+
+    return steps / 2 < most ? steps / 2 : most;
+}
+
 static float
 worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
 {
@@ -91,6 +103,10 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
     }
     if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
         return WORTH_TEMPORARY / (float)(age + 1);
+    }
+    if (meta & ITEM_SHORT) {
+        age += short_extra_age(s, seen);
+        age = age < ITEM_AGE_MAX ? age : ITEM_AGE_MAX;
     }
     return worth_by_reads(s, (struct sizes){ meta_value_at(meta), stored, plain }, seen, age);
 }
@@ -165,6 +181,9 @@ evict_rank_flush(struct store_ctx *c)
     atomic_fetch_add_explicit(&s->reuse->misses, c->misses, memory_order_relaxed);
     bool ended = item_age_advance(&s->age, c->written > least ? c->written : least, limit, c->sec);
     c->written = c->inserts = c->misses = 0;
+    if (ended) {
+        atomic_store(&s->epoch_steps, atomic_load(&s->bulk_steps));
+    }
     bool compresses = atomic_load_explicit(&s->compressor.active, memory_order_relaxed);
     if ((ended && (compresses || learning_is_due(c))) || slab_automove_wants_reserve(s)) {
         atomic_store_explicit(&s->asked, true, memory_order_release);

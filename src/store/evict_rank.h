@@ -29,6 +29,15 @@ float evict_rank_worth_of_new(const struct store_ctx *c, const struct store_reco
 /* Returns true if a worth stems from expected hits, and not from age alone. */
 bool evict_rank_is_estimate(float worth);
 
+#define EVICT_RANK_BULK_STEP 16u /* epochs, for each read that a record has less than the most */
+
+/* Returns the age that a record of a bulk transfer gets for its reads. */
+static inline uint32_t
+evict_rank_bulk_age(uint32_t reads)
+{
+    return EVICT_RANK_BULK_STEP * (SEEN_FREQ_MASK - (reads & SEEN_FREQ_MASK));
+}
+
 /* Passes what the thread has written to the clock. */
 void evict_rank_flush(struct store_ctx *c);
 /* Notes the bytes of a bulk transfer, which wake the compressor and do not age other items. */

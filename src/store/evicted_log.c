@@ -25,7 +25,7 @@ evicted_log_add(struct store_ctx *c, const struct item *it)
 {
     struct gone_list *l = &c->gone;
 
-    if (l->count == l->cap && !(l->grows && gone_reserve(l, 2 * l->cap))) {
+    if (l->count == l->cap && !(c->recovers && gone_reserve(l, 2 * l->cap))) {
         metric_add(c->metrics, M_GONE_MISSED, 1);
         return;
     }
@@ -49,9 +49,9 @@ store_next_evicted(struct store_ctx *c, struct store_evicted *ret)
 }
 
 void
-store_keep_all_evicted(struct store_ctx *c)
+store_begin_recovery(struct store_ctx *c)
 {
-    c->gone.grows = true;
+    c->recovers = true;
     if (!gone_reserve(&c->gone, STORE_GONE_MAX)) {
         metric_add(c->metrics, M_GONE_MISSED, 1);
     }

@@ -12,7 +12,6 @@
 #include "store/evict_rank.h"
 #include "store/item_lock.h"
 
-#define BULK_AGE_STEP 16u  /* epochs, for each read that a record has less than the most */
 #define REPRIEVE_AGE  24u  /* epochs; a younger copy that is kept counts as new */
 #define FULL_EPOCHS   8u   /* after an eviction, for which the store counts as full */
 #define ROOM_SHARE    8    /* of the memory is free: it is not full, whatever was evicted before */
@@ -98,10 +97,10 @@ uint32_t
 standing_seen(const struct store_ctx *c, const struct store_record *r)
 {
     const struct item_age_clock *a = &c->store->age;
-    uint32_t age = BULK_AGE_STEP * (SEEN_FREQ_MASK - (r->frequency & SEEN_FREQ_MASK));
+    uint32_t age = evict_rank_bulk_age(r->frequency);
 
     /* A copy would otherwise count as new, and outrank the node's own hottest keys. */
-    age += r->standing == STORE_HOT ? BULK_AGE_STEP : 0;
+    age += r->standing == STORE_HOT ? EVICT_RANK_BULK_STEP : 0;
     return (r->is_bulk ? item_age_stamp_before(a, age, c->sec) : item_age_stamp(a, c->sec)) |
            standing_reads(r->standing, r->frequency);
 }

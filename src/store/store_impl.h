@@ -62,7 +62,6 @@ struct event_ring {
 struct gone_list {
     struct store_evicted *gone; /* NULL: not recording */
     uint32_t count, cap;
-    bool grows;
 };
 
 /* One thread's share of a class's statistics. */
@@ -93,6 +92,7 @@ struct store_ctx {
     uint64_t bulk_written;  /* bytes since the last of bulk_steps */
     store_keep_fn *keeps;   /* may be NULL */
     void *keeps_arg;
+    bool recovers;          /* store_begin_recovery() */
     bool has_kept;          /* it has kept a victim; evict_one() resets this */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
@@ -197,6 +197,7 @@ struct store {
     _Atomic usec_t reuse_learned;  /* steady time of the last reuse_distance_learn() */
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
     _Atomic uint32_t bulk_steps;   /* of half an epoch's bytes, which bulk transfers have written */
+    _Atomic uint32_t epoch_steps;  /* bulk_steps at the start of this epoch */
     _Atomic uint32_t full_until;   /* epoch: standing.c */
     _Atomic float victim_worth;    /* typical of the last victims that were not spare */
     _Atomic bool has_lost;         /* an item for lack of memory, ever */
@@ -245,7 +246,8 @@ enum store_found store_liveness(const struct store *s, uint32_t sec, const struc
 /* True if the item or tombstone has expired or was flushed. */
 bool item_is_dead(const struct store_ctx *c, const struct item *it);
 
-/* Returns a clock for the compressor: epochs, and the steps of bulk transfers, which end none. */
+/* Returns a clock for surveys and the compressor: epochs, and the steps of bulk transfers, which
+ * end none. */
 static inline uint32_t
 store_written_epochs(const struct store *s)
 {
@@ -371,12 +373,12 @@ evict_survey_is_old(const struct store *s, const struct slab_class *k)
 {
     uint32_t until = atomic_load_explicit(&k->survey.until, memory_order_relaxed);
 
-    return until - item_age_epoch(&s->age) - 1 >= SURVEY_EPOCHS;
+    return until - store_written_epochs(s) - 1 >= SURVEY_EPOCHS;
 }
 static inline void
 evict_survey_expire(const struct store *s, struct slab_class *k)
 {
-    atomic_store_explicit(&k->survey.until, item_age_epoch(&s->age), memory_order_relaxed);
+    atomic_store_explicit(&k->survey.until, store_written_epochs(s), memory_order_relaxed);
 }
 /* Corrects page_price of a class with one page by looking at every item, because none of them can
  * be rescued.  Returns true if the price rises. */

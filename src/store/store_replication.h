@@ -303,5 +303,6 @@ struct store_evicted {
  * STORE_GONE_MAX are only counted (M_GONE_MISSED).
  */
 bool store_next_evicted(struct store_ctx *c, struct store_evicted *ret);
-/* Lets the queue grow beyond STORE_GONE_MAX. Not for threads that serve clients. */
-void store_keep_all_evicted(struct store_ctx *c);
+/* For a ctx that only loads records while its time stands still. The queue then grows beyond
+ * STORE_GONE_MAX, and page moves do not wait for tuning.move_window. */
+void store_begin_recovery(struct store_ctx *c);

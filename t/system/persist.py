@@ -147,6 +147,10 @@ def less_memory():
             hot = sum(c.get(b"k%d" % i) is not None for i in range(0, 10000, 10))
             cold = sum(c.get(b"k%d" % i) is not None for i in range(5, 10000, 10))
             tap.ok(hot >= 900 and cold < 500, "the hot ones", "%d hot, %d cold" % (hot, cold))
+            dropped = figure(s, "recovery_dropped_records")
+            tap.is_(dropped + int(c.stats()["curr_items"]), 10000, "the others are counted")
+            tap.ok(s.logs("warning recovery: %d of 10000 records not kept" % dropped),
+                   "and the log warns of them", s.stderr())
 
 
 # -- killed under load -------------------------------------------------------------------------

@@ -17,6 +17,7 @@
 
 #define TELL_EVERY  (2 * USEC_PER_SEC)  /* between progress reports */
 #define CLOCK_SLACK (10 * USEC_PER_SEC) /* how far versions may lead a correct clock */
+#define DROPPED_SHARE 20u /* of the records: a full cache may lose so many without a warning */
 
 struct reader {
     struct recovery  *all;
@@ -154,7 +155,7 @@ reader_read(struct reader *r)
     struct err_detail d = { "" };
     err_t e = ERR_OK;
 
-    store_keep_all_evicted(r->ctx);
+    store_begin_recovery(r->ctx);
     /* Time must not advance; see recovery_apply.h. */
     store_turn(r->ctx, node_time(all->config.node, all->started));
     do {
@@ -287,6 +288,24 @@ recovery_read(struct recovery *all)
     }
 }
 
+/* stored: records that the store has taken, including those that it has evicted since. */
+static void
+recovery_tell_dropped(struct recovery *all, uint64_t stored)
+{
+    uint64_t dropped = 0, total = stored;
+
+    for (unsigned i = 0; i < all->config.threads; i++) {
+        dropped += all->restore[i].refused + all->restore[i].evicted;
+        total += all->restore[i].refused;
+    }
+    metric_set(&all->config.node->recovery, M_RECOVERY_DROPPED, (int64_t)dropped);
+    if (dropped > 0) {
+        log_line(dropped > total / DROPPED_SHARE ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE,
+                 "recovery: %llu of %llu records not kept, for lack of memory; raise memory_limit "
+                 "to keep more", (unsigned long long)dropped, (unsigned long long)total);
+    }
+}
+
 static void
 recovery_tell_end(struct recovery *all)
 {
@@ -319,6 +338,7 @@ recovery_tell_end(struct recovery *all)
              (long long)records, (unsigned long long)(all->sum.bytes >> 20),
              (long long)(took / USEC_PER_SEC), (long long)(took / USEC_PER_MSEC % 1000),
              (unsigned long long)all->sum.torn_bytes, (unsigned long long)all->sum.damaged_bytes);
+    recovery_tell_dropped(all, (uint64_t)records);
 }
 
 static void *

@@ -59,6 +59,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     }
     if (merged == STORE_REFUSED || merged == STORE_FUTURE) {
         gone_note(r, store_hash(record->key), record->version, record->touches);
+        r->refused += !record->tombstone;
     }
     /* The files may hold several times what fits uncompressed, so recovery waits for that. */
     r->uncompressed += here.key.len + here.value.len;
@@ -68,6 +69,7 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     }
     while (store_next_evicted(r->ctx, &gone)) {
         gone_note(r, gone.hash, gone.version, TOMBSTONE_INDEX_ALL_TOUCHES);
+        r->evicted++;
     }
     return merged == STORE_MERGED;
 }

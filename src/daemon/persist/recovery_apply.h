@@ -22,6 +22,7 @@ struct recovery_apply {
     struct tombstone_index gone; /* evicted or refused records */
     struct buf             notes; /* the same as log entries, for the next start */
     size_t                 uncompressed; /* bytes of records since store_compress_all() */
+    uint64_t               refused, evicted; /* records that did not fit */
     bool                   lost; /* out of memory to track them: any record may be stale */
 };
 

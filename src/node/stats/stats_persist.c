@@ -32,6 +32,7 @@ static const struct {
     { "recovery_us", M_RECOVERY_USEC },
     { "recovery_torn_bytes", M_RECOVERY_TORN },
     { "recovery_damaged_bytes", M_RECOVERY_DAMAGED },
+    { "recovery_dropped_records", M_RECOVERY_DROPPED },
 };
 
 static const char *

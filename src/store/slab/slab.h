@@ -58,7 +58,7 @@ struct class_survey {
     uint64_t hand;               /* the next of those */
     _Atomic float chunk_price;   /* worth of a typical victim */
     _Atomic float page_price;    /* worth of the best item that is lost with a page */
-    _Atomic uint32_t until;      /* epoch from which on it is too old */
+    _Atomic uint32_t until;      /* store_written_epochs() from which on it is too old */
     _Atomic bool compared;       /* alloc_slow.c has found no cheaper class */
 };
 
@@ -76,7 +76,7 @@ struct slab_class {
     struct class_survey survey;
     uint32_t victim_age; /* seconds since the last victim was used when it was evicted */
     /* alloc_slow.c */
-    _Atomic uint32_t short_until; /* epoch until which it counts as short of memory */
+    _Atomic uint32_t short_until; /* store_written_epochs() until which it lacks memory */
     _Atomic uint32_t stuck;       /* store_moment() at which its free chunks gave no page */
     uint32_t wants_since;         /* store second since when a move would pay; 0: it would not */
     /* slab_automove.c */

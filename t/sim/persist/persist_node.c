@@ -132,7 +132,7 @@ recovery_run(struct persist_sim *v, struct recovery_scan_sum *sum, struct buf *n
     memset(rows, 0, RECOVERERS * sizeof *rows);
     for (unsigned i = 0; i < RECOVERERS; i++) {
         restore[i].ctx = store_ctx_new(v->node->store, &rows[i]);
-        store_keep_all_evicted(restore[i].ctx);
+        store_begin_recovery(restore[i].ctx);
         store_turn(restore[i].ctx, v->now);
     }
     recovery_scan_get_sum(recall, sum);

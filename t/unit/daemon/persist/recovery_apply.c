@@ -38,7 +38,7 @@ Test(recovery_apply, cluster_node_keeps_its_hot_records_and_counts_their_reads_a
 
     engine_init(&engine, &config);
     restore = (struct recovery_apply){ .ctx = engine.ctx, .in_cluster = true };
-    store_keep_all_evicted(engine.ctx);
+    store_begin_recovery(engine.ctx);
     for (unsigned n = 0; n < 12000; n++) {
         struct record r = { .key = slice_of(key, (size_t)sprintf(key, "key%u", n)),
                             .value = slice_of(value, sizeof value),
@@ -64,7 +64,7 @@ Test(recovery_apply, newest_record_wins_after_the_clock_was_set_back)
     config.clock_ahead_max = 10 * USEC_PER_SEC;
     engine_init(&engine, &config);
     restore.ctx = engine.ctx;
-    store_keep_all_evicted(engine.ctx);
+    store_begin_recovery(engine.ctx);
     uint64_t now = engine_set(&engine, "x", "v");
     struct recovery_scan_sum sum = { .version = now + HOUR, .flushed = now + HOUR / 2 };
 
@@ -142,7 +142,7 @@ snapshot_restore(struct engine *e, struct store_config *config, usec_t start)
     config->start = start;
     engine_init(e, config);
     restore = (struct recovery_apply){ .ctx = e->ctx };
-    store_keep_all_evicted(e->ctx);
+    store_begin_recovery(e->ctx);
     cr_assert(eq(int, recovery_scan_open(&from, &recall, &d), ERR_OK), "%s", d.text);
     recovery_scan_get_sum(recall, &sum);
     recovery_apply_begin(e->ctx, &sum);
@@ -221,4 +221,103 @@ Test(recovery_apply, deletions_without_memory_leave_floors)
     engine_fini(&next);
     engine_fini(&engine);
     disk_fini(&disk);
+}
+
+/* -- the clocks stand still -------------------------------------------------------------------- */
+
+/* Records with keys that start with one letter. */
+struct group {
+    char letter;
+    unsigned count, size, heat;
+};
+
+static void
+loading_begin(bool in_cluster, unsigned move_window)
+{
+    struct store_config config = engine_config(8 << 20);
+
+    config.tuning.move_window = move_window;
+    engine_init(&engine, &config);
+    restore = (struct recovery_apply){ .ctx = engine.ctx, .in_cluster = in_cluster };
+    store_begin_recovery(engine.ctx);
+}
+
+static void
+loading_end(void)
+{
+    recovery_apply_fini(&restore);
+    engine_fini(&engine);
+}
+
+/* Valid until the next call. */
+static struct slice
+group_key(struct group g, unsigned n)
+{
+    static char key[32];
+
+    return slice_of(key, (size_t)sprintf(key, "%c%015u", g.letter, n));
+}
+
+static void
+group_load(struct group g)
+{
+    static char value[4000];
+
+    for (unsigned n = 0; n < g.count; n++) {
+        (void)recovery_apply_record(&restore, &(struct record){ .key = group_key(g, n),
+                                                                .value = slice_of(value, g.size),
+                                                                .version = HOUR + n,
+                                                                .heat = (uint8_t)g.heat });
+    }
+}
+
+static unsigned
+group_kept(struct group g)
+{
+    struct store_hit hit;
+    unsigned kept = 0;
+
+    for (unsigned n = 0; n < g.count; n++) {
+        struct slice key = group_key(g, n);
+
+        kept += store_get(engine.ctx, key, store_hash(key), STORE_PEEK, &hit) == STORE_HIT;
+    }
+    return kept;
+}
+
+Test(recovery_apply, pages_move_without_waiting_for_the_window)
+{
+    const struct group old = { 'o', 30000, 300, 0 }, new = { 'n', 1000, 3000, 0 };
+
+    loading_begin(false, 30);
+    group_load(old);
+    group_load(new);
+    cr_expect(eq(uint, group_kept(new), new.count));
+    loading_end();
+}
+
+/* The class has only hot records when it is first ranked. */
+Test(recovery_apply, cold_records_of_a_class_that_was_hot_do_not_replace_warm_ones)
+{
+    const struct group warm = { 'w', 9000, 1000, 2 }, hot = { 'h', 3000, 300, 3 };
+
+    loading_begin(true, 0);
+    group_load(warm);
+    group_load(hot);
+    unsigned before = group_kept(warm);
+    group_load((struct group){ 'c', 30000, 300, 0 });
+    cr_expect(ge(uint, group_kept(warm), before * 9 / 10));
+    loading_end();
+}
+
+/* Items with the short header cannot be given an age. */
+Test(recovery_apply, cold_short_records_do_not_stay_new)
+{
+    const struct group hot = { 'h', 2000, 1000, 3 };
+
+    loading_begin(true, 0);
+    group_load(hot);
+    group_load((struct group){ 's', 300000, 20, 0 });
+    cr_expect(ge(uint, group_kept(hot), hot.count * 9 / 10));
+    loading_end();
 }
