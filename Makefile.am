@@ -2169,7 +2169,7 @@ TWIN_SECONDS = 600
 TWIN_SEED = $$(date +%s)
 twin: all
 	$(AM_TESTS_ENVIRONMENT) TWIN_SECONDS='$(TWIN_SECONDS)' TWIN_SEED="$(TWIN_SEED)" \
-	    $(PYTHON3) $(srcdir)/t/system/twin.py
+	    TWIN_MEMCACHED='$(TWIN_MEMCACHED)' $(PYTHON3) $(srcdir)/t/system/twin.py
 twin-cluster: all
 	$(AM_TESTS_ENVIRONMENT) TWIN_SECONDS='$(TWIN_SECONDS)' TWIN_SEED="$(TWIN_SEED)" \
 	    $(PYTHON3) $(srcdir)/t/cluster/differential.py
@@ -2349,7 +2349,7 @@ help:
 	@echo 'make soak            and then stress, sim and a load for as long'
 	@echo 'make sim-nodes       clusters of whole nodes, simulated, SIM_SECONDS=$(SIM_SECONDS)'
 	@echo 'make sim-disk        a node whose disk fails, simulated, SIM_SECONDS=$(SIM_SECONDS)'
-	@echo 'make twin            the same requests to memcached, TWIN_SECONDS=$(TWIN_SECONDS)'
+	@echo 'make twin            the same requests to memcached, TWIN_SECONDS=$(TWIN_SECONDS) TWIN_MEMCACHED=PROGRAM'
 	@echo 'make twin-cluster    the same to three nodes, each connection through one by chance'
 	@echo 'make bench           beside the memcached of this machine; writes doc/performance.md'
 	@echo '                     BENCH_ONLY=word: only these rows, and nothing is written'

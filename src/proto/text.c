@@ -189,19 +189,13 @@ text_store(struct slice rest, struct command *c)
 
 /* -- one key ----------------------------------------------------------------------------------- */
 
-/* Old clients send "delete key 0", with an obsolete hold time. */
+/* Old clients send "delete key 10", with an obsolete hold time.  It is ignored, as in memcached. */
 static void
 text_delete(struct slice rest, struct command *c)
 {
-    struct slice time;
-
     c->key = token_key(&rest);
     c->quiet = text_cut_noreply(&rest);
-    time = token_next(&rest);
-    token_skip(&rest);
-    if ((time.len > 0 && !slice_is(time, "0")) || rest.len > 0) {
-        text_fail(c, RPL_BAD_DELETE);
-    } else if (!text_key_ok(c->key)) {
+    if (!text_key_ok(c->key)) {
         text_fail(c, RPL_BAD_FORMAT);
     }
 }

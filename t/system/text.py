@@ -19,7 +19,6 @@ EXPTIME = b"CLIENT_ERROR invalid exptime argument\r\n"
 DELTA = b"CLIENT_ERROR invalid numeric delta argument\r\n"
 NUMERIC = b"CLIENT_ERROR cannot increment or decrement non-numeric value\r\n"
 LARGE = b"SERVER_ERROR object too large for cache\r\n"
-USAGE = b"CLIENT_ERROR bad command line format.  Usage: delete <key> [noreply]\r\n"
 K250 = b"k" * 250
 K251 = b"k" * 251
 
@@ -138,9 +137,9 @@ def replaced(s):
         ("delete", b"set d 0 0 1\r\nx\r\ndelete d\r\ndelete d\r\nget d\r\n",
          b"STORED\r\nDELETED\r\nNOT_FOUND\r\n" + END),
         ("delete with time 0", b"set d 0 0 1\r\nx\r\ndelete d 0\r\n", b"STORED\r\nDELETED\r\n"),
-        ("delete with a time", b"delete d 10\r\n", USAGE),
-        ("delete with junk and noreply", b"set d 0 0 1\r\nx\r\ndelete d 10 noreply\r\nmn\r\n",
-         pattern(rb"STORED\r\n(MN\r\n|%sMN\r\n)" % USAGE) if REFERENCE else b"STORED\r\nMN\r\n"),
+        ("delete with a time", b"set d 0 0 1\r\nx\r\ndelete d 10\r\n", b"STORED\r\nDELETED\r\n", NEW),
+        ("delete with junk and noreply", b"set d 0 0 1\r\nx\r\ndelete d x noreply\r\nget d\r\n",
+         b"STORED\r\nEND\r\n", NEW),
         ("delete without a key", b"delete\r\n", FORMAT, NEW),
         ("touch", b"set t 0 0 1\r\nx\r\ntouch t 0\r\ntouch nothing 0\r\n",
          b"STORED\r\nTOUCHED\r\nNOT_FOUND\r\n"),

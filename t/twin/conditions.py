@@ -84,6 +84,15 @@ def names(step):
     return set().union(*map(_keys, _split(step.tail + step.request)))
 
 
+def stray_noreply(step):
+    """A line ends with noreply, and either is a watch, or only we report its error."""
+    theirs, ours = (answer.splitlines() for answer in step.answer())
+    lines = [found for found in _split(step.tail + step.request) if found[-1:] == [b"noreply"]]
+    return any(found[0] == b"watch" for found in lines) or any(
+        re.match(rb"(?:CLIENT_|SERVER_)?ERROR|BADCLASS", line) and ours[:i] + ours[i + 1:] == theirs
+        for i, line in enumerate(ours))
+
+
 def wide_time(step):
     """A time of more than 32 bits, now or earlier in the case for one of the keys, or for all."""
     if not step.binary and any(map(_wide_line, _split(step.tail + step.request))):
@@ -96,7 +105,7 @@ def wide_flags(step):
     """Client flags of more than 32 bits."""
     found = words(step)
     given = found[2:3]
-    if found[0] == b"ms":
+    if found[:1] == [b"ms"]:
         given = [word[1:] for word in found[2:] if word[:1] == b"F"]
     return any(re.fullmatch(rb"\+?\d{10,}", word) and int(word) >= 2**32 for word in given)
 

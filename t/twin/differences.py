@@ -1,4 +1,4 @@
-"""The reviewed list of what memcached 1.6.18 answers and Magpie does not, on purpose.
+"""The reviewed list of what memcached answers and Magpie does not, on purpose.
 
 Whatever differs and is not explained by an entry is a failure.  A long run fails on an entry that
 it never met.
@@ -7,22 +7,24 @@ it never met.
 import re
 
 from conditions import (
-    BAD, STORAGE, bad_storage, bad_storage_before, blank_together, body_beyond_header,
-    body_length, closes, counter, cut_off_together, flags, flushed_otherwise, held_back_together,
-    held_together, lacks_key, misaligned, open_counter, reclaimed, short_body,
-    time_lost, too_few, too_many, wide_flags, wide_time, withdrawn_together, words)
+    BAD, DELAYED, FLUSH, STORAGE, bad_storage, bad_storage_before, blank_together,
+    body_beyond_header, body_length, closes, counter, cut_off_together, flags, flushed_otherwise,
+    held_back_together, held_together, lacks_key, misaligned, open_counter, reclaimed, short_body,
+    stray_noreply, time_lost, too_few, too_many, wide_flags, wide_time, withdrawn_together, words)
 
 OLD = "as 1.6.45; 1.6.18"      # what 1.6.18 does, and 1.6.45 does not any more
 BUG = "not copied; memcached"  # a bug of 1.6.18, and mostly of 1.6.45 too
+NEW = "as 1.6.18; 1.6.45"      # what only 1.6.45 does
 OURS = "ours"                  # what we do
 
+OLDEST, REPORTED = (1, 6, 18), (1, 6, 45)  # a version between them may show either behaviour
 ANY = None  # any step of a counter
 
 
 class Difference:
     """One entry.
 
-    name, why       for people; why begins with OLD, BUG or OURS
+    name, why       for people; why begins with OLD, NEW, BUG or OURS
     request         pattern of the whole request
     theirs, ours    patterns of the whole answers on the request's connection; "" is no answer
     blur            instead of them: (pattern, replacement) of what may differ in answers that are
@@ -178,7 +180,8 @@ LIST = [
                rb"op=.. status=04 .*\(closed\)", parts=True, binary=True, when=lacks_key),
     Difference("nul-ends-line", OLD + ": a line ends at a NUL",
                rb"[^\n]*\x00[^\n]*\n.*", rb".*", rb".*", parts=True),
-    Difference("leading-blank", OLD + ": blanks in front of a command are skipped",
+    Difference("leading-blank", OURS + ": blanks in front of a command are an error; 1.6.18 skips "
+               "them, and 1.6.45 does for commands without a key",
                rb" +[^ \n][^\n]*\n.*", rb".*", rb"(?:CLIENT_)?ERROR.*", parts=True),
     Difference("meta-too-many-flags", OLD + ": words it otherwise, and says so before anything "
                "else", rb"m[sgad] [^\n]*\n.*", rb"CLIENT_ERROR options flags too long\r\n.*",
@@ -210,9 +213,10 @@ LIST = [
                rb"m[gea] [^\n]*\n",
                blur=[(rb" k\S+(?: b)?", b" k"), (rb"^ME .+?(?= exp=)", b"ME")] + ME,
                when=lambda s: re.search(rb"m[sgae] \S+[^\n]* b", s.past + s.request)),
-    Difference("C0-compares-nothing", BUG + ": C0 is no comparison for append and ma",
-               rb"m[sa] [^\n]*\n.*", rb"(?:HD.*|VA.*|CLIENT_ERROR cannot.*)?", rb"EX.*",
-               parts=True, when=lambda s: b"C0" in words(s)),
+    Difference("delete-time", OLD + ": refuses words behind the key of delete, except for 0",
+               rb"delete [^\n]*\n", rb"(?:CLIENT_ERROR bad command line format\.  Usage.*)?",
+               rb"(?:DELETED\r\n|NOT_FOUND\r\n|" + BAD + rb")?", parts=True,
+               when=lambda s: words(s)[2:] not in ([], [b"0"], [b"noreply"], [b"0", b"noreply"])),
     Difference("flush-delayed", BUG + ": a delayed flush acts a second early, takes what is stored "
                "in that second with it, and a second one revives what the first has flushed",
                rb".*", OF_ITEMS, OF_ITEMS, parts=True, binary=None, when=flushed_otherwise),
@@ -221,7 +225,7 @@ LIST = [
                counts=dict.fromkeys(("curr_items", "get_expired", "get_flushed"), ANY)),
     Difference("close-drops-answers", BUG + ": closing over a bad request takes along answers to "
                "those before it", rb".*", rb".*", rb".*", binary=None, when=closes),
-    Difference("bin-short-body", OLD + ": waits for the key of a body that is shorter than it, or "
+    Difference("bin-short-body", BUG + ": waits for the key of a body that is shorter than it, or "
                "closes without a word", rb"\x80.*", rb"(?:\(closed\))?",
                rb"op=.. status=81 .*\(closed\)", parts=True, binary=True, when=short_body),
     Difference("ma-T-lost", BUG + ": T of an ma is lost if the number gets longer",
@@ -298,6 +302,30 @@ LIST = [
     Difference("bin-stat-prefix", OURS + ": names of statistics are exact",
                rb"\x80\x10.*resetx", rb"op=10 status=00 .*", rb"op=10 status=01 .*", parts=True,
                binary=True),
+    Difference("bad-key-line-end", NEW + ": sends a stray line end for a bad key in get",
+               rb"(?:gets?|gats?) [^\n]*\n.*", rb"(?:" + BAD + rb")?\r\n.*", BAD + rb".*",
+               parts=True, when=lambda s: any(len(w) > 250 for w in words(s))),
+    Difference("ma-bad-line", NEW + ": has one complaint for a bad key and too many flags of ma",
+               rb"ma [^\n]*\n", rb"CLIENT_ERROR invalid or duplicate flag\r\n",
+               BAD + rb"|CLIENT_ERROR options flags are too long\r\n", parts=True),
+    Difference("meta-flag-no-letter", NEW + ": has another complaint for a flag that is no letter",
+               rb"m[sgad] [^\n]*\n.*", BAD + rb".*", rb"CLIENT_ERROR [^\r]*\r\n.*", parts=True,
+               when=lambda s: not all(flag.isalpha() for flag in flags(s))),
+    Difference("me-base64", NEW + ": ignores the b of me unless another word follows",
+               rb"me [^ \n]+ +b *\r?\n", rb"EN\r\n|ME .*", rb".*", parts=True),
+    Difference("flush-delayed-frees", NEW + ": a delayed flush frees at once what it will flush "
+               "within a second", rb".*", binary=None, parts=True, counts={"curr_items": ANY},
+               when=lambda s: DELAYED.match(s.request) is not None),
+    Difference("flush-frees-new-items", NEW + ": frees the items of the last second during a "
+               "flush, so it never meets them as flushed or expired", rb".*", binary=None,
+               counts=dict.fromkeys(("curr_items", "get_expired", "get_flushed"), ANY),
+               when=lambda s: FLUSH.search(s.past + s.request) is not None),
+    Difference("set-counted-early", NEW + ": counts a storage command when its line arrives, not "
+               "its data", rb".*", counts={"cmd_set": ANY},
+               when=lambda s: re.search(rb"(?m)^(?:ms |" + STORAGE + rb")", s.before + s.request)),
+    Difference("noreply-of-any-line", NEW + ": a last word noreply hides the error of any command, "
+               "and is an error of watch", rb"(?:.*[ \n])?noreply *\r?\n.*", rb".*", rb".*",
+               parts=True, when=stray_noreply),
 ]
 
 TOGETHER = [
@@ -314,9 +342,18 @@ TOGETHER = [
 ]
 
 
+ALL = LIST + TOGETHER
+
+
+def select(version):
+    """Keeps the entries that apply to this version of memcached, a tuple of numbers."""
+    gone = OLD if version >= REPORTED else NEW if version <= OLDEST else None
+    LIST[:] = [entry for entry in LIST if not (gone and entry.why.startswith(gone))]
+
+
 def table():
     """The list as rows for people."""
-    return ["| `%s` | %s |" % (entry.name, entry.why) for entry in LIST + TOGETHER]
+    return ["| `%s` | %s |" % (entry.name, entry.why) for entry in ALL]
 
 
 if __name__ == "__main__":

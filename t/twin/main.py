@@ -3,6 +3,7 @@ differences."""
 
 import ast
 import os
+import re
 import subprocess
 import time
 
@@ -21,7 +22,6 @@ SECONDS = float(os.environ.get("TWIN_SECONDS", "0"))  # 0: CASES of them
 CASES = int(os.environ.get("TWIN_CASES", "1000"))
 FAILURES = int(os.environ.get("TWIN_FAILURES", "3"))
 REPLAY = os.environ.get("TWIN_REPLAY")
-COMPARED_WITH = "memcached 1.6.18"
 STALE_SECONDS = 400  # a run of that length must have met every entry of the list
 
 
@@ -156,14 +156,19 @@ def report(search):
 
 
 def needs_memcached():
-    """Skips the test without the memcached whose differences are listed.  A search that is asked
-    for (TWIN_SECONDS, TWIN_REPLAY) takes any version."""
+    """Selects the differences of this memcached.  Skips the test for a version without a list of
+    differences; a search that is asked for (TWIN_SECONDS, TWIN_REPLAY) takes any version."""
     if not os.access(pair.MEMCACHED, os.X_OK):
+        if os.environ.get("TWIN_MEMCACHED"):
+            raise SystemExit("TWIN_MEMCACHED: %s is not a program" % pair.MEMCACHED)
         tap.skip_all("Debian package memcached is missing")
     found = subprocess.run([pair.MEMCACHED, "-V"], stdout=subprocess.PIPE, text=True,
                            check=True).stdout.strip()
-    if found != COMPARED_WITH and not SECONDS and not REPLAY:
-        tap.skip_all("the list of differences is for %s, not %s" % (COMPARED_WITH, found))
+    version = tuple(int(number) for number in re.findall(r"\d+", found)[:3])
+    if version not in (differences.OLDEST, differences.REPORTED) and not SECONDS and not REPLAY:
+        tap.skip_all("there is no list of differences for " + found)
+    tap.note("compared with " + found)
+    differences.select(version)
 
 
 def main():

@@ -20,7 +20,7 @@ import cases
 import normaliser
 import server
 
-MEMCACHED = shutil.which("memcached") or "/usr/bin/memcached"
+MEMCACHED = os.environ.get("TWIN_MEMCACHED") or shutil.which("memcached") or "/usr/bin/memcached"
 CALM = 32768  # bytes; after that many answers there may be more on their way
 
 

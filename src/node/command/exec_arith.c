@@ -43,7 +43,7 @@ sum_read_meta(const struct command *c, struct sum *s)
     s->delta = exec_has(c, 'D') ? c->delta : 1;
     s->initial = exec_has(c, 'J') ? c->initial : 0;
     s->create = exec_has(c, 'N');
-    s->compare = exec_has(c, 'C');
+    s->compare = exec_has(c, 'C') && c->cas != 0; /* C0 compares nothing, as in memcached */
     s->new_cas = exec_has(c, 'E') ? c->meta.new_cas : 0;
     return true;
 }
@@ -172,7 +172,7 @@ sum_apply(struct worker *w, const struct command *c, const struct sum *s, struct
     if (len == 0) {
         return RPL_NON_NUMERIC;
     }
-    if (s->compare && (c->cas == 0 || c->cas != t->hit.cas)) {
+    if (s->compare && c->cas != t->hit.cas) {
         return RPL_EXISTS;
     }
     if (len > sizeof room || !store_copy_value(t, room)) {

@@ -76,7 +76,8 @@ put_read_meta(const struct command *c, struct put *p)
     }
     p->clears = true;
     p->create = put_joins(p) && exec_has(c, 'N');
-    p->compare = exec_has(c, 'C') && p->mode != PUT_ADD;
+    /* As in memcached, C0 compares nothing for append and prepend. */
+    p->compare = exec_has(c, 'C') && p->mode != PUT_ADD && (c->cas != 0 || !put_joins(p));
     if (p->compare && !put_joins(p)) {
         p->mode = PUT_SET;
         p->stale_ok = exec_has(c, 'I');

@@ -51,7 +51,6 @@ complaint(const struct command *c)
 }
 
 #define FORMAT "CLIENT_ERROR bad command line format"
-#define USAGE  "CLIENT_ERROR bad command line format.  Usage: delete <key> [noreply]"
 #define TIME   "CLIENT_ERROR invalid exptime argument"
 #define DELTA  "CLIENT_ERROR invalid numeric delta argument"
 #define K250   K50 K50 K50 K50 K50
@@ -107,12 +106,8 @@ Test(text, invalid_lines_are_refused)
         { "cas k 0 0 5 18446744073709551616\r\n", FORMAT " swallow 5", "cas over 64 bits" },
         { "delete\r\n", FORMAT, "no key" },
         { "delete " K250 "k\r\n", FORMAT, "key too long" },
-        { "delete k 1\r\n", USAGE, "a time other than 0" },
-        { "delete k 0 0\r\n", USAGE, "too many words" },
-        { "delete k junk noreply\r\n", "", "noreply suppresses the error" },
         { "cas 0 noreply\r\n", FORMAT, "noreply counts only in a line that can be followed" },
         { "set k 0 0 x noreply\r\n", FORMAT, "noreply counts only in a line that can be followed" },
-        { "delete " K250 "k 1\r\n", USAGE, "the words are counted first" },
         { "delete " K250 "k noreply\r\n", "", "noreply suppresses the error" },
         { "incr\r\n", FORMAT, "no key" },
         { "incr k\r\n", FORMAT, "no delta" },

@@ -146,9 +146,7 @@ Test(conversations, deleting_and_touching)
           "DELETED\r\n" E },
         { "delete 0", "set k 0 0 1\r\na\r\ndelete k 0\r\n", S "DELETED\r\n" },
         { "delete anything else",
-          "delete k 10\r\ndelete k 0 0\r\n",
-          "CLIENT_ERROR bad command line format.  Usage: delete <key> [noreply]\r\n"
-          "CLIENT_ERROR bad command line format.  Usage: delete <key> [noreply]\r\n" },
+          "set k 0 0 1\r\na\r\ndelete k 10\r\ndelete k 0 0\r\n", S "DELETED\r\nNOT_FOUND\r\n" },
         { "delete of an expired item", "set k 0 1 1\r\na\r\n\f1\fdelete k\r\n", S "NOT_FOUND\r\n" },
         { "touch", "touch k 5\r\nset k 0 0 1\r\na\r\ntouch k 5\r\n\f4\fget k\r\n\f1\fget k\r\n",
           "NOT_FOUND\r\n" S "TOUCHED\r\nVALUE k 0 1\r\na\r\n" E E },
@@ -511,9 +509,12 @@ Test(conversations, meta_arithmetic)
           "HD t30\r\nHD t-1\r\nHD t20\r\n" },
         { "N0 for ever", "ma k N0 t v\r\n", "VA 1 t-1\r\n0\r\n" },
         { "T", "set k 0 50 1\r\n5\r\nma k t T30\r\nma k T9 t\r\n", S "HD t50\r\nHD t9\r\n" },
-        { "C and E", "ms k 1 E5\r\n1\r\nma k C4\r\nma k C0\r\nma k C5 E9 c v\r\nma k E10 c\r\n"
+        { "C and E", "ms k 1 E5\r\n1\r\nma k C4\r\nma k C5 E9 c v\r\nma k E10 c\r\n"
           "mg k c v\r\n",
-          "HD\r\nEX\r\nEX\r\nVA 1 c9\r\n2\r\nHD c10\r\nVA 1 c10\r\n3\r\n" },
+          "HD\r\nEX\r\nVA 1 c9\r\n2\r\nHD c10\r\nVA 1 c10\r\n3\r\n" },
+        { "C0 compares nothing, as in append and prepend",
+          "ms k 1\r\n1\r\nms k 1 MA C0\r\n2\r\nms k 1 MP C0\r\n3\r\nma k C0 v\r\n",
+          "HD\r\nHD\r\nHD\r\nVA 3\r\n313\r\n" },
         { "E of a new counter", "ma k N0 E9 c\r\nma k C9 v\r\n", "HD c9\r\nVA 1\r\n1\r\n" },
         { "E of a longer one", "ms k 1 E5\r\n9\r\nma k E6 c v\r\nmg k c v\r\n", "HD\r\nVA 2 c6\r\n"
           "10\r\nVA 2 c6\r\n10\r\n" },
