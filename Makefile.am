@@ -39,6 +39,8 @@ libbase_a_SOURCES = \
 	src/base/hist.h \
 	src/base/json.c \
 	src/base/json.h \
+	src/base/lines.c \
+	src/base/lines.h \
 	src/base/log.c \
 	src/base/log.h \
 	src/base/nearest.c \

@@ -1,5 +1,6 @@
 #include "crypto/keyring.h"
 #include "base/hash.h"
+#include "base/lines.h"
 #include "base/num.h"
 #include "crypto/hmac.h"
 #include "encoding/base64.h"
@@ -127,29 +128,15 @@ keyring_remove(struct keyring *r, uint64_t id, usec_t now)
 
 /* -- text -------------------------------------------------------------------------------------- */
 
-static bool
-is_blank(char c)
-{
-    return c == ' ' || c == '\t' || c == '\r';
-}
-
 /* Consumes a line; returns it without comment and surrounding whitespace. */
 static struct slice
 line_take(struct slice *text)
 {
-    const char *end = memchr(text->ptr, '\n', text->len);
-    struct slice line = slice_of(text->ptr, end ? (size_t)(end - text->ptr) : text->len);
+    struct slice line = lines_take(text);
+    const char *end = line.len > 0 ? memchr(line.ptr, '#', line.len) : NULL;
 
-    *text = slice_from(*text, line.len + (end != NULL));
-    end = line.len > 0 ? memchr(line.ptr, '#', line.len) : NULL;
     line.len = end ? (size_t)(end - line.ptr) : line.len;
-    while (line.len > 0 && is_blank(line.ptr[0])) {
-        line = slice_from(line, 1);
-    }
-    while (line.len > 0 && is_blank(line.ptr[line.len - 1])) {
-        line.len--;
-    }
-    return line;
+    return lines_trim(line);
 }
 
 /* Parses a line into r.  Returns an error message, or NULL. */
@@ -187,6 +174,9 @@ keyring_parse(struct slice text, struct keyring *ret, struct err_detail *d)
 {
     struct keyring r = { 0 };
 
+    if (lines_begin(&text, d)) {
+        return ERR_INVALID;
+    }
     for (unsigned number = 1; text.len > 0; number++) {
         struct slice line = line_take(&text);
         const char *wrong = line.len > 0 ? line_read(line, &r) : NULL;

@@ -5,6 +5,7 @@
  */
 #include "settings/settings.h"
 
+#include "base/lines.h"
 #include "base/num.h"
 #include "settings/memcached_errors.h"
 #include "settings/write_level.h"
@@ -20,18 +21,6 @@ static bool
 byte_is_blank(char c)
 {
     return c == ' ' || c == '\t' || c == '\r';
-}
-
-static struct slice
-blanks_trim(struct slice text)
-{
-    while (text.len != 0 && byte_is_blank(text.ptr[0])) {
-        text = slice_from(text, 1);
-    }
-    while (text.len != 0 && byte_is_blank(text.ptr[text.len - 1])) {
-        text.len--;
-    }
-    return text;
 }
 
 /* Strips a comment: from the first "#" outside quotes. */
@@ -93,7 +82,7 @@ name_of(struct slice text)
 err_t
 settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
 {
-    struct slice text = blanks_trim(comment_cut(line));
+    struct slice text = lines_trim(comment_cut(line));
     char name[NAME_MAX_BYTES];
     char value[SETTINGS_TEXT_MAX];
     const char *sign;
@@ -103,7 +92,7 @@ settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
         return ERR_OK;
     }
     sign = memchr(text.ptr, '=', text.len);
-    left = blanks_trim(slice_of(text.ptr, sign == NULL ? text.len : (size_t)(sign - text.ptr)));
+    left = lines_trim(slice_of(text.ptr, sign == NULL ? text.len : (size_t)(sign - text.ptr)));
     shown = name_of(left);
     if (sign == NULL || (shown.len < left.len && shown.len < NAME_MAX_BYTES)) {
         return err_set(d, ERR_INVALID, "'%.*s%s' is not of the form name = value", (int)shown.len,
@@ -112,7 +101,7 @@ settings_parse_line(struct settings *s, struct slice line, struct err_detail *d)
     if (!slice_copy(left, name, sizeof name)) {
         return err_set(d, ERR_UNKNOWN, "no setting is called '%.*s...'", (int)shown.len, shown.ptr);
     }
-    right = blanks_trim(slice_from(text, (size_t)(sign - text.ptr) + 1));
+    right = lines_trim(slice_from(text, (size_t)(sign - text.ptr) + 1));
     if (!quotes_cut(&right)) {
         return err_set(d, ERR_INVALID, "%s: quotes must enclose the whole value", name);
     }
@@ -128,18 +117,17 @@ settings_parse_text(struct settings *s, const char *filename, struct slice text,
                     struct err_detail *d)
 {
     struct settings next = *s;
-    unsigned number = 1;
+    struct err_detail why = { "" };
 
-    for (; text.len != 0; number++) {
-        const char *end = memchr(text.ptr, '\n', text.len);
-        size_t len = end == NULL ? text.len : (size_t)(end - text.ptr);
-        struct err_detail why = { "" };
-        err_t e = settings_parse_line(&next, slice_of(text.ptr, len), &why);
+    if (lines_begin(&text, &why)) {
+        return err_set(d, ERR_INVALID, "%.100s: %s", filename, why.text);
+    }
+    for (unsigned number = 1; text.len != 0; number++) {
+        err_t e = settings_parse_line(&next, lines_take(&text), &why);
 
         if (e != ERR_OK) {
             return err_set(d, e, "%.100s: line %u: %s", filename, number, why.text);
         }
-        text = slice_from(text, end == NULL ? len : len + 1);
     }
     *s = next;
     return ERR_OK;

@@ -1,17 +1,23 @@
 #!/usr/bin/python3
-"""`magpiectl config convert` turns memcached's configuration files into magpie.conf."""
+"""`magpiectl config convert` turns memcached's configuration files into magpie.conf.
+
+Every file that people edit is read with any line end.
+"""
 
 import json
 import os
 import subprocess
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from server import NotStarted, Server  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
+HTTP = "http = no  # memcached took no HTTP port; remove this line for the dashboard"
 
 VALID = [
     ("Debian's defaults",
@@ -32,6 +38,17 @@ VALID = [
     ("-U sets the TCP port", "-U 5000", ["port = 5000", "udp_port = 5000"]),
     ("a value that needs quotes", "-D \\#", ['detail_prefix = "#"', "detail_enabled = yes"]),
     ("an empty file", "", []),
+    ("a redirection", 'OPTIONS="-t 8 >> /var/log/memcached.log 2>&1 -M"',
+     ["threads = 8", "evict = no"]),
+    ("a pipe to a program with options", 'OPTIONS="-t 8 2>&1 |/bin/logger -t cache &"',
+     ["threads = 8"]),
+    ("an argument behind an option", "-M yes\n-t 2 >/dev/null", ["evict = no", "threads = 2"]),
+    ("abbreviated long options", "--thr=2 --conn 9", ["max_connections = 9", "threads = 2"]),
+    ("what systemd reads", "; comment\nLOGFILE=/var/log/m\nOPTIONS=-t 2 -M\nPORT=1\n",
+     ["threads = 2", "evict = no", "port = 1"]),
+    ("CR line ends", "# comment\r-m 512\r-t 2\r", ["memory_limit = 512m", "threads = 2"]),
+    ("a byte order mark, a line continued by CRLF", '\ufeffOPTIONS="-t \\\r\n2"', ["threads = 2"]),
+    ("the port of the dashboard", "-p 8080", ["port = 8080"]),
 ]
 
 INVALID = [
@@ -43,6 +60,12 @@ INVALID = [
     ('OPTIONS="-l $HOST"', "-:1: cannot expand '$'"),
     ('\nOPTIONS="-M\n\n', '-:2: missing closing "'),
     ("SIZE=1", "-:1: unknown variable"),
+    ("PORT=1\nLISTENON=127.0.0.1", "-:2: unknown variable"),
+    ('OPTIONS="-l  -U 0"', "-:1: '-l' needs a value"),
+    ('OPTIONS="-l >> /var/log/m"', "-:1: '-l' needs a value"),
+    ("-l :11211", "-: listen (-l)"),
+    ("--disable", "-:1: '--disable' is not a memcached option"),
+    ("-M\r-t", "-:2: '-t' needs a value"),
     ("\nPORT=abc", "-:2: "),
     ("-m 2 -I 2m", "-: "),
     ("-s 'a\"b'", "-: unix_socket: "),
@@ -63,9 +86,9 @@ def valid_files_convert():
         done = config("convert", text)
         active = [line for line in done.stdout.splitlines() if not line.startswith("#")]
         tap.is_((done.returncode, sorted(active), config("check", done.stdout).returncode),
-                (0, sorted(want), 0), name, done.stderr)
+                (0, sorted(want + [HTTP]), 0), name, done.stderr)
     tap.is_(json.loads(config("convert", "-t 2", "--json").stdout),
-            {"file": "-", "ok": True, "config": "threads = 2\n"}, "--json")
+            {"file": "-", "ok": True, "config": "threads = 2\n" + HTTP + "\n"}, "--json")
 
 
 def errors_name_their_line():
@@ -78,5 +101,45 @@ def errors_name_their_line():
             {"file": "-", "ok": False, "line": 2, "error": "'-t' needs a value"}, "--json")
 
 
+def saved(folder, name, lines, end, encoding):
+    """Writes a file as an editor would; its path."""
+    path = os.path.join(folder, name)
+    with open(path, "w", encoding=encoding, newline=end) as file:
+        file.write("".join(line + "\n" for line in lines))
+    return path
+
+
+def files_of_any_editor_are_read():
+    """A node reads its settings, users, keys and seeds, and magpiectl a password."""
+    with tempfile.TemporaryDirectory() as folder:
+        key = subprocess.run([CTL, "keys", "new"], capture_output=True, text=True,
+                             check=True).stdout.splitlines()[-1]
+        keys = saved(folder, "keys", [key], "\n", "utf-8")
+        with Server("--cluster=yes", "--cluster-keys", keys) as seed:
+            for form in (("\r", "utf-8"), ("\r\n", "utf-8-sig")):
+                seeds = ["# seeds", "127.0.0.1:%d" % seed.ports["CLUSTER"][0]]
+                settings = ["# settings", "threads =\xa03",
+                            "auth_file = " + saved(folder, "users", ["a:1", "  ", "b:2"], *form),
+                            "cluster_keys = " + saved(folder, "own", ["# keys", key], *form),
+                            "join = file:" + saved(folder, "seeds", seeds, *form)]
+                with Server("--config", saved(folder, "conf", settings, *form), "-v") as node:
+                    done = subprocess.run(
+                        [CTL, "-s", "127.0.0.1:%d" % node.port, "--user", "a", "--password-file",
+                         saved(folder, "password", ["1", "rest"], *form), "config", "get",
+                         "threads"], capture_output=True, text=True, timeout=60, check=False)
+                    tap.ok("3" in done.stdout, "settings, users and password: %r" % (form,), done)
+                    tap.ok(node.logs("127.0.0.1:%d" % seed.ports["CLUSTER"][0]),
+                           "keys and seeds: %r" % (form,), node.stderr())
+        wide = saved(folder, "wide", ["a:1"], "\r\n", "utf-16")
+        for options in (["--config", wide], ["-Y", wide], ["--cluster", "--cluster-keys", wide]):
+            try:
+                with Server(*options):
+                    said = "it starts"
+            except NotStarted as error:
+                said = str(error)
+            tap.ok("is in UTF-16" in said, "UTF-16 is named: " + options[-2], said)
+    tap.is_(config("check", "# a\rthreads = x\r").stderr[:4], "-:2:", "config check counts CR")
+
+
 if __name__ == "__main__":
-    tap.run([valid_files_convert, errors_name_their_line])
+    tap.run([valid_files_convert, errors_name_their_line, files_of_any_editor_are_read])

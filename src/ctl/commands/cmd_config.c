@@ -3,6 +3,7 @@
  *
  * Tested in t/system/ctl.py and t/system/convert.py.
  */
+#include "base/lines.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
@@ -50,15 +51,16 @@ text_check(struct slice text, struct text_table *wrong, struct text_table *warni
     const char *warning;
 
     settings_defaults(&s);
+    if (lines_begin(&text, &why)) {
+        text_table_add(wrong, SLICE(""));
+        text_table_add(wrong, slice_of(why.text, strlen(why.text)));
+        return;
+    }
     for (unsigned line = 1; text.len > 0; line++) {
-        const char *end = memchr(text.ptr, '\n', text.len);
-        size_t len = end ? (size_t)(end - text.ptr) : text.len;
-
-        if (settings_parse_line(&s, slice_of(text.ptr, len), &why)) {
+        if (settings_parse_line(&s, lines_take(&text), &why)) {
             text_table_addf(wrong, "%u", line);
             text_table_add(wrong, slice_of(why.text, strlen(why.text)));
         }
-        text = slice_from(text, len + (end != NULL));
     }
     if (wrong->cells == 0 && (settings_check(&s, &why) || settings_refuse(&s, &why) ||
                               listen_addr_check(s.net.listen, &why))) {

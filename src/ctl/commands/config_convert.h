@@ -3,7 +3,8 @@
  *
  * Reads Debian's /etc/memcached.conf (options and "logfile") and /etc/sysconfig/memcached of
  * Red Hat and SUSE (shell assignments).  Understands quotes and comments; expands nothing.
- * Options that the systemd unit replaces (-d, -P, -u, logfile) become comments.
+ * Options that the systemd unit replaces (-d, -P, -u, logfile) become comments, and so do
+ * redirections and other words that memcached ignores.
  * Tested in t/system/convert.py.
  */
 #pragma once

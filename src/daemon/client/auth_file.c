@@ -1,5 +1,6 @@
 #include "daemon/client/auth_file.h"
 #include "base/buf.h"
+#include "base/lines.h"
 #include "base/log.h"
 #include "daemon/client/cyrus.h"
 #include "daemon/os/config_paths.h"
@@ -63,13 +64,10 @@ static void
 blanks_warn(const char *name, struct slice text)
 {
     for (unsigned number = 1; text.len > 0; number++) {
-        const char *end = memchr(text.ptr, '\n', text.len);
-        struct slice line = slice_of(text.ptr, end ? (size_t)(end - text.ptr) : text.len);
+        struct slice line = lines_take(&text);
         const char *colon = line.len > 0 ? memchr(line.ptr, ':', line.len) : NULL;
         size_t user_len = colon ? (size_t)(colon - line.ptr) : 0;
 
-        text = slice_from(text, line.len + (end != NULL));
-        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
         if (colon && (has_blank_end(slice_of(line.ptr, user_len)) ||
                       has_blank_end(slice_from(line, user_len + 1)))) {
             log_line(LOG_LEVEL_WARNING, "warning: auth_file: line %u of %s: name or password "

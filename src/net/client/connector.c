@@ -1,4 +1,5 @@
 #include "net/client/connector.h"
+#include "base/lines.h"
 #include "base/log.h"
 #include "crypto/secret.h"
 #include "net/client/dial.h"
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #define PASSWORD_MAX 1024 /* bytes */
+#define PASSWORD_READ (PASSWORD_MAX + 4) /* with a byte order mark, and one byte too many */
 #define ANSWER_MAX   128  /* bytes of a login reply */
 
 /* -- options ----------------------------------------------------------------------------------- */
@@ -67,26 +69,32 @@ file_read(const char *path, char *room, size_t size)
 static err_t
 password_read(const struct connector_options *o, struct buf *ret, struct err_detail *d)
 {
-    const char *said = getenv(CONNECTOR_PASSWORD), *end;
+    const char *said = getenv(CONNECTOR_PASSWORD);
+    struct slice text, line;
     struct buf b = { 0 };
     ssize_t n;
 
-    if (!buf_reserve(&b, PASSWORD_MAX + 1)) {
+    if (!buf_reserve(&b, PASSWORD_READ)) {
         return err_set(d, ERR_NOMEM, "out of memory for a password");
     }
     if (o->password_file) {
-        n = file_read(o->password_file, b.ptr, PASSWORD_MAX + 1);
+        n = file_read(o->password_file, b.ptr, PASSWORD_READ);
     } else {
-        n = (ssize_t)strnlen(said, PASSWORD_MAX + 1);
+        n = (ssize_t)strnlen(said, PASSWORD_READ);
         memcpy(b.ptr, said, (size_t)n);
     }
     if (n < 0) {
         password_free(&b);
         return err_set(d, ERR_IO, "%s: %s", o->password_file, strerror(errno));
     }
-    end = memchr(b.ptr, '\n', (size_t)n);
-    b.len = end ? (size_t)(end - b.ptr) : (size_t)n;
-    b.len -= b.len > 0 && b.ptr[b.len - 1] == '\r';
+    text = slice_of(b.ptr, (size_t)n);
+    if (lines_begin(&text, d)) {
+        password_free(&b);
+        return ERR_INVALID;
+    }
+    line = lines_take(&text);
+    b.len = line.len;
+    memmove(b.ptr, line.ptr, line.len);
     if (b.len == 0 || b.len > PASSWORD_MAX) {
         password_free(&b);
         return err_set(d, ERR_INVALID, "a password has 1..%d bytes", PASSWORD_MAX);

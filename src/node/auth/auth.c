@@ -1,4 +1,5 @@
 #include "node/auth/auth.h"
+#include "base/lines.h"
 #include "base/spin.h"
 #include "crypto/hmac.h"
 #include "node/auth/auth_lookup.h"
@@ -114,15 +115,12 @@ static err_t
 file_read(const struct auth *a, struct slice text, line_reader *reads, struct logins *to,
           struct err_detail *d)
 {
-    err_t e = ERR_OK;
+    err_t e = lines_begin(&text, d);
 
     for (unsigned number = 1; text.len > 0 && !e; number++) {
-        const char *end = memchr(text.ptr, '\n', text.len);
-        struct slice line = slice_of(text.ptr, end ? (size_t)(end - text.ptr) : text.len);
+        struct slice line = lines_take(&text);
 
-        text = slice_from(text, line.len + (end != NULL));
-        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
-        if (line.len > 0) {
+        if (lines_trim(line).len > 0) {
             e = reads(a, line, number, to, d);
         }
     }

@@ -1,0 +1,65 @@
+#include "base/lines.h"
+
+static bool
+text_starts(struct slice text, struct slice start)
+{
+    return text.len >= start.len && slice_eq(slice_of(text.ptr, start.len), start);
+}
+
+err_t
+lines_begin(struct slice *text, struct err_detail *d)
+{
+    const struct slice mark = SLICE("\xef\xbb\xbf");
+    bool is_wide = text->len >= 4 && ((text->ptr[0] == '\0' && text->ptr[2] == '\0') ||
+                                      (text->ptr[1] == '\0' && text->ptr[3] == '\0'));
+
+    if (is_wide || text_starts(*text, SLICE("\xff\xfe")) || text_starts(*text, SLICE("\xfe\xff"))) {
+        return err_set(d, ERR_INVALID, "the file is in UTF-16; save it as UTF-8");
+    }
+    if (text_starts(*text, mark)) {
+        *text = slice_from(*text, mark.len);
+    }
+    return ERR_OK;
+}
+
+struct slice
+lines_take(struct slice *text)
+{
+    struct slice line = slice_of(text->ptr, 0);
+
+    while (line.len < text->len && text->ptr[line.len] != '\n' && text->ptr[line.len] != '\r') {
+        line.len++;
+    }
+    if (line.len == text->len) {
+        text->len = 0;
+        return line;
+    }
+    *text = slice_from(*text, line.len);
+    *text = slice_from(*text, text_starts(*text, SLICE("\r\n")) ? 2 : 1);
+    return line;
+}
+
+/* Returns the length of the blank at the start of text, or 0. */
+static size_t
+blank_len(struct slice text)
+{
+    if (text.len > 0 && text.ptr[0] != '\0' && strchr(" \t\r\n", text.ptr[0]) != NULL) {
+        return 1;
+    }
+    return text_starts(text, SLICE("\xc2\xa0")) ? 2 : 0;
+}
+
+struct slice
+lines_trim(struct slice text)
+{
+    size_t end = 0;
+
+    while (blank_len(text) > 0) {
+        text = slice_from(text, blank_len(text));
+    }
+    for (size_t at = 0, blank; at < text.len; at += blank > 0 ? blank : 1) {
+        blank = blank_len(slice_from(text, at));
+        end = blank > 0 ? end : at + 1;
+    }
+    return slice_of(text.ptr, end);
+}
