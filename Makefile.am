@@ -697,6 +697,8 @@ magpied_SOURCES = \
 	src/daemon/cluster/cluster_log.h \
 	src/daemon/cluster/local_member.c \
 	src/daemon/cluster/local_member.h \
+	src/daemon/cluster/seed_lookup.c \
+	src/daemon/cluster/seed_lookup.h \
 	src/daemon/cluster/seeds.c \
 	src/daemon/cluster/seeds.h \
 	src/daemon/cluster/sync_log.c \
@@ -1398,8 +1400,12 @@ t_unit_net_conn_evict_LDADD = $(BASE_UNIT)
 t_unit_crypto_keyring_LDADD = $(TYPES_UNIT)
 t_unit_daemon_cluster_seeds_LDADD = $(DAEMON_UNIT) $(RESOLV_LIBS)
 t_unit_daemon_cluster_seeds_SOURCES = \
+	src/daemon/cluster/seed_lookup.c \
+	src/daemon/cluster/seed_lookup.h \
 	src/daemon/cluster/seeds.c \
 	src/daemon/cluster/seeds.h \
+	src/daemon/os/small_file.c \
+	src/daemon/os/small_file.h \
 	src/daemon/os/thread.c \
 	src/daemon/os/thread.h \
 	src/daemon/peer/node_addr.c \
@@ -1978,6 +1984,7 @@ AROUND_TESTS = \
 
 CLUSTER_TESTS = \
 	t/cluster/absences.py \
+	t/cluster/addresses.py \
 	t/cluster/alone.py \
 	t/cluster/basics.py \
 	t/cluster/clients.py \

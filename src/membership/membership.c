@@ -462,6 +462,18 @@ membership_ring_differs(struct membership *c, node_id id, usec_t now, struct mem
     membership_finish(c, now, out);
 }
 
+void
+membership_set_address(struct membership *c, const struct member_info *self, usec_t now,
+                       struct membership_out *out)
+{
+    membership_begin(c);
+    c->self.addr = self->addr;
+    memcpy(c->self.host, self->host, sizeof c->self.host);
+    c->view_stale = true;
+    membership_announce(c, now);
+    membership_finish(c, now, out);
+}
+
 static void
 seeds_tell(struct membership *c, enum swim_event_kind kind, const struct cluster_addr *addr,
            size_t count, usec_t now)

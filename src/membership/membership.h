@@ -190,6 +190,9 @@ void membership_seeds(struct membership *c, const struct cluster_addr *addr, siz
 /* Adds seeds that are not of that setting. */
 void membership_seeds_add(struct membership *c, const struct cluster_addr *addr, size_t count,
                           usec_t now, struct membership_out *out);
+/* Replaces the address and host that this node announces.  Call only while it is alone. */
+void membership_set_address(struct membership *c, const struct member_info *self, usec_t now,
+                            struct membership_out *out);
 /* A call has reached this process itself, so it is a seed under another address. */
 void membership_seed_is_self(struct membership *c);
 /* True if this node has started a cluster for want of an answer from its seeds, is not one of them,

@@ -266,6 +266,7 @@ introduce(struct cluster_io *g, struct err_detail *d)
     };
     err_t e = local_member_make(&config, &g->self, d);
 
+    (void)cluster_sockets_advertise(&g->places, &g->self.addr); /* host may be a NAT's address */
     g->conns.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,
         .version_max = CLUSTER_VERSION,
@@ -288,6 +289,8 @@ watchers_init(struct cluster_io *g)
     g->wake.data = g;
     ev_timer_init(&g->leaving, gossip_on_left, 0., 0.);
     g->leaving.data = g;
+    ev_timer_init(&g->sweep, cluster_io_on_sweep, 0., 0.);
+    g->sweep.data = g;
     ev_async_init(&g->news, cluster_io_on_event);
     g->news.data = g;
     ev_async_start(g->config.loop->ev, &g->news);
@@ -416,6 +419,7 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
 
         membership_seeds(g->membership, addr, count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
+        cluster_io_plan_sweep(g, count);
     }
 }
 
@@ -454,6 +458,7 @@ cluster_io_stop(struct cluster_io *g)
     cluster_sockets_close(&g->places);
     ev_timer_stop(ev, &g->wake);
     ev_timer_stop(ev, &g->leaving);
+    ev_timer_stop(ev, &g->sweep);
     ev_async_stop(ev, &g->news);
 }
 

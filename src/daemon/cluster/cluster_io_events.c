@@ -14,6 +14,9 @@
 #define PORT_DEFAULT 21211 /* for seeds, if the local port gives no hint */
 #define SEEDS_EVERY  (10 * USEC_PER_SEC)
 
+#define SEEDS_AT_ONCE 3 /* membership calls that many new seeds itself */
+#define SWEEP_AFTER   (200 * USEC_PER_MSEC) /* before a node without an answer starts a cluster */
+
 /* In the thread of the resolver. */
 static void
 gossip_on_seeds(void *arg)
@@ -62,6 +65,32 @@ evidence_take(struct cluster_io *g)
     }
 }
 
+void
+cluster_io_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct cluster_io *g = w->data;
+    struct cluster_addr addr[SEEDS_MAX];
+    size_t count;
+
+    (void)ev;
+    (void)events;
+    count = seeds_get(g->seeds, addr, NULL);
+    for (size_t i = 0; i < count && !g->has_met && !g->leaves; i++) {
+        if (memcmp(&addr[i], &g->self.addr, sizeof addr[i]) != 0) {
+            cluster_conns_call(&g->conns, PEER_SYNC, &addr[i], 0);
+        }
+    }
+}
+
+void
+cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count)
+{
+    if (!g->has_met && seed_count > SEEDS_AT_ONCE && !ev_is_active(&g->sweep)) {
+        ev_timer_set(&g->sweep, (double)SWEEP_AFTER / (double)USEC_PER_SEC, 0.);
+        ev_timer_start(g->config.loop->ev, &g->sweep);
+    }
+}
+
 static void
 seeds_take(struct cluster_io *g)
 {
@@ -77,6 +106,7 @@ seeds_take(struct cluster_io *g)
         cluster_io_apply(g, &out);
         membership_seeds_add(g->membership, added, added_count, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
+        cluster_io_plan_sweep(g, count);
     }
 }
 

@@ -35,6 +35,7 @@ struct cluster_io {
     struct cluster_sockets     places;
     struct ev_timer            wake;
     struct ev_timer            leaving;
+    struct ev_timer            sweep; /* calls all seeds if the first few have not answered */
     struct ev_async            news; /* signals new seeds or evidence */
     struct membership_progress work; /* of other threads, as last reported */
     struct view_reclaim        views;
@@ -42,6 +43,7 @@ struct cluster_io {
     struct sync_log            sync_log;
     uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
+    bool                       has_met; /* another member knows the address; it stays */
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */
     /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */
@@ -72,6 +74,10 @@ extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
 /* cluster_io_events.c: the callback of g->news. */
 void cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events);
+/* Starts g->sweep after the seeds have changed, and its callback.  Membership tries only a few
+ * seeds at a time, so dead ones would keep the node from a live one. */
+void cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count);
+void cluster_io_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events);
 /* Starts to resolve seeds (seeds.h).  An empty list leaves *ret unchanged. */
 MUST_CHECK err_t cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret,
                                     struct err_detail *d);

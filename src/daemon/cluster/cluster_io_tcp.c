@@ -9,6 +9,7 @@
 #include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
+#include "daemon/cluster/local_member.h"
 #include "daemon/peer/node_addr.h"
 #include "node/core/worker.h"
 
@@ -54,6 +55,7 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
 
     membership_on_state(g->membership, calls, secret, from, bytes, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
+    g->has_met = g->has_met || membership_alive(g->membership) > 1;
     if (secret) {
         secret_wipe_stack(); /* it held keys */
     }
@@ -65,6 +67,25 @@ gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *t
     return membership_write_state(((struct cluster_io *)arg)->membership, calls, secret, to, out);
 }
 
+/* Corrects a guessed address before the first member learns it. */
+static void
+address_check(struct cluster_io *g, const struct cluster_addr *peer)
+{
+    char guessed[NODE_ADDR_TEXT_MAX], found[NODE_ADDR_TEXT_MAX], other[NODE_ADDR_TEXT_MAX];
+    struct membership_out out;
+
+    (void)node_addr_print(&g->self.addr, guessed);
+    if (g->has_met || !local_member_correct(g->settings, &g->places, peer, &g->self)) {
+        return;
+    }
+    log_line(LOG_LEVEL_NOTICE,
+             "cluster: advertising %s instead of %s, because the route to node %s uses it; set "
+             "host to choose", node_addr_print(&g->self.addr, found), guessed,
+             node_addr_print_ip(peer, other));
+    membership_set_address(g->membership, &g->self, g->config.loop->now, &out);
+    cluster_io_apply(g, &out);
+}
+
 /* A node with CLUSTER_IDENTITY checks which process its links and probes have reached, and
  * membership judges an incoming state.  The other connections are judged here. */
 static bool
@@ -73,6 +94,9 @@ gossip_on_greeted(void *arg, bool calls, const struct cluster_addr *addr,
 {
     const struct membership *c = ((struct cluster_io *)arg)->membership;
 
+    if (h->purpose == PEER_SYNC) {
+        address_check(arg, addr);
+    }
     if ((h->features & CLUSTER_IDENTITY) != 0) {
         return h->purpose != PEER_TEXT || membership_knows(c, h->from, h->nonce);
     }

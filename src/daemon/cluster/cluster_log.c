@@ -110,7 +110,8 @@ member_log(const struct membership *c, const struct membership_event *n)
     case SWIM_SELF_REFUTED:
         log_line(LOG_LEVEL_WARNING,
                  "cluster: %s suspected this node or declared it dead; refuted. Check for "
-                 "overload or a firewall that drops UDP", id_name(c, n->from, from));
+                 "overload, a firewall that drops UDP, or an advertised address (host) that it "
+                 "cannot reach", id_name(c, n->from, from));
         return;
     case SWIM_CONFLICT:
         log_line(LOG_LEVEL_ERROR,

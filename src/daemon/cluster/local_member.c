@@ -107,3 +107,25 @@ local_member_make(const struct local_member_config *config, struct member_info *
     snprintf(ret->release, sizeof ret->release, "%.*s", CLUSTER_RELEASE_MAX, MAGPIE_VERSION);
     return ERR_OK;
 }
+
+bool
+local_member_correct(const struct settings *s, struct cluster_sockets *places,
+                     const struct cluster_addr *peer, struct member_info *self)
+{
+    char text[NODE_ADDR_TEXT_MAX];
+    struct cluster_addr a, listed;
+
+    if (node_addr_parse_ip(s->net.host, NULL) || !node_addr_towards(peer, &a) ||
+        node_addr_is_loopback(&a) || !cluster_sockets_advertise(places, &a) ||
+        memcmp(a.ip, self->addr.ip, sizeof a.ip) == 0) {
+        return false;
+    }
+    memcpy(self->addr.ip, a.ip, sizeof a.ip);
+    /* Clients keep a host that the operator has named, and one that ketama hashes. */
+    if (s->net.host[0] == '\0' && !cluster_sockets_address(places, &listed) &&
+        s->cluster.placement == SETTINGS_PLACEMENT_NATIVE) {
+        memset(self->host, 0, sizeof self->host);
+        snprintf(self->host, sizeof self->host, "%.63s", node_addr_print_ip(&a, text));
+    }
+    return true;
+}

@@ -1,7 +1,7 @@
 /*
  * local_member.h - determines this node's ID, names and advertised address.
  *
- * Main thread.  Tested in t/cluster/basics.py.
+ * Main thread.  Tested in t/cluster/basics.py and t/cluster/addresses.py.
  */
 #pragma once
 #include "base/err.h"
@@ -22,3 +22,8 @@ struct local_member_config {
  * seed to resolve. */
 MUST_CHECK err_t local_member_make(const struct local_member_config *config,
                                    struct member_info *ret, struct err_detail *d);
+/* Checks a guessed address against the route to another node, and corrects *self if that route
+ * leaves by another address.  Returns true if it did.  The ID never changes, because it owns the
+ * data directory. */
+bool local_member_correct(const struct settings *s, struct cluster_sockets *places,
+                          const struct cluster_addr *peer, struct member_info *self);

@@ -1,5 +1,5 @@
 /*
- * seeds.h - resolves seed addresses periodically in a thread, for node discovery.
+ * seeds.h - resolves seed addresses periodically in the background, for node discovery.
  *
  * The list is the setting "join", with comma-separated entries:
  * - HOST[:PORT] or [V6]:PORT: all addresses of the host.
@@ -8,18 +8,20 @@
  *   working directory at startup.
  *
  * Names and files are read every interval (20 % jitter), sooner after a failure.  A failure keeps
- * the previous addresses.  A list of only literal addresses is read once.
+ * the entry's previous addresses.  Each lookup has a thread of its own, 64 at most, because the
+ * resolver may block for minutes.  A new entry delays the addresses of the others by 0.2 s at most.
  *
  * Main thread, unless noted.
  */
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
+#include "daemon/cluster/seed_lookup.h"
 #include "types/cluster.h"
 #include <stdbool.h>
 #include <stddef.h>
 
-#define SEEDS_MAX 256 /* addresses */
+#define SEEDS_MAX SEED_LOOKUP_MAX /* addresses */
 
 struct seeds;
 
@@ -27,7 +29,7 @@ struct seeds_config {
     const char *list;     /* borrowed */
     uint16_t    port;     /* default port */
     usec_t      interval;
-    /* The addresses have changed.  Called in the resolver thread. */
+    /* The addresses have changed, or all are resolved now.  Called in the resolver thread. */
     void      (*changed)(void *arg);
     void       *arg;      /* stored until seeds_stop() */
 };
@@ -38,7 +40,7 @@ MUST_CHECK err_t seeds_start(const struct seeds_config *config, struct seeds **r
 /* Waits until all entries were looked up once, for at most timeout. */
 void seeds_wait(struct seeds *s, usec_t timeout);
 /* Copies the known addresses, sorted, and returns their count.  *ret_news is true if they have
- * changed since the last call. */
+ * changed since the last call with a ret_news; NULL is allowed. */
 size_t seeds_get(struct seeds *s, struct cluster_addr ret[SEEDS_MAX], bool *ret_news);
 /* True if the last lookup has succeeded for all entries. */
 bool seeds_are_resolved(struct seeds *s);

@@ -101,7 +101,7 @@ place_for(struct cluster_sockets *all, const struct cluster_addr *to)
     struct place *found = NULL;
 
     for (size_t i = 0; i < all->count; i++) {
-        struct place *p = &all->place[i];
+        struct place *p = &all->place[(all->advertised + i) % all->count];
 
         if (node_addr_is_v4(&p->local) != node_addr_is_v4(to)) {
             continue;
@@ -282,6 +282,21 @@ cluster_sockets_are_local(const struct cluster_sockets *p)
         local = local && node_addr_is_loopback(&p->place[i].local);
     }
     return local;
+}
+
+bool
+cluster_sockets_advertise(struct cluster_sockets *p, const struct cluster_addr *a)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        const struct cluster_addr *local = &p->place[i].local;
+
+        if (node_addr_is_any(local) ? node_addr_is_v4(local) == node_addr_is_v4(a)
+                                    : memcmp(local->ip, a->ip, sizeof a->ip) == 0) {
+            p->advertised = i;
+            return true;
+        }
+    }
+    return false;
 }
 
 bool

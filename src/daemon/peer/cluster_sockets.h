@@ -43,6 +43,7 @@ struct cluster_sockets {
     unsigned                          port;
     struct place                      place[CLUSTER_SOCKETS_MAX];
     size_t                            count;
+    size_t                            advertised; /* index of the place that is tried first */
     /* they do not accept until cluster_sockets_resume() */
     bool                              paused;
     char                              rx[PLACE_RX_BYTES];
@@ -65,5 +66,7 @@ void cluster_sockets_close(struct cluster_sockets *p);
 
 /* True if only this machine reaches them. */
 bool cluster_sockets_are_local(const struct cluster_sockets *p);
+/* Sends from this address from now on.  Returns false if no socket receives at it. */
+bool cluster_sockets_advertise(struct cluster_sockets *p, const struct cluster_addr *a);
 /* Gets a bound address, preferably not loopback.  Returns false for a wildcard address. */
 bool cluster_sockets_address(const struct cluster_sockets *p, struct cluster_addr *ret);

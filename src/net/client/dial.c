@@ -9,38 +9,47 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Waits for a pending connect().  Returns 0 or an errno. */
-static int
-connect_wait(int fd, usec_t timeout)
-{
-    struct pollfd p = { .fd = fd, .events = POLLOUT };
-    socklen_t len = sizeof(int);
-    int rc, error = 0;
+#define DIAL_STAGGER      (250 * USEC_PER_MSEC) /* until the next address is tried too (RFC 8305) */
+#define DIAL_ATTEMPTS_MAX 16
 
-    do {
-        rc = poll(&p, 1, (int)(timeout / USEC_PER_MSEC));
-    } while (rc < 0 && errno == EINTR);
-    if (rc <= 0) {
-        return rc == 0 ? ETIMEDOUT : errno;
+/* Starts to connect.  Returns a non-blocking socket, or -1 and errno. */
+static int
+attempt_start(const struct addrinfo *a)
+{
+    int fd = socket(a->ai_addr->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error;
+
+    if (fd < 0 || connect(fd, a->ai_addr, a->ai_addrlen) == 0 || errno == EINPROGRESS) {
+        return fd;
     }
-    return getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0 ? errno : error;
+    error = errno;
+    close(fd);
+    errno = error;
+    return -1;
 }
 
-/* A connected, blocking socket, or -1 and errno. */
+/* Waits until one attempt ends, and removes it.  Returns its blocking socket, or -1 and errno;
+ * ETIMEDOUT with an unchanged *count if none has ended. */
 static int
-address_connect(const struct sockaddr *sa, socklen_t len, usec_t timeout)
+attempts_wait(struct pollfd *attempt, size_t *count, usec_t timeout)
 {
-    int fd = socket(sa->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    int error, one = 1;
+    socklen_t len = sizeof(int);
+    int rc, fd, error = 0, one = 1;
+    size_t i = 0;
 
-    if (fd < 0) {
+    do {
+        rc = poll(attempt, *count, (int)(timeout / USEC_PER_MSEC));
+    } while (rc < 0 && errno == EINTR);
+    if (rc <= 0) {
+        errno = rc == 0 ? ETIMEDOUT : errno;
         return -1;
     }
-    error = connect(fd, sa, len) == 0 ? 0 : errno;
-    if (error == EINPROGRESS) {
-        error = connect_wait(fd, timeout);
+    while (i + 1 < *count && attempt[i].revents == 0) {
+        i++;
     }
-    if (error == 0 && fcntl(fd, F_SETFL, 0) != 0) {
+    fd = attempt[i].fd;
+    attempt[i] = attempt[--*count];
+    if (getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0 ||
+        (error == 0 && fcntl(fd, F_SETFL, 0) != 0)) {
         error = errno;
     }
     if (error != 0) {
@@ -48,9 +57,35 @@ address_connect(const struct sockaddr *sa, socklen_t len, usec_t timeout)
         errno = error;
         return -1;
     }
-    if (sa->sa_family != AF_UNIX) {
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one); /* fails for a Unix socket */
+    return fd;
+}
+
+/* Returns a blocking socket to the address that accepts first, or -1 and errno. */
+static int
+addresses_connect(const struct addrinfo *next, usec_t timeout)
+{
+    struct pollfd attempt[DIAL_ATTEMPTS_MAX];
+    size_t count = 0, before;
+    int fd = -1, error;
+
+    do {
+        if (next && count < DIAL_ATTEMPTS_MAX) {
+            attempt[count] = (struct pollfd){ .fd = attempt_start(next), .events = POLLOUT };
+            next = next->ai_next;
+            count += attempt[count].fd >= 0;
+        }
+        before = count;
+        if (count > 0) {
+            fd = attempts_wait(attempt, &count,
+                               next && count < DIAL_ATTEMPTS_MAX ? DIAL_STAGGER : timeout);
+        }
+    } while (fd < 0 && (count != before || (next && count < DIAL_ATTEMPTS_MAX)));
+    error = errno;
+    while (count > 0) {
+        close(attempt[--count].fd);
     }
+    errno = error;
     return fd;
 }
 
@@ -64,7 +99,8 @@ path_connect(const char *path, usec_t timeout, int *ret, struct err_detail *d)
         return err_set(d, ERR_RANGE, "%s: socket path too long", path);
     }
     memcpy(sa.sun_path, path, strlen(path));
-    fd = address_connect((const struct sockaddr *)&sa, sizeof sa, timeout);
+    fd = addresses_connect(&(struct addrinfo){ .ai_addr = (struct sockaddr *)&sa,
+                                               .ai_addrlen = sizeof sa }, timeout);
     if (fd < 0) {
         return err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
@@ -78,8 +114,8 @@ dial_connect(const char *address, int port, usec_t timeout, int *ret, struct err
     struct addrinfo *list;
     struct listen_addr_spec spec;
     const char *rest;
-    int fd = -1;
     err_t e;
+    int fd;
 
     if (strchr(address, '/')) {
         return path_connect(address, timeout, ret, d);
@@ -95,9 +131,7 @@ dial_connect(const char *address, int port, usec_t timeout, int *ret, struct err
     if (e) {
         return e;
     }
-    for (const struct addrinfo *a = list; a && fd < 0; a = a->ai_next) {
-        fd = address_connect(a->ai_addr, a->ai_addrlen, timeout);
-    }
+    fd = addresses_connect(list, timeout);
     e = fd < 0 ? err_set(d, ERR_IO, "%s: %s", address, strerror(errno)) : ERR_OK;
     freeaddrinfo(list);
     if (!e) {

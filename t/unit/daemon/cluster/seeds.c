@@ -228,6 +228,30 @@ Test(seeds, a_long_file_is_cut)
     seeds_stop(s);
 }
 
+/* The slow entry is a pipe without a writer.  It blocks as a silent name server does. */
+Test(seeds, slow_entry_does_not_delay_the_others)
+{
+    struct err_detail d = { "" };
+    struct seeds *s = NULL;
+    char list[512], slow[96], text[256];
+    FILE *writer;
+
+    snprintf(slow, sizeof slow, "%s/slow", folder);
+    cr_assert(zero(int, mkfifo(slow, 0600)));
+    snprintf(list, sizeof list, "file:%s,127.0.0.1:5,file:%s", slow, file_write("127.0.0.2:6\n"));
+    cr_assert(eq(int, try(list, &s, &d), ERR_OK));
+    becomes(s, "127.0.0.1:5 127.0.0.2:6");
+    snprintf(text, sizeof text, "file:%s\n127.0.0.3:7\n", slow);
+    file_write(text);
+    becomes(s, "127.0.0.1:5 127.0.0.3:7");
+    cr_expect(not(seeds_are_resolved(s)));
+    writer = fopen(slow, "w");
+    cr_assert(writer != NULL && unlink(slow) == 0);
+    cr_assert(fputs("127.0.0.4:8\n", writer) >= 0 && fclose(writer) == 0);
+    becomes(s, "127.0.0.1:5 127.0.0.3:7 127.0.0.4:8");
+    seeds_stop(s);
+}
+
 /* Shutdown does not wait for a lookup.  This one reads a pipe, which ends only afterwards. */
 Test(seeds, stops_at_once)
 {
