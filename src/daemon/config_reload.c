@@ -146,7 +146,8 @@ note_log(const struct node *n, const struct node_config_note *note)
     if (note->id == SETTING_memory_limit && n->settings->ext.memory_file[0] == '\0') {
         struct settings_machine m = machine_memory_read("");
 
-        if (settings_memory_check_free(SETTINGS_LIVE(n->settings->store.memory_limit), &m, &why)) {
+        if (settings_memory_check_free(SETTINGS_LIVE(n->settings->store.memory_limit), &m, &why) ||
+            settings_memory_check_room(n->settings, &m, &why)) {
             startup_warnings_of_memory(&why);
         }
     }

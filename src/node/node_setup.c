@@ -109,12 +109,16 @@ node_tag(const struct settings *s, const struct process_info *facts)
     return 0;
 }
 
-/* With -k, reserved address space is locked too and counts against RLIMIT_MEMLOCK. */
+/* With -k, reserved address space is locked too and counts against RLIMIT_MEMLOCK.  Under
+ * RLIMIT_AS the store would leave none for threads; a memory file must keep its size. */
 static size_t
 node_memory_max(const struct settings *s)
 {
     if (s->store.memory_max == 0 && s->process.lock_memory) {
         return 2 * s->store.memory_limit;
+    }
+    if (s->store.memory_max == 0 && s->ext.memory_file[0] == '\0') {
+        return s->machine.addressable;
     }
     return s->store.memory_max;
 }

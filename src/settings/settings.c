@@ -390,7 +390,7 @@ memory_parse(const struct settings *s, const char *text, enum setting_unit unit,
     err_t e;
 
     if (strcmp(text, "auto") == 0) {
-        ret->number = (int64_t)settings_memory_auto(s->machine.total);
+        ret->number = (int64_t)settings_memory_auto(settings_memory_usable(&s->machine));
         return ERR_OK;
     }
     e = value_parse(row, text, unit, ret);

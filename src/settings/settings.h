@@ -87,11 +87,22 @@ enum setting_id {
     SETTINGS
 };
 
+/* Limits that slow the process down or fail its allocations, so memory_limit may exceed them. */
+enum settings_ceiling {
+    SETTINGS_CEILING_NONE,
+    SETTINGS_CEILING_HIGH,    /* a cgroup's memory.high */
+    SETTINGS_CEILING_DATA,    /* RLIMIT_DATA */
+    SETTINGS_CEILING_ADDRESS, /* RLIMIT_AS */
+};
+
 /* The memory of the machine or container, in bytes.  Zeroed: unknown. */
 struct settings_machine {
     size_t total;
     size_t available; /* what other processes do not use */
     bool   is_cgroup; /* total is a cgroup's limit */
+    enum settings_ceiling ceiling; /* the lowest one below total */
+    size_t below_ceiling;          /* the memory that it leaves */
+    size_t addressable;            /* item memory that RLIMIT_AS leaves room for; 0: no limit */
 };
 
 struct settings {
@@ -250,8 +261,13 @@ const char *settings_warning_of_compression(const struct settings *s);
 size_t settings_buffer_total(const struct settings *s);
 /* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
 size_t settings_memory_auto(size_t total);
+/* Returns the memory that the process may use on m; 0: unknown. */
+size_t settings_memory_usable(const struct settings_machine *m);
 /* Part of settings_check(): memory_limit fits s->machine. */
 MUST_CHECK err_t settings_memory_check(const struct settings *s, struct err_detail *d);
+/* Fails if m has no room for the rest of the process beside memory_limit. */
+MUST_CHECK err_t settings_memory_check_room(const struct settings *s,
+                                            const struct settings_machine *m, struct err_detail *d);
 /* Fails if less than limit bytes are available on m. */
 MUST_CHECK err_t settings_memory_check_free(size_t limit, const struct settings_machine *m,
                                             struct err_detail *d);

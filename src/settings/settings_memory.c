@@ -8,6 +8,7 @@
 #define MIB ((size_t)1 << 20)
 
 #define OVERHEAD_BYTES (100 * MIB) /* threads, buffers and code */
+#define PROCESS_BYTES  (16 * MIB)  /* threads and code */
 #define BUFFERS_BASE   (24 * MIB)  /* room for the longest command line */
 #define BUFFERS_MAX    (64 * MIB)
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
@@ -39,7 +40,14 @@ settings_memory_auto(size_t total)
     if (total == 0) {
         return AUTO_UNKNOWN;
     }
-    return (fits > most ? most : fits < least ? least : fits) / MIB * MIB;
+    fits = (fits > most ? most : fits < least ? least : fits) / MIB * MIB;
+    return fits > 2 * MIB ? fits : 2 * MIB; /* the least for the default item_size_max */
+}
+
+size_t
+settings_memory_usable(const struct settings_machine *m)
+{
+    return m->ceiling != SETTINGS_CEILING_NONE ? m->below_ceiling : m->total;
 }
 
 static const char *
@@ -67,7 +75,41 @@ settings_memory_check(const struct settings *s, struct err_detail *d)
     return err_set(d, ERR_RANGE,
                    "memory_limit (-m): %zu MiB exceed %s of %zu MiB; lower it, or use auto "
                    "(%zu MiB)", mib_up(s->store.memory_limit), machine_name(m), m->total / MIB,
-                   settings_memory_auto(m->total) / MIB);
+                   settings_memory_auto(settings_memory_usable(m)) / MIB);
+}
+
+/* Returns the memory of the whole process when cache and buffers are full. */
+static size_t
+process_bytes(const struct settings *s)
+{
+    size_t limit = SETTINGS_LIVE(s->store.memory_limit), buffers = settings_buffer_total(s);
+    bool is_member = s->cluster.cluster || s->cluster.join[0] != '\0';
+
+    /* The hash table takes up to 5 %, and so do the notes on removed keys. */
+    return limit + limit / (is_member ? 10 : 20) + PROCESS_BYTES + buffers +
+           (s->disk.data_dir[0] != '\0' ? buffers / 2 : 0);
+}
+
+err_t
+settings_memory_check_room(const struct settings *s, const struct settings_machine *m,
+                           struct err_detail *d)
+{
+    static const char *const ceiling[] = {
+        [SETTINGS_CEILING_HIGH] = "the cgroup's memory.high",
+        [SETTINGS_CEILING_DATA] = "RLIMIT_DATA (ulimit -d)",
+        [SETTINGS_CEILING_ADDRESS] = "RLIMIT_AS (ulimit -v)",
+    };
+    size_t limit = SETTINGS_LIVE(s->store.memory_limit), usable = settings_memory_usable(m);
+
+    if (usable == 0 || limit <= settings_memory_auto(usable) || process_bytes(s) <= usable) {
+        return ERR_OK;
+    }
+    return err_set(d, ERR_NOMEM,
+                   "memory_limit (-m): %zu MiB need up to %zu MiB with tables and buffers, but %s "
+                   "leaves %zu MiB; lower it, or use auto (%zu MiB)", mib_up(limit),
+                   mib_up(process_bytes(s)),
+                   m->ceiling != SETTINGS_CEILING_NONE ? ceiling[m->ceiling] : machine_name(m),
+                   usable / MIB, settings_memory_auto(usable) / MIB);
 }
 
 err_t

@@ -12,15 +12,15 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from server import (DEADLINE, PROGRAM, NotStarted, Server, exits, program_exists,  # noqa: E402
-                    wait_until)
+from server import (DEADLINE, PROGRAM, SANITIZED, NotStarted, Server, exits,  # noqa: E402
+                    program_exists, wait_until)
 
 MIB = 1 << 20
 
 
-def container(folder, limit, used):
+def container(folder, limit, used, high="max"):
     """A command that runs a program with a copy of a cgroup's files, in a mount namespace."""
-    for name, text in (("memory.max", "%d\n" % (limit * MIB)),
+    for name, text in (("memory.max", "%d\n" % (limit * MIB)), ("memory.high", "%s\n" % high),
                        ("memory.stat", "anon %d\n" % (used * MIB))):
         with open(os.path.join(folder, name), "w") as file:
             file.write(text)
@@ -60,6 +60,42 @@ def container_limit_counts():
         tap.ok("ended with 71" in said and "(-L)" in said, "and is not preallocated", said)
 
 
+def auto_fits_and_more_warns(under, name, most, too_much):
+    """A full cache of the size of auto works within the limit."""
+    with Server("-m", "auto", under=under) as s, s.conn() as c:
+        limit = int(c.stats()["limit_maxbytes"]) // MIB
+        tap.between(limit, most // 4, most, "auto follows " + name)
+        stored = {c.set(b"k%d" % i, bytes(500000)) for i in range(3 * limit)}
+        tap.is_((stored, s.stderr()), ({b"STORED\r\n"}, ""), "it fills without a complaint")
+    with Server("-m", too_much, under=under) as s:
+        tap.ok(wait_until(lambda: "memory_limit (-m)" in s.stderr() and name in s.stderr()),
+               "-m %d warns, and names both" % too_much, s.stderr())
+
+
+def room_beside_the_items_counts():
+    with tempfile.TemporaryDirectory() as folder:
+        under = container(folder, 160, 0)
+        if subprocess.run([*under, "true"], stderr=subprocess.DEVNULL, check=False).returncode:
+            tap.skip("a container's limit", "no mount namespaces")
+            return
+        auto_fits_and_more_warns(under, "(cgroup)", 60, 155)
+        with Server("-m", "32", under=under) as s, s.conn() as c:
+            c.ask(b"cache_memlimit 155\r\n")
+            tap.ok(wait_until(lambda: "use auto (54 MiB)" in s.stderr()), "also at run time")
+        auto_fits_and_more_warns(container(folder, 4096, 0, 160 * MIB), "memory.high", 60, 200)
+
+
+def resource_limits_count():
+    if SANITIZED:
+        tap.skip("resource limits", "a sanitizer needs all the address space")
+        return
+    auto_fits_and_more_warns(["prlimit", "--data=%d" % (300 * MIB)], "ulimit -d", 100, 280)
+    under = ["prlimit", "--as=%d" % (600 * MIB)]
+    auto_fits_and_more_warns(under, "ulimit -v", 150, 190)
+    said = refusal("-m", "1000", under=under)
+    tap.ok("lower memory_limit (-m), or raise ulimit -v" in said, "a failure says what helps", said)
+
+
 def signal_ends_preallocation():
     """The signal is pending from the start, so the node must not touch its memory."""
     def signal_self():
@@ -75,4 +111,5 @@ def signal_ends_preallocation():
 
 
 program_exists()
-tap.run([limit_beyond_the_machine_is_refused, container_limit_counts, signal_ends_preallocation])
+tap.run([limit_beyond_the_machine_is_refused, container_limit_counts, signal_ends_preallocation,
+         room_beside_the_items_counts, resource_limits_count])

@@ -403,7 +403,8 @@ worker_threads_start(const struct worker_threads_config *config, struct worker_t
     }
     if (e) {
         worker_threads_stop(w, false);
-        return err_set(d, e, "cannot start %u worker threads (-t): %s", config->count,
+        return err_set(d, e, "cannot start %u worker threads (-t): %s; lower threads or "
+                       "memory_limit, or raise ulimit -u, ulimit -v or pids.max", config->count,
                        err_text(e));
     }
     *ret = w;

@@ -32,7 +32,18 @@ heap_trim(void)
     (void)malloc_trim(0);
 }
 
+void
+heap_share(void)
+{
+    (void)mallopt(M_ARENA_MAX, 1);
+}
+
 #else
+
+void
+heap_share(void)
+{
+}
 
 void
 heap_tighten(void)

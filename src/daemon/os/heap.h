@@ -10,3 +10,6 @@
 void heap_tighten(void);
 /* Returns free memory to the system, and ends heap_tighten(). Call once at the start too. */
 void heap_trim(void);
+/* Makes all threads share one heap, which saves 64 MiB of address space for each. Call before
+ * threads start. */
+void heap_share(void);

@@ -6,9 +6,13 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define FILE_MAX 8192 /* bytes */
+/* Resource limits count mappings that take almost no memory. */
+#define STACKS_BYTES    (128u << 20)
+#define LIBRARIES_BYTES (64u << 20)
 
 /* The two versions of cgroups, at their conventional mount points. */
 static const struct hierarchy {
@@ -67,20 +71,43 @@ number_read(const char *folder, const char *name, const char *label, size_t unit
     return otherwise;
 }
 
-/* Returns the path in the line "ID:CONTROLLER:PATH", or an empty one. */
+/* True if the list has that name.  The list ends with a colon, and may be one empty name. */
+static bool
+controllers_have(const char *list, const char *name)
+{
+    for (size_t len;; list += len + 1) {
+        len = strcspn(list, ",:\n");
+        if (slice_is(slice_of(list, len), name)) {
+            return true;
+        }
+        if (list[len] != ',') {
+            return false;
+        }
+    }
+}
+
+/* Returns the path in the line "ID:CONTROLLERS:PATH", or an empty one. */
 static struct slice
 cgroup_find(const char *text, const char *controller)
 {
-    size_t len = strlen(controller);
-
     for (const char *line = text; *line != '\0'; line = line_next(line)) {
         const char *at = line + strspn(line, "0123456789");
+        const char *end = *at == ':' ? at + 1 + strcspn(at + 1, ":\n") : at;
 
-        if (*at == ':' && strncmp(at + 1, controller, len) == 0 && at[1 + len] == ':') {
-            return slice_of(at + len + 2, strcspn(at + len + 2, "\n"));
+        if (*end == ':' && controllers_have(at + 1, controller)) {
+            return slice_of(end + 1, strcspn(end + 1, "\n"));
         }
     }
     return SLICE("");
+}
+
+static void
+ceiling_apply(struct settings_machine *m, enum settings_ceiling which, size_t bytes)
+{
+    if (bytes < settings_memory_usable(m)) {
+        m->ceiling = which;
+        m->below_ceiling = bytes > 0 ? bytes : 1;
+    }
 }
 
 /* Applies the limits from the process's cgroup up to the mount point.  A container may see only
@@ -99,10 +126,15 @@ cgroups_apply(const char *root, const struct hierarchy *h, size_t own, struct se
         return;
     }
     for (char *slash; (slash = strrchr(folder + top, '/')) != NULL;) {
-        size_t limit, others, left;
+        size_t limit, above, others, left;
 
         *slash = '\0';
         limit = number_read(folder, h->limit, "", 1, SIZE_MAX);
+        /* Version 1 reports the limits of ancestors that a container cannot see. */
+        above = number_read(folder, "/memory.stat", "hierarchical_memory_limit ", 1, SIZE_MAX);
+        limit = above < limit ? above : limit;
+        ceiling_apply(m, SETTINGS_CEILING_HIGH,
+                      number_read(folder, "/memory.high", "", 1, SIZE_MAX));
         others = number_read(folder, "/memory.stat", h->used, 1, 0);
         others -= own < others ? own : others;
         left = limit > others ? limit - others : 0;
@@ -111,6 +143,31 @@ cgroups_apply(const char *root, const struct hierarchy *h, size_t own, struct se
             m->total = limit;
             m->is_cgroup = true;
         }
+    }
+}
+
+/* Returns what a resource limit leaves beside so many bytes, or SIZE_MAX if there is none. */
+static size_t
+rlimit_read(int resource, size_t taken)
+{
+    struct rlimit limit;
+
+    if (getrlimit(resource, &limit) < 0 || limit.rlim_cur == RLIM_INFINITY ||
+        limit.rlim_cur >= SIZE_MAX) {
+        return SIZE_MAX;
+    }
+    return limit.rlim_cur > taken ? (size_t)limit.rlim_cur - taken : 0;
+}
+
+static void
+rlimits_apply(struct settings_machine *m)
+{
+    size_t space = rlimit_read(RLIMIT_AS, STACKS_BYTES + LIBRARIES_BYTES);
+
+    ceiling_apply(m, SETTINGS_CEILING_DATA, rlimit_read(RLIMIT_DATA, STACKS_BYTES));
+    if (space != SIZE_MAX) { /* the hash table reserves as much as the items */
+        ceiling_apply(m, SETTINGS_CEILING_ADDRESS, space / 2);
+        m->addressable = settings_memory_auto(space / 2 + 1);
     }
 }
 
@@ -129,6 +186,10 @@ machine_memory_read(const char *root)
     m.available = unused < m.total && own < m.total - unused ? unused + own : m.total;
     for (size_t i = 0; i < sizeof hierarchies / sizeof *hierarchies; i++) {
         cgroups_apply(root, &hierarchies[i], own, &m);
+    }
+    rlimits_apply(&m);
+    if (m.below_ceiling >= m.total) { /* a lower hard limit was found later */
+        m.ceiling = SETTINGS_CEILING_NONE;
     }
     return m;
 }

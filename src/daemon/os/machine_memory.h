@@ -1,8 +1,8 @@
 /*
  * machine_memory.h - finds out how much memory the machine or container offers this process.
  *
- * Reads the limits of the process's cgroup and its ancestors, in versions 1 and 2.  Swap does not
- * count.  Any thread.  Tested in t/unit/daemon/os/machine_memory.c.
+ * Reads the limits of the process's cgroup and its ancestors, in versions 1 and 2, and its resource
+ * limits.  Swap does not count.  Any thread.  Tested in t/unit/daemon/os/machine_memory.c.
  */
 #pragma once
 #include "settings/settings.h"

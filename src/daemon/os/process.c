@@ -70,7 +70,8 @@ process_lock_memory(struct err_detail *d)
     const int later = setrlimit(RLIMIT_MEMLOCK, &all) == 0 ? MCL_FUTURE : 0;
 
     if (mlockall(MCL_CURRENT | later) < 0) {
-        return err_set(d, ERR_DENIED, "-k invalid, mlockall() failed: %s", strerror(errno));
+        return err_set(d, ERR_DENIED, "-k invalid, mlockall() failed: %s; raise ulimit -l, or turn "
+                       "lock_memory off", strerror(errno));
     }
     return ERR_OK;
 }

@@ -1,6 +1,7 @@
 #include "daemon/os/startup.h"
 #include "base/log.h"
 #include "daemon/os/config_paths.h"
+#include "daemon/os/heap.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/process.h"
 #include "daemon/os/sandbox.h"
@@ -30,8 +31,14 @@ startup_check_memory(const struct settings *s, struct err_detail *d)
     bool in_file = s->ext.memory_file[0] != '\0';
     struct err_detail why = { "" };
 
+    if (s->machine.addressable > 0) {
+        heap_share();
+    }
     if (!settings_memory_check_free(s->store.memory_limit, &s->machine, &why) ||
         (in_file && s->store.memory_limit <= s->machine.total)) {
+        if (settings_memory_check_room(s, &s->machine, &why)) {
+            startup_warnings_of_memory(&why);
+        }
         return ERR_OK;
     }
     if (s->store.preallocate && !in_file) {

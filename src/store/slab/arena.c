@@ -25,7 +25,8 @@ arena_init(struct arena *a, size_t reserve, int file, struct err_detail *d)
     a->reserved = (reserve + STEP - 1) & ~(STEP - 1);
     a->base = file < 0 ? vm_reserve(a->reserved) : vm_reserve_file(file, a->reserved);
     if (a->base == NULL) {
-        return err_set(d, ERR_NOMEM, "cannot reserve %zu MiB of address space", a->reserved >> 20);
+        return err_set(d, ERR_NOMEM, "cannot reserve %zu MiB of address space; lower memory_limit "
+                       "(-m), or raise ulimit -v", a->reserved >> 20);
     }
     vm_huge(a->base, a->reserved);
     return ERR_OK;

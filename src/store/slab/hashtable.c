@@ -47,8 +47,8 @@ hashtable_init(struct hashtable *t, uint64_t max, unsigned hash_power, struct er
     t->committed = (start + COMMIT_STEP - 1) / COMMIT_STEP * COMMIT_STEP;
     if (t->buckets == NULL || t->overflow == NULL ||
         !vm_commit(t->buckets, (size_t)t->committed * sizeof *t->buckets)) {
-        return err_set(d, ERR_NOMEM, "cannot reserve a table of %llu buckets",
-                       (unsigned long long)t->max);
+        return err_set(d, ERR_NOMEM, "cannot reserve a table of %llu buckets; lower memory_limit "
+                       "(-m), or raise ulimit -v", (unsigned long long)t->max);
     }
     vm_huge(t->buckets, (size_t)t->max * sizeof *t->buckets);
     t->overflow_fresh = 1;
