@@ -21,7 +21,6 @@ struct client_conn {
     enum session_accepts accepts;
     enum client_phase phase;
     bool hidden;
-    bool awaits_buffer; /* it is not read until client_memory.c resumes it */
 };
 
 static inline bool

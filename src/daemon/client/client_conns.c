@@ -30,13 +30,7 @@ client_wants_more(void *arg)
 static struct iovec
 client_rx_space(void *arg)
 {
-    struct client_conn *c = arg;
-    struct iovec space = session_rx_space(c->session);
-
-    if (space.iov_len == 0 && session_awaits_buffer(c->session)) {
-        client_memory_wait(c);
-    }
-    return space;
+    return session_rx_space(((struct client_conn *)arg)->session);
 }
 
 static void

@@ -1,6 +1,7 @@
 #include "daemon/client/client_memory.h"
 #include "base/log.h"
 #include "daemon/client/client_conn.h"
+#include "daemon/os/heap.h"
 #include "node/core/worker.h"
 
 #define RESUME_SECONDS 0.005 /* other workers free buffers too, so waiting clients are polled */
@@ -60,8 +61,7 @@ buffers_shed(struct client_conns *all, size_t least, enum buffer_level level)
         if (client_counts(c) && c->phase == CLIENT_STREAM &&
             session_buffer_bytes(c->session) >= least &&
             (reader_is_stalled(c) ||
-             (!c->awaits_buffer &&
-              session_request_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX))) {
+             session_request_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX)) {
             stream_kill(&c->stream);
             closed++;
         }
@@ -94,12 +94,11 @@ memory_on_resume(struct ev_loop *ev, struct ev_timer *w, int events)
     (void)events;
     for (struct client_conn *c = all->first; c != NULL; c = next) {
         next = c->next;
-        if (c->awaits_buffer && session_claim_buffer(c->session)) {
-            c->awaits_buffer = false;
-            stream_push(&c->stream);
-            waits = true; /* it may have to wait again at once */
-        } else {
-            waits = waits || c->awaits_buffer;
+        if (session_awaits_buffer(c->session)) {
+            waits = true;
+            if (session_claim_buffer(c->session)) {
+                stream_push(&c->stream);
+            }
         }
     }
     if (!waits) {
@@ -116,19 +115,22 @@ client_memory_init(struct client_conns *all)
     all->look.data = all;
 }
 
-void
-client_memory_wait(struct client_conn *c)
+bool
+client_memory_step(struct client_conns *all)
 {
-    c->awaits_buffer = true;
-    if (!ev_is_active(&c->owner->resume)) {
-        ev_timer_again(c->owner->loop->ev, &c->owner->resume);
-    }
-}
+    struct buffer_use *u = &all->worker->buffers;
 
-void
-client_memory_watch(struct client_conns *all)
-{
-    if (!ev_is_active(&all->look)) {
-        ev_timer_again(all->loop->ev, &all->look);
+    u->needs_driver = false;
+    if (u->is_large) {
+        heap_tighten();
     }
+    if (u->has_waiters && !ev_is_active(&all->resume)) {
+        ev_timer_again(all->loop->ev, &all->resume);
+    }
+    u->has_waiters = false;
+    if (u->level == BUFFER_AMPLE || ev_is_active(&all->look)) {
+        return false;
+    }
+    ev_timer_again(all->loop->ev, &all->look);
+    return true;
 }

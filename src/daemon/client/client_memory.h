@@ -7,16 +7,15 @@
  * All calls: the worker's thread. Tested in t/system/abuse.py.
  */
 #pragma once
+#include <stdbool.h>
 
 #define CLIENT_MEMORY_STALL_MAX 2 /* seconds */
 
-struct client_conn;
 struct client_conns;
 
 void client_memory_init(struct client_conns *all);
-/* Notes that c is not read until there is room for its request. */
-void client_memory_wait(struct client_conn *c);
-/* Starts to look for stalled clients, until buffers are no longer scarce. */
-void client_memory_watch(struct client_conns *all);
+/* Acts on the worker's buffers.needs_driver; call at the end of a loop iteration. Returns true if
+ * buffers have become scarce. Idle workers must then wake up, as they may have stalled clients. */
+bool client_memory_step(struct client_conns *all);
 /* Closes stalled clients that hold item memory. Call when nothing can be stored. */
 void client_memory_shed_items(struct client_conns *all);

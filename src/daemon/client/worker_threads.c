@@ -9,7 +9,6 @@
 #include "daemon/client/udp.h"
 #include "daemon/client/verbose.h"
 #include "daemon/client/wallclock.h"
-#include "daemon/os/heap.h"
 #include "daemon/os/thread.h"
 #include "daemon/peer/link_io.h"
 #include "net/mailbox.h"
@@ -58,7 +57,6 @@ struct thread {
     uint64_t               told;      /* cluster progress last signalled to the main thread */
     int64_t                refused;   /* out-of-memory writes, as of the last iteration */
     usec_t                 short_seen; /* all->short_at, as of the last iteration */
-    usec_t                 scarce_next; /* when scarce buffers are acted on again */
     struct verbose         verbose;   /* of the first thread */
     _Atomic int            thread_req; /* enum thread_req */
     struct ev_async        beat; /* heartbeat request from the main thread */
@@ -204,13 +202,7 @@ thread_relieve(struct thread *t)
         t->short_seen = at;
         client_memory_shed_items(&t->clients);
     }
-    if (t->worker->buffers.is_large) {
-        heap_tighten();
-    }
-    if (t->worker->buffers.level != BUFFER_AMPLE && t->loop.now >= t->scarce_next) {
-        t->scarce_next = t->loop.now + USEC_PER_SEC;
-        client_memory_watch(&t->clients);
-        /* Idle workers may have the clients that hold the buffers. */
+    if (t->worker->buffers.needs_driver && client_memory_step(&t->clients)) {
         worker_threads_wake(all, UINT64_MAX >> (NODE_WORKERS_MAX - all->config.count));
     }
 }

@@ -70,6 +70,7 @@ buffer_budget_update(struct worker *w)
                : links >= 3 * eighth                              ? BUFFER_SCARCE
                                                                   : BUFFER_AMPLE;
     u->is_large = used >= 2 * eighth;
+    u->needs_driver = u->needs_driver || u->is_large;
     u->link_floor = (size_t)(eighth / s->net.threads);
     w->owes_max = client_limit(w, (total - links) / 2 - budget_get(b, BUFFER_CLIENTS) -
                                       budget_get(b, BUFFER_PROMISED));

@@ -218,6 +218,25 @@ session_state(const struct session *s)
     return d->in.rest.len > 0 ? CONN_WAITING : CONN_READ;
 }
 
+/* Applies the buffer budget to what the session keeps. Returns false if it must close. */
+static __attribute__((noinline)) bool
+session_settle(struct session *s)
+{
+    struct client *d = &s->client_state;
+    bool fits = !session_is_over_budget(s, d->out.heap_bytes, s->out_counted);
+
+    if (!fits) {
+        client_fail(d, M_RESP_BUF_OOM);
+        dispatch_reap(d);
+    }
+    session_account(s);
+    if (session_must_wait(s) && session_wants_more(s)) {
+        s->awaits_buffer = true;
+        d->worker->buffers.has_waiters = d->worker->buffers.needs_driver = true;
+    }
+    return fits;
+}
+
 bool
 session_park(struct session *s)
 {
@@ -230,8 +249,7 @@ session_park(struct session *s)
         dispatch_reap(d);
         ok = false;
     }
-    if (!replyq_detach(&d->out, &d->worker->replyq) ||
-        session_is_over_budget(s, d->out.heap_bytes, s->out_counted)) {
+    if (!replyq_detach(&d->out, &d->worker->replyq)) {
         client_fail(d, M_RESP_BUF_OOM);
         dispatch_reap(d);
         ok = false;
@@ -241,7 +259,9 @@ session_park(struct session *s)
         s->tx_since = store_seconds(d->worker->ctx);
     }
     session_release(s);
-    session_account(s);
+    if (session_has_changed(s)) {
+        ok = session_settle(s) && ok;
+    }
     if (s->client_state.row) {
         atomic_store_explicit(&s->client_state.row->state, session_state(s), memory_order_relaxed);
     }
@@ -264,13 +284,17 @@ session_may_keep(const struct session *s)
             others + len <= worker_buffer_share(w));
 }
 
-/* Handles input that may not be kept.  A pipeline that has only yielded runs on instead. */
-static __attribute__((cold, noinline)) void
-session_shed_input(struct session *s)
+/* Drops input that may not be kept.  A pipeline that has only yielded runs on instead. */
+static __attribute__((noinline)) void
+session_keep_input(struct session *s)
 {
     struct client *d = &s->client_state;
     size_t before = SIZE_MAX;
 
+    if (s->rx_mark != (uint16_t)(d->in.rest.len / PROGRESS_BYTES)) {
+        s->rx_mark = (uint16_t)(d->in.rest.len / PROGRESS_BYTES);
+        s->rx_since = store_seconds(d->worker->ctx);
+    }
     while (!session_may_keep(s)) {
         if (!d->work || d->is_datagram || d->in.rest.len == before) {
             client_out_of_memory(d);
@@ -298,8 +322,8 @@ session_run(struct session *s, usec_t now)
     }
     watch_refresh(w);
     dispatch_run(&s->client_state);
-    if (!session_may_keep(s)) {
-        session_shed_input(s);
+    if (s->client_state.in.rest.len > 0) {
+        session_keep_input(s);
     }
     if (s->client_state.watcher && !watched) {
         s->watching_next = w->watching;
@@ -325,21 +349,12 @@ session_item_space(struct session *s)
 }
 
 bool
-session_awaits_buffer(const struct session *s)
-{
-    const struct client *d = &s->client_state;
-
-    return d->in.rest.len > SESSION_REQUEST_LONG && d->worker->buffers.level != BUFFER_AMPLE &&
-           !s->has_claim && !d->serve;
-}
-
-bool
 session_wants_more(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
     return !d->closing && !s->ended && !d->work && d->wait == CLIENT_READY &&
-           d->out.bytes < d->worker->owes_max && !session_awaits_buffer(s);
+           d->out.bytes < d->worker->owes_max && !s->awaits_buffer;
 }
 
 struct iovec
@@ -392,10 +407,6 @@ session_rx(struct session *s, size_t n, usec_t now)
         value_cursor_advance(&d->pending->cursor, w->node->store, n);
         d->active = now;
     } else {
-        if (d->in.rest.len > RECVBUF_GATHER_MAX &&
-            (d->in.rest.len % PROGRESS_BYTES + n >= PROGRESS_BYTES)) {
-            s->rx_since = store_seconds(w->ctx);
-        }
         recvbuf_received(&d->in, w->rx, n);
     }
     if (d->serve) {

@@ -68,8 +68,8 @@ struct iovec session_rx_space(struct session *s);
  * client may write a long pipeline before it reads. */
 bool session_wants_more(const struct session *s);
 
-/* True if its long request waits because buffers are scarce (buffer_budget.h). The driver then
- * polls session_claim_buffer(). */
+/* True if its long request waits because buffers are scarce (buffer_budget.h); session_park()
+ * decides that. The driver then polls session_claim_buffer(). */
 bool session_awaits_buffer(const struct session *s);
 /* Returns true if that wait has ended. */
 bool session_claim_buffer(struct session *s);

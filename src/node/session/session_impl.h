@@ -21,26 +21,36 @@ struct session {
     uint32_t promised;  /* this session's share of BUFFER_PROMISED */
     uint32_t in_counted;  /* ... of READ_BUF_BYTES */
     uint32_t out_counted; /* ... of RESP_BUF_BYTES */
+    uint16_t rx_mark;     /* the length of the request at rx_since, in steps of progress */
     enum rx_target rx_target;
     bool ended; /* the peer sends no more */
     bool tx_waits; /* tx_since is valid */
+    bool awaits_buffer; /* it is not read until session_claim_buffer() succeeds */
     bool has_claim; /* buffer_budget_claim() */
 };
 _Static_assert(sizeof(struct session) <= 328, "an idle connection is small");
 
-/* The part of session_account() for a change. */
-void session_recount(struct session *s);
-
 /* Updates the gauges and the buffer budget, and asks other nodes for more of a held value. */
-static inline void
-session_account(struct session *s)
+void session_account(struct session *s);
+
+/* True if session_account() has anything to do. */
+static inline bool
+session_has_changed(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    if (s->in_counted != d->in.own.cap || s->out_counted != d->out.heap_bytes ||
-        (d->out.reserved | s->promised) != 0) {
-        session_recount(s);
-    }
+    return s->in_counted != d->in.own.cap || s->out_counted != d->out.heap_bytes ||
+           (d->out.reserved | s->promised) != 0;
+}
+
+/* True if its request is too long to grow while buffers are scarce. */
+static inline bool
+session_must_wait(const struct session *s)
+{
+    const struct client *d = &s->client_state;
+
+    return d->in.rest.len > SESSION_REQUEST_LONG && d->worker->buffers.level != BUFFER_AMPLE &&
+           !s->has_claim && !d->serve;
 }
 
 /* True if the session may not get more memory. Other nodes have small limits of their own. */

@@ -37,7 +37,7 @@ session_promise(struct session *s)
 }
 
 void
-session_recount(struct session *s)
+session_account(struct session *s)
 {
     struct client *d = &s->client_state;
 
@@ -58,15 +58,22 @@ session_recount(struct session *s)
 }
 
 bool
+session_awaits_buffer(const struct session *s)
+{
+    return s->awaits_buffer;
+}
+
+bool
 session_claim_buffer(struct session *s)
 {
     struct worker *w = s->client_state.worker;
 
-    if (session_awaits_buffer(s)) {
+    if (session_must_wait(s)) {
         s->has_claim = buffer_budget_claim(&w->node->buffers, s);
     }
     s->rx_since = store_seconds(w->ctx);
-    return !session_awaits_buffer(s);
+    s->awaits_buffer = session_must_wait(s);
+    return !s->awaits_buffer;
 }
 
 uint32_t
