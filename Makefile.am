@@ -715,6 +715,8 @@ magpied_SOURCES = \
 	src/daemon/http/http_auth.h \
 	src/daemon/http/http_backend.c \
 	src/daemon/http/http_backend.h \
+	src/daemon/http/http_body.c \
+	src/daemon/http/http_body.h \
 	src/daemon/http/http_conns.c \
 	src/daemon/http/http_conns.h \
 	src/daemon/http/http_listener.c \

@@ -80,3 +80,14 @@ uri_decode_query(struct slice in, char *out, size_t size, size_t *ret_len)
 {
     return decode(in, ' ', out, size, ret_len);
 }
+
+bool
+uri_is_word(struct slice key)
+{
+    for (size_t i = 0; i < key.len; i++) {
+        if ((unsigned char)key.ptr[i] <= ' ' || key.ptr[i] == 0x7f) {
+            return false;
+        }
+    }
+    return true;
+}

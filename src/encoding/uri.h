@@ -17,3 +17,5 @@ size_t uri_encode(struct slice in, char *out);
 bool uri_decode(struct slice in, char *out, size_t size, size_t *ret_len);
 /* The same for a query value, where "+" is a space. */
 bool uri_decode_query(struct slice in, char *out, size_t size, size_t *ret_len);
+/* True if key has no space or control character, so that a line of text can hold it unencoded. */
+bool uri_is_word(struct slice key);

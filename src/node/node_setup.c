@@ -212,7 +212,8 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->kept = copy_keep_new();
     n->stand_in_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->prefixes = stats_prefix_new();
-    n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size);
+    n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size,
+                             !settings->admin.dump_enabled);
     n->history = history_new();
     n->hit_meter = hit_meter_new(now);
     if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||

@@ -160,7 +160,7 @@ main(void)
     static const struct store_config config = { .memory_limit = 4 << 20, .item_size_max = 1 << 20 };
     static struct reader reader[PATIENT], guest;
     struct store *store = store_new(&config, NULL);
-    struct watches *all = store ? watches_new(store, BUFFER) : NULL;
+    struct watches *all = store ? watches_new(store, BUFFER, false) : NULL;
     _Atomic unsigned left = TELLERS;
     struct teller teller[TELLERS];
     pthread_t thread[TELLERS];

@@ -7,6 +7,7 @@ import http.client
 import json
 import os
 import re
+import select
 import shutil
 import signal
 import socket
@@ -139,8 +140,33 @@ def sizes(s):
         code = conn.getresponse().status
     except (OSError, http.client.HTTPException) as error:
         code = type(error).__name__
-    tap.ok(code != 200, "a request without a length is refused", code)
+    tap.is_(code, 413, "a request without a length is refused")
     conn.close()
+    for head, body in ((b"Transfer-Encoding: chunked", b"10000\r\n%s\r\n" % bytes(1 << 16) * 33),
+                       (b"Content-Length: 3000000", b"x")):
+        with socket.create_connection(("127.0.0.1", port_of(s)), 5) as sock:
+            sock.sendall(b"POST /set?key=big HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n%s" %
+                         (head, body))
+            answer = http.client.HTTPResponse(sock)
+            answer.begin()
+            tap.ok(answer.status == 413 and b"item_size_max" in answer.read(),
+                   "before its end: " + head.decode())
+    large_bodies_wait_for_room(s, value)
+
+
+def large_bodies_wait_for_room(s, value):
+    """Four bodies that have begun take all the room."""
+    held = [socket.create_connection(("127.0.0.1", port_of(s)), DEADLINE) for _ in range(8)]
+    for sock in held:
+        sock.sendall(b"POST /set?key=held HTTP/1.1\r\nHost: localhost\r\n"
+                     b"Content-Length: 2097152\r\n\r\n" + bytes(140000))
+    tap.is_(status(s, "GET", "/health"), 200, "small requests go on")
+    refused = select.select(held, [], [], DEADLINE)[0]
+    tap.ok(refused and refused[0].recv(100).startswith(b"HTTP/1.1 503"), "others wait, and give up")
+    for sock in held:
+        sock.close()
+    raw = ask(s, "GET", "/get/big", headers={"Accept": "application/octet-stream"})
+    tap.ok(raw[::2] == (200, value), "the room returns", raw[0])
 
 
 def views(s):

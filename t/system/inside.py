@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """What a node tells of its inside: how long commands take, for which keys they are, and its log."""
 
+import base64
 import json
 import os
 import random
@@ -17,8 +18,10 @@ import time
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import resp  # noqa: E402
 import tap  # noqa: E402
-from server import PROGRAM, Server, exits, program_exists, wait_until  # noqa: E402
+from packets import packet  # noqa: E402
+from server import PROGRAM, Conn, Server, exits, program_exists, wait_until  # noqa: E402
 
 HOSTILE = b"\"\\\x01\x7f\xff\xc3\xa9</script>"
 
@@ -71,6 +74,48 @@ def hotkeys():
     tap.is_([rows["0:key"], rows["1:key"]], ["hot", "warm"], "the hottest come first")
     tap.between(int(rows["0:rate"]) / (rate * 0.3), 0.7, 1.3, "about as often as it was sent")
     tap.ok(len(rows) <= 40, "of twenty at most")
+
+
+def listings(s):
+    """Stores a key that imitates the end of a reply by each protocol; returns what shows keys."""
+    key = b"secret\r\nEND\r\nSTAT x 1:%d"
+    with s.conn() as c, s.conn() as watcher, s.conn() as binary, \
+            Conn(socket.create_connection(("127.0.0.1", s.ports["RESP INET"][0]), 10)) as redis:
+        watcher.ask(b"watch fetchers mutations deletions rawcmds\r\n")
+        c.ask(b"stats detail on\r\n")
+        c.ask(b"ms %s 1 b\r\nv\r\n" % base64.b64encode(key % 0))
+        binary.send(packet("set", key % 1, b"v", bytes(8)))
+        binary.exact(24)
+        for words in [(b"SET", key % 2, b"v")] + [(b"GET", key % 2)] * 20:
+            resp.ask(redis, *words)
+        c.set(b"secret", b"v")
+        c.ask(b"delete secret\r\n")
+        shown = {"watch": b""}
+        while b"type=deleted" not in shown["watch"]:
+            shown["watch"] += watcher.line()
+        for command in (b"stats hotkeys", b"stats detail dump", b"lru_crawler metadump all",
+                        b"lru_crawler mgdump all",
+                        *(b"stats cachedump %d 0" % n for n in range(1, 12))):
+            name = command.decode().rstrip(" 0123456789")
+            shown[name] = shown.get(name, b"") + s.once(command + b"\r\n")
+    return shown
+
+
+def keys_stay_data_in_every_listing():
+    """No key adds a line."""
+    with Server("-t", "1", "--resp-port=-1") as s:
+        for name, text in listings(s).items():
+            tap.ok(b"\nSTAT x" not in text and (b"secret" in text or b"c2VjcmV0" in text), name,
+                   text)
+
+
+def x_hides_keys_everywhere():
+    """The log included."""
+    with Server("-X", "-vv", "-t", "1", "--resp-port=-1", "--slow-log=1us") as s:
+        shown = listings(s)
+        wait_until(lambda: '"delete' in s.stderr())
+        for name, text in dict(shown, log=s.stderr().encode()).items():
+            tap.ok(text and b"secret" not in text and b"c2VjcmV0" not in text, name, text)
 
 
 def hot_keys_count_every_protocol():
@@ -270,7 +315,8 @@ def all_tracepoints_are_in_the_program():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([latency, hotkeys, hot_keys_count_every_protocol, belongs_to_its_user,
+    tap.run([latency, hotkeys, hot_keys_count_every_protocol,
+             keys_stay_data_in_every_listing, x_hides_keys_everywhere, belongs_to_its_user,
              hup_reopens_the_log, full_log_file_is_rotated, stop_logs_pending_commands,
              reopened_log_counts_its_size, full_disk_drops_whole_log_lines,
              stderr_lines_have_time_and_level, crash_report_reaches_the_log,

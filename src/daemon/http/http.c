@@ -1,4 +1,3 @@
-#define DROPPED_MAX (64u << 20) /* bytes by which a body may be too long and still be read */
 #define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/http/http.h"
 #include "admin/admin.h"
@@ -8,6 +7,7 @@
 #include "daemon/client/sockaddr_conv.h"
 #include "daemon/http/http_auth.h"
 #include "daemon/http/http_backend.h"
+#include "daemon/http/http_body.h"
 #include "daemon/http/http_listener.h"
 #include "daemon/http/http_stream.h"
 #include "node/auth/login_throttle.h"
@@ -37,7 +37,7 @@ struct http {
     struct admin admin;
     struct internal_client internal;
     struct http_backend backend;
-    size_t body_max; /* bytes */
+    struct http_body_pool bodies;
     int stop;        /* readable at shutdown */
     _Atomic int streams;
     struct http_listener port;
@@ -49,8 +49,7 @@ struct http {
 
 /* One request while it is being read. */
 struct visit {
-    struct buf body;
-    size_t dropped; /* bytes of an oversized body */
+    struct http_body body;
     bool begun;
     bool known;  /* authenticated as a user */
     bool barred; /* throttled: the token is not checked */
@@ -230,7 +229,7 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
     *ret = (struct admin_request){
         .method = slice_of_text(method),
         .target = slice_of_text(v->target),
-        .body = slice_of(v->body.ptr, v->body.len),
+        .body = slice_of(v->body.bytes.ptr, v->body.bytes.len),
         .local = http_is_local(connection),
         .known = v->known,
         .now = clock_wall(),
@@ -244,32 +243,10 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
     }
 }
 
-static enum MHD_Result
-http_refuse_size(struct http *h, struct MHD_Connection *connection)
-{
-    struct admin_response r = { 0 };
-
-    admin_refuse(&r, 413, "a body has at most %zu bytes (item_size_max)", h->body_max);
-    return http_reply(connection, &r);
-}
-
-/* Takes a piece of the body.  An oversized body is read and dropped, because many clients send
- * all of it before they read the response.  Returns false to close the connection. */
-static bool
-http_take_body(const struct http *h, struct visit *v, const char *bytes, size_t len)
-{
-    if (v->dropped == 0 && len <= h->body_max - v->body.len) {
-        return buf_add(&v->body, bytes, len);
-    }
-    buf_free(&v->body);
-    v->dropped += len;
-    return v->dropped <= h->body_max + DROPPED_MAX;
-}
-
 /* Rejects a request by its headers where possible, before the client sends the body. */
 static enum MHD_Result
 http_begin(struct http *h, struct MHD_Connection *connection, const struct admin_request *q,
-           bool is_barred)
+           struct visit *v)
 {
     const struct settings *s = h->config.node->settings;
     struct admin_response r = { 0 };
@@ -279,7 +256,7 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
     uint64_t len = 0;
 
     if (!admin_admits(&h->admin, q, &r)) {
-        if (r.status == 401 && is_barred) {
+        if (r.status == 401 && v->barred) {
             admin_refuse(&r, 429, "too many wrong tokens from this address, wait a minute");
         } else if (r.status == 401 && h->admin.token[0] != '\0' &&
                    q->header[ADMIN_AUTHORIZATION].len > 0) {
@@ -290,10 +267,16 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
         }
         return http_reply(connection, &r);
     }
-    if (length.len > 0 && num_parse_u64(length, &len) &&
-        len > h->body_max + (waits ? 0 : DROPPED_MAX)) {
-        return http_refuse_size(h, connection);
+    if (MHD_lookup_connection_value(connection, MHD_HEADER_KIND,
+                                    MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL ||
+        !num_parse_u64(length, &len)) {
+        len = h->bodies.body_max; /* chunked */
     }
+    if (len > h->bodies.body_max + (waits ? 0 : HTTP_BODY_DROPPED_MAX)) {
+        http_body_refuse_size(&h->bodies, &r);
+        return http_reply(connection, &r);
+    }
+    v->body.expected = (size_t)len;
     return MHD_YES;
 }
 
@@ -335,13 +318,13 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         return MHD_NO;
     }
     if (v->begun && *len > 0) {
-        bool taken = http_take_body(h, v, bytes, *len);
+        bool taken = http_body_take(&h->bodies, &v->body, connection, slice_of(bytes, *len));
 
         *len = 0;
         return taken ? MHD_YES : MHD_NO;
     }
-    if (v->dropped > 0) {
-        return http_refuse_size(h, connection);
+    if (v->body.dropped > 0) {
+        return MHD_NO; /* it has its response */
     }
     http_read_head(connection, method, v, &q);
     if (!v->begun) {
@@ -349,10 +332,10 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
         v->known = h->admin.logins && http_login(h, connection, &q);
         v->barred = http_is_barred(h, connection, &q);
         http_read_head(connection, method, v, &q);
-        return http_begin(h, connection, &q, v->barred);
+        return http_begin(h, connection, &q, v);
     }
     http_conns_note(&h->port.conns, connection, 0);
-    admin_answer(&h->admin, &q, &r);
+    http_body_answer(&h->bodies, &v->body, &q, &r);
     if (r.stream && strcmp(method, "HEAD") != 0) {
         return http_show(h, connection, &r);
     }
@@ -391,7 +374,7 @@ http_on_end(void *arg, struct MHD_Connection *connection, void **visit,
         http_allow_silence(connection, HTTP_IDLE_MAX);
     }
     if (v != NULL) {
-        buf_free(&v->body);
+        http_body_free(&((struct http *)arg)->bodies, &v->body);
         free(v);
         *visit = NULL;
     }
@@ -496,7 +479,7 @@ http_describe(struct http *h)
     h->admin.fits = http_fits;
     h->admin.fits_arg = h->config.node;
     h->admin.commands = (enum settings_commands)s->admin.cluster_commands;
-    h->body_max = 2 * (size_t)s->store.item_size_max + HTTP_HEAD_MAX; /* room for escapes */
+    h->bodies.body_max = 2 * (size_t)s->store.item_size_max + HTTP_HEAD_MAX; /* for escapes */
 }
 
 err_t
@@ -508,6 +491,9 @@ http_start(struct http *h, struct worker_threads *workers, struct err_detail *d)
         return ERR_OK;
     }
     http_describe(h);
+    h->bodies.node = h->config.node;
+    h->bodies.admin = &h->admin;
+    h->bodies.stop = h->stop;
     internal_client_open(&h->internal, h->config.node, h->config.loop, workers);
     http_backend_init(&h->backend, &h->internal, &h->config.peer_text);
     /* Its threads inherit the mask. */

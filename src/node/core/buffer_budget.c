@@ -18,18 +18,24 @@ budget_used(const struct buffer_budget *b)
     return budget_get(b, BUFFER_CLIENTS) + budget_get(b, BUFFER_LINKS);
 }
 
+void
+buffer_budget_add(struct buffer_budget *b, enum buffer_kind kind, int64_t bytes)
+{
+    atomic_fetch_add_explicit(&b->bytes[kind], bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&b->changes, 1, memory_order_release);
+    if (budget_used(b) > atomic_load_explicit(&b->peak, memory_order_relaxed)) {
+        atomic_store_explicit(&b->peak, budget_used(b), memory_order_relaxed);
+    }
+}
+
 static void
 budget_publish(struct buffer_budget *b, struct buffer_use *u)
 {
     for (unsigned kind = 0; kind < BUFFER_KINDS; kind++) {
         if (buffer_budget_count(u, kind, 0)) {
-            atomic_fetch_add_explicit(&b->bytes[kind], u->unpublished[kind], memory_order_relaxed);
-            atomic_fetch_add_explicit(&b->changes, 1, memory_order_release);
+            buffer_budget_add(b, kind, u->unpublished[kind]);
             u->unpublished[kind] = 0;
         }
-    }
-    if (budget_used(b) > atomic_load_explicit(&b->peak, memory_order_relaxed)) {
-        atomic_store_explicit(&b->peak, budget_used(b), memory_order_relaxed);
     }
 }
 

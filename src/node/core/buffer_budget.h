@@ -68,6 +68,9 @@ buffer_budget_count(struct buffer_use *u, enum buffer_kind kind, int64_t bytes)
     return u->unpublished[kind] >= u->step || u->unpublished[kind] <= -u->step;
 }
 
+/* Publishes a change at once. Any thread. */
+void buffer_budget_add(struct buffer_budget *b, enum buffer_kind kind, int64_t bytes);
+
 /* Makes client the one that may continue a long request. Returns false if another one is. */
 bool buffer_budget_claim(struct buffer_budget *b, const void *client);
 /* Ends that, if client is the one. */

@@ -62,25 +62,13 @@ line_meta(const struct dump_lines *l, const struct store_record *r, unsigned cla
                       r->fetched ? "yes" : "no", class_id, r->size, r->client_flags);
 }
 
-/* Binary protocol keys may contain spaces and control characters. */
-static bool
-key_is_word(struct slice key)
-{
-    for (size_t i = 0; i < key.len; i++) {
-        if ((unsigned char)key.ptr[i] <= ' ' || key.ptr[i] == 0x7f) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static bool
 line_mg(const struct dump_lines *l, const struct store_record *r)
 {
     char text[BASE64_TEXT_LEN(KEY_MAX)];
     size_t len = 0;
 
-    if (!r->key_binary && key_is_word(r->key)) {
+    if (!r->key_binary && uri_is_word(r->key)) {
         return buf_add(l->out, "mg ", 3) && buf_add(l->out, r->key.ptr, r->key.len) &&
                buf_add(l->out, "\r\n", 2);
     }
@@ -120,7 +108,7 @@ dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
     if (l->failed || d->items_left == 0) {
         return;
     }
-    if (r->key_binary) { /* it may hold line ends */
+    if (r->key_binary || !uri_is_word(key)) { /* binary and Redis keys may hold any byte */
         if (!base64_encode(r->key, text, sizeof text, &key.len)) {
             return;
         }

@@ -13,10 +13,13 @@ slow_commands_has_room(struct worker *w)
 }
 
 static void
-note_name(struct slow_commands_note *n, const struct command *c)
+note_name(const struct worker *w, struct slow_commands_note *n, const struct command *c)
 {
     struct slice what = route_has_key(c) ? c->key : c->args;
 
+    if (!w->node->settings->admin.dump_enabled) {
+        what.len = 0; /* arguments may be keys too */
+    }
     n->op = c->op;
     n->key_len = (uint8_t)(what.len < KEY_MAX ? what.len : KEY_MAX);
     if (n->key_len > 0) {
@@ -27,7 +30,7 @@ note_name(struct slow_commands_note *n, const struct command *c)
 void
 slow_commands_name(struct worker *w, const struct command *c)
 {
-    note_name(&w->slow->last, c);
+    note_name(w, &w->slow->last, c);
     w->slow->named = w->now;
 }
 
@@ -56,5 +59,5 @@ slow_commands_forwarded(struct worker *w, const struct command *c, node_id node,
 
     assert(w->slow->count <= SLOW_COMMANDS_NOTES);
     *n = (struct slow_commands_note){ .took = took, .commands = 1, .node = node };
-    note_name(n, c);
+    note_name(w, n, c);
 }

@@ -13,7 +13,8 @@ void
 stats_hotkeys_emit(struct stats_sink *s)
 {
     struct hotkeys_row row[HOTKEYS_SHOWN];
-    int count = hotkeys_list(s->worker->node, s->worker->now, row);
+    struct node *n = s->worker->node;
+    int count = n->settings->admin.dump_enabled ? hotkeys_list(n, s->worker->now, row) : 0;
 
     s->failed = s->failed || count < 0;
     for (int i = 0; i < count; i++) {

@@ -1,6 +1,7 @@
 #include "node/stats/stats_prefix.h"
 #include "base/hash.h"
 #include "base/spin.h"
+#include "encoding/uri.h"
 #include "types/limits.h"
 
 #include <assert.h>
@@ -152,6 +153,18 @@ prefixes_copy(struct stats_prefix *p, const struct prefix **after, uint64_t *cle
     return count;
 }
 
+/* Appends a prefix, percent-encoded if it would break the line or its words. */
+static bool
+name_add(struct buf *out, struct slice name)
+{
+    char text[URI_TEXT_MAX(KEY_MAX)];
+
+    if (!uri_is_word(name)) {
+        name = slice_of(text, uri_encode(name, text));
+    }
+    return buf_add(out, name.ptr, name.len);
+}
+
 bool
 stats_prefix_print(struct stats_prefix *p, struct buf *out)
 {
@@ -167,7 +180,7 @@ stats_prefix_print(struct stats_prefix *p, struct buf *out)
         for (unsigned i = 0; i < count && ok; i++) {
             const uint64_t *n = copy[i].count;
 
-            ok = buf_add(out, "PREFIX ", 7) && buf_add(out, copy[i].name, copy[i].len) &&
+            ok = buf_add(out, "PREFIX ", 7) && name_add(out, slice_of(copy[i].name, copy[i].len)) &&
                  buf_printf(out, " get %llu hit %llu set %llu del %llu\r\n",
                             (unsigned long long)n[STATS_PREFIX_GET],
                             (unsigned long long)n[STATS_PREFIX_HIT],

@@ -34,6 +34,7 @@ struct watches {
     struct spin      lock; /* protects the list and writes to the ring buffers */
     struct store    *store;
     size_t           buffer;
+    bool             hides_keys;
     unsigned         count, logs; /* logs: those of count that are not clients */
     struct watcher  *watcher[WATCH_MAX + 1];
     _Atomic unsigned streams, shown_count; /* readable without the lock */
@@ -68,7 +69,7 @@ watch_word(struct slice word, unsigned *ret_streams)
 /* -- the list ---------------------------------------------------------------------------------- */
 
 struct watches *
-watches_new(struct store *store, size_t buffer)
+watches_new(struct store *store, size_t buffer, bool hides_keys)
 {
     struct watches *all = calloc(1, sizeof *all);
 
@@ -76,6 +77,7 @@ watches_new(struct store *store, size_t buffer)
     if (all) {
         all->store = store;
         all->buffer = buffer;
+        all->hides_keys = hides_keys;
     }
     return all;
 }
@@ -388,6 +390,13 @@ key_text(struct slice key, char *out)
     return out;
 }
 
+/* The same for the key of an item.  No encoded key has parentheses. */
+static const char *
+key_shown(const struct watch_from *f, struct slice key, char *out)
+{
+    return f->all->hides_keys ? "(hidden)" : key_text(key, out);
+}
+
 void
 watch_raw(const struct watch_from *f, int fd, struct slice line)
 {
@@ -396,6 +405,11 @@ watch_raw(const struct watch_from *f, int fd, struct slice line)
 
     if (line.len > 0 && line.ptr[line.len - 1] == '\r') {
         line.len--;
+    }
+    if (f->all->hides_keys) { /* only the command remains */
+        const char *space = memchr(line.ptr, ' ', line.len);
+
+        line.len = space ? (size_t)(space - line.ptr) : line.len;
     }
     /* Clients must not inject escape sequences into the watcher's terminal. */
     for (; n < line.len && n < RAW_MAX; n++) {
@@ -416,7 +430,7 @@ watch_fetch(const struct watch_from *f, struct slice key, enum watch_found found
     char text[KEY_TEXT];
 
     line_printf(f, WATCH_FETCHERS, "type=item_get key=%s status=%s clsid=%u cfd=%d size=%u",
-                key_text(key, text), word[found], class_id, fd, value_len);
+                key_shown(f, key, text), word[found], class_id, fd, value_len);
 }
 
 void
@@ -427,7 +441,7 @@ watch_store(const struct watch_from *f, struct slice key, const char *status, co
 
     line_printf(f, WATCH_MUTATIONS,
                 "type=item_store key=%s status=%s cmd=%s ttl=%u clsid=%u cfd=%d size=%u",
-                key_text(key, text), status, command, ttl, class_id, fd, value_len);
+                key_shown(f, key, text), status, command, ttl, class_id, fd, value_len);
 }
 
 void
@@ -437,7 +451,7 @@ watch_delete(const struct watch_from *f, struct slice key, const char *command, 
     char text[KEY_TEXT];
 
     line_printf(f, WATCH_DELETIONS, "type=deleted key=%s cmd=%s clsid=%u size=%u",
-                key_text(key, text), command, class_id, value_len);
+                key_shown(f, key, text), command, class_id, value_len);
 }
 
 /* "rip=... rport=... transport=..." */
@@ -519,7 +533,7 @@ event_publish(const struct watch_from *f, const struct store_event *e)
     case STORE_EVENT_EVICTED:
         line_printf(f, WATCH_EVICTIONS,
                     "type=eviction key=%s fetch=%s ttl=%lld la=%u clsid=%u size=%u",
-                    key_text(slice_of(e->key, e->key_len), text), e->fetched ? "yes" : "no",
+                    key_shown(f, slice_of(e->key, e->key_len), text), e->fetched ? "yes" : "no",
                     (long long)e->ttl, e->idle, e->class_id, e->value_len);
         break;
     case STORE_EVENT_MOVED:

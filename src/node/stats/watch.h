@@ -48,9 +48,9 @@ enum watch_stream {
  * stay empty. */
 bool watch_word(struct slice word, unsigned *ret_streams);
 
-/* buffer: bytes per watcher.  Stores the store pointer, to subscribe to its events.  Returns
- * NULL if out of memory.  The caller owns the result. */
-struct watches *watches_new(struct store *store, size_t buffer);
+/* buffer: bytes per watcher.  hides_keys: no line shows a key.  Stores the store pointer, to
+ * subscribe to its events.  Returns NULL if out of memory.  The caller owns the result. */
+struct watches *watches_new(struct store *store, size_t buffer, bool hides_keys);
 /* All watchers must have been freed.  NULL is allowed. */
 void watches_free(struct watches *all);
 /* The union of what is watched. */
