@@ -815,6 +815,8 @@ libctl_a_CFLAGS = $(SRC_CFLAGS) $(SMARTCOLS_CFLAGS) $(EDIT_CFLAGS)
 libctl_a_SOURCES = \
 	src/ctl/cli/copies_text.c \
 	src/ctl/cli/copies_text.h \
+	src/ctl/cli/copy_check.c \
+	src/ctl/cli/copy_check.h \
 	src/ctl/cli/copy_progress.c \
 	src/ctl/cli/copy_progress.h \
 	src/ctl/cli/interrupt.c \

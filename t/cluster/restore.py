@@ -65,10 +65,11 @@ def restored_disks_keep_the_newest_values():
                 for key in DELETED:
                     c.ask(b"delete %s\r\n" % key)
             done = restore(cluster.node(1), old.path)
-            tap.is_((done["copied"], done["present"]), (900, 600), "what is newer stays")
+            tap.is_((done["copied"], done["present"], done["gone"]), (900, 300, 300),
+                    "what is newer stays, and deleted keys are not present")
             check(cluster, "the newest value counts")
             done = restore(cluster.node(2), older.path)
-            tap.is_((done["copied"], done["present"]), (0, 1500), "of two disks the newer one wins")
+            tap.is_((done["copied"], done["present"]), (0, 1200), "of two disks the newer one wins")
             there = [key for key in KEYS if key not in DELETED]
             tap.ok(wait_until(lambda: not cluster.astray(there)), "each is on two nodes",
                    cluster.astray(there)[:5])

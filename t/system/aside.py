@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from datadirs import Filler, Folder, Small, crash, meta, start  # noqa: E402
-from server import exits, program_exists  # noqa: E402
+from server import Server, exits, program_exists  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 
@@ -87,8 +87,30 @@ def later_flush_applies_to_restored_data():
         with start(folder) as s, s.conn() as c:
             c.ask(b"flush_all\r\n")
             code, text = ctl(s, "restore", folders(s)[0]["folder"], "--json")
-            tap.is_((code, json.loads(text)["copied"]), (0, 0), "nothing comes back", text)
+            said = json.JSONDecoder().raw_decode(text, text.index("{"))[0]
+            tap.is_((code, said["copied"], said["present"], said["failed"]), (3, 0, 0, 3005),
+                    "nothing comes back, and restore fails", text)
+            tap.ok("a later flush_all" in text, "it names the reason", text)
             tap.is_(c.get(b"flushed"), None, "not even then")
+
+
+def restore_fails_if_records_are_lost():
+    """To a lack of memory, or to damage."""
+    with Folder() as folder:
+        with start(folder) as s, s.conn() as c:
+            for i in range(200):
+                c.set(b"k%d" % i, os.urandom(50000))
+        with Server("-m", 4) as s, s.conn() as c:
+            code, text = ctl(s, "restore", folder.path)
+            kept = int(c.stats()["curr_items"])
+            tap.ok(code == 3 and "copied       %d\n" % kept in text and "too small" in text,
+                   "too little memory: only what is there counts as copied", text)
+        with open(folder.files("snapshot.")[-1], "r+b") as f:
+            f.seek(1 << 20)
+            f.write(bytes(100))
+        with Server() as s:
+            code, text = ctl(s, "restore", folder.path)
+            tap.ok(code == 1 and "are damaged" in text, "damaged files", text)
 
 
 def newer_format_is_set_aside_intact():
@@ -152,5 +174,5 @@ def restore_without_files_gives_a_reason():
 if __name__ == "__main__":
     program_exists()
     tap.run([set_aside_files_can_be_restored, later_flush_applies_to_restored_data,
-             newer_format_is_set_aside_intact, full_disk_warns_before_removal,
-             restore_without_files_gives_a_reason])
+             restore_fails_if_records_are_lost, newer_format_is_set_aside_intact,
+             full_disk_warns_before_removal, restore_without_files_gives_a_reason])

@@ -97,6 +97,12 @@ def ctl_inspect(_):
         tap.ok(code == NO and b"log.000000000001, offset 64: " in err, "inspect finds damage",
                (code, err))
         tap.is_(tool(CTL, "inspect", folder)[0], DONE, "which is no failure of its own")
+        os.chmod(folder, 0o755)
+        os.chmod(os.path.join(folder, "log.000000000001"), 0)
+        done = subprocess.run(["./magpiectl", "inspect", folder], check=False, capture_output=True,
+                              user=65534 if os.geteuid() == 0 else None, cwd=os.path.dirname(CTL))
+        tap.ok(done.returncode == NO and b"cannot be opened" in done.stderr,
+               "a file that it cannot read is one", done)
     tap.is_(tool(CTL, "inspect", folder)[0], FAILED, "inspect of what is not there")
 
 

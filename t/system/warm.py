@@ -196,6 +196,19 @@ def bounds():
             tap.ok("too large" in err, "and it says why", err)
 
 
+def small_target():
+    """Items that the target has evicted do not count as copied."""
+    with Server() as source, Server("-m", "4") as target, source.conn() as c:
+        for i in range(320):
+            c.set(b"k%d" % i, os.urandom(50000))
+        code, said, err = warm(target, source.port)
+        with target.conn() as t:
+            kept = int(t.stats()["curr_items"])
+        tap.is_((code, said), (FAILED, summary(copied=kept, failed=320 - kept)),
+                "a target with too little memory")
+        tap.ok("(-m) is too small" in err, "the reason is named", err)
+
+
 def through_a_node():
     """Through one node all are filled."""
     with Server() as source, Cluster(3) as c:
@@ -399,7 +412,7 @@ def main():
     """Every function of this file."""
     program_exists()
     sources()
-    for function in (bounds, through_a_node, terminal, cuts):
+    for function in (bounds, small_target, through_a_node, terminal, cuts):
         tap.guarded(function)
     for function in (odd_servers, refusals):
         with Server() as target:

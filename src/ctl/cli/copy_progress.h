@@ -10,7 +10,7 @@
 struct copy_progress {
     uint64_t copied;
     uint64_t present; /* the target had the key already */
-    uint64_t gone;    /* expired, nearly expired, stale, or evicted since the keys were listed */
+    uint64_t gone;    /* expired, nearly expired, stale, or removed since the keys were listed */
     uint64_t failed;
     uint64_t bytes;   /* of the values read, also of those that were present */
 };

@@ -23,32 +23,38 @@ static const struct keylist_dump {
     { "lru_crawler metadump all\r\n", "key=", "END", true },
 };
 
-static err_t
-file_fail(struct err_detail *d)
+err_t
+keylist_file_error(struct err_detail *d)
 {
     return err_set(d, ERR_IO, "the list of keys, in $TMPDIR or " FOLDER ": %s", strerror(errno));
 }
 
 err_t
-keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d)
+keylist_temporary_file(FILE **ret, struct err_detail *d)
 {
     const char *folder = getenv("TMPDIR");
     char path[4096];
     int fd;
 
-    *k = (struct keylist){ .prefix = prefix };
     snprintf(path, sizeof path, "%s/magpiectl-XXXXXX", folder && *folder ? folder : FOLDER);
     fd = mkstemp(path);
     if (fd < 0) {
-        return file_fail(d);
+        return keylist_file_error(d);
     }
     unlink(path);
-    k->file = fdopen(fd, "w+b");
-    if (!k->file) {
+    *ret = fdopen(fd, "w+b");
+    if (!*ret) {
         close(fd);
-        return file_fail(d);
+        return keylist_file_error(d);
     }
     return ERR_OK;
+}
+
+err_t
+keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d)
+{
+    *k = (struct keylist){ .prefix = prefix };
+    return keylist_temporary_file(&k->file, d);
 }
 
 void
@@ -180,7 +186,7 @@ keylist_ask(struct keylist *k, struct text_client *l, struct err_detail *d)
 
     k->count = k->odd = 0;
     k->open_end = false;
-    e = e || !k->file || ftruncate(fileno(k->file), 0) == 0 ? e : file_fail(d);
+    e = e || !k->file || ftruncate(fileno(k->file), 0) == 0 ? e : keylist_file_error(d);
     e = e ? e : dump_begin(k, l, &line, d);
     if (e) {
         return e;
@@ -221,7 +227,7 @@ keylist_take(struct keylist *k, struct text_client *l, bool *ret_more, struct er
             return e ? e : keylist_go(k, 0, d);
         }
         if (line_take(k, line, &key) && fwrite(&key, HEAD_SIZE + key.len, 1, k->file) != 1) {
-            return file_fail(d);
+            return keylist_file_error(d);
         }
     }
     return ERR_OK;
@@ -247,7 +253,7 @@ keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some, struct 
     if (*ret_some && fread(ret->text, ret->len, 1, k->file) == 1) {
         return ERR_OK;
     }
-    return *ret_some || ferror(k->file) ? file_fail(d) : ERR_OK;
+    return *ret_some || ferror(k->file) ? keylist_file_error(d) : ERR_OK;
 }
 
 int64_t
@@ -259,5 +265,5 @@ keylist_position(const struct keylist *k)
 err_t
 keylist_go(struct keylist *k, int64_t place, struct err_detail *d)
 {
-    return fseeko(k->file, (off_t)place, SEEK_SET) == 0 ? ERR_OK : file_fail(d);
+    return fseeko(k->file, (off_t)place, SEEK_SET) == 0 ? ERR_OK : keylist_file_error(d);
 }

@@ -37,6 +37,11 @@ struct keylist {
     const struct keylist_dump *dump; /* the dump command in use */
 };
 
+/* Opens an unlinked file for keys. The caller closes it. */
+MUST_CHECK err_t keylist_temporary_file(FILE **ret, struct err_detail *d);
+/* Describes errno as an error of such a file. */
+err_t keylist_file_error(struct err_detail *d);
+
 /* Creates an empty list that accepts only keys with this prefix. */
 MUST_CHECK err_t keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d);
 /* A zeroed or closed list is allowed. */

@@ -4,6 +4,7 @@
  * Both read the files directly, so they must run on the node's machine, as root or as the node's
  * user. Tested in t/system/aside.py.
  */
+#include "ctl/cli/copy_check.h"
 #include "ctl/cli/copy_progress.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
@@ -132,15 +133,14 @@ struct restoring {
     struct copy_progress_line line;
     err_t                     error; /* the first fatal error */
     struct err_detail         detail;
-    struct err_detail         complaint; /* the first error reply */
+    struct copy_check         check;
+    bool                      is_damaged; /* the directory */
 };
 
-/* Sends the batch and reads the replies. Successful writes are quiet. */
+/* Sends the batch and reads the replies. */
 static err_t
 batch_send(struct restoring *r, struct err_detail *d)
 {
-    unsigned refused = 0;
-    struct slice line;
     err_t e;
 
     if (r->sent == 0) {
@@ -149,23 +149,10 @@ batch_send(struct restoring *r, struct err_detail *d)
     e = buf_add(&r->out, "mn\r\n", 4) ? text_client_send(r->to, stat_query_of(&r->out), d)
                                       : err_set(d, ERR_NOMEM, "out of memory for requests");
     r->out.len = 0;
-    while (!e && !(e = text_client_line(r->to, &line, d)) && !slice_is(line, "MN")) {
-        if (++refused > r->sent) {
-            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", r->to->address);
-        }
-        if (slice_is(line, "NS")) {
-            r->tally.present++;
-            continue;
-        }
-        r->tally.failed++;
-        if (r->complaint.text[0] == '\0') {
-            (void)server_request_refuse(r->to, line, &r->complaint);
-        }
-    }
-    r->tally.copied += e ? 0 : r->sent - refused;
+    e = e ? e : copy_check_settle(&r->check, r->to, &r->tally, d);
     r->sent = 0;
     if (!e && r->tally.failed > HOPELESS && r->tally.copied + r->tally.present == 0) {
-        e = err_set(d, ERR_DENIED, "%s", r->complaint.text);
+        e = err_set(d, ERR_DENIED, "%s", r->check.complaint.text);
     }
     return e;
 }
@@ -185,7 +172,7 @@ record_write(struct restoring *r, const struct record *record, bool *ret_short)
         }
         key = slice_of(coded, len);
     }
-    *ret_short = !buf_printf(&r->out, "ms %.*s %zu MV E%llu F%u q%s%s", (int)key.len, key.ptr,
+    *ret_short = !buf_printf(&r->out, "ms %.*s %zu MV E%llu F%u%s%s", (int)key.len, key.ptr,
                              record->value.len, (unsigned long long)record->version,
                              record->client_flags, is_coded ? " b" : "",
                              record->stale ? " I" : "") ||
@@ -194,7 +181,9 @@ record_write(struct restoring *r, const struct record *record, bool *ret_short)
                               (long long)server_request_ttl(record->expires - r->now))) ||
                  !buf_add(&r->out, "\r\n", 2) ||
                  !buf_add(&r->out, record->value.ptr, record->value.len) ||
-                 !buf_add(&r->out, "\r\n", 2);
+                 !buf_add(&r->out, "\r\n", 2) ||
+                 !copy_check_add(&r->check, key, is_coded,
+                                 record->expires != 0 ? record->expires - r->now : -1);
     return true;
 }
 
@@ -212,8 +201,8 @@ record_see(void *arg, const struct record *record)
         r->tally.copied++;
     } else if (!record_write(r, record, &is_short)) {
         r->tally.failed++;
-        (void)err_set(&r->complaint, ERR_RANGE, "a key with blanks or control characters is too "
-                                                "long to be sent");
+        (void)err_set(&r->check.complaint, ERR_RANGE,
+                      "a key with blanks or control characters is too long to be sent");
     } else if (is_short) {
         r->error = err_set(&r->detail, ERR_NOMEM, "out of memory for requests");
     } else if (++r->sent == BATCH_RECORDS || r->out.len >= BATCH_BYTES) {
@@ -258,6 +247,11 @@ dir_send(struct restoring *r, struct vfs *v, struct err_detail *d)
         e = r->error;
     }
     e = e ? e : batch_send(r, d);
+    e = e || !r->to ? e : copy_check_run(&r->check, r->to, &r->tally, d);
+    if (!e) {
+        recovery_scan_get_sum(recall, &sum);
+        r->is_damaged = sum.damaged > 0;
+    }
     recovery_scan_free(recall);
     file_list_free(&files);
     return e;
@@ -273,6 +267,7 @@ cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     err_t e = is_dry ? ERR_OK : text_client_reopen(&c->link, d);
 
     copy_progress_line_begin(&r.line);
+    e = e || is_dry ? e : copy_check_open(&r.check, d);
     e = e ? e : dir_open(c, c->argv[0], &path, &v, d);
     e = e ? e : dir_send(&r, v, d);
     copy_progress_line_clear(&r.line);
@@ -281,10 +276,11 @@ cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     } else if (!e) {
         e = copy_progress_say(&r.tally, is_dry, d);
     }
-    if (r.complaint.text[0] != '\0') {
-        fprintf(stderr, "magpiectl: %s\n", r.complaint.text);
+    if (r.check.complaint.text[0] != '\0') {
+        fprintf(stderr, "magpiectl: %s\n", r.check.complaint.text);
     }
-    *ret = r.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
+    *ret = r.tally.failed > 0 ? SUBCOMMAND_FAILED : r.is_damaged ? SUBCOMMAND_NO : SUBCOMMAND_OK;
+    copy_check_close(&r.check);
     vfs_close(v);
     buf_free(&path);
     buf_free(&r.out);

@@ -25,6 +25,7 @@ struct inspect {
     bool        dumps, with_values;
     bool        has_json; /* true to print one JSON object per line */
     uint64_t    damaged;  /* number of problems found */
+    bool        has_skipped; /* a file could not be opened, or has a format that it cannot read */
 };
 
 /* The summary of one file. */
@@ -283,6 +284,7 @@ files_take(struct inspect *i, const struct file_list *files, struct err_detail *
             return e;
         }
         if (e && e != ERR_UNKNOWN) {
+            i->has_skipped = true;
             inspect_complain(i, d->text);
         }
     }
@@ -314,7 +316,7 @@ cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     }
     i.node = e ? 0 : file_list_find_node(&files, i.vfs);
     e = e ? e : files_take(&i, &files, d);
-    if ((c->given & SUBCOMMAND_VERIFY) != 0 && i.damaged > 0) {
+    if (((c->given & SUBCOMMAND_VERIFY) != 0 && i.damaged > 0) || i.has_skipped) {
         *ret = SUBCOMMAND_NO;
     }
     file_list_free(&files);

@@ -2,6 +2,7 @@
  * cmd_warm_from.c - warms a cache from a live server for a migration. Tested in t/system/warm.py.
  */
 #include "base/num.h"
+#include "ctl/cli/copy_check.h"
 #include "ctl/cli/copy_progress.h"
 #include "ctl/cli/keylist.h"
 #include "ctl/cli/server_request.h"
@@ -27,7 +28,7 @@
 struct batch {
     int64_t              place;  /* list position of the first key */
     unsigned             count;
-    unsigned             stored; /* quiet writes sent to the target */
+    unsigned             stored; /* writes sent to the target */
     struct copy_progress tally;
 };
 
@@ -46,7 +47,7 @@ struct warm {
     unsigned             tries;
     struct copy_progress tally;
     struct copy_progress_line line;
-    struct err_detail complaint; /* the first error reply for a single item */
+    struct copy_check    check;
 };
 
 /* The source's reply for one key. */
@@ -128,10 +129,10 @@ item_announce(struct warm *w, const struct keylist_key *key, const struct answer
     bool is_base64 = key->form == KEYLIST_BASE64 || a->is_base64;
     struct slice name = a->is_base64 ? a->key : slice_of(key->text, key->len);
     bool ok =
-        buf_printf(&w->out, "ms %.*s %u ME q F%llu%s", (int)name.len, name.ptr, a->size,
+        buf_printf(&w->out, "ms %.*s %u ME F%llu%s", (int)name.len, name.ptr, a->size,
                    (unsigned long long)a->flags, is_base64 ? " b" : "") &&
         (a->ttl < 0 || buf_printf(&w->out, " T%lld", (long long)server_request_ttl(a->ttl))) &&
-        buf_add(&w->out, "\r\n", 2);
+        buf_add(&w->out, "\r\n", 2) && copy_check_add(&w->check, name, is_base64, a->ttl);
 
     return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for requests");
 }
@@ -139,40 +140,22 @@ item_announce(struct warm *w, const struct keylist_key *key, const struct answer
 static void
 item_complain(struct warm *w, const struct text_client *l, struct slice line)
 {
-    if (w->complaint.text[0] == '\0') {
-        (void)err_set(&w->complaint, ERR_DENIED, "%s answers: %.*s", l->address,
+    if (w->check.complaint.text[0] == '\0') {
+        (void)err_set(&w->check.complaint, ERR_DENIED, "%s answers: %.*s", l->address,
                       (int)(line.len < 150 ? line.len : 150), line.ptr);
     }
 }
 
-/* Reads the target's replies to the last batch. Successful writes are quiet. */
+/* Reads the target's replies to the last batch. */
 static err_t
 batch_settle(struct warm *w, struct err_detail *d)
 {
     struct batch *b = &w->sent;
-    unsigned refused = 0;
-    struct slice line;
+    err_t e = copy_check_settle(&w->check, w->to, &b->tally, d);
 
-    while (b->stored > 0) {
-        err_t e = text_client_line(w->to, &line, d);
-
-        if (e) {
-            return e;
-        }
-        if (slice_is(line, "MN")) {
-            break;
-        }
-        if (++refused > b->stored) {
-            return err_set(d, ERR_CORRUPT, "%s sent more replies than requested", w->to->address);
-        }
-        if (slice_is(line, "NS")) {
-            b->tally.present++;
-        } else {
-            item_complain(w, w->to, line);
-            b->tally.failed++;
-        }
+    if (e) {
+        return e;
     }
-    b->tally.copied += b->stored - refused;
     w->tries = b->count > 0 ? 0 : w->tries;
     copy_progress_add(&w->tally, &b->tally);
     *b = (struct batch){ 0 };
@@ -346,7 +329,7 @@ item_copy(struct warm *w, const struct keylist_key *key, struct err_detail *d)
 /* -- main loop --------------------------------------------------------------------------------- */
 
 /* The source serves one batch while the target stores the previous one. This cannot deadlock: a
- * batch's requests and the target's few replies fit into the socket buffers. */
+ * batch's requests and the target's short replies fit into the socket buffers. */
 static err_t
 warm_copy(struct warm *w, struct err_detail *d)
 {
@@ -356,10 +339,10 @@ warm_copy(struct warm *w, struct err_detail *d)
         e = batch_ask(w, d);
         e = e ? e : batch_settle(w, d);
         if (e || w->read.count == 0) {
-            return e;
+            return e ? e : copy_check_run(&w->check, w->to, &w->tally, d);
         }
         if (w->tally.failed - w->list.odd >= HOPELESS && w->tally.copied + w->tally.present == 0) {
-            return err_set(d, ERR_DENIED, "%s", w->complaint.text);
+            return err_set(d, ERR_DENIED, "%s", w->check.complaint.text);
         }
         for (unsigned i = 0; !e && i < w->read.count; i++) {
             e = item_copy(w, &w->keys[i], d);
@@ -410,7 +393,7 @@ warm_return(struct warm *w, struct err_detail *d)
 {
     err_t e = link_greet(&w->from, d);
 
-    w->out.len = 0;
+    w->out.len = w->check.batch.len = 0;
     e = e || w->dry ? e : link_greet(w->to, d);
     e = e ? e : keylist_go(&w->list, w->sent.count > 0 ? w->sent.place : w->read.place, d);
     if (!e) {
@@ -477,6 +460,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     w.keys = malloc(BATCH_KEYS * sizeof *w.keys);
     e = w.keys ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for %d keys", BATCH_KEYS);
     e = e ? e : keylist_open(&w.list, slice_of(prefix, strlen(prefix)), d);
+    e = e ? e : copy_check_open(&w.check, d);
     e = e ? e : text_client_open(&w.from, c->link.way, c->argv[0], c->link.timeout, d);
     e = e ? e : warm_persist(&w, warm_list, d);
     if (!e) {
@@ -500,12 +484,13 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
                 "magpiectl: skipped %llu lines of the key list: no key, or too long for base64\n",
                 (unsigned long long)w.list.odd);
     }
-    if (w.complaint.text[0] != '\0') {
-        fprintf(stderr, "magpiectl: %s\n", w.complaint.text);
+    if (w.check.complaint.text[0] != '\0') {
+        fprintf(stderr, "magpiectl: %s\n", w.check.complaint.text);
     }
     *ret = w.tally.failed > 0 ? SUBCOMMAND_FAILED : SUBCOMMAND_OK;
     text_client_close(&w.from);
     keylist_close(&w.list);
+    copy_check_close(&w.check);
     buf_free(&w.out);
     free(w.keys);
     return e;
