@@ -36,8 +36,8 @@ file_claim(const struct memfile *m, struct err_detail *d)
  * Handles FILE.meta, in which memcached describes its own memory file.  A valid one is removed, as
  * memcached does: after a rollback it would describe memory that has been overwritten.
  */
-static err_t
-metadata_discard(const struct memfile *m, struct err_detail *d)
+static void
+metadata_discard(const struct memfile *m)
 {
     static const char tag[] = "Tmain\n"; /* its first line */
     char path[SETTINGS_TEXT_MAX + sizeof ".meta"], head[sizeof tag] = "";
@@ -51,17 +51,24 @@ metadata_discard(const struct memfile *m, struct err_detail *d)
             log_line(LOG_LEVEL_WARNING, "memory file: cannot read %s: %s; ignored", path,
                      strerror(errno));
         }
-        return ERR_OK;
+        return;
     }
     len = read(fd, head, sizeof head - 1);
     (void)close(fd);
     if (len <= 0 || strcmp(head, tag) != 0) {
-        return err_set(d, ERR_INVALID, "memory file (-e): metadata file %s is %s; remove it to "
-                                       "start", path, len == 0 ? "empty" : "corrupt");
+        log_line(LOG_LEVEL_WARNING, "memory file: cannot read %s: %s; ignored", path,
+                 len == 0 ? "it is empty" : "it is corrupt");
+        return;
     }
     log_line(LOG_LEVEL_WARNING, "memory file: %s is memcached's, whose items cannot be reused; %s",
              path, unlink(path) == 0 ? "removed" : "remove it before memcached runs again");
-    return ERR_OK;
+}
+
+static void
+absence_log(const struct memfile *m, const char *why)
+{
+    log_line(LOG_LEVEL_WARNING, "memory file %s: %s; the cache starts empty and is not saved, "
+             "remove the file or make room before the next start", m->path, why);
 }
 
 err_t
@@ -76,16 +83,21 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
     }
     m->fd = open(m->path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (m->fd < 0) {
-        return err_set(d, ERR_IO, "memory file %s (-e): %s", m->path, strerror(errno));
+        int error = errno;
+
+        /* Not a wrong path, but the file of another user, or a full file system. */
+        if (error == ENOSPC || (error == EACCES && access(m->path, F_OK) == 0)) {
+            absence_log(m, strerror(error));
+            return ERR_OK;
+        }
+        return err_set(d, ERR_IO, "memory file %s (-e): %s", m->path, strerror(error));
     }
     m->is_open = true;
     e = file_claim(m, d);
-    if (!e) {
-        e = metadata_discard(m, d);
-    }
     if (e) {
         return e;
     }
+    metadata_discard(m);
     m->in_cluster = in_cluster;
     facts->in_file = true;
     facts->memory_file = m->fd;
@@ -129,25 +141,25 @@ tail_take(struct memfile *m, struct node *n, usec_t now)
     return tail == MEMFILE_TAIL_DAMAGED ? "it is damaged" : NULL;
 }
 
-err_t
-memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d)
+bool
+memfile_take_up(struct memfile *m, struct node *n)
 {
     usec_t begin = clock_now();
     struct store_adopted got;
     struct err_detail why = { "" };
     const char *unfit;
-    err_t e;
 
     if (!m->is_open) {
-        return ERR_OK;
+        return true;
     }
     unfit = tail_take(m, n, begin);
     if (unfit != NULL && ftruncate(m->fd, 0) < 0) {
-        return err_set(d, ERR_IO, "memory file %s (-e): %s", m->path, strerror(errno));
+        absence_log(m, strerror(errno));
+        return false;
     }
-    e = store_restart(n->store, (uint64_t)lseek(m->fd, 0, SEEK_END), &n->shared, &got, &why);
-    if (e) {
-        return err_set(d, e, "memory file %s (-e): %s", m->path, why.text);
+    if (store_restart(n->store, (uint64_t)lseek(m->fd, 0, SEEK_END), &n->shared, &got, &why)) {
+        absence_log(m, why.text);
+        return false;
     }
     if (unfit != NULL) {
         got.is_new = false;
@@ -158,7 +170,17 @@ memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d)
     m->until = got.warm ? got.until : 0;
     m->is_damaged = got.lost > 0;
     adoption_log(m, &got, begin);
-    return ERR_OK;
+    return true;
+}
+
+void
+memfile_abandon(struct memfile *m, struct process_info *facts)
+{
+    if (ftruncate(m->fd, 0) < 0) { /* its items will be outdated */
+        (void)unlink(m->path);
+    }
+    memfile_close(m);
+    facts->in_file = false;
 }
 
 void

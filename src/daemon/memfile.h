@@ -26,11 +26,15 @@ struct memfile {
     uint64_t    cursor;     /* of memfile_discard() */
 };
 
-/* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m. */
+/* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m.
+ * A file that this user may not write is logged and left out. */
 MUST_CHECK err_t memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
                               struct process_info *facts, struct err_detail *d);
-/* Restores the file's items into the new node and logs the result. */
-MUST_CHECK err_t memfile_take_up(struct memfile *m, struct node *n, struct err_detail *d);
+/* Restores the file's items into the new node and logs the result.  Returns false if the file
+ * cannot even hold an empty cache; the caller then frees the node and calls memfile_abandon(). */
+MUST_CHECK bool memfile_take_up(struct memfile *m, struct node *n);
+/* Empties and closes the file, and removes it from *facts. */
+void memfile_abandon(struct memfile *m, struct process_info *facts);
 /* Replace and extend the ring that is saved with the items.  An empty one is not extended. */
 void memfile_set_ring(struct memfile *m, struct slice ring);
 void memfile_extend_ring(struct memfile *m, struct slice more);

@@ -176,7 +176,12 @@ server_new_node(struct server *srv, struct err_detail *d)
     e = memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, d);
     if (!e) {
         srv->node = node_new(srv->settings, &facts, facts.start, d);
-        e = srv->node != NULL ? memfile_take_up(&srv->memfile, srv->node, d) : ERR_NOMEM;
+        if (srv->node != NULL && !memfile_take_up(&srv->memfile, srv->node)) {
+            node_free(srv->node);
+            memfile_abandon(&srv->memfile, &facts);
+            srv->node = node_new(srv->settings, &facts, facts.start, d);
+        }
+        e = srv->node != NULL ? ERR_OK : ERR_NOMEM;
     }
     server_events_watch_signals(srv);
     pthread_sigmask(SIG_UNBLOCK, &ours, NULL);

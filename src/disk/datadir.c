@@ -204,6 +204,18 @@ owner_check(struct vfs *v, bool is_there, uint64_t node, const char *name, struc
     return owner_write(v, node != 0 ? node : owner.node, name[0] != '\0' ? name : owner.name, d);
 }
 
+err_t
+datadir_renew_owner(struct vfs *v, uint64_t node, const char *name, struct err_detail *d)
+{
+    struct census c;
+    err_t e = census_take(v, 0, &c, d);
+
+    if (e == ERR_OK && !c.current && !c.behind) {
+        e = err_set(d, ERR_DENIED, "%.120s is not a data directory", v->path);
+    }
+    return e != ERR_OK ? e : owner_write(v, node, name, d);
+}
+
 /* -- the directory ----------------------------------------------------------------------------- */
 
 static err_t

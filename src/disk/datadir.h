@@ -57,6 +57,10 @@ struct datadir {
  */
 MUST_CHECK err_t datadir_open(struct vfs *v, uint64_t node, const char *name, struct datadir *ret,
                               struct err_detail *d);
+/* Replaces the owner file after ERR_CORRUPT; each file still names its node. Returns ERR_DENIED if
+ * no node has used the directory, or ERR_IO. */
+MUST_CHECK err_t datadir_renew_owner(struct vfs *v, uint64_t node, const char *name,
+                                     struct err_detail *d);
 /* Returns ERR_FORMAT if the directory or any file has a newer format: the other files alone
  * would yield stale values. *d names both formats. Also ERR_DENIED, ERR_IO, ERR_NOMEM. */
 MUST_CHECK err_t datadir_check_formats(struct vfs *v, struct err_detail *d);

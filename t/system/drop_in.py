@@ -61,8 +61,8 @@ def metadata_file_of_memcached_is_reported():
 
         for content, word in ((b"", "empty"), (b"\0junk", "corrupt")):
             write(".meta", content)
-            code, said = exits(*LOOPBACK, "-e", path)
-            tap.ok(code and "items.meta is " + word in said, "refused if " + word, said)
+            with Server("-e", path) as s:
+                tap.ok(s.logs("items.meta: it is %s; ignored" % word), "ignored if " + word)
         write(".meta", b"Tmain\nKmaxbytes 67108864\n")
         write("", LARGE)
         with Server("-e", path) as s:

@@ -162,6 +162,26 @@ def refused():
             tap.ok(code not in (0, None) and what in said, name, "code %s: %s" % (code, said))
 
 
+def files_of_another_user():
+    """memcached has left a memory file and a pid file that this user may not write."""
+    if os.geteuid() == 0 and not shutil.which("setpriv"):
+        tap.skip("files of another user", "setpriv is missing")
+        return
+    under = ("setpriv", "--bounding-set=-dac_override") if os.geteuid() == 0 else ()
+    with Place() as place:
+        pid_file = os.path.join(place.dir, "pid")
+        for path in place.file, pid_file:
+            with open(path, "w", encoding="ascii") as f:
+                f.write("1\n")
+            os.chmod(path, 0o444)
+        with place.server("-P", pid_file, under=under) as s, s.conn() as c:
+            tap.ok(s.logs("Permission denied; the cache starts empty"), "the log names the file")
+            tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without it")
+            with open(pid_file, encoding="ascii") as f:
+                tap.is_(f.read(), "%d\n" % s.pid, "the pid file is replaced")
+        tap.is_(os.path.getsize(place.file), 2, "the memory file is left alone")
+
+
 def full_file_system():
     """A tmpfs smaller than -m: the cache is as large as that, and nothing crashes."""
     with Place() as place:
@@ -181,9 +201,9 @@ def full_file_system():
             os.unlink(place.file)
             with open(place.dir + "/ballast", "wb", buffering=0) as f:
                 f.write(bytes(30 << 20))  # as far as it goes
-            code, said = exits("-l", "127.0.0.1", "-p", "-1", "-e", place.file)
-            tap.ok(code not in (0, None) and "not enough" in said, "no room at all is said at once",
-                   "code %s: %s" % (code, said))
+            with place.server() as s, s.conn() as c:
+                tap.ok(s.logs("not enough disk space; the cache starts empty"), "no room at all")
+                tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without the file")
         finally:
             subprocess.run(["umount", place.dir], check=True)
 
@@ -212,8 +232,8 @@ def main():
     program_exists()
     if REFERENCE:
         tap.skip_all("memcached keeps its file by other rules")
-    tap.run((clean_stops, cold_starts, in_a_cluster, failed_start, refused, full_file_system,
-             locked_and_in_advance))
+    tap.run((clean_stops, cold_starts, in_a_cluster, failed_start, refused, files_of_another_user,
+             full_file_system, locked_and_in_advance))
 
 
 main()

@@ -355,6 +355,26 @@ def lone_nodes():
         tap.ok(code not in (0, None) and "alpha" in text, "another name", text)
 
 
+def small_files_are_unusable():
+    """The items do not depend on them."""
+    with Folder() as folder:
+        with start(folder) as s, s.conn() as c:
+            c.set(b"k", b"v")
+        os.truncate(os.path.join(folder.path, "owner"), 0)
+        os.symlink("facts", os.path.join(folder.path, "facts"))  # a loop
+        code, text = exits("--data-dir", folder.path, "--recovery", "strict")
+        tap.ok(code not in (0, None) and "owner is malformed" in text, "strict refuses", text)
+        with start(folder) as s, s.conn() as c:
+            tap.is_(c.get(b"k"), b"v", "otherwise the node starts with its items")
+            tap.ok(s.logs("owner is malformed") and s.logs("without its last ring"), "and says so",
+                   s.stderr())
+    with Folder() as folder:
+        with open(os.path.join(folder.path, "owner"), "w", encoding="ascii") as f:
+            f.write("of this house")
+        code, text = exits("--data-dir", folder.path)
+        tap.ok(code not in (0, None) and "owner" in text, "another program's file stays", text)
+
+
 def refused():
     """Directories that cannot be used, with words that say why."""
     with Folder() as folder:
@@ -513,5 +533,6 @@ def full_stop():
 if __name__ == "__main__":
     program_exists()
     tap.run([clean_stop, crashes, flush_all, evicted, less_memory, killed_always, killed_interval,
-             stopped_twice, damaged, strict, lone_nodes, refused, full_continue, full_heals,
-             full_briefly, full_start, full_end, full_readonly, full_stop])
+             stopped_twice, damaged, strict, lone_nodes, small_files_are_unusable, refused,
+             full_continue, full_heals, full_briefly, full_start, full_end, full_readonly,
+             full_stop])

@@ -154,12 +154,26 @@ process_ready(int ready, bool close_streams, bool change_dir)
     (void)close(ready);
 }
 
+/* Replaces a file that another user has left, as memcached does. */
+static int
+pid_open(const char *path)
+{
+    const int flags = O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC;
+    int fd = open(path, flags, 0644);
+
+    if (fd >= 0 || errno != EACCES) {
+        return fd;
+    }
+    (void)unlink(path);
+    return open(path, flags, 0644);
+}
+
 err_t
 process_write_pid(const char *path, uid_t owner, struct err_detail *d)
 {
     char text[32];
     int len = snprintf(text, sizeof text, "%ld\n", (long)getpid());
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+    int fd = pid_open(path);
     err_t e = ERR_OK;
 
     if (fd < 0) {

@@ -50,6 +50,17 @@ persist_make_dir(const struct settings *s, uid_t uid, gid_t gid)
     }
 }
 
+static void
+last_ring_read(struct persist *p)
+{
+    struct err_detail d = { "" };
+
+    if (datadir_read_state(&p->dir, DATADIR_RING, &p->last_ring, &d)) {
+        p->last_ring.len = 0;
+        log_line(LOG_LEVEL_WARNING, "disk: %s; the node starts without its last ring", d.text);
+    }
+}
+
 err_t
 persist_open(const struct persist_config *config, struct persist **ret, struct err_detail *d)
 {
@@ -77,7 +88,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
     }
     if (!e) {
-        e = datadir_read_state(&p->dir, DATADIR_RING, &p->last_ring, d);
+        last_ring_read(p);
         p->ring = ring_file_new(&p->dir);
     }
     if (!e && p->ring == NULL) {

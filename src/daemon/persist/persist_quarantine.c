@@ -50,6 +50,11 @@ persist_quarantine_open(struct vfs *v, const struct settings *s, uint64_t node, 
 {
     err_t e = datadir_open(v, node, name, ret, d);
 
+    if (e == ERR_CORRUPT && s->disk.recovery != SETTINGS_RECOVERY_STRICT &&
+        !datadir_renew_owner(v, node, name, NULL)) {
+        log_line(LOG_LEVEL_WARNING, "disk: %s/owner is malformed; written again", v->path);
+        e = datadir_open(v, node, name, ret, d);
+    }
     if (e == ERR_FORMAT && s->disk.recovery != SETTINGS_RECOVERY_STRICT) {
         log_line(LOG_LEVEL_WARNING, "disk: %s; the files are set aside and the node starts empty",
                  d->text);
