@@ -1863,6 +1863,7 @@ FUZZ_TESTS = \
 	t/fuzz/session \
 	t/fuzz/settings \
 	t/fuzz/strangers \
+	t/fuzz/tail \
 	t/fuzz/text \
 	t/fuzz/trace
 
@@ -1913,6 +1914,8 @@ t_fuzz_settings_SOURCES = t/fuzz/replay.c t/fuzz/settings.c
 t_fuzz_settings_LDADD = $(PROTO_LIBS)
 t_fuzz_strangers_SOURCES = t/fuzz/replay.c t/fuzz/strangers.c
 t_fuzz_strangers_LDADD = $(TEST_LIBS)
+t_fuzz_tail_SOURCES = t/fuzz/replay.c t/fuzz/tail.c src/daemon/memfile_tail.c
+t_fuzz_tail_LDADD = libproto.a $(STORE_LIBS)
 t_fuzz_text_SOURCES = t/fuzz/replay.c t/fuzz/text.c
 t_fuzz_text_LDADD = $(PROTO_LIBS)
 t_fuzz_trace_SOURCES = t/fuzz/replay.c t/fuzz/trace.c
@@ -2152,7 +2155,8 @@ FUZZ_MORE_FILES = \
 	$(libdisk_a_SOURCES) \
 	src/bench/workload/client_proto.c \
 	src/bench/workload/trace.c \
-	src/bench/workload/trace_table.c
+	src/bench/workload/trace_table.c \
+	src/daemon/memfile_tail.c
 
 FUZZ_ENV = \
 	FUZZ_CC='$(FUZZ_CC)' \

@@ -8,8 +8,8 @@
  *     notes (entry_write_removal()) . ring . bytes of notes u64 . bytes of ring u64 .
  *     XXH3 of notes and ring u64 . magic u64
  *
- * Main thread, while no other thread uses the store.  Tested in t/system/memory_file.py and
- * t/cluster/returns.py.
+ * Main thread, while no other thread uses the store.  Tested in t/system/memory_file.py,
+ * t/cluster/returns.py and t/fuzz/tail.c.
  */
 #pragma once
 #include "base/buf.h"
