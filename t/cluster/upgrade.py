@@ -145,7 +145,7 @@ def rollback_of_a_compressed_cache():
                 tap.between(count, 0.95 * len(items), len(items), "the release has the items")
             else:
                 aside = [name for name in os.listdir(folder.path) if name.endswith("-later")]
-                tap.ok(count == 0 and aside, "without that step it starts empty, and keeps the files")
+                tap.ok(count == 0 and aside, "otherwise it starts empty, and keeps the files")
 
 
 def snapshots(node):
