@@ -101,10 +101,10 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
     if (seen_is_spare(seen)) {
         return WORTH_SPARE / (float)(age + 1);
     }
-    if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
-        return WORTH_TEMPORARY / (float)(age + 1);
-    }
-    if (meta & ITEM_SHORT) {
+    if (meta & (ITEM_TEMP | ITEM_TOMBSTONE | ITEM_SHORT)) {
+        if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
+            return WORTH_TEMPORARY / (float)(age + 1);
+        }
         age += short_extra_age(s, seen);
         age = age < ITEM_AGE_MAX ? age : ITEM_AGE_MAX;
     }

@@ -1,7 +1,8 @@
 #include "store/tiny_items.h"
 #include "store/compressed_item.h"
 
-#define SAMPLES       512u
+#define SAMPLES       384u
+#define VALID_EPOCHS  32u  /* the ages change slowly, and a survey costs as much as ten writes */
 #define CHUNK_MAX     448u /* bytes; holds the longest key with a tiny value */
 #define LASTING_SHARE 16u  /* of the memory protects items of any age, */
 #define RECENT_SHARE  2u   /* ... and unread items for one turnover, as LRU would */
@@ -92,8 +93,8 @@ tiny_items_survey(struct store_ctx *c)
     uint32_t now = store_written_epochs(s);
     uint32_t until = atomic_load_explicit(&s->tiny.until, memory_order_relaxed);
 
-    if (until - now - 1 < SURVEY_EPOCHS ||
-        !atomic_compare_exchange_strong(&s->tiny.until, &until, now + SURVEY_EPOCHS)) {
+    if (until - now - 1 < VALID_EPOCHS ||
+        !atomic_compare_exchange_strong(&s->tiny.until, &until, now + VALID_EPOCHS)) {
         return;
     }
     uint64_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
