@@ -133,7 +133,7 @@ def rollback_of_a_compressed_cache():
             wait_until(lambda: datadirs.state(old) == "ok")
             return int(conn.stats()["curr_items"])
 
-    for is_prepared in True, False:
+    for is_prepared in (True, False) if OLD_HAS_VOTERS else (True,):  # 0.1.0 would refuse to start
         with datadirs.Folder() as folder:
             with datadirs.start(folder, "-m", 16) as node:
                 compressing.fill(node, items)
