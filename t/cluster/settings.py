@@ -40,7 +40,7 @@ def member_that_refuses_is_named(c):
            "with its reason", said)
     tap.is_(c.node(2).ctl("config", "set", "hot_lru_pct=31", "--all")[0], 3, "refused here")
     tap.is_(values(c.node(0), "get", "hot_lru_pct", "--all")[1],
-            [("hot_lru_pct", v) for v in ("20", "30", "30")], "is sent nowhere")
+            [("hot_lru_pct", v) for v in ("30", "30", "auto")], "is sent nowhere")
 
 
 def timeouts_follow(c):

@@ -168,6 +168,14 @@ def bad_storage_before(step):
     return bool(line and step.tail) and bad_line(line[-1].removesuffix(b"\r").split())
 
 
+def bad_storage_anywhere(step):
+    """The last storage line of the connection is malformed, wherever it begins."""
+    lines = re.findall(rb"(?:set|add|replace|append|prepend|cas|ms) [^\n]*",
+                       step.before + step.request)
+    found = _split(re.sub(rb"<cas[^>]*>", b"1", lines[-1]))[0] if lines else None
+    return bool(found) and bad_line(found)
+
+
 def body_length(step):
     return int.from_bytes(step.request[8:12], "big") if len(step.request) >= 24 else 0
 

@@ -7,10 +7,11 @@ it never met.
 import re
 
 from conditions import (
-    BAD, DELAYED, FLUSH, STORAGE, bad_storage, bad_storage_before, blank_together,
-    body_beyond_header, body_length, closes, counter, cut_off_together, flags, flushed_otherwise,
-    held_back_together, held_together, lacks_key, misaligned, open_counter, reclaimed, short_body,
-    stray_noreply, time_lost, too_few, too_many, wide_flags, wide_time, withdrawn_together, words)
+    BAD, DELAYED, FLUSH, STORAGE, bad_storage, bad_storage_anywhere, bad_storage_before,
+    blank_together, body_beyond_header, body_length, closes, counter, cut_off_together, flags,
+    flushed_otherwise, held_back_together, held_together, lacks_key, misaligned, open_counter,
+    reclaimed, short_body, stray_noreply, time_lost, too_few, too_many, wide_flags, wide_time,
+    withdrawn_together, words)
 
 OLD = "as 1.6.45; 1.6.18"      # what 1.6.18 does, and 1.6.45 does not any more
 BUG = "not copied; memcached"  # a bug of 1.6.18, and mostly of 1.6.45 too
@@ -290,7 +291,7 @@ LIST = [
                "not refused, and taken for the next packet", rb"\x80[\x10\x1c\x1d\x1e\x23\x24].*",
                rb".*", rb"op=.. status=04 .*\(closed\)", parts=True, binary=True),
     Difference("keys-before-bad-one", OURS + ": a get with a bad key looks nothing up",
-               rb"(?:gets?|gats?) [^\n]*\n", BAD, BAD, parts=True,
+               rb"(?:gets?|gats?) [^\n]*\n", BAD + rb"(?:\r\n)?", BAD, parts=True,
                when=lambda s: any(len(w) > 250 for w in words(s))),
     Difference("bin-unknown-body", BUG + ": the body of an unknown opcode is waited for twice",
                rb"\x80.*", rb"", rb"op=.. status=81 .*", parts=True, binary=True,
@@ -303,16 +304,29 @@ LIST = [
                rb"\x80\x10.*resetx", rb"op=10 status=00 .*", rb"op=10 status=01 .*", parts=True,
                binary=True),
     Difference("bad-key-line-end", NEW + ": sends a stray line end for a bad key in get",
-               rb"(?:gets?|gats?) [^\n]*\n.*", rb"(?:" + BAD + rb")?\r\n.*", BAD + rb".*",
-               parts=True, when=lambda s: any(len(w) > 250 for w in words(s))),
+               rb".*(?:gets?|gats?) [^\n]*[^ \n]{251}.*", rb"(?:.*" + BAD + rb")?\r\n.*",
+               rb".*" + BAD + rb".*", parts=True),
     Difference("ma-bad-line", NEW + ": has one complaint for a bad key and too many flags of ma",
-               rb"ma [^\n]*\n", rb"CLIENT_ERROR invalid or duplicate flag\r\n",
-               BAD + rb"|CLIENT_ERROR options flags are too long\r\n", parts=True),
-    Difference("meta-flag-no-letter", NEW + ": has another complaint for a flag that is no letter",
-               rb"m[sgad] [^\n]*\n.*", BAD + rb".*", rb"CLIENT_ERROR [^\r]*\r\n.*", parts=True,
+               rb".*ma [^\n]*\n.*", rb".*CLIENT_ERROR invalid or duplicate flag\r\n.*",
+               rb".*CLIENT_ERROR (?:bad command line format|options flags are too long)\r\n.*",
+               parts=True),
+    Difference("bad-line-waits-for-data", NEW + ": takes some malformed storage lines, or holds "
+               "its answers back until their data has come", rb".*",
+               rb"(?:CLIENT_ERROR bad data chunk\r\n.*)?", rb"CLIENT_ERROR .*",
+               parts=True, when=bad_storage_anywhere),
+    Difference("cas-is-large", OURS + ": cas values are timestamps, so I takes a made-up number "
+               "for an older one", rb"ms [^\n]* C\d{3,}[ \r\n].*", rb"EX.*", rb"(?:HD.*)?",
+               parts=True, when=lambda s: b"I" in flags(s)),
+    Difference("cas-zero", NEW + ": E0 gives an item the cas value 0, which no cas command matches",
+               rb".*", binary=None, parts=True, theirs=OF_ITEMS, ours=OF_ITEMS,
+               when=lambda s: re.search(rb"\bm[sgad] [^\n]* E0\s", s.past + s.request)),
+    Difference("key-named-noreply", NEW + ": does not answer the delete of a key named noreply",
+               rb"delete +noreply *\r?\n", rb"", rb"DELETED\r\n|NOT_FOUND\r\n"),
+    Difference("meta-flag-no-letter", NEW + ": a flag that is no letter is a bad line, also for me",
+               rb"m[sgade] [^\n]*\n.*", BAD + rb".*", rb"(?:CLIENT_ERROR |EN|ME ).*", parts=True,
                when=lambda s: not all(flag.isalpha() for flag in flags(s))),
     Difference("me-base64", NEW + ": ignores the b of me unless another word follows",
-               rb"me [^ \n]+ +b *\r?\n", rb"EN\r\n|ME .*", rb".*", parts=True),
+               rb"me +[^ \n]+ +b *\r?\n", rb"EN\r\n|ME .*", rb".*", parts=True),
     Difference("flush-delayed-frees", NEW + ": a delayed flush frees at once what it will flush "
                "within a second", rb".*", binary=None, parts=True, counts={"curr_items": ANY},
                when=lambda s: DELAYED.match(s.request) is not None),

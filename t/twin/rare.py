@@ -85,9 +85,17 @@ def _detailed(rng, _):
             ("talk", "t1", [b"stats detail dump\r\n"], [])]
 
 
+def _odd_words(rng, key):
+    """Well-formed requests with a cas value or a key that few clients would choose."""
+    return [("talk", "t1", rng.choice((
+        [b"mg %s E0 N5\r\n" % key, b"gets %s\r\n" % key],
+        [b"ms %s 1\r\nx\r\n" % key, b"ms %s 1 C999999999999 I\r\ny\r\n" % key],
+        [b"delete noreply\r\n"])), [])]
+
+
 RECIPES = (_detailed, _opaque_accessed, _begun, _refused_early, _packet_refused_early,
            _packet_refused_before_key, _accessed, _line_end_key, _wide_length, _long_counter,
-           _long_line, _held_back)
+           _long_line, _held_back, _odd_words)
 
 
 def generate(seed, number, timed):
