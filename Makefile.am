@@ -1957,6 +1957,7 @@ SYSTEM_TESTS = \
 	t/system/privileges.py \
 	t/system/process.py \
 	t/system/resp.py \
+	t/system/sandbox.py \
 	t/system/settings.py \
 	t/system/shell.py \
 	t/system/slabs.py \

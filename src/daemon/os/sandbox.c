@@ -13,6 +13,7 @@
 #include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -125,8 +126,14 @@ rules_add(scmp_filter_ctx filter)
 {
     /* A signal for one of our own threads, as abort() sends it. */
     const struct scmp_arg_cmp ours = SCMP_A0_64(SCMP_CMP_EQ, (scmp_datum_t)getpid(), 0);
+    /* The priority of the calling thread, which the snapshot thread lowers. */
+    const struct scmp_arg_cmp self[] = { SCMP_A0_64(SCMP_CMP_MASKED_EQ, ALL, PRIO_PROCESS),
+                                         SCMP_A1_64(SCMP_CMP_MASKED_EQ, ALL, 0) };
     int rc = rule_add(filter, SCMP_ACT_ALLOW, "tgkill", 1, &ours);
 
+    if (rc == 0) {
+        rc = rule_add(filter, SCMP_ACT_ALLOW, "setpriority", 2, self);
+    }
     for (size_t i = 0; rc == 0 && i < sizeof always / sizeof *always; i++) {
         rc = rule_add(filter, SCMP_ACT_ALLOW, always[i], 0, NULL);
     }

@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* pthread_setname_np(), gettid() */
+#define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/persist/snapshot_thread.h"
 #include "base/clock.h"
 #include "base/log.h"
@@ -349,7 +349,7 @@ snapshots_main(void *arg)
     usec_t told = 0;
 
     (void)pthread_setname_np(pthread_self(), "mp-snapshot");
-    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE);
+    (void)setpriority(PRIO_PROCESS, 0, NICE); /* on Linux, of this thread alone */
     panic_thread_start();
     pthread_mutex_lock(&all->thread.lock);
     while (!atomic_load_explicit(&all->thread.stop, memory_order_relaxed)) {

@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/ptrace.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -72,6 +73,7 @@ check_refused(void)
     CHECK(fails(ptrace(PTRACE_TRACEME, 0, NULL, NULL)));
     CHECK(fails(kill(getppid(), 0)));
     CHECK(fails(setuid(getuid())));
+    CHECK(fails(setpriority(PRIO_PROCESS, (id_t)getpid(), 19))); /* any but 0 */
     CHECK(fails(socket(AF_PACKET, SOCK_RAW, 0)));
     CHECK(fails(prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)));
     CHECK(page != MAP_FAILED);
