@@ -57,6 +57,26 @@ def late_readers_get_all_forwarded_values():
             stays_within_total(node, before)
 
 
+def many_late_readers_stay_connected():
+    """The floor of each client is small enough for almost max_connections of them."""
+    with Cluster(2, "-m", 32, replicas=1) as c, c.conn() as conn:
+        key, value = c.keys_of(1, 1)[0], os.urandom(400000)
+        conn.set(key, value)
+        readers = [c.conn() for _ in range(200 if SANITIZED else 900)]
+        for reader in readers:
+            reader.send(b"get %s\r\n" % key)
+        wait_until(lambda: int(conn.stats()["response_obj_count"]) >= len(readers))
+        want = b"VALUE %s 0 %d\r\n%s\r\nEND\r\n" % (key, len(value), value)
+        most = right = 0
+        for number, reader in enumerate(readers):
+            right += reader.exact(len(want)) == want
+            reader.close()
+            if number % 20 == 0:
+                most = max(most, int(conn.stats()["response_obj_bytes"]))
+        tap.is_(right, len(readers), "all get their value")
+        tap.between(most >> 20, 0, TOTAL * 7 // 8 - 1, "below the MiB at which clients are closed")
+
+
 def write(c, keys, size, count):
     """Each command has a frame of its own."""
     with c.conn() as conn:
@@ -86,4 +106,5 @@ def suspended_replica_takes_bounded_memory():
 
 
 if __name__ == "__main__":
-    tap.run([late_readers_get_all_forwarded_values, suspended_replica_takes_bounded_memory])
+    tap.run([late_readers_get_all_forwarded_values, many_late_readers_stay_connected,
+             suspended_replica_takes_bounded_memory])

@@ -6,7 +6,7 @@
 
 #define RESUME_SECONDS 0.005 /* other workers free buffers too, so waiting clients are polled */
 #define LOOK_SECONDS   0.5
-#define HOLDS_MUCH     (64u << 10) /* bytes; smaller holders stay until buffers are critical */
+#define HOLDS_MUCH     (64u << 10) /* bytes; such holders are closed first */
 
 /* A slow reader wakes the worker rarely, so the kernel is asked too. */
 static bool
@@ -74,9 +74,13 @@ static void
 memory_on_look(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct client_conns *all = w->data;
-    unsigned closed = buffers_shed(all, HOLDS_MUCH, BUFFER_SCARCE);
+    unsigned closed = 0;
 
     (void)events;
+    if (buffer_budget_is_claimed(&all->worker->node->buffers)) { /* long requests wait */
+        closed = buffers_shed(all, HOLDS_MUCH, BUFFER_SCARCE);
+    }
+    closed += buffers_shed(all, HOLDS_MUCH, BUFFER_CRITICAL);
     closed += buffers_shed(all, 1, BUFFER_CRITICAL);
     closed_report(all, closed, "buffer");
     if (all->worker->buffers.level == BUFFER_AMPLE) {

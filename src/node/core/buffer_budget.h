@@ -73,6 +73,11 @@ void buffer_budget_add(struct buffer_budget *b, enum buffer_kind kind, int64_t b
 
 /* Makes client the one that may continue a long request. Returns false if another one is. */
 bool buffer_budget_claim(struct buffer_budget *b, const void *client);
+static inline bool
+buffer_budget_is_claimed(const struct buffer_budget *b)
+{
+    return atomic_load_explicit(&b->reader, memory_order_relaxed) != NULL;
+}
 /* Ends that, if client is the one. */
 void buffer_budget_yield(struct buffer_budget *b, const void *client);
 

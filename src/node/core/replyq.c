@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #define POOL_MAX  1024u          /* spare segments a worker keeps */
+#define HOLD_MAX  (16u << 10)    /* bytes; a longer run is sent without waiting for a boundary */
 #define PIECE_MAX 1024u          /* bytes; longer pieces are not worth a copy */
 #define BLOCK_MAX (64u << 10)    /* bytes; only a single larger piece makes a larger block */
 
@@ -351,6 +352,12 @@ replyq_set_boundary(struct replyq *q)
     }
 }
 
+void
+replyq_set_boundary_at(struct replyq_segment *filled)
+{
+    filled->is_marked = true;
+}
+
 /* Returns the first segment that may not be sent yet, or NULL. */
 static const struct replyq_segment *
 replyq_limit(const struct replyq *q)
@@ -365,7 +372,7 @@ replyq_limit(const struct replyq *q)
         n += s->left;
         limit = s->is_marked ? s->next : limit;
     }
-    return n > REPLYQ_HOLD_MAX ? s : limit;
+    return n > HOLD_MAX ? s : limit;
 }
 
 /* True if the segment is worth copying and fits in room. */
@@ -615,12 +622,16 @@ replyq_free_note(struct replyq *q, struct replyq_pool *p, struct replyq_block *n
 }
 
 const struct replyq_segment *
-replyq_find_reserved(const struct replyq *q, size_t *ret_ahead)
+replyq_find_reserved(const struct replyq *q, size_t *ret_ready)
 {
     const struct replyq_segment *s = q->first;
 
-    for (*ret_ahead = 0; s->kind != SEG_RESERVED; s = s->next) {
-        *ret_ahead += s->left;
+    *ret_ready = 0;
+    for (const struct replyq_segment *limit = replyq_limit(q); s != limit; s = s->next) {
+        *ret_ready += s->left;
+    }
+    while (s->kind != SEG_RESERVED) {
+        s = s->next;
     }
     return s;
 }

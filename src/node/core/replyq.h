@@ -21,8 +21,6 @@
 #include <stddef.h>
 #include <sys/uio.h>
 
-#define REPLYQ_HOLD_MAX (16u << 10) /* bytes; a longer run does not wait for a boundary */
-
 struct replyq_segment; /* replyq.c */
 struct replyq_block;   /* replyq.c */
 
@@ -48,6 +46,8 @@ MUST_CHECK bool replyq_push_item(struct replyq *q, struct replyq_pool *p, struct
 
 /* Lets the queued bytes be sent without waiting for later reserved replies. */
 void replyq_set_boundary(struct replyq *q);
+/* The same for the bytes up to a reserved reply that has just been filled. */
+void replyq_set_boundary_at(struct replyq_segment *filled);
 /* Merges the short sendable segments at the front into room, of size bytes, and borrows them
  * from there. Returns the bytes used. */
 size_t replyq_coalesce(struct replyq *q, struct replyq_pool *p, char *room, size_t size);
@@ -89,8 +89,8 @@ void replyq_sent(struct replyq *q, struct replyq_pool *p, size_t n);
 /* Copies borrowed bytes to the heap. Returns false if out of memory; only replyq_clear() may
  * follow. */
 MUST_CHECK bool replyq_detach(struct replyq *q, struct replyq_pool *p);
-/* Returns the first reserved reply, which must exist, and the bytes before it. */
-const struct replyq_segment *replyq_find_reserved(const struct replyq *q, size_t *ret_ahead);
+/* Returns the first reserved reply, which must exist, and the bytes that may be sent now. */
+const struct replyq_segment *replyq_find_reserved(const struct replyq *q, size_t *ret_ready);
 /* Returns the first pinned item, or NULL. */
 const struct item *replyq_find_pinned(const struct replyq *q);
 /* Drops all replies and pins. */

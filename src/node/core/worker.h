@@ -24,7 +24,7 @@
 #define WORKER_TX_BYTES (256u << 10) /* for replies; parsing stops when it is full */
 /* The range of owes_max. A session with that many unsent bytes takes no input. Values sent from the
  * slab count too. One reply may overshoot the limit. */
-#define WORKER_OWES_MIN (16u << 10)
+#define WORKER_OWES_MIN (8u << 10)
 #define WORKER_OWES_MAX (1u << 20)
 
 struct held_reply;

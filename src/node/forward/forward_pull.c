@@ -191,14 +191,13 @@ void
 forward_pull_next(struct client *d)
 {
     const struct replyq_segment *next;
-    size_t ahead;
+    size_t ready, limit = d->worker->owes_max;
 
     if (d->credit > 0) {
         return;
     }
-    next = replyq_find_reserved(&d->out, &ahead);
-    /* The queue holds back a short run before a reserved reply, so that cannot be awaited. */
-    if (ahead > REPLYQ_HOLD_MAX && ahead > d->worker->owes_max / 2 && !d->is_datagram) {
+    next = replyq_find_reserved(&d->out, &ready);
+    if (ready > (limit > WORKER_OWES_MIN ? limit / 2 : 0) && !d->is_datagram) {
         return;
     }
     for (struct request *r = d->requests; r; r = r->waiter_next) {

@@ -276,6 +276,9 @@ part_take(struct request *r, unsigned i, struct slice body, bool last)
         rest =
             replyq_fill_partial(&d->out, &d->worker->replyq, r->slot[i], body, (struct slice){ 0 });
         d->lost = d->lost || !rest;
+        if (r->held != 0) { /* the next piece is pulled only after this one is sent */
+            replyq_set_boundary_at(r->slot[i]);
+        }
         r->slot[i] = rest ? rest : r->slot[i];
     }
     if (last) {

@@ -219,13 +219,12 @@ queued_cancel(struct bulkq *l, struct store_ctx *ctx, uint64_t id, int first)
 {
     struct bulkq_value **at = &l->first, *before = NULL, *v;
 
-    for (; *at; at = &(*at)->next) {
-        if ((*at)->id == id && (first < 0 || ((*at)->is_pulled && (*at)->first == first))) {
+    for (; (v = *at) != NULL; at = &v->next) {
+        if (v->id == id && (first < 0 || (v->is_pulled && v->first == first))) {
             break;
         }
-        before = *at;
+        before = v;
     }
-    v = *at;
     if (v && v == l->first && l->head_left + l->part_left > 0) {
         v->is_cancelled = true;
     } else if (v) {

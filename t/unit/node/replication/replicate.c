@@ -550,3 +550,41 @@ Test(replicate, a_quorum_is_more_than_half)
                 " 0 1\r\n2\r\nEND\r\n", "what was refused was not done");
     mesh_fini(&m);
 }
+
+/* Other workers' links have used up their share of the buffers. */
+Test(replicate, writes_wait_for_a_slow_replica_but_not_for_a_silent_one)
+{
+    struct buf set = { 0 };
+    struct drive d;
+    struct link *l;
+    char key[64];
+    size_t sent = 0;
+
+    begin(2, 2, (const char *const[]){ "write_level=one", NULL });
+    mesh_key(&m, 0, "k", 0, key);
+    cr_assert(buf_printf(&set, "set %s 0 0 2000\r\n%2000d\r\n", key, 1));
+    mesh_client(&m, 0, &d);
+    mesh_say(&m, &d, set.ptr, set.len, DRIVE_ALL);
+    l = m.wire[0][1].link;
+    m.held[0][1] = true;
+    buffer_budget_add(&m.node[0].node->buffers, BUFFER_LINKS,
+                      (int64_t)settings_buffer_total(&m.node[0].settings) * 3 / 8);
+    mesh_wait(&m, USEC_PER_MSEC);
+    for (d.got.len = 0; d.got.len == sent * strlen("STORED\r\n") && sent < 5000; sent++) {
+        (void)drive_turn(&d, set.ptr, set.len, DRIVE_ALL, DRIVE_ALL);
+    }
+    cr_expect(lt(sz, 100, sent), "a short backlog does not count");
+    cr_expect(lt(sz, sent, 1000), "a long one does");
+    cr_expect(zero(u8, l->gap), "no write is missed");
+
+    mesh_wait(&m, 2 * LINK_SILENCE);
+    cr_expect(eq(sz, d.got.len, sent * strlen("STORED\r\n")));
+    for (int i = 0; i < 3000 && !l->gap; i++) {
+        (void)drive_turn(&d, set.ptr, set.len, DRIVE_ALL, DRIVE_ALL);
+    }
+    cr_expect(ne(u8, l->gap, 0), "the replica misses writes");
+    cr_expect(lt(sz, l->out.unsent, LINK_QUEUE_MAX * 3 / 4), "before its own queue is full");
+    buf_free(&set);
+    drive_fini(&d);
+    mesh_fini(&m);
+}
