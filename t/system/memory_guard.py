@@ -96,6 +96,23 @@ def resource_limits_count():
     tap.ok("lower memory_limit (-m), or raise ulimit -v" in said, "a failure says what helps", said)
 
 
+def locked_stack_needs_no_growth():
+    """A reload goes deeper than the start, and RLIMIT_MEMLOCK applies by then."""
+    if SANITIZED or os.geteuid() != 0:
+        tap.skip("a locked stack", "needs root, and no sanitizer")
+        return
+    with tempfile.NamedTemporaryFile("w") as config:
+        os.chmod(config.name, 0o644)
+        with Server("-k", "-u", "nobody", "--config=" + config.name, user=False) as s:
+            s.once(b"mn\r\n")
+            before = s.status("VmStk")
+            config.write("default_ttl = 1h\n")
+            config.flush()
+            s.proc.send_signal(signal.SIGHUP)
+            tap.ok(wait_until(lambda: "default_ttl changed" in s.stderr()), "a reload", s.stderr())
+            tap.ok(s.status("VmStk") == before >= 768, "within the stack of the start", before)
+
+
 def signal_ends_preallocation():
     """The signal is pending from the start, so the node must not touch its memory."""
     def signal_self():
@@ -112,4 +129,4 @@ def signal_ends_preallocation():
 
 program_exists()
 tap.run([limit_beyond_the_machine_is_refused, container_limit_counts, signal_ends_preallocation,
-         room_beside_the_items_counts, resource_limits_count])
+         room_beside_the_items_counts, resource_limits_count, locked_stack_needs_no_growth])

@@ -12,6 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#define STACK_BYTES (768u << 10) /* of the main thread at most; secret_wipe_stack() takes 512 KiB */
+#define STACK_STEP  4096u
+
 static char *process_pid_path;
 
 err_t
@@ -61,6 +64,17 @@ process_limit_core(struct err_detail *d)
     return err_set(d, ERR_DENIED, "failed to ensure corefile creation (-r)");
 }
 
+/* A locked stack cannot grow beyond RLIMIT_MEMLOCK once root is dropped, so it grows before. */
+static __attribute__((noinline)) void
+stack_grow(void)
+{
+    volatile char below[STACK_BYTES];
+
+    for (size_t at = sizeof below; at > 0; at -= STACK_STEP) {
+        below[at - 1] = 0;
+    }
+}
+
 err_t
 process_lock_memory(struct err_detail *d)
 {
@@ -69,6 +83,7 @@ process_lock_memory(struct err_detail *d)
      * The arena is already mapped, so little stays unlocked without that flag. */
     const int later = setrlimit(RLIMIT_MEMLOCK, &all) == 0 ? MCL_FUTURE : 0;
 
+    stack_grow();
     if (mlockall(MCL_CURRENT | later) < 0) {
         return err_set(d, ERR_DENIED, "-k invalid, mlockall() failed: %s; raise ulimit -l, or turn "
                        "lock_memory off", strerror(errno));
