@@ -240,8 +240,9 @@ LIST = [
                rb"m[ga] [^\n]*\n",
                rb"CLIENT_ERROR (?:opaque token too long|cannot increment[^\r]*)\r\n",
                rb"CLIENT_ERROR opaque token too long\r\n", parts=True),
-    Difference("long-opaque-accessed", BUG + ": and the item has been accessed",
-               rb"m[ge] [^\n]*\n", blur=[(rb" [hl]\d+", b""), (rb" (?:fetch|la)=\w+", b"")] + ME,
+    Difference("long-opaque-accessed", BUG + ": and the item has been accessed, or touched by T",
+               rb"m[ge] [^\n]*\n",
+               blur=[(rb" [hlt]-?\d+", b""), (rb" (?:fetch|la)=\w+", b"")] + ME,
                when=lambda s: re.search(rb"\bm[ga] [^\n]* O\S{32,}", s.past) is not None),
     Difference("wide-flags", BUG + ": client flags from 2^32 on wrap", rb"[^\n]*\n.*", rb".*",
                rb"(?:(?:CLIENT_)?ERROR.*)?", parts=True, when=wide_flags),
@@ -310,7 +311,7 @@ LIST = [
                rb".*ma [^\n]*\n.*", rb".*CLIENT_ERROR invalid or duplicate flag\r\n.*",
                rb".*CLIENT_ERROR (?:bad command line format|options flags are too long)\r\n.*",
                parts=True),
-    Difference("bad-line-waits-for-data", NEW + ": takes some malformed storage lines, or holds "
+    Difference("bad-line-waits-for-data", BUG + ": takes some malformed storage lines, or holds "
                "its answers back until their data has come", rb".*",
                rb"(?:CLIENT_ERROR bad data chunk\r\n.*)?", rb"CLIENT_ERROR .*",
                parts=True, when=bad_storage_anywhere),
