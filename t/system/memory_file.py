@@ -75,7 +75,7 @@ def clean_stops():
                 ttl = int(c.ask(b"mg mortal t\r\n").split()[1][1:])
                 tap.ok(900 < ttl <= 1000, "and the time left", ttl)
                 tap.is_(c.stats()["curr_items"], "6", "and curr_items")
-                tap.ok("6 items restored" in s.stderr(), "and a line says so", s.stderr())
+                tap.ok(s.logs("6 items restored"), "and a line says so", s.stderr())
                 old = int(had[b"plain"][0][2][1:])
                 c.set(b"plain", b"new")
                 new = int(c.ask(b"mg plain c\r\n").split()[1][1:])
@@ -86,7 +86,7 @@ def cold(place, because, *args, stop=signal.SIGTERM):
     """A node with these args must start empty, and say why."""
     with place.server(*args) as s, s.conn() as c:
         tap.is_(c.get(b"plain"), None, "empty: " + because)
-        tap.ok(because in s.stderr(), "and a line says why", s.stderr())
+        tap.ok(s.logs(because), "and a line says why", s.stderr())
         fill(c)
         s.stop(stop) if stop != signal.SIGKILL else s.kill()
         if stop == signal.SIGKILL:
@@ -124,7 +124,7 @@ def in_a_cluster():
                                 ("no other node has kept running", True), ("it is damaged", False)):
             with place.server(*cluster) as s, s.conn() as c:
                 tap.is_(c.get(b"plain"), None, "a node of a cluster starts empty")
-                tap.ok(why in s.stderr(), "and says that " + why, s.stderr())
+                tap.ok(s.logs(why), "and says that " + why, s.stderr())
                 fill(c)
             if is_damaged:
                 with open(place.file, "r+b") as f:
