@@ -16,10 +16,10 @@ from server import Server, exits, program_exists  # noqa: E402
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 
 
-def ctl(server, *words):
+def ctl(server, *words, under=()):
     """Exit code and output of magpiectl."""
-    done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % server.port, *words], check=False, text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = subprocess.run([*under, CTL, "-s", "127.0.0.1:%d" % server.port, *words], check=False,
+                          text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     return done.returncode, done.stdout
 
 
@@ -113,6 +113,30 @@ def restore_fails_if_records_are_lost():
             tap.ok(code == 1 and "are damaged" in text, "damaged files", text)
 
 
+def tools_work_with_a_read_only_root():
+    """The pods of the chart cannot write to /var/tmp."""
+    def read_only(*folders):
+        mounts = "".join("mount --bind -o ro %s %s && " % (one, one) for one in folders)
+        return ["env", "-u", "TMPDIR", "unshare", "-rm", "sh", "-c", mounts + 'exec "$@"', "sh"]
+
+    if subprocess.run([*read_only("/var/tmp"), "true"], stderr=subprocess.DEVNULL,
+                      check=False).returncode:
+        tap.skip("a read-only root", "no mount namespaces")
+        return
+    with Folder() as folder, Server() as source, source.conn() as c:
+        fill(folder)
+        names = sorted(os.listdir(folder.path))
+        c.set(b"small", b"v")
+        for words, other in ((("restore", folder.path), "/dev/shm"),
+                             (("restore", folder.path), folder.path),
+                             (("warm-from", "127.0.0.1:%d" % source.port), folder.path)):
+            with Server() as s, s.conn() as target:
+                code, text = ctl(s, *words, under=read_only("/var/tmp", other))
+                tap.is_((code, target.get(b"small")), (0, b"v"),
+                        "%s without /var/tmp and %s" % (words[0], other), text)
+        tap.is_(sorted(os.listdir(folder.path)), names, "no file is left behind")
+
+
 def newer_format_is_set_aside_intact():
     """An upgrade that is taken back: the later version finds its files again."""
     with Folder() as folder:
@@ -174,5 +198,6 @@ def restore_without_files_gives_a_reason():
 if __name__ == "__main__":
     program_exists()
     tap.run([set_aside_files_can_be_restored, later_flush_applies_to_restored_data,
-             restore_fails_if_records_are_lost, newer_format_is_set_aside_intact,
-             full_disk_warns_before_removal, restore_without_files_gives_a_reason])
+             restore_fails_if_records_are_lost, tools_work_with_a_read_only_root,
+             newer_format_is_set_aside_intact, full_disk_warns_before_removal,
+             restore_without_files_gives_a_reason])

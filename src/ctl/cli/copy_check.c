@@ -33,9 +33,9 @@ seconds_now(void)
 }
 
 err_t
-copy_check_open(struct copy_check *k, struct err_detail *d)
+copy_check_open(struct copy_check *k, const char *spare, struct err_detail *d)
 {
-    return keylist_temporary_file(&k->file, d);
+    return keylist_temporary_file(spare, &k->file, d);
 }
 
 void

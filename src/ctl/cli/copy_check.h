@@ -18,7 +18,8 @@ struct copy_check {
     struct err_detail complaint; /* the first error for a single item */
 };
 
-MUST_CHECK err_t copy_check_open(struct copy_check *k, struct err_detail *d);
+/* spare: see keylist_temporary_file(). */
+MUST_CHECK err_t copy_check_open(struct copy_check *k, const char *spare, struct err_detail *d);
 /* A zeroed one is allowed. */
 void copy_check_close(struct copy_check *k);
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #define FOLDER    "/var/tmp" /* /tmp is often a tmpfs */
+#define FOLDER_LAST "/dev/shm" /* writable even in a container with a read-only root */
 #define TAKE      5000       /* lines */
 #define HEAD_SIZE offsetof(struct keylist_key, text)
 
@@ -29,19 +30,37 @@ keylist_file_error(struct err_detail *d)
     return err_set(d, ERR_IO, "the list of keys, in $TMPDIR or " FOLDER ": %s", strerror(errno));
 }
 
-err_t
-keylist_temporary_file(FILE **ret, struct err_detail *d)
+/* Returns the descriptor of a new file without a name, or -1. */
+static int
+unlinked_open(const char *folder)
 {
-    const char *folder = getenv("TMPDIR");
     char path[4096];
     int fd;
 
-    snprintf(path, sizeof path, "%s/magpiectl-XXXXXX", folder && *folder ? folder : FOLDER);
+    snprintf(path, sizeof path, "%s/magpiectl-XXXXXX", folder);
     fd = mkstemp(path);
+    if (fd >= 0) {
+        unlink(path);
+    }
+    return fd;
+}
+
+err_t
+keylist_temporary_file(const char *spare, FILE **ret, struct err_detail *d)
+{
+    const char *folder = getenv("TMPDIR");
+    bool is_given = folder && *folder;
+    int fd = unlinked_open(is_given ? folder : FOLDER);
+
+    if (fd < 0 && spare) {
+        fd = unlinked_open(spare);
+    }
+    if (fd < 0 && (spare || !is_given)) {
+        fd = unlinked_open(FOLDER_LAST);
+    }
     if (fd < 0) {
         return keylist_file_error(d);
     }
-    unlink(path);
     *ret = fdopen(fd, "w+b");
     if (!*ret) {
         close(fd);
@@ -54,7 +73,7 @@ err_t
 keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d)
 {
     *k = (struct keylist){ .prefix = prefix };
-    return keylist_temporary_file(&k->file, d);
+    return keylist_temporary_file(NULL, &k->file, d);
 }
 
 void

@@ -37,8 +37,9 @@ struct keylist {
     const struct keylist_dump *dump; /* the dump command in use */
 };
 
-/* Opens an unlinked file for keys. The caller closes it. */
-MUST_CHECK err_t keylist_temporary_file(FILE **ret, struct err_detail *d);
+/* Opens an unlinked file for keys. The caller closes it. spare: a directory to try if that for
+ * temporary files is not writable, or NULL. */
+MUST_CHECK err_t keylist_temporary_file(const char *spare, FILE **ret, struct err_detail *d);
 /* Describes errno as an error of such a file. */
 err_t keylist_file_error(struct err_detail *d);
 

@@ -267,8 +267,8 @@ cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     err_t e = is_dry ? ERR_OK : text_client_reopen(&c->link, d);
 
     copy_progress_line_begin(&r.line);
-    e = e || is_dry ? e : copy_check_open(&r.check, d);
     e = e ? e : dir_open(c, c->argv[0], &path, &v, d);
+    e = e || is_dry ? e : copy_check_open(&r.check, path.ptr, d);
     e = e ? e : dir_send(&r, v, d);
     copy_progress_line_clear(&r.line);
     if ((c->given & SUBCOMMAND_JSON) == 0) {

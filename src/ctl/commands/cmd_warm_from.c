@@ -460,7 +460,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     w.keys = malloc(BATCH_KEYS * sizeof *w.keys);
     e = w.keys ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for %d keys", BATCH_KEYS);
     e = e ? e : keylist_open(&w.list, slice_of(prefix, strlen(prefix)), d);
-    e = e ? e : copy_check_open(&w.check, d);
+    e = e ? e : copy_check_open(&w.check, NULL, d);
     e = e ? e : text_client_open(&w.from, c->link.way, c->argv[0], c->link.timeout, d);
     e = e ? e : warm_persist(&w, warm_list, d);
     if (!e) {
