@@ -8,6 +8,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -20,6 +21,7 @@ try:
 except ImportError:
     yaml = None
 import tap  # noqa: E402
+from cgroup import container  # noqa: E402
 from kube import CHART, PATIENCE, TOP, api_server, has, read, run  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 
@@ -209,8 +211,6 @@ def values_that_cannot_work_are_refused():
             ("replicas=5", "replicas"),  # the name of other charts
             ("auth.username=a;b", "username"),  # it stands in a shell command
             ("auth.password=secret", "auth.enabled"),
-            ("tls.existingSecret=mine", "tls.enabled"),
-            ("podLabels.app=mine", "podLabels.app"),
             ("pdb.minAvailable=2,pdb.maxUnavailable=2", "only one"),
             ("resources.limits=null", "resources.limits.memory"),
             ("memoryLimit=2Gi", "below resources.limits.memory"),
@@ -228,6 +228,47 @@ def values_that_cannot_work_are_refused():
              "metrics.serviceMonitor.namespace=other", "Secrets")):
         works, text = helm("template", CHART, "--set", values)
         tap.ok(not works and word in text, values + " is refused", text[:500])
+
+
+def warnings(values):
+    """Returns those in the notes of an installation, which "helm template" would leave out."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
+        chart = shutil.copytree(os.path.join(TOP, CHART), top + "/magpie",
+                                copy_function=shutil.copyfile)
+        os.chmod(chart + "/templates", 0o700)
+        with open(chart + "/templates/notes.yaml", "w") as file:
+            file.write('notes: {{ include "magpie/templates/NOTES.txt" . | toJson }}')
+        text = run("helm", "template", "a", chart, "-s", "templates/notes.yaml", "--set", values)
+    return re.findall(r"WARNING: (.*)", yaml.safe_load(text)["notes"])
+
+
+def harmless_values_only_warn():
+    """Version 0.2.0 installed a working cache with them."""
+    for values, word in (("tls.existingSecret=mine", "tls.enabled"),
+                         ("podLabels.app=mine", "podLabels.app"),
+                         ("resources.limits.memory=128Mi,memoryLimit=96Mi", "158Mi")):
+        tap.is_([word in line for line in warnings(values)], [True], values + " warns")
+
+
+def chart_and_magpied_need_the_same_memory():
+    """Both name the limit that is needed, or neither does."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
+        if subprocess.run([*container(folder, 1, 0), "true"], stderr=subprocess.DEVNULL,
+                          check=False).returncode:
+            tap.skip("the memory that magpied needs", "no mount namespaces")
+            return
+        for limit, items, more, *args in (
+                (160, "155m", ""), (162, "100m", ""), (163, "100m", ""), (1179, "1000m", ""),
+                (1180, "1000m", ""), (40, "10m", ""), (40, "11m", ""), (160, "auto", ""),
+                (180, "100m", "persistence.enabled=true", "--data-dir", folder + "/data"),
+                (200, "100m", "extraArgs={-I40m}", "-I40m")):
+            values = "strict=false,resources.limits.memory=%dMi,memoryLimit=%s," % (limit, items)
+            with Server("-m", items, "--cluster", "--cluster-port=0", *args,
+                        under=container(folder, limit, 0)) as node:
+                node.stop()
+                needs = re.findall(r"need up to (\d+) MiB", node.stderr())
+            tap.is_(re.findall(r"memory to (\d+)Mi", " ".join(warnings(values + more))), needs,
+                    "%s in %dMi %s: %s" % (items, limit, more, needs or "enough"))
 
 
 def sizes_follow_the_memory():
@@ -376,6 +417,7 @@ def main():
     if not yaml:
         tap.skip_all("PyYAML is not installed")
     tap.run([values_of_other_charts_mean_the_same, values_that_cannot_work_are_refused,
+             harmless_values_only_warn, chart_and_magpied_need_the_same_memory,
              sizes_follow_the_memory, magpied_gets_the_memory_that_kubernetes_means,
              each_release_alerts_for_its_own_pods, api_server_takes_the_chart]
             if has("chart", "helm") else [])

@@ -12,20 +12,9 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cgroup import MIB, container  # noqa: E402
 from server import (DEADLINE, PROGRAM, SANITIZED, NotStarted, Server, exits,  # noqa: E402
                     program_exists, wait_until)
-
-MIB = 1 << 20
-
-
-def container(folder, limit, used, high="max"):
-    """A command that runs a program with a copy of a cgroup's files, in a mount namespace."""
-    for name, text in (("memory.max", "%d\n" % (limit * MIB)), ("memory.high", "%s\n" % high),
-                       ("memory.stat", "anon %d\n" % (used * MIB))):
-        with open(os.path.join(folder, name), "w") as file:
-            file.write(text)
-    return ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /sys/fs/cgroup && exec "$@"',
-            folder]
 
 
 def refusal(*args, under):

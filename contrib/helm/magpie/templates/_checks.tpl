@@ -71,12 +71,9 @@ An upgrade only warns, because the release may always have had it.
 {{- define "magpie.problems" -}}
 {{- $sizes := include "magpie.sizes" . | fromJson }}
 {{- $items := int $sizes.items }}
-{{- with ((.Values.resources).limits).memory }}
-{{- $needed := div (mul $items 11) 10 | add (div $items 4 | min 100) }}
-{{- $limit := include "magpie.mebibytes" . | int }}
-{{- if and (lt $limit $needed) (gt $items (div (mul $limit 3) 4)) }}
-A pod with {{ $items }}Mi of items would be killed when it is full: raise resources.limits.memory to {{ $needed }}Mi, or lower memoryLimit.
-{{- end }}
+{{- $limit := ((.Values.resources).limits).memory | default 0 | include "magpie.mebibytes" | int }}
+{{- if gt $items (div (mul $limit 3) 4) }}
+{{ include "magpie.memoryProblem" . }}
 {{- end }}
 {{- if .Values.persistence.enabled }}
 {{- $size := (include "magpie.volume" . | fromJson).size }}
@@ -88,6 +85,25 @@ Volumes of {{ $size }} overflow with {{ $items }}Mi of items: persistence.size m
 {{- if lt (int $sizes.grace) $stop }}
 A pod would be killed while it stops: terminationGracePeriodSeconds must be at least {{ $stop }}.
 {{- end }}
+{{- if eq (toString .Values.enabled) "false" }}
+enabled=false has no effect, unless a parent chart names it as the condition of this chart.
+{{- end }}
+{{- end }}
+
+{{/* Prints a line if magpied would warn that its memory limit leaves too little room. */}}
+{{- define "magpie.memoryProblem" -}}
+{{- $sizes := include "magpie.sizes" . | fromJson }}
+{{- $limit := ((.Values.resources).limits).memory | default 0 | include "magpie.mebibytes" | int }}
+{{- $auto := div (sub $limit 100 | mul 10) 11 | max (div $limit 4) | min (div (mul $limit 3) 4) | max 2 }}
+{{- if and $limit (lt $limit (int $sizes.process)) (gt (int $sizes.items) $auto) -}}
+A pod with {{ int $sizes.items }}Mi of items can be killed when it is full: raise resources.limits.memory to {{ int $sizes.process }}Mi, or lower memoryLimit.
+{{- end }}
+{{- end }}
+
+{{/* Prints a line for each problem, and for each doubtful value with which a release works. */}}
+{{- define "magpie.warnings" -}}
+{{ include "magpie.memoryProblem" . }}
+{{ include "magpie.problems" . }}
 {{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
 tls.existingSecret has no effect, because tls.enabled is false.
 {{- end }}
@@ -95,8 +111,5 @@ tls.existingSecret has no effect, because tls.enabled is false.
 {{- if ne (get (get $.Values $key | default dict) "app" | default (include "magpie.name" $)) (include "magpie.name" $) }}
 {{ $key }}.app has no effect, because the chart selects its pods by that label.
 {{- end }}
-{{- end }}
-{{- if eq (toString .Values.enabled) "false" }}
-enabled=false has no effect, unless a parent chart names it as the condition of this chart.
 {{- end }}
 {{- end }}

@@ -29,7 +29,9 @@ variables, and a regular expression for the names of the setting.
 {{- if regexMatch (printf "^magpie_(%s)$" $names) (lower .name) }}{{ $value = .value | default "" }}{{ end }}
 {{- end }}
 {{- $option := printf " --(%s)[= ]" (replace "_" "[-_]" $names) -}}
-{{- if eq $names "memory_limit" }}{{ $option = print $option "| -[A-Zv]*m *" }}{{ end }}
+{{- with get (dict "memory_limit" "m" "item_size_max|max_item_size" "I") $names }}
+{{- $option = print $option "| -[A-Zv]*" . " *" }}
+{{- end }}
 {{- range regexFindAll (printf "(%s)[^ ]+" $option) (first . | default list | join " " | print " ") -1 }}
 {{- $value = regexReplaceAll $option . "" }}
 {{- end }}
@@ -64,6 +66,7 @@ variables, and a regular expression for the names of the setting.
 {{/*
 The sizes of a pod, as JSON:
   items        MiB of memory for items
+  process      MiB that magpied may need with them; 0 if it fits them to the limit itself
   volume       MiB that the data directory may need
   fullDrain    seconds of drain_timeout in which a full pod hands over all items
   drain, grace seconds of drain_timeout and of the grace period
@@ -72,6 +75,13 @@ The sizes of a pod, as JSON:
 {{- $args := include "magpie.args" . | fromJsonArray -}}
 {{- $env := prepend (.Values.extraEnvVars | default list) (dict "name" "MAGPIE_MEMORY_LIMIT" "value" (include "magpie.memoryLimit" .)) -}}
 {{- $items := dict "args" $args "env" $env "resources" .Values.resources | include "magpie.itemsOf" | int -}}
+
+{{- /* Tables, code and buffers, as in src/settings/settings_memory.c.  In 80ths of a MiB. */ -}}
+{{- $value := list $args $env "item_size_max|max_item_size" | include "magpie.setting" | default "1m" -}}
+{{- $buffers := mul 10 $items | add 1920 | min 5120 | max (list $value "" | include "magpie.settingMebibytes" | mul 160) -}}
+{{- if .Values.persistence.enabled }}{{ $buffers = div (mul 3 $buffers) 2 }}{{ end }}
+{{- $process := div (mul 88 $items | add 1280 $buffers 79) 80 -}}
+{{- if list $args $env "memory_limit" | include "magpie.setting" | default "auto" | eq "auto" }}{{ $process = 0 }}{{ end }}
 
 {{- /* Items are sent uncompressed, at resync_rate, within half of drain_timeout. */ -}}
 {{- $density := list $args $env "compression" | include "magpie.setting" | eq "no" | ternary 1 7 -}}
@@ -86,7 +96,7 @@ The sizes of a pod, as JSON:
 {{- with list $args $env "drain_timeout" | include "magpie.setting" }}{{ $drain = include "magpie.seconds" . | int }}{{ end }}
 {{- $grace = $grace | default (mul 2 $drain | add 15) -}}
 
-{{- dict "items" $items "volume" (mul 4 $items | add 200) "fullDrain" $fullDrain "drain" $drain "grace" $grace | toJson -}}
+{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "fullDrain" $fullDrain "drain" $drain "grace" $grace | toJson -}}
 {{- end }}
 
 {{/*
