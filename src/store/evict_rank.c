@@ -64,11 +64,14 @@ worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t
     if (TUNED(s, flat)) {
         return worth_unused(0, age);
     }
+    bool is_loop = reuse_distance_is_loop(s->reuse, category);
+
     if (percent == 0) {
-        percent = reuse_distance_is_loop(s->reuse, category) ? NEW_PERCENT_LOOP : NEW_PERCENT;
+        percent = is_loop ? NEW_PERCENT_LOOP : NEW_PERCENT;
     }
     if ((!(seen & SEEN_FETCHED) && age * 100 <= percent * ITEM_AGE_TURNOVER) ||
-        tiny_items_protects(&s->tiny, size.plain, seen, age)) {
+        (tiny_items_protects(&s->tiny, size.plain, seen, age) &&
+         (!is_loop || size.plain <= TINY_ITEMS_VALUE_MAX))) {
         return WORTH_NEW / (float)(age + 1);
     }
     float density = reuse_distance_density(s->reuse, category, age);

@@ -2,15 +2,23 @@
 #include "store/compressed_item.h"
 
 #define SAMPLES       384u
-#define VALID_EPOCHS  32u  /* the ages change slowly, and a survey costs as much as ten writes */
-#define CHUNK_MAX     448u /* bytes; holds the longest key with a tiny value */
+#define EPOCHS_MIN    8u  /* between surveys; a band can grow by one share meanwhile */
+#define EPOCHS_MAX    32u /* for a small memory, since a survey costs as much as ten writes */
+#define SURVEY_BYTES  (512u << 10) /* written between surveys, within those limits */
+#define CHUNK_MAX     1344u /* bytes; holds the longest key with the longest value of a band */
+#define TINY_BANDS    4u   /* those up to TINY_ITEMS_VALUE_MAX */
 #define LASTING_SHARE 16u  /* of the memory protects items of any age, */
 #define RECENT_SHARE  2u   /* ... and unread items for one turnover, as LRU would */
 #define LASTING_MIN   (1u << 20) /* bytes; memcached's first page of a class */
 
-/* Estimated bytes of tiny items, by age: those that are unread, and the others. */
+/* Estimated bytes of the items of one band. */
+struct band {
+    uint64_t total, bytes[REUSE_DISTANCE_BINS]; /* by age */
+};
+
+/* The unread items, and the others. */
 struct census {
-    uint64_t bytes[2][REUSE_DISTANCE_BINS];
+    struct band band[2][TINY_ITEMS_BANDS];
 };
 
 /* Counts a chunk that stands for so many bytes. */
@@ -20,12 +28,17 @@ census_add(struct census *n, const struct store_ctx *c, const struct item *it, u
     const struct store *s = c->store;
     uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta);
 
-    if (meta_kind(meta) == ITEM_LINKED && !(meta & ITEM_IS_BIG) && !meta_is_deletion(meta) &&
-        !seen_is_spare(seen) && item_plain_size(&s->slab, it, meta) <= TINY_ITEMS_VALUE_MAX &&
-        !item_is_dead(c, it)) {
-        unsigned bin = reuse_distance_bin(item_age_of(&s->age, seen, c->sec));
+    if (meta_kind(meta) != ITEM_LINKED || (meta & ITEM_IS_BIG) || meta_is_deletion(meta) ||
+        seen_is_spare(seen)) {
+        return;
+    }
+    uint32_t len = item_plain_size(&s->slab, it, meta);
 
-        n->bytes[(seen & SEEN_FREQ_MASK) != 0][bin] += bytes;
+    if (len <= TINY_ITEMS_BANDS_MAX && !item_is_dead(c, it)) {
+        struct band *b = &n->band[(seen & SEEN_FREQ_MASK) != 0][tiny_items_band(len)];
+
+        b->bytes[reuse_distance_bin(item_age_of(&s->age, seen, c->sec))] += bytes;
+        b->total += bytes;
     }
 }
 
@@ -67,23 +80,69 @@ holds_for_tiny(const _Atomic bool *by_size)
            atomic_load_explicit(&by_size[1], memory_order_relaxed);
 }
 
-static void
-ages_set(struct store *s, const struct census *n, uint64_t limit)
+/* Returns the most that one of the bands may keep, if smaller ones keep everything. */
+static uint64_t
+fair_share(const struct band *bands, unsigned count, uint64_t budget)
 {
+    uint64_t share = 0;
+
+    for (;;) {
+        uint64_t left = budget, larger = 0;
+
+        for (unsigned i = 0; i < count; i++) {
+            larger += bands[i].total > share;
+            left -= bands[i].total > share ? 0 : bands[i].total;
+        }
+        if (larger == 0 || left / larger <= share) {
+            return share;
+        }
+        share = left / larger;
+    }
+}
+
+/* Returns the age below which all unread tiny items stay, as they would under LRU. */
+static uint32_t
+recent_age_end(const struct store *s, const struct band *unread, uint64_t limit)
+{
+    uint64_t bytes[REUSE_DISTANCE_BINS] = { 0 };
+
+    if (holds_for_tiny(s->reuse->scans) || holds_for_tiny(s->reuse->loops)) {
+        return 0;
+    }
+    for (unsigned i = 0; i < TINY_BANDS; i++) {
+        for (unsigned bin = 0; bin < REUSE_DISTANCE_BINS; bin++) {
+            bytes[bin] += unread[i].bytes[bin];
+        }
+    }
+    uint32_t end = age_end_for(bytes, limit / RECENT_SHARE);
+    return end < ITEM_AGE_TURNOVER ? end : ITEM_AGE_TURNOVER;
+}
+
+static void
+ages_set(struct store *s, const struct census *n, bool is_read, uint64_t limit)
+{
+    const struct band *bands = n->band[is_read];
     uint64_t least = limit / 8 < LASTING_MIN ? limit / 8 : LASTING_MIN;
     uint64_t lasting = limit / LASTING_SHARE > least ? limit / LASTING_SHARE : least;
-    uint32_t unread = age_end_for(n->bytes[0], lasting);
-    uint32_t young = age_end_for(n->bytes[0], limit / RECENT_SHARE);
+    uint64_t tiny = fair_share(bands, TINY_BANDS, lasting);
+    uint64_t longer = fair_share(bands + TINY_BANDS, TINY_ITEMS_BANDS - TINY_BANDS, lasting);
+    uint32_t recent = is_read ? 0 : recent_age_end(s, bands, limit);
 
-    young = young < ITEM_AGE_TURNOVER ? young : ITEM_AGE_TURNOVER;
-    if (holds_for_tiny(s->reuse->loops)) {
-        unread = 0; /* the newest items are needed last */
-    } else if (young > unread && !holds_for_tiny(s->reuse->scans)) {
-        unread = young;
+    for (unsigned i = 0; i < TINY_ITEMS_BANDS; i++) {
+        uint64_t share = i < TINY_BANDS ? tiny : longer;
+        uint32_t end =
+            bands[i].total > share ? age_end_for(bands[i].bytes, share) : ITEM_AGE_MAX + 1;
+
+        if (i >= TINY_BANDS) {
+            end = is_read && end <= ITEM_AGE_MAX ? 0 : end; /* many are left to their hits */
+        } else if (!is_read && holds_for_tiny(s->reuse->loops) &&
+                   bands[i].total + n->band[1][i].total > tiny) {
+            end = 0; /* the newest items are needed last */
+        } else if (end < recent) {
+            end = recent;
+        }
+        atomic_store_explicit(&s->tiny.age_end[is_read][i], (uint16_t)end, memory_order_relaxed);
     }
-    atomic_store_explicit(&s->tiny.age_end[0], unread, memory_order_relaxed);
-    atomic_store_explicit(&s->tiny.age_end[1], age_end_for(n->bytes[1], lasting),
-                          memory_order_relaxed);
 }
 
 void
@@ -93,11 +152,16 @@ tiny_items_survey(struct store_ctx *c)
     uint32_t now = store_written_epochs(s);
     uint32_t until = atomic_load_explicit(&s->tiny.until, memory_order_relaxed);
 
-    if (until - now - 1 < VALID_EPOCHS ||
-        !atomic_compare_exchange_strong(&s->tiny.until, &until, now + VALID_EPOCHS)) {
+    if (until - now - 1 < EPOCHS_MAX) {
         return;
     }
     uint64_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+    uint32_t epochs = (uint32_t)(SURVEY_BYTES / (limit / ITEM_AGE_TURNOVER + 1));
+
+    epochs = epochs < EPOCHS_MIN ? EPOCHS_MIN : epochs > EPOCHS_MAX ? EPOCHS_MAX : epochs;
+    if (!atomic_compare_exchange_strong(&s->tiny.until, &until, now + epochs)) {
+        return;
+    }
     struct census n = { 0 };
 
     for (unsigned id = 1; id <= s->slab.table.count; id++) {
@@ -108,5 +172,6 @@ tiny_items_survey(struct store_ctx *c)
             break;
         }
     }
-    ages_set(s, &n, limit);
+    ages_set(s, &n, false, limit);
+    ages_set(s, &n, true, limit);
 }

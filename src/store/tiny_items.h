@@ -5,6 +5,8 @@
  * memcached evicts it only for items of its own size. Here the most recently used tiny items are
  * protected instead, within a share of the memory. A sample of the chunks gives the age at which
  * that share is used up. Unread items have their own share, so that hot counters cannot take it.
+ * Longer values, up to 1 KiB, have further shares. Each share is divided among bands of sizes by
+ * max-min fairness, so that a frequent size cannot take it from a rare one.
  *
  * Private to store/. Any thread. Tested in t/unit/store/tiny_items.c.
  */
@@ -12,21 +14,36 @@
 #include "store/slab/item.h"
 
 #define TINY_ITEMS_VALUE_MAX 128u /* bytes; enough for a token with its holder's name */
+#define TINY_ITEMS_BANDS_MAX 1024u /* bytes; the longest value in any band */
+#define TINY_ITEMS_BANDS     10u  /* up to 16, 48, 80, 128, 192, 256, 384, 512, 768, 1024 bytes */
 
 struct store_ctx;
 
 /* Zeroed, it protects nothing, and a survey is due. */
 struct tiny_items {
-    _Atomic uint32_t age_end[2]; /* first age that is not protected: of unread and of read items */
-    _Atomic uint32_t until;      /* store_written_epochs() at which the next survey is due */
+    /* The first age that is not protected: of unread and of read items, by band. */
+    _Atomic uint16_t age_end[2][TINY_ITEMS_BANDS];
+    _Atomic uint32_t until; /* store_written_epochs() at which the next survey is due */
 };
+
+/* value_len is at most TINY_ITEMS_BANDS_MAX. */
+static inline unsigned
+tiny_items_band(uint32_t value_len)
+{
+    static const uint8_t by_16_bytes[] = { 0, 0, 1, 1, 2, 2, 3, 3, 3 };
+    static const uint8_t by_64_bytes[] = { 0, 0, 0, 4, 5, 6, 6, 7, 7, 8, 8, 8, 8, 9, 9, 9, 9 };
+
+    return value_len <= TINY_ITEMS_VALUE_MAX ? by_16_bytes[(value_len + 15) / 16]
+                                             : by_64_bytes[(value_len + 63) / 64];
+}
 
 static inline bool
 tiny_items_protects(const struct tiny_items *t, uint32_t value_len, uint32_t seen, uint32_t age)
 {
-    return value_len <= TINY_ITEMS_VALUE_MAX &&
-           age < atomic_load_explicit(&t->age_end[(seen & SEEN_FREQ_MASK) != 0],
-                                      memory_order_relaxed);
+    return value_len <= TINY_ITEMS_BANDS_MAX &&
+           age < atomic_load_explicit(
+                     &t->age_end[(seen & SEEN_FREQ_MASK) != 0][tiny_items_band(value_len)],
+                     memory_order_relaxed);
 }
 
 /* Renews the ages if they are some epochs old. The caller holds no class lock. */

@@ -14,7 +14,7 @@ import resp  # noqa: E402
 import tap  # noqa: E402
 from server import DEADLINE, REFERENCE, Conn, Server, program_exists  # noqa: E402
 
-VALUE = b"v" * 500  # too large to be protected for its size
+VALUE = b"v" * 1100  # too large to be protected for its size
 
 # The protocol, the request, and whether it counts.
 TEXT = [("text", request, counts) for request, counts in [
@@ -32,7 +32,7 @@ ROWS = TEXT + BINARY + REDIS
 
 def keys_of(row):
     """Each row has its own. Memory moves in pages, so they fill nearly three."""
-    return [b"key:%d:%d" % (ROWS.index(row), i) for i in range(300)]
+    return [b"key:%d:%d" % (ROWS.index(row), i) for i in range(150)]
 
 
 def use(conns, row):
@@ -68,7 +68,7 @@ def used_items_outlast_three_turnovers():
                 use({"text": c, "binary": binary, "redis": redis}, row)
         for row in ROWS:
             keys = keys_of(row)
-            kept = sum(c.ask(b"mg %s s u\r\n" % key).startswith(b"HD s5") for key in keys)
+            kept = sum(c.ask(b"mg %s s u\r\n" % key).startswith(b"HD s11") for key in keys)
             name = "%s %r" % (row[0], row[1][0] if row[0] == "binary" else row[1])
             if row[2]:
                 tap.between(kept, len(keys) / 2, len(keys), name + " keeps the item")

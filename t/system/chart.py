@@ -263,7 +263,7 @@ def chart_and_magpied_need_the_same_memory():
                 (180, "100m", "persistence.enabled=true", "--data-dir", folder + "/data"),
                 (200, "100m", "extraArgs={-I40m}", "-I40m")):
             values = "strict=false,resources.limits.memory=%dMi,memoryLimit=%s," % (limit, items)
-            with Server("-m", items, "--cluster", "--cluster-port=0", *args,
+            with Server("-m", items, "--cluster", "--cluster-port=-1", *args,
                         under=container(folder, limit, 0)) as node:
                 node.stop()
                 needs = re.findall(r"need up to (\d+) MiB", node.stderr())

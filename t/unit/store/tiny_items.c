@@ -59,6 +59,55 @@ Test(tiny_items, a_few_unread_locks_outlast_many_turnovers)
     }
 }
 
+Test(tiny_items, locks_with_longer_tokens_outlast_many_turnovers)
+{
+    static const uint32_t sizes[] = { TINY_ITEMS_VALUE_MAX + 1, 250, 500, TINY_ITEMS_BANDS_MAX };
+
+    pages_store(8000);
+    for (unsigned i = 0; i < 4; i++) {
+        load_set_all(&e, (struct load_keys){ (char)('a' + i), sizes[i], 300, 3600 });
+    }
+    pages_store(20000);
+    for (unsigned i = 0; i < 4; i++) {
+        struct load_keys locks = { (char)('a' + i), sizes[i], 300, 0 };
+
+        cr_expect_eq(load_all(&e, locks, load_read), 100, "%u bytes", sizes[i]);
+    }
+}
+
+Test(tiny_items, a_frequent_size_does_not_take_the_share_of_a_rare_one)
+{
+    static const struct {
+        uint32_t lock, row;
+    } sizes[] = { { 200, 500 }, { 36, 100 } };
+
+    for (unsigned i = 0; i < 2; i++) {
+        struct load_keys locks = { (char)('a' + i), sizes[i].lock, 1000, 3600 };
+        struct load_keys rows = load_keys_of((char)('r' + i), sizes[i].row, 24);
+
+        load_set_all(&e, locks);
+        for (int n = 0; n < rows.count * 3 / 2; n++) {
+            (void)load_get(&e, rows, (int)rng_below(&rng, (uint64_t)rows.count));
+        }
+        cr_expect_eq(load_all(&e, locks, load_read), 100, "%u bytes", sizes[i].lock);
+    }
+}
+
+Test(tiny_items, all_longer_values_together_keep_one_share)
+{
+    static const uint32_t sizes[] = { 150, 250, 350, 500, 700, 1000 };
+    double megabytes = 0;
+
+    for (unsigned i = 0; i < 6; i++) {
+        load_set_all(&e, load_keys_of((char)('a' + i), sizes[i], 1));
+    }
+    pages_store(20000);
+    for (unsigned i = 0; i < 6; i++) {
+        megabytes += load_all(&e, load_keys_of((char)('a' + i), sizes[i], 1), load_read) / 100;
+    }
+    cr_expect_leq(megabytes, 1.25, "%.2f MiB", megabytes);
+}
+
 /* They are a tenth of the writes; LRU would keep those of one turnover. */
 Test(tiny_items, a_stream_of_nonces_stays_for_most_of_a_turnover)
 {

@@ -299,6 +299,20 @@ Test(recovery_apply, pages_move_without_waiting_for_the_window)
 /* The class has only hot records when it is first ranked. */
 Test(recovery_apply, cold_records_of_a_class_that_was_hot_do_not_replace_warm_ones)
 {
+    const struct group warm = { 'w', 3000, 3000, 2 }, hot = { 'h', 900, 1100, 3 };
+
+    loading_begin(true, 0);
+    group_load(warm);
+    group_load(hot);
+    unsigned before = group_kept(warm);
+    group_load((struct group){ 'c', 9000, 1100, 0 });
+    cr_expect(ge(uint, group_kept(warm), before * 9 / 10));
+    loading_end();
+}
+
+/* They may be locks. Their share is 1 MiB, and they can grow by another until the next survey. */
+Test(recovery_apply, cold_records_of_a_protected_size_take_at_most_two_shares)
+{
     const struct group warm = { 'w', 9000, 1000, 2 }, hot = { 'h', 3000, 300, 3 };
 
     loading_begin(true, 0);
@@ -306,7 +320,7 @@ Test(recovery_apply, cold_records_of_a_class_that_was_hot_do_not_replace_warm_on
     group_load(hot);
     unsigned before = group_kept(warm);
     group_load((struct group){ 'c', 30000, 300, 0 });
-    cr_expect(ge(uint, group_kept(warm), before * 9 / 10));
+    cr_expect(ge(uint, group_kept(warm), before - 2000));
     loading_end();
 }
 
