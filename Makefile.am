@@ -365,6 +365,8 @@ libnode_a_SOURCES = \
 	src/node/core/replyq.h \
 	src/node/core/replyq_pool.c \
 	src/node/core/replyq_pool.h \
+	src/node/core/replyq_reserved.c \
+	src/node/core/replyq_segment.h \
 	src/node/core/route.h \
 	src/node/core/time_slice.c \
 	src/node/core/time_slice.h \

@@ -1,0 +1,193 @@
+/*
+ * replyq_reserved.c - reserves the positions of replies that are not ready, and fills them.
+ */
+#include "node/core/replyq.h"
+#include "node/core/replyq_segment.h"
+
+struct replyq_segment *
+replyq_reserve(struct replyq *q, struct replyq_pool *p)
+{
+    struct replyq_segment *s = segment_new(p);
+
+    if (s) {
+        s->kind = SEG_RESERVED;
+        s->left = 0;
+        segment_append(q, s);
+        q->reserved++;
+    }
+    return s;
+}
+
+void
+replyq_fill(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n)
+{
+    assert(slot->kind == SEG_RESERVED && q->reserved > 0);
+    slot->kind = SEG_BORROWED;
+    slot->left = n;
+    slot->u.bytes.ptr = n > 0 ? bytes : ""; /* never NULL: used in pointer arithmetic */
+    q->reserved--;
+    q->bytes += n;
+    q->lent_bytes += n;
+}
+
+bool
+replyq_fill_copy(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n)
+{
+    char *copy;
+
+    if (n == 0) {
+        replyq_fill(q, slot, NULL, 0);
+        return true;
+    }
+    copy = malloc(n);
+    if (!copy) {
+        return false;
+    }
+    assert(slot->kind == SEG_RESERVED && q->reserved > 0);
+    memcpy(copy, bytes, n);
+    slot->kind = SEG_BLOB;
+    slot->left = n;
+    slot->u.bytes.ptr = copy;
+    slot->u.bytes.blob = copy;
+    slot->u.bytes.blob_cap = n;
+    q->reserved--;
+    q->bytes += n;
+    q->heap_bytes += n;
+    return true;
+}
+
+/* Inserts a segment after `before`. The caller sets its kind. */
+static struct replyq_segment *
+segment_insert(struct replyq *q, struct replyq_pool *p, struct replyq_segment *before)
+{
+    struct replyq_segment *s = segment_new(p);
+
+    if (s) {
+        s->left = 0;
+        s->next = before->next;
+        before->next = s;
+        if (q->last == before) {
+            q->last = s;
+        }
+    }
+    return s;
+}
+
+struct replyq_segment *
+replyq_reserve_after(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot)
+{
+    struct replyq_segment *behind = segment_insert(q, p, slot);
+
+    assert(slot->kind == SEG_RESERVED);
+    if (behind) {
+        behind->kind = SEG_RESERVED;
+        behind->is_marked = slot->is_marked;
+        slot->is_marked = false;
+        q->reserved++;
+    }
+    return behind;
+}
+
+struct replyq_segment *
+replyq_fill_partial(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot,
+                    struct slice front, struct slice back)
+{
+    struct replyq_segment *fresh = segment_insert(q, p, slot), *behind = NULL;
+
+    if (!fresh) {
+        return NULL;
+    }
+    fresh->kind = SEG_RESERVED;
+    q->reserved++;
+    if (back.len > 0) {
+        behind = segment_insert(q, p, fresh);
+        if (!behind) {
+            slot->next = fresh->next;
+            q->last = q->last == fresh ? slot : q->last;
+            segment_free(q, p, fresh);
+            return NULL;
+        }
+        behind->kind = SEG_RESERVED;
+        q->reserved++;
+        replyq_fill(q, behind, back.ptr, back.len);
+    }
+    (behind ? behind : fresh)->is_marked = slot->is_marked;
+    slot->is_marked = false;
+    replyq_fill(q, slot, front.ptr, front.len);
+    return fresh;
+}
+
+void
+replyq_set_boundary_at(struct replyq_segment *filled)
+{
+    filled->is_marked = true;
+}
+
+size_t
+replyq_retract(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot, char *room,
+               size_t size)
+{
+    struct replyq_segment *before = slot, *s;
+    size_t n = 0;
+
+    assert(slot->kind == SEG_RESERVED);
+    while ((s = before->next) != NULL) {
+        if (s->kind == SEG_RESERVED) {
+            before = s;
+            continue;
+        }
+        assert(s->kind != SEG_ITEM);
+        if (s->left > 0 && n < size) {
+            memcpy(room + n, s->u.bytes.ptr, s->left < size - n ? s->left : size - n);
+        }
+        n += s->left;
+        q->bytes -= s->left;
+        q->lent_bytes -= s->kind == SEG_BORROWED ? s->left : 0;
+        before->next = s->next;
+        before->is_marked = before->is_marked || s->is_marked;
+        q->last = q->last == s ? before : q->last;
+        segment_free(q, p, s);
+    }
+    return n;
+}
+
+struct replyq_block *
+replyq_add_note(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot, size_t n)
+{
+    assert(slot->kind == SEG_RESERVED && !slot->u.bytes.block);
+    slot->u.bytes.block = block_new(q, p, n);
+    return slot->u.bytes.block;
+}
+
+struct replyq_block *
+replyq_take_note(struct replyq_segment *slot)
+{
+    struct replyq_block *note = slot->u.bytes.block;
+
+    assert(slot->kind == SEG_RESERVED);
+    slot->u.bytes.block = NULL;
+    return note;
+}
+
+void
+replyq_free_note(struct replyq *q, struct replyq_pool *p, struct replyq_block *note)
+{
+    if (note) {
+        block_free(q, p, note);
+    }
+}
+
+const struct replyq_segment *
+replyq_find_reserved(const struct replyq *q, size_t *ret_ready)
+{
+    const struct replyq_segment *s = q->first;
+
+    *ret_ready = 0;
+    for (const struct replyq_segment *limit = replyq_limit(q); s != limit; s = s->next) {
+        *ret_ready += s->left;
+    }
+    while (s->kind != SEG_RESERVED) {
+        s = s->next;
+    }
+    return s;
+}
