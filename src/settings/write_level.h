@@ -29,4 +29,12 @@ write_level_uses_quorum(const struct settings *s)
            (s->cluster.write_levels[0] != '\0' && strstr(s->cluster.write_levels, "=quorum"));
 }
 
+/* The same for the level one. */
+static inline bool
+write_level_uses_one(const struct settings *s)
+{
+    return SETTINGS_LIVE(s->cluster.write_level) == WRITE_LEVEL_ONE ||
+           strstr(s->cluster.write_levels, "=one");
+}
+
 MUST_CHECK err_t write_level_check(const char *rules, struct err_detail *d);

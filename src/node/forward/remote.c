@@ -4,6 +4,7 @@
 #include "node/core/upload.h"
 #include "node/forward/forward.h"
 #include "node/peer/peers.h"
+#include "settings/write_level.h"
 #include "store/store.h"
 
 #include <assert.h>
@@ -55,6 +56,41 @@ remote_wait_for_ring(struct client *d, const struct command *c)
     bool is_new = w->peers && w->now - w->peers->ring_since < RING_NEW_TIME;
     d->ring = (uint16_t)(ring | (is_new ? CLIENT_RING_NEW : 0));
     return is_new && route_has_key(c) && route_command(w, c) != ROUTE_HERE && key_must_wait(d, c);
+}
+
+/* True if the link has a long backlog that is worth waiting for. At level one, only a burst is: a
+ * replica that lags would set the pace of its primary. */
+static bool
+link_is_busy(const struct link *l, const struct worker *w)
+{
+    if (!l || l->state != LINK_UP || w->now - l->heard >= LINK_SILENCE || !link_is_slow(l)) {
+        return false;
+    }
+    return !l->oldest || w->now - l->oldest->sent_at < LINK_SILENCE ||
+           !write_level_uses_one(w->node->settings);
+}
+
+bool
+remote_wait_for_links(struct client *d, const struct command *c)
+{
+    const struct worker *w = d->worker;
+    uint16_t node[VIEW_REPLICAS_MAX];
+    unsigned count = 1;
+
+    if (!w->view || !w->peers || !route_has_key(c)) {
+        return false;
+    }
+    node[0] = route_command(w, c);
+    if (node[0] == ROUTE_HERE) {
+        count = view_replicas(w->view, c->key, c->hash, node);
+    }
+    for (unsigned i = 0; i < count; i++) {
+        if (link_is_busy(peers_at(w->peers, node[i]), w)) {
+            peers_hold(w->peers, d);
+            return true;
+        }
+    }
+    return false;
 }
 
 void

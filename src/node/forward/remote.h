@@ -16,7 +16,6 @@
 #pragma once
 #include "cluster/view.h"
 #include "node/core/client.h"
-#include "node/peer/peers.h"
 #include "proto/peer.h"
 #include "types/reply.h"
 
@@ -33,14 +32,15 @@ remote_must_wait_for_ring(struct client *d, const struct command *c)
                                 (w->view->ring_number & CLIENT_RING_NUMBER) != d->ring, 0) &&
            remote_wait_for_ring(d, c);
 }
-/* Makes a client wait with its value while slow links fill their buffers. True if it waits. */
+/* The part of remote_must_wait_for_links() for scarce link buffers. */
+bool remote_wait_for_links(struct client *d, const struct command *c);
+/* Makes a client wait with its value while a link that the write needs is busy. True if it waits.
+ * A silent peer misses the write instead, and so does a replica that lags at level one. */
 static inline bool
 remote_must_wait_for_links(struct client *d, const struct command *c)
 {
-    const struct worker *w = d->worker;
-
-    return __builtin_expect(w->buffers.links != BUFFER_AMPLE, 0) && c->has_value && w->peers &&
-           peers_hold_writer(w->peers, d);
+    return __builtin_expect(d->worker->buffers.links != BUFFER_AMPLE, 0) && c->has_value &&
+           remote_wait_for_links(d, c);
 }
 /* Answers a command that cannot be executed with that error, or a miss. */
 void remote_fail(struct client *d, const struct command *c, enum reply_code why);

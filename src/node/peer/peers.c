@@ -398,18 +398,6 @@ peers_hold(struct peers *p, struct client *d)
     p->due = p->worker->now + HELD_LOOK < p->due ? p->worker->now + HELD_LOOK : p->due;
 }
 
-bool
-peers_hold_writer(struct peers *p, struct client *d)
-{
-    for (const struct link *l = p->first; l; l = l->next) {
-        if (l->state == LINK_UP && p->worker->now - l->heard < LINK_SILENCE && link_is_slow(l)) {
-            peers_hold(p, d);
-            return true;
-        }
-    }
-    return false;
-}
-
 void
 peers_unhold(struct peers *p, struct client *d)
 {

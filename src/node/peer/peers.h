@@ -174,9 +174,6 @@ void peers_copies_sent(struct peers *p, struct request *r);
 void peers_copies_over(struct peers *p, const struct request *r);
 /* Suspends the client until the next view, or briefly, if it is not blocked by then. */
 void peers_hold(struct peers *p, struct client *d);
-/* Suspends a writing client briefly if slow links need the buffers, and a peer still takes data.
- * Returns true if it did.  A silent peer misses the writes instead.  For scarce link buffers. */
-bool peers_hold_writer(struct peers *p, struct client *d);
 void peers_unhold(struct peers *p, struct client *d);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */
 bool peers_may_open(const struct peers *p);

@@ -588,3 +588,69 @@ Test(replicate, writes_wait_for_a_slow_replica_but_not_for_a_silent_one)
     drive_fini(&d);
     mesh_fini(&m);
 }
+
+/* Returns true if a write of the key is executed or forwarded at once. */
+static bool
+write_proceeds(const char *key)
+{
+    struct peers *p = m.node[0].worker->peers;
+    struct drive d;
+    char set[100];
+    bool proceeds;
+
+    mesh_client(&m, 0, &d);
+    snprintf(set, sizeof set, "set %s 0 0 1\r\nx\r\n", key);
+    (void)drive_turn(&d, set, strlen(set), DRIVE_ALL, DRIVE_ALL);
+    proceeds = p->held == NULL;
+    drive_fini(&d);
+    return proceeds;
+}
+
+/* Gives node 0 a long and old backlog for node 1, which still takes data. */
+static void
+begin_with_lag(const char *level)
+{
+    struct buf set = { 0 };
+    struct drive d;
+    char key[64];
+
+    begin(3, 3, (const char *const[]){ level, "peer_timeout=5s", NULL });
+    mesh_key(&m, 0, "k", 0, key);
+    cr_assert(buf_printf(&set, "set %s 0 0 2000\r\n%2000d\r\n", key, 1));
+    m.held[0][1] = true;
+    for (int i = 0; i < 1000 && !link_is_slow(m.wire[0][1].link); i++) {
+        mesh_client(&m, 0, &d);
+        mesh_say(&m, &d, set.ptr, set.len, DRIVE_ALL);
+        drive_fini(&d);
+    }
+    cr_assert(link_is_slow(m.wire[0][1].link));
+    buffer_budget_add(&m.node[0].node->buffers, BUFFER_LINKS,
+                      (int64_t)settings_buffer_total(&m.node[0].settings) * 3 / 8);
+    mesh_wait(&m, 2 * LINK_SILENCE);
+    m.wire[0][1].link->heard = m.node[0].worker->now;
+    buf_free(&set);
+}
+
+Test(replicate, a_replica_that_lags_delays_only_the_writes_that_need_it)
+{
+    static const struct {
+        const char *level;
+        unsigned    primary;
+        bool        proceeds;
+        const char *reason;
+    } rows[] = {
+        { "write_level=one", 0, true, "level one needs no replica" },
+        { "write_level=one", 1, true, "other writes keep the link full, so a wait would not end" },
+        { "write_level=all", 0, false, "the replica is needed" },
+        { "write_level=all", 1, false, "it is the primary" },
+        { "write_level=all", 2, true, "the link to the key's primary has room" },
+    };
+    char key[64];
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        begin_with_lag(rows[i].level);
+        mesh_key(&m, rows[i].primary, "k", 0, key);
+        cr_expect(eq(int, write_proceeds(key), rows[i].proceeds), "%s", rows[i].reason);
+        mesh_fini(&m);
+    }
+}
