@@ -403,7 +403,7 @@ mesh_pump(struct mesh *m)
             }
             for (unsigned to = 0; to < m->count; to++) {
                 if (m->wire[from][to].link && !m->held[from][to]) {
-                    moved = wire_out(m, from, to) || moved;
+                    moved = (!m->deaf[from][to] && wire_out(m, from, to)) || moved;
                     moved = (!m->mute[from][to] && wire_back(m, from, to)) || moved;
                     mesh_need(session_park(m->wire[from][to].peer), "park");
                 }

@@ -24,6 +24,7 @@ struct mesh {
     bool              cut[MESH_MAX][MESH_MAX];  /* connections fail */
     bool              held[MESH_MAX][MESH_MAX]; /* bytes are held back */
     bool              mute[MESH_MAX][MESH_MAX]; /* only replies are held back */
+    bool              deaf[MESH_MAX][MESH_MAX]; /* only requests are held back */
     size_t            piece;                    /* most bytes that move at once; 0: any */
     unsigned          replicas;                 /* replicas per key; 0: one */
     enum ring_state   place[MESH_MAX];          /* each node's ring state in future views */

@@ -88,7 +88,7 @@ struct client {
     bool                     has_timed_out; /* its input waits behind that: forward_stall.h */
     /* estimated bytes of the next remote reply; 0: no sample yet */
     uint32_t                 expect;
-    uint32_t                 credit;   /* bytes asked of a held value: forward_pull.h */
+    uint32_t                 credit;   /* bytes asked of held values: forward_pull.h */
     uint32_t                 held;     /* reserved replies with a held value */
     struct request          *requests; /* list of frames that await replies */
     struct held_reply       *held_replies; /* replies that wait for replicas: replica_wait.h */

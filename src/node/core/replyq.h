@@ -72,6 +72,8 @@ struct replyq_segment *replyq_fill_partial(struct replyq *q, struct replyq_pool 
  * memory. The caller must take the note before it fills the reply. */
 struct replyq_block *replyq_add_note(struct replyq *q, struct replyq_pool *p,
                                      struct replyq_segment *slot, size_t n);
+/* Returns the note, which stays attached, or NULL. */
+const struct replyq_block *replyq_find_note(const struct replyq_segment *slot);
 /* Returns NULL if there is none. The caller frees the result with replyq_free_note(). */
 struct replyq_block *replyq_take_note(struct replyq_segment *slot);
 void replyq_free_note(struct replyq *q, struct replyq_pool *p, struct replyq_block *note);

@@ -159,6 +159,13 @@ replyq_add_note(struct replyq *q, struct replyq_pool *p, struct replyq_segment *
     return slot->u.bytes.block;
 }
 
+const struct replyq_block *
+replyq_find_note(const struct replyq_segment *slot)
+{
+    assert(slot->kind == SEG_RESERVED);
+    return slot->u.bytes.block;
+}
+
 struct replyq_block *
 replyq_take_note(struct replyq_segment *slot)
 {

@@ -6,6 +6,7 @@
 /* Begins the note of a reserved reply. The text and the encoded command follow. */
 struct pull_note {
     size_t text, tail, command; /* bytes */
+    size_t value;               /* bytes of the value at most; SIZE_MAX: unknown */
 };
 
 /* Sends a PULL for the i-th reply to frame id. A link that is down has no held values any more. */
@@ -35,13 +36,18 @@ forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct slice 
 
 /* Returns false if out of memory. */
 static bool
-note_add(struct request *r, unsigned i, struct slice text, size_t tail)
+note_add(struct request *r, unsigned i, const struct peer_entry *e, struct slice text)
 {
     struct client *d = r->waiter;
     struct frame_iter_walk k;
 
     frame_iter_find(&k, r, i);
-    struct pull_note head = { .text = text.len, .tail = tail, .command = k.entry.len };
+    struct pull_note head = {
+        .text = text.len,
+        .tail = e->tail,
+        .command = k.entry.len,
+        .value = e->kib > 0 && e->kib < UINT16_MAX ? (size_t)e->kib << 10 : SIZE_MAX,
+    };
     struct replyq_block *note = replyq_add_note(&d->out, &d->worker->replyq, r->slot[i],
                                                 sizeof head + head.text + head.command);
     if (note) {
@@ -53,7 +59,7 @@ note_add(struct request *r, unsigned i, struct slice text, size_t tail)
 }
 
 bool
-forward_pull_begin(struct request *r, unsigned i, struct slice text, size_t tail)
+forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e, struct slice text)
 {
     struct client *d = r->waiter;
 
@@ -64,7 +70,7 @@ forward_pull_begin(struct request *r, unsigned i, struct slice text, size_t tail
         return true;
     }
     d->held++;
-    d->lost = !note_add(r, i, text, tail) || d->lost;
+    d->lost = !note_add(r, i, e, text) || d->lost;
     forward_record_latency(r, i); /* the rest depends on the client */
     return false;
 }
@@ -79,13 +85,13 @@ forward_pull_share(const struct request *r, unsigned i, struct request *j)
     link_adopt(r->link, j);
 }
 
-/* Ends the credit of the i-th reply, if it has one. */
+/* Ends the i-th reply's part of the credit, if it has one. The credit ends with its last part. */
 static void
 credit_end(struct request *r, unsigned i)
 {
-    if (r->pulled == i + 1) {
-        r->pulled = 0;
-        r->waiter->credit = 0;
+    if ((r->pulled >> i & 1) != 0) {
+        r->pulled &= ~(UINT64_C(1) << i);
+        r->waiter->credit = r->pulled != 0 ? r->waiter->credit : 0;
     }
 }
 
@@ -113,7 +119,7 @@ forward_pull_received(struct request *r, unsigned i, size_t n, bool last)
     note_deliver(r, i);
     if (last || n >= d->credit) {
         credit_end(r, i);
-    } else if (r->pulled == i + 1) { /* a primary that stops sends its values unasked */
+    } else if ((r->pulled >> i & 1) != 0) { /* a primary that stops sends its values unasked */
         d->credit -= (uint32_t)n;
     }
     if (last) {
@@ -171,7 +177,29 @@ forward_pull_fail_all(struct request *r, enum reply_code why)
     }
 }
 
-/* Asks for as much of the i-th value as the client may queue. */
+/* Returns an upper bound of the i-th value's size. SIZE_MAX: unknown, or the value has begun. */
+static size_t
+value_bytes(const struct request *r, unsigned i)
+{
+    const struct replyq_block *note = replyq_find_note(r->slot[i]);
+    struct pull_note head = { .value = SIZE_MAX };
+
+    if (note) {
+        memcpy(&head, note->bytes, sizeof head);
+    }
+    return head.value;
+}
+
+static void
+pull_bytes(struct request *r, unsigned i, size_t bytes)
+{
+    r->waiter->credit += (uint32_t)bytes;
+    r->pulled |= UINT64_C(1) << i;
+    pull_send(r->link, r->id, i, 0, bytes);
+}
+
+/* Asks for as much of the i-th value as the client may queue, and for later values that fit. These
+ * leave half of the room to the values of other nodes, which may be due before them. */
 static void
 pull_piece(struct request *r, unsigned i)
 {
@@ -179,12 +207,20 @@ pull_piece(struct request *r, unsigned i)
     struct worker *w = d->worker;
     size_t room = w->owes_max > d->out.bytes ? w->owes_max - d->out.bytes : 0;
 
-    d->credit = (uint32_t)(room > WORKER_OWES_MIN ? room : WORKER_OWES_MIN);
-    d->credit = d->is_datagram ? UINT32_MAX / 2 : d->credit; /* it sends only whole replies */
-    r->pulled = (uint8_t)(i + 1);
+    room = room > WORKER_OWES_MIN ? room : WORKER_OWES_MIN;
+    room = d->is_datagram ? UINT32_MAX / 2 : room; /* it sends only whole replies */
     r->renewals = 0;
     link_renew(r->link, r, w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout));
-    pull_send(r->link, r->id, i, 0, d->credit);
+    pull_bytes(r, i, value_bytes(r, i) < room ? value_bytes(r, i) : room);
+    while (++i < r->count && d->credit < room / 2) {
+        if ((r->held >> i & 1) == 0 || !r->slot[i]) {
+            continue;
+        }
+        if (value_bytes(r, i) > room / 2 - d->credit) {
+            break;
+        }
+        pull_bytes(r, i, value_bytes(r, i));
+    }
 }
 
 void

@@ -5,7 +5,8 @@
  * further values pinned, and sends only the text around them (PEER_ANSWER_HELD). This node pulls
  * such a value piece by piece once it is next in the client's queue. So a slow client costs one
  * piece of memory, and the link is always read. Until the first piece arrives, the client gets
- * nothing of the reply, so a failure is still a miss or an error.
+ * nothing of the reply, so a failure is still a miss or an error. Later values of the same frame
+ * come in the same round trip if they fit whole.
  *
  * A request is paused, without a deadline, while its client is ready for none of its values.
  *
@@ -15,9 +16,10 @@
 #include "node/core/client.h"
 #include "node/peer/link.h"
 
-/* Keeps the text around the held value of the i-th reply; tail bytes of it follow the value.
- * Returns true if the reply has ended, because the client is gone. */
-bool forward_pull_begin(struct request *r, unsigned i, struct slice text, size_t tail);
+/* Keeps the text around the held value of the i-th reply. Returns true if the reply has ended,
+ * because the client is gone. */
+bool forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e,
+                        struct slice text);
 /* Releases the values that a reply holds for a request that has ended. */
 void forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct slice body);
 /* Makes the coalesced request j a request of its own for the value that is held for r. */

@@ -122,7 +122,7 @@ answer_begin(struct request *r, unsigned i, const struct peer_entry *e, struct s
         d->expect = d->expect > size ? d->expect : (uint32_t)size;
     }
     if (e->kind == PEER_ANSWER_HELD) {
-        return forward_pull_begin(r, i, bytes, e->tail);
+        return forward_pull_begin(r, i, e, bytes);
     }
     if (d) {
         forward_fill_around(r, i, bytes, e->tail);

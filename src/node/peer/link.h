@@ -77,11 +77,11 @@ struct request {
             uint64_t        begun;       /* bit i: the client has a part of reply i, so that the
                                             command can neither fail nor be retried */
             uint64_t        held;        /* bit i: the primary holds its value: forward_pull.h */
+            uint64_t        pulled;      /* bit i: that value has a part of the client's credit */
             node_id         named;       /* the primary that the last NOT_OWNER named, or 0 */
             struct request *joiners;     /* COALESCED requests that share one of its replies */
             uint32_t        origin;      /* of its first attempt, once it is retried */
             uint8_t         renewals;    /* of its deadline */
-            uint8_t         pulled;      /* 1 + the reply that has the client's credit, or 0 */
             uint8_t         turned_away; /* NOT_OWNER replies so far */
             bool            is_hearsay;  /* follows a redirect: the receiver checks ownership */
             bool            has_no_id;   /* its receiver would execute a retry again */

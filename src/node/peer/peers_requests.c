@@ -87,9 +87,9 @@ peers_request_new(struct peers *p)
     memset(r, 0, offsetof(struct request, index));
     r->position = 0;
     r->count = r->missing = 0;
-    r->begun = r->held = 0;
+    r->begun = r->held = r->pulled = 0;
     r->joiners = NULL;
-    r->renewals = r->pulled = 0;
+    r->renewals = 0;
     r->kind = REQUEST_COMMANDS;
     r->is_paused = r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
     r->origin = 0;

@@ -227,3 +227,74 @@ Test(forward_pull, primary_that_stops_sends_what_it_holds)
     read_all();
     cr_expect(has_values(&d, 3));
 }
+
+/* Stores 24 values of 20,000 bytes at the other node, and makes a get of all and its reply. */
+static void
+many_store(struct buf *get, struct buf *want)
+{
+    struct buf set = { 0 };
+    char key[64], prefix[16];
+
+    cr_assert(buf_printf(get, "get"));
+    for (int i = 0; i < 24; i++) {
+        snprintf(prefix, sizeof prefix, "many%d-", i);
+        mesh_key(&m, 1, prefix, 0, key);
+        set.len = 0;
+        cr_assert(buf_printf(&set, "set %s 0 0 20000\r\n%20000d\r\n", key, i));
+        cr_assert(buf_printf(get, " %s", key));
+        cr_assert(buf_printf(want, "VALUE %s 0 20000\r\n%20000d\r\n", key, i));
+        mesh_say(&m, &other, set.ptr, set.len, DRIVE_ALL);
+    }
+    cr_assert(buf_printf(get, "\r\n") && buf_printf(want, "END\r\n"));
+    buf_free(&set);
+}
+
+Test(forward_pull, held_values_of_a_multiget_share_a_round_trip)
+{
+    struct buf get = { 0 }, want = { 0 };
+    unsigned trips = 0;
+
+    many_store(&get, &want);
+    (void)drive_turn(&d, get.ptr, get.len, DRIVE_ALL, DRIVE_ALL);
+    for (; d.got.len < want.len && trips < 100; trips++) {
+        m.deaf[0][1] = false;
+        m.mute[0][1] = true;
+        mesh_pump(&m);
+        m.deaf[0][1] = true;
+        m.mute[0][1] = false;
+        mesh_pump(&m);
+    }
+    cr_expect(slice_eq(slice_of(d.got.ptr, d.got.len), slice_of(want.ptr, want.len)));
+    cr_expect(eq(u32, trips, 2));
+    cr_expect(zero(u32, m.node[0].worker->peers->request_used));
+    buf_free(&get);
+    buf_free(&want);
+}
+
+Test(forward_pull, client_that_closes_while_several_values_are_pulled_releases_them)
+{
+    struct buf get = { 0 }, want = { 0 };
+
+    many_store(&get, &want);
+    m.mute[0][1] = true;
+    (void)drive_turn(&d, get.ptr, get.len, DRIVE_ALL, DRIVE_ALL);
+    mesh_pump(&m);
+    m.mute[0][1] = false;
+    m.deaf[0][1] = true;
+    mesh_pump(&m);
+    cr_assert(lt(int, 1, __builtin_popcountll(m.wire[0][1].link->first->pulled)));
+    drive_fini(&d);
+    m.deaf[0][1] = false;
+    mesh_pump(&m);
+    cr_expect(zero(u32, m.node[0].worker->peers->request_used));
+    for (unsigned i = 0; i < 24; i++) {
+        char prefix[16];
+
+        snprintf(prefix, sizeof prefix, "many%u-", i);
+        mesh_key(&m, 1, prefix, 0, far);
+        cr_expect(zero(u32, pins()), "%u", i);
+    }
+    mesh_client(&m, 0, &d);
+    buf_free(&get);
+    buf_free(&want);
+}
