@@ -176,7 +176,7 @@ place_parse(struct text t, struct listen_addr_spec *ret, struct err_detail *d)
         }
     }
     if (host.len == 0) {
-        return err_set(d, ERR_INVALID, "an address is missing; write * for all addresses");
+        return err_set(d, ERR_INVALID, "an address is missing; a listener takes * for all of them");
     }
     if (text_is(host, "*")) {
         host.len = 0;
