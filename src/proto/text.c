@@ -189,13 +189,18 @@ text_store(struct slice rest, struct command *c)
 
 /* -- one key ----------------------------------------------------------------------------------- */
 
-/* Old clients send "delete key 10", with an obsolete hold time.  It is ignored, as in memcached. */
+/* Old clients send "delete key 10", with an obsolete hold time.  It is ignored, as in memcached.
+ * More words are refused, as before 1.6.45; libmemcached's memccapable requires that. */
 static void
 text_delete(struct slice rest, struct command *c)
 {
     c->key = token_key(&rest);
     c->quiet = text_cut_noreply(&rest);
-    if (!text_key_ok(c->key)) {
+    (void)token_next(&rest);
+    token_skip(&rest);
+    if (rest.len > 0) {
+        text_fail(c, RPL_BAD_DELETE);
+    } else if (!text_key_ok(c->key)) {
         text_fail(c, RPL_BAD_FORMAT);
     }
 }

@@ -146,7 +146,9 @@ Test(conversations, deleting_and_touching)
           "DELETED\r\n" E },
         { "delete 0", "set k 0 0 1\r\na\r\ndelete k 0\r\n", S "DELETED\r\n" },
         { "delete anything else",
-          "set k 0 0 1\r\na\r\ndelete k 10\r\ndelete k 0 0\r\n", S "DELETED\r\nNOT_FOUND\r\n" },
+          "set k 0 0 1\r\na\r\ndelete k 0 0\r\ndelete k 10\r\n",
+          S "CLIENT_ERROR bad command line format.  Usage: delete <key> [noreply]\r\n"
+            "DELETED\r\n" },
         { "delete of an expired item", "set k 0 1 1\r\na\r\n\f1\fdelete k\r\n", S "NOT_FOUND\r\n" },
         { "touch", "touch k 5\r\nset k 0 0 1\r\na\r\ntouch k 5\r\n\f4\fget k\r\n\f1\fget k\r\n",
           "NOT_FOUND\r\n" S "TOUCHED\r\nVALUE k 0 1\r\na\r\n" E E },
