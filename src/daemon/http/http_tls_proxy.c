@@ -164,6 +164,7 @@ relay_main(void *arg)
     channel_close(&r->client);
     (void)close(r->server);
     free(r);
+    tls_thread_end();
     all->count--;
     (void)pthread_cond_signal(&all->left);
     (void)pthread_mutex_unlock(&all->lock);

@@ -483,3 +483,9 @@ tls_error(const struct tls *t, char out[TLS_ERROR_TEXT])
              verdict != X509_V_OK ? X509_verify_cert_error_string(verdict) : "");
     return out;
 }
+
+void
+tls_thread_end(void)
+{
+    OPENSSL_thread_stop();
+}

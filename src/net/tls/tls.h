@@ -112,3 +112,7 @@ bool tls_is_resumed(const struct tls *t);
 int tls_handshake(struct tls *t);
 /* Writes the reason for the failure into out.  Returns out. */
 const char *tls_error(const struct tls *t, char out[TLS_ERROR_TEXT]);
+
+/* Frees what OpenSSL keeps for the calling thread.  A detached thread must do that before it lets
+ * the process exit, which frees the library. */
+void tls_thread_end(void);
