@@ -40,10 +40,16 @@ def free_share(conn):
     return free / limit
 
 
+def has_room(conn):
+    """The first dictionary needs free memory too: without any, it waits for an eviction."""
+    has_dictionary = int(conn.stats(b"compression")["dictionaries"]) > 0
+    return free_share(conn) > (1 / 40 if has_dictionary else 1 / 8)
+
+
 def fill(node, items, flags=0, ttl=0):
     """Stores a list of pairs. Before each batch, the compressor refills most of its reserve."""
     with node.conn() as c:
         for at in range(0, len(items), BATCH):
-            if not wait_until(lambda: free_share(c) > 1 / 40):
+            if not wait_until(lambda: has_room(c)):
                 raise AssertionError("no room after %d items: %s" % (at, c.stats(b"compression")))
             store(c, items[at:at + BATCH], flags, ttl)
