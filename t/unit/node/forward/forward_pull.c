@@ -233,7 +233,7 @@ static void
 many_store(struct buf *get, struct buf *want)
 {
     struct buf set = { 0 };
-    char key[64], prefix[16];
+    char key[64], prefix[24];
 
     cr_assert(buf_printf(get, "get"));
     for (int i = 0; i < 24; i++) {
