@@ -49,6 +49,13 @@ ring_is_whole(const struct view *v)
     return v->next_ring_id == v->ring_id && !quorum.is_pending && quorum.orphaned == 0;
 }
 
+/* True if the voters may have changed the ring without this node. Its view learns that later. */
+static bool
+lease_has_ended(const struct node *n, const struct view *v, usec_t now)
+{
+    return v->quorum.is_used && v->quorum.has_leases && now >= atomic_load(&n->lease_until);
+}
+
 static void
 records_judge(const struct node *n, const struct view *v, struct sync_verdict *s)
 {
@@ -161,7 +168,8 @@ sync_verdict_of(const struct node *n, const struct view *v, usec_t now,
     }
     records_judge(n, v, &k.verdict);
     link_stats_each(n->peer_rows, row_judge, &k);
-    if (k.links < peers * n->worker_count) { /* a worker has not created its link yet */
+    /* Too few links: a worker has not created its link yet. */
+    if (k.links < peers * n->worker_count || lease_has_ended(n, v, now)) {
         fault_add(&k.verdict, SYNC_FAULT_BUSY, 0);
     }
     k.verdict.is_in_sync = k.verdict.fault == SYNC_FAULT_NONE && k.others_agree;

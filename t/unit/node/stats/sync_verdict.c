@@ -107,10 +107,30 @@ Test(sync_verdict, write_that_is_overdue_soon_after_a_ring_change_needs_a_compar
     drive_fini(&d);
 }
 
-Test(sync_verdict, no_node_is_in_sync_while_quorum_keys_wait_for_an_absent_owner)
+static void
+leases_grant(usec_t length)
 {
     m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .is_agreed = true,
                                      .ring.generation = 1 };
+    for (int i = 0; i < 3; i++) {
+        atomic_store(&m.node[i].node->lease_until, m.node[i].now + length);
+    }
+}
+
+Test(sync_verdict, node_is_not_in_sync_from_the_moment_that_its_lease_ends)
+{
+    leases_grant(60 * USEC_PER_SEC);
+    mesh_settle_and_sweep(&m);
+    pass(500);
+    atomic_store(&m.node[1].node->lease_until, m.node[1].now + 1);
+    cr_expect(is_in_sync(1));
+    pass(STEP_MS);
+    cr_expect(not(is_in_sync(1)));
+}
+
+Test(sync_verdict, no_node_is_in_sync_while_quorum_keys_wait_for_an_absent_owner)
+{
+    leases_grant(60 * USEC_PER_SEC);
     for (int is_orphaned = 0; is_orphaned < 2; is_orphaned++) {
         m.quorum.orphaned[0] = (uint64_t)is_orphaned;
         mesh_settle_and_sweep(&m);
