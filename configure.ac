@@ -7,6 +7,8 @@ AC_CONFIG_HEADERS([config.h])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects -Wall -Werror])
 AM_SILENT_RULES([yes])
 AC_REQUIRE_AUX_FILE([tap-driver.sh])
+# Writes the lists that Makefile.am includes, so that a plain autoreconf works too.
+m4_syscmd([build-aux/list-sources])
 
 # The optimisation follows from the kind of build, unless the caller names it.
 magpie_own_cflags=${CFLAGS+no}
@@ -103,6 +105,9 @@ MAGPIE_FORTIFY([HARDEN_CPPFLAGS])
 # of the folders below what it asks for.  Automake refuses -Wl in an LDADD.
 AC_SUBST([WHOLE], ["-Wl,--whole-archive"])
 AC_SUBST([NO_WHOLE], ["-Wl,--no-whole-archive"])
+# node/ and membership/ use each other's subfolders, so no order of their archives would do.
+AC_SUBST([GROUP], ["-Wl,--start-group"])
+AC_SUBST([END_GROUP], ["-Wl,--end-group"])
 
 AC_SUBST([MODE_CPPFLAGS])
 AC_SUBST([MODE_CFLAGS])

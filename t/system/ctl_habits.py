@@ -50,7 +50,7 @@ def help_fits_and_is_complete():
     tap.is_([verb for verb in verbs if "alias: %s\n" % verb not in text and
              not re.search(r" %s[ ,\n]" % verb, pages["overview"][1])], [], "--help has each verb")
     options = set(re.findall(r"^  (?:-., )?(--[a-z][a-z0-9-]+) ", text, re.M))
-    with open(os.path.join(TOP, "doc", "magpiectl.1.scd.in")) as file:
+    with open(os.path.join(TOP, "doc", "man", "magpiectl.1.scd.in")) as file:
         page = file.read()
     tap.ok(len(options) > 25, "there are options", options)
     tap.is_([name for name in verbs + sorted(options) if not re.search(r"\*%s[* ]" % name, page)],

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints doc/messages.md from doc/messages.txt.
+"""Prints doc/messages.md from doc/gen/messages.txt.
 
 usage: messages.py TOP_SRCDIR
 
@@ -118,15 +118,15 @@ def read_table(path):
 
 
 def main(top):
-    rows, notes, problems = read_table(top / "doc/messages.txt"), {}, []
+    rows, notes, problems = read_table(top / "doc/gen/messages.txt"), {}, []
     for path in sorted((top / "src").rglob("*")):
         if path.suffix in (".c", ".h", ".def") and not TOOLS & set(path.relative_to(top).parts):
             for section, text, note in messages_in(path.read_text(encoding="utf-8")):
                 if section != CAUSE and (section, text) not in rows:
-                    problems.append("%s: no row in doc/messages.txt: %s: %s"
+                    problems.append("%s: no row in doc/gen/messages.txt: %s: %s"
                                     % (path, section, text))
                 notes.setdefault((section, text), set()).update(note)
-    problems += ["doc/messages.txt: not in src/: %s: %s" % key for key in rows if key not in notes]
+    problems += ["doc/gen/messages.txt: not in src/: %s: %s" % key for key in rows if key not in notes]
     if problems:
         sys.exit("\n".join(problems))
     print(HEAD)
