@@ -29,7 +29,7 @@ static const struct setting_row setting_rows[] = {
 static const struct {
     const char *id, *word, *kind, *help;
 } command_rows[] = {
-#define COMMAND(id, word, kind, help) { #id, word, #kind, help },
+#define COMMAND(id, word, kind, handler, wire, latency, flags, help) { #id, word, #kind, help },
 #include "types/commands.def"
 };
 

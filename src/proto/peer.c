@@ -197,26 +197,16 @@ peer_read_hits(struct slice body, struct hit_report *ret)
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* Wire opcodes; they must stay stable when commands.def changes. */
-static const uint8_t wire_of_op[OPS] = {
-    [OP_GET] = 1,       [OP_GETS] = 2,      [OP_GAT] = 3,          [OP_GATS] = 4,
-    [OP_SET] = 5,       [OP_ADD] = 6,       [OP_REPLACE] = 7,      [OP_APPEND] = 8,
-    [OP_PREPEND] = 9,   [OP_CAS] = 10,      [OP_DELETE] = 11,      [OP_INCR] = 12,
-    [OP_DECR] = 13,     [OP_TOUCH] = 14,    [OP_META_GET] = 15,    [OP_META_SET] = 16,
-    [OP_META_DELETE] = 17, [OP_META_ARITH] = 18, [OP_META_DEBUG] = 19, [OP_FLUSH_ALL] = 20,
-    [OP_COUNT] = 21,    [OP_EXPIRE] = 22,   [OP_LOOK] = 23,
-};
-static const uint8_t op_of_wire[] = {
-    [1] = OP_GET,       [2] = OP_GETS,      [3] = OP_GAT,          [4] = OP_GATS,
-    [5] = OP_SET,       [6] = OP_ADD,       [7] = OP_REPLACE,      [8] = OP_APPEND,
-    [9] = OP_PREPEND,   [10] = OP_CAS,      [11] = OP_DELETE,      [12] = OP_INCR,
-    [13] = OP_DECR,     [14] = OP_TOUCH,    [15] = OP_META_GET,    [16] = OP_META_SET,
-    [17] = OP_META_DELETE, [18] = OP_META_ARITH, [19] = OP_META_DEBUG, [20] = OP_FLUSH_ALL,
-    [21] = OP_COUNT,    [22] = OP_EXPIRE,   [23] = OP_LOOK,
-};
-
 /* Byte 1, with the opcode: a request id follows byte 4. */
 #define BIT_REQUEST 128u
+
+/* OP_ERROR: no such opcode. Commands without an opcode get entries that no byte can reach, so that
+ * the compiler reports only an opcode that is used twice. */
+static const uint8_t op_of_wire[BIT_REQUEST + OPS] = {
+#define COMMAND(id, word, kind, handler, wire, ...) \
+    [(wire) != 0 ? (wire) : BIT_REQUEST + OP_##id] = OP_##id,
+#include "types/commands.def"
+};
 
 /* Byte 2. */
 enum {
@@ -277,9 +267,9 @@ peer_write_command(const struct command *c, enum peer_value value, char *out)
     unsigned mask = command_mask(c);
     char *p = out;
 
-    assert(wire_of_op[c->op] != 0 && c->key.len <= KEY_MAX);
+    assert(op_rows[c->op].wire != 0 && c->key.len <= KEY_MAX);
     assert((value != PEER_VALUE_NONE) == c->has_value);
-    put_u8(&p, wire_of_op[c->op] | (c->request != 0 ? BIT_REQUEST : 0u));
+    put_u8(&p, op_rows[c->op].wire | (c->request != 0 ? BIT_REQUEST : 0u));
     put_u8(&p, (unsigned)c->protocol | (c->quiet ? BIT_QUIET : 0u) | (c->last ? BIT_LAST : 0u) |
                    (c->key_binary ? BIT_KEY_BINARY : 0u) |
                    (c->has_exptime ? BIT_HAS_EXPTIME : 0u) | (unsigned)value << 6);
@@ -367,11 +357,11 @@ take_fields(struct take *t, unsigned mask, struct command *c)
 static bool
 command_is_good(const struct command *c, unsigned mask, unsigned protocol, enum peer_value value)
 {
-    bool meta = c->op >= OP_META_GET && c->op <= OP_META_DEBUG;
-    bool stores = (c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET;
+    bool meta = op_kind(c->op) == KIND_META;
+    bool stores = op_has(c->op, CMD_VALUE);
 
     if (((mask & HAS_OPCODE) != 0) != (protocol >= PROTO_BINARY) ||
-        (c->op >= OP_COUNT && c->op <= OP_LOOK && protocol != PROTO_RESP) ||
+        (op_has(c->op, CMD_RESP_ONLY) && protocol != PROTO_RESP) ||
         ((mask & HAS_META) != 0) != (protocol == PROTO_META) ||
         meta != (protocol == PROTO_META)) {
         return false;
@@ -379,7 +369,7 @@ command_is_good(const struct command *c, unsigned mask, unsigned protocol, enum 
     if (((mask & HAS_VALUE) != 0) != stores || stores != (value != PEER_VALUE_NONE)) {
         return false;
     }
-    return c->key.len <= KEY_MAX && (c->key.len > 0) == (c->op != OP_FLUSH_ALL) &&
+    return c->key.len <= KEY_MAX && (c->key.len > 0) == op_has(c->op, CMD_KEY) &&
            c->value_len <= VALUE_MAX;
 }
 
@@ -390,7 +380,7 @@ peer_read_command(struct slice *body, struct command *c, enum peer_value *value)
     unsigned first = take_u8(&t), bits = take_u8(&t), key_len = take_u8(&t), mask = take_u8(&t);
     unsigned wire = first & ~BIT_REQUEST;
 
-    if (wire == 0 || wire >= sizeof op_of_wire / sizeof op_of_wire[0]) {
+    if (op_of_wire[wire] == OP_ERROR) {
         return PEER_MALFORMED;
     }
     memset(c, 0, offsetof(struct command, meta));

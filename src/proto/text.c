@@ -268,13 +268,10 @@ text_tune(struct slice rest, struct command *c, enum reply_code otherwise)
 static enum op
 text_op(struct slice word)
 {
-    static const char *const words[OPS] = {
-#define COMMAND(id, word, ...) [OP_##id] = word,
-#include "types/commands.def"
-    };
-
     for (unsigned i = 0; i < OPS; i++) {
-        if (words[i] && word.len > 0 && words[i][0] == word.ptr[0] && slice_is(word, words[i])) {
+        const char *known = op_word((enum op)i);
+
+        if (known && word.len > 0 && known[0] == word.ptr[0] && slice_is(word, known)) {
             return (enum op)i;
         }
     }

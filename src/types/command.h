@@ -17,18 +17,46 @@ enum op {
     OPS
 };
 
+_Static_assert(OP_ERROR == 0, "a zeroed command is invalid");
+
 enum command_kind { KIND_RETRIEVE, KIND_STORE, KIND_MODIFY, KIND_META, KIND_ADMIN };
 
-/* Returns the command's name in the text protocol, or NULL. */
-const char *op_word(enum op op);
-enum command_kind op_kind(enum op op);
-const char *op_help(enum op op);
+enum command_flag {
+    CMD_KEY = 1,        /* has one key, and runs on that key's primary */
+    CMD_VALUE = 2,      /* stores a value that follows it */
+    CMD_MULTIGET = 4,   /* in text, one line may have several keys */
+    CMD_READ = 8,       /* answers from the item; a retry executes it again */
+    CMD_WRITE = 16,     /* may change a record, so it needs the write-ahead log */
+    CMD_CHEAP = 32,     /* takes as little of a time slice as a get */
+    CMD_RESP_ONLY = 64, /* other nodes may forward it only for Redis clients */
+};
 
-/* True for the commands that read a value. They may also change its expiry. */
-static inline bool
-op_is_read(enum op op)
+/* The columns of commands.def that need no higher layer. */
+struct op_row {
+    const char       *word, *help;
+    enum command_kind kind;
+    uint8_t           flags, wire;
+};
+
+extern const struct op_row op_rows[OPS];
+
+/* Returns the command's name in the text protocol, or NULL. */
+static inline const char *
+op_word(enum op op)
 {
-    return op_kind(op) == KIND_RETRIEVE || op == OP_META_GET;
+    return op_rows[op].word;
+}
+
+static inline enum command_kind
+op_kind(enum op op)
+{
+    return op_rows[op].kind;
+}
+
+static inline bool
+op_has(enum op op, enum command_flag flag)
+{
+    return (op_rows[op].flags & flag) != 0;
 }
 
 enum protocol { PROTO_TEXT, PROTO_META, PROTO_BINARY, PROTO_RESP };

@@ -48,7 +48,7 @@ command_check(const struct command *c, size_t used)
     assert(c->key.len <= KEY_MAX);
     assert(c->value_len == c->value.len && c->value.len <= used + WORD_MAX);
     assert(c->has_value == (op_kind(c->op) == KIND_STORE));
-    assert((c->op >= OP_GET && c->op <= OP_LOOK) == (c->key.len > 0));
+    assert(op_has(c->op, CMD_KEY) == (c->key.len > 0));
     for (int code = 0; code < REPLIES; code++) {
         struct reply r = { .code = (enum reply_code)code, .value_len = 5, .ttl = -1 };
         char *out = malloc(PROTO_HEAD_MAX);

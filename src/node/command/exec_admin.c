@@ -26,28 +26,25 @@
 #define MEMLIMIT_MB_MAX 1000000000
 
 void
-exec_error(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_error(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     (void)x;
-    (void)item;
     r->code = c->error;
 }
 
 void
-exec_meta_noop(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_meta_noop(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     (void)x;
     (void)c;
-    (void)item;
     r->code = RPL_META_NOOP;
 }
 
 void
-exec_noop(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_noop(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     (void)x;
     (void)c;
-    (void)item;
     r->code = RPL_OK;
 }
 
@@ -75,14 +72,13 @@ exec_flush_round(struct worker *w, const struct command *c)
 }
 
 void
-exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_flush(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     bool refused = !w->node->settings->admin.flush_enabled;
     struct command of_client = { .exptime = c->exptime, .has_exptime = c->has_exptime };
     const struct command *round = x->request != 0 ? c : &of_client;
 
-    (void)item;
     /* As memcached counts. */
     if (round->client_flags <= 1 && (!refused || c->protocol != PROTO_BINARY)) {
         metric_add(&w->metrics, M_CMD_FLUSH, 1);
@@ -100,48 +96,43 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct item *item, struc
 }
 
 void
-exec_version(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_version(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     (void)x;
     (void)c;
-    (void)item;
     r->code = RPL_VERSION;
     r->value = SLICE(MEMCACHED_VERSION);
 }
 
 void
-exec_verbosity(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_verbosity(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     char level[] = { (char)('0' + (c->delta < VERBOSITY_MAX ? c->delta : VERBOSITY_MAX)), '\0' };
 
-    (void)item;
     r->code = client_tune(x->client, "verbosity", level) ? RPL_OK : RPL_ERROR;
 }
 
 void
-exec_quit(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_quit(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     (void)x;
-    (void)item;
     /* The binary protocol replies to quit. */
     r->code = c->protocol == PROTO_BINARY && c->close_after ? RPL_OK : RPL_CLOSE;
 }
 
 void
-exec_stats(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_stats(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    (void)item;
     stats_run(x, c, r);
 }
 
 void
-exec_shutdown(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_shutdown(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct words words;
     struct slice mode;
     int request = NODE_REQUEST_STOP;
 
-    (void)item;
     if (!x->worker->node->settings->admin.shutdown_command) {
         r->code = RPL_SHUTDOWN_REFUSED;
         return;
@@ -159,11 +150,10 @@ exec_shutdown(struct exec_ctx *x, const struct command *c, struct item *item, st
 }
 
 void
-exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     char text[NODE_CONFIG_VALUE];
 
-    (void)item;
     if (c->delta < MEMLIMIT_MB_MIN) {
         r->code = RPL_MEMLIMIT_SMALL;
         return;
@@ -181,9 +171,8 @@ exec_cache_memlimit(struct exec_ctx *x, const struct command *c, struct item *it
 
 /* Lists the mechanisms.  On a node with users, logins go to login_sasl_step() instead. */
 void
-exec_sasl(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_sasl(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    (void)item;
     if (x->worker->node->auth && c->op == OP_SASL_LIST) {
         r->code = RPL_BLOB;
         r->value = login_sasl_mechanisms(x->worker);
@@ -193,14 +182,13 @@ exec_sasl(struct exec_ctx *x, const struct command *c, struct item *item, struct
 }
 
 void
-exec_refresh_certs(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_refresh_certs(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     const struct node_certs *certs = &w->node->certs;
     struct err_detail d = { "" };
 
     (void)c;
-    (void)item;
     if (certs->refresh == NULL) {
         r->code = RPL_TLS_OFF;
     } else if (!certs->refresh(certs->arg, &d)) {
@@ -215,9 +203,8 @@ exec_refresh_certs(struct exec_ctx *x, const struct command *c, struct item *ite
 /* For tests, in debug builds: "debugtime N" advances the clock N seconds, "debugtime p" pauses
  * it and "debugtime r" resumes it. A resumed clock jumps to where it would have been. */
 void
-exec_debugtime(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_debugtime(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
-    (void)item;
 #ifdef MAGPIE_DEBUG
     struct node *n = x->worker->node;
     struct words words;

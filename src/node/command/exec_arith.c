@@ -263,12 +263,11 @@ counter_unlock(struct exec_ctx *x, const struct command *c, struct store_txn *t,
 }
 
 void
-exec_arith_run(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_arith_run(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct store_txn t;
     struct sum s;
 
-    (void)item;
     if (!sum_read(c, &s)) {
         r->code = RPL_META_ARITH_MODE;
         return;
@@ -331,14 +330,13 @@ signed_run(struct worker *w, const struct command *c, struct store_txn *t, int64
 }
 
 void
-exec_arith_count(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_arith_count(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     struct sum s = { .subtract = (int64_t)c->delta < 0 };
     struct store_txn t;
     int64_t number;
 
-    (void)item;
     store_lock(w->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     exec_count_gone(w, t.found);

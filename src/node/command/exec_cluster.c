@@ -236,12 +236,11 @@ cluster_join(struct worker *w, struct slice place)
 }
 
 void
-exec_cluster(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_cluster(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     struct words words;
 
-    (void)item;
     words_split(c->args, &words);
     if (!w->view) {
         r->code = RPL_ERROR; /* as memcached replies */

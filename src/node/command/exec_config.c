@@ -196,14 +196,13 @@ client_may_set(const struct exec_ctx *x)
 }
 
 void
-exec_config(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_config(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     struct slice rest = c->args, verb = token_next(&rest);
     bool spreads = slice_is(verb, "spread");
     struct words words;
 
-    (void)item;
     words_split(rest, &words);
     w->blob.len = 0;
     r->code = RPL_ERROR; /* as memcached replies */

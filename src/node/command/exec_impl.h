@@ -12,35 +12,24 @@
 #include "store/store_admin.h"
 #include <stdbool.h>
 
-/* Executes a command and fills *r. Takes ownership of item: a streamed value, or NULL. */
-typedef void exec_fn(struct exec_ctx *x, const struct command *c, struct item *item,
-                     struct reply *r);
+/* A handler executes a command and fills *r. With CMD_VALUE it takes ownership of x->item. */
+typedef void exec_fn(struct exec_ctx *x, const struct command *c, struct reply *r);
+
+/* NOLINTNEXTLINE(readability-redundant-declaration): commands share handlers */
+#define COMMAND(id, word, kind, handler, ...) exec_fn handler;
+#include "types/commands.def"
 
 /* exec_store.c */
-exec_fn exec_store_run; /* set, add, replace, append, prepend, cas, ms */
 struct item *exec_store_reserve(struct exec_ctx *x, const struct command *c, struct reply *r);
 struct item *exec_store_hold(struct worker *w, const struct command *c);
 void exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 
-/* exec_arith.c */
-exec_fn exec_arith_run; /* incr, decr, ma */
-exec_fn exec_arith_count;     /* Redis INCRBY and related commands */
-
 /* exec_redis.c */
-exec_fn exec_expire, exec_look;
 /* For a duplicate Redis command: sets an error if the original reply cannot be rebuilt. */
 void exec_redis_repeated(const struct command *c, struct reply *r);
 
-/* exec_meta.c */
-exec_fn exec_meta_get, exec_meta_delete, exec_meta_debug;
-
-/* exec_admin.c */
-exec_fn exec_error, exec_meta_noop, exec_noop, exec_flush, exec_version, exec_verbosity, exec_quit,
-    exec_stats, exec_shutdown, exec_cache_memlimit, exec_sasl, exec_refresh_certs, exec_debugtime;
-
 /* exec_cluster.c */
 #define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
-exec_fn exec_cluster;
 /* True if cluster_commands lets the client change the cluster or the settings. */
 bool exec_is_operator(const struct exec_ctx *x);
 /* Fills *r with the reply to "config get cluster". Requires a view. */
@@ -49,18 +38,12 @@ void exec_cluster_config(struct worker *w, struct reply *r);
  * out-of-memory error. Requires a view. */
 void exec_cluster_value(struct worker *w, struct reply *r);
 
-/* exec_config.c */
-exec_fn exec_config;
-
 /* exec_locate.c: "cluster where" and "cluster ring", open to all clients. Returns false for
  * other subcommands. Requires a view. */
 struct words;
 bool exec_where(struct worker *w, const struct words *words, struct reply *r);
 /* exec_cluster_keys.c: "cluster keys". The caller checks the permission. */
 void exec_keys_run(struct worker *w, const struct words *words, struct reply *r);
-
-/* exec_tune.c */
-exec_fn exec_slabs, exec_lru, exec_lru_crawler, exec_watch;
 
 /* exec_watch.c: reports an executed command to "stats detail" and to watchers. */
 void exec_watch_command(struct exec_ctx *x, const struct command *c, const struct reply *r);

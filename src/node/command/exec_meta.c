@@ -174,14 +174,13 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
 }
 
 void
-exec_meta_get(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     struct store_hit h;
     int options = (exec_has(c, 'v') ? 0 : STORE_NO_VALUE) | (exec_has(c, 'u') ? STORE_PEEK : 0);
     enum store_found found;
 
-    (void)item;
     r->key_binary = c->key_binary;
     if (exec_has(c, 'T')) {
         get_locked(x, c, NULL, r);
@@ -283,11 +282,10 @@ delete_run(struct worker *w, const struct command *c, struct store_txn *t, struc
 }
 
 void
-exec_meta_delete(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_meta_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct store_txn t;
 
-    (void)item;
     r->key_binary = c->key_binary;
     store_lock(x->worker->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
@@ -315,7 +313,7 @@ debug_key(const struct command *c, const struct store_hit *h, char *out, size_t 
 }
 
 void
-exec_meta_debug(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_meta_debug(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     char key[BASE64_TEXT_LEN(KEY_MAX)];
@@ -325,7 +323,6 @@ exec_meta_debug(struct exec_ctx *x, const struct command *c, struct item *item, 
     size_t len;
     bool ok;
 
-    (void)item;
     metric_add(&w->metrics, M_CMD_META, 1);
     r->key_binary = c->key_binary;
     found = store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h);

@@ -10,7 +10,7 @@ static bool
 owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
 {
     struct worker *w = x->worker;
-    bool is_unsure = tried_at != 0 && !op_is_read(c->op);
+    bool is_unsure = tried_at != 0 && !op_has(c->op, CMD_READ);
 
     if (w->view && !replica_wait_begin(x, c)) {
         r->code = replica_wait_no_quorum(x, c);

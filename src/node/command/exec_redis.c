@@ -15,13 +15,12 @@ ms_left(const struct worker *w, uint32_t expires)
 }
 
 void
-exec_look(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_look(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     struct store_hit h;
     enum store_found found = store_get(w->ctx, c->key, c->hash, STORE_NO_VALUE, &h);
 
-    (void)item;
     exec_saw(x, found, &h);
     replica_heat_read(w, c, found == STORE_HIT ? h.size : 0);
     if (found != STORE_HIT) {
@@ -44,14 +43,13 @@ expire_may(uint32_t options, uint32_t old, uint32_t fresh)
 }
 
 void
-exec_expire(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
     uint32_t expires = c->has_exptime ? exec_expiry(w, c->exptime) : 0;
     struct store_txn t;
     uint8_t class_id = 0;
 
-    (void)item;
     store_lock(w->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     r->code = RPL_NOT_FOUND;

@@ -28,13 +28,12 @@ put_joins(const struct put *p)
 static void
 put_read_classic(const struct command *c, struct put *p)
 {
-    static const enum put_mode mode[] = {
-        [OP_SET - OP_SET] = PUT_SET,         [OP_ADD - OP_SET] = PUT_ADD,
-        [OP_REPLACE - OP_SET] = PUT_REPLACE, [OP_APPEND - OP_SET] = PUT_APPEND,
-        [OP_PREPEND - OP_SET] = PUT_PREPEND, [OP_CAS - OP_SET] = PUT_SET,
+    static const uint8_t mode[OPS] = {
+        [OP_SET] = PUT_SET,       [OP_ADD] = PUT_ADD,         [OP_REPLACE] = PUT_REPLACE,
+        [OP_APPEND] = PUT_APPEND, [OP_PREPEND] = PUT_PREPEND, [OP_CAS] = PUT_SET,
     };
 
-    p->mode = mode[c->op - OP_SET];
+    p->mode = (enum put_mode)mode[c->op];
     p->clears = c->op == OP_SET;
     p->compare = c->op == OP_CAS || c->cas != 0;
     /* In the binary protocol, add and replace with a cas behave as cas. */
@@ -460,9 +459,10 @@ put_merge(struct exec_ctx *x, const struct command *c, const struct put *p, stru
 }
 
 void
-exec_store_run(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_store_run(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
+    struct item *item = x->item;
     struct put p;
 
     if (!put_read(c, &p)) {

@@ -94,11 +94,10 @@ slabs_automove(struct client *d, const struct words *words)
 }
 
 void
-exec_slabs(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_slabs(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct words words;
 
-    (void)item;
     words_split(c->args, &words);
     r->code = RPL_ERROR;
     if (slice_is(words.word[0], "reassign") && words.count == 3) {
@@ -176,14 +175,13 @@ lru_temp_ttl(struct client *d, struct slice word)
 }
 
 void
-exec_lru(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_lru(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct client *d = x->client;
     bool maintained = x->worker->node->settings->store.lru_maintainer;
     struct words words;
     struct slice mode;
 
-    (void)item;
     words_split(c->args, &words);
     mode = words.word[1];
     r->code = RPL_ERROR;
@@ -342,11 +340,10 @@ crawler_switch(struct client *d, struct slice what)
 }
 
 void
-exec_lru_crawler(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_lru_crawler(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct words words;
 
-    (void)item;
     words_split(c->args, &words);
     r->code = RPL_ERROR;
     if (words.count == 2) {
@@ -377,12 +374,11 @@ watch_start(struct exec_ctx *x, unsigned streams)
 }
 
 void
-exec_watch(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
+exec_watch(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     unsigned streams = 0;
     struct words words;
 
-    (void)item;
     words_split(c->args, &words);
     if (x->client->is_datagram) {
         r->code = RPL_ERROR;

@@ -27,11 +27,11 @@ detail_count(const struct worker *w, const struct command *c, const struct reply
     char delimiter = w->node->settings->admin.detail_prefix[0];
     bool hit = r->code == RPL_HIT || r->code == RPL_DONE || r->code == RPL_TOUCHED;
 
-    if ((c->op >= OP_GET && c->op <= OP_GATS) || c->op == OP_META_GET ||
+    if (op_has(c->op, CMD_MULTIGET) || c->op == OP_META_GET ||
         (c->op == OP_TOUCH && c->protocol == PROTO_BINARY)) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter,
                            hit ? STATS_PREFIX_HIT : STATS_PREFIX_GET);
-    } else if ((c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET) {
+    } else if (op_has(c->op, CMD_VALUE)) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter, STATS_PREFIX_SET);
     } else if (c->op == OP_DELETE || c->op == OP_META_DELETE) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter, STATS_PREFIX_DELETE);

@@ -36,6 +36,7 @@ struct exec_ctx {
     struct worker    *worker;
     struct client    *client;
     uint64_t          request; /* id of a command that may be retried; else 0 */
+    struct item      *item;    /* set by execute(): a streamed value for the handler, or NULL */
     struct exec_acks  acks;
     struct exec_trace trace;   /* valid only while the worker is observed */
 };

@@ -5,15 +5,8 @@
 #include <stdlib.h>
 
 const uint8_t latency_kinds[OPS] = {
-    [OP_GET] = LATENCY_GET,           [OP_GETS] = LATENCY_GET,
-    [OP_META_GET] = LATENCY_GET,      [OP_SET] = LATENCY_STORE,
-    [OP_ADD] = LATENCY_STORE,         [OP_REPLACE] = LATENCY_STORE,
-    [OP_APPEND] = LATENCY_STORE,      [OP_PREPEND] = LATENCY_STORE,
-    [OP_CAS] = LATENCY_STORE,         [OP_META_SET] = LATENCY_STORE,
-    [OP_DELETE] = LATENCY_DELETE,     [OP_META_DELETE] = LATENCY_DELETE,
-    [OP_INCR] = LATENCY_ARITH,        [OP_DECR] = LATENCY_ARITH,
-    [OP_META_ARITH] = LATENCY_ARITH,  [OP_TOUCH] = LATENCY_TOUCH,
-    [OP_GAT] = LATENCY_TOUCH,         [OP_GATS] = LATENCY_TOUCH,
+#define COMMAND(id, word, kind, handler, wire, latency, ...) [OP_##id] = LATENCY_##latency,
+#include "types/commands.def"
 };
 
 const uint32_t latency_bounds[LATENCY_BOUNDS] = {

@@ -17,7 +17,7 @@
 static inline bool
 route_has_key(const struct command *c)
 {
-    return c->op >= OP_GET && c->op <= OP_META_DEBUG;
+    return op_has(c->op, CMD_KEY);
 }
 
 /* Returns the route of a command with a key. c->hash must be set. */

@@ -9,17 +9,9 @@
 #define COST_WRITE   8                       /* may evict */
 #define COST_UNKNOWN (TIME_SLICE_CREDIT + 1) /* the clock is read before and after it */
 
-#define IS_CHEAP(op)                                                                               \
-    ((op) == OP_META_GET || (op) == OP_META_NOOP || (op) == OP_NOOP || (op) == OP_VERSION ||       \
-     (op) == OP_QUIT || (op) == OP_ERROR)
-#define COST_RETRIEVE COST_READ
-#define COST_STORE    COST_WRITE
-#define COST_MODIFY   COST_WRITE
-#define COST_META     COST_WRITE
-#define COST_ADMIN    COST_UNKNOWN
-
 const int32_t time_slice_costs[OPS] = {
-#define COMMAND(id, word, kind, help) [OP_##id] = IS_CHEAP(OP_##id) ? COST_READ : COST_##kind,
+#define COMMAND(id, word, kind, handler, wire, latency, flags, help) \
+    [OP_##id] = (CMD_CHEAP & (flags)) ? COST_READ : (CMD_KEY & (flags)) ? COST_WRITE : COST_UNKNOWN,
 #include "types/commands.def"
 };
 

@@ -55,7 +55,8 @@ forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct c
 
     forward_error_reply(d->worker, c, why, &r);
     n = reply_writer_head(c, &r, text);
-    if (c->protocol == PROTO_TEXT && c->op <= OP_GATS && !c->last && r.code != RPL_MISS) {
+    if (c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last &&
+        r.code != RPL_MISS) {
         d->line_failed = true; /* a multiget reports the error once, at its end */
         n = 0;
     }

@@ -181,7 +181,7 @@ bool
 remote_reports_error(const struct worker *w, const struct command *c,
                      const struct worker_mark *mark)
 {
-    return w->view && c->protocol == PROTO_TEXT && c->op >= OP_GET && c->op <= OP_GATS &&
+    return w->view && c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) &&
            (!c->last || mark->parser.text.in_keys) && forward_reports_error(w, c);
 }
 

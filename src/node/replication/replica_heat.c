@@ -184,7 +184,7 @@ replica_heat_note(struct worker *w, const struct command *c, uint32_t bytes)
     if (c->op == OP_META_GET && (c->meta.has & META_BIT('u')) != 0) {
         return; /* it is not to count as an access */
     }
-    if (bytes > 0 && op_is_read(c->op) &&
+    if (bytes > 0 && op_has(c->op, CMD_READ) &&
         rng_below(&w->peers->rng, h->lookup_interval) < h->interval) {
         hit_look_up(w, c);
     }

@@ -114,13 +114,6 @@ dispatch_dump(struct client *d)
 
 /* -- values ----------------------------------------------------------------------------------- */
 
-/* True for storage commands. */
-static inline bool
-command_stores(const struct command *c)
-{
-    return (c->op >= OP_SET && c->op <= OP_CAS) || c->op == OP_META_SET;
-}
-
 /* Attaches the value to a command if it has fully arrived. A text value that does not end in
  * "\r\n" leaves c->value.ptr NULL. */
 static enum batch_end
@@ -148,7 +141,7 @@ value_take(struct client *d, struct command *c, const struct worker_mark *mark)
         d->waiting = true;
         return BATCH_MORE;
     }
-    if (!command_stores(c) && c->op != OP_ERROR) { /* no login is that long */
+    if (!op_has(c->op, CMD_VALUE) && c->op != OP_ERROR) { /* no login is that long */
         c->op = OP_ERROR;
         c->error = RPL_LOGIN_WRONG;
     }

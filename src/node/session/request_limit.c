@@ -18,7 +18,7 @@ request_limit_init(struct worker *w)
 static bool
 has_more_keys(const struct command *c)
 {
-    return c->protocol == PROTO_TEXT && c->op >= OP_GET && c->op <= OP_GATS && !c->last;
+    return c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last;
 }
 
 /* Returns the end of the first line, which the parser has found before. */

@@ -15,23 +15,12 @@
 
 struct wal_wait;
 
-#define WAL_WAIT_BIT(op) (UINT64_C(1) << (op))
-/* Commands that may change a record. */
-#define WAL_WAIT_OPS                                                                               \
-    (WAL_WAIT_BIT(OP_GAT) | WAL_WAIT_BIT(OP_GATS) | WAL_WAIT_BIT(OP_SET) | WAL_WAIT_BIT(OP_ADD) |  \
-     WAL_WAIT_BIT(OP_REPLACE) | WAL_WAIT_BIT(OP_APPEND) | WAL_WAIT_BIT(OP_PREPEND) |               \
-     WAL_WAIT_BIT(OP_CAS) | WAL_WAIT_BIT(OP_DELETE) | WAL_WAIT_BIT(OP_INCR) |                      \
-     WAL_WAIT_BIT(OP_DECR) | WAL_WAIT_BIT(OP_TOUCH) | WAL_WAIT_BIT(OP_COUNT) |                     \
-     WAL_WAIT_BIT(OP_EXPIRE) | WAL_WAIT_BIT(OP_META_SET) | WAL_WAIT_BIT(OP_META_DELETE) |          \
-     WAL_WAIT_BIT(OP_META_ARITH) | WAL_WAIT_BIT(OP_FLUSH_ALL))
-_Static_assert(OPS <= 64, "an op is a bit");
-
 /* True if the command may change a record.  A plain "mg" does so only when it hands out a token,
  * which is not worth a wait. */
 static inline bool
 wal_wait_is_write(const struct command *c)
 {
-    return (WAL_WAIT_OPS >> c->op & 1) != 0 ||
+    return op_has(c->op, CMD_WRITE) ||
            (c->op == OP_META_GET && (c->meta.has & (META_BIT('N') | META_BIT('T'))) != 0);
 }
 

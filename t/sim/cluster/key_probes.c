@@ -62,7 +62,7 @@ owners_of(const struct run *r, const struct view *v, struct slice key)
 static enum key_event_kind
 event_kind(const struct command *c, bool has_changed, const struct reply *reply)
 {
-    if (op_is_read(c->op) || c->op == OP_TOUCH) {
+    if (op_has(c->op, CMD_READ) || c->op == OP_TOUCH) {
         return reply->code == RPL_MISS || reply->code == RPL_NOT_FOUND ? KEY_MISSED : KEY_SEEN;
     }
     if (c->op == OP_DELETE || c->op == OP_META_DELETE) {

@@ -430,6 +430,7 @@ Test(peer, redis_commands_round_trip)
         "DEL k\n",          "SETNX k v\n",        "FLUSHALL\n",
     };
     static const struct resp_env world = { .now_ms = 1, .word_max = 100 };
+    static const enum op resp_only[] = { OP_COUNT, OP_EXPIRE, OP_LOOK };
 
     for (size_t i = 0; i < sizeof line / sizeof line[0]; i++) {
         struct resp_parser p = { .three = i % 2 == 0 };
@@ -442,13 +443,41 @@ Test(peer, redis_commands_round_trip)
                                      &used, &skip), RESP_CMD), "%s", line[i]);
         cross_twice(&c, line[i]);
     }
-    for (enum op op = OP_COUNT; op <= OP_LOOK; op++) {
-        struct command c = { .op = op, .protocol = PROTO_TEXT, .key = SLICE("k") };
+    for (size_t i = 0; i < sizeof resp_only / sizeof resp_only[0]; i++) {
+        struct command c = { .op = resp_only[i], .protocol = PROTO_TEXT, .key = SLICE("k") };
         char out[PEER_COMMAND_MAX];
         struct slice body = slice_of(out, peer_write_command(&c, PEER_VALUE_NONE, out));
         enum peer_value how;
 
         cr_expect(eq(int, peer_read_command(&body, &c, &how), PEER_MALFORMED));
+    }
+}
+
+/* Released nodes use these numbers, so a row may only be added. */
+Test(peer, wire_opcodes_are_those_of_released_nodes)
+{
+    static const enum op released[] = {
+        [1] = OP_GET,          [2] = OP_GETS,        [3] = OP_GAT,         [4] = OP_GATS,
+        [5] = OP_SET,          [6] = OP_ADD,         [7] = OP_REPLACE,     [8] = OP_APPEND,
+        [9] = OP_PREPEND,      [10] = OP_CAS,        [11] = OP_DELETE,     [12] = OP_INCR,
+        [13] = OP_DECR,        [14] = OP_TOUCH,      [15] = OP_META_GET,   [16] = OP_META_SET,
+        [17] = OP_META_DELETE, [18] = OP_META_ARITH, [19] = OP_META_DEBUG, [20] = OP_FLUSH_ALL,
+        [21] = OP_COUNT,       [22] = OP_EXPIRE,     [23] = OP_LOOK,
+    };
+
+    for (unsigned wire = 1; wire < sizeof released / sizeof released[0]; wire++) {
+        enum op op = released[wire];
+        struct command got, c = { .op = op,
+                                  .protocol = op_kind(op) == KIND_META ? PROTO_META : PROTO_RESP,
+                                  .has_value = op_has(op, CMD_VALUE),
+                                  .key = op_has(op, CMD_KEY) ? SLICE("k") : SLICE("") };
+        enum peer_value how = c.has_value ? PEER_VALUE_HERE : PEER_VALUE_NONE;
+        char out[PEER_COMMAND_MAX];
+        struct slice body = slice_of(out, peer_write_command(&c, how, out));
+
+        cr_expect(eq(uint, (uint8_t)out[0], wire));
+        cr_assert(eq(int, peer_read_command(&body, &got, &how), PEER_OK), "%u", wire);
+        cr_expect(eq(int, got.op, op), "%u", wire);
     }
 }
 

@@ -19,7 +19,7 @@ Test(tables, command_words_are_unique_and_explained)
             cr_expect(not(same_text(op_word((enum op)i), op_word((enum op)j))), "%s",
                       op_word((enum op)i));
         }
-        cr_expect(lt(sz, 0, strlen(op_help((enum op)i))), "%d", i);
+        cr_expect(lt(sz, 0, strlen(op_rows[i].help)), "%d", i);
     }
     cr_expect_str_eq(op_word(OP_META_GET), "mg");
     cr_expect(eq(ptr, (void *)(uintptr_t)op_word(OP_NOOP), NULL));
@@ -28,6 +28,21 @@ Test(tables, command_words_are_unique_and_explained)
     cr_expect(eq(int, op_kind(OP_TOUCH), KIND_MODIFY));
     cr_expect(eq(int, op_kind(OP_META_NOOP), KIND_META));
     cr_expect(eq(int, op_kind(OP_STATS), KIND_ADMIN));
+}
+
+Test(tables, command_flags_fit_together)
+{
+    for (enum op op = 0; op < OPS; op++) {
+        const struct op_row *row = &op_rows[op];
+        bool has_key = op_has(op, CMD_KEY);
+
+        cr_expect(row->wire < 128 && (!has_key || row->wire != 0), "%s", row->help);
+        cr_expect(has_key || !op_has(op, CMD_VALUE | CMD_MULTIGET | CMD_READ), "%s", row->help);
+        cr_expect(op_has(op, CMD_WRITE) || !op_has(op, CMD_VALUE), "%s", row->help);
+        cr_expect(row->kind != KIND_STORE || op_has(op, CMD_VALUE), "%s", row->help);
+        cr_expect(row->kind != KIND_RETRIEVE || !row->word || op_has(op, CMD_MULTIGET), "%s",
+                  row->help);
+    }
 }
 
 /* What memcached tells operators in words of their own. */

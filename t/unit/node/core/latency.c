@@ -62,6 +62,22 @@ Test(latency, every_command_has_one_kind)
     }
 }
 
+Test(latency, redis_commands_count_like_their_memcached_equivalents)
+{
+    struct drive_node n;
+    struct drive d;
+
+    drive_node_init(&n, no_options);
+    drive_init(&d, &n, SESSION_RESP);
+    say(&d, "INCR a\r\nDECRBY a 2\r\nEXPIRE a 100\r\n");
+    latency_turn(n.worker, 70);
+    cr_expect(eq(u64, count_of(n.node, LATENCY_ARITH), 2));
+    cr_expect(eq(u64, count_of(n.node, LATENCY_TOUCH), 1));
+    cr_expect(eq(u64, count_of(n.node, LATENCY_OTHER), 0));
+    drive_fini(&d);
+    drive_node_fini(&n);
+}
+
 Test(latency, the_list_and_its_reset)
 {
     struct drive_node n;
