@@ -178,14 +178,15 @@ def primary_ends_behind_a_cut() -> None:
             c.synced()
             owners = c.owners(list(records(b"key", 900)))
             values = store(c.node(2), records(b"key", 900))
-            c.until(lambda: not c.astray(values), "all copies are made")
+            c.until(lambda values=values: not c.astray(values), "all copies are made")
             shared = [key for key in c.node(1).held() if owners[key] == 0]
             changed = dict.fromkeys(shared[::2], b"second")
             c.cut([0], [1])
             store(c.node(2), changed)
             values.update(dict.fromkeys(changed))
             if number == signal.SIGKILL:
-                c.until(lambda: not changed.keys() & set(c.node(1).held()), "the replica is told")
+                c.until(lambda changed=changed: not changed.keys() & set(c.node(1).held()),
+                        "the replica is told")
                 c.kill(0)
             else:
                 c.leave(0)

@@ -130,7 +130,8 @@ def guessed_address_is_corrected():
                     name = "-l %s, %s: " % (listen, run)
                     tap.ok(a.logs("advertising %s:21211 instead of %s" % (OWN % 1, NAT)),
                            name + "the log names both addresses", a.stderr())
-                    tap.ok(wait_until(lambda: members(a)["alive"] == members(b)["alive"] == "2" and
+                    tap.ok(wait_until(lambda b=b:
+                                      members(a)["alive"] == members(b)["alive"] == "2" and
                                       store(b) and found(a) == len(KEYS), AGREE),
                            name + "both are one cache", a.stderr() + b.stderr())
                     tap.ok({OWN % 1 + ":21211", host + ":11211"} <= set(members(b).values()),

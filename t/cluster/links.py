@@ -51,7 +51,8 @@ def all_outputs_name_the_link() -> None:
         c.until(lambda: down in c.node(2).ctl("status")[1], "status names the idle link")
         write(c.node(2), records(b"key"))
         for node in c.running():
-            c.until(lambda: missing in node.ctl("sync-status")[1], "sync-status names the writes")
+            c.until(lambda node=node: missing in node.ctl("sync-status")[1],
+                    "sync-status names the writes")
             status, said = node.ctl("sync-status")[:2]
             tap.ok(status == 1 and down in said, "sync-status fails and names the link", said)
             tap.ok("not in sync" in node.ctl("status")[1], "status says so")

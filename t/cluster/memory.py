@@ -45,7 +45,8 @@ def late_readers_get_all_forwarded_values():
             asked = [[keys[(i + j) % 10] for j in range(count)] for i in range(len(readers))]
             for reader, names in zip(readers, asked):
                 reader.send(b"get " + b" ".join(names) + b"\r\n")
-            wait_until(lambda: int(conn.stats()["response_obj_count"]) >= len(readers))
+            wait_until(lambda readers=readers:
+                       int(conn.stats()["response_obj_count"]) >= len(readers))
             tap.is_(conn.get(keys[0]), values[keys[0]], "another client is served meanwhile")
             right = 0
             for reader, names in reversed(list(zip(readers, asked))):

@@ -75,7 +75,7 @@ def disk_holds_up_the_stop() -> None:
             c.node(0).proc.send_signal(number)
         for (c, values), (prepare, _, _, code, line) in zip(stopping, cases):
             name = prepare.__name__.replace("_", " ")
-            c.until(lambda: c.node(0).proc.poll() is not None, name + ": the stop ends")
+            c.until(lambda c=c: c.node(0).proc.poll() is not None, name + ": the stop ends")
             tap.ok(line in c.node(0).stderr(), name + ": the log says why", c.node(0).stderr())
             tap.is_(c.leave(0), code, name + ": the exit status")
             c.set_disk(0, "runs")

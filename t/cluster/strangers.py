@@ -91,7 +91,8 @@ def names_of_an_operators_join_are_resolved_again() -> None:
             os.rename(path + ".new", path)
             if other is first:
                 tap.is_(one.node(0).ctl("join", "file:" + path)[0], 0, "magpiectl join")
-            tap.ok(wait_until(lambda: alive(one.node(0))[0] == count, AGREE), "%d nodes" % count)
+            tap.ok(wait_until(lambda count=count: alive(one.node(0))[0] == count, AGREE),
+                   "%d nodes" % count)
 
 
 def seed_of_another_installation_is_refused() -> None:

@@ -44,8 +44,11 @@ tail_add(int fd, struct slice body, size_t ring_bytes)
 static struct store *
 store_make(void)
 {
-    const struct store_config config = { .memory_limit = 2 << 20, .item_size_max = 1 << 16,
-                                         .evict = true, .tombstone_life = 60, .start = START };
+    const struct store_config config = { .memory_limit = 2 << 20,
+                                         .item_size_max = 1 << 16,
+                                         .evict = true,
+                                         .tombstone_life = 60,
+                                         .start = START };
     struct err_detail d;
     struct store *s = store_new(&config, &d);
 

@@ -26,9 +26,9 @@ struct key_event {
     enum key_event_kind kind;
     usec_t at;
     unsigned host;
-    uint32_t number; /* of the operation; 0: the command does not show it */
-    uint32_t owners; /* mask, in the view of the host */
-    uint64_t before; /* the version that the command found; without a record, the newest applied */
+    uint32_t number;  /* of the operation; 0: the command does not show it */
+    uint32_t owners;  /* mask, in the view of the host */
+    uint64_t before;  /* the version that the command found; without a record, the newest applied */
     uint64_t version; /* the newest applied after it; if no command: that of the record */
 };
 

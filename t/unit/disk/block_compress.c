@@ -52,7 +52,8 @@ record_of(unsigned key, uint64_t version)
 
     snprintf(name, sizeof name, "%u", key);
     snprintf(value, sizeof value, "%llu %0400u", (unsigned long long)version, key * 7919);
-    return (struct record){ .key = slice_of(name, strlen(name)), .version = version,
+    return (struct record){ .key = slice_of(name, strlen(name)),
+                            .version = version,
                             .value = slice_of(value, strlen(value)) };
 }
 
@@ -155,9 +156,9 @@ Test(block_compress, other_directories_keep_the_first_format)
 Test(block_compress, random_short_and_very_long_blocks_stay_plain)
 {
     static uint64_t noise[8192], zeros[BLOCK_COMPRESS_MAX / 8 + 1];
-    const struct iovec rows[] = {
-        { noise, sizeof noise }, { zeros, 100 }, { zeros, sizeof zeros }
-    };
+    const struct iovec rows[] = { { noise, sizeof noise },
+                                  { zeros, 100 },
+                                  { zeros, sizeof zeros } };
     struct block_compress z = { 0 };
     struct rng rng;
 

@@ -164,7 +164,11 @@ absent_node_has_unverified_records(void)
 
 Test(membership_stand_in, node_stands_in_only_if_nothing_else_has_happened)
 {
-    static const struct { void (*happens)(void); bool stands_in; const char *why; } row[] = {
+    static const struct {
+        void (*happens)(void);
+        bool stands_in;
+        const char *why;
+    } row[] = {
         { cut_off, true, "the absent node has served as a minority" },
         { restart_cleanly, true, "its log is complete" },
         { third_restarts_before, true, "a rolling restart" },

@@ -9,7 +9,7 @@
 #define FITS  3600u /* about so many items */
 
 static struct engine e;
-static char          value[1000];
+static char value[1000];
 
 static void
 begin(void)
@@ -101,8 +101,10 @@ Test(standing, spare_copy_does_not_look_fetched)
 
     receive("spare", 1, STORE_SPARE, 0, false);
     for (unsigned reads = 0; reads < 2; reads++) {
-        cr_assert(eq(int, store_get(e.ctx, engine_text("spare0"), store_hash(engine_text("spare0")),
-                                    0, &hit), STORE_HIT));
+        cr_assert(
+            eq(int,
+               store_get(e.ctx, engine_text("spare0"), store_hash(engine_text("spare0")), 0, &hit),
+               STORE_HIT));
         cr_expect(eq(int, hit.fetched, reads > 0));
     }
 }

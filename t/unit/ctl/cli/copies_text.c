@@ -15,7 +15,7 @@ Test(copies_text, each_key_is_claimed_only_if_no_node_has_been_full)
 {
     static const struct {
         const char *why, *partial_copies;
-        uint64_t    replicas, nodes;
+        uint64_t replicas, nodes;
         const char *want;
     } rows[] = {
         { "the data fits", "no", 2, 3, "each key on 2" },
@@ -30,8 +30,8 @@ Test(copies_text, each_key_is_claimed_only_if_no_node_has_been_full)
     char out[COPIES_TEXT_MAX];
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        copies_text_keys(copies_text_parse(slice_of_text(rows[i].partial_copies)),
-                         rows[i].replicas, rows[i].nodes, out);
+        copies_text_keys(copies_text_parse(slice_of_text(rows[i].partial_copies)), rows[i].replicas,
+                         rows[i].nodes, out);
         cr_expect(strcmp(out, rows[i].want) == 0, "%s: %s", rows[i].why, out);
     }
 }
@@ -41,10 +41,8 @@ Test(copies_text, only_a_share_of_one_is_100_percent)
     static const struct {
         const char *why, *share, *want;
     } rows[] = {
-        { "all", "1.0000", "100 % " },
-        { "nearly all", "0.9999", "99 % " },
-        { "rounded up", "0.9260", "93 % " },
-        { "rounded down", "0.9340", "93 % " },
+        { "all", "1.0000", "100 % " },       { "nearly all", "0.9999", "99 % " },
+        { "rounded up", "0.9260", "93 % " }, { "rounded down", "0.9340", "93 % " },
         { "none", "0.0000", "0 % " },
     };
     char out[COPIES_TEXT_MAX];
@@ -58,8 +56,8 @@ Test(copies_text, only_a_share_of_one_is_100_percent)
 
 Test(copies_text, value_that_is_no_share_is_unknown)
 {
-    static const char *const rows[] = { "-", "", "1.5", "-0.1", "nan", "inf", "0.5x",
-                                        "0.50000000000000000000" };
+    static const char *const rows[] = { "-",   "",    "1.5",  "-0.1",
+                                        "nan", "inf", "0.5x", "0.50000000000000000000" };
     char out[COPIES_TEXT_MAX];
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

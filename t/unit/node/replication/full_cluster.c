@@ -12,12 +12,12 @@
 #include <string.h>
 
 #define VALUE 1000u
-#define FITS  3600u /* about so many values on one node */
+#define FITS  3600u  /* about so many values on one node */
 #define LONG  70000u /* a value that is sent in parts */
 
-static struct mesh  m;
+static struct mesh m;
 static struct drive client; /* of node 0 */
-static unsigned     fillers;
+static unsigned fillers;
 
 static void
 begin(unsigned nodes, const char *option)
@@ -102,7 +102,7 @@ holds(unsigned node, const char *key)
 /* The first keys of node 0 with a prefix. */
 struct keys {
     unsigned count;
-    char     key[600][64];
+    char key[600][64];
 };
 
 static void
@@ -237,10 +237,17 @@ Test(full_cluster, write_that_misses_removes_a_copy_that_only_the_replica_has)
     static const struct {
         const char *before, *after;
     } row[] = {
-        { "replace", "0 0 1\r\nx" }, { "append", "0 0 1\r\nx" }, { "prepend", "0 0 1\r\nx" },
-        { "cas", "0 0 1 7\r\nx" },   { "incr", "1" },             { "decr", "1" },
-        { "touch", "-1" },           { "ma", "v" },               { "ms", "1 MR\r\nx" },
-        { "md", "I" },               { "mg", "T-1" },
+        { "replace", "0 0 1\r\nx" },
+        { "append", "0 0 1\r\nx" },
+        { "prepend", "0 0 1\r\nx" },
+        { "cas", "0 0 1 7\r\nx" },
+        { "incr", "1" },
+        { "decr", "1" },
+        { "touch", "-1" },
+        { "ma", "v" },
+        { "ms", "1 MR\r\nx" },
+        { "md", "I" },
+        { "mg", "T-1" },
     };
     char key[64], text[200];
 

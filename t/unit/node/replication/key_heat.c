@@ -13,7 +13,7 @@
 #define BYTES  1000u
 
 static struct key_heat *heat;
-static struct rng       rng;
+static struct rng rng;
 
 static void
 begin(void)

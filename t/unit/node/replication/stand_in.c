@@ -16,10 +16,10 @@
 
 enum { ABSENT, STAND_IN, THIRD, NODES };
 
-static struct mesh  m;
-static char         name[64];
+static struct mesh m;
+static char name[64];
 static struct slice key;
-static uint64_t     hash, version;
+static uint64_t hash, version;
 
 static void
 pass(usec_t time)
@@ -256,8 +256,11 @@ Test(stand_in, doubt_is_ignored_only_if_no_other_node_can_have_written_the_key)
 
 Test(stand_in, full_primary_leaves_a_record_with_the_node_that_takes_it_over)
 {
-    static const struct { const char *level; bool is_full, stops, is_left; const char *why; }
-    row[] = {
+    static const struct {
+        const char *level;
+        bool is_full, stops, is_left;
+        const char *why;
+    } row[] = {
         { "write_level=one", true, false, true, "a copy would evict another key" },
         { "write_level=one", false, false, false, "there is room for a copy" },
         { "write_level=one", true, true, false, "the record would end with its sender" },

@@ -60,21 +60,29 @@ survival_at(unsigned i)
 Test(survival, worst_node_has_the_most_hits_without_a_copy)
 {
     static const struct {
-        const char       *why;
+        const char *why;
         struct hit_report report[NODES];
-        double            share; /* negative: unknown */
-        uint16_t          worst;
+        double share; /* negative: unknown */
+        uint16_t worst;
     } rows[] = {
         { "all are copied", { { 1600, ALL }, { 1600, ALL }, { 1600, ALL } }, 1, NONE },
         { "none are copied", { { 1000, 0 }, { 2000, 0 }, { 1000, 0 } }, 0.5, 1 },
         { "a busy node outweighs a lower share",
-          { { 1000, 5000 }, { 1000, ALL }, { 8000, 9000 } }, 0.92, 2 },
+          { { 1000, 5000 }, { 1000, ALL }, { 8000, 9000 } },
+          0.92,
+          2 },
         { "a node without hits needs no samples",
-          { { 5000, 8000 }, { 5000, 9000 }, { 0, UNKNOWN } }, 0.9, 0 },
+          { { 5000, 8000 }, { 5000, 9000 }, { 0, UNKNOWN } },
+          0.9,
+          0 },
         { "nor does one that cannot be the worst",
-          { { 4500, 8000 }, { 5000, 9000 }, { 500, UNKNOWN } }, 0.91, 0 },
+          { { 4500, 8000 }, { 5000, 9000 }, { 500, UNKNOWN } },
+          0.91,
+          0 },
         { "a few hits without samples count as lost",
-          { { 4950, ALL }, { 5000, ALL }, { 50, UNKNOWN } }, 0.995, 2 },
+          { { 4950, ALL }, { 5000, ALL }, { 50, UNKNOWN } },
+          0.995,
+          2 },
         { "many leave it unknown", { { 4500, ALL }, { 5000, ALL }, { 500, UNKNOWN } }, -1, NONE },
         { "no hits", { { 0, ALL }, { 0, ALL }, { 0, ALL } }, -1, NONE },
         { "less than a hit a second", { { 5, ALL }, { 5, ALL }, { 5, ALL } }, -1, NONE },
@@ -137,7 +145,7 @@ Test(survival, hits_of_a_dead_member_do_not_count)
 Test(survival, pong_without_a_valid_report_makes_the_share_unknown)
 {
     const struct {
-        const char  *why;
+        const char *why;
         struct slice body;
     } rows[] = {
         { "an older release", SLICE("") },
@@ -160,9 +168,9 @@ Test(survival, copies_are_complete_only_if_every_live_member_says_so)
 {
     enum { FITS = CLUSTER_COPIES, FULL = CLUSTER_COPIES | CLUSTER_PARTIAL, OLDER = 0 };
     static const struct {
-        const char          *why;
-        uint64_t             features[NODES];
-        bool                 is_last_dead;
+        const char *why;
+        uint64_t features[NODES];
+        bool is_last_dead;
         enum survival_copies want;
     } rows[] = {
         { "none has been full", { FITS, FITS, FITS }, false, SURVIVAL_COPIES_COMPLETE },

@@ -110,8 +110,9 @@ Test(sync_verdict, write_that_is_overdue_soon_after_a_ring_change_needs_a_compar
 static void
 leases_grant(usec_t length)
 {
-    m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .is_agreed = true,
-                                     .ring.generation = 1 };
+    m.quorum = (struct view_quorum){
+        .is_used = true, .has_leases = true, .is_agreed = true, .ring.generation = 1
+    };
     for (int i = 0; i < 3; i++) {
         atomic_store(&m.node[i].node->lease_until, m.node[i].now + length);
     }
