@@ -14,7 +14,7 @@ SRC_CFLAGS = $(AM_CFLAGS) $(STRICT_CFLAGS)
 CLEANFILES =
 EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignore bootstrap \
 	build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
-	systemd/magpied.service.in systemd/magpied.socket
+	eslint.config.js ruff.toml systemd/magpied.service.in systemd/magpied.socket
 dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md
 
 include $(top_srcdir)/build-aux/sources.am
@@ -100,7 +100,8 @@ endif
 help-common:
 	@echo 'make                 magpied, magpiectl, magpie-bench'
 	@echo 'make check           lint, unit, sim, stress, fuzz corpus, system tests'
-	@echo 'make lint            layers, symbols, forbidden calls, generated documents'
+	@echo 'make lint            layers, symbols, forbidden calls, generated documents; linters on new files'
+	@echo 'make format          clang-format on the C files that are newer than 0.2.0'
 	@echo 'make analyze         gcc, clang-tidy and cppcheck read the source; ANALYZERS=cppcheck: that alone'
 	@echo 'make check-tsan      the stress programs under ThreadSanitizer'
 	@echo 'make fuzz            libFuzzer, FUZZ_SECONDS=$(FUZZ_SECONDS) for each target (clang)'
