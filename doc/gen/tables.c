@@ -3,9 +3,10 @@
  *
  * "tables commands|statistics|probes|settings" prints a Markdown page, "tables man"
  * the options of magpied(1) for scdoc and "tables conf-man" the settings of magpie.conf(5),
- * "tables conf" a configuration file with all defaults.  It includes the tables and links nothing.
+ * "tables conf" a configuration file with all defaults.
  */
-#include <assert.h>
+#include "types/stat_table.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -31,23 +32,6 @@ static const struct {
 } command_rows[] = {
 #define COMMAND(id, word, kind, handler, wire, latency, flags, help) { #id, word, #kind, help },
 #include "types/commands.def"
-};
-
-static const struct {
-    const char *stat, *prom, *help;
-} metric_rows[] = {
-#define METRIC(id, kind, stat, prom, labels, help) \
-    { stat, sizeof labels > 1 ? prom "{" labels "}" : prom, help },
-#include "types/metrics.def"
-};
-
-/* A row with a group starts a section. */
-static const struct stat_row {
-    const char *group, *key, *prom, *help;
-} stat_rows[] = {
-#define GROUP(command, help)  { command, NULL, NULL, help },
-#define STAT(key, prom, help) { NULL, key, prom, help },
-#include "statistics.def"
 };
 
 static const struct {
@@ -138,46 +122,19 @@ page_probes(void)
 }
 
 static void
-stat_print(const char *key, const char *prom, const char *help)
+stat_print(const struct statistic *row)
 {
-    for (size_t i = 0; i < COUNT_OF(metric_rows) && prom && !help; i++) {
-        if (strcmp(metric_rows[i].prom, prom) == 0) {
-            help = metric_rows[i].help;
-        }
-    }
-    assert(help);
     putchar('|');
-    if (key) {
-        cell_print(key, true);
+    if (row->key) {
+        cell_print(row->key, true);
     }
-    cell_print(help, false);
-    if (prom) {
-        printf(" `magpie_%s`", prom);
+    cell_print(row->help ? row->help
+                         : stat_table_find_family(stat_table_family_name(row->metric))->help,
+               false);
+    if (row->metric) {
+        printf(" `magpie_%s`", row->metric);
     }
     printf(" |\n");
-}
-
-static bool
-stat_has_metric(const char *prom)
-{
-    for (size_t i = 0; i < COUNT_OF(stat_rows); i++) {
-        if (stat_rows[i].prom && strcmp(stat_rows[i].prom, prom) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void
-stat_group_open(const struct stat_row *row)
-{
-    printf("\n## %s\n\n%s\n", row->group, row->help);
-    table_open("key|meaning|Prometheus");
-    for (size_t i = 0; i < COUNT_OF(metric_rows); i++) {
-        if (metric_rows[i].stat && strcmp(row->group, "stats") == 0) {
-            stat_print(metric_rows[i].stat, metric_rows[i].prom, metric_rows[i].help);
-        }
-    }
 }
 
 static void
@@ -190,19 +147,13 @@ page_statistics(void)
            "Values are per node. Counters in `stats` count from startup or `stats reset`. "
            "Metrics that end in `_total` are counters. Keys that end in `_us` are in "
            "microseconds; metrics use seconds.\n");
-    for (size_t i = 0; i < COUNT_OF(stat_rows); i++) {
-        if (stat_rows[i].group) {
-            stat_group_open(&stat_rows[i]);
-        } else {
-            stat_print(stat_rows[i].key, stat_rows[i].prom, stat_rows[i].help);
-        }
-    }
-    printf("\n## Other metrics\n\nThese appear only in `/metrics` and, without the prefix "
-           "`magpie_`, in `stats metrics`.\n");
-    table_open("meaning|Prometheus");
-    for (size_t i = 0; i < COUNT_OF(metric_rows); i++) {
-        if (!metric_rows[i].stat && !stat_has_metric(metric_rows[i].prom)) {
-            stat_print(NULL, metric_rows[i].prom, metric_rows[i].help);
+    for (const struct statistic *row = stat_table_rows; row->form != STATISTIC_END; row++) {
+        if (row->form == STATISTIC_GROUP) {
+            printf("\n## %s\n\n%s\n", row->key, row->help);
+            table_open(strncmp(row->key, "stats", 5) == 0 ? "key|meaning|Prometheus"
+                                                          : "meaning|Prometheus");
+        } else if (row->form != STATISTIC_FAMILY) {
+            stat_print(row);
         }
     }
 }

@@ -1,5 +1,5 @@
 /*
- * admin_metrics.c - exports metrics.def and several "stats" groups to Prometheus.
+ * admin_metrics.c - exports the metrics of statistics.def to Prometheus.
  *
  * Uses OpenMetrics if the client accepts it. Otherwise uses text format 0.0.4, which names counter
  * families differently.
@@ -7,10 +7,10 @@
 #define _GNU_SOURCE /* memmem() */
 #include "admin/admin_handler.h"
 #include "base/num.h"
-#include "types/metrics.h"
+#include "types/stat_table.h"
 #include "types/sync_fault.h"
 
-#include <stdio.h>
+#include <assert.h>
 
 struct prom {
     struct buf *out;
@@ -49,40 +49,36 @@ add_help(struct prom *p, const char *help)
     }
 }
 
-/* True if a family of the table has this name. */
-static bool
-is_family(struct slice name)
-{
-    int id = 0;
-
-    while (id < METRICS && !slice_is(name, metric_prom((enum metric)id))) {
-        id++;
-    }
-    return id < METRICS;
-}
-
 /*
  * Starts a family. OpenMetrics drops "_total" from a counter's family name. If that collides with a
  * gauge, such as "connections", the counter keeps the suffix and gets the type "unknown". Sample
  * names are the same in all cases.
  */
 static void
-family(struct prom *p, const char *name, const char *type, const char *help)
+family(struct prom *p, const char *metric)
 {
-    size_t len = strlen(name), total = strlen("_total");
-    struct slice called = slice_of(name, len);
+    static const char *const types[] = {
+        [METRIC_COUNTER] = "counter", [METRIC_GAUGE] = "gauge", [METRIC_HISTOGRAM] = "histogram",
+    };
+    struct slice called = stat_table_family_name(metric);
+    const struct statistic *row = stat_table_find_family(called);
+    const char *type;
 
-    if (p->open && strcmp(type, "counter") == 0 && len > total) {
-        called.len -= total;
-        if (is_family(called)) {
-            called.len = len;
+    assert(row);
+    type = types[row->kind];
+    if (p->open && row->kind == METRIC_COUNTER) {
+        struct slice stem = slice_of(called.ptr, called.len - strlen("_total"));
+
+        if (stat_table_find_family(stem)) {
             type = "unknown";
+        } else {
+            called = stem;
         }
     }
     add_text(p, "# HELP magpie_");
     add(p, called);
     add_text(p, " ");
-    add_help(p, help);
+    add_help(p, row->help);
     add_text(p, "\n# TYPE magpie_");
     add(p, called);
     p->failed = p->failed || !buf_printf(p->out, " %s\n", type);
@@ -100,62 +96,6 @@ sample(struct prom *p, struct slice name, struct slice value)
     }
 }
 
-/* -- the table --------------------------------------------------------------------------------- */
-
-/* The rows of "stats metrics" are those of metrics.def, in its order, by their Prometheus names. */
-static void
-put_table(struct prom *p, struct slice rows)
-{
-    struct slice name, value;
-    const char *last = "";
-
-    for (int id = 0; id < METRICS && stat_rows_next(&rows, &name, &value); id++) {
-        const char *prom = metric_prom((enum metric)id);
-
-        if (strcmp(prom, last) != 0) {
-            family(p, prom, metric_kind((enum metric)id) == METRIC_COUNTER ? "counter" : "gauge",
-                   metric_help((enum metric)id));
-            last = prom;
-        }
-        sample(p, name, value);
-    }
-}
-
-/* -- plain "stats" ----------------------------------------------------------------------------- */
-
-/* Exports values of "stats" that are not in metrics.def. */
-static void
-put_general(struct prom *p, struct slice rows)
-{
-    static const struct {
-        const char *stat, *family, *name, *type, *help;
-    } figures[] = {
-        { "uptime", "uptime_seconds", "uptime_seconds", "gauge", "Time since startup." },
-        { "rusage_user", "cpu_seconds_total", "cpu_seconds_total{mode=\"user\"}", "counter",
-          "CPU time used." },
-        { "rusage_system", "cpu_seconds_total", "cpu_seconds_total{mode=\"system\"}", "counter",
-          "CPU time used." },
-        { "max_connections", "connections_limit", "connections_limit", "gauge",
-          "Maximum number of client connections." },
-        { "limit_maxbytes", "memory_limit_bytes", "memory_limit_bytes", "gauge",
-          "Memory limit for items." },
-        { "hash_bytes", "hash_bytes", "hash_bytes", "gauge", "Memory of the hash table." },
-        { "threads", "workers", "workers", "gauge", "Worker threads." },
-    };
-    const char *last = "";
-
-    for (size_t i = 0; i < sizeof figures / sizeof figures[0]; i++) {
-        if (strcmp(figures[i].family, last) != 0) {
-            family(p, figures[i].family, figures[i].type, figures[i].help);
-            last = figures[i].family;
-        }
-        sample(p, slice_of(figures[i].name, strlen(figures[i].name)),
-               stat_rows_find(rows, figures[i].stat));
-    }
-}
-
-/* -- the node ---------------------------------------------------------------------------------- */
-
 static void
 add_label_value(struct prom *p, struct slice value)
 {
@@ -165,13 +105,48 @@ add_label_value(struct prom *p, struct slice value)
     }
 }
 
+static bool
+is_same_family(const char *a, const char *b)
+{
+    return slice_eq(stat_table_family_name(a), stat_table_family_name(b));
+}
+
+/* -- counted metrics --------------------------------------------------------------------------- */
+
+/* rows: those of "stats metrics", one for each enum metric. A family must stand together. */
+static void
+put_counted(struct prom *p, struct slice rows)
+{
+    struct slice name[METRICS], value[METRICS];
+    bool is_written[METRICS] = { false };
+    enum metric count = 0;
+
+    while (count < METRICS && stat_rows_next(&rows, &name[count], &value[count])) {
+        count++;
+    }
+    for (enum metric first = 0; first < count; first++) {
+        if (is_written[first]) {
+            continue;
+        }
+        family(p, metric_name(first));
+        for (enum metric id = first; id < count; id++) {
+            if (is_same_family(metric_name(id), metric_name(first))) {
+                sample(p, name[id], value[id]);
+                is_written[id] = true;
+            }
+        }
+    }
+}
+
+/* -- the node ---------------------------------------------------------------------------------- */
+
 /* Exports "stats node". alone: the name of a standalone node. */
 static void
 put_build(struct prom *p, struct slice rows, const char *alone)
 {
     struct slice name = stat_rows_find(rows, "name");
 
-    family(p, "build_info", "gauge", "Always 1; the labels are the node's name and version.");
+    family(p, "build_info");
     add_text(p, "magpie_build_info{node_id=\"");
     add_label_value(p, slice_is(name, "-") ? slice_of(alone, strlen(alone)) : name);
     add_text(p, "\",version=\"");
@@ -197,9 +172,7 @@ put_links(struct prom *p, struct slice rows)
 {
     struct slice name, value, peer = SLICE("");
 
-    family(p, "cluster_link_fault", "gauge",
-           "1 while this node's link to the peer is down, silent or held by its circuit breaker, "
-           "or while the peer lacks its writes.");
+    family(p, "cluster_link_fault");
     while (stat_rows_next(&rows, &name, &value)) {
         const char *colon = memchr(name.ptr, ':', name.len);
         struct slice of = colon ? slice_from(name, (size_t)(colon + 1 - name.ptr)) : SLICE("");
@@ -214,96 +187,65 @@ put_links(struct prom *p, struct slice rows)
     }
 }
 
-/* Exports what the loss of a node would cost, from "stats cluster". An unknown value has no
- * sample. */
-static void
-put_survival(struct prom *p, struct slice rows)
-{
-    struct slice partial = stat_rows_find(rows, "partial_copies");
-    struct slice worst = stat_rows_find(rows, "worst_node");
+/* -- computed statistics ----------------------------------------------------------------------- */
 
-    family(p, "cluster_replicas", "gauge", "Nodes that store a key, while memory lasts.");
-    sample(p, SLICE("cluster_replicas"), stat_rows_find(rows, "replicas"));
-    family(p, "cluster_partial_copies", "gauge",
-           "1 if a live member has been full, so that only hot keys are sure to have replicas.");
-    if (slice_is(partial, "yes") || slice_is(partial, "no")) {
-        sample(p, SLICE("cluster_partial_copies"),
-               slice_is(partial, "yes") ? SLICE("1") : SLICE("0"));
-    }
-    family(p, "cluster_surviving_hits_ratio", "gauge",
-           "Measured share of the cluster's hits that would survive the loss of the worst node.");
-    sample(p, SLICE("cluster_surviving_hits_ratio"), stat_rows_find(rows, "surviving_hits"));
-    family(p, "cluster_worst_node", "gauge",
-           "Always 1; the label names the node with the most hits that have no copy.");
-    if (worst.len > 0 && !slice_is(worst, "-")) {
-        add_text(p, "magpie_cluster_worst_node{member=\"");
-        add_label_value(p, worst);
-        add_text(p, "\"} 1\n");
-    }
-}
-
-/* -- classes ----------------------------------------------------------------------------------- */
-
-/* True if the row is "[items:]<class>:<stat>". */
+/* True if the row's name is the key, in which "N:" stands for a slab class. */
 static bool
-class_fits(struct slice name, const char *stat, struct slice *ret_class)
+key_matches(const char *key, struct slice name, struct slice *ret_class)
 {
-    static const char items[] = "items:";
-    size_t prefix = sizeof items - 1, len = 0;
+    const char *mark = strstr(key, "N:");
+    size_t at = mark ? (size_t)(mark - key) : 0, end = at;
 
-    if (name.len > prefix && memcmp(name.ptr, items, prefix) == 0) {
-        name = slice_from(name, prefix);
+    if (!mark || name.len < at || memcmp(name.ptr, key, at) != 0) {
+        return !mark && slice_is(name, key);
     }
-    while (len < name.len && name.ptr[len] >= '0' && name.ptr[len] <= '9') {
-        len++;
+    while (end < name.len && name.ptr[end] >= '0' && name.ptr[end] <= '9') {
+        end++;
     }
-    *ret_class = slice_of(name.ptr, len);
-    return len > 0 && len < name.len && name.ptr[len] == ':' &&
-           slice_is(slice_from(name, len + 1), stat);
+    *ret_class = slice_of(name.ptr + at, end - at);
+    return end > at && slice_is(slice_from(name, end), mark + 1);
 }
 
-enum class_group { SLABS, ITEMS, COMPRESSION, CLASS_GROUPS };
-
-/* Exports the rows by class of "stats slabs", "stats items" and "stats compression". */
+/*
+ * Writes a sample, unless the value is unknown. The label value "N" becomes the slab class. "NAME"
+ * becomes the key's value, and the sample is then 1.
+ */
 static void
-put_classes(struct prom *p, const struct buf group[CLASS_GROUPS])
+put_export(struct prom *p, const char *metric, struct slice class_id, struct slice value)
 {
-    static const struct {
-        enum class_group group;
-        const char *stat, *name, *type, *help;
-    } figures[] = {
-        { SLABS, "chunk_size", "slab_chunk_bytes", "gauge", "Chunk size of the slab class." },
-        { SLABS, "total_pages", "slab_pages", "gauge", "Pages of the slab class." },
-        { SLABS, "used_chunks", "slab_chunks_used", "gauge", "Chunks in use." },
-        { SLABS, "free_chunks", "slab_chunks_free", "gauge", "Free chunks." },
-        { ITEMS, "number", "slab_items", "gauge", "Items in the slab class." },
-        { ITEMS, "mem_requested", "slab_item_bytes", "gauge",
-          "Bytes of the items in the slab class." },
-        { ITEMS, "age", "slab_age_seconds", "gauge",
-          "Age of the item that would be evicted next." },
-        { ITEMS, "evicted", "slab_evictions_total", "counter",
-          "Live items removed to make room, since \"stats reset\"." },
-        { ITEMS, "outofmemory", "slab_out_of_memory_total", "counter",
-          "Writes refused for lack of memory, since \"stats reset\"." },
-        { COMPRESSION, "compressed_items", "slab_compressed_items", "gauge",
-          "Compressed items in the slab class." },
-        { COMPRESSION, "saved_bytes", "slab_compression_saved_bytes", "gauge",
-          "Bytes that the items in the slab class would take more without compression." },
-        { COMPRESSION, "ratio", "slab_compression_ratio", "gauge",
-          "Bytes of the items in the slab class without compression, divided by those stored." },
-    };
-    struct slice name, value, class_id;
-    char text[96];
+    const char *by_class = strstr(metric, "\"N\"}"), *by_name = strstr(metric, "\"NAME\"}");
+    const char *quote = by_class ? by_class : by_name;
 
-    for (size_t i = 0; i < sizeof figures / sizeof figures[0]; i++) {
-        struct slice rows = slice_of_buf(&group[figures[i].group]);
+    if (!quote) {
+        sample(p, slice_of(metric, strlen(metric)),
+               slice_is(value, "yes") ? SLICE("1") : slice_is(value, "no") ? SLICE("0") : value);
+    } else if (by_name ? value.len > 0 && !slice_is(value, "-") : json_valid_number(value)) {
+        add_text(p, "magpie_");
+        add(p, slice_of(metric, (size_t)(quote + 1 - metric)));
+        add_label_value(p, by_name ? value : class_id);
+        add_text(p, "\"} ");
+        add(p, by_name ? SLICE("1") : value);
+        add_text(p, "\n");
+    }
+}
 
-        family(p, figures[i].name, figures[i].type, figures[i].help);
-        while (stat_rows_next(&rows, &name, &value)) {
-            if (class_fits(name, figures[i].stat, &class_id) && class_id.len < 8) {
-                snprintf(text, sizeof text, "%s{class=\"%.*s\"}", figures[i].name,
-                         (int)class_id.len, class_id.ptr);
-                sample(p, slice_of(text, strlen(text)), value);
+/* Writes the EXPORT rows of a group from the group's reply. */
+static void
+put_exports(struct prom *p, const char *group, struct slice rows)
+{
+    const struct statistic *row;
+    const char *last = "";
+
+    for (int number = 0; (row = stat_table_find_export(group, number)) != NULL; number++) {
+        struct slice rest = rows, name, value, class_id = SLICE("");
+
+        if (!is_same_family(row->metric, last)) {
+            family(p, row->metric);
+        }
+        last = row->metric;
+        while (stat_rows_next(&rest, &name, &value)) {
+            if (key_matches(row->key, name, &class_id)) {
+                put_export(p, row->metric, class_id, value);
             }
         }
     }
@@ -354,8 +296,7 @@ put_latencies(struct prom *p, struct slice rows)
 {
     struct slice rest = rows, name, value;
 
-    family(p, "command_duration_seconds", "histogram",
-           "Time from reading a command to writing its reply, since \"stats reset\".");
+    family(p, "command_duration_seconds");
     while (stat_rows_next(&rest, &name, &value)) {
         const char *colon = memchr(name.ptr, ':', name.len);
 
@@ -388,8 +329,7 @@ put_turns(struct prom *p, struct slice rows)
     if (count.len == 0) {
         return;
     }
-    family(p, "turn_duration_seconds", "histogram",
-           "Time between two polls of a worker's event loop, since \"stats reset\".");
+    family(p, "turn_duration_seconds");
     while (next_with_prefix(&rest, SLICE("turn_le_"), &name, &value)) {
         add_text(p, "magpie_turn_duration_seconds_bucket{le=\"");
         put_seconds(p, name);
@@ -402,8 +342,7 @@ put_turns(struct prom *p, struct slice rows)
     add_text(p, "magpie_turn_duration_seconds_sum ");
     put_seconds(p, stat_rows_find(rows, "turn_sum_us"));
     add_text(p, "\n");
-    family(p, "turn_longest_seconds", "gauge",
-           "Longest event loop iteration, by its slowest command, since \"stats reset\".");
+    family(p, "turn_longest_seconds");
     while (next_with_prefix(&rows, SLICE("turn_longest_us:"), &name, &value)) {
         add_text(p, "magpie_turn_longest_seconds{command=\"");
         add(p, name);
@@ -435,28 +374,30 @@ admin_metrics(struct call *c)
     static const char word[] = "application/openmetrics-text";
     struct slice accept = c->request->header[ADMIN_ACCEPT];
     struct prom p = { .out = &c->response->body };
-    struct buf table = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 }, cluster = { 0 };
-    struct buf classes[CLASS_GROUPS] = { { 0 } };
+    struct buf counted = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 }, cluster = { 0 };
+    struct buf slabs = { 0 }, items = { 0 }, compression = { 0 };
 
     c->response->varies = true;
     p.open = accept.len >= sizeof word - 1 &&
              memmem(accept.ptr, accept.len, word, sizeof word - 1) != NULL;
-    if (admin_ask_rows(c, NULL, "stats metrics", &table) &&
+    if (admin_ask_rows(c, NULL, "stats metrics", &counted) &&
         admin_ask_rows(c, NULL, "stats", &general) &&
-        admin_ask_rows(c, NULL, "stats slabs", &classes[SLABS]) &&
-        admin_ask_rows(c, NULL, "stats items", &classes[ITEMS])) {
-        ask_optional(c, "stats compression", &classes[COMPRESSION]);
+        admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
+        admin_ask_rows(c, NULL, "stats items", &items)) {
+        ask_optional(c, "stats compression", &compression);
         ask_optional(c, "stats latency", &latency);
         ask_optional(c, "stats node", &node);
         ask_optional(c, "stats cluster", &cluster);
         if (node.len > 0) {
             put_build(&p, slice_of_buf(&node), c->admin->name);
         }
-        put_table(&p, slice_of_buf(&table));
-        put_general(&p, slice_of_buf(&general));
+        put_counted(&p, slice_of_buf(&counted));
+        put_exports(&p, "stats", slice_of_buf(&general));
         put_links(&p, slice_of_buf(&cluster));
-        put_survival(&p, slice_of_buf(&cluster));
-        put_classes(&p, classes);
+        put_exports(&p, "stats cluster", slice_of_buf(&cluster));
+        put_exports(&p, "stats slabs", slice_of_buf(&slabs));
+        put_exports(&p, "stats items", slice_of_buf(&items));
+        put_exports(&p, "stats compression", slice_of_buf(&compression));
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
             put_turns(&p, slice_of_buf(&latency));
@@ -470,11 +411,11 @@ admin_metrics(struct call *c)
             admin_refuse(c->response, 500, "out of memory");
         }
     }
-    buf_free(&table);
+    buf_free(&counted);
     buf_free(&general);
-    for (int i = 0; i < CLASS_GROUPS; i++) {
-        buf_free(&classes[i]);
-    }
+    buf_free(&slabs);
+    buf_free(&items);
+    buf_free(&compression);
     buf_free(&latency);
     buf_free(&node);
     buf_free(&cluster);

@@ -1,7 +1,7 @@
 /*
  * config_reload.h - reads the configuration file again on SIGHUP, and logs changed settings.
  *
- * A reload applies the LIVE settings whose lines have changed since the last read; a removed line
+ * A reload applies each LIVE setting if its line has changed since the last read; a removed line
  * means the default.  The environment and the arguments still win.  A value from "config set" stays
  * until its line changes, because log rotation sends SIGHUP too.  A file with which the node would
  * not start changes nothing.

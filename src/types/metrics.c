@@ -3,24 +3,22 @@
 #include <assert.h>
 #include <stddef.h>
 
-/* Values of the kind column in metrics.def. */
+/* Values of the kind column in statistics.def. */
 #define KIND_COUNTER      METRIC_COUNTER, .is_usec = false
 #define KIND_GAUGE        METRIC_GAUGE, .is_usec = false
 #define KIND_COUNTER_USEC METRIC_COUNTER, .is_usec = true
 #define KIND_GAUGE_USEC   METRIC_GAUGE, .is_usec = true
 
+/* The compiler refuses a number that is taken, or that leaves a gap. */
 static const struct {
-    const char      *stat;
-    const char      *prom;
-    const char      *labels;
-    const char      *help;
+    const char      *name;
     enum metric_kind kind;
     bool             is_usec;
-} metrics_rows[] = {
-#define METRIC(id, kind_, stat_, prom_, labels_, help_) \
-    [M_##id] = { .stat = (stat_), .prom = (prom_), .labels = (labels_), .help = (help_), \
-                 .kind = KIND_##kind_ },
-#include "types/metrics.def"
+} metrics_rows[METRICS] = {
+#define STATS_ROWS ROWS_OF_ALL
+#define METRIC_ROW(id, number, kind_, key, value, metric, help) \
+    [id] = { .name = (metric), .kind = KIND_##kind_ },
+#include "types/statistics.def"
 };
 
 void
@@ -39,13 +37,6 @@ metrics_since(const struct metrics_sum *now, const struct metrics_sum *base, enu
                                                  : now->value[id] - base->value[id];
 }
 
-const char *
-metric_stat(enum metric id)
-{
-    assert((unsigned)id < METRICS);
-    return metrics_rows[id].stat;
-}
-
 enum metric_kind
 metric_kind(enum metric id)
 {
@@ -61,22 +52,8 @@ metric_is_usec(enum metric id)
 }
 
 const char *
-metric_prom(enum metric id)
+metric_name(enum metric id)
 {
     assert((unsigned)id < METRICS);
-    return metrics_rows[id].prom;
-}
-
-const char *
-metric_labels(enum metric id)
-{
-    assert((unsigned)id < METRICS);
-    return metrics_rows[id].labels;
-}
-
-const char *
-metric_help(enum metric id)
-{
-    assert((unsigned)id < METRICS);
-    return metrics_rows[id].help;
+    return metrics_rows[id].name;
 }

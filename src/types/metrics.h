@@ -11,12 +11,16 @@
 #include <stdint.h>
 
 enum metric {
-#define METRIC(id, ...) M_##id,
-#include "types/metrics.def"
-    METRICS
+#define STATS_ROWS ROWS_OF_ALL
+#define METRIC_ROW(id, number, ...) id = (number),
+#include "types/statistics.def"
+    METRICS = 0
+#define STATS_ROWS ROWS_OF_ALL
+#define METRIC_ROW(...) +1
+#include "types/statistics.def"
 };
 
-enum metric_kind { METRIC_COUNTER, METRIC_GAUGE };
+enum metric_kind { METRIC_COUNTER, METRIC_GAUGE, METRIC_HISTOGRAM };
 
 /* One thread's counters; aligned so that rows never share a cache line. */
 struct metrics {
@@ -61,11 +65,8 @@ void metrics_collect(struct metrics_sum *sum, const struct metrics *row);
 int64_t metrics_since(const struct metrics_sum *now, const struct metrics_sum *base,
                       enum metric id);
 
-/* The row's key in "stats", or NULL. */
-const char *metric_stat(enum metric id);
 enum metric_kind metric_kind(enum metric id);
 /* True if it counts microseconds, which are to be shown as seconds under its Prometheus name. */
 bool metric_is_usec(enum metric id);
-const char *metric_prom(enum metric id);
-const char *metric_labels(enum metric id);
-const char *metric_help(enum metric id);
+/* Returns the Prometheus name after "magpie_", with its labels; static. */
+const char *metric_name(enum metric id);

@@ -14,6 +14,7 @@
 #include "types/limits.h"
 
 #include <assert.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -56,10 +57,59 @@ stats_emit(void *arg, const char *key, const char *value)
 void
 stats_emit_number(struct stats_sink *s, const char *key, int64_t value)
 {
-    char text[NUM_PRINT_MAX + 1];
+    stats_emit(s, key, stats_number(s, value));
+}
 
-    text[num_print_i64(text, value)] = '\0';
-    stats_emit(s, key, text);
+void
+stats_emit_row(struct stats_sink *s, const char *key, const char *value)
+{
+    const char *colon = strrchr(key, ':');
+    char name[sizeof s->prefix + 48]; /* snprintf() would double the time of a row */
+
+    if (colon) {
+        assert(strlen(colon) < sizeof name - sizeof s->prefix);
+        memcpy(stpcpy(name, s->prefix), colon, strlen(colon) + 1);
+    }
+    if (value) {
+        stats_emit(s, colon ? name : key, value);
+    }
+}
+
+void
+stats_set_prefix(struct stats_sink *s, const char *fmt, ...)
+{
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(s->prefix, sizeof s->prefix, fmt, args);
+    va_end(args);
+}
+
+const char *
+stats_number(struct stats_sink *s, int64_t value)
+{
+    s->text[num_print_i64(s->text, value)] = '\0';
+    return s->text;
+}
+
+const char *
+stats_decimal(struct stats_sink *s, int digits, double value)
+{
+    snprintf(s->text, sizeof s->text, "%.*f", digits, value);
+    return s->text;
+}
+
+const char *
+stats_hex(struct stats_sink *s, uint64_t value)
+{
+    snprintf(s->text, sizeof s->text, "%016llx", (unsigned long long)value);
+    return s->text;
+}
+
+const char *
+stats_seconds_since(struct stats_sink *s, usec_t then)
+{
+    return stats_number(s, s->worker->now > then ? (s->worker->now - then) / USEC_PER_SEC : 0);
 }
 
 static void
@@ -107,10 +157,13 @@ baseline_unlock(struct node *n)
 }
 
 void
-stats_baseline(struct node *n, struct metrics_sum *ret)
+stats_counts(struct node *n, struct metrics_sum *ret)
 {
+    node_metrics(n, ret);
     baseline_lock(n);
-    *ret = n->baseline;
+    for (int id = 0; id < METRICS; id++) {
+        ret->value[id] = metrics_since(ret, &n->baseline, (enum metric)id);
+    }
     baseline_unlock(n);
 }
 
@@ -130,65 +183,14 @@ stats_reset(struct node *n)
 
 /* -- classes ----------------------------------------------------------------------------------- */
 
-static void
-emit_of_class(struct stats_sink *s, const char *prefix, unsigned id, const char *name,
-              uint64_t value)
-{
-    char key[64], *end = stpcpy(key, prefix); /* snprintf() would double the time of a row */
-
-    end += num_print_u64(end, id);
-    *end++ = ':';
-    assert(strlen(name) < sizeof key - (size_t)(end - key));
-    memcpy(end, name, strlen(name) + 1);
-    stats_emit_number(s, key, (int64_t)value);
-}
-
 /* Uses memcached's names: hot items are unread, cold ones were read once, warm ones more often. */
 static void
 items_of_class(struct stats_sink *s, unsigned id, const struct store_class_stats *k,
                const struct settings_store *set)
 {
-    const bool queues = set->lru_maintainer;
-
-#define ITEMS_ROW(name, value) emit_of_class(s, "items:", id, name, (uint64_t)(value))
-    ITEMS_ROW("number", k->items);
-    if (queues) {
-        ITEMS_ROW("number_hot", k->items_unread);
-        ITEMS_ROW("number_warm", k->items_often);
-        ITEMS_ROW("number_cold", k->items_once);
-        if (set->temp_lru) {
-            ITEMS_ROW("number_temp", k->items_temp);
-        }
-        ITEMS_ROW("age_hot", k->age_unread);
-        ITEMS_ROW("age_warm", k->age_often);
-    }
-    ITEMS_ROW("age", k->age);
-    ITEMS_ROW("mem_requested", k->bytes);
-    ITEMS_ROW("evicted", k->evicted);
-    ITEMS_ROW("evicted_nonzero", k->evicted_nonzero);
-    ITEMS_ROW("evicted_time", k->evicted_time);
-    ITEMS_ROW("outofmemory", k->outofmemory);
-    ITEMS_ROW("tailrepairs", 0);
-    ITEMS_ROW("reclaimed", k->reclaimed);
-    ITEMS_ROW("expired_unfetched", k->expired_unfetched);
-    ITEMS_ROW("evicted_unfetched", k->evicted_unfetched);
-    if (queues) {
-        ITEMS_ROW("evicted_active", k->evicted_active);
-    }
-    ITEMS_ROW("crawler_reclaimed", k->crawler_reclaimed);
-    ITEMS_ROW("crawler_items_checked", k->crawler_checked);
-    ITEMS_ROW("lrutail_reflocked", k->lrutail_reflocked);
-    if (queues) {
-        ITEMS_ROW("moves_to_cold", k->moves_to_cold);
-        ITEMS_ROW("moves_to_warm", k->moves_to_warm);
-        ITEMS_ROW("moves_within_lru", k->moves_within);
-        ITEMS_ROW("direct_reclaims", k->direct_reclaims);
-        ITEMS_ROW("hits_to_hot", k->hits_unread);
-        ITEMS_ROW("hits_to_warm", k->hits_often);
-        ITEMS_ROW("hits_to_cold", k->hits_once);
-        ITEMS_ROW("hits_to_temp", k->hits_temp);
-    }
-#undef ITEMS_ROW
+    stats_set_prefix(s, "items:%u", id);
+#define STATS_ROWS ROWS_OF_ITEMS
+#include "node/stats/stats_rows.def"
 }
 
 static void
@@ -212,24 +214,9 @@ stats_items(struct stats_sink *s)
 static void
 slabs_of_class(struct stats_sink *s, unsigned id, const struct store_class_stats *k)
 {
-    static const char *const count_name[STORE_COUNTS] = {
-        [SC_GET_HITS] = "get_hits",       [SC_CMD_SET] = "cmd_set",
-        [SC_DELETE_HITS] = "delete_hits", [SC_INCR_HITS] = "incr_hits",
-        [SC_DECR_HITS] = "decr_hits",     [SC_CAS_HITS] = "cas_hits",
-        [SC_CAS_BADVAL] = "cas_badval",   [SC_TOUCH_HITS] = "touch_hits",
-    };
-
-    emit_of_class(s, "", id, "chunk_size", k->chunk_size);
-    emit_of_class(s, "", id, "chunks_per_page", k->chunks_per_page);
-    emit_of_class(s, "", id, "total_pages", k->pages);
-    emit_of_class(s, "", id, "total_chunks", k->pages * k->chunks_per_page);
-    emit_of_class(s, "", id, "used_chunks", k->chunks_used);
-    emit_of_class(s, "", id, "free_chunks", k->chunks_free);
-    /* Pages are split completely, as in memcached since 1.4. */
-    emit_of_class(s, "", id, "free_chunks_end", 0);
-    for (unsigned i = 0; i < STORE_COUNTS; i++) {
-        emit_of_class(s, "", id, count_name[i], (uint64_t)k->counts[i]);
-    }
+    stats_set_prefix(s, "%u", id);
+#define STATS_ROWS ROWS_OF_SLABS_CLASS
+#include "node/stats/stats_rows.def"
 }
 
 static void
@@ -249,8 +236,8 @@ stats_slabs(struct stats_sink *s)
             active++;
         }
     }
-    stats_emit_number(s, "active_slabs", active);
-    stats_emit_number(s, "total_malloced", (int64_t)all.pages_bytes);
+#define STATS_ROWS ROWS_OF_SLABS
+#include "node/stats/stats_rows.def"
 }
 
 /* -- sizes ------------------------------------------------------------------------------------- */
@@ -274,6 +261,13 @@ stats_sizes(struct stats_sink *s)
 
 /* -- conns ------------------------------------------------------------------------------------- */
 
+static const char *
+conn_text(struct stats_sink *s, const struct conn_addr *addr)
+{
+    conn_addr_print(addr, s->text, sizeof s->text);
+    return s->text;
+}
+
 static void
 conns_emit(void *arg, const struct conn_row *row)
 {
@@ -287,28 +281,12 @@ conns_emit(void *arg, const struct conn_row *row)
     };
     struct stats_sink *s = arg;
     int state = atomic_load_explicit(&row->state, memory_order_relaxed);
-    int64_t last = atomic_load_explicit(&row->last_cmd, memory_order_relaxed);
-    int64_t idle = s->worker->now > last ? (s->worker->now - last) / USEC_PER_SEC : 0;
     bool is_udp = row->local.kind == CONN_UDP || row->local.kind == CONN_UDP6;
-    char key[48], text[192];
 
     assert(state >= 0 && state <= CONN_WATCH);
-    if (is_udp) {
-        snprintf(key, sizeof key, "%d:UDP", row->fd);
-        stats_emit(s, key, "UDP");
-    }
-    snprintf(key, sizeof key, "%d:addr", row->fd);
-    conn_addr_print(state == CONN_LISTENING ? &row->local : &row->peer, text, sizeof text);
-    stats_emit(s, key, text);
-    if (state != CONN_LISTENING && !is_udp) {
-        snprintf(key, sizeof key, "%d:listen_addr", row->fd);
-        conn_addr_print(&row->local, text, sizeof text);
-        stats_emit(s, key, text);
-    }
-    snprintf(key, sizeof key, "%d:state", row->fd);
-    stats_emit(s, key, state_name[state]);
-    snprintf(key, sizeof key, "%d:secs_since_last_cmd", row->fd);
-    stats_emit_number(s, key, idle);
+    stats_set_prefix(s, "%d", row->fd);
+#define STATS_ROWS ROWS_OF_CONN
+#include "node/stats/stats_rows.def"
 }
 
 static void
@@ -337,22 +315,14 @@ stats_metrics(struct stats_sink *s)
 {
     const struct worker *w = s->worker;
     struct metrics_sum now;
-    char key[128], seconds[32];
 
     node_metrics(w->node, &now);
     now.value[M_CLUSTER_IN_SYNC] =
         w->view && sync_verdict_of(w->node, w->view, w->now, NULL).is_in_sync;
-    for (int id = 0; id < METRICS; id++) {
-        const char *labels = metric_labels((enum metric)id);
-
-        snprintf(key, sizeof key, labels[0] != '\0' ? "%s{%s}" : "%s%s",
-                 metric_prom((enum metric)id), labels);
-        if (metric_is_usec((enum metric)id)) {
-            snprintf(seconds, sizeof seconds, "%.6f", (double)now.value[id] / USEC_PER_SEC);
-            stats_emit(s, key, seconds);
-        } else {
-            stats_emit_number(s, key, now.value[id]);
-        }
+    for (enum metric id = 0; id < METRICS; id++) {
+        stats_emit(s, metric_name(id),
+                   metric_is_usec(id) ? stats_decimal(s, 6, (double)now.value[id] / USEC_PER_SEC)
+                                      : stats_number(s, now.value[id]));
     }
 }
 

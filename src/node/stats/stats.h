@@ -23,14 +23,27 @@ struct stats_sink {
     bool                  failed; /* no memory: nothing is added any more */
     struct sync_member   *members; /* during "stats cluster", by view index */
     struct survival_member *hits;  /* likewise */
+    char                  prefix[48]; /* see stats_set_prefix() */
+    char                  text[192];  /* holds the value of the current row */
 };
 
 /* One row; arg is a struct stats_sink. */
 void stats_emit(void *arg, const char *key, const char *value);
 void stats_emit_number(struct stats_sink *s, const char *key, int64_t value);
 
-/* Copies the baseline set by "stats reset". */
-void stats_baseline(struct node *n, struct metrics_sum *ret);
+/* Writes a row of statistics.def, unless value is NULL. */
+void stats_emit_row(struct stats_sink *s, const char *key, const char *value);
+/* Sets the text that replaces the keys of the next rows up to their last colon. */
+PRINTF(2, 3) void stats_set_prefix(struct stats_sink *s, const char *fmt, ...);
+
+/* These print a value into s->text and return that. */
+const char *stats_number(struct stats_sink *s, int64_t value);
+const char *stats_decimal(struct stats_sink *s, int digits, double value);
+const char *stats_hex(struct stats_sink *s, uint64_t value);
+const char *stats_seconds_since(struct stats_sink *s, usec_t then);
+
+/* Gets the node's metrics; counters count from the last "stats reset". */
+void stats_counts(struct node *n, struct metrics_sum *ret);
 
 /* The rows of "stats latency" and "stats hotkeys". */
 void stats_latency_emit(struct stats_sink *s);

@@ -7,8 +7,6 @@
 #include "node/stats/hotkeys.h"
 #include "node/stats/stats.h"
 
-#include <stdio.h>
-
 void
 stats_hotkeys_emit(struct stats_sink *s)
 {
@@ -18,12 +16,11 @@ stats_hotkeys_emit(struct stats_sink *s)
 
     s->failed = s->failed || count < 0;
     for (int i = 0; i < count; i++) {
-        char name[24], key[URI_TEXT_MAX(KEY_MAX) + 1];
+        char key[URI_TEXT_MAX(KEY_MAX) + 1];
 
         key[uri_encode(slice_of(row[i].key, row[i].len), key)] = '\0';
-        snprintf(name, sizeof name, "%d:key", i);
-        stats_emit(s, name, key);
-        snprintf(name, sizeof name, "%d:rate", i);
-        stats_emit_number(s, name, (int64_t)(row[i].rate + 0.5));
+        stats_set_prefix(s, "%d", i);
+#define STATS_ROWS ROWS_OF_HOTKEY
+#include "node/stats/stats_rows.def"
     }
 }

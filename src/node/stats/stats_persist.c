@@ -6,35 +6,6 @@
 #include "node/stats/stats.h"
 #include "node/wal/wal_buffer.h"
 
-/* Rows of "stats persist" that are a metric each. */
-static const struct {
-    const char *name;
-    enum metric metric;
-} persist_rows[] = {
-    { "disk_bytes", M_DISK_BYTES },
-    { "aside_bytes", M_DISK_ASIDE },
-    { "disk_errors", M_DISK_ERRORS },
-    { "journal_bytes", M_JOURNAL_BYTES },
-    { "journal_syncs", M_JOURNAL_SYNCS },
-    { "journal_sync_us", M_JOURNAL_SYNC_USEC },
-    { "journal_sync_max_us", M_JOURNAL_SYNC_MAX },
-    { "journal_waits", M_JOURNAL_WAITS },
-    { "journal_missed", M_JOURNAL_MISSED },
-    { "snapshots", M_SNAPSHOTS },
-    { "snapshot_running", M_SNAPSHOT_RUNNING },
-    { "snapshot_time", M_SNAPSHOT_TIME },
-    { "snapshot_records", M_SNAPSHOT_RECORDS },
-    { "snapshot_bytes", M_SNAPSHOT_BYTES },
-    { "snapshot_us", M_SNAPSHOT_USEC },
-    { "recovered_records", M_RECOVERED },
-    { "recovered_bytes", M_RECOVERED_BYTES },
-    { "recovery_bytes", M_RECOVERY_BYTES },
-    { "recovery_us", M_RECOVERY_USEC },
-    { "recovery_torn_bytes", M_RECOVERY_TORN },
-    { "recovery_damaged_bytes", M_RECOVERY_DAMAGED },
-    { "recovery_dropped_records", M_RECOVERY_DROPPED },
-};
-
 static const char *
 state_text(struct node *n, const struct metrics_sum *now)
 {
@@ -61,19 +32,13 @@ void
 stats_persist_emit(struct stats_sink *s)
 {
     struct node *n = s->worker->node;
-    struct metrics_sum now;
+    struct metrics_sum counts;
 
     if (!n->wal) {
         stats_emit(s, "persist", "no");
         return;
     }
-    node_metrics(n, &now);
-    stats_emit(s, "persist", "yes");
-    stats_emit(s, "state", state_text(n, &now));
-    stats_emit_number(s, "recovery_progress", recovery_progress(&now));
-    stats_emit(s, "data_dir", n->settings->disk.data_dir);
-    stats_emit(s, "fsync", n->settings->disk.fsync);
-    for (size_t i = 0; i < sizeof persist_rows / sizeof persist_rows[0]; i++) {
-        stats_emit_number(s, persist_rows[i].name, now.value[persist_rows[i].metric]);
-    }
+    node_metrics(n, &counts); /* "stats reset" leaves this group alone */
+#define STATS_ROWS ROWS_OF_PERSIST
+#include "node/stats/stats_rows.def"
 }

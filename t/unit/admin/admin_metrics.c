@@ -27,10 +27,7 @@ table_text(void)
     struct buf b = { 0 };
 
     for (int id = 0; id < METRICS; id++) {
-        const char *labels = metric_labels((enum metric)id);
-
-        cr_assert(buf_printf(&b, "STAT %s%s%s%s %d\r\n", metric_prom((enum metric)id),
-                             labels[0] ? "{" : "", labels, labels[0] ? "}" : "", id));
+        cr_assert(buf_printf(&b, "STAT %s %d\r\n", metric_name((enum metric)id), id));
     }
     cr_assert(buf_add(&b, "END\r\n", 6));
     return b.ptr;

@@ -1,6 +1,7 @@
 #include "types/command.h"
 #include "types/metrics.h"
 #include "types/reply.h"
+#include "types/stat_table.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -93,38 +94,43 @@ static struct metrics     metrics_b;
 static struct metrics_sum metrics_now;
 static struct metrics_sum metrics_base;
 
-Test(tables, metric_names_are_unique_and_explained)
+/* A key is unique in its group, a metric among all rows, and an export's number in its group. */
+Test(tables, statistics_are_unique_and_explained)
 {
-    for (int i = 0; i < METRICS; i++) {
-        enum metric a = (enum metric)i;
+    const struct statistic *group = stat_table_rows;
 
-        cr_expect(lt(sz, 0, strlen(metric_help(a))), "%d", i);
-        for (int j = 0; j < i; j++) {
-            enum metric b = (enum metric)j;
+    for (const struct statistic *a = stat_table_rows; a->form != STATISTIC_END; a++) {
+        const char *what = a->key ? a->key : a->metric;
+        const char *help =
+            a->help ? a->help : stat_table_find_family(stat_table_family_name(a->metric))->help;
 
-            cr_expect(not(same_text(metric_stat(a), metric_stat(b))), "%s", metric_stat(a));
-            cr_expect(not(strcmp(metric_prom(a), metric_prom(b)) == 0 &&
-                          strcmp(metric_labels(a), metric_labels(b)) == 0),
-                      "%s", metric_prom(a));
+        group = a->form == STATISTIC_GROUP ? a : group;
+        cr_expect(help && help[0] != '\0', "%s", what);
+        for (const struct statistic *b = stat_table_rows; b < a; b++) {
+            cr_expect(not(b > group && same_text(a->key, b->key)), "%s", what);
+            cr_expect(not(b->form != STATISTIC_FAMILY && same_text(a->metric, b->metric)), "%s",
+                      what);
+        }
+        if (a->form == STATISTIC_COMPUTED && a->number != STATISTIC_BY_CODE) {
+            cr_expect(stat_table_find_export(group->key, a->number) == a, "%s", what);
+            cr_expect(a->number == 0 || stat_table_find_export(group->key, a->number - 1), "%s",
+                      what);
         }
     }
 }
 
-/* Prometheus wants rows of one name in one place, of one kind, and counters called _total. */
-Test(tables, metrics_of_one_name_stand_together)
+/* Prometheus wants one kind and one help for a name, and counters called _total. */
+Test(tables, metrics_of_one_name_share_a_family)
 {
-    for (int i = 0; i < METRICS; i++) {
-        enum metric a = (enum metric)i;
-        const char *name = metric_prom(a);
-        const char *end = strstr(name, "_total");
-        bool        total = end != NULL && strcmp(end, "_total") == 0;
+    for (const struct statistic *a = stat_table_rows; a->form != STATISTIC_END; a++) {
+        struct slice name = stat_table_family_name(a->metric ? a->metric : "");
+        const struct statistic *family = a->metric ? stat_table_find_family(name) : a;
+        bool is_total = name.len > 6 && slice_is(slice_from(name, name.len - 6), "_total");
 
-        cr_expect(eq(int, total, metric_kind(a) == METRIC_COUNTER), "%s", name);
-        for (int j = 0; j + 1 < i; j++) {
-            if (strcmp(metric_prom((enum metric)j), name) == 0) {
-                cr_expect_str_eq(metric_prom((enum metric)(i - 1)), name);
-            }
-        }
+        cr_expect(not(a->metric && is_total != (a->kind == METRIC_COUNTER)), "%s", a->metric);
+        cr_expect(family->kind == a->kind, "%s", a->metric);
+        cr_expect(family == a || (family->form == STATISTIC_FAMILY && a->form != STATISTIC_FAMILY),
+                  "%s", a->metric);
     }
 }
 

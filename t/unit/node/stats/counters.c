@@ -4,6 +4,7 @@
 #include "drive.h"
 
 #include "store/store_admin.h"
+#include "types/stat_table.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -11,13 +12,25 @@
 
 /*
  * before is said first and not counted; then in moves exactly these, in the order of
- * metrics.def.
+ * enum metric.
  */
 struct move {
     const char *before;
     const char *in;
     const char *moves;
 };
+
+/* Returns the metric's key in plain "stats", which is the first group, or NULL. */
+static const char *
+metric_stat(enum metric id)
+{
+    for (const struct statistic *row = stat_table_rows + 1; row->form != STATISTIC_GROUP; row++) {
+        if (row->form == STATISTIC_COUNTED && row->number == (int)id) {
+            return row->key;
+        }
+    }
+    return NULL;
+}
 
 /*
  * Buffers and bytes depend on how the connection is driven, not on the commands. The store decides
