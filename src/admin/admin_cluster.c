@@ -8,59 +8,39 @@
 #include <assert.h>
 #include <jansson.h>
 
-/* Splits "<id>:<name>". Returns false if there is no ID. */
-static bool
-split_row(struct slice row, struct slice *ret_id, struct slice *ret_name)
-{
-    const char *colon = row.len > 0 ? memchr(row.ptr, ':', row.len) : NULL;
-
-    if (!colon || colon == row.ptr) {
-        return false;
-    }
-    *ret_id = slice_of(row.ptr, (size_t)(colon - row.ptr));
-    *ret_name = slice_from(row, ret_id->len + 1);
-    return true;
-}
-
 /* Writes the rows without a node ID, except the one named by but. */
 static void
 put_plain_rows(struct json *j, struct slice rows, const char *but)
 {
-    struct slice name, value, id, of;
+    struct slice name, value;
 
     while (stat_rows_next(&rows, &name, &value)) {
-        if (!split_row(name, &id, &of) && !slice_is(name, but)) {
+        if (!memchr(name.ptr, ':', name.len) && !slice_is(name, but)) {
             admin_json_row(j, name, value);
         }
     }
 }
 
-/* Writes one object per node, from its consecutive rows and the members that more() adds. */
+/* Writes one object per member. ring: the rows of "stats ring" to add shares from, or NULL. */
 static void
-put_nodes(struct json *j, struct slice rows,
-          void (*more)(struct json *j, struct slice id, struct slice rows), struct slice others)
+put_nodes(struct json *j, struct slice rows, const struct slice *ring)
 {
-    struct slice name, value, id, of, last = SLICE("");
+    struct listed_member m;
+    struct slice name, value;
 
     json_open(j, '[');
-    while (stat_rows_next(&rows, &name, &value)) {
-        if (!split_row(name, &id, &of)) {
-            continue;
+    while (member_list_next(&rows, &m)) {
+        json_open(j, '{');
+        admin_json_text(j, "node", m.id);
+        if (ring) {
+            struct listed_member in_ring = member_list_find(*ring, m.id);
+
+            admin_json_row(j, SLICE("share"), member_list_value(&in_ring, "share"));
+            admin_json_row(j, SLICE("next_share"), member_list_value(&in_ring, "next_share"));
         }
-        if (!slice_eq(id, last)) {
-            if (last.len > 0) {
-                json_close(j, '}');
-            }
-            json_open(j, '{');
-            admin_json_text(j, "node", id);
-            if (more) {
-                more(j, id, others);
-            }
-            last = id;
+        while (stat_rows_next(&m.rows, &name, &value)) {
+            admin_json_row(j, slice_from(name, m.id.len + 1), value);
         }
-        admin_json_row(j, of, value);
-    }
-    if (last.len > 0) {
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -72,10 +52,10 @@ put_nodes(struct json *j, struct slice rows,
 static bool
 node_is_back(struct slice cluster)
 {
-    struct slice self = stat_rows_find(cluster, "self");
+    struct listed_member self = member_list_find(cluster, stat_rows_find(cluster, "self"));
 
     return admin_row_equals(cluster, "phase", "syncing") &&
-           slice_is(stat_rows_find_of(cluster, self, "in_ring"), "yes") &&
+           slice_is(member_list_value(&self, "in_ring"), "yes") &&
            !admin_row_equals(cluster, "acting", "0");
 }
 
@@ -148,13 +128,6 @@ admin_live(struct call *c)
 
 /* -- members ----------------------------------------------------------------------------------- */
 
-static void
-put_shares(struct json *j, struct slice id, struct slice ring)
-{
-    admin_json_row(j, SLICE("share"), stat_rows_find_of(ring, id, "share"));
-    admin_json_row(j, SLICE("next_share"), stat_rows_find_of(ring, id, "next_share"));
-}
-
 /* Describes a standalone node in the format of a cluster member. */
 static void
 put_alone(struct call *c, struct json *j, const char *state)
@@ -191,14 +164,14 @@ admin_cluster(struct call *c)
     if (admin_ask_rows(c, NULL, "stats cluster", &cluster) &&
         admin_ask_rows(c, NULL, "stats ring", &ring) &&
         admin_ask_rows(c, NULL, "stats persist", &persist)) {
-        struct slice rows = slice_of_buf(&cluster);
+        struct slice rows = slice_of_buf(&cluster), shares = slice_of_buf(&ring);
         const char *state = node_state(c->admin, rows, slice_of_buf(&persist));
 
         j = admin_json(c);
         if (admin_row_equals(rows, "cluster", "yes") && strcmp(state, "recovering") != 0) {
             put_plain_rows(&j, rows, "members");
             json_name(&j, SLICE("members"));
-            put_nodes(&j, rows, put_shares, slice_of_buf(&ring));
+            put_nodes(&j, rows, &shares);
         } else {
             put_alone(c, &j, state);
         }
@@ -253,7 +226,7 @@ admin_ring(struct call *c)
             json_name(&j, SLICE("ranges"));
             put_ranges(&j, slice_of_buf(&ranges));
             json_name(&j, SLICE("nodes"));
-            put_nodes(&j, rows, NULL, SLICE(""));
+            put_nodes(&j, rows, NULL);
         }
         admin_json_end(c, &j);
     }

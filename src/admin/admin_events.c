@@ -53,7 +53,8 @@ bool
 admin_events_addresses(const struct admin_events *e, struct buf *ret)
 {
     const struct admin_backend *backend = &e->admin->backend;
-    struct slice command = SLICE("stats cluster\r\n"), all, rest, name, value, self;
+    struct slice command = SLICE("stats cluster\r\n"), rest, self;
+    struct listed_member m;
     struct buf rows = { 0 };
     bool ok = true;
 
@@ -65,18 +66,13 @@ admin_events_addresses(const struct admin_events *e, struct buf *ret)
         buf_free(&rows);
         return false;
     }
-    all = rest = slice_of(rows.ptr, rows.len);
-    self = stat_rows_find(all, "self");
-    while (ok && stat_rows_next(&rest, &name, &value)) {
-        const char *colon = memchr(name.ptr, ':', name.len);
-        struct slice id = slice_of(name.ptr, colon ? (size_t)(colon - name.ptr) : 0), state;
+    rest = slice_of(rows.ptr, rows.len);
+    self = stat_rows_find(rest, "self");
+    while (ok && member_list_next(&rest, &m)) {
+        struct slice address = member_list_value(&m, "cluster");
 
-        if (id.len == 0 || slice_eq(id, self) || !slice_is(slice_from(name, id.len), ":cluster")) {
-            continue;
-        }
-        state = stat_rows_find_of(all, id, "state");
-        if (slice_is(state, "alive") || slice_is(state, "suspect")) {
-            ok = buf_add(ret, value.ptr, value.len) && buf_add(ret, "", 1);
+        if (!slice_eq(m.id, self) && !member_list_is_down(&m)) {
+            ok = buf_add(ret, address.ptr, address.len) && buf_add(ret, "", 1);
         }
     }
     buf_free(&rows);

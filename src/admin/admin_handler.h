@@ -6,6 +6,7 @@
 #pragma once
 #include "admin/admin.h"
 #include "base/json.h"
+#include "encoding/member_list.h"
 #include "encoding/stat_rows.h"
 #include "types/cluster.h"
 #include "types/limits.h"

@@ -277,7 +277,7 @@ put_holder(struct json *j, struct slice value, struct slice rows)
         return;
     }
     json_open(j, '{');
-    admin_json_node(j, id, client, stat_rows_find_of(rows, id, "name"));
+    admin_json_node(j, id, client, member_list_find(rows, id).name);
     if (value.len > 0) {
         admin_json_row(j, SLICE("place"), value);
     }

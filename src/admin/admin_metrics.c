@@ -166,23 +166,17 @@ put_link_fault(struct prom *p, struct slice peer, enum sync_fault fault)
     }
 }
 
-/* Exports the faults in "stats cluster". The name of a member precedes its other rows. */
+/* Exports the faults in "stats cluster". */
 static void
 put_links(struct prom *p, struct slice rows)
 {
-    struct slice name, value, peer = SLICE("");
+    struct listed_member m;
 
     family(p, "cluster_link_fault");
-    while (stat_rows_next(&rows, &name, &value)) {
-        const char *colon = memchr(name.ptr, ':', name.len);
-        struct slice of = colon ? slice_from(name, (size_t)(colon + 1 - name.ptr)) : SLICE("");
-
-        if (slice_is(of, "name")) {
-            peer = value;
-        } else if (slice_is(of, "link")) {
-            put_link_fault(p, peer, sync_fault_parse(value));
-        } else if (slice_is(of, "lacks_writes") && slice_is(value, "yes")) {
-            put_link_fault(p, peer, SYNC_FAULT_WRITES);
+    while (member_list_next(&rows, &m)) {
+        put_link_fault(p, m.name, sync_fault_parse(member_list_value(&m, "link")));
+        if (slice_is(member_list_value(&m, "lacks_writes"), "yes")) {
+            put_link_fault(p, m.name, SYNC_FAULT_WRITES);
         }
     }
 }

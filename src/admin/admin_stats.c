@@ -115,67 +115,40 @@ put_stats(struct json *j, struct slice rows)
 
 /* -- node selection ---------------------------------------------------------------------------- */
 
-struct asked {
-    struct slice id, client, name;
-    struct slice place; /* cluster address */
-    bool self;
-};
-
 /* members: the reply to "stats cluster". */
-static struct asked
-asked_self(const struct call *c, struct slice members)
+static struct listed_member
+member_self(const struct call *c, struct slice members)
 {
     struct slice id = stat_rows_find(members, "self");
 
-    if (id.len == 0) {
-        return (struct asked){ .id = SLICE("0"),
-                               .client = slice_of(c->admin->client, strlen(c->admin->client)),
-                               .name = slice_of(c->admin->name, strlen(c->admin->name)),
-                               .self = true };
+    if (id.len > 0) {
+        return member_list_find(members, id);
     }
-    return (struct asked){ .id = id,
-                           .client = stat_rows_find_of(members, id, "client"),
-                           .name = stat_rows_find_of(members, id, "name"),
-                           .self = true };
+    return (struct listed_member){ .id = SLICE("0"),
+                                   .client = slice_of(c->admin->client, strlen(c->admin->client)),
+                                   .name = slice_of(c->admin->name, strlen(c->admin->name)) };
 }
 
-/* Takes the next member. Returns false at the end. */
+/* self: the ID of this node. */
 static bool
-asked_next(struct slice members, struct slice *rest, struct slice self, struct asked *ret)
+ask_of(struct call *c, const struct listed_member *target, struct slice self, const char *command,
+       struct buf *ret)
 {
-    struct slice name, value;
-
-    while (stat_rows_next(rest, &name, &value)) {
-        size_t len = name.len > 0 ? part_len(name, 0) : 0;
-
-        if (len > 0 && slice_is(slice_from(name, len + 1), "client")) {
-            ret->id = slice_of(name.ptr, len);
-            ret->client = value;
-            ret->name = stat_rows_find_of(*rest, ret->id, "name");
-            ret->place = stat_rows_find_of(members, ret->id, "cluster");
-            ret->self = slice_eq(ret->id, self);
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool
-ask_of(struct call *c, const struct asked *target, const char *command, struct buf *ret)
-{
+    struct slice address = member_list_value(target, "cluster");
     char place[CLUSTER_NAME_MAX];
 
-    if (target->place.len >= sizeof place) {
+    if (address.len >= sizeof place) {
         admin_refuse(c->response, 502, "the node's address is too long");
         return false;
     }
-    snprintf(place, sizeof place, "%.*s", (int)target->place.len, target->place.ptr);
-    return admin_ask_rows(c, target->self ? NULL : place, command, ret);
+    snprintf(place, sizeof place, "%.*s", (int)address.len, address.ptr);
+    return admin_ask_rows(c, slice_eq(target->id, self) ? NULL : place, command, ret);
 }
 
 /* Writes one node's object. An error goes into that object and does not fail the request. */
 static void
-put_one(const struct call *c, struct json *j, const struct asked *target, const char *command)
+put_one(const struct call *c, struct json *j, const struct listed_member *target, struct slice self,
+        const char *command)
 {
     struct admin_response failure = { 0 };
     struct call one = *c;
@@ -184,7 +157,9 @@ put_one(const struct call *c, struct json *j, const struct asked *target, const 
     one.response = &failure;
     json_open(j, '{');
     admin_json_node(j, target->id, target->client, target->name);
-    if (ask_of(&one, target, command, &answer)) {
+    if (member_list_is_down(target)) {
+        admin_json_text(j, "error", SLICE("the node is dead"));
+    } else if (ask_of(&one, target, self, command, &answer)) {
         put_stats(j, slice_of(answer.ptr, answer.len));
     } else if (failure.body.len > 2) {
         /* {"error":"..."} without its brackets */
@@ -198,26 +173,16 @@ put_one(const struct call *c, struct json *j, const struct asked *target, const 
 static void
 tell_all(struct call *c, struct slice members, const char *command)
 {
-    struct asked self = asked_self(c, members), target;
+    struct listed_member self = member_self(c, members), target;
     struct json j = admin_json(c);
-    struct slice rest = members;
 
     json_name(&j, SLICE("nodes"));
     json_open(&j, '[');
     if (!admin_row_equals(members, "cluster", "yes")) {
-        put_one(c, &j, &self, command);
+        put_one(c, &j, &self, self.id, command);
     }
-    while (asked_next(members, &rest, self.id, &target)) {
-        struct slice state = stat_rows_find_of(members, target.id, "state");
-
-        if (slice_is(state, "alive") || slice_is(state, "suspect")) {
-            put_one(c, &j, &target, command);
-        } else {
-            json_open(&j, '{');
-            admin_json_node(&j, target.id, target.client, target.name);
-            admin_json_text(&j, "error", SLICE("the node is dead"));
-            json_close(&j, '}');
-        }
+    while (member_list_next(&members, &target)) {
+        put_one(c, &j, &target, self.id, command);
     }
     json_close(&j, ']');
     admin_json_end(c, &j);
@@ -227,19 +192,17 @@ tell_all(struct call *c, struct slice members, const char *command)
 static void
 tell_one(struct call *c, struct slice members, struct slice id, const char *command)
 {
-    struct asked self = asked_self(c, members), target = self;
-    struct slice rest = members;
+    struct listed_member self = member_self(c, members), target = self;
     struct buf answer = { 0 };
     struct json j;
 
-    while (id.len > 0 && !slice_eq(target.id, id) && !slice_eq(target.name, id) &&
-           !slice_eq(target.client, id)) {
-        if (!asked_next(members, &rest, self.id, &target)) {
+    while (id.len > 0 && !member_list_is_called(&target, id)) {
+        if (!member_list_next(&members, &target)) {
             admin_refuse(c->response, 404, "there is no such node");
             return;
         }
     }
-    if (ask_of(c, &target, command, &answer)) {
+    if (ask_of(c, &target, self.id, command, &answer)) {
         j = admin_json(c);
         admin_json_node(&j, target.id, target.client, target.name);
         put_stats(&j, slice_of(answer.ptr, answer.len));

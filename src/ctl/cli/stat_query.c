@@ -62,30 +62,6 @@ stat_query_number(struct slice rows, const char *name)
 }
 
 bool
-stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_client)
-{
-    struct slice name;
-
-    while (stat_rows_next(rest, &name, ret_client)) {
-        const char *colon = name.len > 0 ? memchr(name.ptr, ':', name.len) : NULL;
-
-        if (colon && slice_is(slice_from(name, (size_t)(colon - name.ptr)), ":client")) {
-            *ret_id = slice_of(name.ptr, (size_t)(colon - name.ptr));
-            return true;
-        }
-    }
-    return false;
-}
-
-struct slice
-stat_query_name(struct slice rows, struct slice id, struct slice client)
-{
-    struct slice name = stat_rows_find_of(rows, id, "name");
-
-    return name.len > 0 ? name : client;
-}
-
-bool
 stat_query_range(struct slice *rest, uint32_t *ret_first, uint32_t *ret_last, struct slice *ret_id)
 {
     struct slice name;

@@ -22,10 +22,6 @@ struct slice stat_query_of(const struct buf *b);
 
 /* The number in a row, or 0. */
 uint64_t stat_query_number(struct slice rows, const char *name);
-/* Takes the ID and client address of the next member in "stats cluster". */
-bool stat_query_member(struct slice *rest, struct slice *ret_id, struct slice *ret_client);
-/* Returns the name of a member; its client address if the server is too old to tell. */
-struct slice stat_query_name(struct slice rows, struct slice id, struct slice client);
 /* Takes the next row "<first>-<last> <id>" of "cluster ring". */
 bool stat_query_range(struct slice *rest, uint32_t *ret_first, uint32_t *ret_last,
                       struct slice *ret_id);

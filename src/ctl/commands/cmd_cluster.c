@@ -9,6 +9,7 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/base64.h"
+#include "encoding/member_list.h"
 #include "types/cluster.h"
 #include "types/limits.h"
 #include <stdio.h>
@@ -71,25 +72,25 @@ static const struct text_table_column node_columns[] = {
     { NULL, "workers", .kind = TEXT_TABLE_NUMBER },
 };
 
-/* rows starts after the node's "client" row. */
-static void
-node_add(struct text_table *t, struct slice rows, struct slice ring, struct slice id,
-         struct slice client)
+/* Returns the member's value for the column with this JSON name. */
+static struct slice
+member_cell(const struct listed_member *m, const char *column)
 {
-    for (size_t i = 0; i < t->columns; i++) {
-        const char *name = t->column[i].name;
-        struct slice cell = stat_rows_find_of(rows, id, name);
+    if (strcmp(column, "node") == 0) {
+        return m->id;
+    }
+    return strcmp(column, "name") == 0 ? m->name : member_list_value(m, column);
+}
 
-        if (strcmp(name, "node") == 0) {
-            cell = id;
-        } else if (strcmp(name, "client") == 0) {
-            cell = client;
-        } else if (strcmp(name, "name") == 0) {
-            cell = stat_query_name(rows, id, client);
-        } else if (strstr(name, "share")) {
-            cell = stat_rows_find_of(ring, id, name);
-        }
-        text_table_add(t, cell);
+static void
+node_add(struct text_table *t, const struct listed_member *m, struct slice ring)
+{
+    struct listed_member in_ring = member_list_find(ring, m->id);
+
+    for (size_t i = 0; i < t->columns; i++) {
+        const char *column = t->column[i].name;
+
+        text_table_add(t, member_cell(strstr(column, "share") ? &in_ring : m, column));
     }
 }
 
@@ -144,7 +145,8 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
 {
     struct buf cluster = { 0 }, ring = { 0 }, self = { 0 };
     struct text_table t = TABLE(node_columns);
-    struct slice rest, id, client;
+    struct listed_member m;
+    struct slice rest;
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
     (void)ret;
@@ -152,8 +154,8 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
         e = stat_query_ask(&c->link, "stats ring", &ring, d);
     }
     rest = stat_query_of(&cluster);
-    while (!e && stat_query_member(&rest, &id, &client)) {
-        node_add(&t, rest, stat_query_of(&ring), id, client);
+    while (!e && member_list_next(&rest, &m)) {
+        node_add(&t, &m, stat_query_of(&ring));
     }
     if (!e && cluster.len == 0) {
         e = cmd_cluster_self(&c->link, &self, d);
@@ -211,22 +213,16 @@ ranges_count(struct slice ranges, struct slice id)
 static void
 ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
 {
-    struct slice rest = ring, id, client;
+    struct listed_member m;
 
-    while (stat_query_member(&rest, &id, &client)) {
+    while (member_list_next(&ring, &m)) {
         for (size_t i = 0; i < t->columns; i++) {
             const char *name = t->column[i].name ? t->column[i].name : "share";
 
-            if (strcmp(name, "node") == 0) {
-                text_table_add(t, id);
-            } else if (strcmp(name, "client") == 0) {
-                text_table_add(t, client);
-            } else if (strcmp(name, "name") == 0) {
-                text_table_add(t, stat_query_name(rest, id, client));
-            } else if (strcmp(name, "ranges") != 0) {
-                text_table_add(t, stat_rows_find_of(ring, id, name));
+            if (strcmp(name, "ranges") != 0) {
+                text_table_add(t, member_cell(&m, name));
             } else if (ranges.len > 0) {
-                text_table_addf(t, "%u", ranges_count(ranges, id));
+                text_table_addf(t, "%u", ranges_count(ranges, m.id));
             } else {
                 text_table_add(t, SLICE(""));
             }
@@ -236,13 +232,10 @@ ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
 
 /* Takes the next voter from the rows of "stats cluster". */
 static bool
-voter_next(struct slice *rest, struct slice *ret_id, struct slice *ret_name)
+voter_next(struct slice *rest, struct listed_member *ret)
 {
-    struct slice client;
-
-    while (stat_query_member(rest, ret_id, &client)) {
-        if (slice_is(stat_rows_find_of(*rest, *ret_id, "voter"), "yes")) {
-            *ret_name = stat_query_name(*rest, *ret_id, client);
+    while (member_list_next(rest, ret)) {
+        if (slice_is(member_list_value(ret, "voter"), "yes")) {
             return true;
         }
     }
@@ -253,18 +246,19 @@ voter_next(struct slice *rest, struct slice *ret_id, struct slice *ret_name)
 static void
 voters_print(struct slice cluster)
 {
-    struct slice rest = cluster, id, name;
+    struct slice rest = cluster;
+    struct listed_member m;
     const char *before = "; voters:";
     int column = printf("epoch %llu of generation %llu",
                         (unsigned long long)stat_query_number(cluster, "epoch"),
                         (unsigned long long)stat_query_number(cluster, "generation"));
 
-    for (; voter_next(&rest, &id, &name); before = ",") {
+    for (; voter_next(&rest, &m); before = ",") {
         column += printf("%s", before);
-        if (column + 2 + (int)name.len > 80) {
+        if (column + 2 + (int)m.name.len > 80) {
             column = printf("\n ") - 1;
         }
-        column += printf(" %.*s", (int)name.len, name.ptr);
+        column += printf(" %.*s", (int)m.name.len, m.name.ptr);
     }
     putchar('\n');
 }
@@ -316,14 +310,15 @@ epoch_output(struct output *s, struct slice cluster)
 {
     static const char *const plain[] = { "quorum", "epoch", "generation", "lease", "orphaned" };
     struct text_table t = TABLE(voter_columns);
-    struct slice rest = cluster, id, name;
+    struct slice rest = cluster;
+    struct listed_member m;
 
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
         output_stat(s, plain[i], stat_rows_find(cluster, plain[i]));
     }
-    while (voter_next(&rest, &id, &name)) {
-        text_table_add(&t, name);
-        text_table_add(&t, id);
+    while (voter_next(&rest, &m)) {
+        text_table_add(&t, m.name);
+        text_table_add(&t, m.id);
     }
     output_table(s, "voters", &t);
     text_table_free(&t);
@@ -405,7 +400,7 @@ static const struct text_table_column replica_columns[] = {
 static struct slice
 replica_name(struct slice rows, struct slice value)
 {
-    return stat_query_name(rows, server_request_word(value, 0), server_request_word(value, 1));
+    return member_list_name(rows, server_request_word(value, 0), server_request_word(value, 1));
 }
 
 /* "<node> <client> <place>" as a row of the table. */
@@ -509,21 +504,18 @@ cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret, struct 
     return cluster_explain(e, d);
 }
 
-/* Finds a member by name, client address or ID, and leaves *rest at its rows. Prefers a live one,
- * because a dead one may have had the same address. */
+/* Finds a member by name, client address or ID. Prefers a live one, because a dead one may have had
+ * the same address. */
 static bool
-member_find(struct slice *rest, const char *wanted, struct slice *ret_id, struct slice *ret_client)
+member_find(struct slice rows, const char *wanted, struct listed_member *ret)
 {
-    struct slice rows = *rest, id, client;
+    struct listed_member m;
     bool found = false;
 
-    while (stat_query_member(&rows, &id, &client)) {
-        if ((slice_is(stat_query_name(rows, id, client), wanted) || slice_is(client, wanted) ||
-             slice_is(id, wanted)) &&
-            (!found || slice_is(stat_rows_find_of(rows, id, "state"), "alive"))) {
-            *rest = rows;
-            *ret_id = id;
-            *ret_client = client;
+    while (member_list_next(&rows, &m)) {
+        if (member_list_is_called(&m, slice_of(wanted, strlen(wanted))) &&
+            (!found || slice_is(m.state, "alive"))) {
+            *ret = m;
             found = true;
         }
     }
@@ -534,22 +526,21 @@ member_find(struct slice *rest, const char *wanted, struct slice *ret_id, struct
 static err_t
 member_remove(struct subcommand_call *c, struct slice rows, const char *name, struct err_detail *d)
 {
-    struct slice self = stat_rows_find(rows, "self"), id, client, state;
+    struct listed_member m = { 0 };
     struct subcommand_call other = *c;
     char place[CLUSTER_NAME_MAX];
     err_t e;
 
-    if (!member_find(&rows, name, &id, &client)) {
+    if (!member_find(rows, name, &m)) {
         return err_set(d, ERR_DENIED, "no node is called %.80s; \"nodes\" lists them", name);
     }
-    state = stat_rows_find_of(rows, id, "state");
-    if (slice_is(state, "dead") || slice_is(state, "left")) {
-        return server_request_tell(c, d, "cluster forget %.*s", (int)id.len, id.ptr);
+    if (member_list_is_down(&m)) {
+        return server_request_tell(c, d, "cluster forget %.*s", (int)m.id.len, m.id.ptr);
     }
-    if (slice_eq(id, self)) {
+    if (slice_eq(m.id, stat_rows_find(rows, "self"))) {
         return server_request_tell(c, d, "cluster drain");
     }
-    snprintf(place, sizeof place, "%.*s", (int)client.len, client.ptr);
+    snprintf(place, sizeof place, "%.*s", (int)m.client.len, m.client.ptr);
     e = text_client_open(&other.link, &c->members, place, c->link.timeout, d);
     e = e ? e : server_request_tell(&other, d, "cluster drain");
     text_client_close(&other.link);

@@ -6,6 +6,7 @@
  */
 #define _GNU_SOURCE /* strverscmp() */
 #include "ctl/cli/interrupt.h"
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
@@ -16,19 +17,12 @@
 #include <stdlib.h>
 #include <time.h>
 
-#define PLACE_MAX 300 /* bytes of HOST:PORT, or of a name */
 #define ASK_EVERY (20 * USEC_PER_MSEC)
 
-struct member {
-    char              name[PLACE_MAX], client[PLACE_MAX];
-    struct buf        values, sources; /* rows; a node of 0.1.0 has no sources */
-    struct err_detail why;             /* empty if it answered */
-};
-
+/* A reply has the values as its first rows, and their sources as its second; 0.1.0 has none. */
 struct members {
-    struct member *one;
-    size_t         count;
-    struct buf     cluster; /* rows of "stats cluster"; empty without --all */
+    struct member_poll poll;
+    struct buf         cluster; /* rows of "stats cluster"; empty without --all */
 };
 
 /* -- asking ------------------------------------------------------------------------------------ */
@@ -36,97 +30,66 @@ struct members {
 static void
 members_free(struct members *m)
 {
-    for (size_t i = 0; i < m->count; i++) {
-        buf_free(&m->one[i].values);
-        buf_free(&m->one[i].sources);
-    }
-    free(m->one);
+    member_poll_fini(&m->poll);
     buf_free(&m->cluster);
 }
 
-/* Returns NULL if out of memory. */
-static struct member *
-members_add(struct members *m, struct slice name, struct slice client)
+static bool
+member_is_gone(const struct member_reply *one)
 {
-    struct member *grown = realloc(m->one, (m->count + 1) * sizeof *grown);
-
-    if (!grown) {
-        return NULL;
-    }
-    m->one = grown;
-    grown += m->count++;
-    *grown = (struct member){ .name = "" };
-    snprintf(grown->name, sizeof grown->name, "%.*s", (int)name.len, name.ptr);
-    snprintf(grown->client, sizeof grown->client, "%.*s", (int)client.len, client.ptr);
-    return grown;
+    return slice_is(one->member.state, "left") || member_list_is_replaced(&one->member);
 }
 
 static err_t
-member_ask(struct member *one, struct text_client *l, struct err_detail *d)
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *one)
 {
-    err_t e = stat_query_ask(l, "stats settings all", &one->values, d);
+    err_t e = stat_query_ask(l, "stats settings all", &one->first, &one->why);
 
-    if (!e && stat_rows_find(stat_query_of(&one->values), "memory_limit").len == 0) {
-        e = err_set(d, ERR_DENIED, "%s is not a Magpie node", l->address);
+    (void)p;
+    if (!e && stat_rows_find(stat_query_of(&one->first), "memory_limit").len == 0) {
+        e = err_set(&one->why, ERR_DENIED, "%s is not a Magpie node", l->address);
     }
-    if (!e && (e = stat_query_ask(l, "config sources", &one->sources, d)) == ERR_UNKNOWN) {
-        e = err_set(d, ERR_OK, "%s", "");
+    if (!e && (e = stat_query_ask(l, "config sources", &one->second, &one->why)) == ERR_UNKNOWN) {
+        e = ERR_OK;
     }
-    one->values.len = e ? 0 : one->values.len;
+    one->first.len = e ? 0 : one->first.len;
     return e;
 }
 
 static int
 member_compare(const void *a, const void *b)
 {
-    return strverscmp(((const struct member *)a)->name, ((const struct member *)b)->name);
+    const struct member_reply *x = a, *y = b;
+
+    return strverscmp(x->name, y->name);
 }
 
 /* Asks the call's server, or with --all every member of its cluster. */
 static err_t
 members_ask(struct subcommand_call *c, struct members *m, struct err_detail *d)
 {
-    struct slice place = slice_of(c->link.address, strlen(c->link.address)), rows, rest, id, client;
     err_t e = (c->given & SUBCOMMAND_ALL) != 0 ? cmd_cluster_rows(&c->link, &m->cluster, d)
                                                : ERR_OK;
-    struct member *one;
 
-    if (!e && m->cluster.len == 0) {
-        one = members_add(m, place, place);
-        return one ? member_ask(one, &c->link, d) : err_set(d, ERR_NOMEM, "out of memory");
-    }
-    rest = rows = stat_query_of(&m->cluster);
-    if (!e && slice_is(stat_rows_find(rows, "phase"), "joining")) {
+    m->poll = (struct member_poll){ .link = &c->link, .connector = &c->members,
+                                    .timeout = c->link.timeout, .skips = member_is_gone,
+                                    .ask = member_ask, .cluster = stat_query_of(&m->cluster) };
+    if (!e && slice_is(stat_rows_find(m->poll.cluster, "phase"), "joining")) {
         return err_set(d, ERR_DENIED,
                        "the node has not joined its cluster yet, use --all on another node");
     }
-    while (!e && stat_query_member(&rest, &id, &client)) {
-        struct slice state = stat_rows_find_of(rows, id, "state");
-        struct text_client l = { 0 };
-
-        one = members_add(m, stat_query_name(rows, id, client), client);
-        if (!one) {
-            e = err_set(d, ERR_NOMEM, "out of memory");
-        } else if (slice_is(state, "left")) {
-            err_set(&one->why, ERR_OK, "it is stopped");
-        } else if (slice_is(state, "dead") && slice_is(stat_rows_find_of(rows, id, "place"), "-")) {
-            err_set(&one->why, ERR_OK, "it is dead"); /* its successor may have its address */
-        } else if (!text_client_open(&l, &c->members, one->client, c->link.timeout, &one->why)) {
-            (void)member_ask(one, &l, &one->why);
-        }
-        text_client_close(&l);
-    }
-    if (m->count > 0) {
-        qsort(m->one, m->count, sizeof *m->one, member_compare);
+    e = e ? e : member_poll_run(&m->poll, d);
+    if (!e) {
+        qsort(m->poll.reply, m->poll.count, sizeof *m->poll.reply, member_compare);
     }
     return e;
 }
 
 /* Finds a member's value, also under the setting's former name.  False if it has none. */
 static bool
-member_value(const struct member *one, const struct setting *row, struct slice *ret)
+member_value(const struct member_reply *one, const struct setting *row, struct slice *ret)
 {
-    struct slice rest = stat_query_of(&one->values), name;
+    struct slice rest = stat_query_of(&one->first), name;
     const char *alias = settings_alias(row);
 
     while (stat_rows_next(&rest, &name, ret)) {
@@ -138,9 +101,9 @@ member_value(const struct member *one, const struct setting *row, struct slice *
 }
 
 static struct slice
-member_source(const struct member *one, const struct setting *row)
+member_source(const struct member_reply *one, const struct setting *row)
 {
-    struct slice source = stat_rows_find(stat_query_of(&one->sources), row->name);
+    struct slice source = stat_rows_find(stat_query_of(&one->second), row->name);
 
     return source.len > 0 ? source : SLICE("-");
 }
@@ -162,8 +125,8 @@ row_differs(const struct members *m, const struct setting *row)
     struct slice first = { 0 }, value;
     bool has_first = false;
 
-    for (size_t i = 0; !is_own[settings_id(row)] && i < m->count; i++) {
-        if (!member_value(&m->one[i], row, &value)) {
+    for (size_t i = 0; !is_own[settings_id(row)] && i < m->poll.count; i++) {
+        if (!member_value(&m->poll.reply[i], row, &value)) {
             continue;
         }
         if (has_first && !slice_eq(first, value)) {
@@ -176,7 +139,7 @@ row_differs(const struct members *m, const struct setting *row)
 }
 
 static bool
-row_is_changed(const struct member *one, const struct setting *row)
+row_is_changed(const struct member_reply *one, const struct setting *row)
 {
     struct slice value;
 
@@ -221,14 +184,16 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
     err_t e = ERR_OK;
 
     for (const struct setting *row = setting_table; row < setting_table + SETTINGS; row++) {
-        for (size_t i = 0; wanted[settings_id(row)] && i < m->count; i++) {
-            if (member_value(&m->one[i], row, &value)) {
-                bool is_live = row->when == SETTING_WHEN_LIVE && m->one[i].sources.len > 0;
+        for (size_t i = 0; wanted[settings_id(row)] && i < m->poll.count; i++) {
+            const struct member_reply *one = &m->poll.reply[i];
+
+            if (member_value(one, row, &value)) {
+                bool is_live = row->when == SETTING_WHEN_LIVE && one->second.len > 0;
 
                 text_table_addf(&t, "%s", row->name);
-                text_table_addf(&t, "%s", m->one[i].name);
+                text_table_addf(&t, "%s", one->name);
                 text_table_add(&t, value);
-                text_table_add(&t, member_source(&m->one[i], row));
+                text_table_add(&t, member_source(one, row));
                 text_table_addf(&t, "%s", is_live ? "at once" : "restart");
             }
         }
@@ -241,10 +206,13 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
         e = output_list(&t, d);
     }
     text_table_free(&t);
-    for (size_t i = 0; i < m->count; i++) {
-        if (m->one[i].why.text[0] != '\0') {
+    for (size_t i = 0; i < m->poll.count; i++) {
+        const struct member_reply *one = &m->poll.reply[i];
+        const char *gone = slice_is(one->member.state, "left") ? "it is stopped" : "it is dead";
+
+        if (one->error || one->is_skipped) {
             fflush(stdout);
-            fprintf(stderr, "magpiectl: %s: %s\n", m->one[i].name, m->one[i].why.text);
+            fprintf(stderr, "magpiectl: %s: %s\n", one->name, one->error ? one->why.text : gone);
             *ret = SUBCOMMAND_FAILED;
         }
     }
@@ -256,7 +224,7 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
 err_t
 cmd_config_live_get(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct members m = { .count = 0 };
+    struct members m = { .cluster = { 0 } };
     bool wanted[SETTINGS];
     err_t e = ERR_OK;
 
@@ -275,20 +243,20 @@ err_t
 cmd_config_live_diff(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     bool among_nodes = (c->given & SUBCOMMAND_ALL) != 0, wanted[SETTINGS], any = false;
-    struct members m = { .count = 0 };
+    struct members m = { .cluster = { 0 } };
     err_t e = c->argc > 1 ? err_set(d, ERR_INVALID, "config diff takes no setting")
                           : text_client_reopen(&c->link, d);
 
     e = e ? e : members_ask(c, &m, d);
     for (size_t i = 0; !e && i < SETTINGS; i++) {
         wanted[i] = among_nodes ? row_differs(&m, &setting_table[i])
-                                : row_is_changed(m.one, &setting_table[i]);
+                                : row_is_changed(m.poll.reply, &setting_table[i]);
         any |= wanted[i];
     }
     *ret = any && among_nodes ? SUBCOMMAND_NO : SUBCOMMAND_OK;
     e = e ? e : rows_print(c, &m, wanted, ret, d);
     if (!e && among_nodes && *ret == SUBCOMMAND_OK && (c->given & SUBCOMMAND_JSON) == 0) {
-        printf("no differences: %zu %s\n", m.count, m.count == 1 ? "node" : "nodes");
+        printf("no differences: %zu %s\n", m.poll.count, m.poll.count == 1 ? "node" : "nodes");
     }
     members_free(&m);
     return e;
@@ -380,8 +348,7 @@ outcome_report(struct slice outcome, struct slice cluster)
     fflush(stdout);
     while (stat_rows_next(&outcome, &id, &answer)) {
         if (!slice_is(id, "pending") && !slice_is(answer, "OK")) {
-            struct slice client = stat_rows_find_of(cluster, id, "client");
-            struct slice name = stat_query_name(cluster, id, client.len > 0 ? client : id);
+            struct slice name = member_list_name(cluster, id, id);
 
             fprintf(stderr, "magpiectl: %.*s: change not confirmed: %.*s\n", (int)name.len,
                     name.ptr, (int)answer.len, answer.ptr);
@@ -396,7 +363,7 @@ cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret, struct
 {
     bool spreads = (c->given & SUBCOMMAND_ALL) != 0, wanted[SETTINGS] = { false };
     struct buf changes = { 0 }, outcome = { 0 };
-    struct members m = { .count = 0 };
+    struct members m = { .cluster = { 0 } };
     uint64_t ticket = 0;
     err_t e = changes_join(c, &changes, wanted, d);
 

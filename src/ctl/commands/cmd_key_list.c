@@ -6,13 +6,13 @@
  */
 #include "base/nearest.h"
 #include "ctl/cli/keylist.h"
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/sanitize.h"
-#include "types/cluster.h"
 #include <stdio.h>
 #include <unistd.h>
 
@@ -32,53 +32,60 @@ struct listing {
 
 /* -- asking ------------------------------------------------------------------------------------ */
 
-static err_t
-listing_ask(struct listing *s, struct text_client *l, struct err_detail *d)
+/* A member that does not serve may have outdated keys. */
+static bool
+member_is_idle(const struct member_reply *r)
 {
+    return !slice_is(member_list_value(&r->member, "acts"), "yes") ||
+           member_list_is_down(&r->member);
+}
+
+/* Collects the member's keys, each with a NUL. */
+static err_t
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
+{
+    const struct listing *s = p->arg;
     struct keylist list = { .prefix = s->prefix };
     struct keylist_key key;
     bool some = true;
-    err_t e = keylist_ask(&list, l, d);
+    err_t e = keylist_ask(&list, l, &r->why);
 
     while (!e && some && list.count <= s->limit) {
-        e = keylist_receive(&list, l, &key, &some, d);
-        if (!e && some) {
-            char cell[KEY_MAX + sizeof CODED];
-
-            snprintf(cell, sizeof cell, "%.*s%s", key.len, key.text,
-                     key.form == KEYLIST_BASE64 ? CODED : "");
-            text_table_add(&s->keys, slice_of(cell, strlen(cell)));
+        e = keylist_receive(&list, l, &key, &some, &r->why);
+        if (!e && some &&
+            !buf_printf(&r->first, "%.*s%s%c", key.len, key.text,
+                        key.form == KEYLIST_BASE64 ? CODED : "", '\0')) {
+            e = err_set(&r->why, ERR_NOMEM, "out of memory for the keys");
         }
     }
-    return e || !s->keys.failed ? e : err_set(d, ERR_NOMEM, "out of memory for the keys");
+    return e;
 }
 
-/* Asks the members that serve; the others may have outdated keys. Reports each that fails. */
-static void
-listing_ask_all(struct listing *s, struct subcommand_call *c, struct slice rows,
-                enum subcommand_exit *ret)
+/* Reports each member that fails. */
+static err_t
+listing_ask(struct listing *s, struct subcommand_call *c, struct slice cluster,
+            enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct slice id, client, self = stat_rows_find(rows, "self");
+    struct member_poll poll = { .link = &c->link, .connector = &c->members,
+                                .timeout = c->link.timeout, .cluster = cluster,
+                                .skips = member_is_idle, .ask = member_ask, .arg = s };
+    err_t e = member_poll_run(&poll, d);
 
-    while (stat_query_member(&rows, &id, &client)) {
-        struct slice state = stat_rows_find_of(rows, id, "state");
-        struct text_client l = { 0 };
-        struct err_detail why = { .text = "" };
-        char place[CLUSTER_NAME_MAX];
+    for (size_t i = 0; !e && i < poll.count; i++) {
+        struct member_reply *r = &poll.reply[i];
 
-        if (!slice_is(stat_rows_find_of(rows, id, "acts"), "yes") || slice_is(state, "dead") ||
-            slice_is(state, "left")) {
-            continue;
+        for (size_t at = 0, len; at < r->first.len; at += len + 1) {
+            len = strlen(r->first.ptr + at);
+            text_table_add(&s->keys, slice_of(r->first.ptr + at, len));
         }
-        snprintf(place, sizeof place, "%.*s", (int)client.len, client.ptr);
-        if (text_client_open(&l, &c->members, slice_eq(id, self) ? c->link.address : place,
-                             c->link.timeout, &why) ||
-            listing_ask(s, &l, &why)) {
-            fprintf(stderr, "magpiectl: %s; keys may be missing\n", why.text);
+        buf_free(&r->first);
+        if (r->error) {
+            fprintf(stderr, "magpiectl: %s; keys may be missing\n", r->why.text);
             *ret = SUBCOMMAND_FAILED;
         }
-        text_client_close(&l);
     }
+    member_poll_fini(&poll);
+    return e || !s->keys.failed ? e : err_set(d, ERR_NOMEM, "out of memory for the keys");
 }
 
 /* -- printing ---------------------------------------------------------------------------------- */
@@ -174,11 +181,7 @@ keys_list(struct subcommand_call *c, const char *word, enum subcommand_exit *ret
     s.prefix.len -= s.prefix.len > 0 && word[s.prefix.len - 1] == '*';
     e = e ? e : text_client_reopen(&c->link, d);
     e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
-    if (!e && cluster.len > 0) {
-        listing_ask_all(&s, c, stat_query_of(&cluster), ret);
-    } else if (!e) {
-        e = listing_ask(&s, &c->link, d);
-    }
+    e = e ? e : listing_ask(&s, c, stat_query_of(&cluster), ret, d);
     text_table_sort(&s.keys);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = listing_say(&s, d);

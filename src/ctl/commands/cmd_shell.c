@@ -6,6 +6,7 @@
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
+#include "encoding/member_list.h"
 #include <histedit.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -105,7 +106,8 @@ static void
 match_add_nodes(struct match *m, const struct subcommand_session *s)
 {
     struct buf rows = { 0 };
-    struct slice rest, id, client;
+    struct listed_member member;
+    struct slice rest;
     struct text_client l = { 0 };
     char name[16];
 
@@ -115,8 +117,8 @@ match_add_nodes(struct match *m, const struct subcommand_session *s)
     if (!s->demo && !text_client_open(&l, s->way, s->place, NODE_TIMEOUT, NULL) &&
         !cmd_cluster_rows(&l, &rows, NULL)) {
         rest = stat_query_of(&rows);
-        while (stat_query_member(&rest, &id, &client)) {
-            match_add(m, stat_query_name(rest, id, client));
+        while (member_list_next(&rest, &member)) {
+            match_add(m, member.name);
         }
     }
     text_client_close(&l);

@@ -1,11 +1,11 @@
 /*
  * cmd_stats.c - implements stats, for one node or all. Tested in t/system/ctl.py.
  */
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
-#include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -43,85 +43,37 @@ stats_of_one(struct subcommand_call *c, const char *line, struct err_detail *d)
 
 /* -- stats of all nodes, side by side ---------------------------------------------------------- */
 
-struct one {
-    char       client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
-    char       id[17];
-    struct buf rows;
-    struct err_detail why; /* empty if the node replied */
-};
-
-struct all {
-    struct one *one;
-    size_t      count;
-};
-
-static void
-all_free(struct all *a)
+static bool
+one_is_replaced(const struct member_reply *one)
 {
-    for (size_t i = 0; i < a->count; i++) {
-        buf_free(&a->one[i].rows);
-    }
-    free(a->one);
-}
-
-/* Returns NULL if out of memory. */
-static struct one *
-all_add(struct all *a, struct slice id, struct slice client, struct slice name)
-{
-    struct one *grown = realloc(a->one, (a->count + 1) * sizeof *grown);
-
-    if (!grown) {
-        return NULL;
-    }
-    a->one = grown;
-    grown = &a->one[a->count++];
-    *grown = (struct one){ .client = "" };
-    snprintf(grown->client, sizeof grown->client, "%.*s", (int)client.len, client.ptr);
-    snprintf(grown->name, sizeof grown->name, "%.*s", (int)name.len, name.ptr);
-    snprintf(grown->id, sizeof grown->id, "%.*s", (int)id.len, id.ptr);
-    return grown;
+    return member_list_is_replaced(&one->member);
 }
 
 static err_t
-all_ask(struct subcommand_call *c, const char *line, struct all *a, struct err_detail *d)
+one_ask(const struct member_poll *p, struct text_client *l, struct member_reply *one)
 {
-    struct buf cluster = { 0 };
-    struct slice rest, id, client;
-    err_t e = cmd_cluster_rows(&c->link, &cluster, d);
+    err_t e = stat_query_ask(l, p->arg, &one->first, &one->why);
 
-    rest = stat_query_of(&cluster);
-    while (!e && stat_query_member(&rest, &id, &client)) {
-        struct one *one;
-        struct text_client l = { 0 };
-
-        if (slice_is(stat_rows_find_of(rest, id, "state"), "dead") &&
-            slice_is(stat_rows_find_of(rest, id, "place"), "-")) {
-            continue;
-        }
-        one = all_add(a, id, client, stat_query_name(rest, id, client));
-        if (!one) {
-            e = err_set(d, ERR_NOMEM, "out of memory for the answers");
-        } else if (text_client_open(&l, &c->members, one->client, c->link.timeout, &one->why) ||
-                   stat_query_ask(&l, line, &one->rows, &one->why)) {
-            one->rows.len = 0;
-        } else {
-            one->why.text[0] = '\0';
-        }
-        text_client_close(&l);
-    }
-    if (!e && cluster.len == 0) {
-        struct slice place = slice_of(c->link.address, strlen(c->link.address));
-        struct one *one = all_add(a, SLICE("0"), place, place);
-
-        e = one ? stat_query_ask(&c->link, line, &one->rows, d)
-                : err_set(d, ERR_NOMEM, "out of memory");
-    }
-    buf_free(&cluster);
+    one->first.len = e ? 0 : one->first.len;
     return e;
 }
 
+/* Leaves only the members that were asked. */
+static void
+all_drop_skipped(struct member_poll *a)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < a->count; i++) {
+        if (!a->reply[i].is_skipped) {
+            a->reply[kept++] = a->reply[i];
+        }
+    }
+    a->count = kept;
+}
+
 static err_t
-all_say(const struct all *a, struct err_detail *d)
+all_say(const struct member_poll *a, struct err_detail *d)
 {
     struct output s;
 
@@ -129,18 +81,18 @@ all_say(const struct all *a, struct err_detail *d)
     json_name(&s.json, SLICE("nodes"));
     json_open(&s.json, '[');
     for (size_t i = 0; i < a->count; i++) {
-        const struct one *one = &a->one[i];
+        const struct member_reply *one = &a->reply[i];
 
         json_open(&s.json, '{');
-        output_text(&s, "node", slice_of(one->id, strlen(one->id)));
+        output_text(&s, "node", one->member.id);
         output_text(&s, "client", slice_of(one->client, strlen(one->client)));
         output_text(&s, "name", slice_of(one->name, strlen(one->name)));
-        if (one->why.text[0] != '\0') {
+        if (one->error) {
             output_text(&s, "error", slice_of(one->why.text, strlen(one->why.text)));
         } else {
             json_name(&s.json, SLICE("stats"));
             json_open(&s.json, '{');
-            stat_query_json(&s.json, stat_query_of(&one->rows));
+            stat_query_json(&s.json, stat_query_of(&one->first));
             json_close(&s.json, '}');
         }
         json_close(&s.json, '}');
@@ -151,7 +103,7 @@ all_say(const struct all *a, struct err_detail *d)
 
 /* Fills a table with one column for each of the nodes. rows determines the rows. */
 static void
-all_fill(struct text_table *t, const struct one *one, struct slice rows)
+all_fill(struct text_table *t, const struct member_reply *one, struct slice rows)
 {
     struct slice name, value;
 
@@ -161,7 +113,7 @@ all_fill(struct text_table *t, const struct one *one, struct slice rows)
         snprintf(text, sizeof text, "%.*s", (int)name.len, name.ptr);
         text_table_add(t, name);
         for (size_t i = 0; i + 1 < t->columns; i++) {
-            text_table_add(t, stat_rows_find(stat_query_of(&one[i].rows), text));
+            text_table_add(t, stat_rows_find(stat_query_of(&one[i].first), text));
         }
     }
 }
@@ -169,7 +121,7 @@ all_fill(struct text_table *t, const struct one *one, struct slice rows)
 /* Prints one column per node, in as many tables as the terminal's width needs. The first node that
  * replied determines the rows. */
 static err_t
-all_list(const struct all *a, struct err_detail *d)
+all_list(const struct member_poll *a, struct err_detail *d)
 {
     struct text_table_column *column = calloc(a->count + 1, sizeof *column);
     struct slice rows = SLICE("");
@@ -178,8 +130,8 @@ all_list(const struct all *a, struct err_detail *d)
 
     for (size_t i = 0; column && i < a->count; i++) {
         column[i + 1] =
-            (struct text_table_column){ .title = a->one[i].name, .kind = TEXT_TABLE_NUMBER };
-        rows = rows.len > 0 ? rows : stat_query_of(&a->one[i].rows);
+            (struct text_table_column){ .title = a->reply[i].name, .kind = TEXT_TABLE_NUMBER };
+        rows = rows.len > 0 ? rows : stat_query_of(&a->reply[i].first);
     }
     for (size_t first = 0, count; column && !e && first < a->count; first += count) {
         struct text_table t = { .column = column + first };
@@ -189,7 +141,7 @@ all_list(const struct all *a, struct err_detail *d)
         count = a->count - first < most ? a->count - first : most;
         for (;; count--) {
             t.columns = count + 1;
-            all_fill(&t, a->one + first, rows);
+            all_fill(&t, a->reply + first, rows);
             if (count == 1 || text_table_width(&t) <= room) {
                 break;
             }
@@ -207,8 +159,11 @@ err_t
 cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const char *about = c->argc > 0 ? c->argv[0] : "";
-    struct all all = { .count = 0 };
     char line[256];
+    struct member_poll all = { .link = &c->link, .connector = &c->members,
+                               .timeout = c->link.timeout, .skips = one_is_replaced,
+                               .ask = one_ask, .arg = line };
+    struct buf cluster = { 0 };
     err_t e;
 
     if (strpbrk(about, "\r\n") || strlen(about) > sizeof line - sizeof "stats ") {
@@ -218,14 +173,18 @@ cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     if ((c->given & SUBCOMMAND_ALL) == 0) {
         return stats_of_one(c, line, d);
     }
-    e = all_ask(c, line, &all, d);
+    e = cmd_cluster_rows(&c->link, &cluster, d);
+    all.cluster = stat_query_of(&cluster);
+    e = e ? e : member_poll_run(&all, d);
+    all_drop_skipped(&all);
     e = e ? e : (c->given & SUBCOMMAND_JSON) != 0 ? all_say(&all, d) : all_list(&all, d);
     for (size_t i = 0; !e && i < all.count; i++) {
-        if (all.one[i].why.text[0] != '\0') {
-            fprintf(stderr, "magpiectl: %s\n", all.one[i].why.text);
+        if (all.reply[i].error) {
+            fprintf(stderr, "magpiectl: %s\n", all.reply[i].why.text);
             *ret = SUBCOMMAND_FAILED;
         }
     }
-    all_free(&all);
+    member_poll_fini(&all);
+    buf_free(&cluster);
     return e;
 }

@@ -9,6 +9,7 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "types/sync_fault.h"
+#include "encoding/member_list.h"
 #include "encoding/stat_json.h"
 #include <stdio.h>
 
@@ -78,21 +79,13 @@ status_print_compression(struct slice rows)
     }
 }
 
-struct dead {
-    struct slice client, name;
-    uint64_t     since; /* seconds */
-};
-
-/* As stat_query_member(), for dead members only. */
+/* Takes the next dead member, and the seconds since its death. */
 static bool
-dead_next(struct slice *rest, struct dead *ret)
+dead_next(struct slice *rest, struct listed_member *ret, uint64_t *ret_since)
 {
-    struct slice id;
-
-    while (stat_query_member(rest, &id, &ret->client)) {
-        if (slice_is(stat_rows_find_of(*rest, id, "state"), "dead") &&
-            num_parse_u64(stat_rows_find_of(*rest, id, "since"), &ret->since)) {
-            ret->name = stat_query_name(*rest, id, ret->client);
+    while (member_list_next(rest, ret)) {
+        if (slice_is(ret->state, "dead") &&
+            num_parse_u64(member_list_value(ret, "since"), ret_since)) {
             return true;
         }
     }
@@ -103,11 +96,12 @@ static void
 status_print_dead(struct slice rows)
 {
     bool is_minority = slice_is(stat_rows_find(rows, "majority"), "no");
-    struct dead dead;
+    struct listed_member dead;
+    uint64_t since;
     char text[32];
 
-    while (dead_next(&rows, &dead)) {
-        text_table_seconds((double)dead.since, text, sizeof text);
+    while (dead_next(&rows, &dead, &since)) {
+        text_table_seconds((double)since, text, sizeof text);
         printf("dead         %.*s for %s; %s\n", (int)dead.name.len, dead.name.ptr, text,
                is_minority ? "check the network first" : "start it or forget it");
     }
@@ -117,11 +111,11 @@ static void
 status_print_trouble(struct slice rows)
 {
     const char *trouble = cmd_cluster_trouble(rows);
-    struct slice id, client;
+    struct listed_member m;
     size_t suspects = 0;
 
-    while (stat_query_member(&rows, &id, &client)) {
-        suspects += slice_is(stat_rows_find_of(rows, id, "state"), "suspect");
+    while (member_list_next(&rows, &m)) {
+        suspects += slice_is(m.state, "suspect");
     }
     if (trouble) {
         printf("warning      %s\n", trouble);
@@ -134,16 +128,17 @@ status_print_trouble(struct slice rows)
 static void
 status_say_dead(struct output *s, struct slice rows)
 {
-    struct dead dead;
+    struct listed_member dead;
+    uint64_t since;
     int64_t count = 0;
 
     json_name(&s->json, SLICE("dead_members"));
     json_open(&s->json, '[');
-    for (; dead_next(&rows, &dead); count++) {
+    for (; dead_next(&rows, &dead, &since); count++) {
         json_open(&s->json, '{');
         output_text(s, "name", dead.name);
         output_text(s, "client", dead.client);
-        output_number(s, "since", (int64_t)dead.since);
+        output_number(s, "since", (int64_t)since);
         json_close(&s->json, '}');
     }
     json_close(&s->json, ']');
@@ -161,8 +156,8 @@ fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault 
     if (!sync_fault_phrase(fault)) {
         return;
     }
-    name = stat_query_name(rows, id, id);
-    peer = stat_query_name(rows, peer_id, peer_id);
+    name = member_list_name(rows, id, id);
+    peer = member_list_name(rows, peer_id, peer_id);
     if (!s) {
         printf("warning      %.*s %s %.*s\n", (int)name.len, name.ptr, sync_fault_phrase(fault),
                (int)peer.len, peer.ptr);
@@ -179,18 +174,19 @@ fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault 
 static void
 status_put_faults(struct output *s, struct slice rows)
 {
-    struct slice rest = rows, self = stat_rows_find(rows, "self"), id, client;
+    struct slice rest = rows, self = stat_rows_find(rows, "self");
+    struct listed_member m;
 
-    while (stat_query_member(&rest, &id, &client)) {
-        if (slice_eq(id, self)) {
+    while (member_list_next(&rest, &m)) {
+        if (slice_eq(m.id, self)) {
             continue;
         }
-        fault_put(s, rows, self, sync_fault_parse(stat_rows_find_of(rest, id, "link")), id);
-        if (slice_is(stat_rows_find_of(rest, id, "lacks_writes"), "yes")) {
-            fault_put(s, rows, self, SYNC_FAULT_WRITES, id);
+        fault_put(s, rows, self, sync_fault_parse(member_list_value(&m, "link")), m.id);
+        if (slice_is(member_list_value(&m, "lacks_writes"), "yes")) {
+            fault_put(s, rows, self, SYNC_FAULT_WRITES, m.id);
         }
-        fault_put(s, rows, id, sync_fault_parse(stat_rows_find_of(rest, id, "sync")),
-                  stat_rows_find_of(rest, id, "sync_peer"));
+        fault_put(s, rows, m.id, sync_fault_parse(member_list_value(&m, "sync")),
+                  member_list_value(&m, "sync_peer"));
     }
 }
 
@@ -198,12 +194,12 @@ status_put_faults(struct output *s, struct slice rows)
 static bool
 release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_release)
 {
-    struct slice id, client;
+    struct listed_member m;
 
-    while (stat_query_member(rest, &id, &client)) {
-        *ret_release = stat_rows_find_of(*rest, id, "magpie_version");
+    while (member_list_next(rest, &m)) {
+        *ret_release = member_list_value(&m, "magpie_version");
         if (ret_release->len > 0 && !slice_is(*ret_release, "-")) {
-            *ret_name = stat_query_name(*rest, id, client);
+            *ret_name = m.name;
             return true;
         }
     }

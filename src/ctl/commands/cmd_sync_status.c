@@ -3,198 +3,119 @@
  *
  * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
+#include "base/num.h"
 #include "ctl/cli/copies_text.h"
 #include "ctl/cli/interrupt.h"
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
-#include "types/cluster.h"
 #include "types/sync_fault.h"
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 
 #define ASK_EVERY (250 * USEC_PER_MSEC)
 #define WAIT_MAX  86400 /* seconds */
 
-#define WORD_MAX 24 /* bytes of an id, or of a word such as "syncing", with its NUL */
-
-/* A node as another one sees it. */
-struct member {
-    char id[WORD_MAX], state[WORD_MAX], place[WORD_MAX], since[WORD_MAX];
-    char client[CLUSTER_NAME_MAX], name[CLUSTER_NAME_MAX];
-    enum sync_fault link, fault; /* the other node's link to it, and its own report */
-    bool            lacks_writes;
-    enum copies_text_keys keys;
-};
-
-/* One node's reply to "stats cluster". */
-struct answer {
-    char     cluster[WORD_MAX], self[WORD_MAX], phase[WORD_MAX], digest[WORD_MAX];
-    char     in_sync[WORD_MAX], ready[WORD_MAX], copying[WORD_MAX];
-    char     replicas[WORD_MAX], records[WORD_MAX], bytes[WORD_MAX];
-    char     skew[WORD_MAX], skew_peer[WORD_MAX], refusals[WORD_MAX];
-    char     pending[WORD_MAX], majority[WORD_MAX], quorum[WORD_MAX];
-    char     surviving[WORD_MAX];
-    struct member *member;
-    size_t   members;
-};
-
 struct round {
-    struct text_client *link;   /* to the server that the user named */
-    const struct connector *members; /* connects to the other nodes */
-    struct buf          report; /* "STAT name client problem" for each node that is not in sync */
-    struct answer       first;  /* that server's reply */
-    size_t              replaced; /* dead members without a ring entry */
-    enum copies_text_keys keys;   /* by all members that have answered */
+    struct member_poll    poll;     /* its link is to the server that the user named */
+    struct buf            cluster;  /* that server's "stats cluster" */
+    struct buf            report;   /* "STAT name client problem" for each node not in sync */
+    size_t                replaced; /* dead members without a ring entry */
+    enum copies_text_keys keys;     /* by all members that have answered */
 };
 
-/* -- parsing ----------------------------------------------------------------------------------- */
+/* -- asking ------------------------------------------------------------------------------------ */
 
-static void
-word_copy(char *out, size_t size, struct slice word)
-{
-    snprintf(out, size, "%.*s", (int)word.len, word.ptr);
-}
-
-/* Parses a row "ID:name value". Returns false if out of memory. */
 static bool
-member_take(struct answer *a, struct slice id, struct slice name, struct slice value)
+says(struct slice rows, const char *name, const char *value)
 {
-    struct member *m = a->members > 0 ? &a->member[a->members - 1] : NULL;
-
-    if (!m || !slice_is(id, m->id)) {
-        m = realloc(a->member, (a->members + 1) * sizeof *m);
-        if (!m) {
-            return false;
-        }
-        a->member = m;
-        m = &a->member[a->members++];
-        *m = (struct member){ .keys = COPIES_TEXT_UNKNOWN };
-        word_copy(m->id, sizeof m->id, id);
-    }
-    if (slice_is(name, "client")) {
-        word_copy(m->client, sizeof m->client, value);
-        word_copy(m->name, sizeof m->name, value); /* older nodes send no name */
-    } else if (slice_is(name, "name")) {
-        word_copy(m->name, sizeof m->name, value);
-    } else if (slice_is(name, "state")) {
-        word_copy(m->state, sizeof m->state, value);
-    } else if (slice_is(name, "place")) {
-        word_copy(m->place, sizeof m->place, value);
-    } else if (slice_is(name, "since")) {
-        word_copy(m->since, sizeof m->since, value);
-    } else if (slice_is(name, "link")) {
-        m->link = sync_fault_parse(value);
-    } else if (slice_is(name, "sync")) {
-        m->fault = sync_fault_parse(value);
-    } else if (slice_is(name, "lacks_writes")) {
-        m->lacks_writes = slice_is(value, "yes");
-    } else if (slice_is(name, "partial_copies")) {
-        m->keys = copies_text_parse(value);
-    }
-    return true;
-}
-
-/* Parses a row without its "STAT ". Returns false if out of memory. */
-static bool
-row_take(struct answer *a, struct slice row)
-{
-    const struct {
-        const char *name;
-        char       *out;
-    } field[] = {
-        { "cluster", a->cluster }, { "self", a->self },       { "phase", a->phase },
-        { "in_sync", a->in_sync }, { "ready", a->ready },     { "copying", a->copying },
-        { "replicas", a->replicas }, { "ring_digest", a->digest },
-        { "copied_records", a->records }, { "copied_bytes", a->bytes },
-        { "clock_skew", a->skew }, { "clock_peer", a->skew_peer },
-        { "clock_refusals", a->refusals },
-        { "epoch_pending", a->pending }, { "majority", a->majority }, { "quorum", a->quorum },
-        { "surviving_hits", a->surviving },
-    };
-    const char *blank = memchr(row.ptr, ' ', row.len);
-    struct slice name = slice_of(row.ptr, blank ? (size_t)(blank - row.ptr) : row.len);
-    struct slice value = slice_from(row, name.len + (blank != NULL));
-    const char *colon = memchr(name.ptr, ':', name.len);
-
-    if (colon) {
-        struct slice id = slice_of(name.ptr, (size_t)(colon - name.ptr));
-
-        return member_take(a, id, slice_from(name, id.len + 1), value);
-    }
-    for (size_t i = 0; i < sizeof field / sizeof *field; i++) {
-        if (slice_is(name, field[i].name)) {
-            word_copy(field[i].out, WORD_MAX, value);
-        }
-    }
-    return true;
+    return slice_is(stat_rows_find(rows, name), value);
 }
 
 static err_t
-answer_read(struct text_client *l, struct answer *ret, struct err_detail *d)
+answer_read(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
-    struct slice line;
-    err_t e = text_client_send(l, SLICE("stats cluster\r\n"), d);
+    err_t e = stat_query_ask(l, "stats cluster", ret, d);
 
-    e = e ? e : text_client_text(l, &line, d);
-    while (!e && line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0) {
-        if (!row_take(ret, slice_from(line, 5))) {
-            return err_set(d, ERR_NOMEM, "out of memory for the answer");
-        }
-        e = text_client_text(l, &line, d);
-    }
-    if (!e && (!slice_is(line, "END") || ret->in_sync[0] == '\0')) {
+    if (e == ERR_UNKNOWN || e == ERR_DENIED ||
+        (!e && stat_rows_find(stat_query_of(ret), "in_sync").len == 0)) {
         return err_set(d, ERR_DENIED, "%s is not in a cluster", l->address);
     }
     return e;
 }
 
-static bool
-says(const char *word, const char *what)
+/* Returns a member's own "stats cluster". */
+static struct slice
+answer_of(const struct member_poll *p, const struct member_reply *m)
 {
-    return strcmp(word, what) == 0;
+    return m->is_self ? p->cluster : stat_query_of(&m->first);
+}
+
+/* Returns which keys have their copies on the node that gave this answer. */
+static enum copies_text_keys
+answer_keys(struct slice a)
+{
+    struct listed_member self = member_list_find(a, stat_rows_find(a, "self"));
+
+    return copies_text_parse(member_list_value(&self, "partial_copies"));
+}
+
+static bool
+member_is_down(const struct member_reply *m)
+{
+    return member_list_is_replaced(&m->member) || (!m->is_self && member_list_is_down(&m->member));
+}
+
+/* An older release does not say whether it has all its copies, so its metrics are read too. */
+static err_t
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *m)
+{
+    err_t e = m->is_self ? ERR_OK : answer_read(l, &m->first, &m->why);
+
+    if (!e && answer_keys(answer_of(p, m)) == COPIES_TEXT_UNKNOWN &&
+        stat_query_ask(l, "stats metrics", &m->second, NULL)) {
+        m->second.len = 0;
+    }
+    return e;
 }
 
 /* -- checking all nodes ------------------------------------------------------------------------ */
 
-/* Returns the name of a member, or the id if it is unknown. */
-static const char *
-member_name(const struct answer *a, const char *id)
-{
-    for (size_t i = 0; i < a->members; i++) {
-        if (says(a->member[i].id, id)) {
-            return a->member[i].name;
-        }
-    }
-    return id;
-}
-
 /* Describes the problem that a node reports about itself; empty if there is none. */
 static void
-answer_judge(const struct answer *a, const struct answer *first, char *out, size_t size)
+answer_judge(struct slice a, struct slice first, char *out, size_t size)
 {
-    bool behind = a->skew[0] == '-', refusals = says(a->refusals, "yes");
+    struct slice skew = stat_rows_find(a, "clock_skew");
+    bool refusals = says(a, "clock_refusals", "yes"), pending = says(a, "epoch_pending", "yes");
 
     out[0] = '\0';
-    if (a->skew[0] != '\0' && !says(a->skew, "0")) {
-        snprintf(out, size, "has a clock %s s %s %s%s", a->skew + behind,
-                 behind ? "behind" : "ahead of", member_name(a, a->skew_peer),
+    if (skew.len > 0 && !slice_is(skew, "0")) {
+        struct slice id = stat_rows_find(a, "clock_peer"), peer = member_list_name(a, id, id);
+        bool behind = skew.ptr[0] == '-';
+
+        snprintf(out, size, "has a clock %.*s s %s %.*s%s", (int)skew.len - behind,
+                 skew.ptr + behind, behind ? "behind" : "ahead of", (int)peer.len, peer.ptr,
                  refusals ? "; replicas are missing" : "");
     } else if (refusals) {
         snprintf(out, size, "lacks replicas that it refused because of clock skew");
-    } else if (says(a->pending, "yes") && says(a->majority, "no")) {
+    } else if (pending && says(a, "majority", "no")) {
         snprintf(out, size, "reaches no majority of the voters and refuses quorum keys");
-    } else if (says(a->copying, "yes")) {
-        snprintf(out, size, "is resyncing, %s records and %s bytes so far",
-                 a->records, a->bytes);
-    } else if (!says(a->ready, "yes")) {
-        snprintf(out, size, "is not ready (%s)", a->phase);
-    } else if (!says(a->digest, first->digest)) {
-        snprintf(out, size, "has a different ring than %s", member_name(first, first->self));
-    } else if (says(a->pending, "yes")) {
+    } else if (says(a, "copying", "yes")) {
+        snprintf(out, size, "is resyncing, %llu records and %llu bytes so far",
+                 (unsigned long long)stat_query_number(a, "copied_records"),
+                 (unsigned long long)stat_query_number(a, "copied_bytes"));
+    } else if (!says(a, "ready", "yes")) {
+        struct slice phase = stat_rows_find(a, "phase");
+
+        snprintf(out, size, "is not ready (%.*s)", (int)phase.len, phase.ptr);
+    } else if (!slice_eq(stat_rows_find(a, "ring_digest"), stat_rows_find(first, "ring_digest"))) {
+        struct slice id = stat_rows_find(first, "self"), name = member_list_name(first, id, id);
+
+        snprintf(out, size, "has a different ring than %.*s", (int)name.len, name.ptr);
+    } else if (pending) {
         snprintf(out, size, "waits until the voters agree on the ring of quorum keys");
     }
 }
@@ -202,85 +123,65 @@ answer_judge(const struct answer *a, const struct answer *first, char *out, size
 /* Reports the links of m that fail, and the nodes that lack its writes, from its answer. Returns
  * false if out of memory. */
 static bool
-member_report_links(struct round *r, const struct member *m, const struct answer *a)
+member_report_links(struct round *r, const struct member_reply *m)
 {
+    struct slice rest = answer_of(&r->poll, m);
+    struct listed_member peer;
     bool ok = true;
 
-    for (size_t i = 0; i < a->members; i++) {
-        const struct member *peer = &a->member[i];
-        const char *phrase[] = { sync_fault_phrase(peer->link),
-                                 peer->lacks_writes ? sync_fault_phrase(SYNC_FAULT_WRITES) : NULL };
+    while (member_list_next(&rest, &peer)) {
+        bool lacks_writes = slice_is(member_list_value(&peer, "lacks_writes"), "yes");
+        const char *phrase[] = {
+            sync_fault_phrase(sync_fault_parse(member_list_value(&peer, "link"))),
+            lacks_writes ? sync_fault_phrase(SYNC_FAULT_WRITES) : NULL,
+        };
 
         for (size_t k = 0; k < sizeof phrase / sizeof *phrase; k++) {
-            ok = ok && (!phrase[k] || buf_printf(&r->report, "STAT %s %s %s %s\r\n", m->name,
-                                                 m->client, phrase[k], peer->name));
+            ok = ok && (!phrase[k] ||
+                        buf_printf(&r->report, "STAT %s %s %s %.*s\r\n", m->name, m->client,
+                                   phrase[k], (int)peer.name.len, peer.name.ptr));
         }
     }
     return ok;
 }
 
-/* Returns which keys have their copies on a node, from its own answer on the link l. An older
- * release does not say, but it has all of them unless it has evicted. */
-static enum copies_text_keys
-answer_keys(const struct answer *a, struct text_client *l)
-{
-    struct buf rows = { 0 };
-    bool has_all;
-
-    for (size_t i = 0; i < a->members; i++) {
-        if (says(a->member[i].id, a->self) && a->member[i].keys != COPIES_TEXT_UNKNOWN) {
-            return a->member[i].keys;
-        }
-    }
-    /* Unlike "stats", this counter is not affected by "stats reset". */
-    has_all = !stat_query_ask(l, "stats metrics", &rows, NULL) &&
-              slice_is(stat_rows_find(stat_query_of(&rows), "evictions_total"), "0");
-    buf_free(&rows);
-    return has_all ? COPIES_TEXT_ALL : COPIES_TEXT_UNKNOWN;
-}
-
-/* Queries a member and reports it if it is not in sync. Returns false if out of memory. */
+/* Reports a member if it is not in sync. Returns false if out of memory. */
 static bool
-member_ask(struct round *r, const struct member *m, bool *all)
+member_report(struct round *r, const struct member_reply *m, bool *all)
 {
-    struct answer own = { .cluster = "" };
-    const struct answer *a = &own;
-    struct text_client l = { 0 };
-    struct err_detail d = { .text = "" };
-    char why[sizeof d.text + 20] = "";
-    bool ok;
+    struct slice a = answer_of(&r->poll, m);
+    char why[sizeof m->why.text + 20];
 
-    if (says(m->id, r->first.self)) {
-        a = &r->first;
-    } else if (says(m->state, "dead") || says(m->state, "left")) {
-        snprintf(why, sizeof why, "is %s", says(m->state, "dead") ? "dead" : "stopped");
-    } else if (text_client_open(&l, r->members, m->client, r->link->timeout, &d) ||
-               answer_read(&l, &own, &d)) {
-        snprintf(why, sizeof why, "cannot be queried: %s", d.text);
-    }
-    if (why[0] == '\0') {
-        enum copies_text_keys keys = answer_keys(a, a == &own ? &l : r->link);
+    if (m->is_skipped) {
+        snprintf(why, sizeof why, "is %s", slice_is(m->member.state, "dead") ? "dead" : "stopped");
+    } else if (m->error) {
+        snprintf(why, sizeof why, "cannot be queried: %s", m->why.text);
+    } else {
+        /* An older release has all copies unless it has evicted. "stats reset" leaves this
+         * counter alone. */
+        enum copies_text_keys keys = says(stat_query_of(&m->second), "evictions_total", "0")
+                                         ? COPIES_TEXT_ALL
+                                         : answer_keys(a);
 
         r->keys = keys > r->keys ? keys : r->keys;
-        answer_judge(a, &r->first, why, sizeof why);
-        *all = *all && says(a->in_sync, "all");
+        answer_judge(a, r->poll.cluster, why, sizeof why);
     }
-    *all = *all && why[0] == '\0';
-    ok = why[0] == '\0' || buf_printf(&r->report, "STAT %s %s %s\r\n", m->name, m->client, why);
-    ok = ok && member_report_links(r, m, a);
-    text_client_close(&l);
-    free(own.member);
-    return ok;
+    *all = *all && why[0] == '\0' && says(a, "in_sync", "all");
+    return (why[0] == '\0' ||
+            buf_printf(&r->report, "STAT %s %s %s\r\n", m->name, m->client, why)) &&
+           member_report_links(r, m);
 }
 
 /* Reports a dead member without a ring entry. Returns false if out of memory. */
 static bool
-member_report_replaced(struct round *r, const struct member *m)
+member_report_replaced(struct round *r, const struct member_reply *m)
 {
-    char since[WORD_MAX];
+    uint64_t seconds = 0;
+    char since[24];
 
     r->replaced++;
-    text_table_seconds(strtod(m->since, NULL), since, sizeof since);
+    (void)num_parse_u64(member_list_value(&m->member, "since"), &seconds); /* 0 if invalid */
+    text_table_seconds((double)seconds, since, sizeof since);
     return buf_printf(&r->report,
                       "STAT %s %s is dead for %s and not in the ring; start it or forget it\r\n",
                       m->name, m->client, since);
@@ -293,34 +194,50 @@ round_report_busy(struct round *r)
 {
     bool ok = true;
 
-    for (size_t i = 0; ok && i < r->first.members; i++) {
-        const struct member *m = &r->first.member[i];
+    for (size_t i = 0; ok && i < r->poll.count; i++) {
+        const struct member_reply *m = &r->poll.reply[i];
 
-        ok = m->fault != SYNC_FAULT_BUSY ||
+        ok = sync_fault_parse(member_list_value(&m->member, "sync")) != SYNC_FAULT_BUSY ||
              buf_printf(&r->report, "STAT %s %s compares records or waits for other nodes\r\n",
                         m->name, m->client);
     }
     return ok;
 }
 
+static struct round
+round_of(struct text_client *l, const struct connector *members)
+{
+    return (struct round){ .poll = { .link = l, .connector = members, .timeout = l->timeout,
+                                     .skips = member_is_down, .ask = member_ask } };
+}
+
+static void
+round_fini(struct round *r)
+{
+    member_poll_fini(&r->poll);
+    buf_free(&r->cluster);
+    buf_free(&r->report);
+}
+
 /* Queries each member once. *ret_all: true if no replica is missing, even with dead members. */
 static err_t
 round_run(struct round *r, bool *ret_all, struct err_detail *d)
 {
-    err_t e = text_client_reopen(r->link, d);
+    err_t e = text_client_reopen(r->poll.link, d);
 
-    free(r->first.member);
-    r->first = (struct answer){ .cluster = "" };
-    r->report.len = 0;
+    member_poll_fini(&r->poll);
+    r->cluster.len = r->report.len = 0;
     r->replaced = 0;
     r->keys = COPIES_TEXT_ALL;
     *ret_all = true;
-    e = e ? e : answer_read(r->link, &r->first, d);
-    for (size_t i = 0; !e && i < r->first.members; i++) {
-        const struct member *m = &r->first.member[i];
-        bool replaced = says(m->state, "dead") && says(m->place, "-");
+    e = e ? e : answer_read(r->poll.link, &r->cluster, d);
+    r->poll.cluster = stat_query_of(&r->cluster);
+    e = e ? e : member_poll_run(&r->poll, d);
+    for (size_t i = 0; !e && i < r->poll.count; i++) {
+        const struct member_reply *m = &r->poll.reply[i];
 
-        if (!(replaced ? member_report_replaced(r, m) : member_ask(r, m, ret_all))) {
+        if (!(member_list_is_replaced(&m->member) ? member_report_replaced(r, m)
+                                                  : member_report(r, m, ret_all))) {
             return err_set(d, ERR_NOMEM, "out of memory for the report");
         }
     }
@@ -333,13 +250,12 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
 bool
 cmd_sync_status_check(struct text_client *l, size_t nodes)
 {
-    struct round r = { .link = l, .members = l->way };
+    struct round r = round_of(l, l->way);
     bool all = false;
     err_t e = round_run(&r, &all, NULL);
 
-    all = !e && all && r.first.members - r.replaced == nodes;
-    free(r.first.member);
-    buf_free(&r.report);
+    all = !e && all && r.poll.count - r.replaced == nodes;
+    round_fini(&r);
     return all;
 }
 
@@ -373,13 +289,13 @@ partial_copies_of(const struct round *r, bool all)
 static void
 round_print_in_sync(const struct round *r)
 {
-    const struct answer *a = &r->first;
+    struct slice a = r->poll.cluster;
     char text[COPIES_TEXT_MAX];
 
-    printf("in sync: %zu nodes, %s", a->members,
-           copies_text_keys(r->keys, strtoul(a->replicas, NULL, 10), a->members, text));
+    printf("in sync: %zu nodes, %s", r->poll.count,
+           copies_text_keys(r->keys, stat_query_number(a, "replicas"), r->poll.count, text));
     if (r->keys != COPIES_TEXT_ALL &&
-        copies_text_survival(slice_of(a->surviving, strlen(a->surviving)), text)) {
+        copies_text_survival(stat_rows_find(a, "surviving_hits"), text)) {
         printf("; %s a node", text);
     }
     putchar('\n');
@@ -404,10 +320,10 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     }
     output_begin(&s);
     output_flag(&s, "in_sync", all);
-    output_number(&s, "nodes", (int64_t)r->first.members);
-    output_stat(&s, "replicas", slice_of(r->first.replicas, strlen(r->first.replicas)));
+    output_number(&s, "nodes", (int64_t)r->poll.count);
+    output_stat(&s, "replicas", stat_rows_find(r->poll.cluster, "replicas"));
     output_stat(&s, "partial_copies", partial_copies_of(r, all));
-    output_stat(&s, "surviving_hits", slice_of(r->first.surviving, strlen(r->first.surviving)));
+    output_stat(&s, "surviving_hits", stat_rows_find(r->poll.cluster, "surviving_hits"));
     output_table(&s, "problems", &t);
     e = output_end(&s, d);
     text_table_free(&t);
@@ -418,7 +334,7 @@ err_t
 cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const struct timespec pause = { .tv_nsec = ASK_EVERY * 1000 };
-    struct round r = { .link = &c->link, .members = &c->members };
+    struct round r = round_of(&c->link, &c->members);
     uint32_t wait;
     usec_t until;
     bool all = false;
@@ -441,7 +357,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         e = round_say(&r, all, d);
     } else if (!e && all) {
         round_print_in_sync(&r);
-        if (says(r.first.quorum, "refused")) {
+        if (says(r.poll.cluster, "quorum", "refused")) {
             fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
                   stderr);
         }
@@ -454,7 +370,6 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         puts("not in sync");
     }
     *ret = all ? SUBCOMMAND_OK : SUBCOMMAND_NO;
-    free(r.first.member);
-    buf_free(&r.report);
+    round_fini(&r);
     return e;
 }

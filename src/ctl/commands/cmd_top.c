@@ -3,6 +3,7 @@
  *
  * Tested in t/system/ctl.py and t/system/shell.py.
  */
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/screen.h"
 #include "ctl/cli/server_request.h"
@@ -67,44 +68,38 @@ place_find(struct top *t, struct slice client)
     p = &t->place[t->places++];
     *p = (struct place){ .is_listed = false };
     snprintf(p->client, sizeof p->client, "%.*s", (int)client.len, client.ptr);
-    memcpy(p->name, p->client, sizeof p->name);
     return p;
 }
 
-static void
-place_look(struct place *p, struct text_client *l)
+static bool
+member_is_down(const struct member_reply *r)
 {
-    struct buf stats = { 0 }, latency = { 0 };
-    err_t e = stat_query_ask(l, "stats", &stats, NULL);
-
-    p->before = p->now;
-    p->now = (struct stat_sample){ .when = 0 };
-    /* An error reply to "stats latency" only leaves the latency column empty. */
-    if (e || (stat_query_ask(l, "stats latency", &latency, NULL) == ERR_IO)) {
-        snprintf(p->state, sizeof p->state, "silent");
-    } else {
-        stat_sample_read(&p->now, clock_now(), stat_query_of(&stats), stat_query_of(&latency));
-    }
-    buf_free(&stats);
-    buf_free(&latency);
+    return !r->is_self && member_list_is_down(&r->member);
 }
 
-/* Samples a node over a temporary connection. */
-static void
-place_look_there(struct place *p, const struct connector *way, usec_t timeout)
+static err_t
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
-    struct text_client l = { 0 };
-    bool is_gone = strcmp(p->state, "dead") == 0 || strcmp(p->state, "left") == 0;
+    err_t e = stat_query_ask(l, "stats", &r->first, &r->why);
 
-    if (is_gone || text_client_open(&l, way, p->client, timeout, NULL)) {
-        p->before = p->now = (struct stat_sample){ .when = 0 };
-        if (!is_gone) {
-            snprintf(p->state, sizeof p->state, "silent");
-        }
-    } else {
-        place_look(p, &l);
+    (void)p;
+    /* An error reply to "stats latency" only leaves the latency column empty. */
+    return e || stat_query_ask(l, "stats latency", &r->second, &r->why) != ERR_IO ? e : ERR_IO;
+}
+
+static void
+place_update(struct place *p, const struct member_reply *r)
+{
+    struct slice state = r->error ? SLICE("silent") : r->member.state;
+
+    p->is_listed = true;
+    snprintf(p->name, sizeof p->name, "%.*s", (int)r->member.name.len, r->member.name.ptr);
+    snprintf(p->state, sizeof p->state, "%.*s", (int)state.len, state.ptr);
+    p->before = p->now;
+    p->now = (struct stat_sample){ .when = 0 };
+    if (!r->error && !r->is_skipped) {
+        stat_sample_read(&p->now, r->when, stat_query_of(&r->first), stat_query_of(&r->second));
     }
-    text_client_close(&l);
 }
 
 /* Fetches the member list. Fails over to another node if the connection is lost. */
@@ -131,42 +126,27 @@ top_look(struct top *t, struct err_detail *d)
 {
     struct subcommand_call *c = t->call;
     struct buf cluster = { 0 };
-    struct slice rest, id, client, self;
-    usec_t patience = c->link.timeout < TIMEOUT ? c->link.timeout : TIMEOUT;
-    struct place *p;
+    struct member_poll poll = { .link = &c->link, .connector = &c->members,
+                                .timeout = c->link.timeout < TIMEOUT ? c->link.timeout : TIMEOUT,
+                                .skips = member_is_down, .ask = member_ask };
     err_t e = top_ask(t, &cluster, d);
 
     for (size_t i = 0; i < t->places; i++) {
         t->place[i].is_listed = false;
     }
-    rest = stat_query_of(&cluster);
-    self = stat_rows_find(rest, "self");
-    while (!e && stat_query_member(&rest, &id, &client)) {
-        struct slice state = stat_rows_find_of(rest, id, "state");
-        struct slice name = stat_query_name(rest, id, client);
+    poll.cluster = stat_query_of(&cluster);
+    e = e ? e : member_poll_run(&poll, d);
+    e = poll.count > 0 ? ERR_OK : e; /* a single server that fails is shown as silent */
+    for (size_t i = 0; !e && i < poll.count; i++) {
+        struct place *p = place_find(t, poll.reply[i].member.client);
 
-        p = place_find(t, client);
-        if (!p) {
-            e = err_set(d, ERR_NOMEM, "out of memory for the nodes");
-            break;
-        }
-        p->is_listed = true;
-        snprintf(p->name, sizeof p->name, "%.*s", (int)name.len, name.ptr);
-        snprintf(p->state, sizeof p->state, "%.*s", (int)state.len, state.ptr);
-        if (slice_eq(id, self)) {
-            place_look(p, &c->link);
-        } else {
-            place_look_there(p, &c->members, patience);
-        }
-    }
-    if (!e && cluster.len == 0) {
-        p = place_find(t, slice_of(c->link.address, strlen(c->link.address)));
         if (p) {
-            p->is_listed = true;
-            snprintf(p->state, sizeof p->state, "alive");
-            place_look(p, &c->link);
+            place_update(p, &poll.reply[i]);
+        } else {
+            e = err_set(d, ERR_NOMEM, "out of memory for the nodes");
         }
     }
+    member_poll_fini(&poll);
     buf_free(&cluster);
     return e;
 }

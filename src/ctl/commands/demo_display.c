@@ -1,5 +1,6 @@
 #include "ctl/commands/demo_display.h"
 #include "ctl/cli/stat_query.h"
+#include "encoding/member_list.h"
 
 static const struct text_table_column columns[] = {
     { "NODE", "name", .kind = TEXT_TABLE_TEXT },
@@ -42,18 +43,18 @@ number_ask(const struct demo *d, const struct demo_node *n, const char *line, co
     return number;
 }
 
-/* Returns the node ID for a client address; empty if unknown. */
-static struct slice
-id_find(struct slice rows, const char *client)
+/* Returns the member with this client address; its values are empty if there is none. */
+static struct listed_member
+member_at(struct slice ring, const char *client)
 {
-    struct slice id, found;
+    struct listed_member m;
 
-    while (stat_query_member(&rows, &id, &found)) {
-        if (slice_is(found, client)) {
-            return id;
+    while (member_list_next(&ring, &m)) {
+        if (slice_is(m.client, client)) {
+            return m;
         }
     }
-    return SLICE("");
+    return (struct listed_member){ .id = SLICE("") };
 }
 
 /* -- the table --------------------------------------------------------------------------------- */
@@ -62,8 +63,8 @@ id_find(struct slice rows, const char *client)
 static uint64_t
 node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, struct slice ring)
 {
-    struct slice id = id_find(ring, n->client);
-    struct slice share = id.len > 0 ? stat_rows_find_of(ring, id, "share") : id;
+    struct listed_member m = member_at(ring, n->client);
+    struct slice share = member_list_value(&m, "share");
     uint64_t copied = number_ask(d, n, "stats cluster", "copied_records");
 
     copied -= copied > n->copied ? n->copied : copied;
@@ -76,7 +77,7 @@ node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, 
         text_table_add(t, SLICE(""));
     }
     text_table_add(t, n->process.pid != 0 ? SLICE("alive") : SLICE("dead"));
-    text_table_add(t, id.len > 0 ? stat_rows_find_of(ring, id, "place") : id);
+    text_table_add(t, member_list_value(&m, "place"));
     text_table_add(t, share);
     text_table_add(t, share);
     text_table_addf(t, "%llu", (unsigned long long)number_ask(d, n, "stats", "curr_items"));
@@ -93,7 +94,7 @@ demo_display_nodes(const struct demo *d, uint64_t *ret_copied)
     *ret_copied = 0;
     rows_ask(d, d->session->place, "stats ring", &ring);
     for (const struct demo_node *n = d->node; n < d->node + d->nodes; n++) {
-        if (!n->is_removed || id_find(stat_query_of(&ring), n->client).len > 0) {
+        if (!n->is_removed || member_at(stat_query_of(&ring), n->client).id.len > 0) {
             *ret_copied += node_add(&t, d, n, stat_query_of(&ring));
         }
     }
@@ -112,7 +113,7 @@ primaries_ask(const struct demo *d, uint8_t ret[CLUSTER_PARTITIONS])
     rows_ask(d, d->session->place, "stats ring", &ring);
     rows_ask(d, d->session->place, "cluster ring", &ranges);
     for (unsigned i = 0; i < d->nodes; i++) {
-        struct slice id = id_find(stat_query_of(&ring), d->node[i].client), owner;
+        struct slice id = member_at(stat_query_of(&ring), d->node[i].client).id, owner;
         struct slice rest = stat_query_of(&ranges);
         uint32_t first, last;
 

@@ -37,17 +37,6 @@ Test(stat_query, finds_the_stats_of_a_node)
     cr_expect(eq(sz, stat_rows_find_of(rows, SLICE("0123"), "state").len, 0), "part of an id");
 }
 
-Test(stat_query, list_the_members)
-{
-    struct slice rest = SLICE(cluster), id, client;
-
-    cr_assert(stat_query_member(&rest, &id, &client));
-    cr_expect(slice_is(id, "00aa") && slice_is(client, "127.0.0.1:1"));
-    cr_assert(stat_query_member(&rest, &id, &client));
-    cr_expect(slice_is(id, "0123456789012345") && slice_is(client, "[::1]:2"));
-    cr_expect(not(stat_query_member(&rest, &id, &client)));
-}
-
 /* Programs read what HTTP says, and what we say, alike. */
 Test(stat_query, become_json)
 {

@@ -1,0 +1,123 @@
+#include "ctl/cli/member_poll.h"
+#include "encoding/stat_rows.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define THREADS_MAX 64 /* and as many connections */
+
+struct run {
+    const struct member_poll *poll;
+    atomic_size_t next; /* index of the first member that no thread has taken */
+};
+
+static void
+reply_fetch(const struct member_poll *p, struct member_reply *r)
+{
+    struct text_client own = { 0 };
+
+    if (!r->is_self) {
+        r->error = text_client_open(&own, p->connector, r->client, p->timeout, &r->why);
+    }
+    r->error = r->error ? r->error : p->ask(p, r->is_self ? p->link : &own, r);
+    r->when = clock_now();
+    text_client_close(&own);
+}
+
+static void *
+run_work(void *arg)
+{
+    struct run *run = arg;
+
+    for (size_t i; (i = atomic_fetch_add(&run->next, 1)) < run->poll->count;) {
+        if (!run->poll->reply[i].is_skipped) {
+            reply_fetch(run->poll, &run->poll->reply[i]);
+        }
+    }
+    return NULL;
+}
+
+/* The calling thread works too, so a thread that cannot start only costs time. */
+static void
+replies_fetch(const struct member_poll *p)
+{
+    struct run run = { .poll = p };
+    pthread_t thread[THREADS_MAX - 1];
+    size_t started = 0;
+
+    while (started + 1 < p->count && started + 1 < THREADS_MAX &&
+           pthread_create(&thread[started], NULL, run_work, &run) == 0) {
+        started++;
+    }
+    run_work(&run);
+    while (started > 0) {
+        pthread_join(thread[--started], NULL);
+    }
+}
+
+static struct member_reply *
+reply_add(struct member_poll *p, const struct listed_member *m)
+{
+    struct member_reply *r = &p->reply[p->count++];
+
+    r->member = *m;
+    snprintf(r->name, sizeof r->name, "%.*s", (int)m->name.len, m->name.ptr);
+    snprintf(r->client, sizeof r->client, "%.*s", (int)m->client.len, m->client.ptr);
+    return r;
+}
+
+static err_t
+run_alone(struct member_poll *p, struct err_detail *d)
+{
+    struct slice address = slice_of(p->link->address, strlen(p->link->address));
+    struct listed_member m = { SLICE("0"), address, address, SLICE("alive"), SLICE("") };
+    struct member_reply *r = reply_add(p, &m);
+
+    r->is_self = true;
+    reply_fetch(p, r);
+    return r->error ? err_set(d, r->error, "%s", r->why.text) : ERR_OK;
+}
+
+err_t
+member_poll_run(struct member_poll *p, struct err_detail *d)
+{
+    struct slice rest = p->cluster, self = stat_rows_find(p->cluster, "self");
+    struct listed_member m;
+    bool has_self = false;
+    size_t count = 0;
+
+    while (member_list_next(&rest, &m)) {
+        count++;
+    }
+    p->reply = calloc(count + 1, sizeof *p->reply);
+    if (!p->reply) {
+        return err_set(d, ERR_NOMEM, "out of memory for the answers");
+    }
+    if (p->cluster.len == 0) {
+        return run_alone(p, d);
+    }
+    for (rest = p->cluster; member_list_next(&rest, &m);) {
+        struct member_reply *r = reply_add(p, &m);
+
+        /* Only one thread may use the link, even if the list repeats an id. */
+        r->is_self = !has_self && slice_eq(m.id, self);
+        has_self = has_self || r->is_self;
+        r->is_skipped = p->skips(r);
+    }
+    replies_fetch(p);
+    return ERR_OK;
+}
+
+void
+member_poll_fini(struct member_poll *p)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        buf_free(&p->reply[i].first);
+        buf_free(&p->reply[i].second);
+    }
+    free(p->reply);
+    p->reply = NULL;
+    p->count = 0;
+}

@@ -1,0 +1,42 @@
+/*
+ * member_poll.h - asks all members of a cluster at the same time, and collects their replies.
+ *
+ * Silent members therefore cost one timeout together, not one each.
+ * Tested in t/system/ctl_poll.py.
+ */
+#pragma once
+#include "encoding/member_list.h"
+#include "net/client/text_client.h"
+
+#define MEMBER_POLL_NAME_MAX 300 /* bytes of HOST:PORT or of a name, with the NUL */
+
+struct member_reply {
+    struct listed_member member;
+    char name[MEMBER_POLL_NAME_MAX], client[MEMBER_POLL_NAME_MAX]; /* the member's, with a NUL */
+    bool is_self;             /* true for the server of the poll's link */
+    bool is_skipped;          /* true if it was not asked */
+    err_t error;              /* of connecting, or of ask() */
+    struct err_detail why;    /* explains error */
+    usec_t when;              /* end of ask() */
+    struct buf first, second; /* for ask() to fill; may be partial after an error */
+};
+
+struct member_poll {
+    struct text_client *link;          /* open; its server is asked through it */
+    const struct connector *connector; /* for the other members */
+    usec_t timeout;                    /* likewise */
+    struct slice cluster; /* that server's "stats cluster"; empty: it is the only member, "0" */
+    bool (*skips)(const struct member_reply *r);
+    /* Talks to one member.  Runs in several threads at once, and may change only *r and *l. */
+    err_t (*ask)(const struct member_poll *p, struct text_client *l, struct member_reply *r);
+    const void *arg;
+
+    struct member_reply *reply; /* the result, in the order of the member list */
+    size_t count;
+};
+
+/* Returns when all members have replied or failed.  Fails if out of memory, and with the error of
+ * ask() if there is no cluster.  The caller calls member_poll_fini() in any case. */
+MUST_CHECK err_t member_poll_run(struct member_poll *p, struct err_detail *d);
+/* Frees the replies.  The poll may then run again. */
+void member_poll_fini(struct member_poll *p);
