@@ -39,11 +39,10 @@ admin_refuse(struct admin_response *r, unsigned status, const char *fmt, ...)
     r->stream = false;
     r->etag[0] = '\0';
     r->body.len = 0;
-    json_open(&j, '{');
-    json_name(&j, SLICE("error"));
+    json_open(&j, NULL, '{');
     /* A truncated message, or one that quotes a request, may be invalid UTF-8. */
-    json_put_string(&j, json_valid_text(slice_of(text, strlen(text))) ? slice_of(text, strlen(text))
-                                                                      : SLICE("not well-formed"));
+    json_put_text(&j, "error",
+                  json_valid_text(slice_of(text, strlen(text))) ? text : "not well-formed");
     json_close(&j, '}');
     if (j.failed) {
         r->body.len = 0; /* send only the status */

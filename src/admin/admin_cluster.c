@@ -16,30 +16,30 @@ put_plain_rows(struct json *j, struct slice rows, const char *but)
 
     while (stat_rows_next(&rows, &name, &value)) {
         if (!memchr(name.ptr, ':', name.len) && !slice_is(name, but)) {
-            admin_json_row(j, name, value);
+            stat_json_put_row(j, name, value);
         }
     }
 }
 
 /* Writes one object per member. ring: the rows of "stats ring" to add shares from, or NULL. */
 static void
-put_nodes(struct json *j, struct slice rows, const struct slice *ring)
+put_nodes(struct json *j, const char *list, struct slice rows, const struct slice *ring)
 {
     struct listed_member m;
     struct slice name, value;
 
-    json_open(j, '[');
+    json_open(j, list, '[');
     while (member_list_next(&rows, &m)) {
-        json_open(j, '{');
+        json_open(j, NULL, '{');
         admin_json_text(j, "node", m.id);
         if (ring) {
             struct listed_member in_ring = member_list_find(*ring, m.id);
 
-            admin_json_row(j, SLICE("share"), member_list_value(&in_ring, "share"));
-            admin_json_row(j, SLICE("next_share"), member_list_value(&in_ring, "next_share"));
+            stat_json_put(j, "share", member_list_value(&in_ring, "share"));
+            stat_json_put(j, "next_share", member_list_value(&in_ring, "next_share"));
         }
         while (stat_rows_next(&m.rows, &name, &value)) {
-            admin_json_row(j, slice_from(name, m.id.len + 1), value);
+            stat_json_put_row(j, slice_from(name, m.id.len + 1), value);
         }
         json_close(j, '}');
     }
@@ -101,14 +101,12 @@ admin_health(struct call *c)
         c->response->status =
             strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0 ? 200 : 503;
         j = admin_json(c);
-        json_name(&j, SLICE("live"));
-        json_put_bool(&j, true);
-        json_name(&j, SLICE("ready"));
-        json_put_bool(&j, c->response->status == 200);
+        json_put_bool(&j, "live", true);
+        json_put_bool(&j, "ready", c->response->status == 200);
         admin_json_text(&j, "state", slice_of(state, strlen(state)));
         if (strcmp(state, "recovering") == 0) {
-            admin_json_row(&j, SLICE("progress"),
-                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
+            stat_json_put(&j, "progress",
+                          stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
         }
         admin_json_end(c, &j);
     }
@@ -121,8 +119,7 @@ admin_live(struct call *c)
 {
     struct json j = admin_json(c);
 
-    json_name(&j, SLICE("live"));
-    json_put_bool(&j, true);
+    json_put_bool(&j, "live", true);
     admin_json_end(c, &j);
 }
 
@@ -136,21 +133,16 @@ put_alone(struct call *c, struct json *j, const char *state)
     const char *client = c->admin->client, *name = c->admin->name;
 
     admin_json_text(j, "self", SLICE("0"));
-    json_name(j, SLICE("cluster"));
-    json_put_bool(j, false);
-    json_name(j, SLICE("ready"));
-    json_put_bool(j, ready);
-    json_name(j, SLICE("members"));
-    json_open(j, '[');
-    json_open(j, '{');
+    json_put_bool(j, "cluster", false);
+    json_put_bool(j, "ready", ready);
+    json_open(j, "members", '[');
+    json_open(j, NULL, '{');
     admin_json_node(j, SLICE("0"), slice_of(client, strlen(client)), slice_of(name, strlen(name)));
     admin_json_text(j, "magpie_version", SLICE(MAGPIE_VERSION));
     admin_json_text(j, "state", SLICE("alive"));
     admin_json_text(j, "phase", ready ? SLICE("up") : slice_of(state, strlen(state)));
-    json_name(j, SLICE("acts"));
-    json_put_bool(j, ready);
-    json_name(j, SLICE("share"));
-    json_put_int(j, 1);
+    json_put_bool(j, "acts", ready);
+    json_put_int(j, "share", 1);
     json_close(j, '}');
     json_close(j, ']');
 }
@@ -170,8 +162,7 @@ admin_cluster(struct call *c)
         j = admin_json(c);
         if (admin_row_equals(rows, "cluster", "yes") && strcmp(state, "recovering") != 0) {
             put_plain_rows(&j, rows, "members");
-            json_name(&j, SLICE("members"));
-            put_nodes(&j, rows, &shares);
+            put_nodes(&j, "members", rows, &shares);
         } else {
             put_alone(c, &j, state);
         }
@@ -190,14 +181,14 @@ put_ranges(struct json *j, struct slice rows)
 {
     struct slice name, value;
 
-    json_open(j, '[');
+    json_open(j, "ranges", '[');
     while (stat_rows_next(&rows, &name, &value)) {
         const char *dash = name.len > 0 ? memchr(name.ptr, '-', name.len) : NULL;
 
         if (dash) {
-            json_open(j, '{');
-            admin_json_row(j, SLICE("first"), slice_of(name.ptr, (size_t)(dash - name.ptr)));
-            admin_json_row(j, SLICE("last"), slice_from(name, (size_t)(dash + 1 - name.ptr)));
+            json_open(j, NULL, '{');
+            stat_json_put(j, "first", slice_of(name.ptr, (size_t)(dash - name.ptr)));
+            stat_json_put(j, "last", slice_from(name, (size_t)(dash + 1 - name.ptr)));
             admin_json_text(j, "node", value);
             json_close(j, '}');
         }
@@ -217,16 +208,12 @@ admin_ring(struct call *c)
         bool is_member = !admin_row_equals(rows, "cluster", "no");
 
         j = admin_json(c);
-        json_name(&j, SLICE("cluster"));
-        json_put_bool(&j, is_member);
+        json_put_bool(&j, "cluster", is_member);
         put_plain_rows(&j, rows, is_member ? "nodes" : "cluster");
         if (is_member) {
-            json_name(&j, SLICE("partitions"));
-            json_put_int(&j, CLUSTER_PARTITIONS);
-            json_name(&j, SLICE("ranges"));
+            json_put_int(&j, "partitions", CLUSTER_PARTITIONS);
             put_ranges(&j, slice_of_buf(&ranges));
-            json_name(&j, SLICE("nodes"));
-            put_nodes(&j, rows, NULL);
+            put_nodes(&j, "nodes", rows, NULL);
         }
         admin_json_end(c, &j);
     }
@@ -249,8 +236,7 @@ tell_node(struct call *c, const char *word, struct slice argument)
         if (slice_is(slice_of_buf(&answer), "OK\r\n")) {
             c->response->status = 202; /* completes asynchronously */
             j = admin_json(c);
-            json_name(&j, SLICE("ok"));
-            json_put_bool(&j, true);
+            json_put_bool(&j, "ok", true);
             admin_json_end(c, &j);
         } else if (slice_is(slice_of_buf(&answer), "ERROR\r\n")) {
             admin_refuse(c->response, 409,

@@ -134,8 +134,7 @@ put_time(struct json *j, struct slice ts)
         num_parse_u64(slice_from(ts, (size_t)(dot + 1 - ts.ptr)), &usec) && usec < 1000000) {
         j->failed = j->failed || !buf_printf(&text, "%llu.%06llu", (unsigned long long)seconds,
                                              (unsigned long long)usec);
-        json_name(j, SLICE("time"));
-        json_put_raw(j, slice_of(text.ptr, text.len));
+        json_put_raw(j, "time", slice_of(text.ptr, text.len));
         buf_free(&text);
     }
 }
@@ -146,7 +145,7 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
 {
     static const char *const hidden[] = { "ts",  "gid",   "type",   "key",
                                           "cfd", "clsid", "status", "cmd" };
-    struct json j = json_to(out);
+    struct json j = { .out = out, .quotes_long_numbers = true };
     struct slice name, value;
     char room[512];
     size_t len;
@@ -154,7 +153,7 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
     if (!buf_printf(out, "event: %s\ndata: ", event)) {
         return false;
     }
-    json_open(&j, '{');
+    json_open(&j, NULL, '{');
     put_time(&j, field_find(line, "ts"));
     if (key.len > 0) {
         admin_json_text(&j, "key", key);
@@ -175,7 +174,7 @@ put_event(const char *event, struct slice line, struct slice key, struct buf *ou
             /* "127.0.0.1%3A11211" */
             bool fits = uri_decode(value, room, sizeof room, &len);
 
-            admin_json_row(&j, name, fits ? slice_of(room, len) : value);
+            stat_json_put_row(&j, name, fits ? slice_of(room, len) : value);
         }
     }
     json_close(&j, '}');

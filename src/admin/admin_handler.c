@@ -2,13 +2,8 @@
  * admin_handler.c - parses queries, sends commands to nodes and converts replies to JSON.
  */
 #include "admin/admin_handler.h"
-#include "encoding/base64.h"
-#include "encoding/stat_json.h"
 #include "encoding/uri.h"
 #include "types/reply.h"
-
-#include <stdio.h>
-#include <stdlib.h>
 
 /* -- the query --------------------------------------------------------------------------------- */
 
@@ -182,10 +177,10 @@ admin_row_equals(struct slice rows, const char *name, const char *value)
 struct json
 admin_json(struct call *c)
 {
-    struct json j = json_to(&c->response->body);
+    struct json j = { .out = &c->response->body, .quotes_long_numbers = true };
 
     c->response->body.len = 0;
-    json_open(&j, '{');
+    json_open(&j, NULL, '{');
     return j;
 }
 
@@ -201,51 +196,17 @@ admin_json_end(struct call *c, struct json *j)
 void
 admin_json_text(struct json *j, const char *name, struct slice text)
 {
-    char coded_name[64];
-    size_t len = BASE64_TEXT_LEN(text.len);
-    char *coded;
-
-    if (json_valid_text(text)) {
-        json_name(j, slice_of(name, strlen(name)));
-        if (text.len == 0) {
-            json_put_null(j);
-        } else {
-            json_put_string(j, text);
-        }
-        return;
+    if (text.len == 0) {
+        json_put_null(j, name);
+    } else {
+        stat_json_put_bytes(j, name, text);
     }
-    coded = malloc(len);
-    if (!coded || !base64_encode(text, coded, len, &len)) {
-        free(coded);
-        j->failed = true;
-        return;
-    }
-    snprintf(coded_name, sizeof coded_name, "%s_base64", name);
-    json_name(j, slice_of(coded_name, strlen(coded_name)));
-    json_put_string(j, slice_of(coded, len));
-    free(coded);
 }
 
 bool
 admin_row_name_ok(struct slice name)
 {
     return name.len > 0 && !memchr(name.ptr, '\0', name.len) && json_valid_text(name);
-}
-
-#define NUMBER_MAX 18 /* characters; longer numbers may overflow a reader's 64 bits */
-
-void
-admin_json_row(struct json *j, struct slice name, struct slice value)
-{
-    if (!admin_row_name_ok(name)) {
-        return;
-    }
-    json_name(j, name);
-    if (value.len > NUMBER_MAX && json_valid_text(value)) {
-        json_put_string(j, value);
-    } else {
-        stat_json_put(j, name, value);
-    }
 }
 
 void

@@ -7,6 +7,7 @@
 #include "admin/admin.h"
 #include "base/json.h"
 #include "encoding/member_list.h"
+#include "encoding/stat_json.h"
 #include "encoding/stat_rows.h"
 #include "types/cluster.h"
 #include "types/limits.h"
@@ -88,8 +89,6 @@ void admin_json_end(struct call *c, struct json *j);
 
 /* Writes "name": text, or null if empty. Invalid UTF-8 is written as "<name>_base64". */
 void admin_json_text(struct json *j, const char *name, struct slice text);
-/* Writes a row as number, boolean, null ("-") or string. Identifiers are always strings. */
-void admin_json_row(struct json *j, struct slice name, struct slice value);
 /* Writes the members "node", "client" and "name". */
 void admin_json_node(struct json *j, struct slice id, struct slice client, struct slice name);
 

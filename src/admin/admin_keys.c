@@ -135,8 +135,7 @@ admin_key_outcome(struct call *c, const struct key *k, unsigned status, const ch
 
     admin_key_node(c, k, &node);
     j = admin_json(c);
-    json_name(&j, SLICE("error"));
-    json_put_string(&j, slice_of(text, strlen(text)));
+    json_put_text(&j, "error", text);
     admin_json_text(&j, "key", k->bytes);
     admin_put_node(&j, &node);
     c->response->status = status;
@@ -199,15 +198,10 @@ put_value(struct call *c, const struct key *k, struct slice line, struct slice v
     admin_key_node(c, k, &node);
     j = admin_json(c);
     admin_json_text(&j, "key", k->bytes);
-    if (value.len == 0) {
-        json_name(&j, SLICE("value"));
-        json_put_string(&j, value);
-    } else {
-        admin_json_text(&j, "value", value);
-    }
+    stat_json_put_bytes(&j, "value", value);
     admin_put_node(&j, &node);
-    admin_json_row(&j, SLICE("flags"), admin_flag(line, 'f'));
-    admin_json_row(&j, SLICE("ttl"), admin_flag(line, 't'));
+    stat_json_put(&j, "flags", admin_flag(line, 'f'));
+    stat_json_put(&j, "ttl", admin_flag(line, 't'));
     admin_json_text(&j, "version", admin_flag(line, 'c'));
     admin_json_end(c, &j);
 }
@@ -273,13 +267,13 @@ put_holder(struct json *j, struct slice value, struct slice rows)
     struct slice id = word_next(&value), client = word_next(&value);
 
     if (slice_is(client, "-")) {
-        json_put_null(j);
+        json_put_null(j, NULL);
         return;
     }
-    json_open(j, '{');
+    json_open(j, NULL, '{');
     admin_json_node(j, id, client, member_list_find(rows, id).name);
     if (value.len > 0) {
-        admin_json_row(j, SLICE("place"), value);
+        stat_json_put(j, "place", value);
     }
     json_close(j, '}');
 }
@@ -331,11 +325,10 @@ admin_where(struct call *c)
             json_name(&j, name);
             put_holder(&j, value, rest);
         } else {
-            admin_json_row(&j, name, value);
+            stat_json_put_row(&j, name, value);
         }
     }
-    json_name(&j, SLICE("holders"));
-    json_open(&j, '[');
+    json_open(&j, "holders", '[');
     for (rest = slice_of(answer.ptr, answer.len); stat_rows_next(&rest, &name, &value);) {
         if (slice_is(name, "holder")) {
             put_holder(&j, value, rest);

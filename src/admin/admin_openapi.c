@@ -8,32 +8,17 @@
 #include <stdio.h>
 
 static void
-put_text(struct json *j, const char *name, const char *text)
-{
-    json_name(j, slice_of(name, strlen(name)));
-    json_put_string(j, slice_of(text, strlen(text)));
-}
-
-static void
-open_member(struct json *j, const char *name, char bracket)
-{
-    json_name(j, slice_of(name, strlen(name)));
-    json_open(j, bracket);
-}
-
-static void
 put_parameter(struct json *j, const char *name, const char *in, const char *help)
 {
     bool is_path = strcmp(in, "path") == 0;
 
-    json_open(j, '{');
-    put_text(j, "name", name);
-    put_text(j, "in", in);
-    json_name(j, SLICE("required"));
-    json_put_bool(j, is_path || strcmp(name, "key") == 0);
-    put_text(j, "description", help);
-    open_member(j, "schema", '{');
-    put_text(j, "type", "string");
+    json_open(j, NULL, '{');
+    json_put_text(j, "name", name);
+    json_put_text(j, "in", in);
+    json_put_bool(j, "required", is_path || strcmp(name, "key") == 0);
+    json_put_text(j, "description", help);
+    json_open(j, "schema", '{');
+    json_put_text(j, "type", "string");
     json_close(j, '}');
     json_close(j, '}');
 }
@@ -43,20 +28,20 @@ put_body(struct json *j, const struct admin_route *r)
 {
     const char *at = r->body;
 
-    open_member(j, "requestBody", '{');
-    open_member(j, "content", '{');
-    open_member(j, "application/json", '{');
-    open_member(j, "schema", '{');
-    put_text(j, "type", "object");
-    open_member(j, "properties", '{');
+    json_open(j, "requestBody", '{');
+    json_open(j, "content", '{');
+    json_open(j, "application/json", '{');
+    json_open(j, "schema", '{');
+    json_put_text(j, "type", "object");
+    json_open(j, "properties", '{');
     while (*at != '\0') {
         size_t len = strcspn(at, " ");
         struct slice name = slice_of(at, len);
 
         json_name(j, name);
-        json_open(j, '{');
-        put_text(j, "type",
-                 slice_is(name, "ttl") || slice_is(name, "flags") ? "integer" : "string");
+        json_open(j, NULL, '{');
+        json_put_text(j, "type",
+                      slice_is(name, "ttl") || slice_is(name, "flags") ? "integer" : "string");
         json_close(j, '}');
         at += len + 1;
     }
@@ -74,11 +59,11 @@ put_route(struct json *j, const struct admin_route *r)
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (strcmp(r->method, names[i].method) == 0) {
-            open_member(j, names[i].name, '{');
+            json_open(j, names[i].name, '{');
         }
     }
-    put_text(j, "summary", r->help);
-    open_member(j, "parameters", '[');
+    json_put_text(j, "summary", r->help);
+    json_open(j, "parameters", '[');
     if (r->key) {
         put_parameter(j, r->key, "path", "The key, percent-encoded.");
     }
@@ -89,16 +74,16 @@ put_route(struct json *j, const struct admin_route *r)
     if (r->body) {
         put_body(j, r);
     }
-    open_member(j, "responses", '{');
-    open_member(j, r->does == ADMIN_ROUTE_OPERATES ? "202" : "200", '{');
-    put_text(j, "description", "Done.");
-    open_member(j, "content", '{');
-    open_member(j, r->answer, '{');
+    json_open(j, "responses", '{');
+    json_open(j, r->does == ADMIN_ROUTE_OPERATES ? "202" : "200", '{');
+    json_put_text(j, "description", "Done.");
+    json_open(j, "content", '{');
+    json_open(j, r->answer, '{');
     json_close(j, '}');
     json_close(j, '}');
     json_close(j, '}');
-    open_member(j, "default", '{');
-    put_text(j, "description", "{\"error\": \"description\"}");
+    json_open(j, "default", '{');
+    json_put_text(j, "description", "{\"error\": \"description\"}");
     json_close(j, '}');
     json_close(j, '}');
     json_close(j, '}');
@@ -109,18 +94,18 @@ admin_openapi(struct call *c)
 {
     struct json j = admin_json(c);
 
-    put_text(&j, "openapi", "3.0.3");
-    open_member(&j, "info", '{');
-    put_text(&j, "title", "Magpie");
-    put_text(&j, "version", "1");
+    json_put_text(&j, "openapi", "3.0.3");
+    json_open(&j, "info", '{');
+    json_put_text(&j, "title", "Magpie");
+    json_put_text(&j, "version", "1");
     json_close(&j, '}');
-    open_member(&j, "paths", '{');
+    json_open(&j, "paths", '{');
     for (const struct admin_route *r = admin_routes; r->method; r++) {
         char path[64];
 
         snprintf(path, sizeof path, "%s%s%s%s", r->path, r->key ? "{" : "", r->key ? r->key : "",
                  r->key ? "}" : "");
-        open_member(&j, path, '{');
+        json_open(&j, path, '{');
         put_route(&j, r);
         json_close(&j, '}');
     }

@@ -15,7 +15,7 @@ static const char *const lists[] = {
 };
 
 struct row {
-    struct slice name, value;
+    struct slice name, line;
 };
 
 /* -- nesting of names with colons -------------------------------------------------------------- */
@@ -30,61 +30,12 @@ row_compare(const void *a, const void *b)
     return order != 0 ? order : (x->name.len > y->name.len) - (x->name.len < y->name.len);
 }
 
-/* Returns the length of the part at offset from, or 0 if no colon follows it. */
-static size_t
-part_len(struct slice name, size_t from)
-{
-    const char *colon = memchr(name.ptr + from, ':', name.len - from);
-
-    return colon ? (size_t)(colon - name.ptr) - from : 0;
-}
-
-/* Returns the length of the common prefix, counting only whole parts with their colons. */
-static size_t
-parts_shared(struct slice a, struct slice b)
-{
-    size_t shared = 0, len;
-
-    while ((len = part_len(a, shared)) > 0 && shared + len < b.len &&
-           memcmp(a.ptr + shared, b.ptr + shared, len + 1) == 0) {
-        shared += len + 1;
-    }
-    return shared;
-}
-
-static void
-close_parts(struct json *j, struct slice name, size_t from)
-{
-    for (size_t len; (len = part_len(name, from)) > 0; from += len + 1) {
-        json_close(j, '}');
-    }
-}
-
-/* Rows of one group must be consecutive. */
-static void
-put_rows(struct json *j, const struct row *row, size_t count)
-{
-    struct slice open = SLICE("");
-
-    for (size_t i = 0; i < count; i++) {
-        size_t at = parts_shared(open, row[i].name), len;
-
-        close_parts(j, open, at);
-        for (; (len = part_len(row[i].name, at)) > 0; at += len + 1) {
-            json_name(j, slice_of(row[i].name.ptr + at, len));
-            json_open(j, '{');
-        }
-        admin_json_row(j, slice_from(row[i].name, at), row[i].value);
-        open = row[i].name;
-    }
-    close_parts(j, open, 0);
-}
-
-/* Writes the member "stats". Skips names that are invalid in JSON. */
+/* Writes the member "stats". Sorts names that nest, and skips those that are invalid in JSON. */
 static void
 put_stats(struct json *j, struct slice rows)
 {
     struct slice rest = rows, name, value;
+    struct buf sorted = { 0 };
     struct row *row;
     size_t count = 0;
     bool nests = false;
@@ -95,21 +46,20 @@ put_stats(struct json *j, struct slice rows)
     row = calloc(count + 1, sizeof *row);
     j->failed = j->failed || !row;
     count = 0;
-    while (row && stat_rows_next(&rows, &name, &value)) {
+    for (rest = rows; row && stat_rows_next(&rest, &name, &value); rows = rest) {
         if (admin_row_name_ok(name)) {
-            row[count++] = (struct row){ name, value };
+            row[count++] = (struct row){ name, slice_of(rows.ptr, rows.len - rest.len) };
             nests = nests || memchr(name.ptr, ':', name.len);
         }
     }
-    if (nests && row) {
+    if (nests) {
         qsort(row, count, sizeof *row, row_compare);
     }
-    json_name(j, SLICE("stats"));
-    json_open(j, '{');
-    if (row) {
-        put_rows(j, row, count);
+    for (size_t i = 0; i < count; i++) {
+        j->failed = j->failed || !buf_add(&sorted, row[i].line.ptr, row[i].line.len);
     }
-    json_close(j, '}');
+    stat_json_put_rows(j, "stats", slice_of(sorted.ptr, sorted.len));
+    buf_free(&sorted);
     free(row);
 }
 
@@ -155,7 +105,7 @@ put_one(const struct call *c, struct json *j, const struct listed_member *target
     struct buf answer = { 0 };
 
     one.response = &failure;
-    json_open(j, '{');
+    json_open(j, NULL, '{');
     admin_json_node(j, target->id, target->client, target->name);
     if (member_list_is_down(target)) {
         admin_json_text(j, "error", SLICE("the node is dead"));
@@ -163,7 +113,7 @@ put_one(const struct call *c, struct json *j, const struct listed_member *target
         put_stats(j, slice_of(answer.ptr, answer.len));
     } else if (failure.body.len > 2) {
         /* {"error":"..."} without its brackets */
-        json_put_raw(j, slice_of(failure.body.ptr + 1, failure.body.len - 2));
+        json_put_raw(j, NULL, slice_of(failure.body.ptr + 1, failure.body.len - 2));
     }
     json_close(j, '}');
     buf_free(&failure.body);
@@ -176,8 +126,7 @@ tell_all(struct call *c, struct slice members, const char *command)
     struct listed_member self = member_self(c, members), target;
     struct json j = admin_json(c);
 
-    json_name(&j, SLICE("nodes"));
-    json_open(&j, '[');
+    json_open(&j, "nodes", '[');
     if (!admin_row_equals(members, "cluster", "yes")) {
         put_one(c, &j, &self, self.id, command);
     }

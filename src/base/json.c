@@ -1,6 +1,8 @@
 #include "base/json.h"
 #include "base/num.h"
 
+#include <math.h>
+
 static void
 add(struct json *j, const char *bytes, size_t n)
 {
@@ -8,27 +10,56 @@ add(struct json *j, const char *bytes, size_t n)
 }
 
 static void
-put_comma(struct json *j)
+put_line_break(struct json *j, unsigned depth)
 {
-    if (j->comma) {
+    add(j, "\n", 1);
+    while (depth-- > 0) {
+        add(j, "  ", 2);
+    }
+}
+
+/* Writes what separates the next name or value from the previous one. */
+static void
+put_separator(struct json *j)
+{
+    if (j->position == JSON_AFTER_VALUE) {
         add(j, ",", 1);
     }
-    j->comma = true;
+    if (j->position != JSON_AFTER_NAME && j->depth > 0 && j->depth <= j->line_depth) {
+        put_line_break(j, j->depth);
+    } else if (j->position != JSON_AT_START && j->line_depth > 0) {
+        add(j, " ", 1);
+    }
+}
+
+static void
+begin_value(struct json *j, const char *name)
+{
+    if (name) {
+        json_name(j, slice_of(name, strlen(name)));
+    }
+    put_separator(j);
+    j->position = JSON_AFTER_VALUE;
 }
 
 void
-json_open(struct json *j, char bracket)
+json_open(struct json *j, const char *name, char bracket)
 {
-    put_comma(j);
+    begin_value(j, name);
     add(j, &bracket, 1);
-    j->comma = false;
+    j->depth++;
+    j->position = JSON_AT_START;
 }
 
 void
 json_close(struct json *j, char bracket)
 {
+    if (j->position == JSON_AFTER_VALUE && j->depth <= j->line_depth) {
+        put_line_break(j, j->depth - 1);
+    }
     add(j, &bracket, 1);
-    j->comma = true;
+    j->depth--;
+    j->position = JSON_AFTER_VALUE;
 }
 
 /* Writes the escape sequence of a byte; returns its length. */
@@ -56,6 +87,7 @@ put_string(struct json *j, struct slice text)
 {
     size_t from = 0;
 
+    text = json_valid_text(text) ? text : SLICE("(not text)");
     add(j, "\"", 1);
     for (size_t i = 0; i < text.len; i++) {
         unsigned char byte = (unsigned char)text.ptr[i];
@@ -76,44 +108,63 @@ put_string(struct json *j, struct slice text)
 void
 json_name(struct json *j, struct slice name)
 {
-    put_comma(j);
+    put_separator(j);
     put_string(j, name);
     add(j, ":", 1);
-    j->comma = false;
+    j->position = JSON_AFTER_NAME;
 }
 
 void
-json_put_string(struct json *j, struct slice text)
+json_put_string(struct json *j, const char *name, struct slice text)
 {
-    put_comma(j);
+    begin_value(j, name);
     put_string(j, text);
 }
 
 void
-json_put_raw(struct json *j, struct slice value)
+json_put_text(struct json *j, const char *name, const char *text)
 {
-    put_comma(j);
+    json_put_string(j, name, slice_of(text, strlen(text)));
+}
+
+void
+json_put_raw(struct json *j, const char *name, struct slice value)
+{
+    begin_value(j, name);
     add(j, value.ptr, value.len);
 }
 
 void
-json_put_int(struct json *j, int64_t value)
+json_put_int(struct json *j, const char *name, int64_t value)
 {
     char text[NUM_PRINT_MAX];
 
-    json_put_raw(j, slice_of(text, num_print_i64(text, value)));
+    json_put_raw(j, name, slice_of(text, num_print_i64(text, value)));
 }
 
 void
-json_put_bool(struct json *j, bool value)
+json_put_real(struct json *j, const char *name, double value, int decimals)
 {
-    json_put_raw(j, value ? SLICE("true") : SLICE("false"));
+    if (!isfinite(value)) {
+        json_put_null(j, name);
+        return;
+    }
+    begin_value(j, name);
+    j->failed = j->failed || !(decimals == JSON_SIX_DIGITS
+                                   ? buf_printf(j->out, "%.6g", value)
+                                   : buf_printf(j->out, "%.*f", decimals, value));
 }
 
 void
-json_put_null(struct json *j)
+json_put_bool(struct json *j, const char *name, bool value)
 {
-    json_put_raw(j, SLICE("null"));
+    json_put_raw(j, name, value ? SLICE("true") : SLICE("false"));
+}
+
+void
+json_put_null(struct json *j, const char *name)
+{
+    json_put_raw(j, name, SLICE("null"));
 }
 
 size_t

@@ -77,8 +77,7 @@ result_print(const struct load_options *plan, const struct load_result *r)
 {
     switch (plan->output) {
     case LOAD_OPTIONS_OUTPUT_JSON:
-        report_print_json(plan, r);
-        break;
+        return report_print_json(plan, r) && r->errors + r->wrong == 0;
     case LOAD_OPTIONS_OUTPUT_CSV:
         report_print_csv(plan, r);
         break;

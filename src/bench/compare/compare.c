@@ -25,6 +25,7 @@ struct compare {
     const struct compare_options *suite;
     struct server                 servers[SERVER_PROCESS_MAX];
     struct compare_report_cores cores;
+    struct compare_report         report;
     struct load_result           *result; /* of the current measurement */
     FILE                         *progress;
     bool                          restless; /* true once waiting for idle servers timed out */
@@ -263,7 +264,7 @@ load_compare(struct compare *c, unsigned number)
     }
     ok = ok && rounds_run(c, plan, keys, &f);
     if (ok) {
-        compare_report_print(c->suite, number, &f);
+        compare_report_print(&c->report, c->suite, number, &f);
     }
     if (keys) {
         keyspace_fini(keys);
@@ -311,7 +312,7 @@ compare_run(const struct compare_options *suite)
     compare_pin(c);
     ok = servers_start(c);
     if (ok) {
-        compare_report_begin(suite, &c->cores);
+        compare_report_begin(&c->report, suite, &c->cores);
     }
     for (unsigned i = 0; ok && i < suite->load_count; i++) {
         ok = load_compare(c, i);
@@ -319,8 +320,9 @@ compare_run(const struct compare_options *suite)
     for (unsigned i = 0; i < suite->servers; i++) {
         server_process_stop(&c->servers[i].process);
     }
-    if (ok) {
-        compare_report_end(suite);
+    if (ok && !compare_report_end(&c->report, suite)) {
+        fputs("magpie-bench: out of memory\n", stderr);
+        ok = false;
     }
     free(c->result);
     free(c);

@@ -142,116 +142,109 @@ markdown_print(const struct compare_options *s, const char *name, const struct c
 /* -- json ------------------------------------------------------------------------------------- */
 
 static void
-json_string(const char *text)
+put_server_name(struct json *j, const char *name, unsigned server)
 {
-    putchar('"');
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-
-        if (c < ' ') {
-            printf("\\u%04x", c);
-        } else {
-            printf(c == '"' || c == '\\' ? "\\%c" : "%c", c);
-        }
-    }
-    putchar('"');
+    json_put_text(j, name, (char[]){ server_name(server), '\0' });
 }
 
 static void
-json_number(double value)
+put_spread(struct json *j, struct spread s)
 {
-    if (isfinite(value)) {
-        printf("%.6g", value);
-    } else {
-        printf("null");
-    }
+    json_put_real(j, "median", s.median, JSON_SIX_DIGITS);
+    json_put_real(j, "min", s.min, JSON_SIX_DIGITS);
+    json_put_real(j, "max", s.max, JSON_SIX_DIGITS);
 }
 
 static void
-json_spread(struct spread s)
-{
-    printf("\"median\": ");
-    json_number(s.median);
-    printf(", \"min\": ");
-    json_number(s.min);
-    printf(", \"max\": ");
-    json_number(s.max);
-}
-
-static void
-json_cores(const char *name, const struct cpu_affinity *c)
+put_cores(struct json *j, const char *name, const struct cpu_affinity *c)
 {
     char text[256];
 
     cpu_affinity_print(c, text, sizeof text);
-    printf("  \"%s\": \"%s\",\n", name, text);
+    json_put_text(j, name, text);
 }
 
 static void
-json_begin(const struct compare_options *s, const struct compare_report_cores *where)
+put_begin(struct json *j, const struct compare_options *s, const struct compare_report_cores *where)
 {
-    printf("{\n  \"servers\": [");
+    json_open(j, NULL, '{');
+    json_open(j, "servers", '[');
     for (unsigned i = 0; i < s->servers; i++) {
-        printf("%s\n    {\"name\": \"%c\", \"command\": ", i > 0 ? "," : "", server_name(i));
-        json_string(s->commands[i]);
-        printf("}");
+        json_open(j, NULL, '{');
+        put_server_name(j, "name", i);
+        json_put_text(j, "command", s->commands[i]);
+        json_close(j, '}');
     }
-    printf("\n  ],\n");
-    json_cores("server_cores", where->pinned ? &where->servers : &where->all);
-    json_cores("load_cores", where->pinned ? &where->load : &where->all);
-    printf("  \"pinned\": %s,\n  \"rounds\": %u,\n  \"loads\": [",
-           where->pinned ? "true" : "false", s->rounds);
+    json_close(j, ']');
+    put_cores(j, "server_cores", where->pinned ? &where->servers : &where->all);
+    put_cores(j, "load_cores", where->pinned ? &where->load : &where->all);
+    json_put_bool(j, "pinned", where->pinned);
+    json_put_int(j, "rounds", s->rounds);
+    json_open(j, "loads", '[');
 }
 
 static void
-json_print_server(const struct compare_stats *f, unsigned server)
+put_server(struct json *j, const struct compare_stats *f, unsigned server)
 {
-    printf("      {\"name\": \"%c\"", server_name(server));
+    json_open(j, NULL, '{');
+    put_server_name(j, "name", server);
     for (unsigned what = 0; what < FIGURES; what++) {
-        printf(",\n       \"%s\": {", compare_stats_rows[what].key);
-        json_spread(compare_stats_spread(f, server, (enum figure)what));
-        printf(", \"rounds\": [");
+        json_open(j, compare_stats_rows[what].key, '{');
+        put_spread(j, compare_stats_spread(f, server, (enum figure)what));
+        json_open(j, "rounds", '[');
         for (unsigned i = 0; i < f->rounds; i++) {
-            printf("%s", i > 0 ? ", " : "");
-            json_number(compare_stats_of(f, server, i)[what]);
+            json_put_real(j, NULL, compare_stats_of(f, server, i)[what], JSON_SIX_DIGITS);
         }
-        printf("]}");
+        json_close(j, ']');
+        json_close(j, '}');
     }
-    printf("}");
+    json_close(j, '}');
 }
 
 static void
-json_print_ratios(const struct compare_stats *f, unsigned of, unsigned by)
+put_ratios(struct json *j, const struct compare_stats *f, unsigned of, unsigned by)
 {
-    printf("      {\"of\": \"%c\", \"by\": \"%c\"", server_name(of), server_name(by));
+    json_open(j, NULL, '{');
+    put_server_name(j, "of", of);
+    put_server_name(j, "by", by);
     for (unsigned what = 0; what < FIGURES; what++) {
-        printf(",\n       \"%s\": {", compare_stats_rows[what].key);
-        json_spread(compare_stats_ratio(f, of, by, (enum figure)what));
-        printf("}");
+        json_open(j, compare_stats_rows[what].key, '{');
+        put_spread(j, compare_stats_ratio(f, of, by, (enum figure)what));
+        json_close(j, '}');
     }
-    printf("}");
+    json_close(j, '}');
 }
 
 static void
-json_print(const struct compare_options *s, unsigned load, const struct compare_stats *f)
+put_load(struct json *j, const struct compare_options *s, unsigned load,
+         const struct compare_stats *f)
 {
-    unsigned last = suite_last(s);
-
-    printf("%s\n    {\"name\": ", load > 0 ? "," : "");
-    json_string(s->loads[load].name);
-    printf(", \"options\": ");
-    json_string(s->loads[load].options);
-    printf(",\n     \"servers\": [\n");
+    json_open(j, NULL, '{');
+    json_put_text(j, "name", s->loads[load].name);
+    json_put_text(j, "options", s->loads[load].options);
+    json_open(j, "servers", '[');
     for (unsigned i = 0; i < s->servers; i++) {
-        json_print_server(f, i);
-        printf(i < last ? ",\n" : "],\n     \"ratios\": [\n");
+        put_server(j, f, i);
     }
-    for (unsigned of = 0; of < last; of++) {
-        for (unsigned by = of + 1; by <= last; by++) {
-            json_print_ratios(f, of, by);
-            printf(of + 1 < last ? ",\n" : "]}");
+    json_close(j, ']');
+    json_open(j, "ratios", '[');
+    for (unsigned of = 0; of < s->servers; of++) {
+        for (unsigned by = of + 1; by < s->servers; by++) {
+            put_ratios(j, f, of, by);
         }
     }
+    json_close(j, ']');
+    json_close(j, '}');
+}
+
+/* Prints what the writer has collected since the last call. */
+static void
+print_collected(struct json *j)
+{
+    if (!j->failed) {
+        fwrite(j->out->ptr, 1, j->out->len, stdout);
+    }
+    buf_free(j->out);
 }
 
 /* -- csv -------------------------------------------------------------------------------------- */
@@ -297,7 +290,8 @@ csv_print(const struct compare_options *s, const char *name, const struct compar
 /* -- all -------------------------------------------------------------------------------------- */
 
 void
-compare_report_begin(const struct compare_options *s, const struct compare_report_cores *where)
+compare_report_begin(struct compare_report *r, const struct compare_options *s,
+                     const struct compare_report_cores *where)
 {
     switch (s->output) {
     case COMPARE_OPTIONS_TEXT:
@@ -307,7 +301,9 @@ compare_report_begin(const struct compare_options *s, const struct compare_repor
         markdown_begin();
         break;
     case COMPARE_OPTIONS_JSON:
-        json_begin(s, where);
+        r->json = (struct json){ .out = &r->text, .line_depth = 5 }; /* a line per figure */
+        put_begin(&r->json, s, where);
+        print_collected(&r->json);
         break;
     case COMPARE_OPTIONS_CSV:
         csv_begin();
@@ -316,7 +312,8 @@ compare_report_begin(const struct compare_options *s, const struct compare_repor
 }
 
 void
-compare_report_print(const struct compare_options *s, unsigned load, const struct compare_stats *f)
+compare_report_print(struct compare_report *r, const struct compare_options *s, unsigned load,
+                     const struct compare_stats *f)
 {
     const char *name = s->loads[load].name;
 
@@ -328,7 +325,8 @@ compare_report_print(const struct compare_options *s, unsigned load, const struc
         markdown_print(s, name, f);
         break;
     case COMPARE_OPTIONS_JSON:
-        json_print(s, load, f);
+        put_load(&r->json, s, load, f);
+        print_collected(&r->json);
         break;
     case COMPARE_OPTIONS_CSV:
         csv_print(s, name, f);
@@ -337,10 +335,14 @@ compare_report_print(const struct compare_options *s, unsigned load, const struc
     fflush(stdout);
 }
 
-void
-compare_report_end(const struct compare_options *s)
+bool
+compare_report_end(struct compare_report *r, const struct compare_options *s)
 {
     if (s->output == COMPARE_OPTIONS_JSON) {
-        printf("\n  ]\n}\n");
+        json_close(&r->json, ']');
+        json_close(&r->json, '}');
+        print_collected(&r->json);
+        putchar('\n');
     }
+    return !r->json.failed;
 }

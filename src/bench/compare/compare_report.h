@@ -5,6 +5,7 @@
  * printed as it finishes. Tested in t/system/compare.py.
  */
 #pragma once
+#include "base/json.h"
 #include "bench/compare/compare_options.h"
 #include "bench/compare/compare_stats.h"
 #include "bench/load/cpu_affinity.h"
@@ -15,11 +16,17 @@ struct compare_report_cores {
     struct cpu_affinity all, servers, load; /* the last two only if pinned */
 };
 
+/* Zeroed at first.  It must not move, and holds no memory between the calls. */
+struct compare_report {
+    struct buf  text;
+    struct json json;
+};
+
 /* Call before the first load. */
-void compare_report_begin(const struct compare_options *s,
+void compare_report_begin(struct compare_report *r, const struct compare_options *s,
                           const struct compare_report_cores *where);
 /* Prints one load; load counts from 0. */
-void compare_report_print(const struct compare_options *s, unsigned load,
+void compare_report_print(struct compare_report *r, const struct compare_options *s, unsigned load,
                           const struct compare_stats *f);
-/* Call after the last load. */
-void compare_report_end(const struct compare_options *s);
+/* Call after the last load.  Returns false if any part ran out of memory. */
+bool compare_report_end(struct compare_report *r, const struct compare_options *s);

@@ -1,4 +1,5 @@
 #include "bench/load/report.h"
+#include "base/json.h"
 #include <assert.h>
 #include <math.h>
 #include <stdio.h>
@@ -300,21 +301,19 @@ fields_make(struct fields *f, const struct load_options *p, const struct load_re
     add_real(f, "", "client_busiest_thread", figures.client_busiest, 3);
 }
 
-/* Quoted for JSON.  Bytes above ASCII are taken as Latin-1, so that any bytes are legal. */
+/* Bytes above ASCII are taken as Latin-1, so that any bytes are legal. */
 static void
-json_print_text(const char *text)
+put_latin1(struct json *j, const char *name, const char *text)
 {
-    putchar('"');
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
+    struct buf utf8 = { 0 };
 
-        if (c < ' ' || c >= 0x7f) {
-            printf("\\u%04x", c);
-        } else {
-            printf(c == '"' || c == '\\' ? "\\%c" : "%c", c);
-        }
+    for (const unsigned char *c = (const unsigned char *)text; *c; c++) {
+        j->failed = j->failed || !(*c < 0x80 ? buf_add(&utf8, c, 1)
+                                             : buf_printf(&utf8, "%c%c", 0xc0 | *c >> 6,
+                                                          0x80 | (*c & 0x3f)));
     }
-    putchar('"');
+    json_put_string(j, name, slice_of(utf8.ptr, utf8.len));
+    buf_free(&utf8);
 }
 
 /* Quoted for CSV, if that is needed. */
@@ -332,25 +331,30 @@ csv_print_text(const char *text)
     putchar('"');
 }
 
-void
+bool
 report_print_json(const struct load_options *p, const struct load_result *r)
 {
+    struct buf text = { 0 };
+    struct json j = { .out = &text, .line_depth = 1 };
     struct fields f;
 
     fields_make(&f, p, r);
-    for (unsigned i = 0; i < f.count; i++) {
-        const struct field *one = &f.of[i];
-
-        printf("%s  \"%s\": ", i == 0 ? "{\n" : ",\n", one->name);
+    json_open(&j, NULL, '{');
+    for (const struct field *one = f.of; one < f.of + f.count; one++) {
         if (one->text) {
-            json_print_text(one->text);
-        } else if (isnan(one->number)) {
-            fputs("null", stdout);
+            put_latin1(&j, one->name, one->text);
         } else {
-            printf("%.*f", one->decimals, one->number);
+            json_put_real(&j, one->name, one->number, one->decimals);
         }
     }
-    fputs("\n}\n", stdout);
+    json_close(&j, '}');
+    if (j.failed) {
+        fputs("magpie-bench: out of memory\n", stderr);
+    } else {
+        printf("%.*s\n", (int)text.len, text.ptr);
+    }
+    buf_free(&text);
+    return !j.failed;
 }
 
 void

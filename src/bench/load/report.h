@@ -21,8 +21,9 @@ struct report_results {
 struct report_results report_results(const struct load_result *r);
 
 void report_print(const struct load_options *p, const struct load_result *r);
-/* Print one JSON object, or a CSV header and row, with the same field names. */
-void report_print_json(const struct load_options *p, const struct load_result *r);
+/* Print one JSON object, or a CSV header and row, with the same field names.  The first returns
+ * false after reporting a lack of memory. */
+bool report_print_json(const struct load_options *p, const struct load_result *r);
 void report_print_csv(const struct load_options *p, const struct load_result *r);
 /* Reports errors and wrong values. Returns false if there were any. */
 bool report_print_trouble(const struct load_result *r);

@@ -72,11 +72,11 @@ copy_progress_say(const struct copy_progress *t, bool only_counted, struct err_d
     struct output s;
 
     output_begin(&s);
-    output_flag(&s, "dry_run", only_counted);
-    output_number(&s, "copied", (int64_t)t->copied);
-    output_number(&s, "present", (int64_t)t->present);
-    output_number(&s, "gone", (int64_t)t->gone);
-    output_number(&s, "failed", (int64_t)t->failed);
-    output_number(&s, "bytes", (int64_t)t->bytes);
+    json_put_bool(&s.json, "dry_run", only_counted);
+    json_put_int(&s.json, "copied", (int64_t)t->copied);
+    json_put_int(&s.json, "present", (int64_t)t->present);
+    json_put_int(&s.json, "gone", (int64_t)t->gone);
+    json_put_int(&s.json, "failed", (int64_t)t->failed);
+    json_put_int(&s.json, "bytes", (int64_t)t->bytes);
     return output_end(&s, d);
 }

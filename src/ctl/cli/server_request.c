@@ -86,7 +86,7 @@ server_request_tell(struct subcommand_call *c, struct err_detail *d, const char 
         return ERR_OK;
     }
     output_begin(&s);
-    output_flag(&s, "ok", true);
+    json_put_bool(&s.json, "ok", true);
     return output_end(&s, d);
 }
 

@@ -1,10 +1,8 @@
 #include "ctl/cli/stat_query.h"
 #include "base/num.h"
-#include "encoding/stat_json.h"
 
 #define ANSWER_MAX     (256u << 20) /* bytes */
 #define ANSWER_TIMEOUTS 10 /* deadline of the whole reply, in client timeouts */
-#define NAME_PARTS_MAX 4 /* JSON nesting depth; deeper parts keep their colons */
 
 /* -- requests ---------------------------------------------------------------------------------- */
 
@@ -76,38 +74,4 @@ stat_query_range(struct slice *rest, uint32_t *ret_first, uint32_t *ret_last, st
         }
     }
     return false;
-}
-
-/* -- JSON -------------------------------------------------------------------------------------- */
-
-/* Writes the leading rows with the name prefix head, which ends with a colon or is empty. */
-static void
-group_json(struct json *j, struct slice *rest, struct slice head, unsigned depth)
-{
-    struct slice next = *rest, name, value;
-
-    while (stat_rows_next(&next, &name, &value) && name.len >= head.len &&
-           slice_eq(slice_of(name.ptr, head.len), head)) {
-        struct slice tail = slice_from(name, head.len);
-        const char *colon = tail.len > 0 ? memchr(tail.ptr, ':', tail.len) : NULL;
-
-        if (!colon || depth == NAME_PARTS_MAX) {
-            json_name(j, json_valid_text(tail) ? tail : SLICE("(not text)"));
-            stat_json_put(j, tail, value);
-            *rest = next;
-            continue;
-        }
-        tail.len = (size_t)(colon - tail.ptr);
-        json_name(j, json_valid_text(tail) ? tail : SLICE("(not text)"));
-        json_open(j, '{');
-        group_json(j, rest, slice_of(name.ptr, head.len + tail.len + 1), depth + 1);
-        json_close(j, '}');
-        next = *rest;
-    }
-}
-
-void
-stat_query_json(struct json *j, struct slice rows)
-{
-    group_json(j, &rows, SLICE(""), 1);
 }

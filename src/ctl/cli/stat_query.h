@@ -5,7 +5,6 @@
  */
 #pragma once
 #include "base/buf.h"
-#include "base/json.h"
 #include "base/slice.h"
 #include "encoding/stat_rows.h"
 #include "net/client/text_client.h"
@@ -25,6 +24,3 @@ uint64_t stat_query_number(struct slice rows, const char *name);
 /* Takes the next row "<first>-<last> <id>" of "cluster ring". */
 bool stat_query_range(struct slice *rest, uint32_t *ret_first, uint32_t *ret_last,
                       struct slice *ret_id);
-
-/* Writes all rows as JSON members, typed by encoding/stat_json.h. "a:b" nests: {"a":{"b":...}}. */
-void stat_query_json(struct json *j, struct slice rows);

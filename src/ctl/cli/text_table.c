@@ -330,28 +330,25 @@ text_table_print(const struct text_table *t, struct buf *ret, struct err_detail 
 /* -- JSON -------------------------------------------------------------------------------------- */
 
 void
-text_table_json(const struct text_table *t, struct json *j)
+text_table_json(struct json *j, const char *name, const struct text_table *t)
 {
     const char *cell = t->text.ptr;
 
     j->failed = j->failed || t->failed;
-    json_open(j, '[');
+    json_open(j, name, '[');
     for (size_t i = 0; !j->failed && i < t->cells; i++, cell += strlen(cell) + 1) {
         const struct text_table_column *c = &t->column[i % t->columns];
 
         if (i % t->columns == 0) {
-            json_open(j, '{');
+            json_open(j, NULL, '{');
         }
         if (c->name) {
-            struct slice name = slice_of(c->name, strlen(c->name));
             struct slice value = slice_of(cell, strlen(cell));
 
-            json_name(j, name);
-            if (c->kind == TEXT_TABLE_TEXT && value.len > 0 && !slice_is(value, "-") &&
-                json_valid_text(value) && json_valid_number(value)) {
-                json_put_string(j, value);
+            if (c->kind == TEXT_TABLE_TEXT && json_valid_number(value)) {
+                json_put_string(j, c->name, value);
             } else {
-                stat_json_put(j, name, value);
+                stat_json_put(j, c->name, value);
             }
         }
         if ((i + 1) % t->columns == 0) {

@@ -103,8 +103,8 @@ cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
-        output_text(&s, "directory", slice_of(path.ptr, strlen(path.ptr)));
-        output_table(&s, "folders", &table);
+        json_put_text(&s.json, "directory", path.ptr);
+        text_table_json(&s.json, "folders", &table);
         e = output_end(&s, d);
     } else if (!e && there.count == 0) {
         printf("nothing is set aside in %s\n", path.ptr);

@@ -129,14 +129,14 @@ nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table 
         return output_list(t, d);
     }
     output_begin(&s);
-    output_text(&s, "self", rows.len > 0 ? stat_rows_find(rows, "self") : SLICE("0"));
-    output_flag(&s, "cluster", rows.len > 0);
+    json_put_string(&s.json, "self", rows.len > 0 ? stat_rows_find(rows, "self") : SLICE("0"));
+    json_put_bool(&s.json, "cluster", rows.len > 0);
     if (rows.len > 0) {
-        output_stat(&s, "name", stat_rows_find(rows, "name"));
-        output_stat(&s, "in_sync", stat_rows_find(rows, "in_sync"));
-        output_stat(&s, "replicas", stat_rows_find(rows, "replicas"));
+        stat_json_put(&s.json, "name", stat_rows_find(rows, "name"));
+        stat_json_put(&s.json, "in_sync", stat_rows_find(rows, "in_sync"));
+        stat_json_put(&s.json, "replicas", stat_rows_find(rows, "replicas"));
     }
-    output_table(&s, "members", t);
+    text_table_json(&s.json, "members", t);
     return output_end(&s, d);
 }
 
@@ -314,13 +314,13 @@ epoch_output(struct output *s, struct slice cluster)
     struct listed_member m;
 
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
-        output_stat(s, plain[i], stat_rows_find(cluster, plain[i]));
+        stat_json_put(&s->json, plain[i], stat_rows_find(cluster, plain[i]));
     }
     while (voter_next(&rest, &m)) {
         text_table_add(&t, m.name);
         text_table_add(&t, m.id);
     }
-    output_table(s, "voters", &t);
+    text_table_json(&s->json, "voters", &t);
     text_table_free(&t);
 }
 
@@ -337,7 +337,7 @@ ring_say(struct slice ring, struct slice ranges, struct slice cluster,
 
     output_begin(&s);
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
-        output_stat(&s, plain[i], stat_rows_find(ring, plain[i]));
+        stat_json_put(&s.json, plain[i], stat_rows_find(ring, plain[i]));
     }
     while (stat_query_range(&ranges, &first, &last, &owner)) {
         text_table_addf(&t, "%u", first);
@@ -345,8 +345,8 @@ ring_say(struct slice ring, struct slice ranges, struct slice cluster,
         text_table_add(&t, owner);
     }
     epoch_output(&s, cluster);
-    output_table(&s, "ranges", &t);
-    output_table(&s, "nodes", nodes);
+    text_table_json(&s.json, "ranges", &t);
+    text_table_json(&s.json, "nodes", nodes);
     e = output_end(&s, d);
     text_table_free(&t);
     return e;
@@ -434,16 +434,15 @@ where_say(struct subcommand_call *c, struct slice rows, const struct text_table 
         key.ptr = bytes;
     }
     output_begin(&s);
-    output_bytes(&s, "key", key);
-    output_text(&s, "hash", hash);
-    output_stat(&s, "partition", partition);
-    json_name(&s.json, SLICE("acting"));
-    json_open(&s.json, '{');
-    output_text(&s, "node", server_request_word(acting, 0));
-    output_text(&s, "client", server_request_word(acting, 1));
-    output_text(&s, "name", primary);
+    stat_json_put_bytes(&s.json, "key", key);
+    json_put_string(&s.json, "hash", hash);
+    stat_json_put(&s.json, "partition", partition);
+    json_open(&s.json, "acting", '{');
+    json_put_string(&s.json, "node", server_request_word(acting, 0));
+    json_put_string(&s.json, "client", server_request_word(acting, 1));
+    json_put_string(&s.json, "name", primary);
     json_close(&s.json, '}');
-    output_table(&s, "holders", replicas);
+    text_table_json(&s.json, "holders", replicas);
     return output_end(&s, d);
 }
 

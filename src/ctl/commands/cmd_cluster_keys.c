@@ -143,15 +143,14 @@ list_say(const struct text_table *t, const struct ring *ring, struct slice rows,
     struct output s;
 
     output_begin(&s);
-    output_table(&s, "keys", t);
-    output_number(&s, "behind", (int64_t)ring->behind);
-    json_name(&s.json, SLICE("unsaved"));
-    json_open(&s.json, '[');
+    text_table_json(&s.json, "keys", t);
+    json_put_int(&s.json, "behind", (int64_t)ring->behind);
+    json_open(&s.json, "unsaved", '[');
     while (unsaved_next(&rows, &node)) {
-        json_put_string(&s.json, node);
+        json_put_string(&s.json, NULL, node);
     }
     json_close(&s.json, ']');
-    output_text(&s, "encrypt", slice_of(ring->encrypt, strlen(ring->encrypt)));
+    json_put_text(&s.json, "encrypt", ring->encrypt);
     return output_end(&s, d);
 }
 

@@ -109,13 +109,13 @@ file_convert(const struct subcommand_call *c, enum subcommand_exit *ret, struct 
                                                                         : SUBCOMMAND_OK;
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
-        output_text(&s, "file", slice_of(path, strlen(path)));
-        output_flag(&s, "ok", *ret == SUBCOMMAND_OK);
+        json_put_text(&s.json, "file", path);
+        json_put_bool(&s.json, "ok", *ret == SUBCOMMAND_OK);
         if (*ret == SUBCOMMAND_OK) {
-            output_bytes(&s, "config", stat_query_of(&out));
+            stat_json_put_bytes(&s.json, "config", stat_query_of(&out));
         } else {
-            output_number(&s, "line", line);
-            output_text(&s, "error", slice_of(why.text, strlen(why.text)));
+            json_put_int(&s.json, "line", line);
+            json_put_text(&s.json, "error", why.text);
         }
         e = output_end(&s, d);
     } else if (*ret == SUBCOMMAND_OK) {
@@ -145,10 +145,10 @@ file_check(const struct subcommand_call *c, enum subcommand_exit *ret, struct er
         *ret = wrong.cells > 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
         if ((c->given & SUBCOMMAND_JSON) != 0) {
             output_begin(&s);
-            output_text(&s, "file", slice_of(c->argv[1], strlen(c->argv[1])));
-            output_flag(&s, "ok", wrong.cells == 0);
-            output_table(&s, "errors", &wrong);
-            output_table(&s, "warnings", &warnings);
+            json_put_text(&s.json, "file", c->argv[1]);
+            json_put_bool(&s.json, "ok", wrong.cells == 0);
+            text_table_json(&s.json, "errors", &wrong);
+            text_table_json(&s.json, "warnings", &warnings);
             e = output_end(&s, d);
         } else {
             wrong_print(c->argv[1], &wrong, &warnings);

@@ -200,7 +200,7 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
     }
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
-        output_table(&s, "settings", &t);
+        text_table_json(&s.json, "settings", &t);
         e = output_end(&s, d);
     } else if (t.cells > 0 || t.failed) {
         e = output_list(&t, d);

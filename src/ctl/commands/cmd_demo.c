@@ -264,7 +264,7 @@ cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     t = demo_display_nodes(c->session->demo, &copied);
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
-        output_table(&s, "nodes", &t);
+        text_table_json(&s.json, "nodes", &t);
         e = output_end(&s, d);
     } else {
         e = output_list(&t, d);

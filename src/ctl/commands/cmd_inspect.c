@@ -92,22 +92,22 @@ entry_say(const struct entry *e, bool with_value)
     output_begin(&s);
     snprintf(text, sizeof text, "%llu",
              (unsigned long long)(e->is_note ? e->version : r->version));
-    output_text(&s, "version", slice_of(text, strlen(text)));
+    json_put_text(&s.json, "version", text);
     if (e->is_note) {
         snprintf(text, sizeof text, "%016llx", (unsigned long long)e->hash);
-        output_text(&s, "evicted_hash", slice_of(text, strlen(text)));
+        json_put_text(&s.json, "evicted_hash", text);
         return output_end(&s, NULL);
     }
-    output_bytes(&s, "key", r->key);
-    output_flag(&s, "deleted", r->tombstone);
-    output_number(&s, "touches", r->touches);
-    output_number(&s, "expires", r->expires != 0 ? (int64_t)r->expires : -1);
+    stat_json_put_bytes(&s.json, "key", r->key);
+    json_put_bool(&s.json, "deleted", r->tombstone);
+    json_put_int(&s.json, "touches", r->touches);
+    json_put_int(&s.json, "expires", r->expires != 0 ? (int64_t)r->expires : -1);
     if (!r->tombstone) {
-        output_number(&s, "flags", r->client_flags);
-        output_number(&s, "size", (int64_t)r->value.len);
+        json_put_int(&s.json, "flags", r->client_flags);
+        json_put_int(&s.json, "size", (int64_t)r->value.len);
     }
     if (with_value && !r->tombstone) {
-        output_bytes(&s, "value", r->value);
+        stat_json_put_bytes(&s.json, "value", r->value);
     }
     return output_end(&s, NULL);
 }
@@ -209,13 +209,13 @@ tally_print(const struct inspect *i, const struct file_list_file *f, const struc
         return ERR_OK;
     }
     output_begin(&s);
-    output_text(&s, "file", slice_of(name, strlen(name)));
-    output_text(&s, "written", slice_of(when, strlen(when)));
-    output_number(&s, "bytes", (int64_t)f->bytes);
-    output_number(&s, "blocks", (int64_t)t->blocks);
-    output_number(&s, "records", (int64_t)t->records);
-    output_number(&s, "evicted", (int64_t)t->notes);
-    output_number(&s, "format", w->head.is_compressed ? FILE_FORMAT : FILE_FORMAT_PLAIN);
+    json_put_text(&s.json, "file", name);
+    json_put_text(&s.json, "written", when);
+    json_put_int(&s.json, "bytes", (int64_t)f->bytes);
+    json_put_int(&s.json, "blocks", (int64_t)t->blocks);
+    json_put_int(&s.json, "records", (int64_t)t->records);
+    json_put_int(&s.json, "evicted", (int64_t)t->notes);
+    json_put_int(&s.json, "format", w->head.is_compressed ? FILE_FORMAT : FILE_FORMAT_PLAIN);
     return output_end(&s, d);
 }
 

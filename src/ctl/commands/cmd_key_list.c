@@ -95,11 +95,11 @@ key_say(struct output *o, const char *cell)
 {
     struct slice text = slice_of(cell, strcspn(cell, " "));
 
-    json_open(&o->json, '{');
+    json_open(&o->json, NULL, '{');
     if (cell[text.len] == ' ') {
-        output_text(o, "key_base64", text);
+        json_put_string(&o->json, "key_base64", text);
     } else {
-        output_bytes(o, "key", text);
+        stat_json_put_bytes(&o->json, "key", text);
     }
     json_close(&o->json, '}');
 }
@@ -141,11 +141,10 @@ listing_say(struct listing *s, struct err_detail *d)
     bool more;
 
     output_begin(&o);
-    json_name(&o.json, SLICE("keys"));
-    json_open(&o.json, '[');
+    json_open(&o.json, "keys", '[');
     more = listing_print(s, &o);
     json_close(&o.json, ']');
-    output_flag(&o, "more", more);
+    json_put_bool(&o.json, "more", more);
     return output_end(&o, d);
 }
 

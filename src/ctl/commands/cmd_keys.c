@@ -49,7 +49,7 @@ key_say(struct output *s, const struct subcommand_call *c)
     if ((c->given & SUBCOMMAND_BASE64) != 0 && base64_decode(key, bytes, sizeof bytes, &key.len)) {
         key.ptr = bytes;
     }
-    output_bytes(s, "key", key);
+    stat_json_put_bytes(&s->json, "key", key);
 }
 
 static err_t
@@ -78,7 +78,7 @@ key_settle(struct subcommand_call *c, struct slice line, enum subcommand_exit *r
         return ERR_OK;
     }
     key_say(&s, c);
-    output_flag(&s, "ok", true);
+    json_put_bool(&s.json, "ok", true);
     return output_end(&s, d);
 }
 
@@ -171,10 +171,10 @@ cmd_keys_get(struct subcommand_call *c, enum subcommand_exit *ret, struct err_de
         return value_print(value, c->session->in_shell, d);
     }
     key_say(&s, c);
-    output_bytes(&s, "value", value);
-    output_number(&s, "flags", about.flags);
-    output_number(&s, "ttl", about.ttl);
-    output_text(&s, "version", slice_of(about.version, strlen(about.version)));
+    stat_json_put_bytes(&s.json, "value", value);
+    json_put_int(&s.json, "flags", about.flags);
+    json_put_int(&s.json, "ttl", about.ttl);
+    json_put_text(&s.json, "version", about.version);
     return output_end(&s, d);
 }
 
@@ -279,7 +279,7 @@ key_count(struct subcommand_call *c, char mode, enum subcommand_exit *ret, struc
         return value_print(value, true, d);
     }
     key_say(&s, c);
-    output_stat(&s, "value", value);
+    stat_json_put(&s.json, "value", value);
     return output_end(&s, d);
 }
 

@@ -30,11 +30,8 @@ stats_of_one(struct subcommand_call *c, const char *line, struct err_detail *d)
         }
     } else if (!e) {
         output_begin(&s);
-        output_text(&s, "client", slice_of(c->link.address, strlen(c->link.address)));
-        json_name(&s.json, SLICE("stats"));
-        json_open(&s.json, '{');
-        stat_query_json(&s.json, text);
-        json_close(&s.json, '}');
+        json_put_text(&s.json, "client", c->link.address);
+        stat_json_put_rows(&s.json, "stats", text);
         e = output_end(&s, d);
     }
     buf_free(&rows);
@@ -78,22 +75,18 @@ all_say(const struct member_poll *a, struct err_detail *d)
     struct output s;
 
     output_begin(&s);
-    json_name(&s.json, SLICE("nodes"));
-    json_open(&s.json, '[');
+    json_open(&s.json, "nodes", '[');
     for (size_t i = 0; i < a->count; i++) {
         const struct member_reply *one = &a->reply[i];
 
-        json_open(&s.json, '{');
-        output_text(&s, "node", one->member.id);
-        output_text(&s, "client", slice_of(one->client, strlen(one->client)));
-        output_text(&s, "name", slice_of(one->name, strlen(one->name)));
+        json_open(&s.json, NULL, '{');
+        json_put_string(&s.json, "node", one->member.id);
+        json_put_text(&s.json, "client", one->client);
+        json_put_text(&s.json, "name", one->name);
         if (one->error) {
-            output_text(&s, "error", slice_of(one->why.text, strlen(one->why.text)));
+            json_put_text(&s.json, "error", one->why.text);
         } else {
-            json_name(&s.json, SLICE("stats"));
-            json_open(&s.json, '{');
-            stat_query_json(&s.json, stat_query_of(&one->first));
-            json_close(&s.json, '}');
+            stat_json_put_rows(&s.json, "stats", stat_query_of(&one->first));
         }
         json_close(&s.json, '}');
     }

@@ -132,17 +132,16 @@ status_say_dead(struct output *s, struct slice rows)
     uint64_t since;
     int64_t count = 0;
 
-    json_name(&s->json, SLICE("dead_members"));
-    json_open(&s->json, '[');
+    json_open(&s->json, "dead_members", '[');
     for (; dead_next(&rows, &dead, &since); count++) {
-        json_open(&s->json, '{');
-        output_text(s, "name", dead.name);
-        output_text(s, "client", dead.client);
-        output_number(s, "since", (int64_t)since);
+        json_open(&s->json, NULL, '{');
+        json_put_string(&s->json, "name", dead.name);
+        json_put_string(&s->json, "client", dead.client);
+        json_put_int(&s->json, "since", (int64_t)since);
         json_close(&s->json, '}');
     }
     json_close(&s->json, ']');
-    output_number(s, "dead", count);
+    json_put_int(&s->json, "dead", count);
 }
 
 /* Prints a fault between two members, if it is one. s: the JSON output, or NULL for text. */
@@ -163,10 +162,10 @@ fault_put(struct output *s, struct slice rows, struct slice id, enum sync_fault 
                (int)peer.len, peer.ptr);
         return;
     }
-    json_open(&s->json, '{');
-    output_text(s, "name", name);
-    output_text(s, "fault", slice_of(word, strlen(word)));
-    output_text(s, "peer", peer);
+    json_open(&s->json, NULL, '{');
+    json_put_string(&s->json, "name", name);
+    json_put_text(&s->json, "fault", word);
+    json_put_string(&s->json, "peer", peer);
     json_close(&s->json, '}');
 }
 
@@ -256,12 +255,11 @@ status_say_releases(struct output *s, struct slice rows)
 {
     struct slice name, release;
 
-    json_name(&s->json, SLICE("versions"));
-    json_open(&s->json, '[');
+    json_open(&s->json, "versions", '[');
     while (release_next(&rows, &name, &release)) {
-        json_open(&s->json, '{');
-        output_text(s, "name", name);
-        output_text(s, "magpie_version", release);
+        json_open(&s->json, NULL, '{');
+        json_put_string(&s->json, "name", name);
+        json_put_string(&s->json, "magpie_version", release);
         json_close(&s->json, '}');
     }
     json_close(&s->json, ']');
@@ -374,35 +372,34 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     struct output s;
 
     output_begin(&s);
-    output_text(&s, "server", slice_of(c->link.address, strlen(c->link.address)));
+    json_put_text(&s.json, "server", c->link.address);
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
-        output_stat(&s, plain[i], stat_rows_find(rows, plain[i]));
+        stat_json_put(&s.json, plain[i], stat_rows_find(rows, plain[i]));
     }
-    output_stat(&s, "magpie_version", stat_rows_find(self, "magpie_version"));
-    json_name(&s.json, SLICE("node_name"));
-    stat_json_put(&s.json, SLICE("name"), stat_rows_find(self, "name"));
+    stat_json_put(&s.json, "magpie_version", stat_rows_find(self, "magpie_version"));
+    stat_json_put(&s.json, "node_name", stat_rows_find(self, "name"));
     if (st->recovery.len > 0) {
-        output_stat(&s, "recovery_progress",
-                    stat_rows_find(stat_query_of(&st->recovery), "recovery_progress"));
+        stat_json_put(&s.json, "recovery_progress",
+                      stat_rows_find(stat_query_of(&st->recovery), "recovery_progress"));
     }
     if (st->compression.len > 0) {
         struct slice compression = stat_query_of(&st->compression);
 
-        output_stat(&s, "compressed_items", stat_rows_find(compression, "compressed_items"));
-        output_stat(&s, "saved_bytes", stat_rows_find(compression, "saved_bytes"));
+        stat_json_put(&s.json, "compressed_items", stat_rows_find(compression, "compressed_items"));
+        stat_json_put(&s.json, "saved_bytes", stat_rows_find(compression, "saved_bytes"));
     }
-    output_flag(&s, "cluster", cluster.len > 0);
+    json_put_bool(&s.json, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
-        output_stat(&s, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
+        stat_json_put(&s.json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
     }
     for (size_t i = 0; cluster.len > 0 && i < sizeof counts / sizeof *counts; i++) {
-        output_stat(&s, counts[i], has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
+        stat_json_put(&s.json, counts[i],
+                      has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
     }
     if (cluster.len > 0) {
         status_say_releases(&s, cluster);
         status_say_dead(&s, cluster);
-        json_name(&s.json, SLICE("link_faults"));
-        json_open(&s.json, '[');
+        json_open(&s.json, "link_faults", '[');
         status_put_faults(&s, cluster);
         json_close(&s.json, ']');
     }
@@ -457,6 +454,6 @@ cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret, struct 
         return ERR_OK;
     }
     output_begin(&s);
-    output_text(&s, "version", line);
+    json_put_string(&s.json, "version", line);
     return output_end(&s, d);
 }

@@ -319,12 +319,12 @@ round_say(const struct round *r, bool all, struct err_detail *d)
         text_table_add(&t, problem);
     }
     output_begin(&s);
-    output_flag(&s, "in_sync", all);
-    output_number(&s, "nodes", (int64_t)r->poll.count);
-    output_stat(&s, "replicas", stat_rows_find(r->poll.cluster, "replicas"));
-    output_stat(&s, "partial_copies", partial_copies_of(r, all));
-    output_stat(&s, "surviving_hits", stat_rows_find(r->poll.cluster, "surviving_hits"));
-    output_table(&s, "problems", &t);
+    json_put_bool(&s.json, "in_sync", all);
+    json_put_int(&s.json, "nodes", (int64_t)r->poll.count);
+    stat_json_put(&s.json, "replicas", stat_rows_find(r->poll.cluster, "replicas"));
+    stat_json_put(&s.json, "partial_copies", partial_copies_of(r, all));
+    stat_json_put(&s.json, "surviving_hits", stat_rows_find(r->poll.cluster, "surviving_hits"));
+    text_table_json(&s.json, "problems", &t);
     e = output_end(&s, d);
     text_table_free(&t);
     return e;

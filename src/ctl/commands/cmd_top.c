@@ -228,7 +228,7 @@ top_show(struct top *t, struct screen *live, struct err_detail *d)
     text_table_sort(&table);
     if ((t->call->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
-        output_table(&s, "nodes", &table);
+        text_table_json(&s.json, "nodes", &table);
         e = output_end(&s, d);
         fflush(stdout);
     } else {

@@ -14,7 +14,7 @@
 void
 cmd_watch_json(struct json *j, struct slice line)
 {
-    json_open(j, '{');
+    json_open(j, NULL, '{');
     while (line.len > 0) {
         struct slice word = server_request_word(line, 0);
         const char *sign = word.len > 0 ? memchr(word.ptr, '=', word.len) : NULL;
@@ -22,8 +22,7 @@ cmd_watch_json(struct json *j, struct slice line)
         if (sign && json_valid_text(word)) {
             struct slice name = slice_of(word.ptr, (size_t)(sign - word.ptr));
 
-            json_name(j, name);
-            stat_json_put(j, name, slice_from(word, name.len + 1));
+            stat_json_put_row(j, name, slice_from(word, name.len + 1));
         }
         line = slice_from(line, word.len + (word.len < line.len));
     }

@@ -2,6 +2,7 @@
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
+#include <math.h>
 
 static bool
 is_written(struct buf *out, const char *want)
@@ -20,20 +21,36 @@ Test(json, commas_stand_between_values_only)
     struct buf out = { 0 };
     struct json j = json_to(&out);
 
-    json_open(&j, '{');
-    json_name(&j, SLICE("a"));
-    json_open(&j, '[');
-    json_put_int(&j, -1);
-    json_put_bool(&j, true);
-    json_put_null(&j);
-    json_open(&j, '{');
+    json_open(&j, NULL, '{');
+    json_open(&j, "a", '[');
+    json_put_int(&j, NULL, -1);
+    json_put_bool(&j, NULL, true);
+    json_put_null(&j, NULL);
+    json_open(&j, NULL, '{');
     json_close(&j, '}');
     json_close(&j, ']');
     json_name(&j, SLICE("b"));
-    json_put_raw(&j, SLICE("1.50"));
+    json_put_raw(&j, NULL, SLICE("1.50"));
     json_close(&j, '}');
     cr_expect(not(j.failed));
     cr_expect(is_written(&out, "{\"a\":[-1,true,null,{}],\"b\":1.50}"));
+}
+
+Test(json, values_get_lines_down_to_the_line_depth)
+{
+    struct buf out = { 0 };
+    struct json j = { .out = &out, .line_depth = 1 };
+
+    json_open(&j, NULL, '{');
+    json_open(&j, "a", '[');
+    json_put_real(&j, NULL, 1.5, 2);
+    json_put_real(&j, NULL, 1234567.0, JSON_SIX_DIGITS);
+    json_put_real(&j, NULL, (double)INFINITY, 2);
+    json_close(&j, ']');
+    json_put_text(&j, "b", "\xff");
+    json_close(&j, '}');
+    cr_expect(is_written(&out, "{\n  \"a\": [1.50, 1.23457e+06, null],\n"
+                               "  \"b\": \"(not text)\"\n}"));
 }
 
 Test(json, special_characters_are_escaped)
@@ -41,7 +58,7 @@ Test(json, special_characters_are_escaped)
     struct buf out = { 0 };
     struct json j = json_to(&out);
 
-    json_put_string(&j, slice_of("\"\\\n\r\t\0\x1f\x7f/\xc3\xa9", 11));
+    json_put_string(&j, NULL, slice_of("\"\\\n\r\t\0\x1f\x7f/\xc3\xa9", 11));
     cr_expect(is_written(&out, "\"\\\"\\\\\\n\\r\\t\\u0000\\u001f\\u007f/\xc3\xa9\""));
 }
 

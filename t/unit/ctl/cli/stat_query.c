@@ -1,4 +1,5 @@
 #include "ctl/cli/stat_query.h"
+#include "encoding/stat_json.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
@@ -17,9 +18,7 @@ expect_json(const char *rows, const char *want)
     struct buf out = { 0 };
     struct json j = json_to(&out);
 
-    json_open(&j, '{');
-    stat_query_json(&j, slice_of(rows, strlen(rows)));
-    json_close(&j, '}');
+    stat_json_put_rows(&j, NULL, slice_of(rows, strlen(rows)));
     cr_expect(slice_is(stat_query_of(&out), want) && !j.failed, "%s becomes %.*s, not %s", rows,
               (int)out.len, out.ptr, want);
     buf_free(&out);

@@ -48,7 +48,7 @@ Test(text_table, prints_machine_readable_output)
     struct buf out = { 0 };
     struct json j = json_to(&out);
 
-    text_table_json(&t, &j);
+    text_table_json(&j, NULL, &t);
     cr_assert(buf_add(&out, "", 1) && !j.failed);
     cr_expect(eq(str, out.ptr,
                  "[{\"node\":\"10\",\"state\":\"alive\",\"share\":0.25,\"bytes\":1536,"
@@ -87,7 +87,7 @@ Test(text_table, may_be_empty)
 
     cr_expect(eq(int, text_table_print(&t, &out, &d), ERR_OK));
     cr_expect(eq(sz, out.len, 0));
-    text_table_json(&t, &j);
+    text_table_json(&j, NULL, &t);
     cr_expect(eq(sz, out.len, 2));
     buf_free(&out);
 }
