@@ -68,7 +68,9 @@ def stranger(node):
                "a node of another cluster is refused, and told why", other.stderr())
         tap.ok(wait_until(lambda: node.figure("gossip_strangers") > 0), "which is counted",
                node.cluster())
-        time.sleep(1)
+        refused = node.figure("gossip_strangers")
+        tap.ok(wait_until(lambda: node.figure("gossip_strangers") > refused, AGREE),
+               "and so is its next attempt", node.cluster())
         tap.is_(cluster.alive(other)[0], 1, "it stays alone")
         tap.ok(other.cluster()["self"] not in cluster.states(node), "and unknown to the others",
                node.cluster())

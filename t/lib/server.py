@@ -299,6 +299,20 @@ class Conn:
             _, name, value = line.rstrip(b"\r\n").split(b" ", 2)
             rows[name.decode()] = value.decode("utf-8", "backslashreplace")
 
+    def clock(self):
+        """The second that the server's own clock shows. On a busy machine it ticks late."""
+        return int(self.stats()["uptime"])
+
+    def wait_seconds(self, count):
+        """Waits until the server's clock has advanced by count."""
+        due = self.clock() + count
+        if not wait_until(lambda: self.clock() >= due, count + DEADLINE):
+            raise AssertionError("the server's clock stands still")
+
+    def idle(self, key):
+        """The seconds since the last access of a key, as mg reports them. Flags may follow it."""
+        return int(re.fullmatch(rb"HD l(\d+)\r\n", self.ask(b"mg %s l\r\n" % key))[1])
+
     def finish(self):
         """Half-closes and returns everything up to the server's close."""
         try:

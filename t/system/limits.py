@@ -318,7 +318,7 @@ def no_eviction():
         stored = sum(c.set(b"new%d" % i, value) == b"STORED\r\n" for i in range(20))
         tap.between(stored, 18, 20, "of 20 deleted items are replaced")
         c.ask(b"flush_all\r\n")
-        time.sleep(2.1)
+        c.wait_seconds(2)
         tap.is_(c.set(b"after", value), b"STORED\r\n", "there is room behind flush_all")
 
 

@@ -4,7 +4,6 @@
 import base64
 import os
 import sys
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -63,14 +62,16 @@ def gets(s):
         c.set(b"ttl", b"x", exptime=1000)
         got = c.ask(b"mg ttl t c v\r\n") + c.exact(3)
         tap.is_(got, pattern(rb"VA 1 t(999|1000) c[1-9][0-9]*\r\nx\r\n"), "t and c")
+        began = c.clock()
         c.set(b"h", b"x")
         tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h0 l[01] t-1\r\n"),
                 "h before the first hit")
         tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h1 l[01] t-1\r\n"), "h behind it")
-        time.sleep(2.1)
-        tap.is_(c.ask(b"mg h u l\r\n"), pattern(rb"HD l[234]\r\n"), "l counts seconds")
-        tap.is_(c.ask(b"mg h l\r\n"), pattern(rb"HD l[234]\r\n"), "u does not reset l")
-        tap.is_(c.ask(b"mg h l\r\n"), pattern(rb"HD l[01]\r\n"), "a look without u does")
+        c.wait_seconds(2)
+        tap.between(c.idle(b"h u"), 2, c.clock() - began, "l counts seconds")
+        looked = c.clock()
+        tap.between(c.idle(b"h"), 2, c.clock() - began, "u does not reset l")
+        tap.between(c.idle(b"h"), 0, c.clock() - looked, "a look without u does")
         c.set(b"u", b"x")
         c.ask(b"mg u u\r\n")
         tap.is_(c.ask(b"mg u h\r\n"), b"HD h0\r\n", "u does not count as a hit")

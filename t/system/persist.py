@@ -67,7 +67,7 @@ def clean_stop():
     with Folder() as folder:
         with start(folder) as s, s.conn() as c:
             want = fill(c)
-            time.sleep(1.1)  # two keys end
+            c.wait_seconds(1)  # two keys end
         tap.is_(len(folder.files("snapshot.")), 1, "one snapshot is left")
         with start(folder) as s, s.conn() as c:
             check_filled(c, want)
@@ -83,7 +83,7 @@ def crashes():
         s = start(folder, fsync="always")
         with s.conn() as c:
             want = fill(c)
-            time.sleep(1.1)
+            c.wait_seconds(1)
         crash(s)
         s = start(folder, fsync="always")
         with s.conn() as c:
@@ -106,8 +106,9 @@ def flush_all():
         with s.conn() as c:
             tap.is_((c.get(b"before"), c.get(b"after")), (None, b"y"), "flushed, and written since")
             c.ask(b"flush_all 1\r\n")
+            due = int(time.time()) + 2
         crash(s)
-        time.sleep(1.5)
+        wait_until(lambda: time.time() >= due)
         with start(folder, fsync="always") as s, s.conn() as c:
             tap.is_(c.get(b"after"), None, "a flush that was due while the node was down")
 

@@ -149,7 +149,7 @@ def items_match(s, c):
     """What is counted in different places is the same, and can all be got rid of."""
     crawls = understands(s, b"lru_crawler crawl 0\r\n")
     if crawls:
-        time.sleep(3.5)  # the shortest times of the load are over
+        c.wait_seconds(4)  # the shortest times of the load are over
         c.ask(b"lru_crawler crawl all\r\n")
         eventually(lambda: numbers(c)["lru_crawler_running"], 0)
     rows = numbers(c)

@@ -262,10 +262,10 @@ def counters():
         tap.ok(int(after["bytes_written"]) - int(before["bytes_written"]) >= len(answer),
                "bytes_written")
         c.ask(b"flush_all\r\n")
-        time.sleep(1.1)
+        c.wait_seconds(1)
         before = c.stats()
         c.set(b"f", b"1")
-        time.sleep(1.1)
+        c.wait_seconds(1)
         c.ask(b"flush_all\r\n")
         c.get(b"f")
         tap.ok(int(c.stats()["get_misses"]) == int(before["get_misses"]) + 1,

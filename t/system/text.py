@@ -381,13 +381,13 @@ def flush(s):
         while c.get(b"f") is not None and time.monotonic() < start + 8:
             time.sleep(0.02)
         tap.between(time.monotonic() - start, 0.9, 4.3, "it comes after 3 s")
-        time.sleep(1.1)
+        c.wait_seconds(1)
         c.set(b"f", b"y")
         time.sleep(0.1)
         tap.is_(c.get(b"f"), b"y", "what is stored behind it stays")
         # Not 1, which is due as soon as the next second begins.
         c.ask(b"flush_all 2\r\nflush_all 3600\r\nmn\r\n", b"MN\r\n")
-        time.sleep(2.2)
+        c.wait_seconds(3)
         tap.is_(c.get(b"f"), b"y", "the second flush replaces the first")
 
 

@@ -103,16 +103,16 @@ def a_set_in_the_second_of_a_flush_survives():
             lost = sum(s.once(b"set f 0 0 1\r\nx\r\nflush_all\r\nget f\r\n")
                        != b"STORED\r\nOK\r\n" + END for _ in range(200))
             tap.is_(lost, 0, "what was stored before the flush is gone, 200 times in some seconds")
-        time.sleep(1.1)  # 1.6.18 wants a second to itself for what comes
+        c.wait_seconds(1)  # 1.6.18 wants a second to itself for what comes
         c.ask(b"flush_all\r\n")
         c.set(b"g", b"new")
         tap.is_(c.get(b"g"), b"new", "what was stored behind it in the same second is there")
-        time.sleep(1.1)
+        c.wait_seconds(1)
         tap.is_(c.get(b"g"), b"new", "and stays")
         c.ask(b"flush_all 2\r\n")
         tap.is_(c.get(b"g"), b"new", "a delayed flush touches nothing now")
         c.ask(b"flush_all 1000\r\n")
-        time.sleep(3.1)
+        c.wait_seconds(3)
         tap.is_(c.get(b"g"), b"new", "and is forgotten when another one is asked for")
 
 
@@ -298,14 +298,15 @@ def h_and_l_tell_of_before():
              pattern(rb"HD\r\nME c [^\r]*fetch=no[^\r]*\r\nHD h0\r\n")),
         ])
         with s.conn() as c:
+            began = c.clock()
             c.ask(b"ms l 1\r\nx\r\n")
-            time.sleep(2.1)
-            tap.is_(c.ask(b"mg l l\r\n"), pattern(rb"HD l[234]\r\n"), "l is the time before")
+            c.wait_seconds(2)
+            looked = c.clock()
+            tap.between(c.idle(b"l"), 2, c.clock() - began, "l is the time before")
             if REFERENCE:
                 tap.skip("which this look has ended", "memcached notes the second hit only")
             else:
-                tap.is_(c.ask(b"mg l l\r\n"), pattern(rb"HD l[01]\r\n"),
-                        "which this look has ended")
+                tap.between(c.idle(b"l"), 0, c.clock() - looked, "which this look has ended")
 
 
 def cas_changes_with_every_change_and_no_touch():

@@ -407,7 +407,7 @@ def refused_writes_hold_nothing():
             fits += 1
         c.ask(b"flush_all\r\n")
         if REFERENCE:  # its flush wants a second to itself
-            time.sleep(2.1)
+            c.wait_seconds(2)
         c.set(b"k", b"kept")
         s.once(b"".join(line % value for line in refused) * 100)
         for _ in range(100):  # connections that go away in the middle of a value

@@ -246,8 +246,8 @@ def udp_appears_in_stats():
             written = int(after["bytes_written"]) - int(before["bytes_written"]) - asked
             told = sum(len(" ".join(("STAT", k, v))) + 2 for k, v in after.items()) + 5
         tap.is_(written, 24, "bytes_written counts headers")
+        tap.ok(c.closed(), "idle_timeout closes a TCP connection that was used later")
         c.close()
-        time.sleep(2.5)
         tap.is_(u.texts(b"mn\r\n"), [b"MN\r\n"], "idle_timeout leaves UDP alone")
         u.close()
 

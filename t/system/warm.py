@@ -321,7 +321,7 @@ def cuts():
             tap.is_([i for i in range(3000) if t.get(b"c%d" % i) != b"%d" % i * 200], [],
                     "every value is whole")
             t.ask(b"flush_all\r\n")
-        time.sleep(1.1)
+            t.wait_seconds(1)
         with Fake(behind=target, cuts=(None, 3, 9, 9)) as between:
             code, said, err = warm(between, source.port)
         tap.is_((code, said["failed"], said["copied"] + said["present"]), (DONE, 0, 3000),
