@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Nodes of the last release and of this build form one cluster, and share data directories.
 
-OLD_MAGPIED names the released program; make check-upgrade builds it.  Arguments name the scenarios
-to run; without any, all run.
+Without arguments, it upgrades a cluster node by node under load. Arguments name the scenarios to run
+instead, or are "all". RELEASE_COMMIT names an earlier release, or OLD_MAGPIED its program.
 """
 
 import json
@@ -15,6 +15,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import compressing  # noqa: E402
 import datadirs  # noqa: E402
+import releases  # noqa: E402
 import tap  # noqa: E402
 from cache_aside import CacheAside, Zipf  # noqa: E402
 from cluster import AGREE  # noqa: E402
@@ -22,8 +23,9 @@ from machines import Machines, Verifier, expire_many, records, run, store  # noq
 from server import PROGRAM, Server, wait_until  # noqa: E402
 from values import kind  # noqa: E402
 
-OLD = os.path.abspath(os.environ.get("OLD_MAGPIED", ""))
-OLD_HAS_VOTERS = os.path.isfile(OLD) and b" 0.1.0" not in subprocess.check_output([OLD, "-V"])
+OLD = os.path.abspath(os.environ.get("OLD_MAGPIED") or
+                      releases.magpied(os.environ.get("RELEASE_COMMIT") or releases.LAST))
+OLD_HAS_VOTERS = b" 0.1.0" not in subprocess.check_output([OLD, "-V"])
 
 
 def fill(c):
@@ -259,8 +261,9 @@ def mixed_copies() -> None:
 
 
 if __name__ == "__main__":
-    if not os.path.isfile(OLD):
-        sys.exit("OLD_MAGPIED must name the released magpied; see make check-upgrade")
-    run([rolling, rolling_at_quorum, rolling_with_disks, rollback, rollback_with_disks, mixed_kill,
-         mixed_cut, mixed_flush, mixed_copies, whole_restart, rollback_of_a_compressed_cache] +
-        ([] if OLD_HAS_VOTERS else [mixed_names]), sys.argv[1:])
+    ROLLING = [rolling, rolling_at_quorum, rolling_with_disks]
+    OTHERS = [rollback, rollback_with_disks, mixed_kill, mixed_cut, mixed_flush, mixed_copies,
+              whole_restart, rollback_of_a_compressed_cache]
+    OTHERS += [] if OLD_HAS_VOTERS else [mixed_names]
+    run(ROLLING + (OTHERS if sys.argv[1:] else []),
+        [name for name in sys.argv[1:] if name != "all"])

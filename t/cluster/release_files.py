@@ -1,0 +1,127 @@
+#!/usr/bin/python3
+"""This build opens the data directories and memory files that released programs have written."""
+
+import os
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import compressing  # noqa: E402
+import datadirs  # noqa: E402
+import releases  # noqa: E402
+import tap  # noqa: E402
+from server import DEADLINE, Server, wait_until  # noqa: E402
+from values import kind  # noqa: E402
+
+# The first commit that wrote each format of the memory file.
+MEMORY_FILES = {1: "7fc4999", 2: "a022ffb0", 3: "5a675a3"}
+LARGE = bytes(range(256)) * 3000
+
+
+def store_samples(conn, prefix):
+    """Stores an item of each form, and deletes one. Returns the words that name them in mg."""
+    keys = [prefix + name for name in (b"plain", b"flags", b"ttl", b"empty", b"large", b"count",
+                                       b"appended", b"deleted")]
+    plain, flags, ttl, empty, large, count, appended, deleted = keys
+    for key in plain, appended, deleted:
+        conn.set(key, b"value of " + key)
+    conn.set(flags, b"x", flags=4000000000)
+    conn.set(ttl, b"x", exptime=100000)
+    conn.set(empty, b"")
+    conn.set(large, LARGE)
+    conn.set(count, b"41")
+    conn.ask(b"incr %s 1\r\n" % count)
+    conn.ask(b"append %s 0 0 4\r\nmore\r\n" % appended)
+    conn.ask(b"delete %s\r\n" % deleted)
+    conn.ask(b"ms AAEKDSD/ 6 b\r\nbinary\r\n")
+    return keys + [b"AAEKDSD/ b"]
+
+
+def read(conn, keys):
+    """Returns {key: (value, flags, CAS value, whether it expires)}, without the keys that miss."""
+    found = {}
+    for at in range(0, len(keys), 500):
+        conn.send(b"".join(b"mg %s v f c t u\r\n" % key for key in keys[at:at + 500]))
+        for key in keys[at:at + 500]:
+            head = conn.line().split()
+            if head != [b"EN"]:
+                value = conn.exact(int(head[1]) + 2)
+                found[key] = (value, head[2], head[3], head[4] != b"t-1")
+    return found
+
+
+def compare(node, keys, before, what):
+    with node.conn() as conn:
+        after = read(conn, keys)
+    wrong = [key for key in keys if before.get(key) != after.get(key)]
+    tap.ok(len(before) >= 8 and not wrong, "%s: all %d items are the same" % (what, len(before)),
+           "%d differ: %r\n%s" % (len(wrong), wrong[:5], node.stderr()))
+
+
+def start_with_directory(folder, **more):
+    node = Server("--data-dir", folder.path, "--fsync", "always", **more)
+    wait_until(lambda: datadirs.state(node) == "ok")
+    return node
+
+
+def data_directories():
+    """Each holds a snapshot from a clean stop, and a log that a crash has ended."""
+    for version, commit in releases.RELEASES.items():
+        program = releases.magpied(commit)
+        with datadirs.Folder() as folder:
+            with start_with_directory(folder, program=program) as old, old.conn() as conn:
+                keys = store_samples(conn, b"snapshot:")
+            old = start_with_directory(folder, program=program)
+            with old.conn() as conn:
+                keys += store_samples(conn, b"log:")
+                conn.ask(b"delete snapshot:plain\r\n")
+                before = read(conn, keys)
+            datadirs.crash(old)
+            tap.ok(folder.files("snapshot.") and folder.files("log."), "both kinds of file exist")
+            for what in "data directory of " + version, "the same after another restart":
+                with start_with_directory(folder) as node:
+                    compare(node, keys, before, what)
+
+
+def memory_files():
+    """From format 2 on, the cache is full enough to hold compressed items. -M keeps the release
+    from evicting in the background after its items were read."""
+    for number, commit in MEMORY_FILES.items():
+        with tempfile.TemporaryDirectory(prefix="magpie-memory-") as folder:
+            args = ("-m", 16, "-M", "-e", os.path.join(folder, "items"))
+            with Server(*args, program=releases.magpied(commit)) as old, old.conn() as conn:
+                keys = store_samples(conn, b"sample:")
+                if number > 1 and has_zstd():
+                    keys += fill_until_compressed(conn)
+                before = read(conn, keys)
+            for what in "memory file of format %d" % number, "the same after another restart":
+                with Server(*args) as node:
+                    compare(node, keys, before, what)
+
+
+def has_zstd():
+    with Server() as node:
+        return compressing.is_built_in(node)
+
+
+def fill_until_compressed(conn):
+    keys, values = [], kind("json")
+
+    def store_more():
+        for number in range(len(keys), len(keys) + compressing.BATCH):
+            keys.append(b"user:%d" % number)
+            value = values.one(number)
+            conn.send(b"ms %s %d q\r\n%s\r\n" % (keys[-1], len(value), value))
+        conn.ask(b"mn\r\n", b"MN\r\n")  # some may be refused for lack of memory
+        return int(conn.stats(b"metrics")["compressed_items"]) >= 1000
+
+    tap.ok(wait_until(store_more, 12 * DEADLINE), "the release compresses items")
+    return keys
+
+
+if __name__ == "__main__":
+    for wanted in *releases.RELEASES.values(), *MEMORY_FILES.values():
+        releases.root_of(wanted)
+    tap.run([data_directories, memory_files])
