@@ -57,7 +57,7 @@ lines_trim(struct slice text)
     while (blank_len(text) > 0) {
         text = slice_from(text, blank_len(text));
     }
-    for (size_t at = 0, blank; at < text.len; at += blank > 0 ? blank : 1) {
+    for (size_t at = 0, blank; at<text.len; at += blank> 0 ? blank : 1) {
         blank = blank_len(slice_from(text, at));
         end = blank > 0 ? end : at + 1;
     }

@@ -20,7 +20,7 @@
 
 /* Working memory. Zero it; each direction allocates at its first use. */
 struct block_compress {
-    void      *encoder, *decoder;
+    void *encoder, *decoder;
     struct buf entries, payload;
 };
 

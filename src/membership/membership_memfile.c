@@ -10,16 +10,16 @@
 #include <assert.h>
 
 /* For the profile "lan"; see membership_scale(). */
-#define CLUSTER_WAIT (3 * USEC_PER_SEC) /* for a serving node; one without seeds has to be called */
+#define CLUSTER_WAIT (3 * USEC_PER_SEC) /* for a serving node; one without seeds has to be called  \
+                                         */
 
 void
 membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     membership_restore_read(c, until, saved_ring, now);
     c->memfile.state = MEMFILE_UNDECIDED;
-    c->memfile.until = ring_plan_size(c->restore.saved.used) > 1
-                           ? now + membership_scale(c, CLUSTER_WAIT)
-                           : now;
+    c->memfile.until =
+        ring_plan_size(c->restore.saved.used) > 1 ? now + membership_scale(c, CLUSTER_WAIT) : now;
 }
 
 static bool

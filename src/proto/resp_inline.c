@@ -94,8 +94,7 @@ resp_inline_take(struct slice *line, char **room, struct slice *ret)
             i++;
         }
     }
-    *ret = quoted ? slice_of(*room, (size_t)(out - *room))
-                  : slice_of(line->ptr + start, i - start);
+    *ret = quoted ? slice_of(*room, (size_t)(out - *room)) : slice_of(line->ptr + start, i - start);
     *room = quoted ? out : *room;
     *line = slice_from(*line, i);
     return WORD_OK;

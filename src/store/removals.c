@@ -28,12 +28,12 @@ struct filter {
 };
 
 struct removals_bucket {
-    struct spin   lock;
-    uint32_t      count;
-    uint32_t      learned;    /* bit i: is_learned of entry i */
-    uint8_t       current[2]; /* by is_learned: the filter that takes new keys */
-    uint64_t      hash[EXACT], version[EXACT];
-    uint16_t      touches[EXACT];
+    struct spin lock;
+    uint32_t count;
+    uint32_t learned;   /* bit i: is_learned of entry i */
+    uint8_t current[2]; /* by is_learned: the filter that takes new keys */
+    uint64_t hash[EXACT], version[EXACT];
+    uint16_t touches[EXACT];
     struct filter filter[2][FILTERS];
 };
 
@@ -335,8 +335,8 @@ word_add(struct removals *r, const struct removal_note *word, uint64_t now)
     for (; b <= last; b++) {
         spin_lock(&b->lock);
         /* Beside recent words, the old ones of several tables would overload a filter. */
-        bool is_old = word->version + WORD_OLD < now &&
-                      b->filter[word->is_learned][FILTER_OLDEST].until != 0;
+        bool is_old =
+            word->version + WORD_OLD < now && b->filter[word->is_learned][FILTER_OLDEST].until != 0;
         here.kind = is_old ? REMOVAL_NOTE_OLD_WORD : word->kind;
         filters_add(r, b, &here);
         spin_unlock(&b->lock);

@@ -30,23 +30,23 @@ struct removals_bucket;
 
 struct removals {
     struct removals_bucket *buckets;
-    uint64_t               *words; /* of all filters; untouched until a filter is needed */
-    uint32_t                count; /* of buckets; 0: there are only floors */
-    uint8_t                 scale; /* that count, as in a note */
-    _Atomic uint64_t        horizon;
-    _Atomic uint64_t        forgotten;           /* the floor of versions below the horizon */
-    _Atomic uint64_t        newest_word;         /* highest version of words from notes */
-    _Atomic uint64_t        newest[STORE_PARTS]; /* highest version of the other removals */
-    _Atomic uint64_t        floor[STORE_PARTS];  /* from notes */
+    uint64_t *words; /* of all filters; untouched until a filter is needed */
+    uint32_t count;  /* of buckets; 0: there are only floors */
+    uint8_t scale;   /* that count, as in a note */
+    _Atomic uint64_t horizon;
+    _Atomic uint64_t forgotten;           /* the floor of versions below the horizon */
+    _Atomic uint64_t newest_word;         /* highest version of words from notes */
+    _Atomic uint64_t newest[STORE_PARTS]; /* highest version of the other removals */
+    _Atomic uint64_t floor[STORE_PARTS];  /* from notes */
 };
 
 /* What is known of one key.  A version of 0 means nothing. */
 struct removals_match {
     struct removal_note exact; /* the key has certainly had this version */
-    uint64_t own;         /* it may have had versions up to this on this node, */
-    uint64_t learned;     /* ... or on other nodes, */
-    uint64_t floor;       /* ... or by a floor */
-    uint64_t exact_above; /* this node's removals of higher versions are all known exactly */
+    uint64_t own;              /* it may have had versions up to this on this node, */
+    uint64_t learned;          /* ... or on other nodes, */
+    uint64_t floor;            /* ... or by a floor */
+    uint64_t exact_above;      /* this node's removals of higher versions are all known exactly */
 };
 
 /* Sizes a zeroed table for a store of so many bytes.  Returns false if out of memory. */

@@ -12,9 +12,9 @@
 #include "store/evict_rank.h"
 #include "store/item_lock.h"
 
-#define REPRIEVE_AGE  24u  /* epochs; a younger copy that is kept counts as new */
-#define FULL_EPOCHS   8u   /* after an eviction, for which the store counts as full */
-#define ROOM_SHARE    8    /* of the memory is free: it is not full, whatever was evicted before */
+#define REPRIEVE_AGE 24u /* epochs; a younger copy that is kept counts as new */
+#define FULL_EPOCHS  8u  /* after an eviction, for which the store counts as full */
+#define ROOM_SHARE   8   /* of the memory is free: it is not full, whatever was evicted before */
 
 /* -- fullness ---------------------------------------------------------------------------------- */
 

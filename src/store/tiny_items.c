@@ -5,10 +5,10 @@
 #define EPOCHS_MIN    8u  /* between surveys; a band can grow by one share meanwhile */
 #define EPOCHS_MAX    32u /* for a small memory, since a survey costs as much as ten writes */
 #define SURVEY_BYTES  (512u << 10) /* written between surveys, within those limits */
-#define CHUNK_MAX     1344u /* bytes; holds the longest key with the longest value of a band */
-#define TINY_BANDS    4u   /* those up to TINY_ITEMS_VALUE_MAX */
-#define LASTING_SHARE 16u  /* of the memory protects items of any age, */
-#define RECENT_SHARE  2u   /* ... and unread items for one turnover, as LRU would */
+#define CHUNK_MAX     1344u      /* bytes; holds the longest key with the longest value of a band */
+#define TINY_BANDS    4u         /* those up to TINY_ITEMS_VALUE_MAX */
+#define LASTING_SHARE 16u        /* of the memory protects items of any age, */
+#define RECENT_SHARE  2u         /* ... and unread items for one turnover, as LRU would */
 #define LASTING_MIN   (1u << 20) /* bytes; memcached's first page of a class */
 
 /* Estimated bytes of the items of one band. */

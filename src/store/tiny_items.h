@@ -13,9 +13,9 @@
 #pragma once
 #include "store/slab/item.h"
 
-#define TINY_ITEMS_VALUE_MAX 128u /* bytes; enough for a token with its holder's name */
+#define TINY_ITEMS_VALUE_MAX 128u  /* bytes; enough for a token with its holder's name */
 #define TINY_ITEMS_BANDS_MAX 1024u /* bytes; the longest value in any band */
-#define TINY_ITEMS_BANDS     10u  /* up to 16, 48, 80, 128, 192, 256, 384, 512, 768, 1024 bytes */
+#define TINY_ITEMS_BANDS     10u   /* up to 16, 48, 80, 128, 192, 256, 384, 512, 768, 1024 bytes */
 
 struct store_ctx;
 

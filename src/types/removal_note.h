@@ -18,12 +18,12 @@ enum removal_note_kind {
 
 struct removal_note {
     enum removal_note_kind kind;
-    bool                   is_learned; /* another node has removed the records */
-    uint16_t               touches;    /* KEY: of that version */
-    uint8_t                scale;      /* words: the size of their table */
-    uint32_t               index;      /* words: the position in it */
-    uint64_t               hash;       /* words: their bits */
-    uint64_t               version;
+    bool is_learned;  /* another node has removed the records */
+    uint16_t touches; /* KEY: of that version */
+    uint8_t scale;    /* words: the size of their table */
+    uint32_t index;   /* words: the position in it */
+    uint64_t hash;    /* words: their bits */
+    uint64_t version;
 };
 
 /* True if a KEY is of a newer record than that. A touch keeps the version, and may have made the

@@ -8,7 +8,7 @@
 enum sync_fault {
     SYNC_FAULT_UNKNOWN, /* of another node: it has sent no report, or its release has none */
     SYNC_FAULT_NONE,
-    SYNC_FAULT_BUSY,    /* a member is away, the ring changes, or the node compares records */
+    SYNC_FAULT_BUSY, /* a member is away, the ring changes, or the node compares records */
     /* The others concern one peer. */
     SYNC_FAULT_WRITES,  /* it lacks writes that are older than a second */
     SYNC_FAULT_BREAKER, /* the circuit breaker for it is not closed */

@@ -13,7 +13,7 @@
 /* The keys that have all their replicas. Later values take precedence in a cluster. */
 enum copies_text_keys {
     COPIES_TEXT_ALL,
-    COPIES_TEXT_HOT,     /* a node has been full */
+    COPIES_TEXT_HOT, /* a node has been full */
     COPIES_TEXT_UNKNOWN,
 };
 

@@ -16,8 +16,8 @@ enum outcome { OUTCOME_STORED, OUTCOME_REFUSED, OUTCOME_ERROR };
 struct sent {
     uint32_t expires; /* seconds of the steady clock; 0: never */
     uint16_t len;
-    uint8_t  is_base64;
-    uint8_t  outcome;
+    uint8_t is_base64;
+    uint8_t outcome;
 };
 
 /* Keys of the lookups, by enum outcome. */
@@ -176,13 +176,13 @@ missing_judge(struct copy_check *k, const struct text_client *to, const struct m
     if (is_evicted) {
         (void)err_set(&k->complaint, ERR_NOMEM,
                       "%s has stored %llu items that it no longer has; unless clients have deleted "
-                      "them, its memory (-m) is too small", to->address,
-                      (unsigned long long)stored);
+                      "them, its memory (-m) is too small",
+                      to->address, (unsigned long long)stored);
     } else if (is_flushed) {
         (void)err_set(&k->complaint, ERR_DENIED,
                       "%s has refused %llu items that it does not have; a later flush_all or "
-                      "delete applies to them, or its memory is full", to->address,
-                      (unsigned long long)refused);
+                      "delete applies to them, or its memory is full",
+                      to->address, (unsigned long long)refused);
     } else if (m->unknown > 0 && k->complaint.text[0] == '\0') {
         (void)err_set(&k->complaint, ERR_UNKNOWN, "%s did not tell whether it has kept %llu items",
                       to->address, (unsigned long long)m->unknown);

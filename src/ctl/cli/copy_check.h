@@ -13,8 +13,8 @@
 
 /* Zero it and call copy_check_open(). */
 struct copy_check {
-    FILE             *file;      /* keys that the target has stored or refused */
-    struct buf        batch;     /* keys that it has not answered yet */
+    FILE *file;                  /* keys that the target has stored or refused */
+    struct buf batch;            /* keys that it has not answered yet */
     struct err_detail complaint; /* the first error for a single item */
 };
 

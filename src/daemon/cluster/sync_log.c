@@ -12,9 +12,9 @@
 
 struct sync_log_fault {
     node_id peer;
-    bool    is_link; /* else the peer lacks writes */
-    bool    is_logged;
-    usec_t  since;
+    bool is_link; /* else the peer lacks writes */
+    bool is_logged;
+    usec_t since;
 };
 
 /* -- while the node runs ----------------------------------------------------------------------- */
@@ -120,7 +120,7 @@ sync_log_fini(struct sync_log *log)
 
 struct lacking {
     node_id peer;
-    bool    lacks;
+    bool lacks;
 };
 
 static void
@@ -142,9 +142,11 @@ sync_log_stop(const struct node *n, const struct view *v)
 
         link_stats_each(n->peer_rows, row_look, &l);
         if (l.lacks) {
-            log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, node %s lacks writes of "
+            log_line(LOG_LEVEL_WARNING,
+                     "cluster: handover incomplete, node %s lacks writes of "
                      "this node; they are lost unless another replica or the data directory has "
-                     "them", view_name(v, l.peer, name));
+                     "them",
+                     view_name(v, l.peer, name));
         }
     }
 }

@@ -14,8 +14,8 @@ struct view;
 /* A zeroed struct is ready for use. */
 struct sync_log {
     struct sync_log_fault *fault; /* as of the last check */
-    size_t                 count;
-    usec_t                 check_at;
+    size_t count;
+    usec_t check_at;
 };
 
 /* Logs the faults that have lasted for a moment, and the end of those. Call it regularly. */

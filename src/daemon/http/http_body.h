@@ -18,19 +18,19 @@ struct MHD_Connection;
 struct node;
 
 struct http_body_pool {
-    struct node   *node;     /* not owned */
-    struct admin  *admin;    /* not owned */
-    int            stop;     /* readable at shutdown; not owned */
-    size_t         body_max; /* bytes of one request */
-    _Atomic size_t used;     /* bytes */
+    struct node *node;   /* not owned */
+    struct admin *admin; /* not owned */
+    int stop;            /* readable at shutdown; not owned */
+    size_t body_max;     /* bytes of one request */
+    _Atomic size_t used; /* bytes */
 };
 
 /* One request. Starts zeroed, except for expected. */
 struct http_body {
     struct buf bytes;
-    size_t     expected; /* bytes that it has at most */
-    size_t     reserved; /* in the pool, for the request or its response */
-    size_t     dropped;  /* bytes since it was refused; the connection must then close */
+    size_t expected; /* bytes that it has at most */
+    size_t reserved; /* in the pool, for the request or its response */
+    size_t dropped;  /* bytes since it was refused; the connection must then close */
 };
 
 /* Takes a piece of the body. A refusal is sent at once. The rest is read and dropped, because many

@@ -38,23 +38,23 @@ enum buffer_level { BUFFER_AMPLE, BUFFER_SCARCE, BUFFER_CRITICAL, BUFFER_EXHAUST
 
 /* One per node. Zeroed: nothing is used. */
 struct buffer_budget {
-    _Atomic int64_t       bytes[BUFFER_KINDS];
-    _Atomic uint64_t      changes; /* of bytes */
-    _Atomic int64_t       peak;    /* see buffer_budget_has_shrunk() */
-    _Atomic(const void *) reader;  /* the client that may continue a long request, or NULL */
+    _Atomic int64_t bytes[BUFFER_KINDS];
+    _Atomic uint64_t changes;     /* of bytes */
+    _Atomic int64_t peak;         /* see buffer_budget_has_shrunk() */
+    _Atomic(const void *) reader; /* the client that may continue a long request, or NULL */
 };
 
 /* One per worker. */
 struct buffer_use {
-    int64_t           unpublished[BUFFER_KINDS]; /* bytes */
-    int64_t           step;        /* bytes; a change of this size is published */
-    uint64_t          seen;        /* buffer_budget.changes, when the fields below were set */
+    int64_t unpublished[BUFFER_KINDS]; /* bytes */
+    int64_t step;                      /* bytes; a change of this size is published */
+    uint64_t seen;                     /* buffer_budget.changes, when the fields below were set */
     enum buffer_level level;
-    enum buffer_level links;       /* SCARCE: writes wait; EXHAUSTED: slow links refuse frames */
-    bool              is_large;    /* a quarter of the total is used */
-    bool              has_waiters; /* a session has begun to wait: session_awaits_buffer() */
-    bool              needs_driver; /* one of those two is set; the driver resets this */
-    size_t            link_floor;  /* bytes; a link with a smaller backlog is not slow */
+    enum buffer_level links; /* SCARCE: writes wait; EXHAUSTED: slow links refuse frames */
+    bool is_large;           /* a quarter of the total is used */
+    bool has_waiters;        /* a session has begun to wait: session_awaits_buffer() */
+    bool needs_driver;       /* one of those two is set; the driver resets this */
+    size_t link_floor;       /* bytes; a link with a smaller backlog is not slow */
 };
 
 /* Publishes the worker's changes, and derives its limits from the use of all workers. */

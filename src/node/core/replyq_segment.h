@@ -7,27 +7,27 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#define POOL_MAX  1024u          /* spare segments a worker keeps */
-#define HOLD_MAX  (16u << 10)    /* bytes; a longer run is sent without waiting for a boundary */
+#define POOL_MAX 1024u       /* spare segments a worker keeps */
+#define HOLD_MAX (16u << 10) /* bytes; a longer run is sent without waiting for a boundary */
 
 enum segment_kind { SEG_BORROWED, SEG_BLOCK, SEG_BLOB, SEG_ITEM, SEG_RESERVED };
 
 struct replyq_segment {
     struct replyq_segment *next;
-    enum segment_kind      kind;
-    bool                   is_marked;   /* a boundary follows */
-    size_t                 left;        /* bytes still to be sent */
+    enum segment_kind kind;
+    bool is_marked; /* a boundary follows */
+    size_t left;    /* bytes still to be sent */
     union {
         struct {
-            const char          *ptr;
+            const char *ptr;
             struct replyq_block *block; /* SEG_BLOCK; SEG_RESERVED: its note, or NULL */
-            char                *blob;  /* SEG_BLOB: the allocation */
-            size_t               blob_cap;
+            char *blob;                 /* SEG_BLOB: the allocation */
+            size_t blob_cap;
         } bytes;
         struct {
             struct value_cursor cursor;
-            uint32_t            bytes;  /* of the whole value */
-        } item;                         /* SEG_ITEM */
+            uint32_t bytes; /* of the whole value */
+        } item;             /* SEG_ITEM */
     } u;
 };
 

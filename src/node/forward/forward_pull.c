@@ -13,8 +13,9 @@ struct pull_note {
 static void
 pull_send(struct link *l, uint64_t id, unsigned i, uint8_t flags, uint64_t number)
 {
-    struct peer_frame f = { .type = PEER_PULL, .flags = flags, .id = id, .first = (uint16_t)i,
-                            .ring = number };
+    struct peer_frame f = {
+        .type = PEER_PULL, .flags = flags, .id = id, .first = (uint16_t)i, .ring = number
+    };
 
     if (l->state == LINK_UP && !link_send_frame(l, &f, "")) {
         l->is_bad = true; /* otherwise the value would stay pinned */

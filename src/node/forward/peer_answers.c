@@ -45,8 +45,8 @@ peer_answers_end(struct peer_answers *a)
 
 /* Writes the text around a long value, and queues or holds the value. */
 static void
-answers_put_long(struct peer_answers *a, unsigned i, const struct command *c,
-                 const struct reply *r, struct peer_entry *e)
+answers_put_long(struct peer_answers *a, unsigned i, const struct command *c, const struct reply *r,
+                 struct peer_entry *e)
 {
     struct client *d = a->d;
     struct worker *w = d->worker;
@@ -57,7 +57,7 @@ answers_put_long(struct peer_answers *a, unsigned i, const struct command *c,
     e->tail = (uint8_t)reply_writer_tail(c, r, w->tx + w->tx_used);
     w->tx_used += e->tail;
     ok = (e->kind == PEER_ANSWER_HELD ? bulkq_hold : bulkq_add)(d->bulk, w->ctx, a->asked->id,
-                                                               (uint16_t)i, r->pinned);
+                                                                (uint16_t)i, r->pinned);
     d->lost = !ok || d->lost;
 }
 
@@ -83,9 +83,9 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
     size_t before;
     char *entry;
 
-    if (a->head && (i != (unsigned)a->first + a->count ||
-                    answer_made(d) - a->start > ANSWERS_BYTES ||
-                    (r->pinned && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
+    if (a->head &&
+        (i != (unsigned)a->first + a->count || answer_made(d) - a->start > ANSWERS_BYTES ||
+         (r->pinned && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
         peer_answers_end(a);
     }
     if (!a->head) {

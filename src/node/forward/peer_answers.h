@@ -13,12 +13,12 @@
 
 /* The caller sets the first three fields, and zeroes the rest. */
 struct peer_answers {
-    struct client           *d;
+    struct client *d;
     const struct peer_frame *asked;
-    size_t                   allowance; /* bytes of long values that may still be sent at once */
-    char                    *head;      /* room for the open frame's header; NULL: none is open */
-    uint64_t                 start;     /* unsent bytes up to the end of that header */
-    uint16_t                 first, count;
+    size_t allowance; /* bytes of long values that may still be sent at once */
+    char *head;       /* room for the open frame's header; NULL: none is open */
+    uint64_t start;   /* unsent bytes up to the end of that header */
+    uint16_t first, count;
 };
 
 /* Writes the reply to the i-th command. Takes ownership of r->pinned. */

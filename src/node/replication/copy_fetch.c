@@ -13,8 +13,8 @@ enum takeover { TAKEOVER_NONE, TAKEOVER_RUNS, TAKEOVER_DONE };
 
 struct copy_fetch {
     struct page_pull pull;
-    uint64_t         view; /* number, at the last request */
-    enum takeover    takeover;
+    uint64_t view; /* number, at the last request */
+    enum takeover takeover;
 };
 
 /* Returns NULL if out of memory. */
@@ -159,8 +159,8 @@ copy_fetch_on_frame(struct link *l, const struct peer_frame *f, struct slice bod
     if (f->type == PEER_LATER || c->view != w->view->number) {
         page_pull_cancel(w, &c->pull);
         page_pull_postpone(&c->pull, now);
-    } else if (!(f->type == PEER_PART ? page_pull_on_part
-                                      : page_pull_on_records)(l, &c->pull, f, body)) {
+    } else if (!(f->type == PEER_PART ? page_pull_on_part : page_pull_on_records)(l, &c->pull, f,
+                                                                                  body)) {
         return false;
     } else if (page_pull_has_reply(&c->pull) && page_pull_advance(l, &c->pull, now) &&
                c->takeover == TAKEOVER_RUNS) {

@@ -4,15 +4,15 @@
 
 #include <stdlib.h>
 
-#define QUESTIONS_MAX 4096u /* a further copy stays, and is asked about at its next turn */
-#define OWN_SHARE_MIN 0.5f  /* of the even share of the memory, that is left for own keys */
+#define QUESTIONS_MAX 4096u  /* a further copy stays, and is asked about at its next turn */
+#define OWN_SHARE_MIN 0.5f   /* of the even share of the memory, that is left for own keys */
 #define NEW_WEIGHT    0.125f /* of one sample, which a few large items can distort */
 
 struct copy_keep {
-    struct spin               lock; /* a leaf */
-    _Atomic unsigned          count;
-    _Atomic bool              is_crowded;
-    float                     share; /* average of copy_keep_set_share() */
+    struct spin lock; /* a leaf */
+    _Atomic unsigned count;
+    _Atomic bool is_crowded;
+    float share; /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };
 
@@ -56,13 +56,12 @@ copy_stays(void *arg, struct slice key, uint64_t hash)
 }
 
 void
-copy_keep_attach(struct copy_keeper *k, struct node *n, const struct view *v,
-                 struct store_ctx *ctx)
+copy_keep_attach(struct copy_keeper *k, struct node *n, const struct view *v, struct store_ctx *ctx)
 {
     const struct settings_cluster *set = &n->settings->cluster;
-    bool applies = v && v->self != VIEW_NO_NODE && v->replicas > 1 &&
-                   (set->write_levels[0] != '\0' ||
-                    SETTINGS_LIVE(set->write_level) != WRITE_LEVEL_ONE);
+    bool applies =
+        v && v->self != VIEW_NO_NODE && v->replicas > 1 &&
+        (set->write_levels[0] != '\0' || SETTINGS_LIVE(set->write_level) != WRITE_LEVEL_ONE);
 
     *k = (struct copy_keeper){ .node = n, .view = v };
     store_set_keeper(ctx, applies ? copy_stays : NULL, k);

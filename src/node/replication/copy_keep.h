@@ -16,13 +16,13 @@ struct store_ctx;
 
 /* The state of one thread that evicts. */
 struct copy_keeper {
-    struct node       *node;
+    struct node *node;
     const struct view *view;
 };
 
 /* A key to ask about. */
 struct copy_keep_question {
-    node_id  primary;
+    node_id primary;
     uint64_t hash;
 };
 

@@ -10,9 +10,9 @@
 
 /* The body of a frame of REMOVALS. */
 struct invalidation {
-    bool     is_due; /* even without keys */
+    bool is_due; /* even without keys */
     uint16_t count;
-    char     body[INVALIDATION_KEYS_MAX * BLOCK_NOTE];
+    char body[INVALIDATION_KEYS_MAX * BLOCK_NOTE];
 };
 
 bool
@@ -84,7 +84,8 @@ invalidation_add(struct link *l, const struct record *r)
 {
     struct worker *w = l->peers->worker;
     /* Without its touches: the tombstone over an earlier touch would replace this record too. */
-    struct removal_note key = { .kind = REMOVAL_NOTE_KEY, .hash = store_hash(r->key),
+    struct removal_note key = { .kind = REMOVAL_NOTE_KEY,
+                                .hash = store_hash(r->key),
                                 .version = r->version };
     /* At the other levels the write has failed, and the replica has the last acknowledged one. It
      * still has to compare after a ring change if another replica may have got the write. */

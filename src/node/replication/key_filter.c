@@ -9,7 +9,7 @@
 #define TIME_SHIFT  32 /* the bits of keys are below it */
 
 struct key_filter {
-    uint64_t         count;
+    uint64_t count;
     _Atomic uint64_t word[];
 };
 

@@ -13,23 +13,23 @@
 #define PERIOD_SHIFT 48
 #define STEP_SHIFT   56
 
-#define ONE_READ     8u  /* in a counter, so that a decay by an eighth is exact enough */
-#define CELL_MAX     255u
-#define STEPS_TO_0   32u /* decays after which any counter is empty */
-#define WINDOW_ITEM  16u /* reads for each item, in which a count decays to 1/e */
-#define WINDOW_CELL  4u  /* at most so many for each counter; more would only be noise */
-#define WINDOW_MIN   4096u
+#define ONE_READ    8u /* in a counter, so that a decay by an eighth is exact enough */
+#define CELL_MAX    255u
+#define STEPS_TO_0  32u /* decays after which any counter is empty */
+#define WINDOW_ITEM 16u /* reads for each item, in which a count decays to 1/e */
+#define WINDOW_CELL 4u  /* at most so many for each counter; more would only be noise */
+#define WINDOW_MIN  4096u
 
 #define HOT_MIN       (ONE_READ + ONE_READ / 2) /* a single read proves nothing */
-#define COLD_SHARE    0.25f  /* of the node's own items are the coldest */
-#define GRADE_STEP    1.5f   /* ratio of the counts of two grades */
-#define MISSES_SPENT  0.1f   /* copies may add this share to the misses, */
-#define HOT_SHARE_MIN 0.08f  /* ... but get at least this share of the memory, */
-#define HOT_SHARE     0.17f  /* ... and at most this one, */
-#define HOT_SHARE_MAX 0.33f  /* ... or this with compression, or in place of unread items */
-#define GAIN_MIN      2.0f   /* a hot key is read at least so much more than the coldest items, */
-#define GAIN_MAX      12.0f  /* ... and this much is enough */
-#define NEW_WEIGHT    0.25f  /* of one sample of the store */
+#define COLD_SHARE    0.25f                     /* of the node's own items are the coldest */
+#define GRADE_STEP    1.5f                      /* ratio of the counts of two grades */
+#define MISSES_SPENT  0.1f                      /* copies may add this share to the misses, */
+#define HOT_SHARE_MIN 0.08f                     /* ... but get at least this share of the memory, */
+#define HOT_SHARE     0.17f                     /* ... and at most this one, */
+#define HOT_SHARE_MAX 0.33f /* ... or this with compression, or in place of unread items */
+#define GAIN_MIN      2.0f  /* a hot key is read at least so much more than the coldest items, */
+#define GAIN_MAX      12.0f /* ... and this much is enough */
+#define NEW_WEIGHT    0.25f /* of one sample of the store */
 
 /* All of a key's state is in one cache line. A line decays when it is next written. */
 struct line {
@@ -38,14 +38,14 @@ struct line {
 };
 
 struct key_heat {
-    struct line     *line;
-    void            *memory;
-    uint64_t         line_count;
-    _Atomic uint32_t step;      /* number of decays so far */
-    _Atomic float    threshold; /* 0: not calibrated */
-    _Atomic float    cold;      /* count of the coldest items; likewise */
-    _Atomic uint64_t misses;    /* decays like the counts */
-    _Atomic uint64_t window;    /* reads */
+    struct line *line;
+    void *memory;
+    uint64_t line_count;
+    _Atomic uint32_t step;   /* number of decays so far */
+    _Atomic float threshold; /* 0: not calibrated */
+    _Atomic float cold;      /* count of the coldest items; likewise */
+    _Atomic uint64_t misses; /* decays like the counts */
+    _Atomic uint64_t window; /* reads */
     _Atomic uint64_t reads, stepped_at;
     _Atomic uint32_t missed[MISSED_SLOTS]; /* hashes of the last misses */
 };

@@ -41,17 +41,17 @@ bool key_heat_mark(struct key_heat *k, uint64_t hash, uint32_t period);
 struct key_heat_item {
     uint64_t hash;
     uint32_t bytes;
-    float    score; /* for key_heat_calibrate() */
+    float score; /* for key_heat_calibrate() */
 };
 
 /* A random sample of the store. */
 struct key_heat_sample {
     struct key_heat_item *own;
-    size_t                count;
-    uint64_t              bytes;      /* of all items, with those of other primaries */
-    uint64_t              free_bytes; /* of those, which copies can take without an eviction */
-    uint64_t              own_total;  /* number of own items in the whole store */
-    float                 density;    /* bytes of all items, uncompressed, by the memory limit */
+    size_t count;
+    uint64_t bytes;      /* of all items, with those of other primaries */
+    uint64_t free_bytes; /* of those, which copies can take without an eviction */
+    uint64_t own_total;  /* number of own items in the whole store */
+    float density;       /* bytes of all items, uncompressed, by the memory limit */
 };
 
 /* Adjusts the threshold; reorders the sample. One thread at a time. */

@@ -16,7 +16,7 @@
 
 struct key_lookup {
     uint16_t count[KEY_LOOKUP_KINDS];
-    char     hashes[KEY_LOOKUP_KINDS][BATCH_ROOM * PEER_HASH];
+    char hashes[KEY_LOOKUP_KINDS][BATCH_ROOM * PEER_HASH];
 };
 
 /* -- requests ---------------------------------------------------------------------------------- */
@@ -40,9 +40,11 @@ batch_send(struct link *l, enum key_lookup_kind kind)
 {
     struct worker *w = l->peers->worker;
     struct key_lookup *k = l->lookups;
-    struct peer_frame f = { .type = PEER_LOOKUP, .ring = w->view->ring_digest,
+    struct peer_frame f = { .type = PEER_LOOKUP,
+                            .ring = w->view->ring_digest,
                             .flags = kind == KEY_LOOKUP_KEPT ? PEER_EACH : 0,
-                            .count = k->count[kind], .body_len = k->count[kind] * PEER_HASH };
+                            .count = k->count[kind],
+                            .body_len = k->count[kind] * PEER_HASH };
 
     if (kind == KEY_LOOKUP_HOT) {
         f.type = PEER_HOT;

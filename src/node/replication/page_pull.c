@@ -41,11 +41,16 @@ page_pull_ask(struct link *l, struct page_pull *p, uint64_t id, uint8_t flags, u
     const struct view *v = w->view;
     unsigned names = p->applier.wanted_count;
     struct peer_resync resync = {
-        .goal = v->next_ring_id, .from = v->node[v->self].info.id, .cursor = p->cursor,
+        .goal = v->next_ring_id,
+        .from = v->node[v->self].info.id,
+        .cursor = p->cursor,
         .since = since,
     };
-    struct peer_frame f = { .type = PEER_RESYNC, .id = id, .flags = flags,
-                            .ring = v->ring_digest, .count = (uint16_t)names,
+    struct peer_frame f = { .type = PEER_RESYNC,
+                            .id = id,
+                            .flags = flags,
+                            .ring = v->ring_digest,
+                            .count = (uint16_t)names,
                             .body_len = PEER_RESYNC_HEAD + names * PEER_HASH };
     char body[PEER_RESYNC_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
 

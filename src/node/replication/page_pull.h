@@ -17,14 +17,14 @@ struct link;
 /* A zeroed struct is at the first page. */
 struct page_pull {
     struct replica_apply applier;
-    uint64_t cursor;      /* of the current page */
-    uint64_t after;       /* of the next page */
-    uint64_t id;          /* of the request in flight; 0: none */
-    usec_t   asked, next; /* time of the last request; earliest time of the next */
-    size_t   bytes;       /* received of the current page */
-    bool     by_name;     /* the request is for the applier's wanted values */
-    bool     is_page;     /* the page has arrived, except for long values */
-    bool     is_last;
+    uint64_t cursor;    /* of the current page */
+    uint64_t after;     /* of the next page */
+    uint64_t id;        /* of the request in flight; 0: none */
+    usec_t asked, next; /* time of the last request; earliest time of the next */
+    size_t bytes;       /* received of the current page */
+    bool by_name;       /* the request is for the applier's wanted values */
+    bool is_page;       /* the page has arrived, except for long values */
+    bool is_last;
 };
 
 static inline bool

@@ -9,11 +9,11 @@
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
-#define PAGE_BYTES   (56u << 10)         /* of records; then it ends at the next bucket */
-#define PAGE_BUCKETS 2048u               /* maximum scanned for one page */
-#define PAGE_STEP    128u                /* buckets between two readings of the clock */
-#define PAGE_ROOM    (160u << 10)        /* of the send buffer: a bucket may hold a lot */
-#define KNOWN_MIN    16u                 /* bytes; a shorter value is always sent */
+#define PAGE_BYTES   (56u << 10)  /* of records; then it ends at the next bucket */
+#define PAGE_BUCKETS 2048u        /* maximum scanned for one page */
+#define PAGE_STEP    128u         /* buckets between two readings of the clock */
+#define PAGE_ROOM    (160u << 10) /* of the send buffer: a bucket may hold a lot */
+#define KNOWN_MIN    16u          /* bytes; a shorter value is always sent */
 
 /* A cursor holds the pass (hot records first), the start time in store seconds, and the position
  * in the hash table. */
@@ -25,16 +25,16 @@
 
 /* The page that is being written into the worker's send buffer. */
 struct page {
-    struct client           *d;
+    struct client *d;
     const struct peer_frame *asked;
-    uint64_t                 since;  /* the requester has most values up to this version */
-    uint16_t                 target; /* the requester's index in the view */
-    bool                     is_repair; /* it lists the versions up to since */
-    unsigned                 pass;
-    uint32_t                 begun; /* time of the first page, in store seconds */
-    char                    *head;  /* of the open frame; NULL: none */
-    uint16_t                 first, count;
-    size_t                   bytes; /* of all frames */
+    uint64_t since;  /* the requester has most values up to this version */
+    uint16_t target; /* the requester's index in the view */
+    bool is_repair;  /* it lists the versions up to since */
+    unsigned pass;
+    uint32_t begun; /* time of the first page, in store seconds */
+    char *head;     /* of the open frame; NULL: none */
+    uint16_t first, count;
+    size_t bytes; /* of all frames */
 };
 
 static void
@@ -55,9 +55,13 @@ page_end_frame(struct page *p, uint64_t cursor, bool last)
 {
     struct worker *w = p->d->worker;
     size_t len = (size_t)(w->tx + w->tx_used - p->head);
-    struct peer_frame f = { .type = PEER_RECORDS, .flags = last ? PEER_LAST : 0,
-                            .id = p->asked->id, .ring = cursor, .first = p->first,
-                            .count = p->count, .body_len = (uint32_t)(len - PEER_HEADER) };
+    struct peer_frame f = { .type = PEER_RECORDS,
+                            .flags = last ? PEER_LAST : 0,
+                            .id = p->asked->id,
+                            .ring = cursor,
+                            .first = p->first,
+                            .count = p->count,
+                            .body_len = (uint32_t)(len - PEER_HEADER) };
 
     peer_write_header(&f, p->head);
     p->first = (uint16_t)(p->first + p->count);
@@ -152,8 +156,9 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     }
     if (r->pinned && !known) {
         store_pin(w->ctx, r->pinned);
-        p->d->lost = !bulkq_add(p->d->bulk, w->ctx, p->asked->id,
-                                (uint16_t)(p->first + p->count), r->pinned) || p->d->lost;
+        p->d->lost = !bulkq_add(p->d->bulk, w->ctx, p->asked->id, (uint16_t)(p->first + p->count),
+                                r->pinned) ||
+                     p->d->lost;
     }
     head = record_codec_write(&out, w->tx + w->tx_used);
     memcpy(w->tx + w->tx_used + head, inlined > 0 ? r->value.ptr : "", inlined);
@@ -206,8 +211,8 @@ page_fill(struct page *p, uint64_t *cursor)
             break;
         }
     }
-    *cursor = (uint64_t)p->pass << CURSOR_PASS_SHIFT |
-              (uint64_t)p->begun << CURSOR_BEGUN_SHIFT | at;
+    *cursor =
+        (uint64_t)p->pass << CURSOR_PASS_SHIFT | (uint64_t)p->begun << CURSOR_BEGUN_SHIFT | at;
     return end;
 }
 

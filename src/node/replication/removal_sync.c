@@ -9,8 +9,8 @@
 #include "store/store_replication.h"
 
 #define NOTES_MAX  (PEER_BODY_MAX / BLOCK_NOTE) /* in one frame */
-#define READS_MAX  512u  /* calls of store_read_removals() for one frame */
-#define FLOORS_MAX 2048u /* in one frame */
+#define READS_MAX  512u                         /* calls of store_read_removals() for one frame */
+#define FLOORS_MAX 2048u                        /* in one frame */
 
 /* Fills a body with the next notes, up to about so many exact ones. Returns true after the last. */
 static bool
@@ -19,8 +19,8 @@ body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, 
     struct store_removals some;
     unsigned keys = 0;
 
-    for (unsigned n = 0; n < READS_MAX && keys < key_limit &&
-                         f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
+    for (unsigned n = 0;
+         n < READS_MAX && keys < key_limit && f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
         if (!store_read_removals(w->node->store, cursor, &some)) {
             return true;
         }
@@ -48,10 +48,10 @@ note_read(struct slice *body, struct removal_note *ret)
 
 /* A frame, and the note of it that is being applied. */
 struct proof {
-    struct worker           *w;
-    struct replica_apply    *in;
+    struct worker *w;
+    struct replica_apply *in;
     const struct peer_frame *frame;
-    struct removal_note      note;
+    struct removal_note note;
 };
 
 /* Deletes a value that the note outdates. A replica does so only for an invalidation. */
@@ -171,7 +171,9 @@ bool
 removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_last)
 {
     struct worker *w = l->peers->worker;
-    struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = w->view->ring_digest,
+    struct peer_frame f = { .type = PEER_REMOVALS,
+                            .id = id,
+                            .ring = w->view->ring_digest,
                             .origin = (uint32_t)w->view->node[w->view->self].info.id };
     char body[NOTES_MAX * BLOCK_NOTE];
 
@@ -197,8 +199,9 @@ static void
 page_write_empty(struct worker *w, uint64_t id)
 {
     struct peer_page page = record_convert_page(w->node->store, w->now, 0);
-    struct peer_frame f = { .type = PEER_RECORDS, .flags = PEER_LAST, .id = id,
-                            .body_len = PEER_PAGE_HEAD };
+    struct peer_frame f = {
+        .type = PEER_RECORDS, .flags = PEER_LAST, .id = id, .body_len = PEER_PAGE_HEAD
+    };
 
     peer_write_header(&f, w->tx + w->tx_used);
     peer_write_page(&page, w->tx + w->tx_used + PEER_HEADER);

@@ -15,18 +15,18 @@ struct session {
     struct client client_state;
     void *driver;
     struct session *watching_next; /* in worker.watching */
-    uint32_t rx_room;   /* bytes offered by session_rx_space() */
-    uint32_t tx_since;  /* store second since which replies wait and no byte was taken */
-    uint32_t rx_since;  /* store second of the last progress of a long request */
-    uint32_t promised;  /* this session's share of BUFFER_PROMISED */
-    uint32_t in_counted;  /* ... of READ_BUF_BYTES */
-    uint32_t out_counted; /* ... of RESP_BUF_BYTES */
-    uint16_t rx_mark;     /* the length of the request at rx_since, in steps of progress */
+    uint32_t rx_room;              /* bytes offered by session_rx_space() */
+    uint32_t tx_since;             /* store second since which replies wait and no byte was taken */
+    uint32_t rx_since;             /* store second of the last progress of a long request */
+    uint32_t promised;             /* this session's share of BUFFER_PROMISED */
+    uint32_t in_counted;           /* ... of READ_BUF_BYTES */
+    uint32_t out_counted;          /* ... of RESP_BUF_BYTES */
+    uint16_t rx_mark;              /* the length of the request at rx_since, in steps of progress */
     enum rx_target rx_target;
-    bool ended; /* the peer sends no more */
-    bool tx_waits; /* tx_since is valid */
+    bool ended;         /* the peer sends no more */
+    bool tx_waits;      /* tx_since is valid */
     bool awaits_buffer; /* it is not read until session_claim_buffer() succeeds */
-    bool has_claim; /* buffer_budget_claim() */
+    bool has_claim;     /* buffer_budget_claim() */
 };
 _Static_assert(sizeof(struct session) <= 328, "an idle connection is small");
 

@@ -12,11 +12,11 @@
 #define SAMPLES_MIN   100.0  /* for a known share */
 
 struct hit_meter {
-    struct spin             lock;
-    usec_t                  updated_at;
-    struct hit_meter_counts counts;            /* at that time */
-    double                  hits;              /* these three are sums that decay */
-    double                  sampled, uncopied;
+    struct spin lock;
+    usec_t updated_at;
+    struct hit_meter_counts counts; /* at that time */
+    double hits;                    /* these three are sums that decay */
+    double sampled, uncopied;
 };
 
 struct hit_meter *

@@ -10,8 +10,8 @@
 /* -- reports ----------------------------------------------------------------------------------- */
 
 struct walk {
-    const struct view      *view;
-    usec_t                  now;
+    const struct view *view;
+    usec_t now;
     struct survival_member *members;
 };
 

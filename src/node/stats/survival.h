@@ -20,13 +20,13 @@
 
 /* What this node knows of one member's hits. */
 struct survival_member {
-    bool              has_report; /* false: it is dead, unreachable or of an older release */
+    bool has_report; /* false: it is dead, unreachable or of an older release */
     struct hit_report report;
 };
 
 struct survival {
-    bool     is_known;
-    double   share; /* 0 to 1 */
+    bool is_known;
+    double share;   /* 0 to 1 */
     uint16_t worst; /* view index; VIEW_NO_NODE: unknown, or no loss would cost a hit */
 };
 

@@ -8,16 +8,17 @@
 
 #include <string.h>
 
-#define REPORT_REUSE (50 * USEC_PER_MSEC) /* a verdict reads all links, and all nodes ask for it */
+#define REPORT_REUSE (50 * USEC_PER_MSEC) /* a verdict reads all links, and all nodes ask for it   \
+                                           */
 
 /* The state of one walk over the links. */
 struct walk {
-    const struct view  *view;
-    usec_t              now;
+    const struct view *view;
+    usec_t now;
     struct sync_member *members;
     struct sync_verdict verdict;
-    size_t              links;        /* to live members */
-    bool                others_agree; /* no report tells of a fault */
+    size_t links;      /* to live members */
+    bool others_agree; /* no report tells of a fault */
 };
 
 static void
@@ -125,8 +126,8 @@ report_judge(struct walk *k, const struct link_stats_row *row, struct sync_membe
     }
     m->peer = sync_fault_phrase(m->fault) ? m->peer : 0;
     /* The pong of an earlier release has no report, and counts as good. */
-    k->others_agree &= m->fault <= SYNC_FAULT_NONE &&
-                       k->now <= link_stats_get(row, PEER_ROW_REPORT_UNTIL);
+    k->others_agree &=
+        m->fault <= SYNC_FAULT_NONE && k->now <= link_stats_get(row, PEER_ROW_REPORT_UNTIL);
 }
 
 static void
@@ -156,7 +157,10 @@ struct sync_verdict
 sync_verdict_of(const struct node *n, const struct view *v, usec_t now,
                 struct sync_member *ret_members)
 {
-    struct walk k = { .view = v, .now = now, .members = ret_members, .others_agree = true,
+    struct walk k = { .view = v,
+                      .now = now,
+                      .members = ret_members,
+                      .others_agree = true,
                       .verdict = { .fault = SYNC_FAULT_NONE, .replicated_at = now } };
     size_t peers = 0;
 
@@ -193,8 +197,11 @@ sync_verdict_report(struct worker *w, struct peer_frame *pong)
     if (r->view != w->view->number || w->now - r->made_at > REPORT_REUSE) {
         struct sync_verdict s = sync_verdict_of(w->node, w->view, w->now, NULL);
 
-        *r = (struct peers_report){ .view = w->view->number, .made_at = w->now, .fault = s.fault,
-                                    .peer = s.peer, .replicated_at = s.replicated_at };
+        *r = (struct peers_report){ .view = w->view->number,
+                                    .made_at = w->now,
+                                    .fault = s.fault,
+                                    .peer = s.peer,
+                                    .replicated_at = s.replicated_at };
     }
     lag_ms = (w->now - r->replicated_at + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
     pong->count = (uint16_t)r->fault;

@@ -18,20 +18,20 @@
 
 /* What this node knows of one member. Only live members have faults. */
 struct sync_member {
-    enum sync_fault link;         /* the worst link of all workers; UNKNOWN: there is none */
-    bool            lacks_writes; /* of this node */
-    enum sync_fault fault;        /* the member's own worst fault, */
-    node_id         peer;         /* ... and the node that it concerns, or 0 */
+    enum sync_fault link;  /* the worst link of all workers; UNKNOWN: there is none */
+    bool lacks_writes;     /* of this node */
+    enum sync_fault fault; /* the member's own worst fault, */
+    node_id peer;          /* ... and the node that it concerns, or 0 */
 };
 
 struct sync_verdict {
-    bool            is_in_sync;    /* by this node and by all others */
-    enum sync_fault fault;         /* this node's own worst fault */
-    node_id         peer;          /* that it concerns; without a fault: the slowest replica */
-    usec_t          replicated_at; /* replicas have acknowledged all its writes before this time */
-    bool            is_ready;      /* it serves, and has all its replicas */
-    bool            copies;        /* it fetches replicas from other nodes */
-    bool            is_skewed;     /* replication from or to it was refused for clock skew */
+    bool is_in_sync;       /* by this node and by all others */
+    enum sync_fault fault; /* this node's own worst fault */
+    node_id peer;          /* that it concerns; without a fault: the slowest replica */
+    usec_t replicated_at;  /* replicas have acknowledged all its writes before this time */
+    bool is_ready;         /* it serves, and has all its replicas */
+    bool copies;           /* it fetches replicas from other nodes */
+    bool is_skewed;        /* replication from or to it was refused for clock skew */
 };
 
 /* v is a view of the node that the calling thread holds. ret_members is NULL, or has room for

@@ -4,8 +4,8 @@
 #include "cluster/view.h"
 #include "node/command/execute.h"
 #include "node/core/route.h"
-#include "run_impl.h"
 #include "node/replication/replicate.h"
+#include "run_impl.h"
 #include "store/item_lock.h"
 
 /* A command is being executed that may remove its key on purpose. */
@@ -120,9 +120,10 @@ key_probe_evicted(struct store_ctx *c, struct slice key, uint64_t version)
     const struct host *h = host_of_store(c, key);
 
     if (h && r->plan.small_memory) {
-        key_log_add(&r->history.key[key_number(key)].log,
-                    &(struct key_event){ .kind = KEY_EVICTED, .at = r->world.now, .host = h->index,
-                                         .version = version });
+        key_log_add(
+            &r->history.key[key_number(key)].log,
+            &(struct key_event){
+                .kind = KEY_EVICTED, .at = r->world.now, .host = h->index, .version = version });
     }
 }
 
@@ -185,8 +186,10 @@ __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
         key_probe_evicted(w->ctx, key, store_last_version(w->ctx));
     } else {
         key_log_add(&run_current->history.key[key_number(key)].log,
-                    &(struct key_event){ .kind = KEY_VOIDED, .at = run_current->world.now,
-                                         .host = h->index, .version = store_last_version(w->ctx) });
+                    &(struct key_event){ .kind = KEY_VOIDED,
+                                         .at = run_current->world.now,
+                                         .host = h->index,
+                                         .version = store_last_version(w->ctx) });
     }
 }
 
@@ -342,8 +345,8 @@ key_probe_orphans(struct run *r, unsigned host, const struct view *v, bool lose_
             k->exact_until = r->world.now;
         }
         if (view_is_serving(v) && !v->minority) {
-            key_log_add(&k->log, &(struct key_event){ .kind = KEY_ORPHANED, .at = r->world.now,
-                                                      .host = host });
+            key_log_add(&k->log, &(struct key_event){
+                                     .kind = KEY_ORPHANED, .at = r->world.now, .host = host });
         }
     }
 }
