@@ -87,7 +87,7 @@ struct swim_event {
     enum swim_event_kind         kind;
     node_id                      from; /* the packet's sender */
     node_id                      id;
-    struct cluster_addr          addr;
+    struct addr                  addr;
     const struct member_info    *info;
     const struct gossip_message *message; /* borrowed */
     size_t                       count;
@@ -95,7 +95,7 @@ struct swim_event {
 
 /* Messages to send by UDP. They normally fit one datagram of GOSSIP_PACKET_MAX. */
 struct swim_send {
-    struct cluster_addr          addr;
+    struct addr                  addr;
     const struct gossip_message *message;
     size_t                       count;
 };
@@ -122,7 +122,7 @@ struct swim_change {
     node_id               id;
     node_id               from;  /* SUSPECTED, DIED, SELF_REFUTED: the reporting node; RETURNED:
                                     id if it had left, 0 if it was dead */
-    struct cluster_addr   addr;
+    struct addr           addr;
     bool                  is_dead; /* SELF_REFUTED: declared dead, not only suspected */
 };
 
@@ -133,10 +133,10 @@ struct swim_out {
     const struct swim_change *change;
     size_t                    change_count;
     /* Push/pull by TCP with these: members, or seeds without a known member. */
-    const struct cluster_addr *sync;
+    const struct addr *sync;
     size_t                    sync_count;
     /* Probe these by TCP, and report SWIM_TCP_ACK or SWIM_CALL_REFUSED. */
-    const struct swim_tcp { node_id id; struct cluster_addr addr; } *tcp;
+    const struct swim_tcp { node_id id; struct addr addr; } *tcp;
     size_t                    tcp_count;
     /* Call with SWIM_TICK by this time. A step that is more than a probe_interval late means
      * that this process was paused; probe and suspicion timeouts are extended by the delay. */
@@ -162,7 +162,7 @@ bool swim_member_at(const struct swim *s, size_t i, struct swim_member *ret);
 bool swim_member_find(const struct swim *s, node_id id, struct swim_member *ret);
 /* Returns the seeds that a process needs to be invited at a seed's address: those of the last
  * member there, else CLUSTER_SEEDS_ANY. Returns CLUSTER_SEEDS_UNKNOWN if addr is no seed. */
-uint32_t swim_seed_invitation(const struct swim *s, const struct cluster_addr *addr);
+uint32_t swim_seed_invitation(const struct swim *s, const struct addr *addr);
 /* Returns the number of alive or suspected members, including this node. */
 size_t swim_alive(const struct swim *s);
 /* Lifeguard's score, 0 (healthy) to 7. */

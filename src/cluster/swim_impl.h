@@ -39,11 +39,11 @@
 
 /* A pending datagram. Broadcasts are piggybacked at the end of the step. */
 struct draft {
-    struct cluster_addr to;
+    struct addr to;
     enum gossip_kind    kind;   /* PING, PING_REQ, ACK, NACK, ALIVE (of this node), or 0: none */
     uint32_t            seq;
     node_id             id;
-    struct cluster_addr about;  /* PING_REQ */
+    struct addr about;  /* PING_REQ */
     node_id             accuse; /* append a SUSPECT or DEAD about this node; 0: none */
     bool                dead;
     bool                refused; /* suspected since it refused this node a connection */
@@ -82,12 +82,12 @@ struct relay {
     uint32_t            seq;  /* of our ping */
     uint32_t            seq_asked;
     node_id             asked_by;
-    struct cluster_addr addr; /* of the requester */
+    struct addr addr; /* of the requester */
     usec_t              nack_at, end_at;
 };
 
 struct seed {
-    struct cluster_addr addr;
+    struct addr addr;
     uint16_t            member; /* last seen at this address, or MEMBER_TABLE_NONE */
     bool                stale;  /* not in the list any more */
     uint32_t            invitation; /* see swim_seed_invitation() */
@@ -143,7 +143,7 @@ struct swim {
     size_t                 message_count, message_capacity;
     struct swim_change    *change;
     size_t                 change_count, change_capacity;
-    struct cluster_addr    sync[SYNCS_MAX];
+    struct addr            sync[SYNCS_MAX];
     size_t                 sync_count;
     struct swim_tcp        tcp[CALLS_MAX];
     size_t                 tcp_count;
@@ -152,9 +152,9 @@ struct swim {
 /* Makes room for one more element in *array. Sets s->starved and returns false if out of memory. */
 bool swim_room(struct swim *s, void *array, size_t *capacity, size_t count, size_t size);
 /* Adds an empty datagram. Returns NULL if out of memory or at DRAFTS_MAX. */
-struct draft *swim_draft(struct swim *s, const struct cluster_addr *to, enum gossip_kind kind);
+struct draft *swim_draft(struct swim *s, const struct addr *to, enum gossip_kind kind);
 void swim_notify(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
-               const struct cluster_addr *addr);
+               const struct addr *addr);
 /* Appends a SUSPECT or DEAD about m, if it is either, so that it can refute (buddy system). */
 void swim_accuse(struct swim *s, struct draft *d, const struct member *m);
 /* Omits broadcasts unless d goes to that member's address: sources can be spoofed. d may be
@@ -184,7 +184,7 @@ swim_earlier(usec_t a, usec_t b)
 }
 
 static inline bool
-addr_equal(const struct cluster_addr *a, const struct cluster_addr *b)
+addr_equal(const struct addr *a, const struct addr *b)
 {
     return a->port == b->port && memcmp(a->ip, b->ip, sizeof a->ip) == 0;
 }
@@ -256,10 +256,10 @@ usec_t swim_silence_wake(const struct swim *s);
 void swim_sync_init(struct swim *s);
 void swim_sync_run(struct swim *s);
 usec_t swim_sync_wake(const struct swim *s);
-void swim_seed(struct swim *s, const struct cluster_addr *addr);
-void swim_seed_join(struct swim *s, const struct cluster_addr *addr);
+void swim_seed(struct swim *s, const struct addr *addr);
+void swim_seed_join(struct swim *s, const struct addr *addr);
 void swim_seeds_forget(struct swim *s);
 /* A member is at that address, which may be a seed's. */
-void swim_seed_taken(struct swim *s, const struct cluster_addr *addr, const struct member_info *m);
+void swim_seed_taken(struct swim *s, const struct addr *addr, const struct member_info *m);
 /* A member got another index. */
 void swim_sync_moved(struct swim *s, uint16_t from, uint16_t to);

@@ -28,7 +28,7 @@ swim_room(struct swim *s, void *array, size_t *capacity, size_t count, size_t si
 }
 
 struct draft *
-swim_draft(struct swim *s, const struct cluster_addr *to, enum gossip_kind kind)
+swim_draft(struct swim *s, const struct addr *to, enum gossip_kind kind)
 {
     struct draft *d;
 
@@ -66,7 +66,7 @@ swim_bare(const struct swim *s, struct draft *d, node_id id)
 
 void
 swim_notify(struct swim *s, enum swim_change_kind kind, node_id id, node_id from,
-          const struct cluster_addr *addr)
+          const struct addr *addr)
 {
     struct swim_change *c;
 
@@ -100,7 +100,7 @@ message_add(struct swim *s, enum gossip_kind kind)
     m->seq = 0;
     m->id = m->from = 0;
     m->incarnation = 0;
-    m->addr = (struct cluster_addr){ 0 };
+    m->addr = (struct addr){ 0 };
     m->state = MEMBER_ALIVE;
     m->refused = false;
     m->info = NULL;

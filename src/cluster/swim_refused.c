@@ -70,7 +70,7 @@ swim_refusals_void(struct swim *s, const struct member *m, const struct member_i
 
 /* Sends a SUSPECT or DEAD about m in a separate datagram. */
 static void
-refusal_tell(struct swim *s, const struct cluster_addr *to, const struct member *m)
+refusal_tell(struct swim *s, const struct addr *to, const struct member *m)
 {
     struct draft *d = swim_draft(s, to, (enum gossip_kind)0);
 

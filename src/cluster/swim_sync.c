@@ -27,7 +27,7 @@ swim_sync_init(struct swim *s)
 }
 
 static void
-sync_with(struct swim *s, const struct cluster_addr *addr)
+sync_with(struct swim *s, const struct addr *addr)
 {
     for (size_t i = 0; i < s->sync_count; i++) {
         if (addr_equal(&s->sync[i], addr)) {
@@ -85,7 +85,7 @@ swim_seeds_forget(struct swim *s)
 }
 
 static struct seed *
-seed_find(const struct swim *s, const struct cluster_addr *addr)
+seed_find(const struct swim *s, const struct addr *addr)
 {
     for (size_t i = 0; i < s->seed_count; i++) {
         if (addr_equal(&s->seed[i].addr, addr)) {
@@ -97,7 +97,7 @@ seed_find(const struct swim *s, const struct cluster_addr *addr)
 
 /* Returns NULL if there is no room. */
 static struct seed *
-seed_add(struct swim *s, const struct cluster_addr *addr)
+seed_add(struct swim *s, const struct addr *addr)
 {
     struct seed *seed;
 
@@ -120,7 +120,7 @@ seed_add(struct swim *s, const struct cluster_addr *addr)
 }
 
 void
-swim_seed(struct swim *s, const struct cluster_addr *addr)
+swim_seed(struct swim *s, const struct addr *addr)
 {
     struct seed *seed = seed_find(s, addr);
 
@@ -144,7 +144,7 @@ swim_seed(struct swim *s, const struct cluster_addr *addr)
 }
 
 void
-swim_seed_join(struct swim *s, const struct cluster_addr *addr)
+swim_seed_join(struct swim *s, const struct addr *addr)
 {
     struct seed *seed = seed_find(s, addr);
 
@@ -160,7 +160,7 @@ swim_seed_join(struct swim *s, const struct cluster_addr *addr)
 }
 
 void
-swim_seed_taken(struct swim *s, const struct cluster_addr *addr, const struct member_info *m)
+swim_seed_taken(struct swim *s, const struct addr *addr, const struct member_info *m)
 {
     struct seed *seed = seed_find(s, addr);
     uint32_t     seeds = cluster_member_seeds(m);
@@ -171,7 +171,7 @@ swim_seed_taken(struct swim *s, const struct cluster_addr *addr, const struct me
 }
 
 uint32_t
-swim_seed_invitation(const struct swim *s, const struct cluster_addr *addr)
+swim_seed_invitation(const struct swim *s, const struct addr *addr)
 {
     const struct seed *seed = seed_find(s, addr);
 
@@ -215,7 +215,7 @@ member_nth(const struct swim *s, enum member_state state, size_t n)
 }
 
 /* Picks the address of a random seed or dead member. Returns NULL for a seed with a live member. */
-static const struct cluster_addr *
+static const struct addr *
 lost_draw(struct swim *s, size_t seeds, size_t dead)
 {
     size_t n = (size_t)rng_below(&s->rng, seeds + dead);
@@ -239,7 +239,7 @@ rejoin_alone(struct swim *s, size_t seeds, size_t dead)
     size_t suspects = s->state_count[MEMBER_SUSPECT];
 
     for (int tries = 0; seeds + dead > 0 && tries < 8 && s->sync_count < 2; tries++) {
-        const struct cluster_addr *addr = lost_draw(s, seeds, dead);
+        const struct addr *addr = lost_draw(s, seeds, dead);
 
         if (addr != NULL) {
             sync_with(s, addr);
@@ -270,7 +270,7 @@ rejoin_step(struct swim *s)
     s->rejoin_wait = s->config.rejoin_interval / HASTE + 1;
     s->rejoin_at = s->now + swim_vary(s, s->config.rejoin_interval);
     if (seeds + dead > 0 && rng_below(&s->rng, alive) < seeds + dead) {
-        const struct cluster_addr *addr = lost_draw(s, seeds, dead);
+        const struct addr *addr = lost_draw(s, seeds, dead);
 
         if (addr != NULL) {
             sync_with(s, addr);

@@ -123,7 +123,7 @@ self_refute(struct swim *s, uint64_t incarnation, node_id from, bool is_dead)
 }
 
 static void
-conflict_tell(struct swim *s, node_id id, const struct cluster_addr *addr)
+conflict_tell(struct swim *s, node_id id, const struct addr *addr)
 {
     if (s->conflict != id || s->now - s->conflict_at >= CONFLICT_TOLD) {
         s->conflict = id;

@@ -2,8 +2,8 @@
 #include "daemon/config_relay.h"
 #include "base/panic.h"
 #include "daemon/os/thread.h"
-#include "daemon/peer/node_addr.h"
 #include "net/client/text_client.h"
+#include "net/sockaddr.h"
 #include "node/core/node_config.h"
 
 #define TIMEOUT (3 * USEC_PER_SEC) /* of each step with one member */
@@ -13,12 +13,12 @@ static void
 member_ask(const struct config_relay *r, struct node_config_member *m)
 {
     static const char refused[] = "CLIENT_ERROR ";
-    char place[NODE_ADDR_TEXT_MAX];
+    char place[ADDR_TEXT_MAX];
     struct text_client client = { 0 };
     struct channel link;
     struct slice line;
 
-    if (peer_text_open(&r->self, node_addr_print(&m->addr, place), TIMEOUT, &link, &m->answer)) {
+    if (peer_text_open(&r->self, addr_print(&m->addr, place), TIMEOUT, &link, &m->answer)) {
         return;
     }
     text_client_adopt(&client, &link, place, TIMEOUT);

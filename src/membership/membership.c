@@ -36,9 +36,9 @@ change_is_noted(struct membership *c, const struct swim_change *ch, bool matters
 }
 
 void
-membership_call(struct membership *c, const struct cluster_addr *addr)
+membership_call(struct membership *c, const struct addr *addr)
 {
-    struct cluster_addr *a = membership_list_add(c, &c->sync, sizeof *a);
+    struct addr *a = membership_list_add(c, &c->sync, sizeof *a);
 
     if (a) {
         *a = *addr;
@@ -310,7 +310,7 @@ membership_tick(struct membership *c, usec_t now, struct membership_out *out)
 }
 
 void
-membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
+membership_datagram(struct membership *c, const struct addr *from, struct slice bytes,
                     usec_t now, struct membership_out *out)
 {
     struct membership_source source = { .way = MEMBERSHIP_DATAGRAM, .addr = from };
@@ -338,7 +338,7 @@ membership_datagram(struct membership *c, const struct cluster_addr *from, struc
 }
 
 void
-membership_on_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *from,
+membership_on_state(struct membership *c, bool calls, bool secret, const struct addr *from,
                     struct slice bytes, usec_t now, struct membership_out *out)
 {
     struct membership_source source = { .way = secret ? MEMBERSHIP_SECRET : MEMBERSHIP_STATE,
@@ -475,7 +475,7 @@ membership_set_address(struct membership *c, const struct member_info *self, use
 }
 
 static void
-seeds_tell(struct membership *c, enum swim_event_kind kind, const struct cluster_addr *addr,
+seeds_tell(struct membership *c, enum swim_event_kind kind, const struct addr *addr,
            size_t count, usec_t now)
 {
     for (size_t i = 0; i < count; i++) {
@@ -486,7 +486,7 @@ seeds_tell(struct membership *c, enum swim_event_kind kind, const struct cluster
 }
 
 void
-membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count, usec_t now,
+membership_seeds(struct membership *c, const struct addr *addr, size_t count, usec_t now,
                  struct membership_out *out)
 {
     membership_begin(c);
@@ -499,7 +499,7 @@ membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t c
 }
 
 void
-membership_seeds_add(struct membership *c, const struct cluster_addr *addr, size_t count,
+membership_seeds_add(struct membership *c, const struct addr *addr, size_t count,
                      usec_t now, struct membership_out *out)
 {
     membership_begin(c);
@@ -508,7 +508,7 @@ membership_seeds_add(struct membership *c, const struct cluster_addr *addr, size
 }
 
 void
-membership_join(struct membership *c, const struct cluster_addr *addr, size_t count, usec_t now,
+membership_join(struct membership *c, const struct addr *addr, size_t count, usec_t now,
                 struct membership_out *out)
 {
     membership_begin(c);

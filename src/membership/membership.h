@@ -84,13 +84,13 @@ struct membership_event {
     node_id                    from;
     struct member_info         info;
     struct ring_entry          op;
-    struct cluster_addr        addr;
+    struct addr                addr;
     uint64_t                   key; /* its id */
     usec_t                     ahead;
 };
 
 struct membership_datagram {
-    struct cluster_addr addr;
+    struct addr addr;
     struct slice        bytes;
 };
 
@@ -100,7 +100,7 @@ struct membership_out {
     size_t                            send_count;
     /* push/pull with these: send membership_write_state(), pass the reply to
      * membership_on_state() */
-    const struct cluster_addr        *sync;
+    const struct addr                *sync;
     size_t                            sync_count;
     const struct swim_tcp            *tcp;  /* probe these by TCP: membership_probe_answered(),
                                                or membership_peer_refused() */
@@ -139,7 +139,7 @@ void membership_has_disk(struct membership *c, struct slice saved_votes, usec_t 
 /* Right after membership_has_data(): the longest wait for the other nodes of that run; 0: none. */
 usec_t membership_restore_wait(const struct membership *c, usec_t now);
 void membership_tick(struct membership *c, usec_t now, struct membership_out *out);
-void membership_datagram(struct membership *c, const struct cluster_addr *from, struct slice bytes,
+void membership_datagram(struct membership *c, const struct addr *from, struct slice bytes,
                          usec_t now, struct membership_out *out);
 /*
  * Appends a push/pull state for `to`. Returns false if out of memory.
@@ -152,17 +152,17 @@ void membership_datagram(struct membership *c, const struct cluster_addr *from, 
  * they still differ then, the initiator sends its full state in one more exchange.
  */
 MUST_CHECK bool membership_write_state(struct membership *c, bool calls, bool secret,
-                                       const struct cluster_addr *to, struct buf *out);
+                                       const struct addr *to, struct buf *out);
 /* Merges another node's state: the reply if calls is true, else a request. */
 void membership_on_state(struct membership *c, bool calls, bool secret,
-                         const struct cluster_addr *from, struct slice bytes, usec_t now,
+                         const struct addr *from, struct slice bytes, usec_t now,
                          struct membership_out *out);
 /* True if this process is a member, or was one. */
 bool membership_knows(const struct membership *c, node_id id, uint64_t nonce);
 /* True if this node may have a connection with a process that does not check its peer itself.
  * called: its address if this node has called it, else NULL. */
 bool membership_admits(const struct membership *c, node_id id, uint64_t nonce,
-                       const struct cluster_addr *called);
+                       const struct addr *called);
 /* A process with a member's id has answered a probe by TCP. */
 void membership_probe_answered(struct membership *c, node_id id, uint64_t nonce, usec_t now,
                                struct membership_out *out);
@@ -185,10 +185,10 @@ bool membership_is_locked_out(const struct membership *c);
 void membership_ring_differs(struct membership *c, node_id id, usec_t now,
                              struct membership_out *out);
 /* Replaces all seeds by the resolved addresses of the setting join. */
-void membership_seeds(struct membership *c, const struct cluster_addr *addr, size_t count,
+void membership_seeds(struct membership *c, const struct addr *addr, size_t count,
                       usec_t now, struct membership_out *out);
 /* Adds seeds that are not of that setting. */
-void membership_seeds_add(struct membership *c, const struct cluster_addr *addr, size_t count,
+void membership_seeds_add(struct membership *c, const struct addr *addr, size_t count,
                           usec_t now, struct membership_out *out);
 /* Replaces the address and host that this node announces.  Call only while it is alone. */
 void membership_set_address(struct membership *c, const struct member_info *self, usec_t now,
@@ -200,7 +200,7 @@ void membership_seed_is_self(struct membership *c);
 bool membership_is_provisional(const struct membership *c);
 /* Adds seeds at an operator's request. The cluster that answers there merges with this one, even
  * if a member has had the address. */
-void membership_join(struct membership *c, const struct cluster_addr *addr, size_t count,
+void membership_join(struct membership *c, const struct addr *addr, size_t count,
                      usec_t now, struct membership_out *out);
 /*
  * Begins the shutdown. Keep driving until membership_has_left(), and for a few gossip rounds more.

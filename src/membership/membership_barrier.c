@@ -126,7 +126,7 @@ membership_barrier_heard(struct membership *c, node_id from, uint64_t digest)
 
 void
 membership_barrier_asked(struct membership *c, const struct gossip_message *m,
-                         const struct cluster_addr *from)
+                         const struct addr *from)
 {
     struct membership_barrier *b = &c->barrier;
 

@@ -82,7 +82,7 @@ membership_identity(const struct membership *c)
 }
 
 bool
-membership_identity_set_seeds(struct membership *c, const struct cluster_addr *addr, size_t count)
+membership_identity_set_seeds(struct membership *c, const struct addr *addr, size_t count)
 {
     uint64_t sum = 0, before = c->self.features;
     uint32_t seeds = self_has_join(c) ? CLUSTER_SEEDS_UNKNOWN : CLUSTER_SEEDS_NONE;
@@ -144,7 +144,7 @@ older_releases_are_admitted(const struct membership *c)
 
 /* Finds the other member that started last at an address, in any state. */
 static bool
-member_find_at(const struct membership *c, const struct cluster_addr *addr, struct swim_member *ret)
+member_find_at(const struct membership *c, const struct addr *addr, struct swim_member *ret)
 {
     struct swim_member m;
     bool found = false;
@@ -161,7 +161,7 @@ member_find_at(const struct membership *c, const struct cluster_addr *addr, stru
 
 /* Returns the seeds that a process at this address needs to be invited; see GOSSIP_ORIGIN. */
 static uint32_t
-invitation_for(const struct membership *c, const struct cluster_addr *addr)
+invitation_for(const struct membership *c, const struct addr *addr)
 {
     uint32_t seeds = swim_seed_invitation(c->swim, addr);
     struct swim_member m;
@@ -175,8 +175,7 @@ invitation_for(const struct membership *c, const struct cluster_addr *addr)
 }
 
 bool
-membership_admits(const struct membership *c, node_id id, uint64_t nonce,
-                  const struct cluster_addr *called)
+membership_admits(const struct membership *c, node_id id, uint64_t nonce, const struct addr *called)
 {
     uint32_t seeds = called ? swim_seed_invitation(c->swim, called) : CLUSTER_SEEDS_UNKNOWN;
 
@@ -205,7 +204,7 @@ membership_identity_admits_datagram(struct membership *c, const struct gossip_co
 /* -- states ------------------------------------------------------------------------------------ */
 
 bool
-membership_identity_origin(const struct membership *c, const struct cluster_addr *invited,
+membership_identity_origin(const struct membership *c, const struct addr *invited,
                            struct gossip_message *ret)
 {
     *ret = (struct gossip_message){
@@ -218,14 +217,14 @@ membership_identity_origin(const struct membership *c, const struct cluster_addr
 
 /* What a state says about its sender. */
 struct sender {
-    struct gossip_message origin;    /* zero if there is none */
-    uint64_t              cluster;   /* of its ring; 0: none */
-    uint32_t              rank;      /* of its ring */
-    uint32_t              seeds;     /* its own; see CLUSTER_SEEDS_UNKNOWN */
-    bool                  has_members;
-    bool                  shares_run;
-    bool                  has_member_here; /* at this node's address */
-    bool                  has_member_at_seed; /* at another of this node's seeds */
+    struct gossip_message origin; /* zero if there is none */
+    uint64_t cluster;             /* of its ring; 0: none */
+    uint32_t rank;                /* of its ring */
+    uint32_t seeds;               /* its own; see CLUSTER_SEEDS_UNKNOWN */
+    bool has_members;
+    bool shares_run;
+    bool has_member_here;    /* at this node's address */
+    bool has_member_at_seed; /* at another of this node's seeds */
 };
 
 static struct sender
@@ -305,13 +304,12 @@ caller_is_early(const struct membership *c, const struct sender *s)
 {
     uint64_t saved = c->restore.saved.vote.ring.cluster;
 
-    return c->restore.until != 0 && ring_entries_count(c->ops) == 0 && saved != 0 &&
-           s->rank == 1 && s->cluster != saved && !s->shares_run;
+    return c->restore.until != 0 && ring_entries_count(c->ops) == 0 && saved != 0 && s->rank == 1 &&
+           s->cluster != saved && !s->shares_run;
 }
 
 static void
-stranger_note(struct membership *c, const struct cluster_addr *addr, bool by_installation,
-              usec_t now)
+stranger_note(struct membership *c, const struct addr *addr, bool by_installation, usec_t now)
 {
     struct membership_event *n =
         now >= c->stranger_next ? membership_note_add(c, MEMBERSHIP_STRANGER) : NULL;
@@ -327,13 +325,13 @@ stranger_note(struct membership *c, const struct cluster_addr *addr, bool by_ins
 /* A later process has the address, so the member there has ended. Its lease is still awaited:
  * an address can also move between running machines. */
 static void
-member_displace(struct membership *c, const struct cluster_addr *addr, uint64_t nonce, usec_t now)
+member_displace(struct membership *c, const struct addr *addr, uint64_t nonce, usec_t now)
 {
     struct swim_member m;
 
     if (member_find_at(c, addr, &m) && m.state < MEMBER_DEAD && m.info->nonce < nonce) {
-        membership_swim_step(
-            c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = m.info->id }, now);
+        membership_swim_step(c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = m.info->id },
+                             now);
     }
 }
 
@@ -341,7 +339,7 @@ bool
 membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
                                  struct membership_source source, usec_t now)
 {
-    const struct cluster_addr *from = source.addr;
+    const struct addr *from = source.addr;
     struct sender s = sender_read(c, h);
     uint64_t own = installation_of(c);
     bool calls = source.is_reply;

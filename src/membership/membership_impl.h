@@ -17,14 +17,14 @@ void membership_swim_step(struct membership *c, const struct swim_event *ev, use
 /* Gossips c->self. */
 void membership_announce(struct membership *c, usec_t now);
 /* Requests a push/pull with that address. */
-void membership_call(struct membership *c, const struct cluster_addr *addr);
+void membership_call(struct membership *c, const struct addr *addr);
 /* The same with a member that has another ring, at a limited rate. */
 void membership_fetch(struct membership *c, node_id id, usec_t now);
 
 /* -- membership_packet.c ----------------------------------------------------------------------- */
 
 /* Sends the messages in one or more datagrams. */
-void membership_send(struct membership *c, const struct cluster_addr *to,
+void membership_send(struct membership *c, const struct addr *to,
                      const struct gossip_message *message, size_t count);
 /* The same, encrypted with the key of that id; 0: plaintext. */
 void membership_packet_seal(struct membership *c, const struct swim_send *s, uint64_t key);
@@ -43,7 +43,7 @@ enum membership_packet {
 struct membership_source {
     enum membership_way        way;
     bool                       is_reply; /* to a push/pull of this node */
-    const struct cluster_addr *addr;
+    const struct addr *addr;
 };
 /* Parses and applies a packet. */
 enum membership_packet membership_packet_take(struct membership *c, struct membership_source source,
@@ -127,11 +127,11 @@ void membership_former_keys_forget(struct membership *c);
 /* Returns the identity for the header of a packet. */
 uint32_t membership_identity(const struct membership *c);
 /* Describes the resolved seeds in c->self. Returns true if that has changed. */
-bool membership_identity_set_seeds(struct membership *c, const struct cluster_addr *addr,
+bool membership_identity_set_seeds(struct membership *c, const struct addr *addr,
                                    size_t count);
 /* Makes the GOSSIP_ORIGIN of a state. invited: the address called, or NULL for no invitation.
  * Returns false if it says nothing. */
-bool membership_identity_origin(const struct membership *c, const struct cluster_addr *invited,
+bool membership_identity_origin(const struct membership *c, const struct addr *invited,
                                 struct gossip_message *ret);
 /* Return false for a stranger, and report it. The messages of a state have to be parsed. */
 bool membership_identity_admits_datagram(struct membership *c, const struct gossip_codec_header *h);
@@ -150,7 +150,7 @@ struct gossip_message membership_keys_stamp(const struct membership *c);
 bool membership_keys_state(const struct membership *c, struct buf *out);
 /* Handles GOSSIP_KEYS. Accepts a key ring only by MEMBERSHIP_SECRET. */
 void membership_keys_heard(struct membership *c, enum membership_way way,
-                           const struct gossip_message *m, const struct cluster_addr *from,
+                           const struct gossip_message *m, const struct addr *from,
                            usec_t now);
 /* See membership_key() and membership_keys(). */
 err_t membership_keys_change(struct membership *c, enum keyring_change what, uint64_t id,
@@ -333,7 +333,7 @@ void membership_barrier_begin(struct membership *c, node_id cause, bool takes_ov
 void membership_barrier_lead(struct membership *c, bool takes_over, usec_t now);
 /* Handles a barrier request. */
 void membership_barrier_asked(struct membership *c, const struct gossip_message *m,
-                              const struct cluster_addr *from);
+                              const struct addr *from);
 /* Another node has applied the ring with this digest. */
 void membership_barrier_heard(struct membership *c, node_id from, uint64_t digest);
 /* Answers the pending barrier request once this node has applied the ring. */
@@ -346,7 +346,7 @@ void membership_barrier_ask(struct membership *c, usec_t now);
 /* -- membership_leave.c ------------------------------------------------------------------------ */
 
 /* Notes that a member has answered a call. */
-void membership_leave_answered(struct membership *c, const struct cluster_addr *from);
+void membership_leave_answered(struct membership *c, const struct addr *from);
 /* Begins to leave (for_good) or to stop temporarily. */
 void membership_leave_begin(struct membership *c, bool for_good, usec_t now);
 /* Gives the transfers drain_timeout from now, as far as the deadline of the stop allows. */
@@ -395,9 +395,9 @@ void membership_sync_begin(struct membership *c);
 /* Records the sender's digest. */
 void membership_sync_digest(struct membership *c, const struct gossip_message *m);
 /* True if that address was sent only a digest, so that the full state may follow. */
-bool membership_sync_is_pending(const struct membership *c, const struct cluster_addr *addr);
+bool membership_sync_is_pending(const struct membership *c, const struct addr *addr);
 /* After merging a reply: requests another exchange if the digests still differ. */
-void membership_sync_answered(struct membership *c, const struct cluster_addr *from);
+void membership_sync_answered(struct membership *c, const struct addr *from);
 /* Appends this node's votes (membership_disk.c). Returns false if out of memory. */
 MUST_CHECK bool membership_sync_write_votes(struct membership *c, struct buf *out);
 

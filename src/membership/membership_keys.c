@@ -123,7 +123,7 @@ ring_hear(struct membership *c, const struct gossip_message *m, usec_t now)
 
 /* Replies with the key that the peer used, since it may lack this node's active key. */
 static void
-stamp_tell(struct membership *c, const struct cluster_addr *to)
+stamp_tell(struct membership *c, const struct addr *to)
 {
     struct gossip_message m = membership_keys_stamp(c);
 
@@ -133,9 +133,9 @@ stamp_tell(struct membership *c, const struct cluster_addr *to)
 
 void
 membership_keys_heard(struct membership *c, enum membership_way way, const struct gossip_message *m,
-                      const struct cluster_addr *from, usec_t now)
+                      const struct addr *from, usec_t now)
 {
-    struct cluster_addr *a;
+    struct addr *a;
     int order;
 
     if (c->crypto && way == MEMBERSHIP_SECRET) {

@@ -532,7 +532,7 @@ poll_send(struct membership *c)
 
 /* One member may answer several calls; that does not make up for another's answer. */
 void
-membership_leave_answered(struct membership *c, const struct cluster_addr *from)
+membership_leave_answered(struct membership *c, const struct addr *from)
 {
     for (unsigned i = 0; i < MEMBERSHIP_POLLED_MAX && c->stop.unanswered > 0; i++) {
         if (membership_addr_is(&c->stop.polled[i], from)) {

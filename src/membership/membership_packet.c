@@ -33,7 +33,7 @@ packet_begin(struct membership *c, size_t at, bool sealed, bool stamped)
 
 /* Encrypts the packet unless key is 0, and queues it. */
 static void
-packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, uint64_t key)
+packet_end(struct membership *c, const struct addr *addr, size_t len, uint64_t key)
 {
     struct membership_datagram *d;
 
@@ -51,7 +51,7 @@ packet_end(struct membership *c, const struct cluster_addr *addr, size_t len, ui
 }
 
 void
-membership_send(struct membership *c, const struct cluster_addr *to,
+membership_send(struct membership *c, const struct addr *to,
                 const struct gossip_message *message, size_t count)
 {
     struct swim_send s = { .addr = *to, .message = message, .count = count };
@@ -161,7 +161,7 @@ membership_rings_learn(struct membership *c, const struct membership_rings *r, u
 
 /* Appends a rate-limited event. Returns NULL if it is suppressed. */
 static struct membership_event *
-note_limited(struct membership *c, enum membership_event_kind kind, const struct cluster_addr *addr,
+note_limited(struct membership *c, enum membership_event_kind kind, const struct addr *addr,
              usec_t *next, usec_t now)
 {
     struct membership_event *n = now >= *next ? membership_note_add(c, kind) : NULL;
@@ -176,7 +176,7 @@ note_limited(struct membership *c, enum membership_event_kind kind, const struct
 /* Counts and reports a datagram that is rejected for missing or bad encryption. */
 static void
 seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
-            const struct cluster_addr *from, usec_t now)
+            const struct addr *from, usec_t now)
 {
     static const enum metric count[] = {
         [GOSSIP_CRYPTO_OK] = M_GOSSIP_PLAIN,
@@ -197,7 +197,7 @@ seal_refuse(struct membership *c, enum gossip_crypto_result why, uint64_t key,
 /* Decrypts a datagram. Returns false if it is rejected. */
 static bool
 seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice bytes,
-          const struct cluster_addr *from, usec_t now, struct slice *ret)
+          const struct addr *from, usec_t now, struct slice *ret)
 {
     enum gossip_crypto_result result = GOSSIP_CRYPTO_UNKNOWN_KEY;
     uint64_t key = 0;
@@ -220,7 +220,7 @@ seal_open(struct membership *c, struct gossip_codec_reader *r, struct slice byte
  * encryption of its own; that is left to its connection. */
 static bool
 packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, struct slice bytes,
-            const struct cluster_addr *from, usec_t now)
+            const struct addr *from, usec_t now)
 {
     enum gossip_codec_result result = gossip_codec_open(r, bytes, c->label);
 
@@ -336,7 +336,7 @@ self_is_taken(const struct membership *c, const struct gossip_message *m)
 /* Dispatches the messages. Leaves those for swim in c->message, and the rings in c->rings. */
 static void
 packet_sort(struct membership *c, enum membership_way way, const struct gossip_codec_header *h,
-            const struct cluster_addr *addr, usec_t now)
+            const struct addr *addr, usec_t now)
 {
     bool state = way != MEMBERSHIP_DATAGRAM;
     node_id from = h->from;
@@ -401,7 +401,7 @@ enum membership_packet
 membership_packet_take(struct membership *c, struct membership_source source, struct slice bytes,
                        usec_t now)
 {
-    const struct cluster_addr *from = source.addr;
+    const struct addr *from = source.addr;
     enum membership_way way = source.way;
     bool state = way != MEMBERSHIP_DATAGRAM;
     struct gossip_codec_reader r;

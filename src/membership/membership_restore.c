@@ -138,7 +138,7 @@ ring_entry_held(const struct ring_entry *op)
 /* Finds a node that makes the saved ring obsolete; returns false if there is none. Such a node
  * has kept running, is new, serves although it was no primary, or uses a ring without this node. */
 static bool
-find_running_node(const struct membership *c, struct cluster_addr *ret)
+find_running_node(const struct membership *c, struct addr *ret)
 {
     bool is_known = ring_entries_find(c->ops, c->self.id) != NULL;
     struct swim_member m;
@@ -219,7 +219,7 @@ restore_wait(struct membership *c, usec_t now)
 /* Requests a node's ring, which may arrive later than its member info. Entering the ring before
  * that would take over its keys without their data. */
 static void
-restore_ask(struct membership *c, const struct cluster_addr *peer, usec_t now)
+restore_ask(struct membership *c, const struct addr *peer, usec_t now)
 {
     if (now >= c->restore.ask_at) {
         c->restore.ask_at = now + membership_scale(c, ASK_EVERY);
@@ -249,7 +249,7 @@ membership_restore_shut(struct membership *c, usec_t now)
 static enum restore_result
 former_look(struct membership *c, usec_t now)
 {
-    struct cluster_addr peer;
+    struct addr peer;
     const struct ring_entry *own = ring_entries_find(c->restore.saved.used, c->self.id);
     const struct ring_entry *is = ring_entries_find(c->ops, c->self.id);
     bool same = true, back = is ? all_went_back(c) : all_are_back(c, &same);
@@ -300,7 +300,7 @@ outage_look(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c),
                             *was = ring_entries_find(c->restore.saved.used, c->self.id);
-    struct cluster_addr peer;
+    struct addr peer;
 
     if (membership_others_serve(c) && find_running_node(c, &peer)) {
         return RESTORE_NOT;

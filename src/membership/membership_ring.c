@@ -412,7 +412,7 @@ static void
 resync_step(struct membership *c, usec_t now)
 {
     bool taken = now < c->taken_until;
-    struct cluster_addr chosen = { .port = 0 };
+    struct addr chosen = { .port = 0 };
     uint64_t others = 0;
     struct swim_member m;
 

@@ -44,7 +44,7 @@ struct membership_clock {
 };
 
 static inline bool
-membership_addr_is(const struct cluster_addr *a, const struct cluster_addr *b)
+membership_addr_is(const struct addr *a, const struct addr *b)
 {
     return memcmp(a, b, sizeof *a) == 0;
 }
@@ -126,8 +126,8 @@ struct membership_barrier {
     struct membership_list neighbours, confirmed; /* node_id */
     /* The pending request of other nodes. */
     struct gossip_message  question;
-    struct cluster_addr    questioner;                   /* port 0: there is none */
-    struct cluster_addr    asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
+    struct addr            questioner;                   /* port 0: there is none */
+    struct addr            asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
     unsigned               asker_count;
 };
 
@@ -165,7 +165,7 @@ struct membership_stop {
     unsigned            others;         /* nodes that had announced a stop at the last check */
     unsigned            polls;          /* times the other nodes were polled since */
     unsigned            unanswered;     /* answers that the last poll still lacks, */
-    struct cluster_addr polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
+    struct addr polled[MEMBERSHIP_POLLED_MAX]; /* from these; port 0: none */
 };
 
 enum majority_state { MAJORITY_YES, MAJORITY_POLLING, MAJORITY_NO };
@@ -218,9 +218,9 @@ struct membership_facts {
 
 /* Push/pull; see membership_sync.c. */
 struct membership_exchange {
-    struct cluster_addr asked[MEMBERSHIP_ASKED_MAX]; /* were sent only a digest; port 0: none */
+    struct addr asked[MEMBERSHIP_ASKED_MAX]; /* were sent only a digest; port 0: none */
     unsigned            asked_next;                  /* to be overwritten */
-    struct cluster_addr tell;       /* gets the full state next time; port 0: none */
+    struct addr tell;       /* gets the full state next time; port 0: none */
     bool                has_digest; /* the last state had these, and awaits its reply: */
     uint64_t            digest, ring_digest;
     bool                is_refused; /* its sender is a stranger */
@@ -353,7 +353,7 @@ struct membership {
     /* Output of the current call. */
     struct buf  bytes;  /* the datagrams, concatenated */
     struct membership_list send;     /* struct membership_datagram */
-    struct membership_list sync;     /* struct cluster_addr */
+    struct membership_list sync;     /* struct addr */
     struct membership_list tcp;      /* struct swim_tcp */
     struct membership_list note;     /* struct membership_event */
     usec_t      wake_at;     /* of all timers except swim's */

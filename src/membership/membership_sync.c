@@ -42,7 +42,7 @@ is_same(const struct membership *c)
 
 /* Returns the index of addr in c->exchange.asked, or MEMBERSHIP_ASKED_MAX. */
 static unsigned
-asked_find(const struct membership *c, const struct cluster_addr *addr)
+asked_find(const struct membership *c, const struct addr *addr)
 {
     unsigned i = 0;
 
@@ -53,25 +53,25 @@ asked_find(const struct membership *c, const struct cluster_addr *addr)
 }
 
 bool
-membership_sync_is_pending(const struct membership *c, const struct cluster_addr *addr)
+membership_sync_is_pending(const struct membership *c, const struct addr *addr)
 {
     return asked_find(c, addr) < MEMBERSHIP_ASKED_MAX;
 }
 
 /* Removes addr from c->exchange.asked. Returns true if it had been sent only a digest. */
 static bool
-asked_take(struct membership *c, const struct cluster_addr *addr)
+asked_take(struct membership *c, const struct addr *addr)
 {
     unsigned i = asked_find(c, addr);
 
     if (i < MEMBERSHIP_ASKED_MAX) {
-        c->exchange.asked[i] = (struct cluster_addr){ .port = 0 };
+        c->exchange.asked[i] = (struct addr){ .port = 0 };
     }
     return i < MEMBERSHIP_ASKED_MAX;
 }
 
 void
-membership_sync_answered(struct membership *c, const struct cluster_addr *from)
+membership_sync_answered(struct membership *c, const struct addr *from)
 {
     /* At most once: the follow-up sends the full state and is not entered in c->exchange.asked. */
     if (asked_take(c, from) && !is_same(c)) {
@@ -85,7 +85,7 @@ membership_sync_answered(struct membership *c, const struct cluster_addr *from)
 
 /* True if a live member has that address. */
 static bool
-is_alive_at(const struct membership *c, const struct cluster_addr *addr)
+is_alive_at(const struct membership *c, const struct addr *addr)
 {
     struct swim_member m;
 
@@ -99,7 +99,7 @@ is_alive_at(const struct membership *c, const struct cluster_addr *addr)
 
 /* True if the full state has to be sent. */
 static bool
-is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
+is_whole(struct membership *c, bool calls, const struct addr *to)
 {
     bool same, tell;
 
@@ -111,7 +111,7 @@ is_whole(struct membership *c, bool calls, const struct cluster_addr *to)
     tell = membership_addr_is(&c->exchange.tell, to);
     (void)asked_take(c, to); /* an earlier exchange failed */
     if (tell) {
-        c->exchange.tell = (struct cluster_addr){ .port = 0 };
+        c->exchange.tell = (struct addr){ .port = 0 };
     }
     if (tell || c->taken || c->self.phase == PHASE_JOINING || !is_alive_at(c, to)) {
         return true;
@@ -265,7 +265,7 @@ membership_sync_write_votes(struct membership *c, struct buf *out)
 }
 
 bool
-membership_write_state(struct membership *c, bool calls, bool secret, const struct cluster_addr *to,
+membership_write_state(struct membership *c, bool calls, bool secret, const struct addr *to,
                        struct buf *out)
 {
     struct gossip_message digest = {

@@ -1,4 +1,5 @@
 #include "net/connect.h"
+#include "net/sockaddr.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -7,24 +8,6 @@
 #include <stddef.h>
 #include <string.h>
 #include <unistd.h>
-
-socklen_t
-connect_address(const uint8_t ip[16], uint16_t port, struct sockaddr_storage *ret)
-{
-    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff };
-    struct sockaddr_in v4 = { .sin_family = AF_INET, .sin_port = htons(port) };
-    struct sockaddr_in6 v6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) };
-
-    memset(ret, 0, sizeof *ret);
-    if (memcmp(ip, mapped, sizeof mapped) == 0) {
-        memcpy(&v4.sin_addr, ip + 12, 4);
-        memcpy(ret, &v4, sizeof v4);
-        return sizeof v4;
-    }
-    memcpy(&v6.sin6_addr, ip, 16);
-    memcpy(ret, &v6, sizeof v6);
-    return sizeof v6;
-}
 
 /* Makes c idle.  The caller owns the returned descriptor. */
 static int
@@ -90,11 +73,11 @@ connect_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
 }
 
 int
-connect_start(struct connect *c, struct loop *loop, const uint8_t ip[16], uint16_t port,
-              usec_t timeout, void (*done)(void *arg, int fd, int error), void *arg)
+connect_start(struct connect *c, struct loop *loop, const struct addr *to, usec_t timeout,
+              void (*done)(void *arg, int fd, int error), void *arg)
 {
     struct sockaddr_storage sa;
-    socklen_t len = connect_address(ip, port, &sa);
+    socklen_t len = sockaddr_of(to, &sa);
     int fd, error, one = 1;
 
     assert(c->loop == NULL && done != NULL && timeout > 0);

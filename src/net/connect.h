@@ -4,11 +4,10 @@
  * Addresses are numeric; there is no DNS lookup.  All calls: the thread of the loop.
  */
 #pragma once
+#include "base/addr.h"
 #include "base/clock.h"
 #include "net/loop.h"
 #include <stdbool.h>
-#include <stdint.h>
-#include <sys/socket.h>
 
 /* Idle if zeroed, finished or cancelled. */
 struct connect {
@@ -24,17 +23,13 @@ struct connect {
     void           *arg; /* not owned */
 };
 
-/* Builds a socket address from an IPv6 address in network order; ::ffff:a.b.c.d becomes AF_INET.
- * Returns the length. */
-socklen_t connect_address(const uint8_t ip[16], uint16_t port, struct sockaddr_storage *ret);
-
 /*
  * Starts connecting; c must be idle.  Returns 0 and calls done() later, never from this call.
  * Returns an errno, without done(), on immediate failure: bad address, no route, refused locally,
  * out of descriptors or ports.
  */
-int connect_start(struct connect *c, struct loop *loop, const uint8_t ip[16], uint16_t port,
-                  usec_t timeout, void (*done)(void *arg, int fd, int error), void *arg);
+int connect_start(struct connect *c, struct loop *loop, const struct addr *to, usec_t timeout,
+                  void (*done)(void *arg, int fd, int error), void *arg);
 /* Cancels without calling done().  No-op if idle. */
 void connect_cancel(struct connect *c);
 bool connect_is_under_way(const struct connect *c);

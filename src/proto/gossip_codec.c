@@ -28,13 +28,11 @@ put_text(char *p, const char *text)
     return p + n;
 }
 
-static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff }; /* IPv4-mapped prefix */
-
 static char *
-put_addr(char *p, const struct cluster_addr *a)
+put_addr(char *p, const struct addr *a)
 {
-    bool   v4 = memcmp(a->ip, mapped, sizeof mapped) == 0;
-    size_t skip = v4 ? sizeof mapped : 0;
+    bool   v4 = addr_is_v4(a);
+    size_t skip = v4 ? ADDR_V4_AT : 0;
 
     p = put(p, v4 ? 4 : 6, 1);
     p = put(p, a->port, 2);
@@ -63,17 +61,17 @@ get_text(struct input *in, char *out, size_t max)
 }
 
 static void
-get_addr(struct input *in, struct cluster_addr *ret)
+get_addr(struct input *in, struct addr *ret)
 {
     uint64_t kind = get(in, 1);
-    size_t   skip = kind == 4 ? sizeof mapped : 0;
+    size_t   skip = kind == 4 ? ADDR_V4_AT : 0;
 
     ret->port = (uint16_t)get(in, 2);
     if ((kind != 4 && kind != 6) || in->rest.len < sizeof ret->ip - skip) {
         in->bad = true;
         return;
     }
-    memcpy(ret->ip, mapped, sizeof mapped);
+    *ret = (struct addr){ .ip = { ADDR_V4(0, 0, 0, 0) }, .port = ret->port };
     memcpy(ret->ip + skip, in->rest.ptr, sizeof ret->ip - skip);
     in->rest = slice_from(in->rest, sizeof ret->ip - skip);
 }

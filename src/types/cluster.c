@@ -85,11 +85,9 @@ cluster_ring_state_text(enum ring_state place)
 
 /* Encoded size of an address: family, port, IP address. */
 static size_t
-addr_size(const struct cluster_addr *a)
+addr_size(const struct addr *a)
 {
-    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff };
-
-    return memcmp(a->ip, mapped, sizeof mapped) == 0 ? 1 + 2 + 4 : 1 + 2 + 16;
+    return addr_is_v4(a) ? 1 + 2 + 4 : 1 + 2 + 16;
 }
 
 static size_t

@@ -5,6 +5,7 @@
  * joins the two. Tested in t/unit/proto/gossip_codec.c.
  */
 #pragma once
+#include "base/addr.h"
 #include "base/clock.h"
 #include "base/slice.h"
 #include "types/vote.h"
@@ -26,12 +27,6 @@
 
 /* A node's permanent id: random, or derived from its name. 0: none. */
 typedef uint64_t node_id;
-
-/* An IPv6 address, or IPv4 as ::ffff:a.b.c.d, in network order. */
-struct cluster_addr {
-    uint8_t  ip[16];
-    uint16_t port; /* host order */
-};
 
 /* Announced by the node itself. */
 enum member_phase { PHASE_JOINING, PHASE_SYNCING, PHASE_UP, PHASE_DRAINING, PHASE_LEFT };
@@ -85,7 +80,7 @@ struct member_info {
     uint64_t            incarnation; /* starts at the time since 1970, in 16ths of a second */
     uint64_t            nonce;       /* identifies the run: process start in microseconds since
                                         1970 */
-    struct cluster_addr addr;        /* gossip by UDP, peers by TCP */
+    struct addr addr;        /* gossip by UDP, peers by TCP */
     uint16_t            client_port; /* memcached's protocols */
     uint16_t            weight;      /* share of keys, relative to others; 0: owns nothing */
     uint16_t            workers;     /* threads that take data links */
@@ -233,7 +228,7 @@ struct gossip_message {
     node_id                   id;
     node_id                   from;
     uint64_t                  incarnation;
-    struct cluster_addr       addr;
+    struct addr               addr;
     enum member_state         state; /* of ALIVE in a full state: as the sender sees the member */
     bool                      refused; /* SUSPECT: `from` was refused a connection to its port */
     const struct member_info *info;  /* borrowed from the producer of the message */

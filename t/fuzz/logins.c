@@ -69,7 +69,11 @@ guesses_check(struct auth *a, struct slice text)
     struct slice name = SLICE("first"), word = SLICE("wrong");
     int64_t per_minute = 3;
 
-    memcpy(from.u.ip, text.ptr, text.len < 4 ? text.len : 4);
+    if (from.kind == CONN_TCP) {
+        from.addr = (struct addr){ .ip = { ADDR_V4(0, 0, 0, 0) } };
+    }
+    memcpy(from.addr.ip + (from.kind == CONN_TCP ? ADDR_V4_AT : 0), text.ptr,
+           text.len < 4 ? text.len : 4);
     for (int64_t i = 0; i < per_minute; i++) {
         assert(auth_check(a, &from, per_minute, SLICE(""), word, 1) == AUTH_UNKNOWN_USER);
     }

@@ -77,10 +77,10 @@ id_take(struct script *s)
     return SELF + byte_take(s) % (OTHERS + 1);
 }
 
-static struct cluster_addr
+static struct addr
 addr_of(node_id id)
 {
-    return (struct cluster_addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)id },
+    return (struct addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)id },
                                   .port = 21211 };
 }
 
@@ -370,7 +370,7 @@ static void
 state_bring(struct script *s, node_id from, struct slice bytes, bool called,
             struct membership_out *out)
 {
-    struct cluster_addr addr = addr_of(from);
+    struct addr addr = addr_of(from);
     struct buf answer = { 0 };
 
     membership_on_state(s->control, called, true, &addr, bytes, s->now, out);
@@ -476,7 +476,7 @@ step_run(struct script *s)
     char bytes[GOSSIP_PACKET_MAX];
     uint8_t what = byte_take(s);
     node_id from = SELF + 1 + what / 8 % OTHERS;
-    struct cluster_addr addr = addr_of(from);
+    struct addr addr = addr_of(from);
     struct membership_out out;
     size_t len;
 

@@ -83,19 +83,19 @@ static struct world {
     struct flight *flights;           /* in the order of their time */
 } world;
 
-static inline struct cluster_addr
+static inline struct addr
 addr_of(int i)
 {
-    return (struct cluster_addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(i + 1) },
+    return (struct addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(i + 1) },
                                   .port = 21211 };
 }
 
 /* Returns the node at this address, or -1. */
 static inline int
-node_at(const struct cluster_addr *a)
+node_at(const struct addr *a)
 {
     for (int i = 0; i < NODES; i++) {
-        struct cluster_addr b = addr_of(i);
+        struct addr b = addr_of(i);
 
         if (memcmp(&b, a, sizeof b) == 0) {
             return i;
@@ -159,7 +159,7 @@ fly(enum flight_kind kind, int from, int to, struct slice bytes)
 static inline struct slice
 said_by(int i, bool calls, int to, struct buf *b)
 {
-    struct cluster_addr addr = addr_of(to);
+    struct addr addr = addr_of(to);
 
     b->len = 0;
     cr_assert(membership_write_state(world.node[i].control, calls, false, &addr, b));
@@ -213,7 +213,7 @@ obey(int i, const struct membership_out *out)
     cr_assert(lt(uint, n->spins, 4u), "node %d would spin", i);
     n->wake = n->works_at > world.now && n->works_at < out->wake_at ? n->works_at : out->wake_at;
     if (out->sync_count > 0) {
-        struct cluster_addr to[64];
+        struct addr to[64];
         size_t count = out->sync_count < 64 ? out->sync_count : 64;
         struct buf b = { 0 };
 
@@ -233,7 +233,7 @@ static inline void
 arrive(struct flight *f)
 {
     struct one *n = &world.node[f->to];
-    struct cluster_addr from = addr_of(f->from);
+    struct addr from = addr_of(f->from);
     struct slice bytes = slice_of(f->bytes.ptr, f->bytes.len);
     struct membership_out out;
     struct buf b = { 0 };
@@ -428,7 +428,7 @@ stop_cleanly(int i, bool for_good)
 static inline void
 seeds(int i, int from, int to)
 {
-    struct cluster_addr addr[NODES];
+    struct addr addr[NODES];
     struct membership_out out;
     size_t count = 0;
 

@@ -261,10 +261,10 @@ node_control(struct world *w, int i)
     }
 }
 
-static struct cluster_addr
+static struct addr
 addr_of(int i)
 {
-    return (struct cluster_addr){ .ip = { [15] = 1 }, .port = (uint16_t)(i + 1) };
+    return (struct addr){ .ip = { [15] = 1 }, .port = (uint16_t)(i + 1) };
 }
 
 void
@@ -274,7 +274,7 @@ node_hear(struct world *w, int i, int from, bool state, const struct gossip_mess
     struct node *n = world_own(w, i);
     struct gossip_codec_header h = { .label = n->control.label, .version = GOSSIP_CODEC_FORMAT,
                                      .from = MODEL_ID + (unsigned)from, .nonce = 1 };
-    struct cluster_addr addr = addr_of(from);
+    struct addr addr = addr_of(from);
     char bytes[4096];
     size_t len = gossip_codec_write_header(&h, bytes, sizeof bytes);
     struct membership_out out;

@@ -23,7 +23,7 @@ addr_of(const struct sockaddr_storage *sa, const struct listener *l)
 {
     if (l->local.ss_family == AF_UNIX) {
         /* Clients of a Unix socket have no name; memcached shows the server's. */
-        return (struct conn_addr){ .kind = CONN_UNIX, .u.path = l->path };
+        return (struct conn_addr){ .kind = CONN_UNIX, .path = l->path };
     }
     return sockaddr_conv_of(sa);
 }
@@ -493,7 +493,7 @@ acceptor_port(const struct acceptor *acceptor)
     for (size_t i = 0; i < acceptor->count; i++) {
         if ((acceptor->local[i].kind == CONN_TCP || acceptor->local[i].kind == CONN_TCP6) &&
             acceptor->listener[i].tag != SESSION_RESP) {
-            return acceptor->local[i].port;
+            return acceptor->local[i].addr.port;
         }
     }
     return 0;
@@ -506,9 +506,9 @@ acceptor_write_ports(const struct acceptor *acceptor, FILE *out)
         const char *kind = acceptor->listener[i].tag == SESSION_RESP ? "RESP" : "TCP";
 
         if (acceptor->local[i].kind == CONN_TCP) {
-            fprintf(out, "%s INET: %u\n", kind, acceptor->local[i].port);
+            fprintf(out, "%s INET: %u\n", kind, acceptor->local[i].addr.port);
         } else if (acceptor->local[i].kind == CONN_TCP6) {
-            fprintf(out, "%s INET6: %u\n", kind, acceptor->local[i].port);
+            fprintf(out, "%s INET6: %u\n", kind, acceptor->local[i].addr.port);
         }
     }
 }

@@ -172,11 +172,11 @@ refusal_log(const struct login_note *n, uint64_t missed)
         [AUTH_THROTTLED] = "too many failures (failed_logins); password not checked",
     };
     struct log_field field[3];
-    char from[CONN_IP_TEXT] = "a Unix socket";
+    char from[ADDR_TEXT_MAX] = "a Unix socket";
     size_t count = 0;
 
     if (n->from.kind != CONN_UNIX && n->from.kind != CONN_NONE) {
-        conn_ip_print(&n->from, from);
+        addr_print_ip(&n->from.addr, from);
     }
     field[count++] = (struct log_field){ "from", slice_of(from, strlen(from)), 0 };
     if (n->name_len > 0) {

@@ -116,7 +116,7 @@ static void
 client_blame(struct client_conns *all, const struct client_conn *c)
 {
     bool up = !stream_is_shaking(&c->stream);
-    char from[CONN_IP_TEXT], why[TLS_ERROR_TEXT];
+    char from[ADDR_TEXT_MAX], why[TLS_ERROR_TEXT];
 
     if (c->stream.tls == NULL || !client_counts(c) || (up && c->stream.error != EPROTO)) {
         return;
@@ -129,7 +129,7 @@ client_blame(struct client_conns *all, const struct client_conn *c)
         all->faults_missed++;
         return;
     }
-    conn_ip_print(&c->row->peer, from);
+    addr_print_ip(&c->row->peer.addr, from);
     log_line(LOG_LEVEL_WARNING, "tls: %s with client %s failed: %s; %u similar lines suppressed",
              up ? "connection" : "handshake", from,
              tls_error(c->stream.tls, why), all->faults_missed);

@@ -77,7 +77,7 @@ err_t
 internal_client_connect(struct internal_client *i, const struct conn_addr *guest, int *ret,
                         struct err_detail *d)
 {
-    static const struct conn_addr here = { .kind = CONN_UNIX, .u.path = "(this process)" };
+    static const struct conn_addr here = { .kind = CONN_UNIX, .path = "(this process)" };
     struct channel channel;
     struct client_conn *c;
     int end[2];

@@ -283,7 +283,7 @@ udp_write_ports(const struct udp *u, FILE *out)
 {
     for (size_t i = 0; i < u->count; i++) {
         fprintf(out, "UDP %s: %u\n", u->place[i].local.kind == CONN_UDP6 ? "INET6" : "INET",
-                u->place[i].local.port);
+                u->place[i].local.addr.port);
     }
 }
 

@@ -6,7 +6,7 @@
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
-#include "daemon/peer/node_addr.h"
+#include "net/sockaddr.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
 #include "node/stats/watch.h"
@@ -187,7 +187,7 @@ gossip_on_wake(struct ev_loop *ev, struct ev_timer *w, int events)
 /* -- socket callbacks -------------------------------------------------------------------------- */
 
 static void
-gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
+gossip_on_datagram(void *arg, const struct addr *from, size_t n)
 {
     struct cluster_io *g = arg;
     struct membership_out out;
@@ -201,7 +201,7 @@ gossip_on_datagram(void *arg, const struct cluster_addr *from, size_t n)
 }
 
 static void
-gossip_on_accepted(void *arg, int fd, const struct cluster_addr *from)
+gossip_on_accepted(void *arg, int fd, const struct addr *from)
 {
     cluster_conns_accept(&((struct cluster_io *)arg)->conns, fd, from);
 }
@@ -399,9 +399,9 @@ cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes)
 void
 cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
 {
-    char place[NODE_ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
+    char place[ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
     struct membership_out out;
-    struct cluster_addr addr[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX];
     bool news;
 
     assert(g->workers == NULL);
@@ -409,7 +409,7 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
     g->config.loop->now = clock_now();
     log_line(LOG_LEVEL_INFO, "cluster: this is node %s of \"%s\", advertised at %s",
              cluster_member_name(&g->self, name), g->settings->cluster.cluster_name,
-             node_addr_print(&g->self.addr, place));
+             addr_print(&g->self.addr, place));
     cluster_io_keys_begin(g);
     cluster_sockets_start(&g->places, g->config.loop, &gossip_sockets, g);
     membership_tick(g->membership, g->config.loop->now, &out);

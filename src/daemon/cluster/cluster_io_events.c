@@ -69,7 +69,7 @@ void
 cluster_io_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     struct cluster_io *g = w->data;
-    struct cluster_addr addr[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX];
     size_t count;
 
     (void)ev;
@@ -94,7 +94,7 @@ cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count)
 static void
 seeds_take(struct cluster_io *g)
 {
-    struct cluster_addr addr[SEEDS_MAX], added[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX], added[SEEDS_MAX];
     struct membership_out out;
     bool news = false, added_news = false;
     size_t count = g->seeds != NULL ? seeds_get(g->seeds, addr, &news) : 0;
@@ -115,7 +115,7 @@ seeds_take(struct cluster_io *g)
 static void
 requested_take(struct cluster_io *g)
 {
-    struct cluster_addr addr[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX];
     struct membership_out out;
     bool is_last = seeds_are_resolved(g->requested), news;
     size_t count = seeds_get(g->requested, addr, &news);

@@ -7,8 +7,8 @@
 #include "crypto/secret.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/peer/keyring_file.h"
-#include "daemon/peer/node_addr.h"
 #include "daemon/peer/peer_auth.h"
+#include "net/sockaddr.h"
 #include "node/core/node.h"
 
 #include <string.h>

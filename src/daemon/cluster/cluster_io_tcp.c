@@ -10,7 +10,7 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/cluster/local_member.h"
-#include "daemon/peer/node_addr.h"
+#include "net/sockaddr.h"
 #include "node/core/worker.h"
 
 #include <errno.h>
@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 static void
-gossip_on_linked(void *arg, const struct channel *channel, const struct cluster_addr *from,
+gossip_on_linked(void *arg, const struct channel *channel, const struct addr *from,
                  const struct peer_hello *h)
 {
     struct cluster_io *g = arg;
@@ -29,7 +29,7 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct cluster_
     struct conn_addr peer, local;
     struct client_conn *c;
 
-    (void)node_addr_sockaddr(from, &sa);
+    (void)sockaddr_of(from, &sa);
     (void)getsockname(taken.fd, (struct sockaddr *)&own, &len);
     peer = sockaddr_conv_of(&sa);
     local = sockaddr_conv_of(&own);
@@ -47,7 +47,7 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct cluster_
 }
 
 static void
-gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *from,
+gossip_on_synced(void *arg, bool calls, bool secret, const struct addr *from,
                  struct slice bytes)
 {
     struct cluster_io *g = arg;
@@ -62,26 +62,26 @@ gossip_on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *
 }
 
 static bool
-gossip_on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, struct buf *out)
+gossip_on_state(void *arg, bool calls, bool secret, const struct addr *to, struct buf *out)
 {
     return membership_write_state(((struct cluster_io *)arg)->membership, calls, secret, to, out);
 }
 
 /* Corrects a guessed address before the first member learns it. */
 static void
-address_check(struct cluster_io *g, const struct cluster_addr *peer)
+address_check(struct cluster_io *g, const struct addr *peer)
 {
-    char guessed[NODE_ADDR_TEXT_MAX], found[NODE_ADDR_TEXT_MAX], other[NODE_ADDR_TEXT_MAX];
+    char guessed[ADDR_TEXT_MAX], found[ADDR_TEXT_MAX], other[ADDR_TEXT_MAX];
     struct membership_out out;
 
-    (void)node_addr_print(&g->self.addr, guessed);
+    (void)addr_print(&g->self.addr, guessed);
     if (g->has_met || !local_member_correct(g->settings, &g->places, peer, &g->self)) {
         return;
     }
     log_line(LOG_LEVEL_NOTICE,
              "cluster: advertising %s instead of %s, because the route to node %s uses it; set "
-             "host to choose", node_addr_print(&g->self.addr, found), guessed,
-             node_addr_print_ip(peer, other));
+             "host to choose", addr_print(&g->self.addr, found), guessed,
+             addr_print_ip(peer, other));
     membership_set_address(g->membership, &g->self, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
 }
@@ -89,7 +89,7 @@ address_check(struct cluster_io *g, const struct cluster_addr *peer)
 /* A node with CLUSTER_IDENTITY checks which process its links and probes have reached, and
  * membership judges an incoming state.  The other connections are judged here. */
 static bool
-gossip_on_greeted(void *arg, bool calls, const struct cluster_addr *addr,
+gossip_on_greeted(void *arg, bool calls, const struct addr *addr,
                   const struct peer_hello *h)
 {
     const struct membership *c = ((struct cluster_io *)arg)->membership;
@@ -106,25 +106,25 @@ gossip_on_greeted(void *arg, bool calls, const struct cluster_addr *addr,
 
 /* Reports a duplicate of this node's ID. */
 static void
-double_log(struct cluster_io *g, const struct cluster_addr *from)
+double_log(struct cluster_io *g, const struct addr *from)
 {
-    char place[NODE_ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
+    char place[ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
 
     metric_add(&g->config.node->shared, M_CLUSTER_CONFLICTS, 1);
     if (cluster_io_may_log(g, &g->double_next)) {
         log_line(LOG_LEVEL_ERROR,
                  "cluster: another process at %s uses this node's ID (%s); give each its "
                  "own node_id or host",
-                 node_addr_print(from, place), cluster_member_name(&g->self, name));
+                 addr_print(from, place), cluster_member_name(&g->self, name));
     }
 }
 
 static void
-gossip_on_odd(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
+gossip_on_odd(void *arg, const struct addr *from, const struct peer_hello *h,
               enum peer_verdict verdict, const char *why)
 {
     struct cluster_io *g = arg;
-    char place[NODE_ADDR_TEXT_MAX];
+    char place[ADDR_TEXT_MAX];
 
     if (h != NULL && verdict == PEER_SELF) {
         if (h->nonce != g->self.nonce) {
@@ -135,7 +135,7 @@ gossip_on_odd(void *arg, const struct cluster_addr *from, const struct peer_hell
     metric_add(&g->config.node->shared, h == NULL ? M_GOSSIP_BAD : M_GOSSIP_STRANGERS, 1);
     if (cluster_io_may_log(g, &g->odd_next)) {
         log_line(LOG_LEVEL_WARNING, "cluster: connection from %s %s; refused",
-                 node_addr_print(from, place), why);
+                 addr_print(from, place), why);
     }
 }
 
@@ -183,7 +183,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     /* A stopping node may close during the TLS handshake. */
     bool failed =
         r->end == CLUSTER_CONNS_FAILED || (r->end == CLUSTER_CONNS_UNTRUSTED && r->error != EPROTO);
-    char place[NODE_ADDR_TEXT_MAX];
+    char place[ADDR_TEXT_MAX];
     struct membership_out out;
 
     if (r->end == CLUSTER_CONNS_DONE) {
@@ -217,7 +217,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     if (cluster_io_may_log(g, failed ? &g->fail_next : &g->wrong_next)) {
         log_line(failed ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
                  "cluster: cannot exchange state with %s: %s%s; %s",
-                 node_addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
+                 addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
                  failure_text(r),
                  membership_is_locked_out(g->membership)
                      ? "waiting without serving, data_dir is kept"

@@ -1,8 +1,8 @@
 #include "daemon/cluster/cluster_log.h"
 #include "base/log.h"
 #include "cluster/consensus.h"
-#include "daemon/peer/node_addr.h"
 #include "membership/gossip_crypto.h"
+#include "net/sockaddr.h"
 #include "node/stats/history.h"
 
 #include <stdio.h>
@@ -66,20 +66,20 @@ members_alive(const struct membership *c)
 static void
 member_log(const struct membership *c, const struct membership_event *n)
 {
-    char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES], place[NODE_ADDR_TEXT_MAX];
+    char name[NAME_MAX_BYTES], from[NAME_MAX_BYTES], place[ADDR_TEXT_MAX];
     const char *node = member_name(&n->info, name);
 
     switch ((enum swim_change_kind)n->change) {
     case SWIM_JOINED:
         log_line(LOG_LEVEL_INFO, "cluster: %s joined from %s, %u members", node,
-                 node_addr_print(&n->info.addr, place), members_alive(c));
+                 addr_print(&n->info.addr, place), members_alive(c));
         return;
     case SWIM_REPORTED: /* see cluster_log_dead_members() */
         return;
     case SWIM_CHANGED:
         log_line(LOG_LEVEL_DEBUG, "cluster: %s is %s now, weight %u, at %s", node,
                  cluster_phase_text(n->info.phase), n->info.weight,
-                 node_addr_print(&n->info.addr, place));
+                 addr_print(&n->info.addr, place));
         return;
     case SWIM_SUSPECTED:
         log_line(LOG_LEVEL_INFO, "cluster: %s suspected, reported by %s", node,
@@ -116,7 +116,7 @@ member_log(const struct membership *c, const struct membership_event *n)
     case SWIM_CONFLICT:
         log_line(LOG_LEVEL_ERROR,
                  "cluster: duplicate ID of %s at %s; the later node is refused, give each its "
-                 "own node_id", node, node_addr_print(&n->addr, place));
+                 "own node_id", node, addr_print(&n->addr, place));
         return;
     case SWIM_REFUSED:
         log_line(LOG_LEVEL_ERROR, "cluster: %s refused, limit of %u members reached", node,
@@ -222,9 +222,9 @@ seal_text(const struct membership_event *n, char out[SEAL_TEXT_MAX])
 static void
 packet_log(const struct membership_event *n)
 {
-    char place[NODE_ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
+    char place[ADDR_TEXT_MAX], seal[SEAL_TEXT_MAX];
 
-    node_addr_print(&n->addr, place);
+    addr_print(&n->addr, place);
     if (n->kind == MEMBERSHIP_STRANGER && n->on) {
         log_line(LOG_LEVEL_WARNING, "cluster: node at %s belongs to another installation; "
                  "refused, check the settings join and installation", place);

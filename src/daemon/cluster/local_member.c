@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "daemon/cluster/seeds.h"
 #include "daemon/peer/cluster_sockets.h"
-#include "daemon/peer/node_addr.h"
+#include "net/sockaddr.h"
 #include "settings/settings.h"
 
 #include <stdio.h>
@@ -14,9 +14,9 @@
 
 /* Gets the source address of the route to a seed, preferably a remote one. */
 static bool
-address_by_seeds(const struct local_member_config *c, struct cluster_addr *ret)
+address_by_seeds(const struct local_member_config *c, struct addr *ret)
 {
-    struct cluster_addr addr[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX];
     bool news, found = false;
     size_t count;
 
@@ -26,9 +26,9 @@ address_by_seeds(const struct local_member_config *c, struct cluster_addr *ret)
     seeds_wait(c->seeds, ADDRESS_WAIT);
     count = seeds_get(c->seeds, addr, &news);
     for (size_t i = 0; i < count; i++) {
-        struct cluster_addr a;
+        struct addr a;
 
-        if ((!found || node_addr_is_loopback(ret)) && node_addr_towards(&addr[i], &a)) {
+        if ((!found || addr_is_loopback(ret)) && sockaddr_towards(&addr[i], &a)) {
             *ret = a;
             found = true;
         }
@@ -37,14 +37,14 @@ address_by_seeds(const struct local_member_config *c, struct cluster_addr *ret)
 }
 
 /* Returns the address to advertise. */
-static struct cluster_addr
+static struct addr
 address_find(const struct local_member_config *c)
 {
-    struct cluster_addr a;
+    struct addr a;
 
-    if (!node_addr_parse_ip(c->settings->net.host, &a) && !cluster_sockets_address(c->places, &a) &&
-        !address_by_seeds(c, &a) && !node_addr_outward(&a)) {
-        (void)node_addr_parse_ip("127.0.0.1", &a);
+    if (!sockaddr_parse_ip(c->settings->net.host, &a) && !cluster_sockets_address(c->places, &a) &&
+        !address_by_seeds(c, &a) && !sockaddr_outward(&a)) {
+        (void)sockaddr_parse_ip("127.0.0.1", &a);
     }
     a.port = (uint16_t)c->places->port;
     return a;
@@ -87,7 +87,7 @@ local_member_make(const struct local_member_config *config, struct member_info *
 {
     const struct settings *s = config->settings;
     err_t e = name_check("host", s->net.host, CLUSTER_HOST_MAX, d);
-    char text[NODE_ADDR_TEXT_MAX];
+    char text[ADDR_TEXT_MAX];
 
     if (!e) {
         e = name_check("zone", s->cluster.zone, CLUSTER_ZONE_MAX, d);
@@ -97,7 +97,7 @@ local_member_make(const struct local_member_config *config, struct member_info *
     }
     ret->addr = address_find(config);
     snprintf(ret->host, sizeof ret->host, "%.63s",
-             s->net.host[0] != '\0' ? s->net.host : node_addr_print_ip(&ret->addr, text));
+             s->net.host[0] != '\0' ? s->net.host : addr_print_ip(&ret->addr, text));
     ret->client_port = (uint16_t)config->client_port;
     ret->workers = (uint16_t)s->net.threads;
     ret->nonce = (uint64_t)clock_now();
@@ -110,13 +110,13 @@ local_member_make(const struct local_member_config *config, struct member_info *
 
 bool
 local_member_correct(const struct settings *s, struct cluster_sockets *places,
-                     const struct cluster_addr *peer, struct member_info *self)
+                     const struct addr *peer, struct member_info *self)
 {
-    char text[NODE_ADDR_TEXT_MAX];
-    struct cluster_addr a, listed;
+    char text[ADDR_TEXT_MAX];
+    struct addr a, listed;
 
-    if (node_addr_parse_ip(s->net.host, NULL) || !node_addr_towards(peer, &a) ||
-        node_addr_is_loopback(&a) || !cluster_sockets_advertise(places, &a) ||
+    if (sockaddr_parse_ip(s->net.host, NULL) || !sockaddr_towards(peer, &a) ||
+        addr_is_loopback(&a) || !cluster_sockets_advertise(places, &a) ||
         memcmp(a.ip, self->addr.ip, sizeof a.ip) == 0) {
         return false;
     }
@@ -125,7 +125,7 @@ local_member_correct(const struct settings *s, struct cluster_sockets *places,
     if (s->net.host[0] == '\0' && !cluster_sockets_address(places, &listed) &&
         s->cluster.placement == SETTINGS_PLACEMENT_NATIVE) {
         memset(self->host, 0, sizeof self->host);
-        snprintf(self->host, sizeof self->host, "%.63s", node_addr_print_ip(&a, text));
+        snprintf(self->host, sizeof self->host, "%.63s", addr_print_ip(&a, text));
     }
     return true;
 }

@@ -26,4 +26,4 @@ MUST_CHECK err_t local_member_make(const struct local_member_config *config,
  * leaves by another address.  Returns true if it did.  The ID never changes, because it owns the
  * data directory. */
 bool local_member_correct(const struct settings *s, struct cluster_sockets *places,
-                          const struct cluster_addr *peer, struct member_info *self);
+                          const struct addr *peer, struct member_info *self);

@@ -1,10 +1,10 @@
 #include "config.h"
 
-#include "daemon/cluster/seed_lookup.h"
 #include "base/lines.h"
+#include "daemon/cluster/seed_lookup.h"
 #include "daemon/os/small_file.h"
-#include "daemon/peer/node_addr.h"
 #include "net/listen_addr.h"
+#include "net/sockaddr.h"
 
 #include <arpa/nameser.h>
 #include <errno.h>
@@ -22,7 +22,7 @@
 #define SEEDS_ANSWER_MAX 16384      /* bytes of an answer of the resolver */
 
 void
-seed_lookup_add(struct seed_lookup_result *r, const struct cluster_addr *a)
+seed_lookup_add(struct seed_lookup_result *r, const struct addr *a)
 {
     for (size_t i = 0; i < r->count; i++) {
         if (memcmp(&r->addr[i], a, sizeof *a) == 0) {
@@ -63,7 +63,7 @@ entry_add(struct seed_lookup_result *r, struct slice text, uint16_t port, struct
 {
     char entry[SEEDS_ENTRY_MAX];
     struct listen_addr_spec spec;
-    struct cluster_addr a;
+    struct addr a;
 
     text = lines_trim(text);
     if (text.len == 0) {
@@ -77,7 +77,7 @@ entry_add(struct seed_lookup_result *r, struct slice text, uint16_t port, struct
         if (host_parse(entry, &spec, d)) {
             return ERR_INVALID;
         }
-        if (node_addr_parse_ip(spec.host, &a)) {
+        if (sockaddr_parse_ip(spec.host, &a)) {
             a.port = spec.port != LISTEN_ADDR_PORT_NONE ? (uint16_t)spec.port : port;
             seed_lookup_add(r, &a);
             return ERR_OK;
@@ -115,9 +115,9 @@ host_look_up(const char *entry, uint16_t port, struct seed_lookup_result *r, str
         return e;
     }
     for (const struct addrinfo *ai = found; ai != NULL; ai = ai->ai_next) {
-        struct cluster_addr a;
+        struct addr a;
 
-        if (node_addr_from_sockaddr(ai->ai_addr, &a)) {
+        if (sockaddr_to_addr(ai->ai_addr, &a)) {
             seed_lookup_add(r, &a);
         }
     }
@@ -146,8 +146,8 @@ targets_add(struct seed_lookup_result *r, const char *name, const unsigned char 
         /* priority, weight, port, target */
         if (ns_parserr(&msg, ns_s_an, i, &rr) < 0 || ns_rr_type(rr) != ns_t_srv ||
             ns_rr_rdlen(rr) < 7 ||
-            dn_expand(ns_msg_base(msg), ns_msg_end(msg), ns_rr_rdata(rr) + 6, host,
-                      sizeof host) < 0) {
+            dn_expand(ns_msg_base(msg), ns_msg_end(msg), ns_rr_rdata(rr) + 6, host, sizeof host) <
+                0) {
             continue;
         }
         port = ns_get16(ns_rr_rdata(rr) + 4);

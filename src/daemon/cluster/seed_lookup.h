@@ -14,13 +14,13 @@
 
 /* The caller zeroes it, and frees names with buf_free(). */
 struct seed_lookup_result {
-    struct cluster_addr addr[SEED_LOOKUP_MAX];
-    size_t              count;
-    struct buf          names; /* further entries, each followed by a NUL */
+    struct addr addr[SEED_LOOKUP_MAX];
+    size_t count;
+    struct buf names; /* further entries, each followed by a NUL */
 };
 
 /* Adds an address, unless it is there already or there is no room. */
-void seed_lookup_add(struct seed_lookup_result *r, const struct cluster_addr *a);
+void seed_lookup_add(struct seed_lookup_result *r, const struct addr *a);
 /* Splits a list into literal addresses and further entries, without blocking.  port is the default.
  * ERR_INVALID: an entry is malformed. */
 MUST_CHECK err_t seed_lookup_list(const char *list, uint16_t port, struct seed_lookup_result *ret,

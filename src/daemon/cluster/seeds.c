@@ -53,7 +53,7 @@ struct seeds {
     unsigned         owners;   /* reference count: the caller and each thread */
     bool             is_done;  /* each entry was looked up once */
     bool             resolved; /* the last lookup of each entry has succeeded */
-    struct cluster_addr addr[SEEDS_MAX];
+    struct addr addr[SEEDS_MAX];
     size_t           count;
 };
 
@@ -291,7 +291,7 @@ failures_log(struct seeds *s, const struct progress *p, usec_t now)
 static int
 addr_order(const void *a, const void *b)
 {
-    return memcmp(a, b, sizeof(struct cluster_addr));
+    return memcmp(a, b, sizeof(struct addr));
 }
 
 static void
@@ -418,7 +418,7 @@ seeds_wait(struct seeds *s, usec_t timeout)
 }
 
 size_t
-seeds_get(struct seeds *s, struct cluster_addr ret[SEEDS_MAX], bool *ret_news)
+seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news)
 {
     size_t count;
 

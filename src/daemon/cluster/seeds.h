@@ -41,7 +41,7 @@ MUST_CHECK err_t seeds_start(const struct seeds_config *config, struct seeds **r
 void seeds_wait(struct seeds *s, usec_t timeout);
 /* Copies the known addresses, sorted, and returns their count.  *ret_news is true if they have
  * changed since the last call with a ret_news; NULL is allowed. */
-size_t seeds_get(struct seeds *s, struct cluster_addr ret[SEEDS_MAX], bool *ret_news);
+size_t seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news);
 /* True if the last lookup has succeeded for all entries. */
 bool seeds_are_resolved(struct seeds *s);
 /* Adds entries and resolves them now.  ERR_INVALID: malformed entry; ERR_RANGE: list too long.

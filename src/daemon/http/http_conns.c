@@ -38,7 +38,7 @@ http_conns_enter(struct http_conns *c, const void *conn, int fd, const struct co
     if (i < HTTP_CONNECTIONS_MAX) {
         c->guest[i] = (struct http_guest){ .conn = conn, .fd = fd };
         c->slots[i].since = now;
-        memcpy(c->slots[i].ip, from->u.ip, sizeof c->slots[i].ip);
+        memcpy(c->slots[i].ip, from->addr.ip, sizeof c->slots[i].ip);
     }
     (void)pthread_mutex_unlock(&c->lock);
 }

@@ -20,7 +20,9 @@ cluster_conn_release(struct cluster_conn *k)
 {
     struct channel c = k->channel;
 
-    (void)epoll_ctl(k->all->epoll, EPOLL_CTL_DEL, c.fd, NULL);
+    if (k->events != 0) {
+        (void)epoll_ctl(k->all->epoll, EPOLL_CTL_DEL, c.fd, NULL);
+    }
     ev_timer_stop(k->all->loop->ev, &k->deadline);
     k->channel = channel_of(-1);
     k->events = 0;
@@ -38,6 +40,7 @@ cluster_conn_free(struct cluster_conn *k)
         secret_wipe(k->out.ptr, k->out.cap);
     }
     channel_close(&c);
+    peer_dial_cancel(&k->dial);
     if (k->next != NULL) {
         k->next->prev = k->prev;
     }
@@ -65,14 +68,10 @@ cluster_conn_end(struct cluster_conn *k, enum cluster_conns_end end, int error)
     struct cluster_conns *t = k->all;
     struct cluster_conns_result r = {
         .end = end, .purpose = k->purpose, .addr = k->addr, .id = k->id, .error = error,
-        .hello = k->hello,
+        .hello = k->hello, .why = k->dial.why,
     };
-    char why[PEER_AUTH_TEXT];
     bool calls = k->calls;
 
-    if (end == CLUSTER_CONNS_UNTRUSTED) {
-        r.why = peer_auth_error_text(t->peer_auth, k->channel.tls, error, why);
-    }
     cluster_conn_free(k);
     if (calls) {
         t->ops->ended(t->arg, &r);
@@ -83,26 +82,21 @@ void
 cluster_conn_break(struct cluster_conn *k, int error)
 {
     struct cluster_conns *t = k->all;
-    bool untrusted = k->channel.tls != NULL && k->step == CLUSTER_CONN_GREETING;
     char why[PEER_AUTH_TEXT];
 
-    if (untrusted && !k->calls && error == EPROTO) {
+    if (k->channel.tls != NULL && k->step == CLUSTER_CONN_GREETING && error == EPROTO) {
         t->ops->odd(t->arg, &k->addr, NULL, PEER_WELCOME,
                     peer_auth_error_text(t->peer_auth, k->channel.tls, error, why));
     }
-    cluster_conn_end(k, untrusted ? CLUSTER_CONNS_UNTRUSTED : CLUSTER_CONNS_FAILED, error);
+    cluster_conn_end(k, CLUSTER_CONNS_FAILED, error);
 }
 
 static void
 cluster_conn_on_deadline(struct ev_loop *ev, struct ev_timer *w, int events)
 {
-    struct cluster_conn *k = w->data;
-
     (void)ev;
     (void)events;
-    cluster_conn_end(
-        k, k->step == CLUSTER_CONN_GREETING ? CLUSTER_CONNS_FOREIGN : CLUSTER_CONNS_FAILED,
-        ETIMEDOUT);
+    cluster_conn_end(w->data, CLUSTER_CONNS_FAILED, ETIMEDOUT);
 }
 
 void
@@ -118,7 +112,8 @@ cluster_conn_allow(struct cluster_conn *k, usec_t time)
 
 /* -- messages ---------------------------------------------------------------------------------- */
 
-bool
+/* Appends the reply to an incoming hello.  Returns false if out of memory. */
+static bool
 cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict)
 {
     struct peer_hello h = k->all->self;
@@ -189,19 +184,6 @@ cluster_conn_state(const struct cluster_conn *k, struct slice *ret)
     return true;
 }
 
-static enum peer_verdict
-hello_judge(const struct peer_hello *self, const struct peer_hello *h)
-{
-    if (h->label != self->label) {
-        return PEER_LABEL;
-    }
-    if (h->from == self->from) {
-        return PEER_SELF;
-    }
-    return h->version_max < self->version_min || h->version_min > self->version_max ? PEER_VERSION
-                                                                                    : PEER_WELCOME;
-}
-
 /* Returns the verdict on an incoming hello. */
 static enum peer_verdict
 cluster_conn_judge(const struct cluster_conn *k)
@@ -209,9 +191,7 @@ cluster_conn_judge(const struct cluster_conn *k)
     if (k->channel.tls == NULL && !peer_auth_accepts_plain(k->all->peer_auth)) {
         return PEER_PLAIN;
     }
-    return peer_auth_check_proof(k->all->peer_auth, k->channel.tls, k->in.ptr)
-               ? hello_judge(&k->all->self, &k->hello)
-               : PEER_KEY;
+    return peer_auth_judge(k->all->peer_auth, k->channel.tls, &k->all->self, &k->hello, k->in.ptr);
 }
 
 static const char *const odd_words[] = {
@@ -258,26 +238,35 @@ cluster_conn_answer(struct cluster_conn *k)
     return true;
 }
 
-/* Handles the reply to the local hello. */
-static bool
-cluster_conn_answered(struct cluster_conn *k)
+/* Ends an outgoing connection that got no valid welcome.  answer may be NULL. */
+static void
+cluster_conn_fail(struct cluster_conn *k, const struct peer_hello *answer, enum link_error fault)
+{
+    enum cluster_conns_end end = CLUSTER_CONNS_FAILED;
+
+    if (fault == PEER_FAULT_UNTRUSTED && answer != NULL) {
+        k->hello.verdict = PEER_KEY; /* a local rejection is reported like the peer's */
+    }
+    if (answer != NULL) {
+        end = k->hello.verdict != PEER_WELCOME ? CLUSTER_CONNS_REFUSED : CLUSTER_CONNS_FOREIGN;
+    } else if (fault == PEER_FAULT_UNTRUSTED) {
+        end = CLUSTER_CONNS_UNTRUSTED;
+    } else if (fault == PEER_FAULT_MALFORMED || (fault == PEER_FAULT_TIMEOUT && k->dial.greeted)) {
+        end = CLUSTER_CONNS_FOREIGN;
+    }
+    cluster_conn_end(k, end, k->dial.error);
+}
+
+bool
+cluster_conn_dialed(struct cluster_conn *k, const struct peer_hello *answer, enum link_error fault)
 {
     struct cluster_conns *t = k->all;
 
-    if (!peer_read_hello(k->in.ptr, &k->hello)) {
-        cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
-        return false;
+    if (answer != NULL) {
+        k->hello = *answer;
     }
-    if (k->hello.verdict == PEER_WELCOME &&
-        !peer_auth_check_proof(t->peer_auth, k->channel.tls, k->in.ptr)) {
-        k->hello.verdict = PEER_KEY; /* a local rejection is reported like the peer's */
-    }
-    buf_shift(&k->in, PEER_HELLO);
-    if (k->hello.verdict != PEER_WELCOME) {
-        cluster_conn_end(k, CLUSTER_CONNS_REFUSED, 0);
-    } else if (hello_judge(&t->self, &k->hello) != PEER_WELCOME ||
-               (k->id != 0 && k->hello.from != k->id)) {
-        cluster_conn_end(k, CLUSTER_CONNS_FOREIGN, 0);
+    if (fault != PEER_FAULT_NONE) {
+        cluster_conn_fail(k, answer, fault);
     } else if (!t->ops->greeted(t->arg, true, &k->addr, &k->hello)) {
         cluster_conn_end(k, CLUSTER_CONNS_STRANGER, 0);
     } else if (k->purpose == PEER_PROBE) {
@@ -330,7 +319,7 @@ cluster_conn_part(struct cluster_conn *k)
     struct cluster_conns *t = k->all;
 
     if ((k->purpose == PEER_DATA || k->purpose == PEER_TEXT) && k->verdict == PEER_WELCOME) {
-        struct cluster_addr from = k->addr;
+        struct addr from = k->addr;
         struct peer_hello h = k->hello;
         struct channel c = cluster_conn_release(k);
 
@@ -379,7 +368,7 @@ cluster_conn_received(struct cluster_conn *k, size_t n)
     if (k->in.len < PEER_HELLO) {
         return true;
     }
-    return k->calls ? cluster_conn_answered(k) : cluster_conn_answer(k);
+    return cluster_conn_answer(k);
 }
 
 bool

@@ -6,13 +6,14 @@
  */
 #pragma once
 #include "daemon/peer/cluster_conns.h"
+#include "daemon/peer/peer_dial.h"
 #include <stdint.h>
 
 enum cluster_conn_step {
-    CLUSTER_CONN_CONNECTING,
+    CLUSTER_CONN_DIALING,   /* outgoing, until the hello is answered */
     CLUSTER_CONN_OPENING,   /* accepted, nothing received yet */
     CLUSTER_CONN_SHAKING,   /* the TLS handshake thread has the channel */
-    CLUSTER_CONN_GREETING,  /* exchanging hellos */
+    CLUSTER_CONN_GREETING,  /* reading the hello */
     CLUSTER_CONN_SENDING,   /* sending the local state; the initiator sends first */
     CLUSTER_CONN_RECEIVING, /* receiving the peer's state */
     CLUSTER_CONN_PARTING,   /* all received, flushing the output */
@@ -21,13 +22,14 @@ enum cluster_conn_step {
 struct cluster_conn {
     struct cluster_conns  *all;
     struct cluster_conn   *next, *prev;
+    struct peer_dial       dial;
     struct channel         channel;
     /* The channel's descriptor; valid during CLUSTER_CONN_SHAKING. */
     int                    handshakes_fd;
     bool                   leaves; /* evicted; counts in all->leaving until freed */
     uint32_t               events; /* registered with epoll */
     struct ev_timer        deadline;
-    struct cluster_addr    addr;
+    struct addr            addr;
     enum peer_purpose      purpose;
     enum cluster_conn_step step;
     node_id                id;
@@ -51,8 +53,9 @@ void cluster_conn_break(struct cluster_conn *k, int error);
 /* Restarts the timeout. */
 void cluster_conn_allow(struct cluster_conn *k, usec_t time);
 
-/* Appends the local hello to out.  Returns false if out of memory. */
-MUST_CHECK bool cluster_conn_greet(struct cluster_conn *k, enum peer_verdict verdict);
+/* Handles the result of k->dial; k has its channel by then.  Returns false if k has been freed. */
+bool cluster_conn_dialed(struct cluster_conn *k, const struct peer_hello *answer,
+                         enum link_error fault);
 /* Returns how many bytes may be read without passing the end of this exchange. */
 size_t cluster_conn_room(const struct cluster_conn *k);
 /* Handles n new bytes of input.  Returns false if k has been freed. */

@@ -1,17 +1,15 @@
 #include "daemon/peer/cluster_conns.h"
 #include "daemon/peer/cluster_conn.h"
-#include "daemon/peer/node_addr.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/conn_evict.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define READS_MAX  8    /* per loop iteration */
@@ -98,7 +96,7 @@ tcp_handshake(struct cluster_conn *k)
     struct cluster_conns *t = k->all;
     struct channel c = cluster_conn_release(k);
 
-    c.tls = k->calls ? peer_auth_call(t->peer_auth, c.fd) : peer_auth_answer(t->peer_auth, c.fd);
+    c.tls = peer_auth_answer(t->peer_auth, c.fd);
     k->step = CLUSTER_CONN_SHAKING;
     k->handshakes_fd = c.fd;
     if (c.tls == NULL) {
@@ -151,34 +149,13 @@ tcp_open(struct cluster_conn *k)
     return false;
 }
 
-static bool
-tcp_connected(struct cluster_conn *k)
-{
-    int error = 0;
-    socklen_t len = sizeof error;
-
-    if (getsockopt(k->channel.fd, SOL_SOCKET, SO_ERROR, &error, &len) < 0) {
-        error = errno;
-    }
-    if (error != 0) {
-        cluster_conn_end(k, CLUSTER_CONNS_FAILED, error);
-        return false;
-    }
-    if (!peer_auth_sends_plain(k->all->peer_auth)) {
-        return tcp_handshake(k);
-    }
-    k->step = CLUSTER_CONN_GREETING;
-    return true;
-}
-
 static void
 tcp_turn(struct cluster_conn *k)
 {
     bool more = true;
     uint32_t events;
 
-    if ((k->step == CLUSTER_CONN_CONNECTING && !tcp_connected(k)) ||
-        (k->step == CLUSTER_CONN_OPENING && !tcp_open(k))) {
+    if (k->step == CLUSTER_CONN_OPENING && !tcp_open(k)) {
         return;
     }
     for (int i = 0; i < READS_MAX && more; i++) {
@@ -212,9 +189,6 @@ cluster_conns_on_shaken(void *arg, void *conn, const struct channel *channel, in
         cluster_conn_break(k, error);
         return;
     }
-    if (k->calls) {
-        peer_auth_add_proof(t->peer_auth, k->channel.tls, k->out.ptr);
-    }
     cluster_conn_allow(k, t->timeout);
     tcp_turn(k); /* the handshake may have buffered input */
 }
@@ -235,14 +209,13 @@ cluster_conns_on_ready(struct ev_loop *ev, struct ev_io *w, int events)
 
 /* -- opening ----------------------------------------------------------------------------------- */
 
-/* Returns NULL if out of memory.  Always takes ownership of fd. */
+/* Returns NULL if out of memory. */
 static struct cluster_conn *
-tcp_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool calls)
+tcp_new(struct cluster_conns *t, const struct addr *addr, bool calls)
 {
     struct cluster_conn *k = calloc(1, sizeof *k);
 
     if (k == NULL) {
-        (void)close(fd);
         return NULL;
     }
     k->all = t;
@@ -258,12 +231,7 @@ tcp_new(struct cluster_conns *t, int fd, const struct cluster_addr *addr, bool c
     } else {
         t->in++;
     }
-    k->channel = channel_of(fd);
-    if (!tcp_watch(k, calls ? EPOLLOUT : EPOLLIN)) {
-        cluster_conn_free(k);
-        return NULL;
-    }
-    cluster_conn_allow(k, t->timeout);
+    k->channel = channel_of(-1);
     return k;
 }
 
@@ -321,7 +289,7 @@ cluster_conns_make_room(struct cluster_conns *t)
 }
 
 void
-cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr *from)
+cluster_conns_accept(struct cluster_conns *t, int fd, const struct addr *from)
 {
     struct cluster_conn *k;
 
@@ -329,20 +297,23 @@ cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr 
     if (t->in >= CLUSTER_CONNS_MAX) {
         cluster_conns_make_room(t);
     }
-    if (t->in >= CLUSTER_CONNS_MAX) {
+    k = t->in < CLUSTER_CONNS_MAX ? tcp_new(t, from, false) : NULL;
+    if (k == NULL) {
         (void)close(fd);
         return;
     }
-    k = tcp_new(t, fd, from, false);
-    if (k != NULL) {
-        k->step = CLUSTER_CONN_OPENING;
+    k->channel = channel_of(fd);
+    k->step = CLUSTER_CONN_OPENING;
+    cluster_conn_allow(k, t->timeout);
+    if (!tcp_watch(k, EPOLLIN)) {
+        cluster_conn_free(k);
     }
 }
 
 /* True if such an outgoing connection is in progress. */
 static bool
 cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose,
-                  const struct cluster_addr *to)
+                  const struct addr *to)
 {
     for (const struct cluster_conn *k = t->first; k != NULL; k = k->next) {
         if (k->calls && k->step != CLUSTER_CONN_PARTING && k->purpose == purpose &&
@@ -353,41 +324,41 @@ cluster_conns_has(const struct cluster_conns *t, enum peer_purpose purpose,
     return false;
 }
 
+static void
+cluster_conns_on_dialed(void *arg, const struct channel *channel, const struct peer_hello *answer,
+                        enum link_error fault)
+{
+    struct cluster_conn *k = arg;
+
+    k->channel = *channel;
+    if (cluster_conn_dialed(k, answer, fault)) {
+        tcp_turn(k);
+    }
+}
+
 void
 cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose,
-                   const struct cluster_addr *to, node_id id)
+                   const struct addr *to, node_id id)
 {
-    static const int on = 1;
-    struct cluster_conns_result r = {
-        .end = CLUSTER_CONNS_FAILED, .purpose = purpose, .addr = *to, .id = id
-    };
-    struct sockaddr_storage sa;
-    socklen_t len = node_addr_sockaddr(to, &sa);
+    /* With TLS, the handshake and the hellos each have the time. */
+    usec_t timeout = peer_auth_sends_plain(t->peer_auth) ? t->timeout : 2 * t->timeout;
+    struct peer_hello hello = t->self;
     struct cluster_conn *k;
-    int fd;
 
     assert(purpose == PEER_SYNC || purpose == PEER_PROBE);
     if (t->out >= CLUSTER_CONNS_MAX || cluster_conns_has(t, purpose, to)) {
         return;
     }
-    fd = socket(sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0 || (connect(fd, (struct sockaddr *)&sa, len) < 0 && errno != EINPROGRESS)) {
-        r.error = errno;
-        if (fd >= 0) {
-            (void)close(fd);
-        }
-        t->ops->ended(t->arg, &r);
+    k = tcp_new(t, to, true);
+    if (k == NULL) {
         return;
     }
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    k = tcp_new(t, fd, to, true);
-    if (k != NULL) {
-        k->purpose = purpose;
-        k->id = id;
-        k->step = CLUSTER_CONN_CONNECTING;
-        if (!cluster_conn_greet(k, PEER_WELCOME)) {
-            cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
-        }
+    k->purpose = hello.purpose = purpose;
+    k->id = id;
+    k->step = CLUSTER_CONN_DIALING;
+    k->dial.peer_auth = t->peer_auth;
+    if (peer_dial_start(&k->dial, t->loop, to, &hello, id, timeout, cluster_conns_on_dialed, k)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, k->dial.error);
     }
 }
 

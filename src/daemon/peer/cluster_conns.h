@@ -49,7 +49,7 @@ enum cluster_conns_end {
 struct cluster_conns_result {
     enum cluster_conns_end end;
     enum peer_purpose      purpose;
-    struct cluster_addr    addr;
+    struct addr            addr;
     node_id                id;    /* expected node; 0: any */
     int                    error; /* an errno, or 0 */
     const char            *why;   /* UNTRUSTED; valid until ended() returns */
@@ -60,20 +60,20 @@ struct cluster_conns_result {
 struct cluster_conns_ops {
     /* A node has opened a data or text link.  Takes ownership of the non-blocking channel, after
      * the hello. */
-    void (*linked)(void *arg, const struct channel *c, const struct cluster_addr *from,
+    void (*linked)(void *arg, const struct channel *c, const struct addr *from,
                    const struct peer_hello *h);
     /* A valid hello has arrived.  Returns false to end the connection with a stranger. */
-    bool (*greeted)(void *arg, bool calls, const struct cluster_addr *addr,
+    bool (*greeted)(void *arg, bool calls, const struct addr *addr,
                     const struct peer_hello *h);
     /* A full state has arrived.  calls: the connection is outgoing; secret: it uses TLS. */
-    void (*synced)(void *arg, bool calls, bool secret, const struct cluster_addr *from,
+    void (*synced)(void *arg, bool calls, bool secret, const struct addr *from,
                    struct slice bytes);
     /* Appends the local state.  Unless calls is set, it answers the state last received. */
-    bool (*state)(void *arg, bool calls, bool secret, const struct cluster_addr *to,
+    bool (*state)(void *arg, bool calls, bool secret, const struct addr *to,
                   struct buf *out);
     /* Reports a foreign node, a duplicate of this node's ID, or invalid input (h is NULL).  why
      * describes the problem. */
-    void (*odd)(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
+    void (*odd)(void *arg, const struct addr *from, const struct peer_hello *h,
                 enum peer_verdict verdict, const char *why);
     /* An outgoing connection has ended.  May start others. */
     void (*ended)(void *arg, const struct cluster_conns_result *r);
@@ -102,10 +102,10 @@ MUST_CHECK err_t cluster_conns_open(struct cluster_conns *t, struct loop *loop,
                                     struct peer_auth *peer_auth,
                                     const struct cluster_conns_ops *ops, void *arg);
 /* Serves an incoming connection.  Takes ownership of fd. */
-void cluster_conns_accept(struct cluster_conns *t, int fd, const struct cluster_addr *from);
+void cluster_conns_accept(struct cluster_conns *t, int fd, const struct addr *from);
 /* Connects to a node for PEER_SYNC or PEER_PROBE.  id: the expected node, or 0.  Does nothing at
  * the limit, or if a connection with this purpose and address is in progress. */
 void cluster_conns_call(struct cluster_conns *t, enum peer_purpose purpose,
-                        const struct cluster_addr *to, node_id id);
+                        const struct addr *to, node_id id);
 /* Closes all connections without callbacks.  Idempotent. */
 void cluster_conns_close(struct cluster_conns *t);

@@ -1,7 +1,7 @@
 #include "daemon/peer/cluster_sockets.h"
-#include "daemon/peer/node_addr.h"
 #include "net/datagram.h"
 #include "net/listen_addr.h"
+#include "net/sockaddr.h"
 #include "settings/settings.h"
 
 #include <assert.h>
@@ -28,12 +28,12 @@ place_on_datagram(struct ev_loop *ev, struct ev_io *w, int events)
         socklen_t len = sizeof sa;
         ssize_t n = recvfrom(p->udp_fd, all->rx, sizeof all->rx, MSG_DONTWAIT | MSG_TRUNC,
                              (struct sockaddr *)&sa, &len);
-        struct cluster_addr from;
+        struct addr from;
 
         if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
             return;
         }
-        if (n >= 0 && node_addr_from_sockaddr((struct sockaddr *)&sa, &from)) {
+        if (n >= 0 && sockaddr_to_addr((struct sockaddr *)&sa, &from)) {
             all->ops->datagram(all->arg, &from, (size_t)n);
         }
     }
@@ -43,10 +43,10 @@ static void
 place_on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_storage *peer)
 {
     struct cluster_sockets *all = arg;
-    struct cluster_addr from;
+    struct addr from;
 
     (void)l;
-    if (node_addr_from_sockaddr((const struct sockaddr *)peer, &from)) {
+    if (sockaddr_to_addr((const struct sockaddr *)peer, &from)) {
         all->ops->accepted(all->arg, fd, &from);
     } else {
         (void)close(fd);
@@ -96,18 +96,18 @@ cluster_sockets_resume(struct cluster_sockets *p)
 /* Picks the socket to send from: of the same family, and preferably loopback only for a loopback
  * destination. */
 static struct place *
-place_for(struct cluster_sockets *all, const struct cluster_addr *to)
+place_for(struct cluster_sockets *all, const struct addr *to)
 {
     struct place *found = NULL;
 
     for (size_t i = 0; i < all->count; i++) {
         struct place *p = &all->place[(all->advertised + i) % all->count];
 
-        if (node_addr_is_v4(&p->local) != node_addr_is_v4(to)) {
+        if (addr_is_v4(&p->local) != addr_is_v4(to)) {
             continue;
         }
-        if (node_addr_is_any(&p->local) ||
-            node_addr_is_loopback(&p->local) == node_addr_is_loopback(to)) {
+        if (addr_is_any(&p->local) ||
+            addr_is_loopback(&p->local) == addr_is_loopback(to)) {
             return p;
         }
         found = found == NULL ? p : found;
@@ -116,12 +116,12 @@ place_for(struct cluster_sockets *all, const struct cluster_addr *to)
 }
 
 bool
-cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to, const void *bytes,
+cluster_sockets_send(struct cluster_sockets *p, const struct addr *to, const void *bytes,
                      size_t n)
 {
     const struct place *from = place_for(p, to);
     struct sockaddr_storage sa;
-    socklen_t len = node_addr_sockaddr(to, &sa);
+    socklen_t len = sockaddr_of(to, &sa);
 
     return from != NULL && sendto(from->udp_fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL,
                                   (struct sockaddr *)&sa, len) >= 0;
@@ -153,11 +153,11 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
     struct place *p = &all->place[all->count];
     const int rcvbuf = PLACES_RCVBUF;
     struct sockaddr_storage at;
-    struct cluster_addr a;
+    struct addr a;
     socklen_t len;
     err_t e;
 
-    if (!node_addr_from_sockaddr(sa, &a)) {
+    if (!sockaddr_to_addr(sa, &a)) {
         return err_set(d, ERR_INVALID, "neither IPv4 nor IPv6");
     }
     for (size_t i = 0; i < all->count; i++) {
@@ -170,14 +170,14 @@ place_open(struct cluster_sockets *all, const struct sockaddr *sa, struct err_de
     }
     *p = (struct place){ .all = all, .udp_fd = -1 };
     a.port = (uint16_t)all->port;
-    len = node_addr_sockaddr(&a, &at);
+    len = sockaddr_of(&a, &at);
     e = listener_open_tcp(&p->tcp, (struct sockaddr *)&at, len,
                           (int)all->settings->net.backlog, d);
     if (e) {
         return e;
     }
     a.port = listen_addr_port((struct sockaddr *)&p->tcp.local);
-    len = node_addr_sockaddr(&a, &at);
+    len = sockaddr_of(&a, &at);
     e = datagram_open((struct sockaddr *)&at, len, &p->udp_fd, d);
     if (e) {
         listener_close(&p->tcp);
@@ -279,18 +279,18 @@ cluster_sockets_are_local(const struct cluster_sockets *p)
     bool local = true;
 
     for (size_t i = 0; i < p->count; i++) {
-        local = local && node_addr_is_loopback(&p->place[i].local);
+        local = local && addr_is_loopback(&p->place[i].local);
     }
     return local;
 }
 
 bool
-cluster_sockets_advertise(struct cluster_sockets *p, const struct cluster_addr *a)
+cluster_sockets_advertise(struct cluster_sockets *p, const struct addr *a)
 {
     for (size_t i = 0; i < p->count; i++) {
-        const struct cluster_addr *local = &p->place[i].local;
+        const struct addr *local = &p->place[i].local;
 
-        if (node_addr_is_any(local) ? node_addr_is_v4(local) == node_addr_is_v4(a)
+        if (addr_is_any(local) ? addr_is_v4(local) == addr_is_v4(a)
                                     : memcmp(local->ip, a->ip, sizeof a->ip) == 0) {
             p->advertised = i;
             return true;
@@ -300,17 +300,17 @@ cluster_sockets_advertise(struct cluster_sockets *p, const struct cluster_addr *
 }
 
 bool
-cluster_sockets_address(const struct cluster_sockets *p, struct cluster_addr *ret)
+cluster_sockets_address(const struct cluster_sockets *p, struct addr *ret)
 {
     bool found = false;
 
     for (size_t i = 0; i < p->count; i++) {
-        const struct cluster_addr *a = &p->place[i].local;
+        const struct addr *a = &p->place[i].local;
 
-        if (node_addr_is_any(a)) {
+        if (addr_is_any(a)) {
             return false;
         }
-        if (!found || node_addr_is_loopback(ret)) {
+        if (!found || addr_is_loopback(ret)) {
             *ret = *a;
             found = true;
         }

@@ -19,9 +19,9 @@ struct settings;
 /* Callbacks; arg is that of cluster_sockets_start(). */
 struct cluster_sockets_ops {
     /* A datagram of n bytes is in rx; it is truncated if n > PLACE_RX_BYTES. */
-    void (*datagram)(void *arg, const struct cluster_addr *from, size_t n);
+    void (*datagram)(void *arg, const struct addr *from, size_t n);
     /* See listener_ops. */
-    void (*accepted)(void *arg, int fd, const struct cluster_addr *from);
+    void (*accepted)(void *arg, int fd, const struct addr *from);
     void (*starved)(void *arg, int error);
 };
 
@@ -31,7 +31,7 @@ struct place {
     int                     udp_fd; /* -1: closed */
     struct ev_io            udp;
     struct listener         tcp;
-    struct cluster_addr     local;
+    struct addr             local;
 };
 
 /* A zeroed one is closed. */
@@ -57,7 +57,7 @@ MUST_CHECK err_t cluster_sockets_open(struct cluster_sockets *p, const struct se
 void cluster_sockets_start(struct cluster_sockets *p, struct loop *loop,
                            const struct cluster_sockets_ops *ops, void *arg);
 /* Sends a datagram.  Returns false if sending fails or no socket suits the address. */
-bool cluster_sockets_send(struct cluster_sockets *p, const struct cluster_addr *to,
+bool cluster_sockets_send(struct cluster_sockets *p, const struct addr *to,
                           const void *bytes, size_t n);
 /* After starved(): accepts again. */
 void cluster_sockets_resume(struct cluster_sockets *p);
@@ -67,6 +67,6 @@ void cluster_sockets_close(struct cluster_sockets *p);
 /* True if only this machine reaches them. */
 bool cluster_sockets_are_local(const struct cluster_sockets *p);
 /* Sends from this address from now on.  Returns false if no socket receives at it. */
-bool cluster_sockets_advertise(struct cluster_sockets *p, const struct cluster_addr *a);
+bool cluster_sockets_advertise(struct cluster_sockets *p, const struct addr *a);
 /* Gets a bound address, preferably not loopback.  Returns false for a wildcard address. */
-bool cluster_sockets_address(const struct cluster_sockets *p, struct cluster_addr *ret);
+bool cluster_sockets_address(const struct cluster_sockets *p, struct addr *ret);

@@ -287,7 +287,7 @@ links_call(struct link_io *all, struct link *link, usec_t now)
 {
     const struct worker *worker = all->config.worker;
     const struct member_info *self = &worker->view->node[worker->view->self].info;
-    struct cluster_addr addr = link_addr(link);
+    struct addr addr = link_addr(link);
     struct peer_hello hello = {
         .purpose = PEER_DATA,
         .verdict = PEER_WELCOME,

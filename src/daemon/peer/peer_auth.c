@@ -280,8 +280,8 @@ peer_auth_add_proof(const struct peer_auth *t, struct tls *tls, char hello[PEER_
     }
 }
 
-bool
-peer_auth_check_proof(const struct peer_auth *t, struct tls *tls, const char hello[PEER_HELLO])
+static bool
+proof_check(const struct peer_auth *t, struct tls *tls, const char hello[PEER_HELLO])
 {
     const char *in = hello + PEER_HELLO - PEER_PROOF;
     uint8_t due[HMAC_BYTES], proof[HMAC_BYTES];
@@ -301,6 +301,25 @@ peer_auth_check_proof(const struct peer_auth *t, struct tls *tls, const char hel
     }
     tls_add_key(tls, id);
     return true;
+}
+
+enum peer_verdict
+peer_auth_judge(const struct peer_auth *t, struct tls *tls, const struct peer_hello *self,
+                const struct peer_hello *hello, const char bytes[PEER_HELLO])
+{
+    if (!proof_check(t, tls, bytes)) {
+        return PEER_KEY;
+    }
+    if (hello->label != self->label) {
+        return PEER_LABEL;
+    }
+    if (hello->from == self->from) {
+        return PEER_SELF;
+    }
+    if (hello->version_max < self->version_min || hello->version_min > self->version_max) {
+        return PEER_VERSION;
+    }
+    return PEER_WELCOME;
 }
 
 const char *

@@ -49,9 +49,12 @@ struct tls *peer_auth_answer(struct peer_auth *t, int fd);
 /* Adds proof of a cluster key to the hello, so that key rotation also locks out a node with a
  * valid certificate.  Connections without certificates need no proof. */
 void peer_auth_add_proof(const struct peer_auth *t, struct tls *tls, char hello[PEER_HELLO]);
-/* Verifies the proof in the peer's hello.  A local hello sent later uses the same key. */
-MUST_CHECK bool peer_auth_check_proof(const struct peer_auth *t, struct tls *tls,
-                                      const char hello[PEER_HELLO]);
+/* Checks the peer's hello against this node's own: proof of a key, cluster, ID and version.  bytes
+ * is its encoded form.  A local hello sent later uses the same key. */
+MUST_CHECK enum peer_verdict peer_auth_judge(const struct peer_auth *t, struct tls *tls,
+                                             const struct peer_hello *self,
+                                             const struct peer_hello *hello,
+                                             const char bytes[PEER_HELLO]);
 
 /* Describes a failed handshake, with the peer as subject ("has none of this node's keys").
  * Returns out or a static string. */

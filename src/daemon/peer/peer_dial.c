@@ -63,12 +63,20 @@ call_fail(struct peer_dial *c, const struct peer_hello *answer, enum link_error 
     c->done(c->arg, &channel, answer, fault);
 }
 
+static void
+call_fail_with(struct peer_dial *c, int error)
+{
+    c->error = error;
+    call_fail(c, NULL, peer_dial_fault(error));
+}
+
 /* Handles an error or EOF (error 0).  Before the first reply byte, this may be a TLS rejection. */
 static void
 call_break(struct peer_dial *c, int error)
 {
     char why[PEER_AUTH_TEXT];
 
+    c->error = error;
     if (c->channel.tls != NULL && c->got == 0) {
         c->why = peer_auth_error_text(c->peer_auth, c->channel.tls, error, why);
         call_fail(c, NULL, PEER_FAULT_UNTRUSTED);
@@ -87,21 +95,13 @@ answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
         [PEER_SELF] = PEER_FAULT_SELF, [PEER_PLAIN] = PEER_FAULT_PLAIN,
         [PEER_KEY] = PEER_FAULT_UNTRUSTED,
     };
+    enum peer_verdict verdict = answer->verdict;
 
-    if (answer->verdict != PEER_WELCOME) {
-        return fault[answer->verdict];
+    if (verdict == PEER_WELCOME) {
+        verdict = peer_auth_judge(c->peer_auth, c->channel.tls, &c->said, answer, c->hello);
     }
-    if (!peer_auth_check_proof(c->peer_auth, c->channel.tls, c->hello)) {
-        return PEER_FAULT_UNTRUSTED;
-    }
-    if (answer->label != c->said.label) {
-        return PEER_FAULT_LABEL;
-    }
-    if (answer->version_max < c->said.version_min || answer->version_min > c->said.version_max) {
-        return PEER_FAULT_VERSION;
-    }
-    if (answer->from == c->said.from) {
-        return PEER_FAULT_SELF;
+    if (verdict != PEER_WELCOME) {
+        return fault[verdict];
     }
     return c->callee != 0 && answer->from != c->callee ? PEER_FAULT_WRONG_NODE : PEER_FAULT_NONE;
 }
@@ -144,7 +144,7 @@ call_greet(struct peer_dial *c)
     /* The hello always fits into a new socket's buffer; a short write is an error. */
     n = channel_send(&c->channel, &hello, 1);
     if (n != PEER_HELLO) {
-        call_fail(c, NULL, n < 0 ? peer_dial_fault(errno) : PEER_FAULT_RESET);
+        call_fail_with(c, n < 0 ? errno : ECONNRESET);
         return false;
     }
     c->greeted = true;
@@ -183,7 +183,7 @@ call_on_connected(void *arg, int fd, int error)
     struct peer_dial *c = arg;
 
     if (fd < 0) {
-        call_fail(c, NULL, peer_dial_fault(error));
+        call_fail_with(c, error);
         return;
     }
     c->channel = channel_of(fd);
@@ -193,7 +193,7 @@ call_on_connected(void *arg, int fd, int error)
     if (!peer_auth_sends_plain(c->peer_auth)) {
         c->channel.tls = peer_auth_call(c->peer_auth, fd);
         if (c->channel.tls == NULL) {
-            call_fail(c, NULL, PEER_FAULT_RESOURCES);
+            call_fail_with(c, ENOMEM);
             return;
         }
     }
@@ -205,24 +205,21 @@ call_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
 {
     (void)ev;
     (void)events;
-    call_fail(w->data, NULL, PEER_FAULT_TIMEOUT);
+    call_fail_with(w->data, ETIMEDOUT);
 }
 
 enum link_error
-peer_dial_start(struct peer_dial *c, struct loop *loop, const struct cluster_addr *addr,
+peer_dial_start(struct peer_dial *c, struct loop *loop, const struct addr *addr,
                 const struct peer_hello *hello, node_id callee, usec_t timeout, call_done done,
                 void *arg)
 {
-    int error;
-
     assert(c->loop == NULL && hello->from != 0 && hello->verdict == PEER_WELCOME);
     c->why = NULL;
-    if (addr->port == 0) { /* address not known yet */
-        return PEER_FAULT_UNREACHABLE;
-    }
-    error = connect_start(&c->connect, loop, addr->ip, addr->port, timeout, call_on_connected, c);
-    if (error != 0) {
-        return peer_dial_fault(error);
+    c->error = addr->port == 0 /* the address is not known yet */
+                   ? EHOSTUNREACH
+                   : connect_start(&c->connect, loop, addr, timeout, call_on_connected, c);
+    if (c->error != 0) {
+        return peer_dial_fault(c->error);
     }
     c->loop = loop;
     c->channel = channel_of(-1);

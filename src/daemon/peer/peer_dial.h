@@ -1,6 +1,6 @@
 /*
  * peer_dial.h - connects to another node's cluster port, with TLS if configured, and exchanges
- * hellos.
+ * hellos.  All outgoing connections between nodes begin here.
  *
  * The hello states the purpose (proto/peer.h); the caller handles all later traffic.  All calls:
  * the loop's thread.
@@ -37,7 +37,8 @@ struct peer_dial {
     void             *arg;  /* not owned */
     struct channel    channel;
     const char       *why;  /* reason for UNTRUSTED, else NULL; valid during done() */
-    bool              greeted;
+    int               error; /* errno of the failure, or 0 */
+    bool              greeted; /* the local hello is sent */
     unsigned          got;  /* bytes of the answer */
     char              hello[PEER_HELLO]; /* ours until it is sent, then the answer */
 };
@@ -45,7 +46,7 @@ struct peer_dial {
 /* Starts connecting.  callee: the expected node, or 0 for any.  timeout covers all steps.
  * done() is called only if the result is PEER_FAULT_NONE, and never from within this call. */
 enum link_error peer_dial_start(struct peer_dial *c, struct loop *loop,
-                                const struct cluster_addr *addr, const struct peer_hello *hello,
+                                const struct addr *addr, const struct peer_hello *hello,
                                 node_id callee, usec_t timeout, call_done done, void *arg);
 /* Cancels without calling done().  Allowed while idle. */
 void peer_dial_cancel(struct peer_dial *c);

@@ -1,94 +1,79 @@
 #include "daemon/peer/peer_text.h"
-#include "daemon/peer/peer_auth.h"
+#include "daemon/peer/peer_dial.h"
 #include "net/client/connector.h"
-#include "net/client/dial.h"
+#include "net/sockaddr.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 
-static err_t
-peer_text_fail(const struct peer_text *e, const struct channel *c, const char *address,
-               struct err_detail *d)
-{
-    char why[PEER_AUTH_TEXT];
+/* A dial in an event loop of its own, which the calling thread runs. */
+struct attempt {
+    struct loop        loop;
+    struct peer_dial   dial;
+    const char        *address;
+    struct channel     channel;
+    err_t              error;
+    struct err_detail *detail;
+};
 
-    if (errno == EAGAIN || errno == EWOULDBLOCK) {
-        return err_set(d, ERR_TIMEOUT, "%s: timed out", address);
+static err_t
+failure_describe(const struct attempt *a, bool is_answered)
+{
+    if (is_answered) {
+        return err_set(a->detail, ERR_DENIED,
+                       "%s: it does not accept this node as a cluster member", a->address);
     }
-    return err_set(d, ERR_IO, "%s: %s%s", address, c->tls != NULL ? "it " : "",
-                   c->tls != NULL ? peer_auth_error_text(e->peer_auth, c->tls, errno, why)
-                                  : strerror(errno));
+    if (a->dial.error == ETIMEDOUT) {
+        return err_set(a->detail, ERR_TIMEOUT, "%s: timed out", a->address);
+    }
+    if (a->dial.why != NULL) {
+        return err_set(a->detail, ERR_IO, "%s: it %s", a->address, a->dial.why);
+    }
+    return err_set(a->detail, ERR_IO, "%s: %s", a->address,
+                   strerror(a->dial.error != 0 ? a->dial.error : ECONNRESET));
 }
 
-/* Reads exactly len bytes.  Returns false and sets errno on failure. */
-static bool
-channel_fill(struct channel *c, char *out, size_t len)
+static void
+attempt_on_dialed(void *arg, const struct channel *channel, const struct peer_hello *answer,
+                  enum link_error fault)
 {
-    while (len > 0) {
-        ssize_t n = channel_recv(c, out, len);
+    struct attempt *a = arg;
 
-        if (n == 0) {
-            errno = ECONNRESET;
-        }
-        if (n <= 0) {
-            return false;
-        }
-        out += n;
-        len -= (size_t)n;
+    a->channel = *channel;
+    if (fault != PEER_FAULT_NONE) {
+        a->error = failure_describe(a, answer != NULL || fault == PEER_FAULT_MALFORMED);
     }
-    return true;
-}
-
-/* Exchanges hellos and checks the verdict. */
-static err_t
-peer_text_greet(const struct peer_text *e, struct channel *c, const char *address,
-                struct err_detail *d)
-{
-    struct peer_hello h = e->self;
-    char hello[PEER_HELLO];
-    struct iovec iov = { hello, sizeof hello };
-
-    h.purpose = PEER_TEXT;
-    h.verdict = PEER_WELCOME;
-    h.worker = (uint16_t)c->fd; /* arbitrary; spreads connections over the workers */
-    peer_write_hello(&h, hello);
-    if (c->tls != NULL && tls_handshake(c->tls) != 1) {
-        return peer_text_fail(e, c, address, d);
-    }
-    peer_auth_add_proof(e->peer_auth, c->tls, hello);
-    if (channel_send(c, &iov, 1) != (ssize_t)sizeof hello || channel_flush(c) != 1 ||
-        !channel_fill(c, hello, sizeof hello)) {
-        return peer_text_fail(e, c, address, d);
-    }
-    return peer_read_hello(hello, &h) && h.verdict == PEER_WELCOME &&
-                   peer_auth_check_proof(e->peer_auth, c->tls, hello)
-               ? ERR_OK
-               : err_set(d, ERR_DENIED, "%s: it does not accept this node as a cluster member",
-                         address);
+    loop_stop(&a->loop);
 }
 
 err_t
 peer_text_open(const struct peer_text *e, const char *address, usec_t timeout, struct channel *ret,
                struct err_detail *d)
 {
-    struct channel c = channel_of(-1);
-    err_t error = dial_connect(address, 0, timeout, &c.fd, d);
+    static _Atomic uint16_t opened; /* spreads the connections over the peer's workers */
+    struct attempt          a = { .dial.peer_auth = e->peer_auth, .address = address, .detail = d };
+    struct peer_hello       hello = e->self;
+    struct addr             to;
 
-    if (error) {
-        return error;
+    if (hello.from == 0 || !sockaddr_parse(address, &to)) {
+        return err_set(d, ERR_INVALID, "%s: not the address of a cluster member", address);
     }
-    connector_limit(&c, timeout);
-    if (!peer_auth_sends_plain(e->peer_auth)) {
-        c.tls = peer_auth_call(e->peer_auth, c.fd);
-        error = c.tls != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for TLS");
+    if (loop_init(&a.loop)) {
+        return err_set(d, ERR_NOMEM, "%s: out of file descriptors or memory", address);
     }
-    if (!error) {
-        error = peer_text_greet(e, &c, address, d);
+    hello.purpose = PEER_TEXT;
+    hello.worker = opened++;
+    if (peer_dial_start(&a.dial, &a.loop, &to, &hello, 0, timeout, attempt_on_dialed, &a)) {
+        a.error = failure_describe(&a, false);
+    } else {
+        loop_run(&a.loop);
     }
-    if (error) {
-        channel_close(&c);
-        return error;
+    loop_fini(&a.loop);
+    if (!a.error) {
+        (void)fcntl(a.channel.fd, F_SETFL, 0); /* blocking */
+        connector_limit(&a.channel, timeout);
+        *ret = a.channel;
     }
-    *ret = c;
-    return ERR_OK;
+    return a.error;
 }

@@ -18,7 +18,7 @@ struct peer_text {
     struct peer_hello self;  /* the local hello */
 };
 
-/* Connects to the cluster port at place ("IP:PORT").  timeout applies to each step, and to later
- * I/O on the channel.  The caller owns the result. */
+/* Connects to the cluster port at address ("IP:PORT").  timeout applies to that, and to later
+ * I/O on the blocking channel.  The caller owns the result. */
 MUST_CHECK err_t peer_text_open(const struct peer_text *e, const char *address, usec_t timeout,
                                 struct channel *ret, struct err_detail *d);

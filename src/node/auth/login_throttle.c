@@ -19,12 +19,7 @@ login_throttle_init(struct login_throttle *g, uint64_t salt)
 static struct conn_addr
 network_of(const struct conn_addr *a)
 {
-    struct conn_addr net = { .kind = a->kind };
-
-    if (a->kind == CONN_TCP || a->kind == CONN_TCP6) {
-        memcpy(net.u.ip, a->u.ip, a->kind == CONN_TCP ? 4 : 6);
-    }
-    return net;
+    return (struct conn_addr){ .kind = a->kind, .addr = addr_network(&a->addr, 4, 6) };
 }
 
 bool
@@ -32,7 +27,7 @@ login_throttle_same_network(const struct conn_addr *a, const struct conn_addr *b
 {
     struct conn_addr one = network_of(a), other = network_of(b);
 
-    return one.kind == other.kind && memcmp(one.u.ip, other.u.ip, sizeof one.u.ip) == 0;
+    return one.kind == other.kind && addr_has_same_ip(&one.addr, &other.addr);
 }
 
 static bool

@@ -7,13 +7,13 @@
 static uint64_t
 places_of(const struct rate_limit *d, const struct conn_addr *from, uint64_t account)
 {
-    struct { uint64_t salt, kind, net; } key = { .salt = d->salt ^ account, .kind = from->kind };
+    struct addr network = addr_network(&from->addr, 4, 8);
+    struct {
+        uint64_t salt, kind;
+        uint8_t  ip[sizeof network.ip];
+    } key = { .salt = d->salt ^ account, .kind = from->kind };
 
-    if (from->kind == CONN_TCP || from->kind == CONN_UDP) {
-        memcpy(&key.net, from->u.ip, 4);
-    } else if (from->kind == CONN_TCP6 || from->kind == CONN_UDP6) {
-        memcpy(&key.net, from->u.ip, 8);
-    }
+    memcpy(key.ip, network.ip, sizeof key.ip);
     return hash_bytes(&key, sizeof key);
 }
 

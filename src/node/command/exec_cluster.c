@@ -33,14 +33,14 @@
 static bool
 list_add_ip(struct buf *b, const struct member_info *info)
 {
-    static const uint8_t mapped[12] = { [10] = 0xff, [11] = 0xff }, unknown[16];
     const uint8_t *p = info->addr.ip;
+    char ip[ADDR_TEXT_MAX];
 
-    if (memcmp(p, unknown, sizeof unknown) == 0) {
+    if (addr_is_any(&info->addr)) {
         return buf_printf(b, "%s", info->host);
     }
-    if (memcmp(p, mapped, sizeof mapped) == 0) {
-        return buf_printf(b, "%u.%u.%u.%u", p[12], p[13], p[14], p[15]);
+    if (addr_is_v4(&info->addr)) {
+        return buf_printf(b, "%s", addr_print_ip(&info->addr, ip));
     }
     return buf_printf(b, "%x:%x:%x:%x:%x:%x:%x:%x", p[0] << 8 | p[1], p[2] << 8 | p[3],
                       p[4] << 8 | p[5], p[6] << 8 | p[7], p[8] << 8 | p[9], p[10] << 8 | p[11],

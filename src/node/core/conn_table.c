@@ -123,16 +123,12 @@ conn_table_each(struct conn_table *c, void (*each)(void *arg, const struct conn_
 bool
 conn_is_local(const struct conn_row *row)
 {
-    static const uint8_t v4[13] = { [10] = 0xff, [11] = 0xff, [12] = 127 }, v6[16] = { [15] = 1 };
-    const struct conn_addr *local = &row->local;
-    const uint8_t *ip = row->peer.u.ip;
-
     switch (row->peer.kind) {
     case CONN_TCP:
-        return ip[0] == 127 || (local->kind == CONN_TCP && memcmp(ip, local->u.ip, 4) == 0);
     case CONN_TCP6:
-        return memcmp(ip, v6, sizeof v6) == 0 || memcmp(ip, v4, sizeof v4) == 0 ||
-               (local->kind == CONN_TCP6 && memcmp(ip, local->u.ip, 16) == 0);
+        return addr_is_loopback(&row->peer.addr) ||
+               (row->local.kind == row->peer.kind &&
+                addr_has_same_ip(&row->peer.addr, &row->local.addr));
     case CONN_UNIX:
         return true;
     case CONN_NONE:

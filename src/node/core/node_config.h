@@ -36,7 +36,7 @@ struct node_config_relay {
     _Atomic unsigned done;
     struct node_config_member {
         node_id             id;
-        struct cluster_addr addr;
+        struct addr addr;
         struct err_detail   answer; /* "OK" or the reason; preset if the member is dead */
     } member[];
 };

@@ -432,7 +432,7 @@ link_node(const struct link *l)
     return l->node;
 }
 
-struct cluster_addr
+struct addr
 link_addr(const struct link *l)
 {
     return l->addr;

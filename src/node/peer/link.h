@@ -136,7 +136,7 @@ struct link {
     struct link           *next;       /* in the worker's list */
     struct link           *dirty_next;
     node_id                node;
-    struct cluster_addr    addr;
+    struct addr            addr;
     uint64_t               nonce;    /* identifies the connected process; 0: unknown */
     uint64_t               expected; /* the nonce in the view */
     void                  *driver;
@@ -249,7 +249,7 @@ void link_mark_dirty(struct link *l);
 /* -- for the driver ---------------------------------------------------------------------------- */
 
 node_id link_node(const struct link *l);
-struct cluster_addr link_addr(const struct link *l);
+struct addr link_addr(const struct link *l);
 /* The driver's own pointer. */
 void link_set_driver(struct link *l, void *driver);
 void *link_driver(const struct link *l);

@@ -111,10 +111,12 @@ static const struct {
 static struct conn_addr
 share_of(const struct conn_addr *from, unsigned i)
 {
-    bool is_v6 = from->kind == CONN_TCP6 || from->kind == CONN_UDP6;
-    struct conn_addr all = { .kind = share[i].v4 > 0 ? from->kind : CONN_NONE };
+    struct conn_addr all = { .kind = CONN_NONE };
 
-    memcpy(all.u.ip, from->u.ip, is_v6 ? share[i].v6 : share[i].v4);
+    if (share[i].v4 > 0) {
+        all.kind = from->kind;
+        all.addr = addr_network(&from->addr, share[i].v4, share[i].v6);
+    }
     return all;
 }
 
@@ -193,7 +195,7 @@ static bool
 packets_is_request(const struct udp_session *p)
 {
     bool is_server = p->from.kind != CONN_NONE &&
-                     p->from.port == p->worker->node->settings->net.udp_port;
+                     p->from.addr.port == p->worker->node->settings->net.udp_port;
 
     return !is_server && ((*p->data >= 'a' && *p->data <= 'z') ||
                           (unsigned char)*p->data == BINARY_REQUEST);

@@ -17,26 +17,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* "1.2.3.4:5" */
-static const char *
-addr_format(const struct cluster_addr *a, char *out, size_t size)
-{
-    static const uint8_t v4_prefix[12] = { [10] = 0xff, [11] = 0xff };
-    struct conn_addr c = { .kind = CONN_TCP6, .port = a->port };
-    bool v4 = memcmp(a->ip, v4_prefix, sizeof v4_prefix) == 0;
-    char ip[CONN_IP_TEXT];
-
-    if (v4) {
-        c.kind = CONN_TCP;
-        memcpy(c.u.ip, a->ip + 12, 4);
-    } else {
-        memcpy(c.u.ip, a->ip, 16);
-    }
-    conn_ip_print(&c, ip);
-    snprintf(out, size, v4 ? "%s:%u" : "[%s]:%u", ip, a->port);
-    return out;
-}
-
 /* Returns the node's ring state, or "-" if it has no ring entry. */
 static const char *
 place_text(const struct view_node *n)

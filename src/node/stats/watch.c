@@ -459,14 +459,14 @@ static void
 peer_text(const struct conn_addr *peer, char *out, size_t size)
 {
     const char *transport = peer->kind == CONN_UDP || peer->kind == CONN_UDP6 ? "udp" : "tcp";
-    char ip[CONN_IP_TEXT];
+    char ip[ADDR_TEXT_MAX];
 
     if (peer->kind == CONN_UNIX || peer->kind == CONN_NONE) {
         snprintf(out, size, "rip=unix rport=0 transport=local");
         return;
     }
-    conn_ip_print(peer, ip);
-    snprintf(out, size, "rip=%s rport=%u transport=%s", ip, peer->port, transport);
+    addr_print_ip(&peer->addr, ip);
+    snprintf(out, size, "rip=%s rport=%u transport=%s", ip, peer->addr.port, transport);
 }
 
 void

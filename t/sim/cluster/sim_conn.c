@@ -365,7 +365,7 @@ static void
 state_send(struct conn *c)
 {
     struct buf state = { 0 };
-    struct cluster_addr to = site_addr(c->site);
+    struct addr to = site_addr(c->site);
     uint8_t n[4];
 
     sim_need(membership_write_state(c->host->control, c->kind == CONN_SYNC_CALL,
@@ -382,7 +382,7 @@ static bool
 state_read(struct conn *c)
 {
     struct membership_out out = { 0 };
-    struct cluster_addr from = site_addr(c->site);
+    struct addr from = site_addr(c->site);
     size_t n = 0;
 
     if (!conn_gather(c, 4)) {

@@ -31,7 +31,7 @@
 
 struct host_packet {
     struct host_packet *next;
-    struct cluster_addr from;
+    struct addr from;
     size_t len;
     char bytes[];
 };
@@ -178,7 +178,7 @@ worker_links(struct loop *l)
                 link_down(k, host_now(h));
             }
         } else if (!c && link_is_due(k, host_now(h))) {
-            struct cluster_addr addr = link_addr(k);
+            struct addr addr = link_addr(k);
 
             link_dialing(k, host_now(h));
             c = conn_call(h, l, CONN_LINK, site_of(&addr));
@@ -416,7 +416,7 @@ void
 host_obey(struct host *h, const struct membership_out *out)
 {
     struct loop *main = &h->loop[0];
-    struct cluster_addr sync[SYNCS_MAX];
+    struct addr sync[SYNCS_MAX];
     size_t syncs = out->sync_count < SYNCS_MAX ? out->sync_count : SYNCS_MAX;
 
     if (out->keys) {
@@ -657,7 +657,7 @@ host_fix_view(struct host *h)
 static void
 host_start_control(struct host *h)
 {
-    struct cluster_addr seed[SITES_MAX];
+    struct addr seed[SITES_MAX];
     struct membership_out out = { 0 };
     const struct buf *former = &h->disk.facts;
     bool is_old = h->may_be_old && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0;

@@ -121,19 +121,19 @@ sim_network_datagram(struct sim_network *p, unsigned from, unsigned to, struct s
     }
 }
 
-struct cluster_addr
+struct addr
 site_addr(unsigned site)
 {
-    struct cluster_addr a = { .ip = { [10] = 0xff, [11] = 0xff, [12] = 10 }, .port = CLUSTER_PORT };
+    struct addr a = { .ip = { [10] = 0xff, [11] = 0xff, [12] = 10 }, .port = CLUSTER_PORT };
 
     a.ip[15] = (uint8_t)(site + 1);
     return a;
 }
 
 unsigned
-site_of(const struct cluster_addr *addr)
+site_of(const struct addr *addr)
 {
-    struct cluster_addr a;
+    struct addr a;
 
     if (addr->ip[15] == 0 || addr->ip[15] >= SITES_MAX) {
         return SITES_MAX;

@@ -64,5 +64,5 @@ bool sim_network_chance(struct sim_network *p, double share);
 void sim_network_datagram(struct sim_network *p, unsigned from, unsigned to, struct slice bytes);
 
 /* Convert between a site and its gossip address. An unknown address gives SITES_MAX. */
-struct cluster_addr site_addr(unsigned site);
-unsigned site_of(const struct cluster_addr *addr);
+struct addr site_addr(unsigned site);
+unsigned site_of(const struct addr *addr);

@@ -95,16 +95,16 @@ __wrap_ring_new(enum ring_placement placement, unsigned replicas, const struct r
 
 /* -- the network ------------------------------------------------------------------------------- */
 
-static struct cluster_addr
+static struct addr
 addr_of(unsigned i)
 {
-    return (struct cluster_addr){
+    return (struct addr){
         .ip = { [10] = 0xff, [11] = 0xff, 10, 0, (uint8_t)(i >> 8), (uint8_t)i }, .port = 21211
     };
 }
 
 unsigned
-large_cluster_index(const struct cluster_addr *addr)
+large_cluster_index(const struct addr *addr)
 {
     return (unsigned)addr->ip[14] << 8 | addr->ip[15];
 }
@@ -153,7 +153,7 @@ transmit(struct large_cluster *c, enum kind kind, unsigned from, unsigned to, st
 static void
 state_send(struct large_cluster *c, enum kind kind, unsigned from, unsigned to)
 {
-    struct cluster_addr addr = addr_of(to);
+    struct addr addr = addr_of(to);
     struct buf b = { 0 };
 
     if (membership_write_state(c->node[from].control, kind == STATE_ASKED, false, &addr, &b)) {
@@ -201,7 +201,7 @@ static void
 input_handle(struct large_cluster *c, struct membership *m, const struct input *in,
              struct membership_out *out)
 {
-    struct cluster_addr from = addr_of(in->from);
+    struct addr from = addr_of(in->from);
     struct slice bytes = slice_of(in->bytes, in->len);
 
     if (in->kind == DATAGRAM) {
@@ -416,7 +416,7 @@ node_make(struct large_cluster *c, unsigned i)
 void
 large_cluster_start(struct large_cluster *c, unsigned i)
 {
-    struct cluster_addr seed = addr_of(0);
+    struct addr seed = addr_of(0);
     struct membership_out out;
 
     membership_seeds(node_make(c, i), &seed, 1, c->now, &out);

@@ -58,4 +58,4 @@ void large_cluster_at(struct large_cluster *c, usec_t at, void *ptr);
 /* Draws the time that a packet takes. */
 usec_t large_cluster_latency(struct large_cluster *c);
 /* Returns the index of the node with this address. */
-unsigned large_cluster_index(const struct cluster_addr *addr);
+unsigned large_cluster_index(const struct addr *addr);

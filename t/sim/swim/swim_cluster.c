@@ -45,10 +45,10 @@ swim_cluster_node(node_id id)
     return n < UINT32_MAX ? (unsigned)n : UINT32_MAX;
 }
 
-struct cluster_addr
+struct addr
 swim_cluster_addr(unsigned node)
 {
-    struct cluster_addr a = { .port = SWIM_CLUSTER_PORT };
+    struct addr a = { .port = SWIM_CLUSTER_PORT };
 
     a.ip[10] = a.ip[11] = 0xff;
     a.ip[12] = 10;
@@ -59,7 +59,7 @@ swim_cluster_addr(unsigned node)
 }
 
 static unsigned
-node_at(const struct swim_cluster *w, const struct cluster_addr *a)
+node_at(const struct swim_cluster *w, const struct addr *a)
 {
     unsigned n = (unsigned)a->ip[13] << 16 | (unsigned)a->ip[14] << 8 | a->ip[15];
 
@@ -393,7 +393,7 @@ static void
 sync_send(struct swim_cluster *w, unsigned from, unsigned to)
 {
     const struct swim *s = w->node[from].swim;
-    struct cluster_addr addr = swim_cluster_addr(to);
+    struct addr addr = swim_cluster_addr(to);
     bool whole = w->config.digests;
     struct swim_member m;
 

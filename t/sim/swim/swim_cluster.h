@@ -126,7 +126,7 @@ void swim_cluster_change(struct swim_cluster *w, unsigned node);
 node_id swim_cluster_id(unsigned node);
 /* Returns a node's index; at least config.nodes for an unknown id. */
 unsigned swim_cluster_node(node_id id);
-struct cluster_addr swim_cluster_addr(unsigned node);
+struct addr swim_cluster_addr(unsigned node);
 bool swim_cluster_runs(const struct swim_cluster *w, unsigned node);
 /* True if all running nodes have the correct membership. Otherwise describes a difference in
  * why. */

@@ -64,17 +64,17 @@ struct world {
 
 static struct world world;
 
-static struct cluster_addr
+static struct addr
 addr_of(int node)
 {
-    struct cluster_addr a = { .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(node + 1) },
+    struct addr a = { .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(node + 1) },
                               .port = 11311 };
 
     return a;
 }
 
 static int
-node_at(const struct cluster_addr *a)
+node_at(const struct addr *a)
 {
     return a->ip[15] - 1;
 }

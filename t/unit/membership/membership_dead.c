@@ -173,7 +173,7 @@ Test(membership_dead, entry_of_unknown_member_is_removed_too)
                                      .from = id_of(5),
                                      .nonce = 1,
                                      .sequence = 1 };
-    struct cluster_addr from = addr_of(5);
+    struct addr from = addr_of(5);
     char packet[GOSSIP_PACKET_MAX];
     size_t n;
 

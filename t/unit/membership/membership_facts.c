@@ -51,7 +51,7 @@ hears_fact(const struct ring_entry *op)
                                      .from = id_of(1),
                                      .nonce = world.node[1].self.nonce,
                                      .sequence = 1 << 30 };
-    struct cluster_addr from = addr_of(1);
+    struct addr from = addr_of(1);
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
     size_t n = gossip_codec_write_header(&h, packet, sizeof packet);

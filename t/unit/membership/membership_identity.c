@@ -23,7 +23,7 @@ cluster_at(int from, int to)
 static void
 join(int i, int other)
 {
-    struct cluster_addr addr = addr_of(other);
+    struct addr addr = addr_of(other);
     struct membership_out out;
 
     membership_join(world.node[i].control, &addr, 1, world.now, &out);
@@ -70,8 +70,8 @@ start_without_join(int i)
 Test(membership_identity, stranger_at_a_members_address_is_refused)
 {
     static const struct {
-        usec_t      gap;
-        bool        is_seed, has_disk, is_late, is_deaf;
+        usec_t gap;
+        bool is_seed, has_disk, is_late, is_deaf;
         const char *why;
     } rows[] = {
         { 90 * SEC, false, false, false, false, "the member is dead" },
@@ -125,7 +125,7 @@ Test(membership_identity, stranger_without_join_stays_alone)
 Test(membership_identity, stranger_at_the_address_of_a_first_node_without_join_is_refused)
 {
     static const struct {
-        bool        has_join, has_disk;
+        bool has_join, has_disk;
         const char *nodes, *why;
     } rows[] = {
         { false, true, "0", "it has the data directory of another cluster" },
@@ -148,7 +148,7 @@ Test(membership_identity, stranger_at_the_address_of_a_first_node_without_join_i
         set(0, "join", rows[k].has_join ? "somewhere" : "");
         start(0);
         if (rows[k].has_join) {
-            struct cluster_addr addr[] = { addr_of(0), addr_of(3) };
+            struct addr addr[] = { addr_of(0), addr_of(3) };
             struct membership_out out;
 
             partition("aaabb"); /* it reaches its own cluster last */
@@ -195,7 +195,7 @@ Test(membership_identity, stranger_ends_the_member_without_a_timeout)
 
 Test(membership_identity, cluster_of_an_older_release_is_refused)
 {
-    struct cluster_addr old = addr_of(0);
+    struct addr old = addr_of(0);
 
     cluster_of_old_nodes(3);
     cluster_at(3, 6);
@@ -205,8 +205,8 @@ Test(membership_identity, cluster_of_an_older_release_is_refused)
     seeds(2, 3, 6);
     pass(120 * SEC);
     expect_cluster("2345", "it has no member of that release");
-    cr_expect(not(membership_admits(world.node[2].control, id_of(0), world.node[0].self.nonce,
-                                    &old)));
+    cr_expect(
+        not(membership_admits(world.node[2].control, id_of(0), world.node[0].self.nonce, &old)));
 }
 
 /* -- members ----------------------------------------------------------------------------------- */

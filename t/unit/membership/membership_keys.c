@@ -43,15 +43,15 @@ static struct world {
     size_t        first, end;
 } world;
 
-static struct cluster_addr
+static struct addr
 addr_of(int i)
 {
-    return (struct cluster_addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(i + 1) },
+    return (struct addr){ .ip = { [10] = 0xff, [11] = 0xff, 10, 0, 0, (uint8_t)(i + 1) },
                                   .port = 21211 };
 }
 
 static int
-node_at(const struct cluster_addr *a)
+node_at(const struct addr *a)
 {
     return a->ip[15] - 1;
 }
@@ -75,7 +75,7 @@ is_required(int i)
 static void
 sync_with(int from, int to)
 {
-    struct cluster_addr a = addr_of(from), b = addr_of(to);
+    struct addr a = addr_of(from), b = addr_of(to);
     struct membership_out out;
     struct buf asked = { 0 }, answer = { 0 };
     bool secret;
@@ -103,7 +103,7 @@ static void
 obey(int i, const struct membership_out *out)
 {
     struct one *n = &world.node[i];
-    struct cluster_addr sync[16];
+    struct addr sync[16];
     size_t syncs = out->sync_count < 16 ? out->sync_count : 16;
 
     for (size_t k = 0; k < out->send_count; k++) {
@@ -138,7 +138,7 @@ obey(int i, const struct membership_out *out)
 static void
 arrive(const struct flight *f)
 {
-    struct cluster_addr from = addr_of(f->from);
+    struct addr from = addr_of(f->from);
     struct membership_out out;
 
     if (f->to >= 0 && f->to < NODES && world.node[f->to].control && !world.deaf[f->to] &&
@@ -203,7 +203,7 @@ start(int i)
         .self = { .id = (node_id)(100 + i), .nonce = (uint64_t)clock_of(i),
                   .addr = addr_of(i), .client_port = 11211, .workers = 1 },
     };
-    struct cluster_addr seed = addr_of(i == 0 ? 1 : 0);
+    struct addr seed = addr_of(i == 0 ? 1 : 0);
     struct membership_out out;
 
     snprintf(config.self.host, sizeof config.self.host, "10.0.0.%d", i + 1);
@@ -469,7 +469,7 @@ Test(membership_keys, one_of_two_concurrent_changes_wins)
 static void
 hear(int to, struct slice bytes)
 {
-    struct cluster_addr from = addr_of(77);
+    struct addr from = addr_of(77);
     struct membership_out out;
 
     membership_datagram(world.node[to].control, &from, bytes, world.now, &out);
@@ -572,7 +572,7 @@ Test(membership_keys, a_run_that_seems_older_is_heard)
 /* A member has the keys, and may yet say what is not so. */
 Test(membership_keys, unchangeable_keyring_is_refused)
 {
-    const struct cluster_addr from = addr_of(77);
+    const struct addr from = addr_of(77);
     char packet[GOSSIP_PACKET_MAX];
     struct membership_out out;
 
@@ -602,7 +602,7 @@ Test(membership_keys, keyring_from_the_future_can_be_changed)
 /* While encryption is being enabled, nodes accept both forms, and an attacker can send either. */
 Test(membership_keys, keyring_in_plaintext_datagram_is_ignored)
 {
-    const struct cluster_addr from = addr_of(1);
+    const struct addr from = addr_of(1);
     struct buf state = { 0 };
     char packet[GOSSIP_PACKET_MAX];
     struct membership_out out;
@@ -620,7 +620,7 @@ Test(membership_keys, keyring_in_plaintext_datagram_is_ignored)
 /* Keys are sent and accepted only over encrypted connections. */
 Test(membership_keys, exposed_keyring_is_ignored)
 {
-    const struct cluster_addr from = addr_of(1);
+    const struct addr from = addr_of(1);
     struct buf plain = { 0 }, secret = { 0 };
     char packet[GOSSIP_PACKET_MAX];
     struct membership_out out;

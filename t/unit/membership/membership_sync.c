@@ -12,7 +12,7 @@ static bool
 hears(int i, bool calls, int from, struct slice bytes)
 {
     struct one *n = &world.node[i];
-    struct cluster_addr addr = addr_of(from);
+    struct addr addr = addr_of(from);
     struct membership_out out;
     bool again = false;
 
@@ -38,7 +38,7 @@ whisper(int i, node_id about)
                                      .from = id_of(5),
                                      .nonce = 1,
                                      .sequence = 1 };
-    struct cluster_addr from = addr_of(5);
+    struct addr from = addr_of(5);
     struct membership_out out;
     char packet[GOSSIP_PACKET_MAX];
     size_t len = gossip_codec_write_header(&h, packet, sizeof packet);
@@ -226,7 +226,7 @@ Test(membership_sync, another_cluster_is_no_member)
 /* Whatever comes from a socket is an outcome. */
 Test(membership_sync, malformed_packets_are_counted)
 {
-    struct cluster_addr from = addr_of(4);
+    struct addr from = addr_of(4);
     struct membership_out out;
     struct rng rng;
 
@@ -267,7 +267,7 @@ Test(membership_sync, malformed_packets_are_counted)
 /* Repeated accusations are refuted and counted, but do not fill the log. */
 Test(membership_sync, refutation_log_lines_are_limited)
 {
-    struct cluster_addr from = addr_of(4);
+    struct addr from = addr_of(4);
     struct gossip_message m = { .kind = GOSSIP_SUSPECT, .id = id_of(0), .from = id_of(1) };
     char packet[GOSSIP_PACKET_MAX];
 
@@ -295,7 +295,7 @@ Test(membership_sync, refutation_log_lines_are_limited)
 /* A seed that is this node itself, by whatever address, is no other one. */
 Test(membership_sync, node_recognizes_its_own_messages)
 {
-    struct cluster_addr from = addr_of(5);
+    struct addr from = addr_of(5);
     struct membership_out out;
     struct buf b = { 0 };
 
@@ -311,7 +311,7 @@ Test(membership_sync, node_recognizes_its_own_messages)
 /* Two machines with one name are told about, loudly, and the cluster goes on. */
 Test(membership_sync, duplicate_name_is_reported)
 {
-    struct cluster_addr from = addr_of(5);
+    struct addr from = addr_of(5);
     struct membership_out out;
     struct buf b = { 0 };
 
@@ -344,7 +344,7 @@ Test(membership_sync, duplicate_name_is_reported)
 /* The one that came later does not take the place of the other; it gets it when that is gone. */
 Test(membership_sync, duplicate_node_does_not_join)
 {
-    struct cluster_addr seed = addr_of(1);
+    struct addr seed = addr_of(1);
     struct membership_config config = { .settings = &world.node[5].settings,
                                         .metrics = &world.node[5].metrics, .seed = 5 };
     struct membership_out out;

@@ -1,5 +1,6 @@
 /* Connections to listeners, refusals and silence, all on the loopback. */
 #include "net/connect.h"
+#include "net/sockaddr.h"
 
 #include <arpa/inet.h>
 #include <criterion/criterion.h>
@@ -14,7 +15,7 @@
 
 #define TIMEOUT (10 * USEC_PER_SEC)
 
-static const uint8_t loopback[16] = { [10] = 0xff, 0xff, 127, 0, 0, 1 };
+#define LOOPBACK(number) (&(struct addr){ { ADDR_V4(127, 0, 0, 1) }, (number) })
 
 static struct loop loop;
 static struct connect c;
@@ -75,7 +76,7 @@ TestSuite(connect, .init = setup, .fini = teardown, .timeout = 20);
 static int
 start(usec_t timeout)
 {
-    int error = connect_start(&c, &loop, loopback, port, timeout, on_done, &loop);
+    int error = connect_start(&c, &loop, LOOPBACK(port), timeout, on_done, &loop);
 
     cr_expect(zero(int, done_count), "done() from within");
     return error;
@@ -178,10 +179,10 @@ Test(connect, cancelled_connect_has_no_callback)
 /* An address that no packet can go to, and no descriptors: told at once, not by done(). */
 Test(connect, immediate_failure_is_reported_at_once)
 {
-    static const uint8_t nowhere[16] = { [10] = 0xff, 0xff, 255, 255, 255, 255 };
+    static const struct addr nowhere = { { ADDR_V4(255, 255, 255, 255) }, 1 };
     struct rlimit none = { 0 }, old;
 
-    cr_expect(ne(int, connect_start(&c, &loop, nowhere, 1, TIMEOUT, on_done, &loop), 0));
+    cr_expect(ne(int, connect_start(&c, &loop, &nowhere, TIMEOUT, on_done, &loop), 0));
     cr_expect(not(connect_is_under_way(&c)));
     cr_assert(zero(int, getrlimit(RLIMIT_NOFILE, &old)));
     none.rlim_max = old.rlim_max;
@@ -210,7 +211,7 @@ Test(connect, self_connect_is_refused)
     }
     close(free_fd);
     for (int tries = 0; tries < 60000; tries++) {
-        int error = connect_start(&c, &loop, loopback, port, TIMEOUT, on_done, &loop);
+        int error = connect_start(&c, &loop, LOOPBACK(port), TIMEOUT, on_done, &loop);
 
         if (error == 0) {
             done_count = 0;
@@ -227,19 +228,19 @@ Test(connect, self_connect_is_refused)
 /* The bytes of a view become what the socket library wants. */
 Test(connect, addresses_convert_to_sockaddr)
 {
-    static const uint8_t six[16] = { 0x20, 1, 0xd, 0xb8, [15] = 1 };
+    static const struct addr six = { { 0x20, 1, 0xd, 0xb8, [15] = 1 }, 1 };
     struct sockaddr_storage sa;
     struct sockaddr_in v4;
     struct sockaddr_in6 v6;
 
-    cr_expect(eq(sz, connect_address(loopback, 11311, &sa), sizeof v4));
+    cr_expect(eq(sz, sockaddr_of(LOOPBACK(11311), &sa), sizeof v4));
     memcpy(&v4, &sa, sizeof v4);
     cr_expect(eq(int, v4.sin_family, AF_INET));
     cr_expect(eq(int, ntohs(v4.sin_port), 11311));
     cr_expect(eq(u32, ntohl(v4.sin_addr.s_addr), INADDR_LOOPBACK));
-    cr_expect(eq(sz, connect_address(six, 1, &sa), sizeof v6));
+    cr_expect(eq(sz, sockaddr_of(&six, &sa), sizeof v6));
     memcpy(&v6, &sa, sizeof v6);
     cr_expect(eq(int, v6.sin6_family, AF_INET6));
     cr_expect(eq(int, ntohs(v6.sin6_port), 1));
-    cr_expect(zero(int, memcmp(&v6.sin6_addr, six, 16)));
+    cr_expect(zero(int, memcmp(&v6.sin6_addr, six.ip, 16)));
 }

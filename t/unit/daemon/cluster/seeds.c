@@ -3,7 +3,7 @@
  * loopback names are used, because other results depend on the resolver.
  */
 #include "daemon/cluster/seeds.h"
-#include "daemon/peer/node_addr.h"
+#include "net/sockaddr.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -51,16 +51,16 @@ begin(const char *list)
 static char *
 known(struct seeds *s)
 {
-    static char text[SEEDS_MAX * NODE_ADDR_TEXT_MAX];
-    struct cluster_addr a[SEEDS_MAX];
+    static char text[SEEDS_MAX * ADDR_TEXT_MAX];
+    struct addr a[SEEDS_MAX];
     bool news;
     size_t count = seeds_get(s, a, &news);
 
     text[0] = '\0';
     for (size_t i = 0; i < count; i++) {
-        char place[NODE_ADDR_TEXT_MAX];
+        char place[ADDR_TEXT_MAX];
 
-        strcat(strcat(text, i > 0 ? " " : ""), node_addr_print(&a[i], place));
+        strcat(strcat(text, i > 0 ? " " : ""), addr_print(&a[i], place));
     }
     return text;
 }
@@ -194,7 +194,7 @@ Test(seeds, addresses_are_read_once)
 {
     struct seeds *s = begin("127.0.0.1:5");
     const struct timespec moment = { .tv_nsec = 400000000 };
-    struct cluster_addr a[SEEDS_MAX];
+    struct addr a[SEEDS_MAX];
     bool news = false;
 
     cr_expect(eq(int, atomic_load(&changes), 1));
@@ -214,7 +214,7 @@ Test(seeds, a_long_file_is_cut)
     static char text[3000 * 20];
     char list[128];
     struct seeds *s;
-    struct cluster_addr a[SEEDS_MAX];
+    struct addr a[SEEDS_MAX];
     size_t len = 0;
     bool news;
 
@@ -274,7 +274,7 @@ Test(seeds, stops_at_once)
     seeds_stop(NULL);
 }
 
-/* -- node_addr.h ------------------------------------------------------------------------------- */
+/* -- sockaddr.h -------------------------------------------------------------------------------- */
 
 Test(place, address_text_round_trips)
 {
@@ -289,38 +289,38 @@ Test(place, address_text_round_trips)
     };
 
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
-        struct cluster_addr a, b;
+        struct addr a, b;
         struct sockaddr_storage sa;
-        char text[NODE_ADDR_TEXT_MAX];
+        char text[ADDR_TEXT_MAX];
 
-        cr_assert(node_addr_parse_ip(row[i].ip, &a), "%s", row[i].ip);
+        cr_assert(sockaddr_parse_ip(row[i].ip, &a), "%s", row[i].ip);
         a.port = 5;
-        (void)node_addr_print(&a, text);
+        (void)addr_print(&a, text);
         cr_expect(eq(str, text, row[i].place));
-        (void)node_addr_print_ip(&a, text);
+        (void)addr_print_ip(&a, text);
         cr_expect(eq(str, text, row[i].ip));
-        cr_expect(eq(int, node_addr_is_v4(&a), row[i].v4), "%s", row[i].ip);
-        cr_expect(eq(int, node_addr_is_any(&a), row[i].any), "%s", row[i].ip);
-        cr_expect(eq(int, node_addr_is_loopback(&a), row[i].loopback), "%s", row[i].ip);
-        cr_expect(lt(u32, 0, node_addr_sockaddr(&a, &sa)));
-        cr_assert(node_addr_from_sockaddr((struct sockaddr *)&sa, &b));
+        cr_expect(eq(int, addr_is_v4(&a), row[i].v4), "%s", row[i].ip);
+        cr_expect(eq(int, addr_is_any(&a), row[i].any), "%s", row[i].ip);
+        cr_expect(eq(int, addr_is_loopback(&a), row[i].loopback), "%s", row[i].ip);
+        cr_expect(lt(u32, 0, sockaddr_of(&a, &sa)));
+        cr_assert(sockaddr_to_addr((struct sockaddr *)&sa, &b));
         cr_expect(zero(int, memcmp(&a, &b, sizeof a)), "%s", row[i].ip);
     }
-    cr_expect(not(node_addr_parse_ip("localhost", NULL)));
-    cr_expect(not(node_addr_parse_ip("[::1]", NULL)));
-    cr_expect(not(node_addr_parse_ip("", NULL)));
+    cr_expect(not(sockaddr_parse_ip("localhost", NULL)));
+    cr_expect(not(sockaddr_parse_ip("[::1]", NULL)));
+    cr_expect(not(sockaddr_parse_ip("", NULL)));
 }
 
 /* A peer reached over loopback sees a loopback address. */
 Test(place, local_address_towards_loopback_is_loopback)
 {
-    struct cluster_addr there, a;
-    char text[NODE_ADDR_TEXT_MAX];
+    struct addr there, a;
+    char text[ADDR_TEXT_MAX];
 
-    cr_assert(node_addr_parse_ip("127.0.0.1", &there));
+    cr_assert(sockaddr_parse_ip("127.0.0.1", &there));
     there.port = 9;
-    cr_assert(node_addr_towards(&there, &a));
-    (void)node_addr_print_ip(&a, text);
+    cr_assert(sockaddr_towards(&there, &a));
+    (void)addr_print_ip(&a, text);
     cr_expect(eq(str, text, (char *)"127.0.0.1"));
     cr_expect(zero(u16, a.port));
 }

@@ -40,7 +40,7 @@ TestSuite(http_conns, .init = setup, .fini = teardown);
 static void
 enter(int i, uint8_t host)
 {
-    struct conn_addr from = { .kind = CONN_TCP, .u.ip = { 192, 0, 2, host } };
+    struct conn_addr from = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(192, 0, 2, host) } };
 
     http_conns_enter(&conns, &here[i], here[i], &from, i + 1);
 }

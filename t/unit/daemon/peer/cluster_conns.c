@@ -3,8 +3,8 @@
  * that send arbitrary bytes.
  */
 #include "daemon/peer/cluster_conns.h"
-#include "daemon/peer/node_addr.h"
 #include "net/listener.h"
+#include "net/sockaddr.h"
 #include "proto/gossip_codec.h"
 #include "keyed_peer.h"
 
@@ -27,7 +27,7 @@
 /* One of the two sides, and what it saw. */
 struct side {
     struct cluster_conns        conns;
-    struct cluster_addr         addr;
+    struct addr                 addr;
     struct listener             listener;
     size_t                      state_len;
     char                        letter; /* its state is made of */
@@ -51,22 +51,22 @@ static struct ev_timer pulse;
 /* -- what it asks for -------------------------------------------------------------------------- */
 
 static void
-on_linked(void *arg, const struct channel *c, const struct cluster_addr *from,
+on_linked(void *arg, const struct channel *c, const struct addr *from,
           const struct peer_hello *h)
 {
     struct side *s = arg;
 
-    cr_assert(node_addr_is_loopback(from));
+    cr_assert(addr_is_loopback(from));
     s->link = *c;
     s->data_hello = *h;
 }
 
 static void
-on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *from, struct slice bytes)
+on_synced(void *arg, bool calls, bool secret, const struct addr *from, struct slice bytes)
 {
     struct side *s = arg;
 
-    cr_assert(node_addr_is_loopback(from));
+    cr_assert(addr_is_loopback(from));
     s->secrets += secret;
     s->synced++;
     s->synced_calls = calls;
@@ -82,11 +82,11 @@ on_synced(void *arg, bool calls, bool secret, const struct cluster_addr *from, s
 }
 
 static bool
-on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, struct buf *out)
+on_state(void *arg, bool calls, bool secret, const struct addr *to, struct buf *out)
 {
     struct side *s = arg;
 
-    cr_assert(node_addr_is_loopback(to));
+    cr_assert(addr_is_loopback(to));
     s->secrets += secret;
     s->state_calls = calls;
     if (!buf_reserve(out, s->state_len)) {
@@ -98,7 +98,7 @@ on_state(void *arg, bool calls, bool secret, const struct cluster_addr *to, stru
 }
 
 static void
-on_odd(void *arg, const struct cluster_addr *from, const struct peer_hello *h,
+on_odd(void *arg, const struct addr *from, const struct peer_hello *h,
        enum peer_verdict verdict, const char *why)
 {
     struct side *s = arg;
@@ -119,7 +119,7 @@ on_ended(void *arg, const struct cluster_conns_result *r)
 }
 
 static bool
-on_greeted(void *arg, bool calls, const struct cluster_addr *addr, const struct peer_hello *h)
+on_greeted(void *arg, bool calls, const struct addr *addr, const struct peer_hello *h)
 {
     (void)calls;
     (void)addr;
@@ -136,10 +136,10 @@ static void
 on_accepted(void *arg, struct listener *l, int fd, const struct sockaddr_storage *peer)
 {
     struct side *s = arg;
-    struct cluster_addr from;
+    struct addr from;
 
     (void)l;
-    cr_assert(node_addr_from_sockaddr((const struct sockaddr *)peer, &from));
+    cr_assert(sockaddr_to_addr((const struct sockaddr *)peer, &from));
     cluster_conns_accept(&s->conns, fd, &from);
 }
 
@@ -170,12 +170,12 @@ side_open(struct side *s, node_id id, char letter, struct peer_auth *trust)
     struct err_detail d = { "" };
 
     *s = (struct side){ .letter = letter, .state_len = 100, .link = channel_of(-1) };
-    cr_assert(node_addr_parse_ip("127.0.0.1", &s->addr));
-    socklen_t len = node_addr_sockaddr(&s->addr, &sa);
+    cr_assert(sockaddr_parse_ip("127.0.0.1", &s->addr));
+    socklen_t len = sockaddr_of(&s->addr, &sa);
 
     cr_assert(eq(int, listener_open_tcp(&s->listener, (struct sockaddr *)&sa, len, 64, &d),
                  ERR_OK));
-    cr_assert(node_addr_from_sockaddr((struct sockaddr *)&s->listener.local, &s->addr));
+    cr_assert(sockaddr_to_addr((struct sockaddr *)&s->listener.local, &s->addr));
     cr_assert(eq(int, cluster_conns_open(&s->conns, &loop, trust, &ops, s), ERR_OK));
     s->conns.self = (struct peer_hello){ .version_min = 1, .version_max = 1, .label = LABEL,
                                          .from = id, .nonce = 1000 + id };
@@ -362,7 +362,7 @@ visit_from(const struct side *s, const char *ip)
 {
     struct sockaddr_in from = { .sin_family = AF_INET, .sin_addr.s_addr = inet_addr(ip) };
     struct sockaddr_storage sa;
-    socklen_t len = node_addr_sockaddr(&s->addr, &sa);
+    socklen_t len = sockaddr_of(&s->addr, &sa);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
 
     cr_assert(ge(int, fd, 0));

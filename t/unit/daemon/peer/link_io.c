@@ -136,7 +136,7 @@ link_node(const struct link *l)
     return l->node;
 }
 
-struct cluster_addr
+struct addr
 link_addr(const struct link *l)
 {
     return l->addr;
@@ -299,7 +299,7 @@ static struct view *view;
 static struct loop loop;
 static struct link_io links;
 static int listening = -1, other = -1;
-static struct cluster_addr listening_at;
+static struct addr listening_at;
 static unsigned pushes, evidence_count;
 static node_id evidence_sum;
 static void (*on_push)(void);
@@ -337,7 +337,7 @@ listen_to(int backlog)
     cr_assert(zero(int, bind(listening, (struct sockaddr *)&sa, sizeof sa)));
     cr_assert(zero(int, listen(listening, backlog)));
     cr_assert(zero(int, getsockname(listening, (struct sockaddr *)&sa, &len)));
-    listening_at = (struct cluster_addr){ .ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 },
+    listening_at = (struct addr){ .ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 },
                                           .port = ntohs(sa.sin_port) };
 }
 
@@ -614,7 +614,7 @@ Test(link_io, link_needs_a_valid_greeting)
     UNTIL(fake[0].downs == 3);
     expect_fault(PEER_FAULT_REFUSED);
     cr_expect(eq(int, fake[0].refusals, 1), "and only this one was");
-    fake[0].link.addr = (struct cluster_addr){ 0 };
+    fake[0].link.addr = (struct addr){ 0 };
     want(0);
     UNTIL(fake[0].downs == 4);
     expect_fault(PEER_FAULT_UNREACHABLE);

@@ -3,9 +3,9 @@
  * plain is tried in link_io.c.
  */
 #include "daemon/peer/peer_dial.h"
-#include "daemon/peer/node_addr.h"
 #include "net/listener.h"
 #include "keyed_peer.h"
+#include "net/sockaddr.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -17,7 +17,7 @@
 static struct loop loop;
 static struct peer_dial call;
 static struct listener listener;
-static struct cluster_addr there;
+static struct addr there;
 static struct keyed_peer here, other;
 static struct channel accepted; /* by the other node */
 static bool prove; /* it has a key, which it proves */
@@ -71,11 +71,11 @@ setup(void)
     cr_assert(eq(int, loop_init(&loop), ERR_OK));
     ev_timer_init(&pulse, on_pulse, 0.005, 0.005);
     ev_timer_start(loop.ev, &pulse);
-    cr_assert(node_addr_parse_ip("127.0.0.1", &there));
-    socklen_t len = node_addr_sockaddr(&there, &sa);
+    cr_assert(sockaddr_parse_ip("127.0.0.1", &there));
+    socklen_t len = sockaddr_of(&there, &sa);
 
     cr_assert(eq(int, listener_open_tcp(&listener, (struct sockaddr *)&sa, len, 8, &d), ERR_OK));
-    cr_assert(node_addr_from_sockaddr((struct sockaddr *)&listener.local, &there));
+    cr_assert(sockaddr_to_addr((struct sockaddr *)&listener.local, &there));
     listener_start(&listener, &loop, &ops, NULL);
     accepted = made = channel_of(-1);
 }
@@ -226,12 +226,18 @@ Test(peer_dial, certificate_also_needs_a_key_proof)
     keyed_peer_open(&other, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
     keyed_peer_forget(&here);
     for (int i = 0; i < 2; i++) {
+        struct peer_hello heard, self;
+
         begin(DEADLINE);
         accepted.tls = peer_auth_answer(other.peer_auth, accepted.fd);
         cr_assert(zero(int, hear(got, sizeof got, &len)));
-        cr_assert(len == sizeof got && peer_auth_check_proof(other.peer_auth, accepted.tls, got));
+        cr_assert(len == sizeof got && peer_read_hello(got, &heard));
+        self = heard;
+        self.from++;
+        cr_assert(peer_auth_judge(other.peer_auth, accepted.tls, &self, &heard, got) ==
+                  PEER_WELCOME);
         got[PEER_HELLO - 1] ^= 1;
-        cr_expect(zero(int, peer_auth_check_proof(other.peer_auth, accepted.tls, got)));
+        cr_expect(peer_auth_judge(other.peer_auth, accepted.tls, &self, &heard, got) == PEER_KEY);
         prove = i == 1;
         say_hello(2, PEER_WELCOME);
         until_over();

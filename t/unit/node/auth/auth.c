@@ -14,7 +14,7 @@
 #define NOW (INT64_C(1750000000) * USEC_PER_SEC)
 
 static const uint8_t secret[AUTH_SECRET_BYTES] = { 7, 8, 9 };
-static const struct conn_addr here = { .kind = CONN_TCP, .u.ip = { 127, 0, 0, 1 } };
+static const struct conn_addr here = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } };
 
 static struct auth *
 auth_of(const char *users)
@@ -145,7 +145,7 @@ Test(auth, has_bounds)
 static struct conn_addr
 far(unsigned n)
 {
-    return (struct conn_addr){ .kind = CONN_TCP6, .u.ip = { 0x20, 1, [4] = (uint8_t)(n >> 16),
+    return (struct conn_addr){ .kind = CONN_TCP6, .addr.ip = { 0x20, 1, [4] = (uint8_t)(n >> 16),
                                                             (uint8_t)(n >> 8), [7] = (uint8_t)n } };
 }
 
@@ -274,7 +274,7 @@ Test(login_throttle, failures_expire_one_by_one)
 {
     struct auth *a = auth_of("bob:secret");
     struct slice bob = SLICE("bob"), wrong = SLICE("x"), right = SLICE("secret");
-    struct conn_addr other = { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 1 } };
+    struct conn_addr other = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 1) } };
 
     for (unsigned i = 0; i < 6; i++) {
         struct slice guess = slice_of("abcdef", i + 1);
@@ -356,14 +356,26 @@ Test(login_throttle, failures_for_many_users_share_a_limit)
 Test(login_throttle, a_network_of_ipv6_is_one_address)
 {
     struct login_throttle *g = calloc(1, sizeof *g);
-    struct conn_addr a = { .kind = CONN_TCP6, .u.ip = { 0x20, 1, [15] = 1 } }, b = a, c = a;
+    struct conn_addr a = { .kind = CONN_TCP6, .addr.ip = { 0x20, 1, [15] = 1 } }, b = a, c = a;
 
-    b.u.ip[8] = 0xff;
-    b.port = 7;
-    c.u.ip[7] = 0xff;
+    b.addr.ip[8] = 0xff;
+    b.addr.port = 7;
+    c.addr.ip[7] = 0xff;
     login_throttle_fail(g, &a, 1, NOW);
     cr_expect(not(login_throttle_allow(g, &b, 1, NOW)), "the same network");
     cr_expect(login_throttle_allow(g, &c, 1, NOW), "another one");
+    free(g);
+}
+
+Test(login_throttle, ipv4_clients_of_an_ipv6_socket_are_counted_apart)
+{
+    struct login_throttle *g = calloc(1, sizeof *g);
+    struct conn_addr a = { .kind = CONN_TCP6, .addr.ip = { ADDR_V4(192, 0, 2, 1) } }, b = a;
+
+    b.addr.ip[15] = 2;
+    login_throttle_fail(g, &a, 1, NOW);
+    cr_expect(not(login_throttle_allow(g, &a, 1, NOW)));
+    cr_expect(login_throttle_allow(g, &b, 1, NOW));
     free(g);
 }
 
@@ -374,7 +386,7 @@ barred_count(const struct login_throttle *g)
     unsigned count = 0;
 
     for (unsigned i = 0; i < 10000; i++) {
-        struct conn_addr a = { .kind = CONN_TCP, .u.ip = { 20, 0, (uint8_t)(i >> 8), (uint8_t)i } };
+        struct conn_addr a = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(20, 0, (uint8_t)(i >> 8), (uint8_t)i) } };
 
         count += !login_throttle_allow(g, &a, 60, NOW);
     }
@@ -388,7 +400,7 @@ Test(login_throttle, failures_of_many_addresses_block_no_others)
     unsigned said = 0;
 
     for (unsigned i = 0; i < 1000; i++) {
-        struct conn_addr a = { .kind = CONN_TCP, .u.ip = { 10, 0, (uint8_t)(i >> 8), (uint8_t)i } };
+        struct conn_addr a = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, (uint8_t)(i >> 8), (uint8_t)i) } };
 
         for (unsigned n = 0; n < 60; n++) {
             login_throttle_fail(g, &a, 60, NOW);
@@ -399,8 +411,8 @@ Test(login_throttle, failures_of_many_addresses_block_no_others)
     for (unsigned i = 0; i < 65536; i++) { /* all networks of one IPv6 /48 */
         struct conn_addr a = far(i);
 
-        a.u.ip[5] = 0;
-        a.u.ip[6] = (uint8_t)(i >> 8);
+        a.addr.ip[5] = 0;
+        a.addr.ip[6] = (uint8_t)(i >> 8);
         for (; login_throttle_allow(g, &a, 60, NOW); said++) {
             login_throttle_fail(g, &a, 60, NOW);
         }

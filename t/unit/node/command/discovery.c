@@ -80,7 +80,7 @@ fixture_cluster(struct fixture *f)
         fact(f, RING_ENTRY_MEMBER, id, EPOCH);
     }
     fact(f, RING_ENTRY_MEMBER, 6, EPOCH + 5); /* an unknown node */
-    members[3].info.addr = (struct cluster_addr){ { 0x20, 0x01, 0x0d, 0xb8, [15] = 4 }, 7946 };
+    members[3].info.addr = (struct addr){ { 0x20, 0x01, 0x0d, 0xb8, [15] = 4 }, 7946 };
     fixture_view(f, members, 5);
 }
 

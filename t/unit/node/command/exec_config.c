@@ -15,7 +15,7 @@ start(const char *const *options, enum session_accepts accepts, uint8_t first)
 {
     static struct conn_row row;
 
-    row.peer = (struct conn_addr){ .kind = CONN_TCP, .u.ip = { first, 0, 0, 1 } };
+    row.peer = (struct conn_addr){ .kind = CONN_TCP, .addr.ip = { ADDR_V4(first, 0, 0, 1) } };
     drive_node_init(&n, options);
     drive_init(&d, &n, accepts);
     session_free(d.session);
@@ -117,7 +117,7 @@ Test(exec_config, each_change_leaves_a_note_or_is_counted)
     cr_assert(node_is_asked(n.node) && node_config_take_note(n.node, &note, &missed));
     cr_expect(note.id == SETTING_resync_rate && note.source == SETTINGS_FROM_LIVE &&
               strcmp(note.before, "64m") == 0 && strcmp(note.after, "1m") == 0 &&
-              note.by.u.ip[0] == 127);
+              addr_is_loopback(&note.by.addr));
     cr_expect(!node_is_asked(n.node), "peer_error has kept its value");
     for (unsigned i = 0; i < NODE_CONFIG_NOTES; i++) {
         ask("verbosity 1\r\nverbosity 0\r\n");

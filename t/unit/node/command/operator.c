@@ -267,19 +267,19 @@ Test(operator, must_connect_from_the_same_machine)
         struct conn_addr peer, local;
         bool             may;
     } row[] = {
-        { "local", { .kind = CONN_TCP, .u.ip = { 127, 0, 0, 1 } }, { .kind = CONN_NONE }, true },
-        { "local", { .kind = CONN_TCP, .u.ip = { 127, 3, 2, 1 } }, { .kind = CONN_NONE }, true },
-        { "local", { .kind = CONN_TCP6, .u.ip = { [15] = 1 } }, { .kind = CONN_NONE }, true },
-        { "local", { .kind = CONN_TCP6, .u.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 } },
+        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } }, { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 3, 2, 1) } }, { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_TCP6, .addr.ip = { [15] = 1 } }, { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_TCP6, .addr.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 } },
           { .kind = CONN_NONE }, true },
-        { "local", { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 1 } },
-          { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 1 } }, true },
-        { "local", { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 2 } },
-          { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 1 } }, false },
-        { "local", { .kind = CONN_TCP6, .u.ip = { 0x20, 1, [15] = 1 } }, { .kind = CONN_TCP6 },
+        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 1) } },
+          { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 1) } }, true },
+        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 2) } },
+          { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 1) } }, false },
+        { "local", { .kind = CONN_TCP6, .addr.ip = { 0x20, 1, [15] = 1 } }, { .kind = CONN_TCP6 },
           false },
-        { "local", { .kind = CONN_UDP, .u.ip = { 127, 0, 0, 1 } }, { .kind = CONN_NONE }, false },
-        { "yes", { .kind = CONN_TCP, .u.ip = { 10, 0, 0, 2 } }, { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_UDP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } }, { .kind = CONN_NONE }, false },
+        { "yes", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 2) } }, { .kind = CONN_NONE }, true },
         { "no", { .kind = CONN_UNIX }, { .kind = CONN_NONE }, false },
     };
 
@@ -369,6 +369,7 @@ Test(operator, sees_the_state_of_quorum_keys)
             .is_overdue = rows[i].is_overdue, .orphaned = { rows[i].orphaned },
             .ring = { .generation = 1, .epoch = 7, .voter_count = 1, .voter = { { .id = 2 } } },
         };
+        atomic_store(&f.n.node->lease_until, rows[i].lacks_lease ? 0 : f.n.now + USEC_PER_SEC);
         if (!rows[i].has_leases) {
             f.view->quorum.ring = (struct vote_ring){ .generation = 0 }; /* as with facts */
         }

@@ -52,27 +52,27 @@ Test(conn_table, addresses_are_printed_as_by_memcached)
         struct conn_addr addr;
         const char *text;
     } row[] = {
-        { { .kind = CONN_TCP, .port = 11211, .u.ip = { 127, 0, 0, 1 } }, "tcp:127.0.0.1:11211" },
-        { { .kind = CONN_UDP, .port = 1, .u.ip = { 255, 2, 30, 4 } }, "udp:255.2.30.4:1" },
-        { { .kind = CONN_TCP6, .port = 80, .u.ip = { [15] = 1 } }, "tcp6:[::1]:80" },
-        { { .kind = CONN_TCP6, .port = 80 }, "tcp6:[::]:80" },
-        { { .kind = CONN_UDP6, .port = 80, .u.ip = { 0x20, 1, 0xd, 0xb8, [15] = 0x2a } },
+        { { .kind = CONN_TCP, .addr.port = 11211, .addr.ip = { ADDR_V4(127, 0, 0, 1) } }, "tcp:127.0.0.1:11211" },
+        { { .kind = CONN_UDP, .addr.port = 1, .addr.ip = { ADDR_V4(255, 2, 30, 4) } }, "udp:255.2.30.4:1" },
+        { { .kind = CONN_TCP6, .addr.port = 80, .addr.ip = { [15] = 1 } }, "tcp6:[::1]:80" },
+        { { .kind = CONN_TCP6, .addr.port = 80 }, "tcp6:[::]:80" },
+        { { .kind = CONN_UDP6, .addr.port = 80, .addr.ip = { 0x20, 1, 0xd, 0xb8, [15] = 0x2a } },
           "udp6:[2001:db8::2a]:80" },
-        { { .kind = CONN_TCP6, .port = 80, .u.ip = { 0xfe, 0x80 } }, "tcp6:[fe80::]:80" },
+        { { .kind = CONN_TCP6, .addr.port = 80, .addr.ip = { 0xfe, 0x80 } }, "tcp6:[fe80::]:80" },
         /* one zero group is not shortened, and of two runs the longer one is */
-        { { .kind = CONN_TCP6, .port = 80,
-            .u.ip = { 0, 1, 0, 0, 0, 2, 0, 3, 0, 4, 0, 5, 0, 6, 0, 7 } },
+        { { .kind = CONN_TCP6, .addr.port = 80,
+            .addr.ip = { 0, 1, 0, 0, 0, 2, 0, 3, 0, 4, 0, 5, 0, 6, 0, 7 } },
           "tcp6:[1:0:2:3:4:5:6:7]:80" },
-        { { .kind = CONN_TCP6, .port = 80, .u.ip = { 0, 1, [7] = 2, [15] = 3 } },
+        { { .kind = CONN_TCP6, .addr.port = 80, .addr.ip = { 0, 1, [7] = 2, [15] = 3 } },
           "tcp6:[1:0:0:2::3]:80" },
-        { { .kind = CONN_TCP6, .port = 65535,
-            .u.ip = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+        { { .kind = CONN_TCP6, .addr.port = 65535,
+            .addr.ip = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
                       0xff, 0xff, 0xff } },
           "tcp6:[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535" },
-        { { .kind = CONN_UNIX, .u.path = NULL }, "unix:" },
+        { { .kind = CONN_UNIX, .path = NULL }, "unix:" },
         { { .kind = CONN_NONE }, "unknown" },
     };
-    struct conn_addr path = { .kind = CONN_UNIX, .u.path = "/run/magpie.sock" };
+    struct conn_addr path = { .kind = CONN_UNIX, .path = "/run/magpie.sock" };
     char text[140];
 
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {

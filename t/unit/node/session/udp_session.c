@@ -308,13 +308,13 @@ Test(udp_session, server_replies_are_not_answered)
 /* Another server may be less careful: it is sent nothing that it could take for commands. */
 Test(udp_session, another_server_is_not_answered)
 {
-    struct conn_addr from = { .kind = CONN_TCP, .port = 11211, .u.ip = { 192, 0, 2, 1 } };
+    struct conn_addr from = { .kind = CONN_TCP, .addr.port = 11211, .addr.ip = { ADDR_V4(192, 0, 2, 1) } };
 
     n.settings.net.udp_port = 11211;
     udp_session_from(mail, &from);
     ask("mn\r\n", 4);
     cr_expect(eq(u32, sent_count, 0));
-    from.port++;
+    from.addr.port++;
     udp_session_from(mail, &from);
     ask("mn\r\n", 4);
     cr_expect(eq(u32, sent_count, 1));
@@ -324,8 +324,8 @@ Test(udp_session, another_server_is_not_answered)
  * reply. */
 Test(udp_session, replies_per_address_are_rate_limited)
 {
-    static const struct conn_addr victim = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 1 } };
-    static const struct conn_addr other = { CONN_TCP, 9, .u.ip = { 192, 0, 2, 2 } };
+    static const struct conn_addr victim = { CONN_TCP, .addr.port = 9, .addr.ip = { ADDR_V4(192, 0, 2, 1) } };
+    static const struct conn_addr other = { CONN_TCP, .addr.port = 9, .addr.ip = { ADDR_V4(192, 0, 2, 2) } };
     struct rate_limit *limiters = calloc(UDP_SESSION_SHARES, sizeof *limiters);
     unsigned answered = 0;
 
@@ -363,9 +363,9 @@ Test(udp_session, a_network_and_the_node_have_their_limits_too)
         struct conn_addr from;
         unsigned at, values; /* which byte of it changes; how many it gets */
     } row[] = {
-        { "a /24", { CONN_TCP, 9, .u.ip = { 192, 0, 2 } }, 3, 8 * 2 + 1 },
-        { "a /48", { CONN_TCP6, 9, .u.ip = { 0x20, 1, 0xd, 0xb8 } }, 7, 8 * 2 + 1 },
-        { "all", { CONN_TCP, 9, .u.ip = { 10 } }, 1, 32 * 2 + 1 },
+        { "a /24", { CONN_TCP, .addr = { { ADDR_V4(192, 0, 2, 0) }, 9 } }, 15, 8 * 2 + 1 },
+        { "a /48", { CONN_TCP6, .addr.port = 9, .addr.ip = { 0x20, 1, 0xd, 0xb8 } }, 7, 8 * 2 + 1 },
+        { "all", { CONN_TCP, .addr = { { ADDR_V4(10, 0, 0, 0) }, 9 } }, 13, 32 * 2 + 1 },
     };
 
     n.settings.net.udp_rate = 100000;
@@ -378,7 +378,7 @@ Test(udp_session, a_network_and_the_node_have_their_limits_too)
         cr_assert(ne(ptr, limiters, NULL));
         udp_session_limit(mail, limiters);
         for (unsigned j = 0; j < 256; j++) {
-            from.u.ip[row[i].at] = (uint8_t)j;
+            from.addr.ip[row[i].at] = (uint8_t)j;
             udp_session_from(mail, &from);
             ask("get b\r\n", 7);
             answered += sent_count > 0;
