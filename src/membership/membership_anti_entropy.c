@@ -86,7 +86,9 @@ node_known_as(const struct membership *c, node_id id)
     uint16_t at = view_find(c->view, id);
 
     if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->was_away)) {
-        return cluster_entry_is_serving(saved) ? saved->run + (uint64_t)saved->stamp : 0;
+        return cluster_entry_is_serving(saved) && !c->restore.owes_repair
+                   ? saved->run + (uint64_t)saved->stamp
+                   : 0;
     }
     return at != VIEW_NO_NODE ? c->view->node[at].known_as : 0;
 }

@@ -43,7 +43,7 @@ last_run_forget(struct membership *c, usec_t now)
     }
     membership_rings_fini(&c->restore.saved);
     c->restore.saved = none;
-    c->restore.has_records = false;
+    c->restore.has_records = c->restore.owes_repair = false;
     membership_data_is_damaged(c);
     membership_former_keys_forget(c);
     c->whole_at = c->covered_at = now;

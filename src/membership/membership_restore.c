@@ -74,6 +74,8 @@ former_read(struct membership *c, struct slice saved_ring)
         }
         if (m.digest == MEMBERSHIP_CLEAN_STOP) {
             c->stand_in.last_ring = (uint32_t)m.ring_digest;
+        } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
+            c->restore.owes_repair = true;
         } else if (m.digest != 0) {
             time_lower(&c->whole_at, m.digest);
             time_lower(&c->covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);

@@ -182,6 +182,9 @@ struct membership_majority {
 
 /* The digest of the GOSSIP_DIGEST that marks a clean stop in a saved ring. */
 #define MEMBERSHIP_CLEAN_STOP UINT64_MAX
+/* The same for a ring that was saved before this node had repaired the nodes that were behind. The
+ * digests in between are those of membership_former_keys.c. */
+#define MEMBERSHIP_OWES_REPAIR (MEMBERSHIP_CLEAN_STOP - VIEW_QUORUM_WORDS - 1)
 
 /* See membership_former_keys.c. */
 struct membership_former_keys {
@@ -193,6 +196,7 @@ struct membership_former_keys {
 struct membership_restore {
     bool                    has_records;  /* of its last run */
     struct membership_rings saved;        /* by that run */
+    bool                    owes_repair;  /* that run ended while other nodes were behind */
     bool                    is_told;      /* it has given the saved ring to the other nodes */
     bool                    is_noted;     /* without one, it has had to wait for other nodes */
     usec_t                  until;        /* end of the wait for its nodes; 0: not waiting */

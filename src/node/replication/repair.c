@@ -157,6 +157,18 @@ doubts_select(const struct worker *w, const struct record *r, uint64_t hash,
     }
 }
 
+bool
+repair_declines(const struct worker *w, const struct record *r)
+{
+    struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
+
+    if (r->tombstone || write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM) {
+        return false;
+    }
+    doubts_select(w, r, store_hash(r->key), &probe);
+    return probe.ignores == 0 && store_decide_handoff(w->ctx, &probe) == STORE_PURGED;
+}
+
 static void
 repair_record(const struct link *l, const struct record *r)
 {

@@ -3,6 +3,7 @@
 #include "node/core/upload.h"
 #include "node/replication/copy_role.h"
 #include "node/replication/missed_writes.h"
+#include "node/replication/repair.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
@@ -276,7 +277,8 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
              const struct record *r, struct store_record *here, bool *ret_refused)
 {
     bool is_chunked = !r->known && r->value.len > 0 && !r->value.ptr;
-    bool is_declined = record_decline(w, here);
+    bool lags = from->is_told && w->view && w->view->lag != VIEW_LAG_NONE;
+    bool is_declined = (lags && repair_declines(w, r)) || record_decline(w, here);
 
     /* If a chunked value breaks off, a retry must execute the command. */
     if (r->request != 0 && (!is_chunked || is_declined)) {

@@ -87,3 +87,20 @@ Test(membership_former_keys, keys_that_went_to_a_new_node_count)
     cr_assert(serving(NEW));
     cr_assert(not(zero(uint, return_check(had))));
 }
+
+Test(membership_former_keys, repair_that_a_restart_interrupts_is_still_owed)
+{
+    cluster_with_copies(COUNT);
+    world.node[RETURNS].has_disk = world.node[RETURNS].copies_late = true;
+    partition("aaabaa");
+    pass(15 * SEC);
+    partition("aaaaaa");
+    pass(10 * SEC);
+    cr_assert(not(serving(RETURNS)));
+    cr_assert(world.node[RETURNS].view->lag != VIEW_LAG_NONE);
+    stop(RETURNS);
+    start_again(RETURNS);
+    pass(10 * SEC);
+    cr_assert(not(serving(RETURNS)));
+    cr_assert(eq(int, world.node[RETURNS].view->lag, VIEW_LAG_ANY));
+}
