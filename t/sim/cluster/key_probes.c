@@ -162,6 +162,8 @@ key_is_stored(struct slice key)
         if (r->host[i].running) {
             store_show(r->host[i].upkeep_ctx, store_hash(key), STORE_ANY | STORE_NO_VALUES,
                        value_find, &is_stored);
+        } else { /* its disk may have a value */
+            is_stored |= r->saved[i * r->plan.keys + key_number(key)] != 0;
         }
     }
     return is_stored;

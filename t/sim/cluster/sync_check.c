@@ -60,13 +60,14 @@ host_at(struct run *r, const struct host *says, const struct view *v, uint16_t p
     return NULL;
 }
 
-/* True if an acknowledged write with a TTL has replaced w. A new replica gets neither once that has
- * expired. */
+/* True if a write with a TTL has replaced w. A new replica gets neither once that has expired. A
+ * write without an acknowledgement counts only after its TTL. */
 static bool
 write_may_have_expired(const struct history *h, const struct operation *w)
 {
     for (const struct operation *o = h->op + 1; o < h->op + h->count; o++) {
-        if (o->key == w->key && o->done == DONE_OK && o->ttl > 0 && o->version > w->version) {
+        if (o->key == w->key && o->ttl > 0 && o->version > w->version &&
+            (o->done == DONE_OK || h->world->now > o->began + o->ttl * USEC_PER_SEC)) {
             return true;
         }
     }
