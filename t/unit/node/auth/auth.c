@@ -386,7 +386,8 @@ barred_count(const struct login_throttle *g)
     unsigned count = 0;
 
     for (unsigned i = 0; i < 10000; i++) {
-        struct conn_addr a = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(20, 0, (uint8_t)(i >> 8), (uint8_t)i) } };
+        struct conn_addr a = { .kind = CONN_TCP,
+                               .addr.ip = { ADDR_V4(20, 0, (uint8_t)(i >> 8), (uint8_t)i) } };
 
         count += !login_throttle_allow(g, &a, 60, NOW);
     }
@@ -400,7 +401,8 @@ Test(login_throttle, failures_of_many_addresses_block_no_others)
     unsigned said = 0;
 
     for (unsigned i = 0; i < 1000; i++) {
-        struct conn_addr a = { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, (uint8_t)(i >> 8), (uint8_t)i) } };
+        struct conn_addr a = { .kind = CONN_TCP,
+                               .addr.ip = { ADDR_V4(10, 0, (uint8_t)(i >> 8), (uint8_t)i) } };
 
         for (unsigned n = 0; n < 60; n++) {
             login_throttle_fail(g, &a, 60, NOW);

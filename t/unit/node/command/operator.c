@@ -267,8 +267,10 @@ Test(operator, must_connect_from_the_same_machine)
         struct conn_addr peer, local;
         bool             may;
     } row[] = {
-        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } }, { .kind = CONN_NONE }, true },
-        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 3, 2, 1) } }, { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } },
+          { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(127, 3, 2, 1) } },
+          { .kind = CONN_NONE }, true },
         { "local", { .kind = CONN_TCP6, .addr.ip = { [15] = 1 } }, { .kind = CONN_NONE }, true },
         { "local", { .kind = CONN_TCP6, .addr.ip = { [10] = 0xff, 0xff, 127, 0, 0, 1 } },
           { .kind = CONN_NONE }, true },
@@ -278,8 +280,10 @@ Test(operator, must_connect_from_the_same_machine)
           { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 1) } }, false },
         { "local", { .kind = CONN_TCP6, .addr.ip = { 0x20, 1, [15] = 1 } }, { .kind = CONN_TCP6 },
           false },
-        { "local", { .kind = CONN_UDP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } }, { .kind = CONN_NONE }, false },
-        { "yes", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 2) } }, { .kind = CONN_NONE }, true },
+        { "local", { .kind = CONN_UDP, .addr.ip = { ADDR_V4(127, 0, 0, 1) } },
+          { .kind = CONN_NONE }, false },
+        { "yes", { .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 2) } },
+          { .kind = CONN_NONE }, true },
         { "no", { .kind = CONN_UNIX }, { .kind = CONN_NONE }, false },
     };
 

@@ -52,8 +52,10 @@ Test(conn_table, addresses_are_printed_as_by_memcached)
         struct conn_addr addr;
         const char *text;
     } row[] = {
-        { { .kind = CONN_TCP, .addr.port = 11211, .addr.ip = { ADDR_V4(127, 0, 0, 1) } }, "tcp:127.0.0.1:11211" },
-        { { .kind = CONN_UDP, .addr.port = 1, .addr.ip = { ADDR_V4(255, 2, 30, 4) } }, "udp:255.2.30.4:1" },
+        { { .kind = CONN_TCP, .addr.port = 11211, .addr.ip = { ADDR_V4(127, 0, 0, 1) } },
+          "tcp:127.0.0.1:11211" },
+        { { .kind = CONN_UDP, .addr.port = 1, .addr.ip = { ADDR_V4(255, 2, 30, 4) } },
+          "udp:255.2.30.4:1" },
         { { .kind = CONN_TCP6, .addr.port = 80, .addr.ip = { [15] = 1 } }, "tcp6:[::1]:80" },
         { { .kind = CONN_TCP6, .addr.port = 80 }, "tcp6:[::]:80" },
         { { .kind = CONN_UDP6, .addr.port = 80, .addr.ip = { 0x20, 1, 0xd, 0xb8, [15] = 0x2a } },
@@ -66,8 +68,8 @@ Test(conn_table, addresses_are_printed_as_by_memcached)
         { { .kind = CONN_TCP6, .addr.port = 80, .addr.ip = { 0, 1, [7] = 2, [15] = 3 } },
           "tcp6:[1:0:0:2::3]:80" },
         { { .kind = CONN_TCP6, .addr.port = 65535,
-            .addr.ip = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
-                      0xff, 0xff, 0xff } },
+            .addr.ip = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+                      0xff, 0xff, 0xff, 0xff } },
           "tcp6:[ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff]:65535" },
         { { .kind = CONN_UNIX, .path = NULL }, "unix:" },
         { { .kind = CONN_NONE }, "unknown" },

@@ -308,7 +308,8 @@ Test(udp_session, server_replies_are_not_answered)
 /* Another server may be less careful: it is sent nothing that it could take for commands. */
 Test(udp_session, another_server_is_not_answered)
 {
-    struct conn_addr from = { .kind = CONN_TCP, .addr.port = 11211, .addr.ip = { ADDR_V4(192, 0, 2, 1) } };
+    struct conn_addr from = { .kind = CONN_TCP, .addr.port = 11211,
+                              .addr.ip = { ADDR_V4(192, 0, 2, 1) } };
 
     n.settings.net.udp_port = 11211;
     udp_session_from(mail, &from);
@@ -324,8 +325,10 @@ Test(udp_session, another_server_is_not_answered)
  * reply. */
 Test(udp_session, replies_per_address_are_rate_limited)
 {
-    static const struct conn_addr victim = { CONN_TCP, .addr.port = 9, .addr.ip = { ADDR_V4(192, 0, 2, 1) } };
-    static const struct conn_addr other = { CONN_TCP, .addr.port = 9, .addr.ip = { ADDR_V4(192, 0, 2, 2) } };
+    static const struct conn_addr victim = { CONN_TCP, .addr.port = 9,
+                                             .addr.ip = { ADDR_V4(192, 0, 2, 1) } };
+    static const struct conn_addr other = { CONN_TCP, .addr.port = 9,
+                                            .addr.ip = { ADDR_V4(192, 0, 2, 2) } };
     struct rate_limit *limiters = calloc(UDP_SESSION_SHARES, sizeof *limiters);
     unsigned answered = 0;
 

@@ -251,8 +251,10 @@ Test(stats, settings_are_memcached_s)
 
 Test(stats, conns_lists_open_connections)
 {
-    struct conn_addr local = { .kind = CONN_TCP, .addr.port = 11211, .addr.ip = { ADDR_V4(127, 0, 0, 1) } };
-    struct conn_addr peer = { .kind = CONN_TCP, .addr.port = 4000, .addr.ip = { ADDR_V4(10, 0, 0, 9) } };
+    struct conn_addr local = { .kind = CONN_TCP, .addr.port = 11211,
+                               .addr.ip = { ADDR_V4(127, 0, 0, 1) } };
+    struct conn_addr peer = { .kind = CONN_TCP, .addr.port = 4000,
+                              .addr.ip = { ADDR_V4(10, 0, 0, 9) } };
     struct conn_row *listener, *client;
     struct talk t;
 

@@ -316,7 +316,8 @@ Test(watch, invalid_or_disabled_watch_is_refused)
 /* Connections come and go in lines of their own. */
 Test(watch, connection_events_are_reported)
 {
-    struct conn_addr v4 = { .kind = CONN_TCP, .addr.port = 80, .addr.ip = { ADDR_V4(127, 0, 0, 1) } };
+    struct conn_addr v4 = { .kind = CONN_TCP, .addr.port = 80,
+                            .addr.ip = { ADDR_V4(127, 0, 0, 1) } };
     struct conn_addr v6 = { .kind = CONN_UDP6, .addr.port = 81, .addr.ip = { [15] = 1 } };
     struct conn_addr local = { .kind = CONN_UNIX };
     struct drive watcher;
