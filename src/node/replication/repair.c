@@ -161,12 +161,13 @@ bool
 repair_declines(const struct worker *w, const struct record *r)
 {
     struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
+    uint64_t hash = store_hash(r->key);
 
-    if (r->tombstone || write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM) {
+    if (r->tombstone || !value_may_lag(w, r, hash)) {
         return false;
     }
-    doubts_select(w, r, store_hash(r->key), &probe);
-    return probe.ignores == 0 && store_decide_handoff(w->ctx, &probe) == STORE_PURGED;
+    doubts_select(w, r, hash, &probe);
+    return store_decide_handoff(w->ctx, &probe) == STORE_PURGED;
 }
 
 static void

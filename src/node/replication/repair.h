@@ -39,9 +39,8 @@ bool repair_is_of_owned_keys(const struct link *l);
 /* For the listing node: true if the key has the level quorum, and this node has had its writes for
  * as long as the one that asks with `until`. That one's doubts must then not apply. */
 bool repair_spares(const struct worker *w, struct slice key, uint64_t hash, uint64_t until);
-/* True if a repair would delete this replicated value of a quorum key. This node must not store it
- * meanwhile, since a repair takes a value that this node has for current. Only for a view with
- * lag. */
+/* True if a repair would delete this replicated value. This node must not store it meanwhile, since
+ * a repair takes a value that this node has for current. Only for a view with lag. */
 bool repair_declines(const struct worker *w, const struct record *r);
 /* Sends the offers for one frame of that list. Returns false if it is malformed. */
 bool repair_on_records(struct link *l, const struct peer_frame *f, struct slice body);
