@@ -62,7 +62,7 @@ push(struct fuzz *f)
 {
     struct session *s;
 
-    while ((s = session_next_answered(f->mesh.node[0].worker->peers)) != NULL) {
+    while ((s = session_next_woken(f->mesh.node[0].worker)) != NULL) {
         (void)drive_turn(session_driver(s), "", 0, DRIVE_ALL, f->slow);
     }
 }

@@ -256,7 +256,7 @@ mesh_answer(struct mesh *m, unsigned i)
 {
     struct session *s;
 
-    while ((s = session_next_answered(m->node[i].worker->peers)) != NULL) {
+    while ((s = session_next_woken(m->node[i].worker)) != NULL) {
         mesh_push(m, s);
     }
 }
@@ -270,7 +270,8 @@ mesh_sync(struct mesh *m, unsigned i)
 
     wal_buffer_release(j, w->index, wal_buffer_position(j, w->index), w->ctx);
     wal_buffer_synced(j, w->index, wal_buffer_position(j, w->index));
-    while ((s = session_next_logged(w)) != NULL) {
+    session_poll(w);
+    while ((s = session_next_woken(w)) != NULL) {
         mesh_push(m, s);
     }
 }

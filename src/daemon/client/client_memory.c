@@ -88,24 +88,14 @@ memory_on_look(struct ev_loop *ev, struct ev_timer *w, int events)
     }
 }
 
+/* Keeps the loop turning while clients wait, so that session_poll() looks at them. */
 static void
 memory_on_resume(struct ev_loop *ev, struct ev_timer *w, int events)
 {
-    struct client_conns *all = w->data;
-    struct client_conn *next;
-    bool waits = false;
+    const struct client_conns *all = w->data;
 
     (void)events;
-    for (struct client_conn *c = all->first; c != NULL; c = next) {
-        next = c->next;
-        if (session_awaits_buffer(c->session)) {
-            waits = true;
-            if (session_claim_buffer(c->session)) {
-                stream_push(&c->stream);
-            }
-        }
-    }
-    if (!waits) {
+    if (!worker_first_blocked(all->worker, BLOCKED_BUFFER)) {
         ev_timer_stop(ev, w);
     }
 }
@@ -128,10 +118,9 @@ client_memory_step(struct client_conns *all)
     if (u->is_large) {
         heap_tighten();
     }
-    if (u->has_waiters && !ev_is_active(&all->resume)) {
+    if (worker_first_blocked(all->worker, BLOCKED_BUFFER) && !ev_is_active(&all->resume)) {
         ev_timer_again(all->loop->ev, &all->resume);
     }
-    u->has_waiters = false;
     if (u->level == BUFFER_AMPLE || ev_is_active(&all->look)) {
         return false;
     }

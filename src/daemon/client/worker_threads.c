@@ -16,7 +16,6 @@
 #include "node/auth/auth_lookup.h"
 #include "node/core/worker.h"
 #include "node/node_setup.h"
-#include "node/session/login.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/watch.h"
@@ -126,7 +125,7 @@ thread_obey(struct thread *t)
     }
 }
 
-/* Resumes a session after a reply from another node or a log write. */
+/* Resumes a session from session_next_woken(). */
 static void
 thread_push(struct session *s)
 {
@@ -167,16 +166,12 @@ thread_has_news(struct thread *t)
     return news;
 }
 
-/* Resumes delayed logins and triggers pending user lookups. */
+/* Triggers pending user lookups. */
 static void
-thread_push_logins(struct thread *t)
+thread_ask_users(struct thread *t)
 {
     struct auth_lookup *i = auth_get_lookup(t->worker->node->auth);
-    struct session *s;
 
-    while ((s = login_next_session(t->worker)) != NULL) {
-        thread_push(s);
-    }
     if (i != NULL && auth_lookup_is_pending(i)) {
         t->all->config.inquired(t->all->config.arg);
     }
@@ -207,13 +202,14 @@ thread_relieve(struct thread *t)
     }
 }
 
-/* Resumes sessions that waited for the disk. */
+/* Resumes the sessions that have finished waiting. */
 static void
-thread_push_synced(struct thread *t)
+thread_push_woken(struct thread *t)
 {
     struct session *s;
 
-    while ((s = session_next_logged(t->worker)) != NULL) {
+    session_poll(t->worker);
+    while ((s = session_next_woken(t->worker)) != NULL) {
         thread_push(s);
     }
 }
@@ -227,9 +223,9 @@ thread_turn_end(void *arg)
 
     thread_verbose(t);
     thread_relieve(t);
-    thread_push_synced(t);
+    thread_push_woken(t);
     if (t->worker->login_state != NULL) {
-        thread_push_logins(t);
+        thread_ask_users(t);
     }
     if (t->worker->watching != NULL) {
         client_conns_push_watchers(&t->clients);

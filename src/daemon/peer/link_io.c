@@ -125,11 +125,10 @@ wire_abort(struct wire *w)
 static unsigned
 links_push_answered(struct link_io *all)
 {
-    struct peers *p = all->config.worker->peers;
     struct session *s;
     unsigned count = 0;
 
-    while ((s = session_next_answered(p)) != NULL) {
+    while ((s = session_next_woken(all->config.worker)) != NULL) {
         all->config.push(s);
         count++;
     }

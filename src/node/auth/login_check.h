@@ -24,9 +24,7 @@ struct login_state {
     unsigned          missed; /* failures that did not fit in note[] */
     struct login_note note[LOGIN_NOTES];
     bool              put_off; /* login_check() has deferred the current client */
-    struct client    *waiting; /* deferred until auth_lookup_count() exceeds answers */
-    struct client    *going;   /* deferred clients that may continue */
-    uint64_t          answers;
+    uint64_t          answers; /* auth_lookup_count() when blocked clients were last woken */
 };
 
 /* Checks a name and password, counts the attempt and records a failure. Returns RPL_OK, the

@@ -52,8 +52,7 @@ struct buffer_use {
     enum buffer_level level;
     enum buffer_level links; /* SCARCE: writes wait; EXHAUSTED: slow links refuse frames */
     bool is_large;           /* a quarter of the total is used */
-    bool has_waiters;        /* a session has begun to wait: session_awaits_buffer() */
-    bool needs_driver;       /* one of those two is set; the driver resets this */
+    bool needs_driver;       /* that is set, or a client has blocked; the driver resets it */
     size_t link_floor;       /* bytes; a link with a smaller backlog is not slow */
 };
 

@@ -58,9 +58,8 @@ client_peer_replied(struct client *d)
     replyq_sent(&d->out, &d->worker->replyq, 0);
     if (d->lost) {
         client_fail(d, M_RESP_BUF_OOM);
-    } else if (d->wait == CLIENT_WAIT_ROOM || (d->wait == CLIENT_WAIT_REPLIES && !d->requests)) {
-        d->wait = CLIENT_READY;
-        d->work = true;
+    } else if (d->blocked == BLOCKED_ROOM || (d->blocked == BLOCKED_REPLIES && !d->requests)) {
+        blocked_end(d);
     }
 }
 
@@ -68,7 +67,7 @@ void
 client_pause(struct client *d)
 {
     if (d->out.reserved > d->is_summing) {
-        d->wait = CLIENT_WAIT_ROOM;
+        blocked_begin(d, BLOCKED_ROOM);
     } else {
         d->work = true;
     }

@@ -6,6 +6,7 @@
  */
 #pragma once
 #include "base/clock.h"
+#include "node/core/blocked.h"
 #include "node/core/listener_protocol.h"
 #include "node/core/recvbuf.h"
 #include "node/core/reply_writer.h"
@@ -33,16 +34,6 @@ enum __attribute__((packed)) client_protocol {
     CLIENT_PEER,
 };
 
-/* Why a client takes no input. CLIENT_WAIT_REPLIES waits for all forwarded commands, because the
- * next command must not overtake them. */
-enum __attribute__((packed)) client_wait {
-    CLIENT_READY,
-    CLIENT_WAIT_ROOM,
-    CLIENT_WAIT_REPLIES,
-    CLIENT_WAIT_VIEW, /* this node is primary but may not serve yet: peers_hold() */
-    CLIENT_WAIT_WAL,  /* for room in the log buffer: wal_wait.h */
-    CLIENT_WAIT_AUTH, /* for the external user database: login.h */
-};
 /* Where the command at the front of the input resumes after its remote replies have arrived. */
 enum __attribute__((packed)) client_resume_point { BEGUN_NOTHING, BEGUN_FLUSH, BEGUN_LINE };
 
@@ -75,7 +66,7 @@ struct client {
     bool                     aborted; /* client_abort() was called, and dispatch_reap() not yet */
     bool                     is_datagram; /* no more input will follow */
     bool                     lost;    /* a reply was lost; the connection must close */
-    bool                     answered; /* on the list peers.answered */
+    bool                     is_woken; /* blocked_wake() was called */
     bool                     line_failed;  /* a key of the current multiget has failed */
     bool                     line_loud;    /* such a failure ends the multiget with an error */
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */
@@ -83,7 +74,7 @@ struct client {
     unsigned                 flush_round : 3;
     bool                     is_summing;   /* one reserved reply holds back partial RESP results */
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
-    enum client_wait         wait;
+    enum blocked_reason      blocked;
     enum client_resume_point begun;
     bool                     has_timed_out; /* its input waits behind that: forward_stall.h */
     /* estimated bytes of the next remote reply; 0: no sample yet */
@@ -95,8 +86,7 @@ struct client {
     uint16_t                 ring;         /* of those requests: enum client_ring */
     uint16_t                 keys_read;    /* by them, as one bit of each hash: remote.c */
     uint32_t                 keys_written;
-    struct client           *answered_next;
-    struct client           *held_next;
+    struct client           *queue_next[2]; /* blocked.c */
     struct peer_server      *serve;    /* set if the client is another node */
     union {
         struct bulkq        *bulk;          /* large values for that node; serve owns it */

@@ -9,6 +9,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "cluster/view.h"
+#include "node/core/blocked_reason.h"
 #include "node/core/latency.h"
 #include "node/core/node.h"
 #include "node/core/replyq.h"
@@ -60,9 +61,6 @@ struct worker_wal_waits {
     struct wal_wait *now;       /* precedes the replies being written, or NULL */
     struct wal_wait *first, *last; /* fsync waits, in order */
     struct wal_wait *spare;
-    struct client   *held;      /* clients that wait for room, newest first */
-    struct client   *going;     /* clients that may continue, oldest first */
-    bool             went;      /* one of them has just continued */
 };
 
 /* Bits of observed beside those of enum watch_stream. */
@@ -121,6 +119,7 @@ struct worker {
     struct held_reply    *held_spare;
     struct held_reply    *held_unagreed; /* replies that wait for a lease or an epoch */
     struct worker_wal_waits wal_waits;
+    struct blocked_queues queues;     /* of blocked and woken clients */
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
@@ -137,6 +136,13 @@ static inline void
 worker_set_session(struct worker *w, struct session *s)
 {
     atomic_store_explicit(&w->session, s, memory_order_relaxed);
+}
+
+/* Returns the client that has been blocked longest for this reason, or NULL. */
+static inline struct client *
+worker_first_blocked(const struct worker *w, enum blocked_reason reason)
+{
+    return w->queues.blocked[reason].first;
 }
 
 /* True if this node may not serve as primary yet, because another node may still do so. */

@@ -50,7 +50,7 @@ round_start(struct client *d, const struct command *c, enum flush_round round)
         return false;
     }
     d->begun = BEGUN_FLUSH;
-    d->wait = CLIENT_WAIT_REPLIES;
+    blocked_begin(d, BLOCKED_REPLIES);
     return true;
 }
 

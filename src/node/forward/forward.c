@@ -198,9 +198,6 @@ forward_cancel(struct client *d)
             forward_end(r);
         }
     }
-    if (d->worker->peers) {
-        peers_forget_client(d->worker->peers, d);
-    }
 }
 
 void
@@ -209,7 +206,7 @@ forward_end(struct request *r)
     struct peers *p = r->peers;
 
     if (r->waiter) {
-        peers_answered(p, r->waiter);
+        blocked_wake(r->waiter);
         waiter_leave(r);
     }
     peers_request_free(p, r);

@@ -166,7 +166,7 @@ static void
 joiner_answered(const struct request *j)
 {
     if (j->waiter) {
-        peers_answered(j->link->peers, j->waiter);
+        blocked_wake(j->waiter);
     }
 }
 
@@ -180,7 +180,7 @@ request_answered(struct link *l, struct request *r, unsigned answered)
         link_take_off(l, r);
         forward_end(r);
     } else if (r->waiter) {
-        peers_answered(l->peers, r->waiter);
+        blocked_wake(r->waiter);
         if (__builtin_expect(r->held != 0, 0)) {
             forward_pull_settle(r);
         }

@@ -19,7 +19,8 @@ forward_stall_note(const struct request *r)
 {
     struct client *d = r->waiter;
 
-    if (d && d->wait != CLIENT_READY && r->deadline <= d->worker->now && !d->has_timed_out) {
+    if (d && d->blocked != BLOCKED_NONE && d->blocked != BLOCKED_BUFFER &&
+        r->deadline <= d->worker->now && !d->has_timed_out) {
         usec_t timeout = SETTINGS_LIVE(d->worker->node->settings->cluster.peer_timeout);
 
         d->has_timed_out = true;
@@ -44,7 +45,7 @@ forward_stall_skips(const struct client *d, const struct link *l)
 static inline void
 forward_stall_end_turn(struct client *d)
 {
-    if (d->wait == CLIENT_READY && !d->work) {
+    if (d->blocked == BLOCKED_NONE && !d->work) {
         d->has_timed_out = false;
     }
 }

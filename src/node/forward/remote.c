@@ -20,7 +20,7 @@ remote_must_wait(struct client *d)
     if (!d->requests) {
         return false;
     }
-    d->wait = CLIENT_WAIT_REPLIES;
+    blocked_begin(d, BLOCKED_REPLIES);
     return true;
 }
 

@@ -1,4 +1,5 @@
 #include "node/peer/link.h"
+#include "node/core/blocked.h"
 #include "node/core/client.h"
 #include "node/core/worker.h"
 #include "node/peer/link_ping.h"
@@ -541,7 +542,7 @@ link_down(struct link *l, usec_t now)
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, 0);
     l->pinged = 0;
     l->is_bad = false;
-    peers_keep_answers(p); /* replies from before the failure may point into l->in */
+    blocked_detach_woken(p->worker); /* replies from before the failure may point into l->in */
     recvbuf_clear(&l->in);
     p->ops->disconnected(l);
     p->ops->reroute(l, now);

@@ -6,7 +6,7 @@
  *
  * The driver owns the connection and moves the bytes:
  * - link_is_due -> connect, handshake -> link_up
- * - link_rx_space -> read -> link_rx -> session_next_answered: flush those sessions
+ * - link_rx_space -> read -> link_rx -> session_next_woken: flush those sessions
  * - after each loop iteration: peers_next_dirty -> link_tx -> writev -> link_tx_done
  *
  * Sessions borrow their replies from the worker's link buffer. Flush them and call session_park()

@@ -289,60 +289,6 @@ peers_may_open(const struct peers *p)
     return all <= 2 || 2 * open <= all;
 }
 
-/* -- clients with new replies ------------------------------------------------------------------ */
-
-void
-peers_answered(struct peers *p, struct client *d)
-{
-    if (d->answered) {
-        return;
-    }
-    d->answered = true;
-    d->answered_next = NULL;
-    if (p->answered_last) {
-        p->answered_last->answered_next = d;
-    } else {
-        p->answered = d;
-    }
-    p->answered_last = d;
-}
-
-void
-peers_keep_answers(struct peers *p)
-{
-    for (struct client *d = p->answered; d; d = d->answered_next) {
-        d->lost = !replyq_detach(&d->out, &p->worker->replyq) || d->lost;
-    }
-}
-
-void
-peers_forget_client(struct peers *p, struct client *d)
-{
-    struct client **at = &p->answered, *last = NULL;
-
-    if (!d->answered) {
-        return;
-    }
-    while (*at != d) {
-        last = *at;
-        at = &(*at)->answered_next;
-    }
-    *at = d->answered_next;
-    p->answered_last = p->answered_last == d ? last : p->answered_last;
-    d->answered = false;
-}
-
-struct client *
-peers_next_answered(struct peers *p)
-{
-    struct client *d = p->answered;
-
-    if (d) {
-        peers_forget_client(p, d);
-    }
-    return d;
-}
-
 /* -- records in flight ------------------------------------------------------------------------- */
 
 /* Updates the link's row when a frame of records begins or ends. */
@@ -391,39 +337,8 @@ peers_copies_over(struct peers *p, const struct request *r)
 void
 peers_hold(struct peers *p, struct client *d)
 {
-    assert(d->wait == CLIENT_READY);
-    d->wait = CLIENT_WAIT_VIEW;
-    d->held_next = p->held;
-    p->held = d;
+    blocked_begin(d, BLOCKED_VIEW);
     p->due = p->worker->now + HELD_LOOK < p->due ? p->worker->now + HELD_LOOK : p->due;
-}
-
-void
-peers_unhold(struct peers *p, struct client *d)
-{
-    struct client **at = &p->held;
-
-    if (d->wait != CLIENT_WAIT_VIEW) {
-        return;
-    }
-    while (*at != d) {
-        assert(*at);
-        at = &(*at)->held_next;
-    }
-    *at = d->held_next;
-    d->wait = CLIENT_READY;
-}
-
-static void
-held_release(struct peers *p)
-{
-    while (p->held && !worker_is_blocked(p->worker)) {
-        struct client *d = p->held;
-
-        peers_unhold(p, d);
-        d->work = true;
-        peers_answered(p, d);
-    }
 }
 
 /* -- timers ------------------------------------------------------------------------------------ */
@@ -471,9 +386,11 @@ peers_tick(struct peers *p, usec_t now)
     if (is_round) {
         peers_shrink_requests(p);
     }
-    held_release(p);
+    if (!worker_is_blocked(p->worker)) {
+        blocked_end_all(p->worker, BLOCKED_VIEW);
+    }
     p->ops->peers_tick(p, now);
-    if (p->held && now + HELD_LOOK < p->due) {
+    if (worker_first_blocked(p->worker, BLOCKED_VIEW) && now + HELD_LOOK < p->due) {
         p->due = now + HELD_LOOK;
     }
     if (p->retrying && p->retrying_at < p->due) {

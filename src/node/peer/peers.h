@@ -3,8 +3,8 @@
  *
  * The driver moves the bytes (link.h):
  * - after worker_turn adopts a view: peers_next -> link_is_due -> connect
- * - after each link_rx: session_next_answered -> flush
- * - after each loop iteration: peers_next_dirty -> write; session_next_answered -> flush
+ * - after each link_rx: session_next_woken -> flush
+ * - after each loop iteration: peers_next_dirty -> write; session_next_woken -> flush
  * - at peers_due: peers_tick, then the same again
  *
  * Struct peers is open to node/ only. All calls: the worker's thread.
@@ -58,8 +58,6 @@ struct peers {
     struct link      *open_links;  /* links with an open frame */
     struct link      *news_at;     /* cursor of peers_next_evidence(); NULL: at the start */
     struct link      *dirty;       /* queue of peers_next_dirty() */
-    struct client    *answered;    /* queue of session_next_answered() */
-    struct client    *answered_last;
     struct request  **request;     /* all of them, by index */
     uint32_t          request_count;
     uint32_t          request_used;
@@ -71,7 +69,6 @@ struct peers {
     struct request   *retrying_last;
     usec_t            retrying_at; /* time of the next retry */
     uint32_t          origin;      /* tags frames; unique per worker and process start */
-    struct client    *held;        /* clients that wait for a new view */
     uint64_t          ring_number;   /* ring_number of the view */
     usec_t            ring_since;    /* when it changed */
     usec_t            invalidated_at; /* as a replica, unless 0: invalidation.h */
@@ -105,8 +102,6 @@ void peers_view(struct peers *p, const struct view *v, usec_t now);
 struct link *peers_next(struct peers *p, struct link *after);
 /* Takes the next connected link with data to send; NULL if there is none. */
 struct link *peers_next_dirty(struct peers *p);
-/* Takes the next client that has got replies or may continue; NULL if there is none. */
-struct client *peers_next_answered(struct peers *p);
 
 /* When peers_tick() is to be called next; it changes as requests are made.  p may be NULL. */
 usec_t peers_due(const struct peers *p);
@@ -163,18 +158,11 @@ struct request *peers_request(const struct peers *p, uint64_t id);
 /* Frees the upper part of the table of requests if a burst has left it unused. */
 void peers_shrink_requests(struct peers *p);
 
-/* Queues the client for peers_next_answered(). */
-void peers_answered(struct peers *p, struct client *d);
-/* Copies the replies that queued clients have borrowed. Call before a link's input is freed. */
-void peers_keep_answers(struct peers *p);
-/* Removes a closing client from that queue. */
-void peers_forget_client(struct peers *p, struct client *d);
 /* Count the record frames in flight. */
 void peers_copies_sent(struct peers *p, struct request *r);
 void peers_copies_over(struct peers *p, const struct request *r);
 /* Suspends the client until the next view, or briefly, if it is not blocked by then. */
 void peers_hold(struct peers *p, struct client *d);
-void peers_unhold(struct peers *p, struct client *d);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */
 bool peers_may_open(const struct peers *p);
 /* Frees a link that is down. */

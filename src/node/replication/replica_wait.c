@@ -156,7 +156,7 @@ held_end(struct worker *w, struct held_reply *m)
         if (m->slot ? !held_reply_send(m, text) : !held_reply_send_node(m, text)) {
             d->lost = true;
         }
-        peers_answered(w->peers, d);
+        blocked_wake(d);
         held_unlink(m);
     }
     held_free(w, m);

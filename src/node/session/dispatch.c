@@ -46,14 +46,9 @@ dispatch_release(struct client *d)
     forward_cancel(d);
     replica_wait_cancel(d);
     wal_wait_cancel(d);
-    if (d->wait == CLIENT_WAIT_AUTH) {
-        login_abandon(d);
-    }
+    blocked_cancel(d);
     if (d->protocol == CLIENT_BINARY_LOGIN) {
         login_sasl_end(d);
-    }
-    if (w->peers) {
-        peers_unhold(w->peers, d);
     }
     upload_free(w, d->pending);
     d->pending = NULL;
@@ -67,7 +62,6 @@ dispatch_release(struct client *d)
     d->discard = 0;
     d->aborted = false;
     d->work = false;
-    d->wait = CLIENT_READY;
     d->begun = BEGUN_NOTHING;
 }
 
@@ -391,7 +385,7 @@ batch_execute(struct client *d, unsigned n, enum batch_end end)
         struct command *c = &w->batch[i];
         enum batch_turn turn;
 
-        if (!client_has_room(d) || d->dump || d->wait != CLIENT_READY ||
+        if (!client_has_room(d) || d->dump || d->blocked != BLOCKED_NONE ||
             remote_must_wait_for_ring(d, c) || !time_slice_admit(&w->time_slice, c->op)) {
             batch_put_back(d, i);
             return i;
@@ -450,7 +444,9 @@ dispatch_has_answered(struct client *d, enum batch_end end)
     struct worker *w = d->worker;
 
     if (d->out.reserved > 0) {
-        d->wait = CLIENT_WAIT_REPLIES;
+        if (d->blocked == BLOCKED_NONE) {
+            blocked_begin(d, BLOCKED_REPLIES);
+        }
         return true;
     }
     if (d->out.bytes + (w->tx_used - w->tx_queued) == 0) {
@@ -543,7 +539,7 @@ dispatch_step(struct client *d, unsigned *done)
 static inline bool
 dispatch_is_ready(const struct client *d)
 {
-    return !d->closing && !d->watcher && d->wait == CLIENT_READY &&
+    return !d->closing && !d->watcher && d->blocked == BLOCKED_NONE &&
            (d->in.rest.len > 0 || d->dump || (d->pending && d->pending->cursor.left == 0));
 }
 

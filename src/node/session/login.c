@@ -6,7 +6,6 @@
 #include "node/command/execute.h"
 #include "node/core/reply_writer.h"
 #include "node/session/redis_session.h"
-#include "node/session/session.h"
 #include "node/session/upload_value.h"
 #include "proto/binary.h"
 
@@ -250,9 +249,7 @@ login_defer(struct client *d, struct slice in, union parser parser)
     if (d->protocol != CLIENT_BINARY_LOGIN) { /* a SASL exchange keeps its state */
         d->parser = parser;
     }
-    d->wait = CLIENT_WAIT_AUTH;
-    d->held_next = s->waiting;
-    s->waiting = d;
+    blocked_begin(d, BLOCKED_LOGIN);
     return true;
 }
 
@@ -269,53 +266,15 @@ pre_auth_receive(struct client *d)
     return !login_defer(d, in, parser) && heard;
 }
 
-static bool
-list_leave(struct client **at, const struct client *d)
-{
-    while (*at && *at != d) {
-        at = &(*at)->held_next;
-    }
-    if (!*at) {
-        return false;
-    }
-    *at = d->held_next;
-    return true;
-}
-
 void
-login_abandon(struct client *d)
+login_poll(struct worker *w)
 {
-    struct login_state *s = d->worker->login_state;
-    bool left = list_leave(&s->waiting, d) || list_leave(&s->going, d);
+    uint64_t answers = auth_lookup_count(auth_get_lookup(w->node->auth));
 
-    assert(left);
-    d->wait = CLIENT_READY;
-}
-
-struct session *
-login_next_session(struct worker *w)
-{
-    struct login_state *s = w->login_state;
-    struct client *d;
-
-    if (!s || (!s->waiting && !s->going)) {
-        return NULL;
+    if (answers != w->login_state->answers) {
+        w->login_state->answers = answers;
+        blocked_end_all(w, BLOCKED_LOGIN);
     }
-    if (!s->going) {
-        uint64_t answers = auth_lookup_count(auth_get_lookup(w->node->auth));
-
-        if (answers == s->answers) {
-            return NULL;
-        }
-        s->answers = answers;
-        s->going = s->waiting;
-        s->waiting = NULL;
-    }
-    d = s->going;
-    login_abandon(d);
-    d->work = true;
-    session_answered(session_of(d));
-    return session_of(d);
 }
 
 bool

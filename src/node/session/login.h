@@ -14,11 +14,8 @@
 /* Processes input. Returns true once the client is authenticated; leaves the remaining input. */
 bool login_run(struct client *d);
 
-/* Takes the next deferred session (auth_lookup.h) that may continue, for the driver to run.
- * Returns NULL if there is none, or if no login is required. */
-struct session *login_next_session(struct worker *w);
-/* True if the last command awaits the user database. Then rewinds the input to in and parser,
- * and suspends the client until login_next_session() returns it. */
+/* True if the last command awaits the user database (auth_lookup.h). Then rewinds the input to in
+ * and parser, and blocks the client. */
 bool login_defer(struct client *d, struct slice in, union parser parser);
-/* Removes a deferred client that is closing. */
-void login_abandon(struct client *d);
+/* Wakes those clients if the database has given any answer. Requires such a client. */
+void login_poll(struct worker *w);

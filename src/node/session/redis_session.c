@@ -69,7 +69,7 @@ sum_close(struct client *d)
         forward_batch_end(w);
     }
     if (d->requests || d->held_replies) {
-        d->wait = CLIENT_WAIT_REPLIES;
+        blocked_begin(d, BLOCKED_REPLIES);
         return false;
     }
     if (!reply_writer_flush(w, &d->out)) {

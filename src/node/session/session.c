@@ -3,8 +3,8 @@
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
 #include "node/forward/peer_server.h"
-#include "node/peer/peers.h"
 #include "node/session/dispatch.h"
+#include "node/session/login.h"
 #include "node/session/redis_session.h"
 #include "node/session/session_impl.h"
 #include "node/session/worker_turn.h"
@@ -73,7 +73,7 @@ session_is_datagram(const struct session *s)
 bool
 session_awaits(const struct session *s)
 {
-    return s->client_state.wait != CLIENT_READY;
+    return s->client_state.blocked != BLOCKED_NONE;
 }
 
 bool
@@ -100,7 +100,8 @@ session_of(struct client *d)
     return (struct session *)((char *)d - offsetof(struct session, client_state));
 }
 
-void
+/* Prepares a woken session for the driver. */
+static __attribute__((noinline)) void
 session_answered(struct session *s)
 {
     struct worker *w = s->client_state.worker;
@@ -120,26 +121,31 @@ session_answered(struct session *s)
     }
 }
 
-static struct session *
-session_wake(struct client *d)
+void
+session_poll(struct worker *w)
 {
-    if (!d) {
+    if (w->node->wal) {
+        wal_wait_poll(w);
+    }
+    if (worker_first_blocked(w, BLOCKED_LOGIN)) {
+        login_poll(w);
+    }
+    if (worker_first_blocked(w, BLOCKED_BUFFER)) {
+        session_memory_poll(w);
+    }
+}
+
+struct session *
+session_next_woken(struct worker *w)
+{
+    struct session *s;
+
+    if (!w->queues.woken.first) {
         return NULL;
     }
-    session_answered(session_of(d));
-    return session_of(d);
-}
-
-struct session *
-session_next_answered(struct peers *p)
-{
-    return p && p->answered ? session_wake(peers_next_answered(p)) : NULL;
-}
-
-struct session *
-session_next_logged(struct worker *w)
-{
-    return w->node->wal ? session_wake(wal_wait_next_ready(w)) : NULL;
+    s = session_of(blocked_take_woken(w));
+    session_answered(s);
+    return s;
 }
 
 void
@@ -231,8 +237,8 @@ session_settle(struct session *s)
     }
     session_account(s);
     if (session_must_wait(s) && session_wants_more(s)) {
-        s->awaits_buffer = true;
-        d->worker->buffers.has_waiters = d->worker->buffers.needs_driver = true;
+        blocked_begin(d, BLOCKED_BUFFER);
+        d->worker->buffers.needs_driver = true;
     }
     return fits;
 }
@@ -353,8 +359,8 @@ session_wants_more(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return !d->closing && !s->ended && !d->work && d->wait == CLIENT_READY &&
-           d->out.bytes < d->worker->owes_max && !s->awaits_buffer;
+    return !d->closing && !s->ended && !d->work && d->blocked == BLOCKED_NONE &&
+           d->out.bytes < d->worker->owes_max;
 }
 
 struct iovec
@@ -503,7 +509,7 @@ session_is_over(const struct session *s)
     if (d->out.bytes > 0 || d->out.reserved > 0 || (d->serve && peer_server_unsent(d->serve) > 0)) {
         return false;
     }
-    return d->closing || (s->ended && !d->work && d->wait == CLIENT_READY);
+    return d->closing || (s->ended && !d->work && d->blocked == BLOCKED_NONE);
 }
 
 bool

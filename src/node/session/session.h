@@ -18,7 +18,6 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
-struct peers;
 struct worker;
 struct session;
 struct conn_row; /* node/core/conn_table.h: what "stats conns" shows; may be NULL */
@@ -31,16 +30,12 @@ void *session_driver(const struct session *s);
 struct client;
 /* Returns the session that contains d. */
 struct session *session_of(struct client *d);
-/* Resumes a session that has received remote replies. The driver must flush it and call
- * session_park() now, because it may hold the worker's buffers. */
-void session_answered(struct session *s);
-/*
- * Returns the next session that has got replies from other nodes, after session_answered(); NULL if
- * there is none.  p may be NULL.
- */
-struct session *session_next_answered(struct peers *p);
-/* The same for sessions that waited for the write-ahead log. */
-struct session *session_next_logged(struct worker *w);
+/* Ends the waits for the log, logins and buffers (blocked.h) that are over. Call once at the
+ * end of a loop iteration, so that a client that blocks again cannot starve the others. */
+void session_poll(struct worker *w);
+/* Takes the next session that has new replies or may continue. Returns NULL if there is none. The
+ * driver must flush it and call session_park() now, because it may hold the worker's buffers. */
+struct session *session_next_woken(struct worker *w);
 /* Also releases pins. NULL is allowed. */
 void session_free(struct session *s);
 
@@ -54,7 +49,7 @@ bool session_is_datagram(const struct session *s);
 /* Drops input, replies, parser state and forwarded requests. Releases the worker's buffers. */
 void session_reset(struct session *s);
 /* True while a datagram's last command awaits a remote reply. Execution is paused and output
- * must not be numbered yet. Ends with session_answered(). */
+ * must not be numbered yet. Ends when session_next_woken() returns the session. */
 bool session_awaits(const struct session *s);
 /* True if that command is unfinished after the remote replies. session_resume() writes the rest
  * of its reply if there is room. */
@@ -67,12 +62,6 @@ struct iovec session_rx_space(struct session *s);
 /* True if the session accepts input. It does so up to a limit of unsent replies, because a
  * client may write a long pipeline before it reads. */
 bool session_wants_more(const struct session *s);
-
-/* True if its long request waits because buffers are scarce (buffer_budget.h); session_park()
- * decides that. The driver then polls session_claim_buffer(). */
-bool session_awaits_buffer(const struct session *s);
-/* Returns true if that wait has ended. */
-bool session_claim_buffer(struct session *s);
 
 /* Reports n bytes read into that space, and executes the complete commands. */
 void session_rx(struct session *s, size_t n, usec_t now);

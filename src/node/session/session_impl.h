@@ -23,15 +23,17 @@ struct session {
     uint32_t out_counted;          /* ... of RESP_BUF_BYTES */
     uint16_t rx_mark;              /* the length of the request at rx_since, in steps of progress */
     enum rx_target rx_target;
-    bool ended;         /* the peer sends no more */
-    bool tx_waits;      /* tx_since is valid */
-    bool awaits_buffer; /* it is not read until session_claim_buffer() succeeds */
-    bool has_claim;     /* buffer_budget_claim() */
+    bool ended;     /* the peer sends no more */
+    bool tx_waits;  /* tx_since is valid */
+    bool has_claim; /* buffer_budget_claim() */
 };
 _Static_assert(sizeof(struct session) <= 328, "an idle connection is small");
 
 /* Updates the gauges and the buffer budget, and asks other nodes for more of a held value. */
 void session_account(struct session *s);
+
+/* Wakes the sessions that may continue a long request. */
+void session_memory_poll(struct worker *w);
 
 /* True if session_account() has anything to do. */
 static inline bool

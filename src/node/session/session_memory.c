@@ -57,23 +57,24 @@ session_account(struct session *s)
     }
 }
 
-bool
-session_awaits_buffer(const struct session *s)
+void
+session_memory_poll(struct worker *w)
 {
-    return s->awaits_buffer;
-}
+    struct client *client;
 
-bool
-session_claim_buffer(struct session *s)
-{
-    struct worker *w = s->client_state.worker;
+    while ((client = worker_first_blocked(w, BLOCKED_BUFFER)) != NULL) {
+        struct session *s = session_of(client);
 
-    if (session_must_wait(s)) {
-        s->has_claim = buffer_budget_claim(&w->node->buffers, s);
+        if (session_must_wait(s)) {
+            s->has_claim = buffer_budget_claim(&w->node->buffers, s);
+            if (!s->has_claim) {
+                return;
+            }
+        }
+        s->rx_since = store_seconds(w->ctx);
+        blocked_end(client);
+        blocked_wake(client);
     }
-    s->rx_since = store_seconds(w->ctx);
-    s->awaits_buffer = session_must_wait(s);
-    return !s->awaits_buffer;
 }
 
 uint32_t

@@ -24,7 +24,7 @@
  * - receive: rx_space -> recvmsg -> rx
  * - send: tx -> sendmsg -> tx_done, repeatedly
  * - while has_work: resume and send; finally park
- * - if is_waiting: repeat the previous step when session_next_answered() returns the session
+ * - if is_waiting: repeat the previous step when session_next_woken() returns the session
  *
  * It uses the worker's buffers (session.h) and allocates nothing for a request that is answered
  * locally in one loop iteration. All calls: the worker's thread.

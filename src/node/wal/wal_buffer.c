@@ -311,7 +311,7 @@ wal_buffer_turn_end(struct worker *w)
         return false;
     }
     wal_buffer_put_evicted(j, w->index, w->ctx);
-    wal_buffer_await(j, w->index, w->wal_waits.first || w->wal_waits.held);
+    wal_buffer_await(j, w->index, w->wal_waits.first || worker_first_blocked(w, BLOCKED_WAL));
     return wal_buffer_is_urgent(j, w->index);
 }
 

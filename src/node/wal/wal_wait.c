@@ -109,95 +109,31 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
     w->wal_waits.last = g;
 }
 
-/* Returns the next client with a finished fsync wait, or NULL. In read-only mode the outcome of
- * unsynced writes is unknown, so the connection closes without a reply. */
-static struct client *
-wal_wait_next_synced(struct worker *w)
+/* Releases the replies to writes that are on disk. In read-only mode the outcome of unsynced
+ * writes is unknown, so the connection closes without a reply. */
+static void
+waits_release(struct worker *w)
 {
-    const struct wal_buffer *j = w->node->wal;
+    const struct wal_buffer *wal = w->node->wal;
     struct wal_wait *g;
-    struct client *d = NULL;
-    bool synced = true;
 
-    while (!d && (g = w->wal_waits.first) != NULL) {
-        synced = !g->client_state || wal_buffer_is_synced(j, w->index, g->position);
-        if (!synced && !wal_buffer_is_read_only(j)) {
-            return NULL;
+    while ((g = w->wal_waits.first) != NULL) {
+        struct client *d = g->client_state;
+
+        if (d && wal_buffer_is_synced(wal, w->index, g->position)) {
+            replyq_fill(&d->out, g->slot, NULL, 0);
+            blocked_wake(d);
+        } else if (d && !d->aborted) {
+            if (!wal_buffer_is_read_only(wal) || d->is_woken) {
+                return; /* a woken client first gets the replies that are ready */
+            }
+            client_abort(d);
+            blocked_wake(d);
         }
-        d = g->client_state;
         w->wal_waits.first = g->next;
         w->wal_waits.last = g->next ? w->wal_waits.last : NULL;
-        if (d && synced) {
-            replyq_fill(&d->out, g->slot, NULL, 0);
-        }
         wait_free(w, g);
     }
-    if (d && !synced) {
-        client_abort(d);
-    }
-    return d;
-}
-
-/* -- commands that wait for room --------------------------------------------------------------- */
-
-static void
-client_hold(struct client *d)
-{
-    struct worker *w = d->worker;
-
-    assert(d->wait == CLIENT_READY);
-    metric_add(&w->metrics, M_JOURNAL_WAITS, 1);
-    d->wait = CLIENT_WAIT_WAL;
-    d->held_next = w->wal_waits.held;
-    w->wal_waits.held = d;
-}
-
-/* Removes d from a list. Returns false if it is not there. */
-static bool
-held_leave(struct client **at, const struct client *d)
-{
-    while (*at && *at != d) {
-        at = &(*at)->held_next;
-    }
-    if (!*at) {
-        return false;
-    }
-    *at = d->held_next;
-    return true;
-}
-
-static void
-client_unhold(struct client *d)
-{
-    struct worker_wal_waits *g = &d->worker->wal_waits;
-    bool held = held_leave(&g->going, d) || held_leave(&g->held, d);
-
-    assert(held);
-    d->wait = CLIENT_READY;
-}
-
-/* Returns the next client that may continue, or NULL after one pass over the list. A client that
- * blocks again waits for the next pass, so that it cannot starve other connections. */
-static struct client *
-wal_wait_next_held(struct worker *w)
-{
-    struct worker_wal_waits *g = &w->wal_waits;
-    struct client *d;
-
-    if (!g->going && !g->went && wal_wait_has_room(w)) {
-        while ((d = g->held) != NULL) { /* reverse into FIFO order */
-            g->held = d->held_next;
-            d->held_next = g->going;
-            g->going = d;
-        }
-    }
-    d = g->going;
-    g->went = d != NULL;
-    if (d) {
-        client_unhold(d);
-        d->work = true;
-    }
-    return d;
 }
 
 /* -- entry points ------------------------------------------------------------------------------ */
@@ -210,7 +146,7 @@ wal_wait_admit(struct client *d, const struct command *c)
     struct replyq_segment *slot;
 
     if (changes && !wal_wait_has_room(w)) {
-        client_hold(d);
+        blocked_begin(d, BLOCKED_WAL);
         return false;
     }
     if (!wal_buffer_is_always(w->node->wal) || w->wal_waits.now) {
@@ -230,7 +166,7 @@ wal_wait_end_turn(struct client *d)
 {
     struct worker *w = d->worker;
     struct wal_wait *g = w->wal_waits.now;
-    bool waited = d->wait == CLIENT_WAIT_ROOM || d->wait == CLIENT_WAIT_REPLIES;
+    bool waited = d->blocked == BLOCKED_ROOM || d->blocked == BLOCKED_REPLIES;
 
     w->wal_waits.now = NULL;
     wal_wait_close(w, g);
@@ -244,9 +180,6 @@ wal_wait_cancel(struct client *d)
 {
     struct worker *w = d->worker;
 
-    if (d->wait == CLIENT_WAIT_WAL) {
-        client_unhold(d);
-    }
     if (w->wal_waits.now && w->wal_waits.now->client_state == d) {
         w->wal_waits.now->client_state = NULL;
     }
@@ -258,7 +191,7 @@ wal_wait_cancel(struct client *d)
 void
 wal_wait_fini(struct worker *w)
 {
-    assert(!w->wal_waits.now && !w->wal_waits.held && !w->wal_waits.going);
+    assert(!w->wal_waits.now);
     while (w->wal_waits.first) {
         struct wal_wait *g = w->wal_waits.first;
 
@@ -274,10 +207,11 @@ wal_wait_fini(struct worker *w)
     }
 }
 
-struct client *
-wal_wait_next_ready(struct worker *w)
+void
+wal_wait_poll(struct worker *w)
 {
-    struct client *d = wal_wait_next_synced(w);
-
-    return d ? d : wal_wait_next_held(w);
+    waits_release(w);
+    if (worker_first_blocked(w, BLOCKED_WAL) && wal_wait_has_room(w)) {
+        blocked_end_all(w, BLOCKED_WAL);
+    }
 }

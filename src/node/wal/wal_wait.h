@@ -32,7 +32,7 @@ wal_wait_applies(const struct command *c)
 }
 
 /* Call before executing a command, or a peer's frame (c is NULL). Returns false if the client
- * has failed, or is suspended until session_next_logged() returns it. */
+ * has failed, or is blocked. */
 bool wal_wait_admit(struct client *d, const struct command *c);
 /* Call at the end of the client's time slice. */
 void wal_wait_end_turn(struct client *d);
@@ -47,8 +47,8 @@ struct wal_wait *wal_wait_open(struct client *d, struct replyq_segment **slot);
 /* Call after that command has executed. NULL is allowed. */
 void wal_wait_close(struct worker *w, struct wal_wait *g);
 
-/* Takes the next client that has finished waiting for fsync or room; NULL if there is none. */
-struct client *wal_wait_next_ready(struct worker *w);
+/* Wakes the clients that have finished waiting for fsync or for room. */
+void wal_wait_poll(struct worker *w);
 
 /* Cancels the waits of a client that closes or resets. Works without a log. */
 void wal_wait_cancel(struct client *d);

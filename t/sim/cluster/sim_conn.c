@@ -260,7 +260,7 @@ conn_push_answered(struct loop *l)
 {
     struct session *s;
 
-    while ((s = session_next_answered(l->worker->peers)) != NULL) {
+    while ((s = session_next_woken(l->worker)) != NULL) {
         session_push(session_driver(s));
     }
 }

@@ -451,7 +451,8 @@ turn_end(struct persist_sim *v, unsigned worker)
     struct worker *w = v->worker[worker].worker;
     struct session *s;
 
-    while ((s = session_next_logged(w)) != NULL) {
+    session_poll(w);
+    while ((s = session_next_woken(w)) != NULL) {
         user_drive(v, session_driver(s));
     }
     if (wal_buffer_turn_end(w) && v->writer.next > v->now) {

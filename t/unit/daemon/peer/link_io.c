@@ -99,9 +99,9 @@ peers_next_dirty(struct peers *p)
 }
 
 struct session *
-session_next_answered(struct peers *p)
+session_next_woken(struct worker *w)
 {
-    (void)p;
+    (void)w;
     return answered_count > 0 ? answered[--answered_count] : NULL;
 }
 

@@ -601,7 +601,7 @@ write_proceeds(const char *key)
     mesh_client(&m, 0, &d);
     snprintf(set, sizeof set, "set %s 0 0 1\r\nx\r\n", key);
     (void)drive_turn(&d, set, strlen(set), DRIVE_ALL, DRIVE_ALL);
-    proceeds = p->held == NULL;
+    proceeds = !worker_first_blocked(p->worker, BLOCKED_VIEW);
     drive_fini(&d);
     return proceeds;
 }

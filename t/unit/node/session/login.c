@@ -238,14 +238,16 @@ Test(login, waits_for_the_external_user_lookup)
         cr_expect(eq(sz, drive_turn(&d, row[i].said.ptr, row[i].said.len, DRIVE_ALL, DRIVE_ALL),
                      row[i].said.len));
         drive_fini(&gone);
-        cr_expect(login_next_session(n.worker) == NULL, "%s: the lookup has no result yet",
+        session_poll(n.worker);
+        cr_expect(session_next_woken(n.worker) == NULL, "%s: the lookup has no result yet",
                   row[i].name);
         cr_expect(auth_lookup_is_pending(test));
         cr_assert(auth_lookup_next(test, &q));
         cr_expect(slice_is(slice_of(q.text, (size_t)q.name_len + q.password_len), "bobsecret"));
         auth_lookup_answer(test, true, n.now);
         cr_expect(not(auth_lookup_next(test, &q)), "%s: both wanted to know the same", row[i].name);
-        cr_assert(login_next_session(n.worker) == d.session, "%s", row[i].name);
+        session_poll(n.worker);
+        cr_assert(session_next_woken(n.worker) == d.session, "%s", row[i].name);
         cr_assert(session_park(d.session));
         (void)drive_turn(&d, NULL, 0, 0, DRIVE_ALL);
         cr_expect(slice_eq(slice_of(d.got.ptr, d.got.len), row[i].answered), "%s: %.*s",
@@ -285,7 +287,8 @@ Test(login, second_login_also_waits_for_the_lookup)
                       time);
             auth_lookup_answer(auth_get_lookup(n.node->auth), true, n.now);
             d.got.len = 0;
-            cr_assert(login_next_session(n.worker) == d.session, "%s %u", row[i].name, time);
+            session_poll(n.worker);
+            cr_assert(session_next_woken(n.worker) == d.session, "%s %u", row[i].name, time);
             cr_assert(session_park(d.session));
             (void)drive_turn(&d, NULL, 0, 0, DRIVE_ALL);
         }

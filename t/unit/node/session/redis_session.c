@@ -134,7 +134,8 @@ Test(redis_session, one_answer_waits_for_the_disk)
     cr_assert(position > 0);
     wal_buffer_release(t.n.node->wal, 0, position, t.n.worker->ctx);
     wal_buffer_synced(t.n.node->wal, 0, position);
-    cr_expect(session_next_logged(t.n.worker) == t.d.session);
+    session_poll(t.n.worker);
+    cr_expect(session_next_woken(t.n.worker) == t.d.session);
     talk_expect(&t, "", DRIVE_ALL, "+OK\r\n");
     talk_expect(&t, "EXISTS a b x\r\n", DRIVE_ALL, ":2\r\n");
     talk_fini(&t);

@@ -472,7 +472,7 @@ answer_frame(struct link *l, const struct peer_frame *f, const struct peer_entry
     }
     memcpy(at + PEER_HEADER + (e ? PEER_ENTRY : 0), body, len);
     cr_assert(link_rx(l, PEER_HEADER + frame.body_len, m.node[0].now));
-    while ((s = session_next_answered(m.node[0].worker->peers)) != NULL) {
+    while ((s = session_next_woken(m.node[0].worker)) != NULL) {
         pushed(session_driver(s));
     }
     cr_assert(link_park(l));

@@ -37,7 +37,8 @@ push(void)
     struct session *s;
     unsigned count = 0;
 
-    for (; (s = session_next_logged(n.worker)) != NULL; count++) {
+    session_poll(n.worker);
+    for (; (s = session_next_woken(n.worker)) != NULL; count++) {
         if (session_is_datagram(s)) {
             turn();
         } else {
