@@ -238,7 +238,11 @@ view_next(const struct view *before, uint64_t number, node_id self,
     v->placement = placement ? (enum ring_placement)placement->placement : RING_NATIVE;
     v->replicas = placement ? placement->replicas : 1;
     for (size_t i = 0; i < count; i++) {
+        uint16_t at = before ? view_find(before, members[i].info.id) : VIEW_NO_NODE;
+        bool was_live = at != VIEW_NO_NODE && before->node[at].state < MEMBER_DEAD;
+
         v->node[i] = members[i];
+        v->node[i].live_since = was_live ? before->node[at].live_since : members[i].since;
     }
     v->count = (uint16_t)count;
     qsort(v->node, v->count, sizeof *v->node, order_by_id);

@@ -20,6 +20,7 @@ struct view_node {
     bool               serving;     /* serves as a primary: its entry is UP or LEAVING */
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;       /* time of day at which the state began */
+    usec_t             live_since;  /* the same, but a suspicion does not count as a change */
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
     uint64_t           known_as;    /* its run and stamp when it last served beside this node;
                                        0: it was out */

@@ -75,7 +75,9 @@ list_version(const struct view *v)
     usec_t last = v->ring_stamp;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        last = v->node[i].since > last ? v->node[i].since : last;
+        usec_t since = v->node[i].state < MEMBER_DEAD ? v->node[i].live_since : v->node[i].since;
+
+        last = since > last ? since : last;
     }
     return last > VERSION_EPOCH ? (last - VERSION_EPOCH) / USEC_PER_SEC : 0;
 }

@@ -130,6 +130,41 @@ Test(discovery, lists_the_nodes)
     fixture_fini(&f);
 }
 
+static void
+fixture_change(struct fixture *f, enum member_state state, int second)
+{
+    struct view *before = f->view;
+    struct view_node members[] = { member(1, "a", MEMBER_ALIVE, EPOCH),
+                                   member(2, "b", state, EPOCH + second * USEC_PER_SEC) };
+
+    f->view = view_next(before, before ? before->number + 1 : 1, 1, members, 2, f->ops);
+    cr_assert(f->view != NULL);
+    atomic_store(&f->n.node->view, f->view);
+    worker_turn(f->n.worker, f->n.now);
+    view_free(before);
+}
+
+/* Not all nodes hear of a suspicion. Their versions would differ for the same list. */
+Test(discovery, version_changes_with_a_death_and_not_with_a_suspicion)
+{
+    static const struct { enum member_state state; int second, version; } row[] = {
+        { MEMBER_ALIVE, 1, 1 }, { MEMBER_SUSPECT, 2, 1 }, { MEMBER_ALIVE, 3, 1 },
+        { MEMBER_DEAD, 4, 4 },  { MEMBER_ALIVE, 5, 5 },
+    };
+    struct fixture f;
+
+    fixture_init(&f);
+    fact(&f, RING_ENTRY_MEMBER, 1, EPOCH);
+    fact(&f, RING_ENTRY_MEMBER, 2, EPOCH);
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        fixture_change(&f, row[i].state, row[i].second);
+        const char *list = strchr(say(&f, "config get cluster\r\n"), '\n') + 1;
+
+        cr_expect(eq(long, strtol(list, NULL, 10), row[i].version), "row %zu", i);
+    }
+    fixture_fini(&f);
+}
+
 Test(discovery, other_config_commands_are_errors)
 {
     static const char *const row[] = {
