@@ -1,7 +1,7 @@
 /*
  * sockaddr.h - converts between struct addr and socket addresses, and finds the local address.
  *
- * Any thread.  Tested through its users, as in t/unit/daemon/cluster/seeds.c.
+ * Any thread.  Tested in t/unit/net/sockaddr.c and t/unit/daemon/cluster/seeds.c.
  */
 #pragma once
 #include "base/addr.h"
