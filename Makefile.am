@@ -12,10 +12,10 @@ AM_LDFLAGS = $(HARDEN_LDFLAGS) $(MODE_LDFLAGS)
 SRC_CFLAGS = $(AM_CFLAGS) $(STRICT_CFLAGS)
 
 CLEANFILES =
-EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignore bootstrap \
-	build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
+EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignore .github \
+	bootstrap build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
 	eslint.config.js ruff.toml systemd/magpied.service.in systemd/magpied.socket
-dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md
+dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md SECURITY.md
 
 include $(top_srcdir)/build-aux/sources.am
 include $(top_srcdir)/doc/docs.am

@@ -1,10 +1,11 @@
 # Runs three nodes as one cache.  Clients connect to the Service "magpie", port 11211.
 #
-#   docker build -f contrib/container/Containerfile -t magpie:0.2.1 .
-#   kind load docker-image magpie:0.2.1      # or: minikube image load magpie:0.2.1
+#   image=magpie:$(contrib/version)
+#   docker build -f contrib/container/Containerfile -t $image .
+#   kind load docker-image $image      # or: minikube image load $image
 #   kubectl apply -f contrib/kubernetes/magpie.yaml
 #
-# With a registry, build -t REGISTRY/magpie:0.2.1, "docker push" it, and set "image:" below.
+# With a registry, build -t REGISTRY/$image, "docker push" it, and set "image:" below.
 # Generated from the Helm chart by contrib/helm/render.
 ---
 # A key is stored on at most two pods, so only one may be missing.

@@ -31,15 +31,6 @@ EVERYTHING = ("auth.enabled=true,tls.enabled=true,redis.enabled=true,persistence
               "metrics.serviceMonitor.enabled=true")
 
 
-def files_name_the_current_version():
-    version = re.search(r"AC_INIT\(\[magpie\], \[(.*?)\]", read("configure.ac"))[1]
-    for path in ("compose.yaml", "contrib/container/node.yaml", "contrib/container/Containerfile",
-                 CHART + "/Chart.yaml", PLAIN, "doc/containers.md"):
-        found = re.findall(r'(?:magpie:|^version: |^appVersion: |version=")(\d+\.[\d.]+)',
-                           read(path), re.M)
-        tap.is_(set(found), {version}, path + " names the current version")
-
-
 def build_context_is_enough_to_build():
     """Runs the build stage, without the compiler, on the files that .dockerignore admits."""
     if not has("build context", "autoreconf"):
@@ -200,7 +191,7 @@ def api_server_accepts_the_manifests():
 
 def main():
     program_exists()
-    tap.run([files_name_the_current_version, build_context_is_enough_to_build,
+    tap.run([build_context_is_enough_to_build,
              image_files_are_enough_to_run, compose_files_are_valid,
              plain_manifest_equals_the_chart, chart_names_each_installation,
              api_server_accepts_the_manifests])

@@ -16,6 +16,7 @@ sys.path.insert(0, str(TOP / "t/lib"))
 import tap  # noqa: E402
 
 SKIPPED = 77
+WORKFLOW = "on: push\njobs:\n  a:\n    runs-on: ubuntu-24.04\n    steps:\n      - %s: make\n"
 # The linter, a new file, a text that passes, one that fails, and the finding.
 FINDINGS = [
     ("clang-format", "t/unit/base/new.c", "int x;\n", "int  x;\n", "clang-format-violations"),
@@ -24,7 +25,11 @@ FINDINGS = [
     ("mypy", "doc/gen/new.py", "def f() -> None: ...\n", "def f(): ...\n", "no-untyped-def"),
     ("shellcheck", "t/lint/new", '#!/bin/sh\nls "$1"\n', "#!/bin/sh\nls $1\n", "SC2086"),
     ("eslint", "src/admin/page/new.js", "document.close();\n", "process.exit();\n", "no-undef"),
+    ("actionlint", ".github/workflows/new.yml", WORKFLOW % "run", WORKFLOW % "ran", "syntax-check"),
 ]
+VERSION_COPIES = ["compose.yaml", "contrib/container/node.yaml", "contrib/container/Containerfile",
+                  "contrib/helm/magpie/Chart.yaml", "contrib/kubernetes/magpie.yaml", "NEWS",
+                  "debian/changelog"]
 
 
 def run(top, *command):
@@ -142,6 +147,28 @@ def linters_skip_without_history():
             tap.ok(code == SKIPPED and "is missing" in said, linter + " says that it skips", said)
 
 
+def one_command_copies_a_new_version():
+    with folder_with("configure.ac", "contrib/version", "t/lint/version", "debian/control",
+                     *VERSION_COPIES) as top:
+        old = run(top, "contrib/version")[1].strip()
+        before = {path: (top / path).read_text() for path in ["configure.ac", *VERSION_COPIES]}
+        write(top, "configure.ac", before["configure.ac"].replace(old, "10.20.30"))
+        code, said = run(top, "t/lint/version")
+        tap.is_((code, [line.split()[0] for line in said.splitlines()]), (1, VERSION_COPIES),
+                "lint names each outdated copy")
+        run(top, "contrib/version", "--write")
+        tap.is_(run(top, "t/lint/version"), (0, ""), "lint accepts the written copies")
+        for path in VERSION_COPIES:
+            text = (top / path).read_text()
+            if path in ("NEWS", "debian/changelog"):
+                tap.ok("10.20.30" in text.split("\n")[0] and text.endswith(before[path]),
+                       path + " gets an entry and keeps the others", text[:300])
+            else:
+                tap.is_(text, before[path].replace(old, "10.20.30"), path + " changes its version")
+        write(top, "compose.yaml", "image: other\n")
+        tap.is_(run(top, "t/lint/version")[0], 1, "lint fails if a copy is gone")
+
+
 if __name__ == "__main__":
     tap.run([new_files_enter_the_lists, linters_fail_on_new_files, moved_file_stays_old,
-             linters_skip_without_history])
+             linters_skip_without_history, one_command_copies_a_new_version])

@@ -1,0 +1,50 @@
+# Runs the fuzzers, simulators and analyzers for longer than contrib/check has time for.
+name: nightly
+
+on:
+  schedule:
+    - cron: '17 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  make:
+    name: make ${{ matrix.goal }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        goal:
+          - fuzz FUZZ_SECONDS=240
+          - sim-nodes SIM_SECONDS=3600
+          - sim-disk SIM_SECONDS=3600
+          - model
+          - analyze
+    container:
+      # `make analyze` fails only on the findings of Debian 12's tools.
+      image: debian:bookworm
+      # LeakSanitizer traces the fuzzer's threads.
+      options: --init --cap-add SYS_PTRACE
+    steps:
+      - name: Install git, without which the checkout has no history
+        run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # `make analyze` asks the history which files are new
+          persist-credentials: false
+      - name: Own the checkout, or git refuses to read it
+        run: chown -R root .
+      - run: contrib/install-packages build check fuzz
+      - run: ./bootstrap && mkdir build && cd build && ../configure --enable-debug
+      - run: make -C build -j"$(nproc)" ${{ matrix.goal }}
+      - if: failure() && startsWith(matrix.goal, 'fuzz')
+        uses: actions/upload-artifact@v4
+        with:
+          name: fuzz
+          path: |
+            build/fuzz/*.log
+            build/fuzz/crash
+          retention-days: 14
