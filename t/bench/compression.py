@@ -1,38 +1,31 @@
-"""Measures compression beside memcached, and beside magpied with compression=no. Prints tables.
+"""Measures compression beside memcached, and beside magpied with compression=no.
 
 kept     Writes distinct keys until the cache stops growing, then reads them back and compares.
 cluster  The same with two nodes of half the memory each, which keep two copies of each key.
 trace    Replays gets with Zipf popularity and stores each miss. The last 30 % count.
 cost     After that trace: lone gets of the keys that hit, and pipelined sets of new keys.
 
-The programs are those of main.py. `make bench-compression BENCH_ARGS=...` passes the arguments.
-Without arguments, the tables also go into BENCH_PAGE.
+`make bench-compression BENCH_ARGS=...` passes the options.
 """
 
 import argparse
 import collections
 import contextlib
+import functools
 import itertools
 import os
 import random
 import re
+import shlex
 import statistics
-import sys
 import tempfile
 import time
-import types
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-
-import cluster  # noqa: E402
-import main  # noqa: E402
-import page  # noqa: E402
-import server  # noqa: E402
-import speed  # noqa: E402
-import three  # noqa: E402
-import turns  # noqa: E402
-import values  # noqa: E402
+import cluster
+import harness
+import page
+import server
+import values
 
 PARTS = ("kept", "cluster", "trace", "cost")
 BATCH = 500        # keys of one kind in a request
@@ -48,18 +41,17 @@ NO = "--compression=no"
 KEYS = {"json": b"user:%015d", "session": b"session:%012d", "package": b"package:%012d",
         "debian": b"debian:%013d", "random": b"blob:%015d", "small": b"count:%014d"}
 
-# least: the ratio to memcached's items that is wanted, or None.
-Load = collections.namedtuple("Load", "name title kinds options least")
-LOADS = [Load("json", "JSON of users", ["json"], [], 2.7),
-         Load("session", "PHP sessions", ["session"], [], 3.2),
-         Load("package", "package descriptions", ["package"], [], 2.5),
-         Load("debian", "Debian's package lists", ["debian"], [], None),
-         Load("mix", "the first three, mixed", ["json", "session", "package"], [], None),
-         Load("small", "32 bytes, compression=no", ["small"], [NO], 1.7),
-         Load("random", "random bytes", ["random"], [], None)]
+Load = collections.namedtuple("Load", "name title kinds options")
+LOADS = [Load("json", "JSON of users", ["json"], []),
+         Load("session", "PHP sessions", ["session"], []),
+         Load("package", "package descriptions", ["package"], []),
+         Load("debian", "Debian's package lists", ["debian"], []),
+         Load("mix", "the first three, mixed", ["json", "session", "package"], []),
+         Load("small", "32 bytes, compression=no", ["small"], [NO]),
+         Load("random", "random bytes", ["random"], [])]
 TRACED = ("json", "session", "package", "random")
-# What compression may cost, by what compression=no needs: CPU of a get, its p99, CPU of a set.
-COST_LIMITS = {"json": (1.10, 1.10, 1.01), "random": (1.01, 1.01, 1.01)}
+COSTED = ("json", "random")
+SHORT = "--values json --memory 16 --trace-memory 4 --sample 10000"
 
 
 def source(kind):
@@ -71,13 +63,6 @@ def source(kind):
 def mean_size(kinds):
     """Of the values of these kinds, in bytes."""
     return statistics.mean(len(value) for kind in kinds for value in source(kind).many(0, 10000))
-
-
-def verdict(value, limit, most=False):
-    """Two cells: the goal, and whether it is met."""
-    if limit is None:
-        return "- | -"
-    return "%.2f | %s" % (limit, (speed.verdict if most else turns.verdict)(value, limit))
 
 
 # -- requests ------------------------------------------------------------------------------------
@@ -106,7 +91,7 @@ def sets_end(conn):
     """Waits for the end of sets()."""
     line = conn.line()
     if line != b"MN\r\n":
-        raise speed.Failed("a set is answered %r" % line)
+        raise harness.Failed("a set is answered %r" % line)
 
 
 def ask(conn, request):
@@ -116,7 +101,7 @@ def ask(conn, request):
     while not reply.endswith(b"MN\r\n"):
         more = conn.sock.recv(1 << 20)
         if not more:
-            raise speed.Failed("the server has closed the connection")
+            raise harness.Failed("the server has closed the connection")
         reply += more
     return bytes(reply)
 
@@ -179,7 +164,7 @@ def count_equal(reply, keys, data):
         if reply.startswith(item, at):
             at, found = at + len(item), found + 1
     if reply[at:] != b"END\r\nMN\r\n":
-        raise speed.Failed("a value differs from what was stored: %r" % reply[at:at + 300])
+        raise harness.Failed("a value differs from what was stored: %r" % reply[at:at + 300])
     return found
 
 
@@ -208,30 +193,24 @@ def keep_alone(args, program, load, options=()):
     return args.known[key]
 
 
-KEPT_HEAD = ["| values | items, ratio | at least | | items read back | curr_items of a node "
-             "| keys written | resident, MiB |", "|---|---|---|---|---|---|---|---|"]
-
-
-def kept_row(title, ours, other, least):
+def kept_row(title, ours, other):
     """A row of the table of items."""
-    ratio = ours.items / other.items
-    return "| %s | %.2f | %s | %s |" % (title, ratio, verdict(ratio, least), " | ".join(
-        "%.0f / %.0f" % pair for pair in zip(ours, other)))
+    cells = [title, "%.2f" % (ours.items / other.items),
+             *("%.0f / %.0f" % pair for pair in zip(ours, other))]
+    harness.progress(page.row(cells))
+    return cells
 
 
 def kept_rows(args):
-    """Yields the table of items: magpied / memcached."""
+    """Yields the rows of the table of items: magpied / memcached."""
     settings = args.settings
-    yield "\nItems kept in %d MiB, at most %d writes or %d MB a second: magpied / memcached\n" % (
-        args.memory, args.rate, args.rate * RATE_BYTES // 1000000)
-    yield from KEPT_HEAD
     for load in args.loads if "kept" in args.parts else []:
         ours = keep_alone(args, settings.ours, load, load.options)
-        yield kept_row(load.title, ours, keep_alone(args, settings.theirs, load), load.least)
+        yield kept_row(load.title, ours, keep_alone(args, settings.theirs, load))
         if load.name == "random":
             yield kept_row("random bytes, against compression=no", ours,
-                           keep_alone(args, settings.ours, load, [NO]), 0.99)
-    if "cluster" in args.parts:
+                           keep_alone(args, settings.ours, load, [NO]))
+    if "cluster" in args.parts and settings.only in "JSON, two copies":
         two = cluster.Cluster(2, "-t", 1, "-m", args.memory // 2, program=settings.ours, replicas=2,
                               write_level="all")  # at one, a full node drops unread copies
         try:
@@ -240,10 +219,10 @@ def kept_rows(args):
         finally:
             problem = two.end()
         if problem:
-            raise speed.Failed(problem)
+            raise harness.Failed(problem)
         yield kept_row("JSON, two copies on two nodes of %d MiB, %d writes a second" % (
             args.memory // 2, args.cluster_rate), ours,
-            keep_alone(args, settings.theirs, LOADS[0]), 1.3)
+            keep_alone(args, settings.theirs, LOADS[0]))
 
 
 # -- a trace, and what its requests cost ---------------------------------------------------------
@@ -297,11 +276,12 @@ def get_cost(args, trace, node, keys):
         file.write(b"time,key,op,size\n" + b"".join(
             b"%.6f,%b,get,%d\n" % (i / GETS_RATE, key, trace.size) for i, key in enumerate(hits)))
         file.flush()
-        before = three.cpu_seconds([node.pid])
-        said = turns.load(args.settings, types.SimpleNamespace(port=node.port, protocol="text"),
-                          "--trace", file.name, "--trace-speed", "1", "--connections", "8")
-    used = three.cpu_seconds([node.pid]) - before
-    return used * 1e6 / len(hits), said["latency_p99_us"]
+        before = harness.cpu_seconds([node.pid])
+        said = harness.load(args.settings, node.port, "--trace", file.name, "--trace-speed", "1",
+                            "--connections", "8")
+    used = harness.cpu_seconds([node.pid]) - before
+    return {"CPU of a get that hits": used * 1e6 / len(hits),
+            "p99 of %d gets a second" % GETS_RATE: said["latency_p99_us"]}
 
 
 def background_seconds(node):
@@ -319,54 +299,41 @@ def set_cost(args, node, requests):
     """CPU in us of a pipelined set: without background threads, and with them."""
     pace = Pace(args.rate)
     with node.conn() as conn:
-        whole, background = three.cpu_seconds([node.pid]), background_seconds(node)
+        whole, background = harness.cpu_seconds([node.pid]), background_seconds(node)
         for request in requests:
             conn.send(request)
             sets_end(conn)
             pace.wait(BATCH)
-        whole = three.cpu_seconds([node.pid]) - whole
+        whole = harness.cpu_seconds([node.pid]) - whole
         background = background_seconds(node) - background
-    return [seconds * 1e6 / (len(requests) * BATCH) for seconds in (whole - background, whole)]
-
-
-def in_turns(args, nodes, prepare, measure):
-    """For each figure of measure(): for each round: the figure of each node."""
-    rounds = []
-    for number in range(args.rounds):
-        prepared, found = prepare(number), {}
-        for node in nodes[::-1] if number % 2 else nodes:
-            found[node] = measure(node, prepared)
-        rounds.append(list(zip(*(found[node] for node in nodes))))
-    return list(zip(*rounds))
+    scale = 1e6 / (len(requests) * BATCH)
+    return {"CPU of a set, without background threads": (whole - background) * scale,
+            "CPU of a set, all threads": whole * scale}
 
 
 def cost_rows(args, load, trace, nodes):
-    """The rows of the table of costs for one trace."""
-    batches = max(1, int(args.rate * args.seconds) // BATCH)
+    """The rows of the table of costs for one trace. In a round, all nodes get the same requests."""
+    settings = args.settings
+    batches = max(1, int(args.rate * settings.seconds) // BATCH)
     first = trace.count // BATCH + 1
-    with contextlib.ExitStack() as stack:
-        stack.callback(os.sched_setaffinity, 0, os.sched_getaffinity(0))
-        load_cores, server_cores = three.cores()
-        os.sched_setaffinity(0, load_cores)
-        for node in nodes:
-            for task in os.listdir("/proc/%d/task" % node.pid):
-                os.sched_setaffinity(int(task), server_cores)
-        figures = in_turns(args, nodes, lambda _: trace.draw(int(GETS_RATE * args.seconds)),
-                           lambda node, keys: get_cost(args, trace, node, keys))
-        figures += in_turns(
-            args, nodes,
-            lambda n: [sets(*batch(load.kinds, first + n * batches + i)) for i in range(batches)],
-            lambda node, requests: set_cost(args, node, requests))
-    names = ("CPU of a get that hits", "p99 of %d gets a second" % GETS_RATE,
-             "CPU of a set, without background threads", "CPU of a set, all threads")
-    rows = []
-    for name, rounds, limit in zip(names, figures, (*COST_LIMITS[load.name], None)):
-        ratios = [auto / no for auto, no, _ in rounds]
-        rows.append("| %s: %s | %s | %s | %s |" % (
-            load.title, name, turns.spread(ratios),
-            verdict(statistics.median(ratios), limit, most=True),
-            " / ".join(speed.number(statistics.median(side)) for side in zip(*rounds))))
-    return rows
+
+    @functools.lru_cache(maxsize=1)
+    def keys(_):
+        return trace.draw(int(GETS_RATE * settings.seconds))
+
+    @functools.lru_cache(maxsize=1)
+    def requests(number):
+        return [sets(*batch(load.kinds, first + number * batches + i)) for i in range(batches)]
+
+    for node in nodes:
+        for task in os.listdir("/proc/%d/task" % node.pid):
+            os.sched_setaffinity(int(task), harness.cores()[1])
+    with harness.pinned([]):
+        found = [harness.in_turns(settings, load.title, nodes, measure) for measure in (
+            lambda node, number: get_cost(args, trace, node, keys(number)),
+            lambda node, number: set_cost(args, node, requests(number)))]
+    return [["%s: %s" % (load.title, figure), harness.ratio(figure)(rounds),
+             harness.medians(figure)(rounds)] for rounds in found for figure in rounds[0][0]]
 
 
 def compressor_share(node):
@@ -377,15 +344,10 @@ def compressor_share(node):
 
 
 def trace_rows(args):
-    """Yields the tables of hit ratios and of costs."""
-    settings, costs = args.settings, []
-    yield "\nHits in %d MiB: Zipf %g, keys for %d times the memory\n" % (
-        args.trace_memory, ZIPF, TRACE_DATA)
-    yield "| values | points above memcached | at least | | points above compression=no " \
-          "| hits, %: auto / no / memcached | compressor, % of a core |"
-    yield "|---|---|---|---|---|---|---|"
+    """Returns the rows of the tables of hit ratios and of costs."""
+    settings, hits, costs = args.settings, [], []
     for load in args.loads:
-        has_cost = "cost" in args.parts and load.name in COST_LIMITS
+        has_cost = "cost" in args.parts and load.name in COSTED
         if not has_cost and not ("trace" in args.parts and load.name in TRACED):
             continue
         trace = Trace(load.name, args.trace_memory)
@@ -394,23 +356,19 @@ def trace_rows(args):
                 "-t", 1, "-m", args.trace_memory, *options, program=program)) for program, options
                 in ((settings.ours, []), (settings.ours, [NO]), (settings.theirs, []))]
             auto, no, theirs = replay(args, trace, [stack.enter_context(n.conn()) for n in nodes])
-            yield "| %s | %.1f | %s | %.1f | %.1f / %.1f / %.1f | %.1f |" % (
-                load.title, auto - theirs,
-                verdict(auto - theirs, None if load.name == "random" else 8), auto - no, auto, no,
-                theirs, compressor_share(nodes[0]))
+            hits.append([load.title, "%.1f" % (auto - theirs), "%.1f" % (auto - no),
+                         "%.1f / %.1f / %.1f" % (auto, no, theirs),
+                         "%.1f" % compressor_share(nodes[0])])
+            harness.progress(page.row(hits[-1]))
             costs += cost_rows(args, load, trace, nodes) if has_cost else []
-    if costs:
-        yield "\nCosts after that trace; the load and the servers have a core each\n"
-        yield "| figure | auto by no | at most | | us: auto / no / memcached |"
-        yield "|---|---|---|---|---|"
-        yield from costs
+    return hits, costs
 
 
 # -- the run -------------------------------------------------------------------------------------
 
 
-def arguments():
-    """The command line."""
+def arguments(settings):
+    """The options in BENCH_ARGS."""
     def list_of(known):
         def parse(text):
             if not set(text.split(",")) <= set(known):
@@ -418,7 +376,7 @@ def arguments():
             return text.split(",")
         return {"type": parse, "default": ",".join(known), "metavar": "LIST", "help": "%(default)s"}
 
-    parser = argparse.ArgumentParser(description=__doc__,
+    parser = argparse.ArgumentParser(prog="BENCH_ARGS", description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--parts", **list_of(PARTS))
     parser.add_argument("--values", **list_of([load.name for load in LOADS]))
@@ -427,37 +385,34 @@ def arguments():
             ("trace-memory", 64, "MiB for the traces"),
             ("rate", 200000, "writes a second into a full cache that compresses"),
             ("cluster-rate", 100000, "the same for two nodes, which share this machine"),
-            ("sample", 300000, "keys to read back at least, evenly spread; 0: all"),
-            ("rounds", 5, "of each cost"),
-            ("seconds", 0.5, "of each round")):
+            ("sample", 300000, "keys to read back at least, evenly spread; 0: all")):
         parser.add_argument("--" + name, type=type(default), default=default, metavar="N",
                             help=what + " (%(default)s)")
-    args = parser.parse_args()
-    args.settings = main.settings_read(os.environ)._replace(rounds=args.rounds,
-                                                            seconds=args.seconds)
-    args.loads = [load for load in LOADS
-                  if load.name in args.values and all(map(source, load.kinds))]
+    args = parser.parse_args((SHORT.split() if settings.is_short else []) +
+                             shlex.split(os.environ.get("BENCH_ARGS", "")))
+    args.settings = settings
+    args.loads = [load for load in LOADS if load.name in args.values and
+                  settings.only in load.title and all(map(source, load.kinds))]
     args.known = {}
     return args
 
 
-def run():
-    """Measures and prints."""
-    args, quiet, lines = arguments(), main.Quiet(), []
-    try:
-        for parts, rows in ((PARTS[:2], kept_rows), (PARTS[2:], trace_rows)):
-            for line in rows(args) if set(parts) & set(args.parts) else []:
-                print(line, flush=True)
-                lines += line.split("\n")
-    except speed.Failed as failed:
-        print("bench-compression: %s" % failed, file=sys.stderr)
-        return 1
-    circumstances = main.circumstances(args.settings, quiet)
-    print("\n%s The run took %.0f s." % (circumstances, time.monotonic() - quiet.began))
-    if args.settings.page and len(sys.argv) == 1:
-        page.write(args.settings.page, {"compression": [circumstances] + lines})
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(run())
+def tables(settings):
+    """The tables, each below a line that says how it was measured."""
+    args, lines = arguments(settings), []
+    kept = list(kept_rows(args))
+    hits, costs = trace_rows(args)
+    for caption, head, rows in (
+            ("Items kept in %d MiB, at most %d writes or %d MB a second: magpied / memcached" % (
+                args.memory, args.rate, args.rate * RATE_BYTES // 1000000),
+             ["values", "items, ratio", "items read back", "curr_items of a node", "keys written",
+              "resident, MiB"], kept),
+            ("Hits in %d MiB: Zipf %g, keys for %d times the memory" % (
+                args.trace_memory, ZIPF, TRACE_DATA),
+             ["values", "points above memcached", "points above compression=no",
+              "hits, %: auto / no / memcached", "compressor, % of a core"], hits),
+            ("Costs after that trace; the load and the servers have a core each",
+             ["figure", "auto by no", "us: auto / no / memcached"], costs)):
+        if rows:
+            lines += ["", caption, "", *page.table(head, rows)]
+    return {"compression": lines[1:]}

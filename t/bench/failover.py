@@ -3,27 +3,19 @@
 One client for each other node stores and reads 200 keys in turn.  "outage" is the time from the
 fault to the last reply that was an error, a miss or slower than 20 ms.  Cutting a node off needs
 root and nft; that row is left out without them.
-
-A second table tells what such events cost a full cluster; see full.py.
-
-usage: failover.py; MAGPIED names the program, BENCH_ROUNDS the rounds, BENCH_ONLY a word of a row
 """
 
 import os
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
-sys.dont_write_bytecode = True
-
-import full  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from machines import Load  # noqa: E402
-from network import Network  # noqa: E402
+import harness
+import page
+from cluster import Cluster
+from machines import Load
+from network import Network
 
 KEYS = [b"key-%d" % i for i in range(200)]
 SLOW = 0.02  # s
@@ -94,32 +86,26 @@ def measure(fault, nodes, level, network):
             network.shell("ip link set port0 master bridge0")
 
 
-def run():
-    rounds = int(os.environ.get("BENCH_ROUNDS") or 4)
-    rows = {name: f for name, f in FAULTS.items() if os.environ.get("BENCH_ONLY", "") in name}
-    if not rows:
-        return
+def tables(settings):
+    """The table of outages."""
+    faults = {name: fault for name, fault in FAULTS.items() if settings.only in name}
+    network, rows = None, []
     try:
-        network = Network(5)
+        network = Network(5) if "cut off" in faults else None
     except (OSError, subprocess.CalledProcessError):
-        network = None
-        rows.pop("cut off", None)
-    print("| one node is | nodes | levels | outage, ms: median | longest | failed requests "
-          "| deaths |\n|---|---|---|---|---|---|---|")
+        del faults["cut off"]
     try:
-        for name, fault in rows.items():
-            for nodes, levels in SETUPS:
+        for name, fault in faults.items():
+            for nodes, levels in SETUPS[:1] if settings.is_short else SETUPS:
                 outages, failed, deaths = zip(*(
-                    measure(fault, nodes, levels[n % len(levels)], network) for n in range(rounds)))
-                print("| %s | %d | %s | %.0f | %.0f | %d | %d |" % (
-                    name, nodes, ", ".join(levels), 1000 * statistics.median(outages),
-                    1000 * max(outages), sum(failed), sum(deaths)), flush=True)
+                    measure(fault, nodes, levels[n % len(levels)], network)
+                    for n in range(settings.rounds)))
+                rows.append([name, nodes, ", ".join(levels),
+                             round(1000 * statistics.median(outages)), round(1000 * max(outages)),
+                             sum(failed), sum(deaths)])
+                harness.progress(page.row(rows[-1]))
     finally:
         if network:
             network.close()
-
-
-if __name__ == "__main__":
-    run()
-    print()
-    full.run(os.environ.get("BENCH_ONLY", ""))
+    return {"failover": page.table(["one node is", "nodes", "levels", "outage, ms: median",
+                                    "longest", "failed requests", "deaths"], rows)}

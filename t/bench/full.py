@@ -4,20 +4,18 @@ A cache-aside client with Zipf 0.9 fills the servers until eviction has settled.
 those of the first gets after the event, a quarter as many as the cache has items. The surviving
 share compares the hits of the same gets before and after a kill, with no set in between.
 
-failover.py runs this. BENCH_ONLY selects by words, such as "full", "death" or "drain json":
+BENCH_ONLY selects by words, such as "full", "death" or "drain json":
 
     cases     death sessions restart data_dir memory_file pause cut drain
     variants  random (values that do not compress), json (values that do), 1gb (random, in 1 GB)
 
-A figure is the median of BENCH_ROUNDS rounds (1). MEMCACHED names the other program. The case cut
-needs root and nft, and is left out without them.
+A figure is the median of the rounds. The case cut needs root and nft, and is left out without them.
 """
 
 from __future__ import annotations
 
 import contextlib
 import functools
-import os
 import shutil
 import signal
 import statistics
@@ -26,6 +24,8 @@ import tempfile
 import time
 from typing import Callable, Iterator, NamedTuple
 
+import harness
+import page
 import values
 from cache_aside import CacheAside, Counts, Zipf, noise
 from cluster import Cluster
@@ -55,6 +55,7 @@ def json_list(number: int) -> bytes:
 class Variant(NamedTuple):
     """A size of cache and a kind of value."""
 
+    title: str
     mib: int                           # of each node
     value_of: Callable[[int], bytes]
     gain: int                          # about so many times more items fit with compression
@@ -66,9 +67,9 @@ class Variant(NamedTuple):
         return self.gain * NODES * (self.mib << 20) // VALUE_BYTES
 
 
-VARIANTS = {"random": Variant(16, noise, 1, 30000),
-            "json": Variant(16, json_list, 4, 60000),
-            "1gb": Variant(342, noise, 1, 100000)}
+VARIANTS = {"random": Variant("random", 16, noise, 1, 30000),
+            "json": Variant("JSON", 16, json_list, 4, 60000),
+            "1gb": Variant("random, 1 GB", 342, noise, 1, 100000)}
 
 
 @functools.lru_cache(maxsize=1)
@@ -83,6 +84,7 @@ def popularity(variant: Variant) -> Zipf:
 class Setup(NamedTuple):
     """What a case needs of its servers."""
 
+    run: harness.Settings
     variant: Variant
     settings: dict[str, str]  # Magpie's; "%d" is a node's index
     network: Network | None
@@ -141,7 +143,7 @@ class Servers:
 
     def fill(self) -> None:
         """Loads empty servers until eviction has settled."""
-        self.load(self.settling, seed=1)
+        self.load(2 if self.setup.run.is_short else self.settling, seed=1)
 
     def steady_misses(self, seed: int = 2) -> float:
         """Returns the miss ratio of a long run."""
@@ -196,13 +198,8 @@ class Memcached(Servers):
             self.start(index)
 
     def start(self, index: int) -> None:
-        self.nodes[index] = Server(*self.args, program=memcached(), host=self.hosts[index],
-                                   under=self.under[index])
-
-
-def memcached() -> str | None:
-    """Returns the path of the program."""
-    return shutil.which(os.environ.get("MEMCACHED") or "memcached")
+        self.nodes[index] = Server(*self.args, program=self.setup.run.theirs,
+                                   host=self.hosts[index], under=self.under[index])
 
 
 # -- the cases -------------------------------------------------------------------------------------
@@ -305,49 +302,41 @@ def drain(servers: Servers) -> Figures:
 # -- the table -------------------------------------------------------------------------------------
 
 
-def percent(share: float | None) -> str:
+def percent(share: float) -> str:
     """A cell."""
-    return "-" if share is None else "%.1f %%" % (100 * share)
+    return "%.1f %%" % (100 * share)
 
 
 def change(figures: Figures) -> str:
     """A cell with two miss ratios."""
-    if not figures:
-        return "-"
-    return "%.1f to %s" % (100 * figures["before"], percent(figures["after"]))
+    return "%.1f to %s" % (100 * figures["before"], percent(figures["after"])) if figures else ""
 
 
-# A row: what is measured, Magpie, memcached, the figure and its limit.
-Row = tuple[str, str, str, str, str]
+# A row: what is measured, Magpie, memcached and the ratio.
+Row = tuple[str, str, str, str]
 
 
 def death_rows(ours: Figures, theirs: Figures) -> list[Row]:
     """The rows of death()."""
     rise = (ours["after"] - ours["before"]) / (theirs["after"] - theirs["before"])
-    return [("rise in misses after a death, by memcached's", change(ours), change(theirs),
-             "%.2f" % rise, "0.6"),
-            ("steady misses, by memcached's", percent(ours["before"]), percent(theirs["before"]),
-             "%.2f" % (ours["before"] / theirs["before"]), "1.0"),
-            ("hits that survive a death; error of the prediction, points",
+    return [("hits that survive `kill -9` of a node",
              "%s (predicted: %s)" % (percent(ours["surviving"]), percent(ours["predicted"])),
-             percent(theirs["surviving"]),
-             "%.1f" % (100 * abs(ours["predicted"] - ours["surviving"])), "3"),
-            ("bytes of hints, by bytes read", "%.2f %%" % (100 * ours["hints"]), "-",
-             "%.2f %%" % (100 * ours["hints"]), "2 %")]
+             percent(theirs["surviving"]), ""),
+            ("misses before and after it; Magpie's rise by memcached's", change(ours),
+             change(theirs), "%.2f" % rise)]
 
 
 def session_rows(ours: Figures, theirs: Figures) -> list[Row]:
     """The row of sessions()."""
     cells = ["%s (%s evicted before)" % (percent(one["lost"]), percent(one["evicted"]))
              for one in (ours, theirs)]
-    return [("live sessions of a dead node that are lost, at `all`", cells[0], cells[1],
-             percent(ours["lost"]), "5 %")]
+    return [("the dead node's live sessions that are lost, at level `all`", cells[0], cells[1], "")]
 
 
-def ratio_row(title: str, limit: str) -> Callable[[Figures, Figures], list[Row]]:
+def ratio_row(title: str) -> Callable[[Figures, Figures], list[Row]]:
     """Returns a function for the row of a case that compares two miss ratios."""
     return lambda ours, theirs: [(title, change(ours), change(theirs),
-                                  "%.2f" % (ours["after"] / ours["before"]), limit)]
+                                  "%.2f" % (ours["after"] / ours["before"]))]
 
 
 class Case(NamedTuple):
@@ -361,54 +350,59 @@ class Case(NamedTuple):
 CASES = {
     "death": Case(death, death_rows),
     "sessions": Case(sessions, session_rows, {"write_levels": "session:=all"}),
-    "restart": Case(restart, ratio_row("misses after a rolling restart, by before", "1.3")),
-    "data_dir": Case(restart, ratio_row("the same with `data_dir`", "1.12"), {"data_dir": "{}/%d"}),
-    "memory_file": Case(restart, ratio_row("the same with `-e`", "1.12"), {"memory_file": "{}/%d"}),
-    "pause": Case(absence, ratio_row("misses after a pause of 10 s, by before", "1.12")),
-    "cut": Case(absence, ratio_row("misses after a cut of 10 s, by before", "1.12")),
-    "drain": Case(drain, ratio_row("misses after a drain, by those of two settled nodes", "1.12")),
+    "restart": Case(restart,
+                    ratio_row("misses before and after a rolling restart; after by before")),
+    "data_dir": Case(restart, ratio_row("the same with `data_dir`"), {"data_dir": "{}/%d"}),
+    "memory_file": Case(restart, ratio_row("the same with `-e`"), {"memory_file": "{}/%d"}),
+    "pause": Case(absence, ratio_row("the same after a pause of 10 s")),
+    "cut": Case(absence, ratio_row("the same after a cut of 10 s")),
+    "drain": Case(drain, ratio_row("misses of two settled nodes, and just after a drain")),
 }
 
 
-def measure(kind: type[Servers], case: Case, variant: Variant, network: Network | None) -> Figures:
+def measure(kind: type[Servers], case: Case, setup: Setup) -> Figures:
     """Runs a case on new servers, in each round. Returns the medians."""
     rounds = []
-    for _ in range(int(os.environ.get("BENCH_ROUNDS") or 1)):
+    for _ in range(setup.run.rounds):
         with tempfile.TemporaryDirectory(prefix="magpie-bench-") as folder:
             settings = {name: value.format(folder) for name, value in case.settings.items()}
-            with contextlib.closing(kind(Setup(variant, settings, network))) as servers:
+            with contextlib.closing(kind(setup._replace(settings=settings))) as servers:
                 servers.settle()
                 servers.fill()
                 rounds.append(case.run(servers))
     return {name: statistics.median(one[name] for one in rounds) for name in rounds[0]}
 
 
-def case_rows(name: str, variant: Variant) -> list[Row]:
-    """Measures a case with both programs. Returns no rows if this machine cannot run it."""
-    case = CASES[name]
+def compare(run: harness.Settings, name: str, variant: Variant) -> tuple[Figures, Figures]:
+    """Measures a case with both programs. Returns no figures if this machine cannot run it."""
     with contextlib.ExitStack() as stack:
         try:
             network = stack.enter_context(contextlib.closing(Network(NODES))) \
                 if name == "cut" else None
         except (OSError, subprocess.CalledProcessError):
-            return []
-        ours = measure(Magpie, case, variant, network)
+            return {}, {}
+        setup = Setup(run, variant, {}, network)
         # memcached has no data directory, and no memory file below 39 MB.
         is_ours_only = name in ("data_dir", "memory_file")
-        theirs = {} if is_ours_only else measure(Memcached, case, variant, network)
-    return case.rows(ours, theirs)
+        theirs = {} if is_ours_only else measure(Memcached, CASES[name], setup)
+        return measure(Magpie, CASES[name], setup), theirs
 
 
-def run(only: str) -> None:
-    """Prints the rows that the words select."""
-    chosen = [(name, variant) for variant in VARIANTS for name in CASES
-              if set(only.split()) <= {"full", name, variant}]
-    if not chosen:
-        return
-    if not memcached():
-        raise SystemExit("memcached is not installed; MEMCACHED may name it")
-    print("| three full nodes | variant | Magpie | memcached | figure | at most |\n"
-          "|---|---|---|---|---|---|", flush=True)
-    for name, variant in chosen:
-        for title, *cells in case_rows(name, VARIANTS[variant]):
-            print("| %s |" % " | ".join([title, variant, *cells]), flush=True)
+def tables(run: harness.Settings) -> page.Tables:
+    """Returns the rows that the words select, with the variants of a row below each other."""
+    chosen = [(name, variant) for name in CASES for variant in VARIANTS
+              if set(run.only.split()) <= {"full", name, variant}]
+    rows: dict[str, list[list[str]]] = {}
+    hints = []
+    for name, variant in chosen[:1] if run.is_short else chosen:
+        ours, theirs = compare(run, name, VARIANTS[variant])
+        for title, *cells in CASES[name].rows(ours, theirs) if ours else []:
+            group = rows.setdefault(title, [])
+            group.append(["" if group else title, VARIANTS[variant].title, *cells])
+            harness.progress(page.row([title, *group[-1][1:]]))
+        if "hints" in ours:
+            hints.append(100 * ours["hints"])
+    return {"full": page.table(["", "values", "Magpie", "memcached", "ratio"],
+                               [row for group in rows.values() for row in group]),
+            "full hints": ["Hints and lookups between the nodes took %.2f to %.2f %% of the bytes "
+                           "that clients read." % (min(hints), max(hints))] if hints else []}

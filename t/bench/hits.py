@@ -8,32 +8,20 @@ import glob
 import json
 import os
 import subprocess
-import sys
 import tempfile
 
+import harness
+import page
+import server
 import situations
-import speed
-
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-
-import server  # noqa: E402
 
 NAME = "hit ratio"
 MIB = 64
 SECONDS = 60
 SPEED = 20
 LATE = 1.05  # a server that is asked later has lost more by then
-MARGIN = 0.5  # points that Magpie may be below memcached and below BEFORE
-
-# Hits in per cent of "replay store", linked with the store of commit 7fc4999.
-BEFORE = {
-    "short-ttl": 83.7, "reads-stop": 52.4, "no-reads": 52.4, "read-later": 74.8, "large": 64.9,
-    "sizes-three": 32.2, "sizes-down": 0.9, "sizes-up-classic": 9.6, "sizes-up": 1.1,
-    "deleted": 17.6, "flushed": 17.6, "scan": 99.0, "bulk-load": 99.9, "long-loop": 44.2,
-    "loop": 78.3, "working-set": 63.0, "daily": 60.3, "twice": 86.6, "hot-class": 66.6,
-    "counters": 69.2, "recent": 63.4, "zipf": 86.8, "scans": 62.0, "drift": 80.5, "ttl": 77.2,
-    "shift": 79.0, "limit-lowered": 3.0,
-}
+SHORT_TRACE = ["--seconds", "1", "--requests", "50000"]
+SHORT_ROWS = ("zipf", "flushed")
 
 TRACES = [
     ("zipf", "popularity that stays"),
@@ -48,36 +36,33 @@ def clock():
     """Returns the environment for a server with a fast clock."""
     found = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
     if not found:
-        raise speed.Failed("libfaketime is missing (Debian: faketime)")
+        raise harness.Failed("libfaketime is missing (Debian: faketime)")
     return {"LD_PRELOAD": found[0], "FAKETIME": "+0 x%d" % SPEED, "FAKETIME_DONT_RESET": "1"}
 
 
 def replay(settings, path, started):
     """A process of magpie-bench that replays the trace on this server."""
-    return subprocess.Popen(
-        [settings.bench, "-s", "127.0.0.1:%d" % started.port, "--trace", path, "--trace-speed", "1",
-         "--connections", "8", "--output", "json"],
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
+    return harness.start_load(settings, started.port, "--trace", path, "--trace-speed", "1",
+                              "--connections", "8")
 
 
 def ratio(load, kind):
     """Hits in per cent, behind the first 30 % of the trace."""
-    said = json.loads(load.communicate()[0])
-    if load.returncode != 0:
-        raise speed.Failed("magpie-bench ended with %d" % load.returncode)
+    said = json.loads(harness.finish(load))
     if kind == "ttl" and said["seconds"] > SECONDS * LATE:
-        raise speed.Failed("the trace of times to live took %.0f s instead of %d, in which more of "
-                           "them ended: try again when the machine is idle" % (
-                               said["seconds"], SECONDS))
+        raise harness.Failed("the trace of times to live took %.0f s instead of %d, in which more "
+                             "of them ended: try again when the machine is idle" % (
+                                 said["seconds"], SECONDS))
     return 100 * said["late_hits"] / said["late_gets"]
 
 
 def measure(settings, kind, path):
     """Hits of both on one trace, in per cent."""
-    program = os.path.abspath(os.environ.get("TRACES", "t/bench/traces"))
+    program = harness.program("TRACES", "t/bench/traces")
+    options = SHORT_TRACE if settings.is_short else ["--seconds", str(SECONDS)]
     with open(path, "w") as out:
-        subprocess.run([program, kind, "--seconds", str(SECONDS)], stdout=out, check=True)
-    args, env = ("-t", "1", "-m", str(MIB)), {**clock(), **speed.UNCOMPRESSED}
+        subprocess.run([program, kind, *options], stdout=out, check=True)
+    args, env = ("-t", "1", "-m", str(MIB)), {**clock(), **harness.UNCOMPRESSED}
     with server.Server(*args, program=settings.ours, env=env) as ours, \
             server.Server(*args, program=settings.theirs, env=env) as theirs:
         loads = [replay(settings, path, each) for each in (ours, theirs)]
@@ -86,43 +71,32 @@ def measure(settings, kind, path):
 
 def measure_situation(settings, situation, path):
     """Hits of both in one situation, in per cent."""
-    program = os.path.abspath(os.environ.get("REPLAY", "t/bench/replay"))
+    program = harness.program("REPLAY", "t/bench/replay")
     with open(path, "w") as out:
         situation.write(out)
     args = ["-t", "1", "-m", str(situation.mib)]
     args += ["-f", str(situation.factor)] if situation.factor else []
-    with server.Server(*args, program=settings.ours, env=speed.UNCOMPRESSED) as ours, \
+    with server.Server(*args, program=settings.ours, env=harness.UNCOMPRESSED) as ours, \
             server.Server(*args, program=settings.theirs) as theirs:
         loads = []
         for each in (ours, theirs):
             with open(path) as trace:
                 loads.append(subprocess.Popen([program, "server", str(each.port)], stdin=trace,
                                               stdout=subprocess.PIPE, text=True))
-        said = [load.communicate()[0] for load in loads]
-    if any(load.returncode != 0 for load in loads):
-        raise speed.Failed("the replay of %s failed" % situation.name)
-    return [float(text) for text in said]
-
-
-def row(name, what, ours, theirs):
-    """One line of the table."""
-    met = ours >= max(theirs, BEFORE[name]) - MARGIN
-    return "| %s, %s: %s | %.1f | %.1f | %.1f | %s |" % (
-        NAME, name, what, ours, theirs, BEFORE[name], "met" if met else "**not met**")
+        return [float(harness.finish(load)) for load in loads]
 
 
 def tables(settings):
-    """The table of hit ratios, if it was chosen."""
+    """The table of hit ratios."""
+    cases = [(kind, what, measure, kind) for kind, what in TRACES]
+    cases += [(one.name, one.what, measure_situation, one) for one in situations.ALL]
     rows = []
     with tempfile.TemporaryDirectory(prefix="magpie-bench-") as folder:
-        path = os.path.join(folder, "trace.csv")
-        for kind, what in TRACES:
-            if settings.only in "%s, %s" % (NAME, kind):
-                rows.append(row(kind, what, *measure(settings, kind, path)))
-        for s in situations.ALL:
-            if settings.only in "%s, %s" % (NAME, s.name):
-                rows.append(row(s.name, s.what, *measure_situation(settings, s, path)))
-    if not rows:
-        return {}
-    return {"hits": ["| load | magpied, % | memcached, % | magpied at 7fc4999, % | |",
-                     "|---|---|---|---|---|"] + rows}
+        for name, what, run, case in cases:
+            if settings.is_short and name not in SHORT_ROWS:
+                continue
+            if settings.only in "%s, %s" % (NAME, name):
+                found = run(settings, case, os.path.join(folder, "trace.csv"))
+                rows.append(["%s, %s: %s" % (NAME, name, what), *("%.1f" % one for one in found)])
+                harness.progress(page.row(rows[-1]))
+    return {"hits": page.table(["load", "magpied, %", "memcached, %"], rows)}

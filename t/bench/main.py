@@ -1,111 +1,187 @@
-"""Measures magpied beside memcached, prints the tables and writes them into doc/performance.md.
+"""Runs comparisons, prints their tables and writes them into doc/performance.md.
 
-usage: main.py, with these variables:
-    BENCH_ONLY     only rows whose name contains it; the page is then left alone
-    BENCH_ROUNDS   on each server (11)     BENCH_SECONDS  of each round (0.5)
-    BENCH_PAGE     the page; empty: none
-    MAGPIED MAGPIEBENCH MEMCACHED          the programs
+usage: main.py [--short] COMPARISON... | all
+
+--short only shows that the comparisons work: it takes one short round, small caches and few of
+the slow rows. Variables of the environment:
+
+    BENCH_ONLY     selects the rows that contain it; the page is then left alone
+    BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
+    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist
+    BENCH_ARGS     options of compression.py; the page is then left alone
+    MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER REDIS    the programs
 """
 
-import collections
+from __future__ import annotations
+
 import os
 import platform
 import re
-import shutil
-import subprocess
 import sys
 import time
+from typing import Callable, NamedTuple
 
-import hits
-import memory
-import page
-import reads
-import speed
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
+sys.dont_write_bytecode = True
+# The imports read both. A large node needs time for its last snapshot, and a rare curve in the
+# machine's openssl.cnf would cost more than all the rest of TLS.
+os.environ.setdefault("TEST_DEADLINE", "300")
+os.environ["OPENSSL_CONF"] = os.devnull
 
-Settings = collections.namedtuple("Settings", "bench ours theirs user only rounds seconds page")
-
-# Each gives tables by name, for the rows that settings choose.
-PARTS = [speed.tables, reads.tables, memory.tables, hits.tables]
-
-
-def settings_read(env):
-    """Settings, or what is missing as text."""
-    ours = os.path.abspath(env.get("MAGPIED", "./magpied"))
-    bench = os.path.abspath(env.get("MAGPIEBENCH", "./magpie-bench"))
-    theirs = shutil.which(env.get("MEMCACHED", "memcached"))
-    for program, name in ((ours, ours), (bench, bench), (theirs, "memcached")):
-        if not program or not os.access(program, os.X_OK):
-            raise SystemExit("bench: %s is missing" % name)
-    return Settings(bench=bench, ours=ours, theirs=theirs, only=env.get("BENCH_ONLY", ""),
-                    user="-u root" if os.geteuid() == 0 else "",
-                    rounds=int(env.get("BENCH_ROUNDS") or 11),
-                    seconds=float(env.get("BENCH_SECONDS") or 0.5),
-                    page=env.get("BENCH_PAGE", ""))
+import compression  # noqa: E402
+import failover  # noqa: E402
+import full  # noqa: E402
+import harness  # noqa: E402
+import hits  # noqa: E402
+import memory  # noqa: E402
+import page  # noqa: E402
+import persist  # noqa: E402
+import server  # noqa: E402
+import speed  # noqa: E402
+import three  # noqa: E402
+import tls  # noqa: E402
+from harness import Settings  # noqa: E402
 
 
-def version(program):
-    """What a server calls itself."""
-    said = subprocess.run([program, "-V"], stdout=subprocess.PIPE, text=True, check=True).stdout
-    return said.strip().splitlines()[0]
+def version(program: str) -> str:
+    """Returns a server's name and version."""
+    return harness.output(program, "-V").splitlines()[0]
 
 
-def busy_seconds():
-    """CPU time of all cores since the machine started: of processes, and taken by its host."""
+def alone(_: Settings) -> str:
+    return ""
+
+
+def beside_memcached(settings: Settings) -> str:
+    return " beside " + version(settings.theirs)
+
+
+def beside_proxy(settings: Settings) -> str:
+    return ", three of them, beside three of %s, behind %s" % (version(settings.theirs),
+                                                               three.proxy_version())
+
+
+def beside_redis(_: Settings) -> str:
+    return " beside Redis " + persist.redis_version()
+
+
+class Comparison(NamedTuple):
+    """Measurements that run together. The page gets their circumstances as one more table."""
+
+    parts: list[Callable[[Settings], page.Tables]]  # a table without selected rows has no lines
+    tables: list[str]                               # the names of those that the page shows
+    beside: Callable[[Settings], str] = beside_memcached
+    rounds: int = 11
+    seconds: float = 0.5                            # 0: a round has no fixed length
+
+
+COMPARISONS = {
+    "memcached": Comparison([speed.tables, memory.tables, hits.tables],
+                            ["speed", "null", "reads", "memory", "hits"]),
+    "compression": Comparison([compression.tables], ["compression"], rounds=5),
+    "cluster": Comparison([three.proxy_tables], ["cluster"], beside_proxy),
+    "copies": Comparison([three.copies_tables], ["copies", "copies round trips"], alone),
+    "failover": Comparison([failover.tables], [], alone, rounds=4, seconds=0),
+    "full": Comparison([full.tables], ["full", "full hints"], rounds=1, seconds=0),
+    "tls": Comparison([tls.tables], ["tls", "tls connections"]),
+    "keys": Comparison([three.keys_tables], ["keys"], alone),
+    "persist": Comparison([persist.tables],
+                          ["persist disk", "persist log", "persist redis", "persist append",
+                           "persist snapshot", "persist restart"],
+                          beside_redis, rounds=7, seconds=2),
+}
+
+
+def markers(name: str) -> list[str]:
+    """Returns the names of all that a comparison writes into the page."""
+    tables = COMPARISONS[name].tables
+    return [name + " circumstances", *tables] if tables else []
+
+
+def busy_seconds() -> tuple[float, float]:
+    """Returns the CPU time since boot of other processes than ours, and of the machine's host."""
     with open("/proc/stat") as lines:
         user, nice, system, _, _, irq, soft, steal = map(int, next(lines).split()[1:9])
     ticks = os.sysconf("SC_CLK_TCK")
-    return (user + nice + system + irq + soft) / ticks, steal / ticks
+    return (user + nice + system + irq + soft) / ticks - sum(os.times()[:4]), steal / ticks
 
 
-class Quiet:
-    """How much of the cores others used while we measured: figures of a busy machine are noise."""
-
-    def __init__(self):
-        self.began, self.busy = time.monotonic(), busy_seconds()
-        self.own = sum(os.times()[:4])
-
-    def shares(self):
-        """Of other processes and of the host, in per cent of all cores."""
-        cores = (time.monotonic() - self.began) * os.cpu_count() / 100
-        busy, stolen = (now - then for now, then in zip(busy_seconds(), self.busy))
-        return max(0, busy - (sum(os.times()[:4]) - self.own)) / cores, stolen / cores
-
-
-def circumstances(settings, quiet):
-    """A sentence on what was measured, and where."""
+def circumstances(programs: str, settings: Settings, shares: list[float]) -> str:
+    """Returns what was measured, and where. Figures of a busy machine are noise."""
     with open("/proc/cpuinfo") as lines:
         model = re.search(r"^model name\s*: (.*)$", lines.read(), re.M)
-    return "%s beside %s; %d cores%s, Linux %s; %d rounds of %g s each, %s. Other processes used " \
-        "%.1f %% of the cores meanwhile, the machine's host %.1f %%." % (
-        version(settings.ours), version(settings.theirs), len(os.sched_getaffinity(0)),
-        " (%s)" % model[1].strip() if model else "", platform.release(), settings.rounds,
-        settings.seconds, time.strftime("%Y-%m-%d"), *quiet.shares())
+    rounds = "%d round%s" % (settings.rounds, "" if settings.rounds == 1 else "s")
+    if settings.seconds:
+        rounds += " of %g s each" % settings.seconds
+    return ("%s; %d cores%s, Linux %s; %s, %s. Other processes used %.1f %% of the cores "
+            "meanwhile, the machine's host %.1f %%." % (
+                programs, len(os.sched_getaffinity(0)), " (%s)" % model[1].strip() if model else "",
+                platform.release(), rounds, time.strftime("%Y-%m-%d"), *shares))
 
 
-def main():
-    settings = settings_read(os.environ)
-    tables, quiet = {}, Quiet()
-    try:
-        for part in PARTS:
-            tables.update(part(settings))
-    except speed.Failed as failed:
-        print("bench: %s" % failed, file=sys.stderr)
-        return 1
+def measure(name: str, settings: Settings) -> page.Tables:
+    """Returns a comparison's tables that have selected rows."""
+    comparison, began, before = COMPARISONS[name], time.monotonic(), busy_seconds()
+    tables = {table: lines for part in comparison.parts
+              for table, lines in part(settings).items() if lines}
     if not tables:
-        print("bench: no row's name contains '%s'" % settings.only, file=sys.stderr)
+        return {}
+    capacity = (time.monotonic() - began) * (os.cpu_count() or 1)
+    shares = [100 * max(0, now - then) / capacity for now, then in zip(busy_seconds(), before)]
+    programs = version(settings.ours) + comparison.beside(settings)
+    return {name + " circumstances": [circumstances(programs, settings, shares)], **tables}
+
+
+def read_settings(comparison: Comparison, is_short: bool) -> Settings:
+    """Returns the settings of the environment, or else those of the comparison."""
+    try:
+        rounds = int(os.environ.get("BENCH_ROUNDS") or (1 if is_short else comparison.rounds))
+        seconds = float(os.environ.get("BENCH_SECONDS") or
+                        (0.1 if is_short else comparison.seconds or 1))
+    except ValueError:
+        rounds = seconds = 0
+    if not (rounds > 0 and seconds > 0):
+        raise harness.Failed("BENCH_ROUNDS and BENCH_SECONDS must be positive numbers")
+    return Settings(os.environ.get("BENCH_ONLY", ""), rounds, seconds if comparison.seconds else 0,
+                    is_short)
+
+
+def run(name: str, is_short: bool) -> bool:
+    """Measures, prints and writes one comparison. Returns false if it has no selected row."""
+    settings = read_settings(COMPARISONS[name], is_short)
+    is_written = markers(name) and not settings.only and not os.environ.get("BENCH_ARGS")
+    path = os.environ.get("BENCH_PAGE") if is_written else None
+    if path:
+        page.updated(path, dict.fromkeys(markers(name), []))  # fail before the long run
+    tables = measure(name, settings)
+    for table, lines in tables.items():
+        print("\n%s:\n\n%s" % (table, "\n".join(lines)), flush=True)
+    if path:
+        page.write(path, {table: tables[table] for table in markers(name)})
+        print("\nwritten to %s" % path, flush=True)
+    return bool(tables)
+
+
+def main(arguments: list[str]) -> int:
+    """Returns 1 if a comparison has failed, and 2 if nothing was selected."""
+    names = [word for word in arguments if word != "--short"]
+    names = list(COMPARISONS) if names == ["all"] else names
+    if not names or not set(names) <= set(COMPARISONS):
+        print("%s\nComparisons: %s" % (__doc__, " ".join(COMPARISONS)), file=sys.stderr)
         return 2
-    tables["circumstances"] = [circumstances(settings, quiet)]
-    for name, lines in tables.items():
-        print("\n%s:\n\n%s" % (name, "\n".join(lines)))
-    if settings.page and not settings.only:
+    has_rows = has_failed = False
+    for name in names:
         try:
-            page.write(settings.page, tables)
-        except (OSError, page.Bad) as error:
-            print("bench: %s: %s" % (settings.page, error), file=sys.stderr)
-            return 1
-        print("\nwritten to %s" % settings.page)
-    return 0
+            has_rows |= run(name, "--short" in arguments)
+        except (harness.Failed, page.Bad, server.NotStarted, OSError) as error:
+            print("bench: %s: %s" % (name, error), file=sys.stderr)
+            has_failed = True
+    if not has_rows and not has_failed:
+        print("bench: no row's name contains '%s'" % os.environ["BENCH_ONLY"], file=sys.stderr)
+        return 2
+    return 1 if has_failed else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

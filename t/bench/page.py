@@ -1,4 +1,4 @@
-"""Writes tables between the markers of a page.
+"""Formats tables, and writes them between the markers of a page.
 
 A table called speed stands between two lines of the page, and what stood there before is
 replaced:
@@ -8,14 +8,35 @@ replaced:
 """
 
 import os
-import re
+import statistics
 
-GOAL_COLUMN = re.compile(r"at (most|least)\b|no worse|magpied at ")
-GOAL_REMARK = re.compile(r" \(goal: [^)]*\)")
+Tables = dict[str, list[str]]  # the lines of each table, by name
 
 
 class Bad(Exception):
     """The page does not have what is to be written."""
+
+
+def number(value):
+    """Returns a cell with three significant digits."""
+    if value is None:
+        return "-"
+    return "%.*f" % (0 if value >= 100 else 1 if value >= 10 else 2 if value >= 1 else 3, value)
+
+
+def spread(values):
+    """Returns a cell with the median, the smallest and the largest value."""
+    return "%.2f (%.2f..%.2f)" % (statistics.median(values), min(values), max(values))
+
+
+def row(cells):
+    """Returns one line of a table."""
+    return "|" + "".join(" %s |" % cell if cell != "" else " |" for cell in cells)
+
+
+def table(head, rows):
+    """Returns the lines of a table, or no lines if it has no rows."""
+    return [row(head), "|" + "---|" * len(head), *map(row, rows)] if rows else []
 
 
 def marks(name):
@@ -35,29 +56,18 @@ def replaced(text, name, lines):
     return "\n".join(rows[:first + 1] + list(lines) + rows[last:])
 
 
-def without_goals(lines):
-    """Returns the lines without goals and verdicts, which only the terminal shows."""
-    kept, dropped = [], None
-    for line in lines:
-        if not line.startswith("|"):
-            kept.append(GOAL_REMARK.sub("", line))
-            dropped = None
-            continue
-        cells = line.split("|")[1:-1]
-        if dropped is None:
-            goals = {i for i, cell in enumerate(cells) if GOAL_COLUMN.match(cell.strip())}
-            verdicts = {i for i, cell in enumerate(cells) if i > 0 and not cell.strip()}
-            dropped = goals | verdicts
-        kept.append("|%s|" % "|".join(cell for i, cell in enumerate(cells) if i not in dropped))
-    return kept
+def updated(path, tables):
+    """Returns the text of the page with these tables."""
+    with open(path) as page:
+        text = page.read()
+    for name, lines in tables.items():
+        text = replaced(text, name, lines)
+    return text
 
 
 def write(path, tables):
     """Replaces all tables (name to lines), or none if the page does not have one of them."""
-    with open(path) as page:
-        text = page.read()
-    for name, lines in tables.items():
-        text = replaced(text, name, without_goals(lines))
+    text = updated(path, tables)
     with open(path + ".tmp", "w") as page:
         page.write(text)
     os.replace(path + ".tmp", path)

@@ -2,18 +2,16 @@
 
 import os
 import statistics
-import sys
 import time
 
+import harness
+import page
 import server
-import speed
 import turns
 
 ITEMS = 3000000
 BIG = ("--keys", str(ITEMS), "--value-size", "100")
 RATE = "20000"  # gets a second
-SLOWER = 1.5    # p99.9 during a snapshot, by what it is without
-RESTORED = 3.0  # million items a second
 
 
 # -- gets during a snapshot --------------------------------------------------------------------------
@@ -32,7 +30,7 @@ def tail(settings, side):
                       "--seconds", str(settings.seconds), "--warmup", "0.2")["latency_p99_9_us"]
 
 
-def snapshot_line(settings, folder):
+def snapshot_lines(settings, folder):
     """A sentence on what a snapshot does to the slowest gets."""
     side = turns.Magpied(settings, "-t 1 -m 4096 --fsync interval=1000", folder)
     found = []
@@ -44,20 +42,19 @@ def snapshot_line(settings, folder):
             begin_snapshot(settings, side)
             during = tail(settings, side)
             if not side.is_busy():
-                raise speed.Failed("the snapshot ended before its round: take a smaller BENCH_SECONDS")
+                raise harness.Failed("the snapshot ended before its round: lower BENCH_SECONDS")
             found.append((during, without))
-            print("round %d, p99.9 of gets: %.0f us during a snapshot, %.0f without" % (
-                len(found), during, without), file=sys.stderr)
+            harness.progress("round %d, p99.9 of gets: %.0f us during a snapshot, %.0f without" % (
+                len(found), during, without))
         turns.calm([side])
         size = int(side.stats()["snapshot_bytes"])
     finally:
         side.stop()
     ratio = [during / without for during, without in found]
-    return "While a snapshot of %d MB is written, p99.9 of %s gets a second is %s of what it is " \
-        "without (goal: at most %g, %s): %.0f and %.0f us." % (
-            size >> 20, RATE, turns.spread(ratio), SLOWER,
-            speed.verdict(statistics.median(ratio), SLOWER),
-            *(statistics.median(column) for column in zip(*found)))
+    return ["While a snapshot of %d MB is written, p99.9 of %s gets a second is %s of what it is "
+            "without: %.0f and %.0f us." % (
+                size >> 20, RATE, page.spread(ratio),
+                *(statistics.median(column) for column in zip(*found)))]
 
 
 # -- a start with data -------------------------------------------------------------------------------
@@ -73,16 +70,15 @@ def restored(settings, options, folder, in_order):
     side.stop(in_order)
     records = int(stats["recovered_records"])
     if records < ITEMS:
-        raise speed.Failed("of %d items %d came back" % (ITEMS, records))
+        raise harness.Failed("of %d items %d came back" % (ITEMS, records))
     return records / int(stats["recovery_us"]), used * 1e6 / records, took
 
 
 def restore_lines(settings, folder):
     """A table of how fast the data is back, from a snapshot and from a log."""
-    lines = ["| two threads read | million items/s | at least | | CPU, us an item "
-             "| seconds until it serves |", "|---|---|---|---|---|---|"]
-    for name, options, in_order, least in (("a snapshot", "", True, RESTORED),
-                                           ("a log", " --snapshot-after 1t", False, None)):
+    rows = []
+    for name, options, in_order in (("a snapshot", "", True),
+                                    ("a log", " --snapshot-after 1t", False)):
         options = "-t 2 -m 4096 --fsync interval=100" + options
         here = os.path.join(folder, name[2:])
         os.mkdir(here)
@@ -93,9 +89,8 @@ def restore_lines(settings, folder):
         side.stop(in_order)
         found = [restored(settings, options, here, in_order) for _ in range(settings.rounds)]
         speeds, used, took = zip(*found)
-        print("%s: %s million items/s" % (name, ["%.2f" % one for one in speeds]), file=sys.stderr)
-        lines.append("| %s | %s | %s | %s | %.2f | %.2f |" % (
-            name, turns.spread(speeds), least or "",
-            turns.verdict(statistics.median(speeds), least) if least else "",
-            statistics.median(used), statistics.median(took)))
-    return lines
+        rows.append([name, page.spread(speeds), "%.2f" % statistics.median(used),
+                     "%.2f" % statistics.median(took)])
+        harness.progress(page.row(rows[-1]))
+    return page.table(["two threads read", "million items/s", "CPU, us an item",
+                       "seconds until it serves"], rows)

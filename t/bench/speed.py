@@ -1,113 +1,141 @@
-"""Runs the standard set by magpie-bench compare, and makes its tables."""
+"""Compares the speed of one magpied with memcached's, and of reads by one and by two threads."""
+
+from __future__ import annotations
 
 import json
-import subprocess
+import os
+import statistics
+from typing import Any, NamedTuple
 
-import loads
+import harness
+import page
+from harness import Load, Settings
 
-# For loads of filler bytes, which would compress as no real value does.  memcached ignores it.
-UNCOMPRESSED = {"MAGPIE_COMPRESSION": "no"}
-
-
-class Failed(Exception):
-    """magpie-bench did not do it; it has said why."""
-
-
-def compare(settings, group, ours, theirs):
-    """What magpie-bench says of the group's loads, by name."""
-    command = [settings.bench, "compare", "--output", "json",
-               "--rounds", str(settings.rounds), "--seconds", str(settings.seconds),
-               "--warmup", "0.2"] + group.options.split()
-    for row in group.loads:
-        command += ["--load", row.name] + row.options
-    for server in (ours, theirs):
-        command += ["--", "%s %s %s" % (server, settings.user, group.server)]
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False)
-    if done.returncode != 0:
-        raise Failed("magpie-bench ended with %d" % done.returncode)
-    return {found["name"]: found for found in json.loads(done.stdout)["loads"]}
+CPU = "server_cpu_usec"
+RATE = "operations_per_second"
+NULL = "null: "  # precedes a load that runs on the same program twice
+READS = "reads of the same 1,000 keys by two threads"
 
 
-# -- tables ------------------------------------------------------------------------------------------
+class Group(NamedTuple):
+    """Loads that run on the same two servers."""
+
+    server: str   # options of both servers
+    options: str  # of all loads
+    loads: list[Load]
 
 
-def number(value):
-    """Three digits that count."""
-    if value is None:
-        return "-"
-    return "%.*f" % (0 if value >= 100 else 1 if value >= 10 else 2 if value >= 1 else 3, value)
+LONE = Load("lone get, 50 connections", "--gets 100")
+IDLE = Load("lone get beside 1,000 idle connections", "--gets 100 --idle 1000")
 
-
-def spread(found):
-    """A ratio with the smallest and largest of the rounds."""
-    if found["median"] is None:
-        return "-"
-    return "%.2f (%.2f..%.2f)" % (found["median"], found["min"], found["max"])
-
-
-def both(found, figure):
-    """A figure of both servers."""
-    return " / ".join(number(server[figure]["median"]) for server in found["servers"])
-
-
-def verdict(ratio, limit):
-    """Whether a goal is met."""
-    return "met" if ratio is not None and ratio <= limit else "**not met**"
-
-
-def goal(row):
-    """What is wanted of the row."""
-    return "%s%.2f" % ("" if row.figure == loads.CPU else "p99 ", row.limit)
-
-
-def speed_row(row, found):
-    """A row of the table of speed."""
-    ratio = found["ratios"][0]
-    return "| %s | %s | %s | %s | %s | %s | %s | %s | %s | %s |" % (
-        row.name, spread(ratio[loads.CPU]), goal(row),
-        verdict(ratio[row.figure]["median"], row.limit), both(found, loads.CPU),
-        spread(ratio["operations_per_second"]), both(found, "p50_usec"), both(found, loads.P99),
-        both(found, "p999_usec"), both(found, "client_cores"))
-
-
-SPEED_HEAD = [
-    "| load | CPU, ratio | at most | | CPU, us an operation | operations/s, ratio | p50, us "
-    "| p99, us | p99.9, us | cores of the load |",
-    "|---|---|---|---|---|---|---|---|---|---|",
+# A deep pipeline, or a multiget, keeps a server busy with few connections. Both servers accept
+# 1,024 connections by default.
+GROUPS = [
+    Group("-t 1 -m 1024 -c 4096", "--keys 100000 --value-size 32", [
+        LONE,
+        IDLE,
+        Load("lone get, 20,000 a second", "--gets 100 --rate 20000"),
+        Load("lone set, 50 connections", "--gets 0"),
+        Load("incr of a hot key", "--mix incr=1 --counters 1"),
+        Load("get, depth 32", "--gets 100 --connections 4 --depth 32"),
+        Load("set, depth 32", "--gets 0 --connections 4 --depth 32"),
+        Load("multiget of 100", "--gets 100 --connections 4 --multi 100"),
+        Load("binary getkq x 32 + noop", "--protocol binary --gets 100 --connections 4 --multi 32"),
+        Load("meta mg, depth 32", "--protocol meta --gets 100 --connections 4 --depth 32"),
+    ]),
+    Group("-t 1 -m 4096", "--keys 10000000 --value-size 32 --connections 4", [
+        Load("10 million keys, zipf 90/10, depth 32", "--gets 90 --zipf 0.99 --depth 32"),
+        Load("10 million keys, multiget of 100", "--gets 100 --multi 100"),
+    ]),
+    Group("-t 1 -m 1024", "--keys 20000 --value-size 4096", [
+        Load("get of 4 KiB", "--gets 100"),
+        Load("set of 4 KiB", "--gets 0"),
+    ]),
+    Group("-t 1 -m 1024", "--keys 200 --value-size 524288 --connections 8", [
+        Load("get of 512 KiB", "--gets 100"),
+        Load("set of 512 KiB", "--gets 0"),
+    ]),
 ]
 
+# The same program twice: these ratios show the noise of the measurement.
+NULLS = Group("-t 1 -m 1024", "--keys 100000 --value-size 32", [
+    Load(NULL + "lone get, 50 connections", "--gets 100"),
+    Load(NULL + "lone set, 50 connections", "--gets 0"),
+    Load(NULL + "get, depth 32", "--gets 100 --connections 4 --depth 32"),
+    Load(NULL + "multiget of 100", "--gets 100 --connections 4 --multi 100"),
+])
 
-def idle_line(found):
-    """What idle connections change, if both loads were run."""
-    if loads.LONE.name not in found or loads.IDLE.name not in found:
+
+def compare(settings: Settings, group: Group, other: str) -> dict[str, Any]:
+    """Returns the reports of "magpie-bench compare" on the group's selected loads, by name."""
+    loads = harness.chosen(settings, group.loads)
+    if not loads:
+        return {}
+    command = [settings.bench, "compare", "--output", "json", "--rounds", str(settings.rounds),
+               "--seconds", str(settings.seconds), "--warmup", "0.2", *group.options.split()]
+    if settings.is_short:
+        command += ["--keys", "200", "--warmup", "0"]
+    for row in loads:
+        command += ["--load", row.name, *row.options.split()]
+    user = "-u root" if os.geteuid() == 0 else ""
+    for program in (settings.ours, other):
+        command += ["--", "%s %s %s" % (program, user, group.server)]
+    return {found["name"]: found for found in json.loads(harness.output(*command))["loads"]}
+
+
+def ratio(found: Any, figure: str) -> str:
+    """Returns a cell with the ratio of a figure."""
+    rounds = found["ratios"][0][figure]
+    if rounds["median"] is None:
+        return "-"
+    return page.spread([rounds["min"], rounds["median"], rounds["max"]])
+
+
+def both(found: Any, figure: str) -> str:
+    """Returns a cell with the figure of both servers."""
+    return " / ".join(page.number(server[figure]["median"]) for server in found["servers"])
+
+
+def speed_table(reports: dict[str, Any]) -> list[str]:
+    """Returns the table, and what idle connections change if both loads have run."""
+    lines = page.table(
+        ["load", "CPU, ratio", "CPU, us an operation", "operations/s, ratio", "p50, us", "p99, us",
+         "p99.9, us", "cores of the load"],
+        [[name, ratio(found, CPU), both(found, CPU), ratio(found, RATE),
+          *(both(found, figure) for figure in ("p50_usec", "p99_usec", "p999_usec",
+                                               "client_cores"))]
+         for name, found in reports.items()])
+    if LONE.name in reports and IDLE.name in reports:
+        ours, theirs = (idle[CPU]["median"] / lone[CPU]["median"] for idle, lone in zip(
+            reports[IDLE.name]["servers"], reports[LONE.name]["servers"]))
+        lines += ["", "Beside 1,000 idle connections a lone get costs magpied %.2f of what it "
+                      "costs without, memcached %.2f." % (ours, theirs)]
+    return lines
+
+
+def null_table(reports: dict[str, Any]) -> list[str]:
+    """Returns the table of magpied against itself."""
+    return page.table(["load", "CPU, ratio", "operations/s, ratio", "p99, ratio"], [
+        [name[len(NULL):], *(ratio(found, figure) for figure in (CPU, RATE, "p99_usec"))]
+        for name, found in reports.items()])
+
+
+def reads_table(settings: Settings) -> list[str]:
+    """Returns what a read costs a thread alone, and beside another that reads the same keys."""
+    if settings.only not in READS:
         return []
-    ours, theirs = (idle[loads.CPU]["median"] / lone[loads.CPU]["median"] for idle, lone in zip(
-        found[loads.IDLE.name]["servers"], found[loads.LONE.name]["servers"]))
-    return ["", "Beside 1,000 idle connections a lone get costs magpied %.2f of what it costs "
-                "without (goal: at most 1.03, %s), memcached %.2f." % (
-                    ours, verdict(ours, 1.03), theirs)]
+    readers = harness.program("READERS", "t/bench/readers")
+    pairs = [[float(harness.output(readers, threads)) for threads in ("1", "2")]
+             for _ in range(settings.rounds)]
+    return page.table(["", "one thread, ns a read", "two threads, ns a read each", "ratio"], [[
+        READS, *("%.1f" % statistics.median(column) for column in zip(*pairs)),
+        page.spread([two / one for one, two in pairs])]])
 
 
-def tables(settings):
-    """The lines of each table, by name; those without a row that was chosen are left out."""
-    ready = {}
-    rows, everything = [], {}
-    for group in loads.GROUPS:
-        group = loads.chosen(group, settings.only)
-        if group:
-            found = compare(settings, group, settings.ours, settings.theirs)
-            everything.update(found)
-            rows += [speed_row(row, found[row.name]) for row in group.loads]
-    if rows:
-        ready["speed"] = SPEED_HEAD + rows + idle_line(everything)
-    group = loads.chosen(loads.NULLS, settings.only)
-    if group:
-        found = compare(settings, group, settings.ours, settings.ours)
-        ready["null"] = ["| load | CPU, ratio | operations/s, ratio | p99, ratio |",
-                         "|---|---|---|---|"]
-        for row in group.loads:
-            ratio = found[row.name]["ratios"][0]
-            ready["null"].append("| %s | %s | %s | %s |" % (
-                row.name[len(loads.NULL):], spread(ratio[loads.CPU]),
-                spread(ratio["operations_per_second"]), spread(ratio[loads.P99])))
-    return ready
+def tables(settings: Settings) -> page.Tables:
+    reports = {}
+    for group in GROUPS:
+        reports.update(compare(settings, group, settings.theirs))
+    return {"speed": speed_table(reports),
+            "null": null_table(compare(settings, NULLS, settings.ours)),
+            "reads": reads_table(settings)}

@@ -1,246 +1,209 @@
-"""Compares three magpied nodes, each serving all keys, with three memcached behind twemproxy.
-Prints the table and writes it into doc/performance.md.
+"""Compares clusters of three nodes: with a proxy, with copies, and with encryption.
 
-Counted is the CPU of all server processes together, the proxy's too; the load's is not.  Servers
-share one core, the load another.
-
-usage: three.py, with the variables of main.py, and
-    NUTCRACKER     twemproxy's program (nutcracker)
+A third of the clients connects to each node, so two of three commands are forwarded. CPU is that
+of all server processes together, the proxy included.
 """
 
-import collections
+from __future__ import annotations
+
+import base64
+import contextlib
+import functools
 import json
 import os
-import shutil
+import socket
 import statistics
 import subprocess
-import sys
 import tempfile
+import time
+from typing import Union
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(HERE, "..", "lib"))
-
-import cluster  # noqa: E402
-import main  # noqa: E402
-import page  # noqa: E402
-import server  # noqa: E402
-import speed  # noqa: E402
+import cluster
+import harness
+import page
+import server
+from harness import Figures, Load, Rounds, Settings, medians, ratio
 
 NODES = 3
-KEYS = "--keys 100000 --value-size 32"
-
-# connections: to each node, or for each third of the proxy's clients.
-Load = collections.namedtuple("Load", "name options connections limit")
-LOADS = [Load("lone get, 51 connections", "--gets 100", 17, 0.8)] + [
-    Load("%s, %d connections" % (name, NODES * connections), options, connections, limit)
-    for name, options, limit in (("get, depth 32", "--gets 100 --depth 32", 0.25),
-                                 ("multiget of 100", "--gets 100 --multi 100", 0.3),
-                                 ("set, depth 32", "--gets 0 --depth 32", 0.25))
-    for connections in (4, 17)]
-
-HEAD = [
-    "| load | CPU, ratio | at most | | CPU, us an operation | operations/s, ratio "
-    "| p50, us | p99, us |",
-    "|---|---|---|---|---|---|---|---|",
-]
+OPTIONS = ("-t", "1", "-m", "1024", "-c", "4096")
+KEYS = ("--keys", "100000", "--value-size", "32", "--warmup", "0")
+ASKED = 1000  # sequential requests of one round
 
 
-def cores():
-    """(of the load, of the servers): one each where there are two."""
-    allowed = sorted(os.sched_getaffinity(0))
-    return ({allowed[0]}, set(allowed[1:2])) if len(allowed) > 1 else (set(allowed),) * 2
+def load(name: str, options: str, connections: int) -> Load:
+    """Returns a load with so many connections to each node."""
+    return Load("%s, %d connections" % (name, NODES * connections),
+                "%s --connections %d" % (options, connections))
 
 
-def cpu_seconds(pids):
-    """CPU time of the threads of these processes, to the nanosecond."""
-    total = 0
-    for pid in pids:
-        for task in os.listdir("/proc/%d/task" % pid):
-            with open("/proc/%d/task/%s/schedstat" % (pid, task)) as line:
-                total += int(line.read().split()[0])
-    return total / 1e9
+LONE_GET = ("lone get", "--gets 100")
+LONE_SET = ("lone set", "--gets 0")
+GET = ("get, depth 32", "--gets 100 --depth 32")
+SET = ("set, depth 32", "--gets 0 --depth 32")
+MULTIGET = ("multiget of 100", "--gets 100 --multi 100")
+
+PROXY_LOADS = [load(*LONE_GET, 17)] + [load(*kind, connections) for kind in (GET, MULTIGET, SET)
+                                       for connections in (4, 17)]
+PROXY_COLUMNS = {"CPU, ratio": ratio("cpu"), "CPU, us an operation": medians("cpu"),
+                 "operations/s, ratio": ratio("rate"), "p50, us": medians("p50"),
+                 "p99, us": medians("p99")}
+
+COPIES_LOADS = [load(*SET, 4), load(*LONE_SET, 17), load(*GET, 4)]
+COPIES_COLUMNS = {"CPU, ratio at level one": ratio("cpu", 1, 0), "at level all": ratio("cpu", 2, 0),
+                  "CPU, us an operation: one copy / level one / level all": medians("cpu")}
+
+KEYS_LOADS = [load(*LONE_GET, 17), load(*GET, 4), load(*MULTIGET, 4), load(*SET, 4)]
+KEYS_COLUMNS = {"CPU, ratio": ratio("cpu", 1, 0),
+                "CPU, us an operation: plain / encrypted": medians("cpu"),
+                "p50, us: plain / encrypted": medians("p50")}
 
 
-class Ours:
-    """Three nodes; a third of the clients for each."""
+class Nodes:
+    """Three magpied that form a cluster."""
 
-    def __init__(self, settings, **options):
-        self.cluster = cluster.Cluster(NODES, "-t", "1", "-m", "1024", "-c", "4096",
-                                       program=settings.ours, gossip_profile="lan",
-                                       peer_timeout=None, **options)
+    def __init__(self, settings: Settings, **options: object) -> None:
+        self.cluster = cluster.Cluster(NODES, *OPTIONS, program=settings.ours,
+                                       gossip_profile="lan", peer_timeout=None, **options)
         self.ports = [node.port for node in self.cluster.running()]
         self.pids = [node.pid for node in self.cluster.running()]
 
-    def close(self):
-        """Ends them; what was wrong."""
-        return self.cluster.end()
+    def close(self) -> None:
+        problem = self.cluster.end()
+        if problem:
+            raise harness.Failed(problem)
 
 
-class Theirs:
-    """Three memcached and the proxy, to which all clients go."""
+def proxy_version() -> str:
+    """Returns twemproxy's name and version."""
+    said = subprocess.run([harness.program("NUTCRACKER", "nutcracker"), "-V"], check=False,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
+    return said.split("\n")[0].replace("This is ", "")
 
-    def __init__(self, settings, nutcracker):
-        self.dir = tempfile.mkdtemp(prefix="magpie-bench-")
-        self.servers = [server.Server("-t", "1", "-m", "1024", "-c", "4096",
-                                      program=settings.theirs) for _ in range(NODES)]
+
+class Proxied:
+    """Three memcached behind twemproxy, to which all clients connect."""
+
+    def __init__(self, settings: Settings) -> None:
+        nutcracker = harness.program("NUTCRACKER", "nutcracker")
         port, statistics_port = cluster.free_ports(2)
-        path = os.path.join(self.dir, "nutcracker.yml")
-        with open(path, "w") as out:
-            out.write("bench:\n  listen: 127.0.0.1:%d\n  hash: fnv1a_64\n"
-                      "  distribution: ketama\n  preconnect: true\n  server_connections: 1\n"
-                      "  auto_eject_hosts: false\n  servers:\n" % port)
-            for one in self.servers:
-                out.write("   - 127.0.0.1:%d:1\n" % one.port)
-        self.proxy = subprocess.Popen(
-            [nutcracker, "-c", path, "-s", str(statistics_port), "-a", "127.0.0.1", "-o",
-             os.path.join(self.dir, "log")], stdin=subprocess.DEVNULL)
+        with contextlib.ExitStack() as stack:
+            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-bench-"))
+            servers = [stack.enter_context(server.Server(*OPTIONS, program=settings.theirs))
+                       for _ in range(NODES)]
+            path = os.path.join(folder, "nutcracker.yml")
+            with open(path, "w") as out:
+                out.write("bench:\n  listen: 127.0.0.1:%d\n  hash: fnv1a_64\n"
+                          "  distribution: ketama\n  preconnect: true\n  server_connections: 1\n"
+                          "  auto_eject_hosts: false\n  servers:\n" % port)
+                out.writelines("   - 127.0.0.1:%d:1\n" % one.port for one in servers)
+            proxy = stack.enter_context(harness.start(
+                nutcracker, "-c", path, "-s", str(statistics_port), "-a", "127.0.0.1", "-o",
+                os.path.join(folder, "log")))
+            stack.callback(proxy.terminate)
+            server.wait_until(lambda: proxy.poll() is not None or self.answers(port))
+            if not self.answers(port):
+                raise harness.Failed("nutcracker does not serve")
+            self.close = stack.pop_all().close
         self.ports = [port] * NODES
-        self.pids = [one.pid for one in self.servers] + [self.proxy.pid]
-        if not server.wait_until(lambda: self.answers(port)):
-            self.close()
-            raise speed.Failed("nutcracker does not serve")
+        self.pids = [one.pid for one in servers] + [proxy.pid]
 
     @staticmethod
-    def answers(port):
+    def answers(port: int) -> bool:
         """True if a request goes through the proxy."""
         try:
-            with server.Conn(server.socket.create_connection(("127.0.0.1", port), 1)) as conn:
+            with server.Conn(socket.create_connection(("127.0.0.1", port), 1)) as conn:
                 return conn.set(b"k", b"v") == b"STORED\r\n"
         except OSError:
             return False
 
-    def close(self):
-        """Ends them; what was wrong."""
-        self.proxy.terminate()
-        self.proxy.wait()
-        for one in self.servers:
-            one.stop()
-            shutil.rmtree(one.dir, ignore_errors=True)
-        shutil.rmtree(self.dir, ignore_errors=True)
-        return ""
+
+Side = Union[Nodes, Proxied]
 
 
-def load_command(settings, port, options, seconds):
-    """magpie-bench on one port."""
-    return [settings.bench, "--server", "127.0.0.1:%d" % port, "--output", "json", "--warmup", "0",
-            "--seconds", str(seconds)] + KEYS.split() + options.split()
+def measure(settings: Settings, row: Load, side: Side, _: int) -> Figures:
+    """Runs one round of a load, with one process for each port."""
+    before = harness.cpu_seconds(side.pids)
+    running = [harness.start_load(settings, port, *KEYS, "--seconds", str(settings.seconds),
+                                  "--no-prefill", "--seed", str(number + 1), *row.options.split())
+               for number, port in enumerate(side.ports)]
+    reports = [json.loads(harness.finish(process)) for process in running]
+    used = harness.cpu_seconds(side.pids) - before
+    for report in reports:
+        harness.require_hits(row.name, report)
+    return {"cpu": used * 1e6 / sum(report["operations"] for report in reports),
+            "rate": sum(report["operations_per_second"] for report in reports),
+            "p50": statistics.mean(report["latency_p50_us"] for report in reports),
+            "p99": statistics.mean(report["latency_p99_us"] for report in reports)}
 
 
-def prefill(settings, side):
-    """Stores every key."""
-    done = subprocess.run(load_command(settings, side.ports[0], "--connections 8 --gets 100", 0.1),
-                          stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=False)
-    if done.returncode != 0:
-        raise speed.Failed("magpie-bench ended with %d storing the keys" % done.returncode)
+def compare(settings: Settings, loads: list[Load], sides: list[Side]) -> dict[str, Rounds]:
+    """Stores every key on each side, and returns the rounds of each load."""
+    for side in sides:
+        harness.load(settings, side.ports[0], *KEYS, "--seconds", "0.1", "--connections", "8",
+                     "--gets", "100")
+    return {row.name: harness.in_turns(settings, row.name, sides,
+                                       functools.partial(measure, settings, row)) for row in loads}
 
 
-def measure(settings, side, row):
-    """One round of a load, by one process for each port: (CPU us an operation, operations a
-    second, p50, p99)."""
-    before = cpu_seconds(side.pids)
-    running = [subprocess.Popen(
-        load_command(settings, port, "--no-prefill --seed %d --connections %d %s" % (
-            number + 1, row.connections, row.options), settings.seconds),
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE) for number, port in enumerate(side.ports)]
-    said = [json.loads(process.communicate()[0] or b"{}") for process in running]
-    used = cpu_seconds(side.pids) - before
-    for process, found in zip(running, said):
-        if process.returncode != 0 or found["errors"] or found["gets"] != found["get_hits"]:
-            raise speed.Failed("%s: magpie-bench ended with %d; %s" % (
-                row.name, process.returncode, {k: found.get(k) for k in (
-                    "complaint", "errors", "gets", "get_hits", "unanswered")}))
-    return (used * 1e6 / sum(found["operations"] for found in said),
-            sum(found["operations_per_second"] for found in said),
-            statistics.mean(found["latency_p50_us"] for found in said),
-            statistics.mean(found["latency_p99_us"] for found in said))
+def proxy_tables(settings: Settings) -> page.Tables:
+    """Compares nodes without replication with memcached behind twemproxy."""
+    loads = harness.chosen(settings, PROXY_LOADS)
+    if not loads:
+        return {}
+    with harness.pinned([lambda: Nodes(settings, replicas=1), lambda: Proxied(settings)]) as sides:
+        return {"cluster": harness.table("load", PROXY_COLUMNS, compare(settings, loads, sides))}
 
 
-def table_row(row, rounds):
-    """A row of the table; rounds: pairs of what was measured of ours and theirs."""
-    def spread(column):
-        ratios = [ours[column] / theirs[column] for ours, theirs in rounds]
-        return speed.spread({"median": statistics.median(ratios), "min": min(ratios),
-                             "max": max(ratios)})
-
-    def both(column):
-        return " / ".join(speed.number(statistics.median(r[side][column] for r in rounds))
-                          for side in (0, 1))
-
-    ratio = statistics.median(ours[0] / theirs[0] for ours, theirs in rounds)
-    return "| %s | %s | %.2f | %s | %s | %s | %s | %s |" % (
-        row.name, spread(0), row.limit, speed.verdict(ratio, row.limit), both(0), spread(1),
-        both(2), both(3))
+def keys_tables(settings: Settings) -> page.Tables:
+    """Compares nodes without and with cluster_keys."""
+    loads = harness.chosen(settings, KEYS_LOADS)
+    if not loads:
+        return {}
+    with tempfile.NamedTemporaryFile("w") as keys:
+        print(base64.b64encode(os.urandom(32)).decode(), file=keys, flush=True)
+        with harness.pinned([lambda: Nodes(settings),
+                             lambda: Nodes(settings, cluster_keys=keys.name)]) as sides:
+            return {"keys": harness.table("load", KEYS_COLUMNS, compare(settings, loads, sides))}
 
 
-def compare(settings, rows, starts):
-    """Pairs of what was measured of two sides, by the name of the load; starts: what begins each."""
-    all_cores, (load_cores, server_cores) = os.sched_getaffinity(0), cores()
-    sides, problems = [], []
-    try:
-        os.sched_setaffinity(0, server_cores)  # what we start stays there
-        for start in starts:
-            sides.append(start())
-        os.sched_setaffinity(0, load_cores)
-        for side in sides:
-            prefill(settings, side)
-        rounds = {row.name: [] for row in rows}
-        for number in range(settings.rounds):
-            for row in rows:
-                pair = [None, None]
-                for which in (0, 1) if number % 2 == 0 else (1, 0):  # alternate the order
-                    pair[which] = measure(settings, sides[which], row)
-                rounds[row.name].append(pair)
-                print("round %d, %s: %.3f / %.3f us" % (number + 1, row.name, pair[0][0],
-                                                        pair[1][0]), file=sys.stderr)
-    finally:
-        os.sched_setaffinity(0, all_cores)
-        problems = [side.close() for side in sides]
-    if any(problems):
-        raise speed.Failed("; ".join(filter(None, problems)))
-    return rounds
+def lasts(conn: server.Conn, request: bytes, answer: bytes) -> float:
+    """Returns the median time of sequential requests, in us."""
+    times = []
+    for _ in range(ASKED):
+        began = time.perf_counter()
+        got = conn.ask(request, answer)
+        times.append(time.perf_counter() - began)
+        if not got.endswith(answer):
+            raise harness.Failed("%r is answered %r" % (request, got))
+    return statistics.median(times) * 1e6
 
 
-def table(settings, nutcracker):
-    """The lines of the table, for the loads that were chosen."""
-    rows = [row for row in LOADS if settings.only in row.name]
-    if not rows:
-        return []
-    rounds = compare(settings, rows, (lambda: Ours(settings, replicas=1),
-                                      lambda: Theirs(settings, nutcracker)))
-    return HEAD + [table_row(row, rounds[row.name]) for row in rows]
+def round_trips(one: cluster.Cluster, both: cluster.Cluster, rounds: int) -> str:
+    """Returns a sentence on the time that level all adds to a write at the key's primary.
+
+    The unit is a round trip between two nodes: what a read of another node's key takes longer.
+    """
+    own, other = one.keys_of(0, 1, b"own")[0], one.keys_of(1, 1, b"other")[0]
+    key = both.keys_of(0, 1, b"own")[0]
+    adds, trips = [], []
+    with one.conn(0) as at_one, both.conn(0) as at_all:
+        for _ in range(rounds):
+            trips.append(lasts(at_one, b"get %s\r\n" % other, b"END\r\n") -
+                         lasts(at_one, b"get %s\r\n" % own, b"END\r\n"))
+            adds.append(lasts(at_all, b"set %s 0 0 1\r\n1\r\n" % key, b"STORED\r\n") -
+                        lasts(at_one, b"set %s 0 0 1\r\n1\r\n" % own, b"STORED\r\n"))
+    trip = statistics.median(trips)
+    return "Level all adds %.2f round trips between two nodes to a lone set; one took %.0f us." % (
+        statistics.median(adds) / trip, trip)
 
 
-def run():
-    """Measures, prints, writes."""
-    settings = main.settings_read(os.environ)
-    nutcracker = shutil.which(os.environ.get("NUTCRACKER", "nutcracker"))
-    if not nutcracker:
-        raise SystemExit("bench-cluster: nutcracker is missing (Debian: apt-get install nutcracker)")
-    quiet = main.Quiet()
-    try:
-        lines = table(settings, nutcracker)
-    except speed.Failed as failed:
-        print("bench-cluster: %s" % failed, file=sys.stderr)
-        return 1
-    if not lines:
-        print("bench-cluster: no row's name contains '%s'" % settings.only, file=sys.stderr)
-        return 2
-    said = subprocess.run([nutcracker, "-V"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                          text=True, check=False).stdout.split("\n")[0]
-    own = main.circumstances(settings, quiet).replace(
-        " beside ", ", three of them, beside three of ", 1).replace(
-        "; ", ", behind %s; " % said.replace("This is ", ""), 1)
-    tables = {"cluster": lines, "cluster circumstances": [own]}
-    print("\n%s\n\n%s" % (own, "\n".join(lines)))
-    if settings.page and not settings.only:
-        try:
-            page.write(settings.page, tables)
-        except (OSError, page.Bad) as error:
-            print("bench-cluster: %s: %s" % (settings.page, error), file=sys.stderr)
-            return 1
-        print("\nwritten to %s" % settings.page)
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(run())
+def copies_tables(settings: Settings) -> page.Tables:
+    """Compares one copy of each key with two, at the levels one and all."""
+    loads = harness.chosen(settings, COPIES_LOADS)
+    if not loads:
+        return {}
+    with harness.pinned([lambda: Nodes(settings, replicas=1), lambda: Nodes(settings, replicas=2),
+                         lambda: Nodes(settings, replicas=2, write_level="all")]) as sides:
+        return {"copies": harness.table("load", COPIES_COLUMNS, compare(settings, loads, sides)),
+                "copies round trips": [
+                    round_trips(sides[1].cluster, sides[2].cluster, settings.rounds)]}

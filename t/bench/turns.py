@@ -1,14 +1,11 @@
-"""Servers that keep their data on a disk and are measured in turns: the start, the load, the rest."""
+"""Starts servers that keep their data on a disk, loads them, and waits until they rest."""
 
-import json
 import os
 import shutil
-import statistics
-import subprocess
 
+import harness
 import redis_server
 import server
-import speed
 
 
 class Magpied:
@@ -24,7 +21,7 @@ class Magpied:
         self.port, self.pid = self.server.port, self.server.pid
         if self.keeps and not server.wait_until(lambda: self.stats()["state"] == "ok"):
             self.stop()
-            raise speed.Failed("magpied does not recover")
+            raise harness.Failed("magpied does not recover")
 
     def stats(self):
         """What it says of its disk."""
@@ -40,7 +37,9 @@ class Magpied:
         code = self.server.stop() if in_order else self.server.kill()
         shutil.rmtree(self.server.dir, ignore_errors=True)
         if code:
-            raise speed.Failed("magpied ended with %s" % code)
+            raise harness.Failed("magpied ended with %s" % code)
+
+    close = stop
 
 
 class Redis(redis_server.Redis):
@@ -55,6 +54,9 @@ class Redis(redis_server.Redis):
         """True while it writes its file anew."""
         return b"aof_rewrite_in_progress:0" not in self.info("persistence")
 
+    def close(self):
+        self.stop()
+
 
 def cpu_seconds(pid):
     """Of a process, its threads and the children that have ended."""
@@ -64,28 +66,11 @@ def cpu_seconds(pid):
 
 def load(settings, side, *options):
     """What magpie-bench says of a load."""
-    done = subprocess.run(
-        [settings.bench, "--server", "127.0.0.1:%d" % side.port, "--protocol", side.protocol,
-         "--output", "json", *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=False)
-    if done.returncode != 0:
-        raise speed.Failed("magpie-bench %s ended with %d; %s" % (
-            " ".join(options), done.returncode, done.stdout.decode()[-1000:]))
-    return json.loads(done.stdout)
+    return harness.load(settings, side.port, "--protocol", side.protocol, *options)
 
 
 def calm(sides):
     """Waits until none has work left from before, and neither has the disk."""
     if not server.wait_until(lambda: not any(side.is_busy() for side in sides)):
-        raise speed.Failed("a snapshot does not end")
+        raise harness.Failed("a snapshot does not end")
     os.sync()
-
-
-def spread(values):
-    """Their median, with the smallest and the largest."""
-    return speed.spread({"median": statistics.median(values), "min": min(values),
-                         "max": max(values)})
-
-
-def verdict(value, least):
-    """Whether a goal is met that is a lower bound."""
-    return "met" if value >= least else "**not met**"

@@ -48,13 +48,13 @@ def _count(trace, target, workload):
     return {name: calls / workload.ops / workload.turns for name, calls in serving.items()}
 
 
-def measure(program=server.PROGRAM):
+def measure():
     """System calls an operation, by workload and name."""
     with tempfile.TemporaryDirectory(prefix="magpie-cost-") as folder:
         path = os.path.join(folder, "calls")
         under = wire.valgrind("none", "-q", "--trace-syscalls=yes", "--log-file=" + path)
         try:
-            with server.Server(*wire.OPTIONS, program=program, under=under) as target:
+            with server.Server(*wire.OPTIONS, under=under) as target:
                 trace = Trace(path)
                 return {workload.name: _count(trace, target, workload)
                         for workload in wire.WORKLOADS}

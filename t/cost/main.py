@@ -1,6 +1,6 @@
 """Counts what an operation costs and compares it with baseline.tsv.
 
-usage: main.py check | update | peers
+usage: main.py check | update
     COST_PROFILE   check only shows where the instructions of this workload are
     COST_BASELINE  another table than baseline.tsv
 """
@@ -12,7 +12,6 @@ sys.path.insert(1, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import baseline
 import calls
 import instructions
-import peers
 import tool
 
 PATH = os.environ.get("COST_BASELINE") or os.path.join(os.path.dirname(os.path.abspath(__file__)),
@@ -60,13 +59,6 @@ def update():
     return 0
 
 
-def show_peers():
-    """Prints what magpied and memcached cost."""
-    for line in peers.table():
-        print(line, flush=True)
-    return 0
-
-
 def profile():
     """Shows where the instructions of a workload are."""
     print(instructions.show(os.environ["COST_PROFILE"]))
@@ -74,8 +66,7 @@ def profile():
 
 
 def main(arguments):
-    verbs = {"check": profile if os.environ.get("COST_PROFILE") else check, "update": update,
-             "peers": show_peers}
+    verbs = {"check": profile if os.environ.get("COST_PROFILE") else check, "update": update}
     if len(arguments) != 1 or arguments[0] not in verbs:
         print(__doc__, file=sys.stderr)
         return 2

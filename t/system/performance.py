@@ -1,25 +1,25 @@
 #!/usr/bin/python3
-"""The scripts of make bench: what they choose, judge and write.  The figures are compare.py's."""
+"""The driver of make bench: what it selects and writes.  The figures are compare.py's."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 TOP = os.path.join(HERE, "..", "..")
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
 
-import loads  # noqa: E402
+import harness  # noqa: E402
 import page  # noqa: E402
-import speed  # noqa: E402
 import tap  # noqa: E402
 from server import PROGRAM, program_exists  # noqa: E402
 
-BENCH = os.path.abspath(os.environ.get("MAGPIEBENCH", "./magpie-bench"))
-GROUPS = loads.GROUPS + [loads.NULLS]
+PAGE = Path(TOP, "doc", "performance.md").read_text()
 
 
 def bad(text, name):
@@ -60,89 +60,83 @@ def markers():
             tap.is_(lines.read().split("\n")[1:4], [begin, "new", end], "else it is written")
 
 
-def page_gets_figures_without_goals():
-    """Columns and remarks with goals are dropped; an untitled first column stays."""
-    lines = ["| | ratio | at most | | us |", "|---|---|---|---|---|",
-             "| get | 0.9 | 0.8 | **not met** | 5 |", "", "It adds 0.9 (goal: at most 1, met)."]
-    tap.is_(page.without_goals(lines),
-            ["| | ratio | us |", "|---|---|---|", "| get | 0.9 | 5 |", "", "It adds 0.9."],
-            "the page gets no goals")
-    tap.is_(page.without_goals(["| load | magpied at 7fc4999, % | |", "| zipf | 86.8 | met |"]),
-            ["| load |", "| zipf |"], "nor the figures of an earlier commit")
+def python(*words, **variables):
+    """Runs Python with these further variables.  Returns the exit code and all output."""
+    env = {name: value for name, value in os.environ.items() if not name.startswith("BENCH_")}
+    done = subprocess.run([sys.executable, "-B", *words], stdin=subprocess.DEVNULL, text=True,
+                          env={**env, "MAGPIED": PROGRAM, **variables}, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, check=False)
+    return done.returncode, done.stdout
 
 
-def the_page():
-    """doc/performance.md has markers for every table."""
-    with open(os.path.join(TOP, "doc", "performance.md")) as lines:
-        text = lines.read()
-    for name in ("circumstances", "speed", "null", "cluster", "cluster circumstances"):
-        tap.is_(bad(text, name), None, "markers for %s" % name)
+def bench(*words, text=PAGE, **variables):
+    """Runs the driver on a page with that text.  Returns the exit code, the output and the page."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "page.md")
+        path.write_text(text)
+        return (*python(os.path.join(TOP, "t", "bench", "main.py"), "--short", *words,
+                        BENCH_PAGE=str(path), **variables), path.read_text())
 
 
-def found(cost, rate=2., p99=1.):
-    """What compare would say of a load."""
-    def ratio(value):
-        return {"median": value, "min": value, "max": value}
-    figures = ("server_cpu_usec", "operations_per_second", "p50_usec", "p99_usec", "p999_usec",
-               "client_cores")
-    return {"ratios": [{loads.CPU: ratio(cost), "operations_per_second": ratio(rate),
-                        loads.P99: ratio(p99)}],
-            "servers": [{name: ratio(value) for name in figures} for value in (cost, 1.)]}
+def each_marker_has_one_comparison():
+    listed = python("-c", "import main; print(*(marker for name in main.COMPARISONS "
+                    "for marker in main.markers(name)), sep='\\n')",
+                    PYTHONPATH=os.path.join(TOP, "t", "bench"))[1]
+    tap.is_(sorted(listed.splitlines()), sorted(re.findall(r"<!-- bench: (.*) -->", PAGE)),
+            "the comparisons write every table of the page, and no other")
 
 
-def goals():
-    """A goal is met at its limit and not above it; what is unknown meets none."""
-    for limit, cost, want in ((0.3, 0.3, True), (0.3, 0.301, False), (0.3, 0.01, True),
-                              (0.3, None, False)):
-        row = speed.speed_row(loads.load("x", "", limit), found(cost))
-        tap.is_(row.split(" | ")[3], "met" if want else "**not met**", "%s of %s" % (cost, limit))
-    row = speed.speed_row(loads.load("x", "", 1.05, loads.P99), found(2., p99=1.04))
-    tap.is_(row.split(" | ")[2:4], ["p99 1.05", "met"], "a goal for p99")
-    tap.is_(row.count("|"), speed.SPEED_HEAD[1].count("|"), "a row has all columns")
-    tap.is_([speed.number(n) for n in (None, 0.0456, 1.234, 45.67, 1234.5)],
-            ["-", "0.046", "1.23", "45.7", "1234"], "numbers")
-    line = speed.idle_line({loads.LONE.name: found(1.0), loads.IDLE.name: found(1.04)})[1]
-    tap.ok("magpied 1.04" in line and "not met" in line and "memcached 1.00" in line, "idle", line)
-    tap.is_(speed.idle_line({loads.LONE.name: found(1.0)}), [], "only with both loads")
+def sides_take_turns():
+    calls = []
+
+    def measure(side, number):
+        calls.append(side)
+        return {"cpu": {"a": [1, 4, 90], "b": [2, 2, 100]}[side][number]}
+
+    rounds = harness.in_turns(harness.Settings("", 3, 1, False), "get", "ab", measure)
+    tap.is_("".join(calls), "abbaab", "the order alternates")
+    columns = {"a by b": harness.ratio("cpu"), "us": harness.medians("cpu")}
+    tap.is_(harness.table("", columns, {"get": rounds}),
+            ["| | a by b | us |", "|---|---|---|", "| get | 0.90 (0.50..2.00) | 4.00 / 2.00 |"],
+            "a ratio is taken in each round")
 
 
-def options():
-    """magpie-bench takes every load's options: that it stops at the servers says so."""
-    names = [row.name for group in GROUPS for row in group.loads]
-    tap.is_(len(names), len(set(names)), "no name twice")
-    for group in GROUPS:
-        command = [BENCH, "compare"] + group.options.split()
-        for row in group.loads:
-            command += ["--load", row.name] + row.options
-        done = subprocess.run(command + ["--", "false", "--", "false"], stdin=subprocess.DEVNULL,
-                              stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, check=False)
-        tap.ok(done.returncode == 1 and b"A: ended before" in done.stderr,
-               "options of '%s'" % group.options, done.stderr)
-
-
-def whole():
-    """A word chooses rows, which are printed; no word that fits is an error."""
-    def bench(word):
-        with tempfile.TemporaryDirectory() as folder:
-            where = os.path.join(folder, "page.md")
-            done = subprocess.run(
-                [sys.executable, os.path.join(TOP, "t", "bench", "main.py")],
-                env=dict(os.environ, BENCH_ONLY=word, BENCH_ROUNDS="1", BENCH_SECONDS="0.1",
-                         BENCH_PAGE=where, MAGPIED=PROGRAM, MAGPIEBENCH=BENCH),
-                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                check=False)
-            return done.returncode, done.stdout.decode(), done.stderr.decode()
+def word_selects_rows_and_leaves_the_page():
     if not shutil.which("memcached"):
-        tap.skip("rows that are chosen", "there is no memcached")
+        tap.skip("selected rows", "there is no memcached")
         return
-    code, out, err = bench("get, depth 32")
+    code, out, text = bench("memcached", BENCH_ONLY="get, depth 32")
     rows = [line.split(" | ")[0] for line in out.splitlines() if line.startswith("| ")]
-    tap.is_((code, rows), (0, ["| load", "| get, depth 32", "| load", "| get, depth 32"]),
-            "rows that are chosen")
-    tap.ok("1 rounds of 0.1 s" in out and "written" not in out, "a part is not written", out)
-    tap.is_(bench("nonsense")[0], 2, "no such row")
+    tap.is_((code, rows), (0, ["| load", "| get, depth 32"] * 2), "selected rows", out)
+    tap.ok(text == PAGE, "a part is not written")
+    tap.is_(bench("memcached", BENCH_ONLY="nonsense")[0], 2, "no such row")
+
+
+def failed_comparison_does_not_stop_the_next():
+    def others(text):
+        return page.replaced(page.replaced(text, "keys", []), "keys circumstances", [])
+
+    def labels(text):
+        return re.findall(r"(?m)^\| load .*|^\|[^|]*", text)
+
+    code, out, text = bench("tls", "keys", MEMCACHED="/nonexistent")
+    tap.ok(code == 1 and "tls: /nonexistent is missing" in out, "the failure is reported", out)
+    tap.ok("1 round of 0.1 s" in text and others(text) == others(PAGE),
+           "only the tables of the next one are written", out)
+    tap.is_(labels(text), labels(PAGE), "with the same columns and rows")
+
+
+def bad_input_is_refused_before_the_run():
+    for name, (code, out, _), want_code, want in (
+            ("an unknown comparison", bench("nonsense"), 2, "Comparisons: memcached"),
+            ("no rounds", bench("keys", BENCH_ROUNDS="0"), 1, "positive numbers"),
+            ("seconds in words", bench("keys", BENCH_SECONDS="two"), 1, "positive numbers"),
+            ("a page without markers", bench("keys", text=""), 1, "bench: keys circumstances")):
+        tap.ok(code == want_code and want in out and "round 1" not in out, name, out)
 
 
 if __name__ == "__main__":
     program_exists()
-    tap.run((markers, page_gets_figures_without_goals, the_page, goals, options, whole))
+    tap.run((markers, each_marker_has_one_comparison, sides_take_turns,
+             word_selects_rows_and_leaves_the_page, failed_comparison_does_not_stop_the_next,
+             bad_input_is_refused_before_the_run))
