@@ -7,7 +7,7 @@
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
-owned_admit(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
+owned_check(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
 {
     struct worker *w = x->worker;
     bool is_unsure = tried_at != 0 && !op_has(c->op, CMD_READ);
@@ -77,7 +77,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
     exec_ctx_init(&x, from->client);
     x.request = from->request;
     from->item = NULL;
-    from->admitted = owned_admit(&x, c, from->tried_at, r);
+    from->admitted = owned_check(&x, c, from->tried_at, r);
     if (from->admitted) {
         if (from->value == PEER_VALUE_PARTS) {
             from->item = execute_reserve(&x, c, r);

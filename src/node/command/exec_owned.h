@@ -3,7 +3,7 @@
  *
  * The steps, in order: check the quorum, adopt an unverified record, detect a duplicate, check the
  * disk, execute and replicate, defer the reply until the replicas acknowledge. The caller has
- * checked ownership and room in the write-ahead log, since each caller waits in its own way.
+ * asked admit_command() (node/forward/admit.h).
  *
  * The worker's thread. Tested in t/unit/node/replication/replicate.c.
  */

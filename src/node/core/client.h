@@ -37,7 +37,7 @@ enum __attribute__((packed)) client_protocol {
 /* Where the command at the front of the input resumes after its remote replies have arrived. */
 enum __attribute__((packed)) client_resume_point { BEGUN_NOTHING, BEGUN_FLUSH, BEGUN_LINE };
 
-/* The parts of client.ring.  With either flag, remote.c looks at every command. */
+/* The parts of client.ring.  With either flag, admit.c looks at every command. */
 enum client_ring {
     CLIENT_RING_NUMBER = 0x3fff, /* the low bits of the ring number when the requests were sent */
     CLIENT_RING_NEW = 0x4000,    /* that ring had just changed */
@@ -68,7 +68,7 @@ struct client {
     bool                     lost;    /* a reply was lost; the connection must close */
     bool                     is_woken; /* blocked_wake() was called */
     bool                     line_failed;  /* a key of the current multiget has failed */
-    bool                     line_loud;    /* such a failure ends the multiget with an error */
+    bool                     line_reports_error; /* such a failure ends it with an error */
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */
     bool                     flush_again : 1;  /* a node asks for another round: flush_all.h */
     unsigned                 flush_round : 3;
@@ -84,7 +84,7 @@ struct client {
     struct request          *requests; /* list of frames that await replies */
     struct held_reply       *held_replies; /* replies that wait for replicas: replica_wait.h */
     uint16_t                 ring;         /* of those requests: enum client_ring */
-    uint16_t                 keys_read;    /* by them, as one bit of each hash: remote.c */
+    uint16_t                 keys_read;    /* by them, as one bit of each hash: admit.c */
     uint32_t                 keys_written;
     struct client           *queue_next[2]; /* blocked.c */
     struct peer_server      *serve;    /* set if the client is another node */

@@ -10,6 +10,7 @@
 #include "types/command.h"
 
 /* Routes other than a node's index in the view. */
+#define ROUTE_UNKNOWN 0xfffdu /* an argument of admit_command(): not computed yet */
 #define ROUTE_HERE    0xfffeu
 #define ROUTE_NO_NODE VIEW_NO_NODE /* the key has no primary */
 

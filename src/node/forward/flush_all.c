@@ -2,8 +2,8 @@
 #include "node/command/execute.h"
 #include "node/core/client.h"
 #include "node/core/worker.h"
+#include "node/forward/admit.h"
 #include "node/forward/forward.h"
-#include "node/forward/remote.h"
 
 enum flush_round {
     ROUND_FIRST = 1,
@@ -62,7 +62,7 @@ flush_all_run(struct client *d, const struct command *c)
 
     if (d->begun == BEGUN_FLUSH) {
         next = d->flush_again && !d->flush_failed ? d->flush_round + 1u : ROUND_LAST;
-    } else if (remote_must_wait(d)) {
+    } else if (admit_waits_for_replies(d)) {
         return false;
     } else {
         execute_keyless(d, c, &r);

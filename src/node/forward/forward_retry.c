@@ -1,10 +1,10 @@
 #include "node/forward/forward_retry.h"
 #include "node/command/exec_owned.h"
 #include "node/core/reply_writer.h"
+#include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
-#include "node/replication/quorum.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/wal_wait.h"
@@ -137,7 +137,7 @@ command_run(struct request *retried, struct replyq_segment *slot, const struct f
 
 /* This node has become the key's primary. */
 static void
-command_here(struct request *r, struct replyq_segment *slot, const struct frame_iter_walk *k)
+command_run_here(struct request *r, struct replyq_segment *slot, const struct frame_iter_walk *k)
 {
     struct wal_wait *g = wal_wait_open(r->waiter, &slot);
 
@@ -200,24 +200,29 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
 static enum retry_result
 command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
 {
-    struct client *d = r->waiter;
-    struct worker *w = d->worker;
-    uint64_t hash = store_hash(k->c.key);
-    uint16_t target = view_primary(w->view, k->c.key, hash);
-    struct link *named = redirect_link(w, r);
-    struct link *l = named ? named : peers_at(w->peers, target);
+    struct client *client = r->waiter;
+    struct worker *w = client->worker;
+    struct link *named = redirect_link(w, r), *l = named;
 
-    k->c.hash = hash;
+    k->c.hash = store_hash(k->c.key);
     if (k->c.request == 0) {
         k->c.request = request_dedup_id(r->origin, r->id, i);
     }
-    if (!named && target == w->view->self && target != VIEW_NO_NODE) {
-        if (quorum_must_wait(w, &k->c) || !wal_wait_has_room(w)) {
+    if (!named) {
+        uint16_t primary = view_primary(w->view, k->c.key, k->c.hash);
+        bool is_here = primary == w->view->self && primary != VIEW_NO_NODE;
+        struct admission admission =
+            admit_command(client, &k->c, ADMIT_RETRY, is_here ? ROUTE_HERE : primary);
+
+        if (admission.verdict == ADMIT_BLOCK) {
             return RETRY_WAIT;
         }
-        command_here(r, r->slot[i], k);
-        forward_record_latency(r, i);
-        return RETRY_DONE;
+        if (admission.verdict == ADMIT_RUN) {
+            command_run_here(r, r->slot[i], k);
+            forward_record_latency(r, i);
+            return RETRY_DONE;
+        }
+        l = peers_at(w->peers, admission.node);
     }
     if (!l || !link_allow(l, w->now)) {
         return w->view->replicas > 1 ? RETRY_WAIT : RETRY_NO_NODE;

@@ -4,13 +4,13 @@
 #include "node/command/execute.h"
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
+#include "node/forward/admit.h"
 #include "node/forward/peer_answers.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_fetch.h"
 #include "node/replication/handoff_server.h"
 #include "node/replication/key_lookup.h"
 #include "node/replication/page_server.h"
-#include "node/replication/quorum.h"
 #include "node/replication/removal_sync.h"
 #include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
@@ -85,25 +85,12 @@ peer_server_bulkq(struct peer_server *s)
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* True if this node is the key's primary in its own view. Otherwise *owner may name the primary. */
-static bool
-serve_owns(const struct worker *w, const struct command *c, node_id *owner)
+/* Refuses the i-th command, and names the key's primary if the sender can go there. */
+static void
+serve_redirect(struct peer_answers *a, unsigned i, uint16_t node)
 {
-    const struct view *v = w->view;
-    uint16_t primary;
-
-    *owner = 0;
-    if (!v || c->op == OP_FLUSH_ALL) {
-        return v != NULL;
-    }
-    primary = view_primary(v, c->key, c->hash);
-    if (primary == v->self ? quorum_must_wait(w, c) : worker_waits_for(w, c)) {
-        return false; /* the sender retries; waiting here would block later records */
-    }
-    if (primary != VIEW_NO_NODE) {
-        *owner = v->node[primary].info.id;
-    }
-    return primary == v->self;
+    peer_answers_refuse(a, i, PEER_NOT_OWNER,
+                        node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
 }
 
 /* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
@@ -132,19 +119,13 @@ serve_expect(const struct exec_origin *from, const struct command *c, struct rep
 }
 
 static void
-serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_value value,
-              bool check)
+serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_value value)
 {
     struct worker *w = a->d->worker;
     struct reply r = { 0 };
     struct exec_origin from = { .client = a->d, .frame = a->asked, .index = i, .value = value };
-    node_id owner;
     bool is_ready;
 
-    if (check && !serve_owns(w, c, &owner)) {
-        peer_answers_refuse(a, i, PEER_NOT_OWNER, owner);
-        return;
-    }
     /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
     from.request =
         c->request != 0 ? c->request : request_dedup_id(a->asked->origin, a->asked->id, i);
@@ -192,8 +173,11 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     struct peer_server *s = d->serve;
     struct peer_answers a = { .d = d, .asked = f, .allowance = s->allowance };
     enum peer_value value[BATCH_MAX];
-    bool check = !w->view || f->ring != w->view->ring_digest || !view_is_serving(w->view) ||
-                 worker_is_blocked(w) || w->uses_quorum;
+    /* With the same ring, the sender has found the primary already. */
+    uint16_t route = w->view && f->ring == w->view->ring_digest && view_is_serving(w->view) &&
+                             !worker_is_blocked(w) && !w->uses_quorum
+                         ? ROUTE_HERE
+                         : ROUTE_UNKNOWN;
 
     if (!serve_parse(w, f, body, value)) {
         d->closing = d->broken = true;
@@ -206,17 +190,22 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
         store_prefetch_item(w->node->store, w->batch[i].hash);
     }
     for (; s->executed < f->count; s->executed++) {
+        struct command *c = &w->batch[s->executed];
+        struct admission admission = admit_command(d, c, ADMIT_PEER, route);
+
         if (!reply_writer_has_room(w, &d->out) || s->bulk.bytes > BULK_MAX ||
-            !wal_wait_has_room(w) || !time_slice_admit(&w->time_slice, w->batch[s->executed].op)) {
+            admission.verdict == ADMIT_BLOCK || !time_slice_admit(&w->time_slice, c->op)) {
             peer_answers_end(&a);
             s->allowance = a.allowance;
             return SERVE_FULL;
         }
         if (w->now - s->heard > (usec_t)f->deadline_ms * USEC_PER_MSEC) {
             peer_answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
-            continue;
+        } else if (admission.verdict == ADMIT_REFUSE) {
+            serve_redirect(&a, s->executed, admission.node);
+        } else {
+            serve_command(&a, s->executed, c, value[s->executed]);
         }
-        serve_command(&a, s->executed, &w->batch[s->executed], value[s->executed], check);
     }
     peer_answers_end(&a);
     s->executed = 0;
@@ -247,14 +236,15 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     struct reply r = { 0 };
     struct exec_origin from = { .client = d, .frame = f, .item = item,
                                 .request = p->command.request, .tried_at = p->tried_at };
-    node_id owner;
+    struct admission admission =
+        admit_command(d, &p->command, ADMIT_PEER_UPLOAD_END, ROUTE_UNKNOWN);
 
     *at = p->next;
     d->serve->receiving_count--;
     p->item = NULL;
-    if (!serve_owns(w, &p->command, &owner)) { /* the ring has changed */
+    if (admission.verdict == ADMIT_REFUSE) { /* the ring has changed */
         store_drop(w->ctx, item);
-        peer_answers_refuse(&a, 0, PEER_NOT_OWNER, owner);
+        serve_redirect(&a, 0, admission.node);
     } else if (!whole) {
         struct exec_ctx x;
 

@@ -107,7 +107,8 @@ held_reply_send_node(struct held_reply *m, struct slice text)
                             .ring = d->worker->view->ring_digest,
                             .body_len = (uint32_t)(PEER_ENTRY + text.len) };
     struct peer_entry e = { .kind = m->value ? PEER_ANSWER_PARTS : PEER_ANSWER,
-                            .tail = (uint8_t)m->tail_len, .len = (uint32_t)text.len };
+                            .tail = m->value ? (uint8_t)m->tail_len : 0,
+                            .len = (uint32_t)text.len };
     char head[PEER_HEADER + PEER_ENTRY];
     struct item *value = m->value;
 

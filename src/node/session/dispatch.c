@@ -4,13 +4,12 @@
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
+#include "node/forward/admit.h"
 #include "node/forward/flush_all.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_stall.h"
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
-#include "node/peer/peers.h"
-#include "node/replication/quorum.h"
 #include "node/replication/replica_wait.h"
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
@@ -76,7 +75,7 @@ dispatch_reset(struct client *d)
     d->broken = false;
     d->lost = false;
     d->line_failed = false;
-    d->line_loud = false;
+    d->line_reports_error = false;
     d->flush_failed = false;
     d->expect = 0;
 }
@@ -259,163 +258,155 @@ batch_put_back(struct client *d, unsigned i)
     d->parser = d->worker->marks[i].parser;
 }
 
-/* Executes one complete command locally. */
+/* Shows the command's line to watchers, once. */
 static inline void
-batch_here(struct client *d, struct exec_ctx *x, const struct command *c)
+dispatch_watch(struct exec_ctx *x, const struct command *c, const struct worker_mark *mark)
+{
+    if (__builtin_expect(x->worker->observed & WATCH_RAWCMDS, 0) && c->protocol < PROTO_BINARY &&
+        !mark->parser.text.in_keys && x->client->begun == BEGUN_NOTHING) {
+        exec_watch_line(x, mark->in);
+    }
+}
+
+/* Executes a command that needs no replica: it has no key, or the node is standalone. */
+static inline void
+dispatch_local(struct client *client, struct exec_ctx *x, const struct command *c)
 {
     struct reply r = { 0 };
 
     if (c->has_value && !c->value.ptr && c->op != OP_ERROR) {
-        execute_bad_chunk(d->worker, c, &r);
+        execute_bad_chunk(client->worker, c, &r);
     } else {
         execute(x, c, NULL, &r);
     }
-    client_reply(d, c, &r);
+    client_reply(client, c, &r);
 }
 
-/* The same as the primary of a replicated key. Returns false if the command must wait. */
-static bool
-batch_own(struct client *d, const struct command *c)
+/* Executes a command as the primary of its key. */
+static void
+dispatch_primary(struct client *client, const struct command *c)
 {
-    struct worker *w = d->worker;
     struct reply r = { 0 };
 
-    if (quorum_must_wait(w, c)) {
-        peers_hold(w->peers, d);
-        return false;
-    }
     if (c->has_value && !c->value.ptr) {
-        execute_bad_chunk(w, c, &r);
-    } else if (!exec_owned(&(struct exec_origin){ .client = d }, c, &r)) {
-        return true;
+        execute_bad_chunk(client->worker, c, &r);
+    } else if (!exec_owned(&(struct exec_origin){ .client = client }, c, &r)) {
+        return;
     } else if (exec_owned_is_failed_get(c, &r)) {
-        remote_fail(d, c, r.code);
-        return true;
+        remote_fail(client, c, r.code);
+        return;
     }
-    client_reply(d, c, &r);
-    return true;
+    client_reply(client, c, &r);
 }
 
-/* Executes or forwards a command in a cluster. Returns false if it must be put back. */
+/* Executes or forwards an admitted command in a cluster. Returns false if it is not finished. */
 static __attribute__((noinline)) bool
-batch_there(struct client *d, struct command *c, const struct worker_mark *mark)
+dispatch_cluster(struct client *client, struct command *c, const struct worker_mark *mark)
 {
-    struct worker *w = d->worker;
-    bool loud = remote_reports_error(w, c, mark), last = c->last;
+    bool reports_error = remote_reports_error(client->worker, c, mark), is_last = c->last;
 
-    if (__builtin_expect(d->begun == BEGUN_LINE, 0)) {
-        return remote_end_multiget(d, c); /* even if peer_error has changed meanwhile */
-    }
-    if (remote_must_wait_for_links(d, c)) {
-        return false;
-    }
-    if (__builtin_expect(loud, 0)) {
-        d->line_failed = d->line_failed && mark->parser.text.in_keys;
-        d->line_loud = true;
+    if (__builtin_expect(reports_error, 0)) {
+        client->line_failed = client->line_failed && mark->parser.text.in_keys;
+        client->line_reports_error = true;
         c->last = false;
     }
     if (mark->target != ROUTE_HERE) {
-        if (!remote_command(d, c, mark->target)) {
-            return false;
-        }
-    } else if (__builtin_expect(c->op == OP_FLUSH_ALL, 0)) {
-        return flush_all_run(d, c);
+        remote_command(client, c, mark->target);
     } else if (route_has_key(c)) {
-        return batch_own(d, c) && (!loud || !last || remote_end_multiget(d, c));
+        dispatch_primary(client, c);
+    } else if (c->op == OP_FLUSH_ALL) {
+        return flush_all_run(client, c);
     } else {
         struct exec_ctx x;
 
-        exec_ctx_init(&x, d);
-        batch_here(d, &x, c);
+        exec_ctx_init(&x, client);
+        dispatch_local(client, &x, c);
     }
-    return !loud || !last || remote_end_multiget(d, c);
+    return !reports_error || !is_last || remote_end_multiget(client, c);
 }
 
-enum batch_turn { TURN_HERE, TURN_DONE, TURN_LATER };
-
-/* Checks admission by the write-ahead log. TURN_HERE: execute the command. */
-static __attribute__((noinline)) enum batch_turn
-batch_log(struct client *d, const struct command *c)
+/* Answers a refused command. That also ends a flush_all or a multiget that has begun. */
+static __attribute__((cold, noinline)) void
+dispatch_refuse(struct client *client, const struct command *c, enum reply_code error)
 {
-    struct reply r = { 0 };
-
-    if (!wal_wait_admit(d, c)) {
-        return TURN_LATER;
-    }
-    if (wal_wait_reject(d->worker, c, &r)) {
-        client_reply(d, c, &r);
-        return TURN_DONE;
-    }
-    d->worker->wal_waits.passed = wal_wait_is_write(c);
-    return TURN_HERE;
+    client->begun = BEGUN_NOTHING;
+    client->line_reports_error = client->line_reports_error && !c->last;
+    client_reply(client, c, &(struct reply){ .code = error });
 }
 
-/* Handles a command in a cluster or with a write-ahead log. TURN_HERE: use the standalone path. */
-static __attribute__((noinline)) enum batch_turn
-batch_told(struct client *d, struct command *c, const struct worker_mark *mark)
+/* Runs, forwards or refuses a complete command. Returns false if it must wait. */
+static inline bool
+dispatch_command(struct client *client, struct exec_ctx *x, struct command *c,
+                 const struct worker_mark *mark)
 {
-    struct worker *w = d->worker;
+    const struct worker *w = client->worker;
 
-    if (mark == w->marks) {
-        w->wal_waits.passed = false; /* a new batch */
-    }
-    if (!w->wal_waits.passed && w->node->wal && mark->target == ROUTE_HERE &&
-        wal_wait_applies(c)) {
-        enum batch_turn turn = batch_log(d, c);
+    if (__builtin_expect(w->replicates, 0)) {
+        struct admission admission;
 
-        if (turn != TURN_HERE) {
-            return turn;
+        if (client->begun == BEGUN_LINE) { /* all keys have run; peer_error may have changed */
+            return remote_end_multiget(client, c);
+        }
+        admission = admit_command(client, c, ADMIT_CLIENT, mark->target);
+        if (admission.verdict == ADMIT_BLOCK) {
+            return false;
+        }
+        if (admission.verdict == ADMIT_REFUSE) {
+            dispatch_watch(x, c, mark);
+            dispatch_refuse(client, c, admission.error);
+            return true;
+        }
+        if (w->view) {
+            dispatch_watch(x, c, mark);
+            return dispatch_cluster(client, c, mark);
         }
     }
-    if (!w->view) {
-        return TURN_HERE;
+    dispatch_watch(x, c, mark);
+    dispatch_local(client, x, c);
+    return true;
+}
+
+/* Starts to stream the value of a command. Returns false if it must wait. */
+static __attribute__((noinline)) bool
+dispatch_upload(struct exec_ctx *x, const struct command *c, const struct worker_mark *mark)
+{
+    struct admission admission = admit_command(x->client, c, ADMIT_UPLOAD_BEGIN, mark->target);
+
+    if (admission.verdict == ADMIT_BLOCK) {
+        return false;
     }
-    return batch_there(d, c, mark) ? TURN_DONE : TURN_LATER;
+    dispatch_watch(x, c, mark);
+    upload_value_begin(x->client, c, &admission);
+    return true;
 }
 
 /* Third pass: executes in order and returns the count. The rest goes back to the input. */
 static unsigned
-batch_execute(struct client *d, unsigned n, enum batch_end end)
+batch_execute(struct client *client, unsigned n, enum batch_end end)
 {
-    struct worker *w = d->worker;
+    struct worker *w = client->worker;
+    unsigned streamed = end == BATCH_STREAM ? n - 1 : n;
     struct exec_ctx x;
 
-    exec_ctx_init(&x, d);
+    exec_ctx_init(&x, client);
+    w->wal_waits.passed = false;
     for (unsigned i = 0; i < n; i++) {
         struct command *c = &w->batch[i];
-        enum batch_turn turn;
 
-        if (!client_has_room(d) || d->dump || d->blocked != BLOCKED_NONE ||
-            remote_must_wait_for_ring(d, c) || !time_slice_admit(&w->time_slice, c->op)) {
-            batch_put_back(d, i);
+        if (!client_has_room(client) || client->dump || client->blocked != BLOCKED_NONE ||
+            !time_slice_admit(&w->time_slice, c->op) ||
+            !(i == streamed ? dispatch_upload(&x, c, &w->marks[i])
+                            : dispatch_command(client, &x, c, &w->marks[i]))) {
+            batch_put_back(client, i);
             return i;
         }
-        if (__builtin_expect(w->observed & WATCH_RAWCMDS, 0) && c->protocol < PROTO_BINARY &&
-            !w->marks[i].parser.text.in_keys && d->begun == BEGUN_NOTHING) {
-            exec_watch_line(&x, w->marks[i].in);
-        }
-        if (end == BATCH_STREAM && i == n - 1) {
-            if (w->node->wal && w->marks[i].target == ROUTE_HERE && !wal_wait_admit(d, c)) {
-                batch_put_back(d, i);
-                return i;
-            }
-            upload_value_begin(d, c, w->marks[i].target);
-            break;
-        }
-        turn = __builtin_expect(w->replicates, 0) ? batch_told(d, c, &w->marks[i]) : TURN_HERE;
-        if (turn == TURN_HERE) {
-            batch_here(d, &x, c);
-        } else if (turn == TURN_LATER) {
-            batch_put_back(d, i);
-            return i;
-        }
-        if (d->closing || d->watcher) {
+        if (client->closing || client->watcher) {
             return i + 1;
         }
     }
-    if (end == BATCH_CLOSE && !d->dump) {
-        d->closing = true;
-        d->broken = true;
+    if (end == BATCH_CLOSE && !client->dump) {
+        client->closing = true;
+        client->broken = true;
     }
     return n;
 }
@@ -458,9 +449,9 @@ dispatch_has_answered(struct client *d, enum batch_end end)
 
 /* A client that authenticates again loses its access until it succeeds, as in memcached. */
 static void
-dispatch_estrange(struct client *d)
+dispatch_relogin(struct client *d)
 {
-    if (!remote_must_wait(d)) {
+    if (!admit_waits_for_replies(d)) {
         d->protocol = CLIENT_BINARY_LOGIN;
         d->active = d->worker->now;
         d->work = true;
@@ -530,7 +521,7 @@ dispatch_step(struct client *d, unsigned *done)
     }
     end = batch_run(d, done);
     if (end == BATCH_LOGIN) {
-        dispatch_estrange(d);
+        dispatch_relogin(d);
         return false;
     }
     return !(d->is_datagram && dispatch_has_answered(d, end)) && end != BATCH_MORE;
@@ -545,7 +536,7 @@ dispatch_is_ready(const struct client *d)
 
 /* Finishes the open frames and the fsync wait of this time slice. */
 static void
-dispatch_told(struct client *d)
+dispatch_end_turn(struct client *d)
 {
     if (d->worker->peers) {
         forward_batch_end(d->worker);
@@ -578,7 +569,7 @@ dispatch_run(struct client *d)
     }
     time_slice_end(&d->worker->time_slice);
     if (d->worker->replicates) {
-        dispatch_told(d);
+        dispatch_end_turn(d);
     }
     if (d->lost) {
         client_fail(d, M_RESP_BUF_OOM);

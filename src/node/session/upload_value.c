@@ -3,10 +3,8 @@
 #include "node/command/execute.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
+#include "node/forward/admit.h"
 #include "node/forward/remote.h"
-#include "node/peer/peers.h"
-#include "node/replication/quorum.h"
-#include "node/wal/wal_wait.h"
 
 #include <assert.h>
 
@@ -52,7 +50,7 @@ upload_value_refuse(struct client *d, const struct command *c, enum reply_code c
 }
 
 void
-upload_value_begin(struct client *d, const struct command *c, uint16_t target)
+upload_value_begin(struct client *d, const struct command *c, const struct admission *admission)
 {
     struct worker *w = d->worker;
     struct reply r = { .code = RPL_NOTHING };
@@ -63,9 +61,11 @@ upload_value_begin(struct client *d, const struct command *c, uint16_t target)
         upload_value_refuse(d, c, r.code);
         return;
     }
-    if (target != ROUTE_HERE) {
+    if (admission->verdict == ADMIT_FORWARD) {
         item = execute_hold(w, c);
-    } else if (!wal_wait_reject(w, c, &r)) {
+    } else if (admission->verdict == ADMIT_REFUSE) {
+        r.code = admission->error;
+    } else {
         struct exec_ctx x;
 
         exec_ctx_init(&x, d);
@@ -117,9 +117,8 @@ upload_end_refused(struct client *d)
 
 /* Executes a completed upload. Takes ownership of item; NULL: the value had a bad terminator. */
 static void
-upload_execute(struct client *d, const struct command *c, struct item *item)
+upload_execute(struct client *d, const struct command *c, uint16_t target, struct item *item)
 {
-    uint16_t target = route_command(d->worker, c);
     struct reply r = { 0 };
 
     if (item && target != ROUTE_HERE) {
@@ -145,6 +144,7 @@ upload_value_continue(struct client *d)
     struct upload *p = d->pending;
     struct command *c = &p->command;
     struct item *item = p->item;
+    struct admission admission;
 
     assert(d->discard == 0);
     if (p->refusal != RPL_NOTHING) {
@@ -152,7 +152,8 @@ upload_value_continue(struct client *d)
         return true;
     }
     d->active = d->worker->now;
-    if (w->node->wal && route_command(w, c) == ROUTE_HERE && !wal_wait_admit(d, c)) {
+    if (w->node->wal &&
+        admit_command(d, c, ADMIT_UPLOAD_PART, ROUTE_UNKNOWN).verdict == ADMIT_BLOCK) {
         return false;
     }
     if (!upload_write(w, &p->cursor, &d->in.rest)) {
@@ -165,13 +166,8 @@ upload_value_continue(struct client *d)
     if (p->cursor.left > 0) {
         return false;
     }
-    if (remote_must_wait_for_ring(d, c) || remote_must_wait_for_links(d, c) ||
-        (c->value_len > PEER_INLINE_MAX && route_command(w, c) != ROUTE_HERE &&
-         remote_must_wait(d))) {
-        return false;
-    }
-    if (route_command(w, c) == ROUTE_HERE && quorum_must_wait(w, c)) {
-        peers_hold(w->peers, d);
+    admission = admit_command(d, c, ADMIT_UPLOAD_END, ROUTE_UNKNOWN);
+    if (admission.verdict == ADMIT_BLOCK) {
         return false;
     }
     if (!item) {
@@ -189,7 +185,7 @@ upload_value_continue(struct client *d)
     }
     d->pending = NULL;
     p->item = item ? NULL : p->item;
-    upload_execute(d, c, item);
+    upload_execute(d, c, admission.node, item);
     upload_free(w, p);
     return true;
 }

@@ -11,6 +11,8 @@
 #pragma once
 #include "node/core/client.h"
 
+struct admission; /* node/forward/admit.h */
+
 /* Returns the bytes from the end of the command's line to the next command. */
 static inline uint64_t
 upload_value_bytes(const struct command *c)
@@ -19,7 +21,8 @@ upload_value_bytes(const struct command *c)
 }
 
 /* Starts to receive the value of a storage command or of OP_ERROR.  place: see route.h. */
-void upload_value_begin(struct client *d, const struct command *c, uint16_t target);
+void upload_value_begin(struct client *d, const struct command *c,
+                        const struct admission *admission);
 /* Starts to discard the command's value, which is then answered with code. */
 void upload_value_refuse(struct client *d, const struct command *c, enum reply_code code);
 /* Discards up to d->discard bytes of input.  Returns false if more are to come. */

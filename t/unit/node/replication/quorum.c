@@ -223,3 +223,20 @@ Test(quorum, refused_gets_is_one_error_for_the_whole_line)
         cr_expect(gets("END\r\n"), "a plain get misses, through node %u", through);
     }
 }
+
+Test(quorum, gat_that_fails_after_it_has_run_is_a_miss_and_keeps_the_link)
+{
+    say("set", key, " 0 0 1\r\n1");
+    cr_assert(gets("STORED\r\n"));
+    drive_fini(&client);
+    mesh_client(&m, 1, &client);
+    lease_set(50 * USEC_PER_MSEC);
+    m.held[0][2] = true;
+    say("gat 99", key, "");
+    m.quorum.lacks_lease = true;
+    agree(true);
+    cr_assert(gets(""));
+    m.held[0][2] = false;
+    cr_expect(gets("END\r\n"), "got '%.*s'", (int)client.got.len, client.got.ptr);
+    cr_expect(eq(u64, metric_get(&m.node[1].worker->metrics, M_FORWARD_RETRIES), 0));
+}

@@ -1,0 +1,87 @@
+#include "node/forward/admit.h"
+#include "settings/write_level.h"
+
+#define RING_NEW_TIME USEC_PER_SEC /* that a ring barrier normally takes at most */
+
+bool
+admit_waits_for_replies(struct client *client)
+{
+    if (client->worker->peers) {
+        peers_finish(client->worker->peers);
+    }
+    if (!client->requests) {
+        return false;
+    }
+    blocked_begin(client, BLOCKED_REPLIES);
+    return true;
+}
+
+/* Waits if a command on the same key may be outstanding, and one of the two writes. */
+static bool
+key_must_wait(struct client *client, const struct command *c)
+{
+    bool reads = c->op == OP_GET || c->op == OP_GETS;
+    bool follows_write = client->keys_written >> c->hash % 32 & 1;
+    bool follows_read = client->keys_read >> c->hash % 16 & 1;
+
+    if ((follows_write || (follows_read && !reads)) && admit_waits_for_replies(client)) {
+        return true;
+    }
+    if (!client->requests) {
+        client->keys_read = 0;
+        client->keys_written = 0;
+    }
+    client->keys_read |= (uint16_t)((unsigned)reads << c->hash % 16);
+    client->keys_written |= (uint32_t)!reads << c->hash % 32;
+    return false;
+}
+
+bool
+admit_waits_for_new_ring(struct client *client, const struct command *c)
+{
+    const struct worker *w = client->worker;
+    unsigned ring = w->view->ring_number & CLIENT_RING_NUMBER;
+
+    if (client->ring != (ring | CLIENT_RING_NEW) && admit_waits_for_replies(client)) {
+        return true;
+    }
+    bool is_new = w->peers && w->now - w->peers->ring_since < RING_NEW_TIME;
+    client->ring = (uint16_t)(ring | (is_new ? CLIENT_RING_NEW : 0));
+    return is_new && route_has_key(c) && route_command(w, c) != ROUTE_HERE &&
+           key_must_wait(client, c);
+}
+
+/* True if the link has a long backlog that is worth waiting for. At level one, only a burst is: a
+ * replica that lags would set the pace of its primary. */
+static bool
+link_is_busy(const struct link *l, const struct worker *w)
+{
+    if (!l || l->state != LINK_UP || w->now - l->heard >= LINK_SILENCE || !link_is_slow(l)) {
+        return false;
+    }
+    return !l->oldest || w->now - l->oldest->sent_at < LINK_SILENCE ||
+           !write_level_uses_one(w->node->settings);
+}
+
+bool
+admit_waits_for_busy_link(struct client *client, const struct command *c)
+{
+    const struct worker *w = client->worker;
+    uint16_t node[VIEW_REPLICAS_MAX];
+    unsigned count = 1;
+
+    if (!w->view || !w->peers || !route_has_key(c)) {
+        return false;
+    }
+    node[0] = route_command(w, c);
+    if (node[0] == ROUTE_HERE) {
+        count = view_replicas(w->view, c->key, c->hash, node);
+    }
+    for (unsigned i = 0; i < count; i++) {
+        if (link_is_busy(peers_at(w->peers, node[i]), w)) {
+            peers_hold(w->peers, client);
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,173 @@
+/*
+ * admit.h - decides whether a command runs here, is forwarded, waits or is refused.
+ *
+ * Clients, uploads, other nodes and retries all ask admit_command(). Each origin is a set of the
+ * checks below. The function is inline, so a caller pays only for its own checks. The client of a
+ * standalone node without a log skips it for complete commands, because all of them run.
+ *
+ * Commands of one client on one key use one link and so stay in order. These cases stay at the
+ * front of the input until all earlier commands are answered:
+ * - a large value, which is sent in chunks
+ * - flush_all, which goes to all nodes
+ * - the end of a multiget that reports failures as an error
+ * - a command after a ring change, because the key may have a new primary
+ * - a command while one is being retried, which it could overtake
+ * - in the second after a ring change, a command on the same key, unless both only read.  A primary
+ *   refuses commands until its ring barrier ends, which may be between the two.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/forward/admit.c and forward.c.
+ */
+#pragma once
+#include "node/core/client.h"
+#include "node/core/route.h"
+#include "node/peer/peers.h"
+#include "node/replication/quorum.h"
+#include "node/wal/wal_wait.h"
+
+/* The checks, in their order. */
+enum admit_check {
+    ADMIT_CHECK_ORDER = 1 << 0,   /* it cannot overtake an earlier command: see above */
+    ADMIT_CHECK_LOG = 1 << 1,     /* a write has room in the log; its reply waits for fsync */
+    ADMIT_CHECK_BATCH = 1 << 2,   /* ... which one write checks for the rest of its batch */
+    ADMIT_CHECK_DISK = 1 << 3,    /* the disk takes writes; exec_owned() checks that too */
+    ADMIT_CHECK_ROOM = 1 << 4,    /* the log has room. Reads wait too, or they overtake writes */
+    ADMIT_CHECK_OWNER = 1 << 5,   /* it runs here and now, or the sender must try again */
+    ADMIT_CHECK_LINKS = 1 << 6,   /* the links can take its value */
+    ADMIT_CHECK_PRIMARY = 1 << 7, /* no ring barrier or lease is pending for its key */
+};
+
+/* Where a command comes from. */
+enum admit_origin {
+    /* a client's command, with its whole value */
+    ADMIT_CLIENT = ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_BATCH | ADMIT_CHECK_DISK |
+                   ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY,
+    /* a client's streamed value: before it, before each part, and after the last part */
+    ADMIT_UPLOAD_BEGIN = ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_DISK,
+    ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG,
+    ADMIT_UPLOAD_END = ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY,
+    /* another node's command, and the last chunk of its value */
+    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_OWNER,
+    ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_OWNER,
+    /* a forwarded command that needs another attempt */
+    ADMIT_RETRY = ADMIT_CHECK_ROOM | ADMIT_CHECK_PRIMARY,
+};
+
+enum admit_verdict {
+    ADMIT_RUN,
+    ADMIT_FORWARD, /* never for a peer's command */
+    ADMIT_BLOCK,   /* ask again. A client is now blocked or has failed; peers and retries are not */
+    ADMIT_REFUSE,  /* a client gets the error, a peer a redirect to the node */
+};
+
+struct admission {
+    enum admit_verdict verdict;
+    uint16_t node;         /* a route: see route.h */
+    enum reply_code error; /* of ADMIT_REFUSE, for a client */
+};
+
+/* Blocks the client until its forwarded commands are answered. Returns false if there are none. */
+bool admit_waits_for_replies(struct client *client);
+/* The same, but only if the command could overtake a retry of one of them. */
+bool admit_waits_for_new_ring(struct client *client, const struct command *c);
+/* Blocks a client with a value while a link that the write needs is busy, and returns true then.
+ * A silent peer misses the write instead, and so does a replica that lags at level one. */
+bool admit_waits_for_busy_link(struct client *client, const struct command *c);
+
+static inline bool
+admit_waits_for_ring(struct client *client, const struct command *c)
+{
+    const struct worker *w = client->worker;
+
+    return __builtin_expect(w->replicates && w->view &&
+                                (w->view->ring_number & CLIENT_RING_NUMBER) != client->ring,
+                            0) &&
+           admit_waits_for_new_ring(client, c);
+}
+
+/* Returns the verdict of the write-ahead log on a command that runs here. */
+static inline __attribute__((always_inline)) enum admit_verdict
+admit_to_log(struct client *client, const struct command *c, unsigned checks)
+{
+    struct worker *w = client->worker;
+    struct reply refusal;
+
+    if (((checks & ADMIT_CHECK_BATCH) && w->wal_waits.passed) || !w->node->wal ||
+        !wal_wait_applies(c)) {
+        return ADMIT_RUN;
+    }
+    if (!wal_wait_admit(client, c)) {
+        return ADMIT_BLOCK;
+    }
+    if ((checks & ADMIT_CHECK_DISK) && wal_wait_reject(w, c, &refusal)) {
+        return ADMIT_REFUSE;
+    }
+    if (checks & ADMIT_CHECK_BATCH) {
+        w->wal_waits.passed = wal_wait_is_write(c);
+    }
+    return ADMIT_RUN;
+}
+
+/* A peer's command never waits for the ring or a lease: that would block the records behind it. */
+static inline struct admission
+admit_from_peer(const struct worker *w, const struct command *c, uint16_t node)
+{
+    bool must_wait =
+        !w->view || (route_has_key(c) &&
+                     (node == ROUTE_HERE ? quorum_must_wait(w, c) : worker_waits_for(w, c)));
+
+    node = must_wait ? ROUTE_NO_NODE : node;
+    return (struct admission){ .verdict = node == ROUTE_HERE ? ADMIT_RUN : ADMIT_REFUSE,
+                               .node = node };
+}
+
+/* True if a client must wait with a value: for a busy link, or to send its chunks alone. */
+static inline bool
+admit_waits_for_links(struct client *client, const struct command *c, uint16_t node)
+{
+    return (__builtin_expect(client->worker->buffers.links != BUFFER_AMPLE, 0) && c->has_value &&
+            admit_waits_for_busy_link(client, c)) ||
+           (node != ROUTE_HERE && c->has_value && c->value_len > PEER_INLINE_MAX &&
+            admit_waits_for_replies(client));
+}
+
+/* node is the command's route, or ROUTE_UNKNOWN. c->hash must be set if the command has a key. */
+static inline __attribute__((always_inline)) struct admission
+admit_command(struct client *client, const struct command *c, enum admit_origin origin,
+              uint16_t node)
+{
+    struct worker *w = client->worker;
+    unsigned checks = origin;
+    struct admission block = { .verdict = ADMIT_BLOCK };
+    enum admit_verdict log;
+
+    if (node == ROUTE_UNKNOWN) {
+        node = route_has_key(c) ? route_command(w, c) : ROUTE_HERE;
+    }
+    block.node = node;
+    if ((checks & ADMIT_CHECK_ORDER) && admit_waits_for_ring(client, c)) {
+        return block;
+    }
+    if ((checks & ADMIT_CHECK_LOG) && node == ROUTE_HERE &&
+        (log = admit_to_log(client, c, checks)) != ADMIT_RUN) {
+        return (struct admission){ .verdict = log, .node = node, .error = RPL_READ_ONLY };
+    }
+    if ((checks & ADMIT_CHECK_ROOM) && node == ROUTE_HERE && !wal_wait_has_room(w)) {
+        return block;
+    }
+    if (checks & ADMIT_CHECK_OWNER) {
+        return admit_from_peer(w, c, node);
+    }
+    if ((checks & ADMIT_CHECK_LINKS) && w->view && admit_waits_for_links(client, c, node)) {
+        return block;
+    }
+    if (node != ROUTE_HERE) {
+        return (struct admission){ .verdict = ADMIT_FORWARD, .node = node };
+    }
+    if ((checks & ADMIT_CHECK_PRIMARY) && w->view && route_has_key(c) && quorum_must_wait(w, c)) {
+        if (origin != ADMIT_RETRY) {
+            peers_hold(w->peers, client);
+        }
+        return block;
+    }
+    return (struct admission){ .verdict = ADMIT_RUN, .node = node };
+}

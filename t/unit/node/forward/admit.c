@@ -1,0 +1,91 @@
+/*
+ * admit.c - tests a change of admission while a command waits for other nodes.
+ */
+#include "mesh.h"
+#include "node/wal/wal_buffer.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+#include <stdio.h>
+
+#define READ_ONLY "SERVER_ERROR the disk failed, writes are refused\r\n"
+
+static struct mesh mesh;
+static struct drive client; /* of node 0 */
+static char local[64], remote[64];
+
+static void
+setup(void)
+{
+    mesh_init_log(&mesh, 2, (const char *const[]){ NULL }, false);
+    mesh_key(&mesh, 0, "k", 0, local);
+    mesh_key(&mesh, 1, "k", 0, remote);
+    mesh_client(&mesh, 0, &client);
+}
+
+static void
+teardown(void)
+{
+    drive_fini(&client);
+    mesh_fini(&mesh);
+}
+
+TestSuite(admit, .init = setup, .fini = teardown);
+
+#define SAY(...)                                                                                   \
+    do {                                                                                           \
+        char line[256];                                                                            \
+        int len = snprintf(line, sizeof line, __VA_ARGS__);                                        \
+        mesh_say(&mesh, &client, line, (size_t)len, DRIVE_ALL);                                    \
+    } while (0)
+
+static void
+expect_reply(const char *text)
+{
+    mesh_pump(&mesh);
+    cr_expect(slice_is(slice_of(client.got.ptr, client.got.len), text), "got '%.*s', not '%s'",
+              (int)client.got.len, client.got.ptr, text);
+    client.got.len = 0;
+}
+
+static void
+set_read_only(bool is_read_only)
+{
+    wal_buffer_set_read_only(mesh.node[0].node->wal, is_read_only);
+}
+
+Test(admit, gat_that_has_run_ends_normally_after_a_disk_failure)
+{
+    mesh.mute[0][1] = true;
+    SAY("gat 0 %s %s\r\n", remote, local);
+    expect_reply("");
+    set_read_only(true);
+    mesh.mute[0][1] = false;
+    expect_reply("END\r\n");
+    SAY("mn\r\n");
+    expect_reply("MN\r\n");
+}
+
+Test(admit, flush_all_that_is_refused_between_rounds_starts_anew)
+{
+    mesh.mute[0][1] = true;
+    SAY("flush_all\r\n");
+    expect_reply("");
+    set_read_only(true);
+    mesh.mute[0][1] = false;
+    expect_reply(READ_ONLY);
+    set_read_only(false);
+    mesh_wait(&mesh, USEC_PER_SEC);
+    SAY("set %s 0 0 1\r\n1\r\nflush_all\r\nget %s\r\n", local, local);
+    expect_reply("STORED\r\nOK\r\nEND\r\n");
+}
+
+Test(admit, gat_with_a_refused_last_key_hides_no_later_error)
+{
+    set_read_only(true);
+    SAY("gat 0 %s %s\r\n", remote, local);
+    expect_reply(READ_ONLY);
+    mesh.dead[1] = true;
+    mesh_settle(&mesh);
+    SAY("delete %s\r\n", remote);
+    expect_reply("SERVER_ERROR the owner of the key is not reachable\r\n");
+}
