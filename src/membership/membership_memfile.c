@@ -10,8 +10,7 @@
 #include <assert.h>
 
 /* For the profile "lan"; see membership_scale(). */
-#define CLUSTER_WAIT (3 * USEC_PER_SEC) /* for a serving node; one without seeds has to be called  \
-                                         */
+#define CLUSTER_WAIT (3 * USEC_PER_SEC) /* for a serving node; one without seeds must be called */
 
 void
 membership_has_memfile(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)

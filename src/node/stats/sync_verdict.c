@@ -8,8 +8,8 @@
 
 #include <string.h>
 
-#define REPORT_REUSE (50 * USEC_PER_MSEC) /* a verdict reads all links, and all nodes ask for it   \
-                                           */
+/* A verdict reads all links, and all nodes ask for it. */
+#define REPORT_REUSE (50 * USEC_PER_MSEC)
 
 /* The state of one walk over the links. */
 struct walk {
