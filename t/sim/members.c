@@ -29,12 +29,15 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Debug builds are slow, so they skip the measurements. */
 #ifdef MAGPIE_DEBUG
-#define TRIALS  100
+#define TRIALS 100
+#else
+#define TRIALS 300
+#endif
+/* The measurements take too long under sanitizers. */
+#ifdef MAGPIE_SANITIZERS
 #define FIGURES false
 #else
-#define TRIALS  300
 #define FIGURES true
 #endif
 #define TRIALS_FULL 5000
