@@ -1,10 +1,31 @@
 """Scripts of real clients: each prints a line "ok", "not ok" or "skip" for what it tries."""
 
+import os
 import re
 import shutil
 import subprocess
 
 import tap
+
+SILENCE = 120  # s without a line, after which a script counts as stuck
+
+
+def _finish(command, environment):
+    """Runs a script for as long as it reports steps: on a busy machine, its thousands of round
+    trips take minutes.  Returns a CompletedProcess."""
+    environment = dict(os.environ if environment is None else environment, PYTHONUNBUFFERED="1")
+    with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, env=environment) as script:
+        printed = b""
+        while True:
+            try:
+                output = script.communicate(timeout=SILENCE)
+                return subprocess.CompletedProcess(command, script.returncode, *output)
+            except subprocess.TimeoutExpired as late:
+                if (late.output or b"") == printed:
+                    script.kill()
+                    raise TimeoutError("%s is stuck after %r" % (command, printed[-200:])) from None
+                printed = late.output
 
 
 def run(report, name, package, interpreter, path, args, environment):
@@ -12,9 +33,7 @@ def run(report, name, package, interpreter, path, args, environment):
     if shutil.which(interpreter) is None:
         report.append((None, name, "there is no %s" % interpreter))
         return
-    done = subprocess.run([interpreter, path] + [str(a) for a in args], stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=120,
-                          env=environment, check=False)
+    done = _finish([interpreter, path] + [str(a) for a in args], environment)
     if done.returncode == 77:
         report.append((None, name, "missing: %s" % package))
         return

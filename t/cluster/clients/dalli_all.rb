@@ -7,6 +7,7 @@ rescue LoadError
   exit 77
 end
 
+$stdout.sync = true
 Dalli.logger.level = Logger::FATAL
 SERVERS = ARGV.map { |port| "127.0.0.1:#{port}" }.freeze
 PATIENT = { socket_timeout: 20 }.freeze

@@ -7,6 +7,7 @@ rescue LoadError
   exit 77
 end
 
+$stdout.sync = true
 Dalli.logger.level = Logger::FATAL
 SERVER = "#{ARGV[0]}:#{ARGV[1]}".freeze
 
