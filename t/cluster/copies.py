@@ -6,6 +6,7 @@ SOAK_SECONDS is about how long the clients go on in all; the table of what happe
 is printed with COPIES_TABLE=1, or if something is wrong.
 """
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -29,7 +30,8 @@ SWEEPS = 5  # at most, until one sees no eviction
 RATE = float(os.environ.get("COPIES_RATE", "6000"))  # operations a second, of all clients
 POINT = 0.01
 MOMENT = 0.05  # s
-HELD_UP = 0.25  # s
+WORKERS = 4  # of a node, by default
+PROBES = [b"probe-%d" % number for number in range(50)]  # each node is the primary of some
 # Where no request may fail.  A ring barrier that times out takes a second, and must show.
 SMOOTH = {"peer_timeout": "900ms"}
 RECOVERY = 2 if not SANITIZED else 10  # s
@@ -42,6 +44,30 @@ def in_sync(node, count):
         return rows["phase"] == "up" and int(rows["acting"]) == count == int(rows["alive"])
     except (OSError, ValueError, KeyError):  # one that reads its disk has no cluster yet
         return False
+
+
+def probes_send(conn):
+    """Asks for keys of all nodes."""
+    conn.send(b"".join(b"mg %s\r\n" % key for key in PROBES))
+
+
+def probes_succeed(conn):
+    """Reads the answers.  Unless all are hits, asks again and returns False."""
+    if {conn.line() for _ in PROBES} == {b"HD\r\n"}:
+        return True
+    probes_send(conn)
+    return False
+
+
+def starvation(nodes):
+    """Returns a function that tells the most seconds that one thread of these nodes has waited for
+    a CPU since this call."""
+    def totals():
+        return {thread: total for node in nodes for thread, total in node.starved().items()}
+
+    before = totals()
+    return lambda: max((total - before.get(thread, 0) for thread, total in totals().items()),
+                       default=0)
 
 
 class Trial:
@@ -92,20 +118,33 @@ class Trial:
         """Notes what happens now."""
         self.blows.append((time.monotonic(), what))
 
-    def kill(self, index):
-        """kill -9.  Notes in which time the node may have acknowledged writes and not sent them.
-        That begins earlier if a thread has waited for a CPU between the two."""
-        node = self.cluster.node(index)
-        before = node.starved()
+    def freeze(self, index):
+        """Suspends a node that is to be killed.  Notes in which time it may have acknowledged
+        writes and not sent them.  That begins earlier if a thread has waited for a CPU between
+        the two."""
+        starved = starvation([self.cluster.node(index)])
         self.go_on(MOMENT)
         at = time.monotonic()
         self.kills.append(at)
         self.blow("kill %d" % index)
         self.cluster.pause(index)  # the kernel adds a wait when it has ended
-        starved = max((total - before.get(thread, 0) for thread, total in node.starved().items()),
-                      default=0)
-        self.unsent.append((at - UNSENT - starved, time.monotonic()))
-        self.cluster.kill(index)
+        self.unsent.append((at - UNSENT - starved(), time.monotonic()))
+
+    def kill(self, index):
+        """kill -9, with reads of PROBES on their way to the node.  Returns the seconds until
+        the other nodes find all of these keys, less the longest wait for a CPU."""
+        others = [node for node in self.cluster.running() if node.index != index]
+        with contextlib.ExitStack() as stack:
+            conns = [stack.enter_context(node.conn()) for node in others for _ in range(WORKERS)]
+            self.freeze(index)
+            starved = starvation(others)
+            for conn in conns:
+                probes_send(conn)
+            self.cluster.kill(index)
+            for conn in conns:
+                if not wait_until(lambda conn=conn: probes_succeed(conn), AGREE):
+                    raise AssertionError("%s: reads still fail after %g s" % (self.name, AGREE))
+            return max(0, time.monotonic() - self.kills[-1] - starved())
 
     def restart(self, index):
         """Starts a node again, and waits until it has its copies."""
@@ -149,19 +188,6 @@ class Trial:
     def done(self):
         """All operations."""
         return sum(row["ops"] for row in self.load.seconds.values())
-
-    def recovered(self, at):
-        """Returns the seconds from a fault until the first moment without waits or errors.  A
-        later request that the fault holds up waits at least HELD_UP; a busy machine causes the
-        shorter waits."""
-        spans = [(s.at, s.at + s.seconds) for s in self.load.slow
-                 if s.at < at + MOMENT or s.seconds >= HELD_UP]
-        spans += [(e.at, e.at) for e in self.load.events if e.kind == "error"]
-        end = at
-        for first, last in sorted(spans):
-            if last > at and first < end + MOMENT:
-                end = max(end, last)
-        return end - at
 
     def rate(self, since, until):
         """The hit rate of the whole seconds that lie between two moments, or else of the first."""
@@ -235,14 +261,14 @@ class Trial:
 def killed(level):
     """Each of three in turn is killed, and is back in sync before the next one."""
     with Trial("killed at level " + level, level=level) as t:
+        t.cluster.owners(PROBES)  # stores them
         t.go_on()
-        synced = []
+        times, synced = [], []
         for index in (2, 0, 1):
-            t.kill(index)
+            times.append(t.kill(index))
             t.go_on()
             synced.append(t.restart(index))
             t.go_on()
-    times = [t.recovered(at) for at in t.kills]
     tap.note("level %s: recovered after %s s, in sync after %s s" % (
         level, ", ".join("%.3f" % s for s in times), ", ".join("%.2f" % s for s in synced)))
     tap.between(max(times), 0, RECOVERY, "reads recover within 2 s")
