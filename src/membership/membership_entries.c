@@ -93,7 +93,7 @@ entry_changed(struct membership *c, const struct ring_entry *before, const struc
     }
     membership_anti_entropy_on_entry(c, before, op, now);
     /* With replicas = 1, only a leaving node hands its keys over. */
-    if (c->self.phase == PHASE_UP &&
+    if (membership_may_serve(c) &&
         (ring_entry_ends_lost(before, op) || ring_entry_rescales(c, before, op) ||
          (ring_entry_deposes(c, before, op) &&
           (membership_replicas(c) > 1 || before->state == RING_LEAVING)))) {

@@ -431,6 +431,14 @@ membership_self_entry(const struct membership *c)
     return membership_entry(c, c->self.id);
 }
 
+/* True if this node can be a primary. A stopping node is one until its entry changes. */
+static inline bool
+membership_may_serve(const struct membership *c)
+{
+    return c->self.phase == PHASE_UP ||
+           (c->self.phase == PHASE_DRAINING && cluster_entry_is_serving(membership_self_entry(c)));
+}
+
 /* Finds a member. Returns false unless it is alive or suspected. */
 static inline bool
 membership_find_live(const struct membership *c, node_id id, struct swim_member *ret)

@@ -440,9 +440,10 @@ membership_self_step(struct membership *c, usec_t now)
     c->taken = now < c->taken_until;
     if (self_was_paused(c, now) || membership_is_late(c, now)) {
         c->slept_until = now + SLEPT_TIME;
-        if (c->self.phase == PHASE_UP) {
+        if (membership_may_serve(c)) {
             /* A failover may have happened meanwhile. */
             membership_barrier_begin(c, c->self.id, false, now);
+            c->view_stale = true;
         } else if (c->self.phase == PHASE_SYNCING) {
             membership_anti_entropy_request(c, false, now); /* it may have missed updates */
         }

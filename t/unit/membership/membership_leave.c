@@ -514,6 +514,52 @@ Test(membership_leave, drained_node_stays_in_the_ring_while_another_drains)
     cr_expect(eq(uint, places(0), 2));
 }
 
+/* It would otherwise serve older values, and refuse the last writes of the former primary. */
+Test(membership_leave, draining_node_takes_over_only_after_the_last_writes_of_another)
+{
+    struct membership_out out;
+
+    cluster_with_copies(4);
+    world.node[0].copies_late = true;
+    world.node[3].offers_late = true; /* its drain ends last */
+    for (int i = 2; i < 4; i++) {
+        membership_leave(world.node[i].control, true, world.now, &out);
+        obey(i, &out);
+    }
+    pass(SEC);
+    world.node[2].unacked = 1;
+    world.node[0].copies_late = false;
+    for (usec_t until = world.now + 3 * SEC; shown(3, 2)->serving; pass(MSEC)) {
+        cr_assert(lt(i64, world.now, until));
+    }
+    pass(100 * MSEC);
+    cr_expect(view_is_serving(world.node[3].view) && world.node[3].view->waits);
+    world.node[2].unacked = 0;
+    pass(500 * MSEC);
+    cr_expect(view_is_serving(world.node[3].view) && !world.node[3].view->waits);
+    cr_expect(zero(i64, metric_get(&world.node[3].metrics, M_CLUSTER_DISAGREED)));
+}
+
+/* Other nodes have served its keys meanwhile. */
+Test(membership_leave, draining_node_serves_nothing_right_after_a_pause)
+{
+    struct membership_out out;
+
+    cluster_with_copies(3);
+    world.node[1].copies_late = true;
+    membership_leave(world.node[0].control, true, world.now, &out);
+    obey(0, &out);
+    pass(SEC);
+    cr_assert(view_is_serving(world.node[0].view) && !world.node[0].view->waits);
+    partition("abb");
+    world.node[0].wake = INT64_MAX;
+    pass(10 * SEC);
+    cr_assert(not(shown(1, 0)->serving));
+    world.node[0].wake = world.now;
+    pass(10 * MSEC);
+    cr_expect(world.node[0].view->waits);
+}
+
 Test(membership_leave, stopping_node_of_a_minority_keeps_its_place)
 {
     cluster_with_copies(5);
