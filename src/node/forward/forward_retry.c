@@ -83,6 +83,7 @@ forward_retry_link(struct link *l, usec_t now)
     bool may_be_sent = l->state != LINK_DIALING && l->failures == 0;
     struct request *next;
 
+    peers_finish(l->peers);
     for (struct request *r = link_sort(link_take_all(l)); r; r = next) {
         next = r->next;
         if (request_has_records(r)) {

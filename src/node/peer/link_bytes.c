@@ -51,6 +51,7 @@ link_rx(struct link *l, size_t n, usec_t now)
         }
         l->in.rest = slice_from(l->in.rest, PEER_HEADER + f.body_len);
     }
+    peers_finish(l->peers); /* a handler may have relayed records */
     return got != PEER_MALFORMED;
 }
 
