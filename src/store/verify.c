@@ -175,12 +175,16 @@ store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
 static enum store_merged
 txn_judge_offer(const struct store_txn *t, const struct store_record *r)
 {
-    const struct store_ctx *c = t->ctx;
+    struct store_ctx *c = t->ctx;
+    enum store_found found = item_judge(c->store, c->sec, r->version, r->expires, 0);
 
     if (t->raw != NULL) {
         return item_load_version(t->raw) >= r->version ? STORE_OLDER : STORE_MISSING;
     }
-    if (item_judge(c->store, c->sec, r->version, r->expires, 0) != STORE_HIT) {
+    if (found == STORE_EXPIRED) { /* its sender drops it, and it still outdates older values */
+        tombstone_gc_note_record(c, t->hash, r);
+    }
+    if (found != STORE_HIT) {
         return STORE_REFUSED;
     }
     return tombstone_gc_judge(c->store, t->hash, r) == RECORD_CURRENT ? STORE_MISSING

@@ -66,7 +66,16 @@ doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
     return o->frame->flags & PEER_PRESENT ? STORE_DOUBTS_LEARNED : 0;
 }
 
-/* This node lacks the key and refuses the record, but a replica may have a value that is older. */
+static void
+removal_log(const struct worker *w, uint64_t hash, uint64_t version)
+{
+    if (w->node->wal) {
+        wal_buffer_put_note(w->node->wal, w->index, hash, version);
+    }
+}
+
+/* This node lacks the key and refuses the record, but a replica may have a value that is older. The
+ * sender has none, and a note of that removal could make it doubt its own version later. */
 static void
 older_values_remove(const struct offer *o, const struct record *r)
 {
@@ -75,7 +84,7 @@ older_values_remove(const struct offer *o, const struct record *r)
     if ((o->frame->flags & PEER_PRESENT) == 0 && r->version > 1) {
         absence.version = r->tombstone ? r->version : r->version - 1;
         absence.only_over = true;
-        replicate_relay(o->w, &absence);
+        replicate_relay(o->w, &absence, o->sender);
     }
 }
 
@@ -115,9 +124,7 @@ record_leave(const struct offer *o, const struct record *r, struct store_record 
         !store_decline(w->ctx, &here)) {
         return false;
     }
-    if (w->node->wal) {
-        wal_buffer_put_note(w->node->wal, w->index, hash, r->version);
-    }
+    removal_log(w, hash, r->version);
     if (v->next != v->ring || view_replicas(v, r->key, hash, replica) > 2) {
         older_values_remove(o, r);
     }
@@ -142,12 +149,10 @@ record_is_declined(const struct offer *o, const struct record *r, struct store_r
         !store_decline(w->ctx, &here)) {
         return false;
     }
-    if (w->node->wal) {
-        wal_buffer_put_note(w->node->wal, w->index, store_hash(r->key), r->version);
-    }
+    removal_log(w, store_hash(r->key), r->version);
     here = store_tombstone_over(w->ctx, r->key, r->version - 1);
     here.only_over = true;
-    replicate_relay(w, &here); /* a further replica may have an older value */
+    replicate_relay(w, &here, VIEW_NO_NODE); /* a further replica may have an older value */
     return true;
 }
 
@@ -203,6 +208,10 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
         older_values_remove(o, r);
         return PEER_OFFER_DROP;
     case STORE_REFUSED:
+        if (here.expires != 0 && here.expires <= store_seconds(w->ctx)) {
+            removal_log(w, hash, r->version);
+            older_values_remove(o, r);
+        }
         return PEER_OFFER_DROP;
     case STORE_MISSING:
         break;

@@ -353,7 +353,7 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
 
         return value_begin(w, in, &from, r);
     }
-    replicate_relay(w, r);
+    replicate_relay(w, r, VIEW_NO_NODE);
     return replica_apply_record(w, in, r);
 }
 

@@ -355,7 +355,7 @@ replicate_miss(struct exec_ctx *x, struct store_txn *t)
 }
 
 void
-replicate_relay(struct worker *w, const struct store_record *record)
+replicate_relay(struct worker *w, const struct store_record *record, uint16_t skipped)
 {
     struct record r = record_convert_to_wire(w->node->store, record);
     uint16_t target[VIEW_REPLICAS_MAX];
@@ -363,7 +363,7 @@ replicate_relay(struct worker *w, const struct store_record *record)
 
     r.heat = r.heat < RECORD_HEAT_MAX ? r.heat : RECORD_HEAT_MAX - 1; /* it has not proved hot */
     for (unsigned i = 0; i < n; i++) {
-        struct link *l = peers_at(w->peers, target[i]);
+        struct link *l = target[i] != skipped ? peers_at(w->peers, target[i]) : NULL;
 
         if (l &&
             (view_node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
@@ -379,7 +379,7 @@ static void
 relay_shown(void *arg, const struct store_record *record, uint8_t class_id)
 {
     (void)class_id;
-    replicate_relay(arg, record);
+    replicate_relay(arg, record, VIEW_NO_NODE);
 }
 
 void

@@ -42,8 +42,8 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
-/* Replicates a record that came from a handoff offer. */
-void replicate_relay(struct worker *w, const struct store_record *record);
+/* Replicates a record that came from a handoff offer. skipped: a node's index, or VIEW_NO_NODE. */
+void replicate_relay(struct worker *w, const struct store_record *record, uint16_t skipped);
 /* The same for the record that the store has under that hash, if any. */
 void replicate_relay_stored(struct worker *w, uint64_t hash);
 /* True if so much waits for a replica that no more should be relayed now. */
