@@ -213,6 +213,8 @@ past_extend(struct view *v, const struct view *before)
     }
     v->past[v->past_count++] = (struct view_past){ .ring = ring_hold(before->ring),
                                                    .next = ring_hold(before->next),
+                                                   .ring_id = before->ring_id,
+                                                   .has_orphans = before->orphans,
                                                    .self = before->self };
 }
 
@@ -491,6 +493,20 @@ view_has_held(const struct view *v, struct slice key, uint64_t hash)
     return !v->past_lost;
 }
 
+bool
+view_has_same_owners(const struct view *v)
+{
+    bool is_same = !v->past_lost;
+
+    for (uint16_t i = 0; i < v->past_count; i++) {
+        is_same &= v->past[i].ring_id == v->ring_id && !v->past[i].has_orphans;
+    }
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        is_same &= !n->in_ring || (n->serving && n->state == MEMBER_ALIVE);
+    }
+    return is_same;
+}
+
 /* -- all keys ---------------------------------------------------------------------------------- */
 
 bool
@@ -545,18 +561,21 @@ view_has_orphans(const struct view *v)
     return false;
 }
 
-/* Gets the i-th position of the rings of two views. Returns false past the end. */
+/* Gets the i-th position at which owners may change, in the ring of a view or in either ring of the
+ * view before. Returns false past the end. */
 static bool
-position_of_either(const struct view *a, const struct view *b, size_t i, uint32_t *ret)
+position_of_either(const struct view *v, const struct view *before, size_t i, uint32_t *ret)
 {
-    size_t first = ring_points(a->ring);
+    const struct ring *of[] = { v->ring, before->ring, before->next };
+    size_t rings = v->placement == RING_NATIVE ? 1 : sizeof of / sizeof of[0];
 
-    if (i >= first && (a->placement == RING_NATIVE || a->ring_id == b->ring_id ||
-                       i - first >= ring_points(b->ring))) {
-        return false;
+    for (size_t k = 0; k < rings; i -= ring_points(of[k++])) {
+        if (i < ring_points(of[k])) {
+            *ret = ring_position_at(of[k], i);
+            return true;
+        }
     }
-    *ret = i < first ? ring_position_at(a->ring, i) : ring_position_at(b->ring, i - first);
-    return true;
+    return false;
 }
 
 enum view_under_replicated

@@ -44,6 +44,8 @@ enum view_lag {
 /* Rings that this node has used since its last ownership walk (ownership.h). */
 struct view_past {
     struct ring *ring, *next;
+    uint64_t     ring_id;
+    bool         has_orphans;
     uint16_t     self;
 };
 
@@ -249,3 +251,6 @@ view_has_past(const struct view *v)
 
 /* True if this node has owned the key in all past rings. */
 bool view_has_held(const struct view *v, struct slice key, uint64_t hash);
+/* True if only the next ring has changed, and all nodes of the current one serve. A key that this
+ * node has ceased to hold is then still with its owners. */
+bool view_has_same_owners(const struct view *v);

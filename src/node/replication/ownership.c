@@ -8,6 +8,7 @@ struct sweep {
     const struct view *view;
     struct store_ctx  *ctx;
     unsigned           spares; /* records that have become that */
+    bool               has_same_owners;
 };
 
 static void
@@ -22,6 +23,10 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
         !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
         store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
         metric_add(&s->node->maintenance, M_STRAYS, 1);
+        /* It gets no updates any more, and would be served if its owners left before the offer. */
+        if (s->has_same_owners && !view_holds(v, r->key, hash)) {
+            store_drop_unverified(s->ctx, r->key, hash, r->version);
+        }
     }
 }
 
@@ -90,6 +95,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
         walk->held_number = v->held_number;
         walk->cursor = 0;
     }
+    s.has_same_owners = view_has_same_owners(v);
     if (!store_scan_kinds(ctx, &walk->cursor, budget, STORE_VERIFIED | STORE_NO_VALUES,
                           sweep_record, &s)) {
         return true;
