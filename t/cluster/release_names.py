@@ -49,8 +49,8 @@ def members(value, path=""):
     """Yields the path of each member of a JSON value."""
     if isinstance(value, dict):
         for name, inner in value.items():
-            yield "%s.%s" % (path, general(name))
-            yield from members(inner, "%s.%s" % (path, general(name)))
+            yield general("%s.%s" % (path, name))
+            yield from members(inner, "%s.%s" % (path, name))
     elif isinstance(value, list):
         for inner in value:
             yield from members(inner, path + "[]")
@@ -105,7 +105,7 @@ def http_members(node):
     for method, path, body in REQUESTS:
         status, _, answer = web.ask(node, method, path, body)
         if status == 200 or "?of=" not in path:  # an older release lacks some groups
-            found |= set(members(answer, "%s %s %d " % (method, path, status)))
+            found |= set(members(answer, "%s %s status%d " % (method, path, status)))
     return found
 
 
