@@ -242,6 +242,13 @@ enum view_under_replicated { VIEW_UNCOPIED_NONE, VIEW_UNCOPIED_REPLICA, VIEW_UNC
 enum view_under_replicated view_under_replicated(const struct view *v, const struct view *before,
                                                  bool copied);
 
+/* True if this node has returned, and has yet to repair nodes that are behind. */
+static inline bool
+view_owes_repair(const struct view *v)
+{
+    return v->lag != VIEW_LAG_NONE && v->has_missed;
+}
+
 /* True if an ownership walk is pending. */
 static inline bool
 view_has_past(const struct view *v)

@@ -225,7 +225,7 @@ membership_write_ring(struct membership *c, struct buf *out)
     struct gossip_message owes = { .kind = GOSSIP_DIGEST, .digest = MEMBERSHIP_OWES_REPAIR };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
-              (c->view->lag == VIEW_LAG_NONE || state_add(&owes, out)) &&
+              (!view_owes_repair(c->view) || state_add(&owes, out)) &&
               (!c->degraded || state_add(&degraded, out)) &&
               ((complete.ring_digest == 0 && c->complete.came_from == 0) ||
                state_add(&complete, out));

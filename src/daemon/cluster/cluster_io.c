@@ -80,7 +80,8 @@ ring_report(struct cluster_io *g, const struct view *v)
     struct buf saved_ring = { 0 };
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at + (uint64_t)v->split_at +
                       v->quorum.ring.founded + v->quorum.ring.epoch +
-                      (uint64_t)v->quorum.complete_until + v->is_foreign + 2 * (uint64_t)v->lag;
+                      (uint64_t)v->quorum.complete_until + v->is_foreign +
+                      2 * (uint64_t)view_owes_repair(v);
 
     /* A joining node keeps the ring entries of its last run. */
     if (membership_phase(g->membership) != PHASE_JOINING && v->ring_ops > 0 &&
