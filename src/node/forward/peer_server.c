@@ -6,6 +6,7 @@
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/peer_answers.h"
+#include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_fetch.h"
 #include "node/replication/handoff_server.h"
@@ -25,6 +26,7 @@
 
 #define BULK_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
 #define RECEIVING_MAX 256u        /* concurrent chunked uploads */
+#define LATE_LASTS    (20 * USEC_PER_MSEC) /* to read what has piled up during a silence */
 
 enum serve_end {
     SERVE_GO,   /* call again */
@@ -40,6 +42,7 @@ struct peer_server {
     unsigned             executed;  /* commands of the frame at the front of the input */
     size_t               allowance; /* bytes of long values that its replies may still have */
     usec_t               heard;  /* time of the last read; all input is at least that old */
+    usec_t               late_until; /* input up to then may have been held up on its way */
 };
 
 struct peer_server *
@@ -66,8 +69,11 @@ peer_server_free(struct worker *w, struct peer_server *s)
 }
 
 void
-peer_server_received(struct peer_server *s, usec_t now)
+peer_server_received(struct peer_server *s, const struct worker *w, usec_t now)
 {
+    if (s->heard != 0 && w->peers && now - s->heard > link_ping_silence_max(w->peers)) {
+        s->late_until = now + LATE_LASTS;
+    }
     s->heard = now;
 }
 
@@ -91,6 +97,15 @@ serve_redirect(struct peer_answers *a, unsigned i, uint16_t node)
 {
     peer_answers_refuse(a, i, PEER_NOT_OWNER,
                         node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
+}
+
+/* True if the sender may have retried this write on another node long ago. Executing it now would
+ * undo the later writes of its key. A sender that still waits sends it again. */
+static bool
+serve_is_late(const struct peer_server *s, const struct command *c)
+{
+    return __builtin_expect(s->heard < s->late_until, 0) && !op_has(c->op, CMD_READ) &&
+           c->op != OP_FLUSH_ALL;
 }
 
 /* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
@@ -201,6 +216,8 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
         }
         if (w->now - s->heard > (usec_t)f->deadline_ms * USEC_PER_MSEC) {
             peer_answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
+        } else if (serve_is_late(s, c)) {
+            serve_redirect(&a, s->executed, ROUTE_NO_NODE);
         } else if (admission.verdict == ADMIT_REFUSE) {
             serve_redirect(&a, s->executed, admission.node);
         } else {
@@ -242,7 +259,10 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     *at = p->next;
     d->serve->receiving_count--;
     p->item = NULL;
-    if (admission.verdict == ADMIT_REFUSE) { /* the ring has changed */
+    if (serve_is_late(d->serve, &p->command)) {
+        store_drop(w->ctx, item);
+        serve_redirect(&a, 0, ROUTE_NO_NODE);
+    } else if (admission.verdict == ADMIT_REFUSE) { /* the ring has changed */
         store_drop(w->ctx, item);
         serve_redirect(&a, 0, admission.node);
     } else if (!whole) {

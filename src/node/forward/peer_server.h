@@ -20,7 +20,7 @@ struct peer_server *peer_server_new(void);
 void peer_server_free(struct worker *w, struct peer_server *s);
 
 /* Records the arrival time of input, for PEER_EXPIRED. */
-void peer_server_received(struct peer_server *s, usec_t now);
+void peer_server_received(struct peer_server *s, const struct worker *w, usec_t now);
 /* Executes frames until the input, the room for replies or the time slice is used up. */
 void peer_server_run(struct client *d);
 

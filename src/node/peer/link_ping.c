@@ -14,6 +14,12 @@ link_ping_interval(const struct peers *p)
            (1 + (usec_t)p->at_count / PING_LINKS);
 }
 
+usec_t
+link_ping_silence_max(const struct peers *p)
+{
+    return PING_EVERY * (1 + (usec_t)p->at_count / PING_LINKS) + PING_EVERY / 2;
+}
+
 /* Returns until when the link counts as working, if the peer has answered a ping of this time. */
 static usec_t
 works_until(const struct link *l, usec_t pinged)
