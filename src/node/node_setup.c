@@ -2,7 +2,6 @@
 #include "node/auth/auth.h"
 #include "node/auth/login_check.h"
 #include "node/core/conn_table.h"
-#include "node/core/upload.h"
 #include "node/core/worker.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/peers.h"
@@ -37,9 +36,10 @@ worker_free(struct worker *w)
 {
     assert(!worker_session(w) && !w->watching);
     peers_free(w->peers);
-    upload_fini(w);
-    replica_wait_fini(w);
+    replica_wait_step(w); /* frees the replies that wait for a lease */
     wal_wait_fini(w);
+    freelist_fini(&w->upload_spare);
+    freelist_fini(&w->deferred_spare);
     replyq_pool_fini(&w->replyq);
     buf_free(&w->blob);
     if (w->ctx) {

@@ -95,6 +95,5 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
     if (x.acks.count == 0 && !x.acks.missed) {
         return true;
     }
-    return from->frame ? !replica_wait_hold_peer(&x, c, r, from->frame, from->index)
-                       : !replica_wait_hold(&x, c, r, from->slot);
+    return !replica_wait_hold(&x, c, r, &from->target);
 }

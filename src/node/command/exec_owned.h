@@ -16,9 +16,7 @@ struct exec_origin {
     struct client           *client;
     uint64_t                 request;  /* id of a command that may be retried */
     usec_t                   tried_at; /* of an attempt that may have been executed; 0: none */
-    struct replyq_segment   *slot;     /* the reserved reply, if any */
-    const struct peer_frame *frame;    /* the frame of a peer's command, */
-    unsigned                 index;    /* ... and its position there */
+    struct deferred_target   target;   /* of the reply, if that is deferred */
     enum peer_value          value;    /* PARTS: it arrives later; REFUSED: it was discarded */
     struct item             *item;     /* in: the value, taken.  Out: with PARTS, room for it */
     bool                     admitted; /* out: it was no duplicate and passed the checks */

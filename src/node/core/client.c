@@ -58,7 +58,8 @@ client_peer_replied(struct client *d)
     replyq_sent(&d->out, &d->worker->replyq, 0);
     if (d->lost) {
         client_fail(d, M_RESP_BUF_OOM);
-    } else if (d->blocked == BLOCKED_ROOM || (d->blocked == BLOCKED_REPLIES && !d->requests)) {
+    } else if (d->blocked == BLOCKED_ROOM ||
+               (d->blocked == BLOCKED_REPLIES && !client_find_deferred(d, DEFERRED_FORWARD))) {
         blocked_end(d);
     }
 }
@@ -66,7 +67,7 @@ client_peer_replied(struct client *d)
 void
 client_pause(struct client *d)
 {
-    if (d->out.reserved > d->is_summing) {
+    if (client_awaits_event(d)) {
         blocked_begin(d, BLOCKED_ROOM);
     } else {
         d->work = true;

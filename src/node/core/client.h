@@ -7,6 +7,7 @@
 #pragma once
 #include "base/clock.h"
 #include "node/core/blocked.h"
+#include "node/core/deferred_reason.h"
 #include "node/core/listener_protocol.h"
 #include "node/core/recvbuf.h"
 #include "node/core/reply_writer.h"
@@ -19,7 +20,6 @@ struct metadump;
 struct bulkq;
 struct upload;
 struct redis_session; /* node/session/redis_session.h */
-struct request;       /* node/peer/link.h */
 struct peer_server;   /* node/forward/peer_server.h */
 struct watcher;
 
@@ -72,7 +72,6 @@ struct client {
     bool                     flush_failed : 1; /* a node has not confirmed flush_all */
     bool                     flush_again : 1;  /* a node asks for another round: flush_all.h */
     unsigned                 flush_round : 3;
-    bool                     is_summing;   /* one reserved reply holds back partial RESP results */
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
     enum blocked_reason      blocked;
     enum client_resume_point begun;
@@ -81,9 +80,8 @@ struct client {
     uint32_t                 expect;
     uint32_t                 credit;   /* bytes asked of held values: forward_pull.h */
     uint32_t                 held;     /* reserved replies with a held value */
-    struct request          *requests; /* list of frames that await replies */
-    struct held_reply       *held_replies; /* replies that wait for replicas: replica_wait.h */
-    uint16_t                 ring;         /* of those requests: enum client_ring */
+    struct deferred         *deferred; /* list of replies that are not ready: deferred.h */
+    uint16_t                 ring;         /* of its forwarded commands: enum client_ring */
     uint16_t                 keys_read;    /* by them, as one bit of each hash: admit.c */
     uint32_t                 keys_written;
     struct client           *queue_next[2]; /* blocked.c */
@@ -115,6 +113,26 @@ client_allowance(const struct client *d, size_t replies)
     size_t bytes = replies * (d->expect > 0 ? d->expect : CLIENT_EXPECT_NEW);
 
     return bytes < d->worker->owes_max ? bytes : d->worker->owes_max;
+}
+
+/* Returns the client's newest deferred reply with one of these reasons, or NULL. */
+static inline struct deferred *
+client_find_deferred(const struct client *client, unsigned reasons)
+{
+    struct deferred *deferred = client->deferred;
+
+    while (deferred && (deferred->reason & reasons) == 0) {
+        deferred = deferred->next;
+    }
+    return deferred;
+}
+
+/* True if an event will fill a reserved reply. A sum does not count: the client itself ends it. */
+static inline bool
+client_awaits_event(const struct client *client)
+{
+    return client->out.reserved > 1 ||
+           (client->out.reserved == 1 && !client_find_deferred(client, DEFERRED_SUM));
 }
 
 /* Stops executing commands until there is room for replies. */

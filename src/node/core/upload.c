@@ -18,16 +18,10 @@ slice_keep(struct slice *s, char *room, size_t size)
 struct upload *
 upload_new(struct worker *w, const struct command *c, struct item *item)
 {
-    struct upload *p = w->pending_spare;
+    struct upload *p = freelist_alloc(&w->upload_spare, sizeof *p);
 
-    if (p) {
-        w->pending_spare = p->next;
-        w->pending_spare_count--;
-    } else {
-        p = malloc(sizeof *p);
-        if (!p) {
-            return NULL;
-        }
+    if (!p) {
+        return NULL;
     }
     p->command = *c;
     p->command.value = (struct slice){ 0 };
@@ -53,13 +47,7 @@ upload_free(struct worker *w, struct upload *p)
         return;
     }
     store_drop(w->ctx, p->item);
-    if (w->pending_spare_count == SPARE_MAX) {
-        free(p);
-        return;
-    }
-    p->next = w->pending_spare;
-    w->pending_spare = p;
-    w->pending_spare_count++;
+    freelist_release(&w->upload_spare, p, SPARE_MAX);
 }
 
 bool
@@ -72,16 +60,4 @@ upload_write(struct worker *w, struct value_cursor *v, struct slice *in)
         *in = slice_from(*in, value_cursor_write(v, w->node->store, *in));
     }
     return true;
-}
-
-void
-upload_fini(struct worker *w)
-{
-    while (w->pending_spare) {
-        struct upload *p = w->pending_spare;
-
-        w->pending_spare = p->next;
-        free(p);
-    }
-    w->pending_spare_count = 0;
 }

@@ -34,5 +34,3 @@ void upload_free(struct worker *w, struct upload *p);
 /* Moves bytes from *in to an item from execute_reserve() or execute_hold(), and extends the item
  * as needed. Returns false if out of memory. */
 bool upload_write(struct worker *w, struct value_cursor *v, struct slice *in);
-/* Frees the worker's free list. */
-void upload_fini(struct worker *w);

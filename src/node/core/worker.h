@@ -34,7 +34,6 @@ struct wal_wait;      /* node/wal/wal_wait.c */
 struct hotkeys;       /* node/stats/hotkeys.h */
 struct login_state; /* node/auth/login_check.h */
 struct peers;         /* node/peer/peers.h */
-struct upload;        /* node/core/upload.h */
 struct session;       /* node/session/session.h */
 struct slow_commands; /* node/stats/slow_commands.h */
 
@@ -60,7 +59,6 @@ struct worker_wal_waits {
     bool             passed;    /* the rest of the current batch is admitted */
     struct wal_wait *now;       /* precedes the replies being written, or NULL */
     struct wal_wait *first, *last; /* fsync waits, in order */
-    struct wal_wait *spare;
 };
 
 /* Bits of observed beside those of enum watch_stream. */
@@ -110,13 +108,12 @@ struct worker {
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
     struct buf            blob;       /* RPL_BLOB replies are built here; the sender takes it */
     struct replyq_pool    replyq;     /* spare segments of reply queues */
-    struct upload        *pending_spare;
-    unsigned              pending_spare_count;
+    struct freelist       upload_spare;
+    struct freelist       deferred_spare;
     uint64_t              slept_view; /* view number at a stall. The node may have been declared
                                          dead, so it waits for a newer view */
     usec_t                slept_until; /* ... or until then */
     usec_t                paused;     /* the last pause that it has seen: heartbeat.h */
-    struct held_reply    *held_spare;
     struct held_reply    *held_unagreed; /* replies that wait for a lease or an epoch */
     struct worker_wal_waits wal_waits;
     struct blocked_queues queues;     /* of blocked and woken clients */

@@ -9,7 +9,7 @@ admit_waits_for_replies(struct client *client)
     if (client->worker->peers) {
         peers_finish(client->worker->peers);
     }
-    if (!client->requests) {
+    if (!client_find_deferred(client, DEFERRED_FORWARD)) {
         return false;
     }
     blocked_begin(client, BLOCKED_REPLIES);
@@ -27,7 +27,7 @@ key_must_wait(struct client *client, const struct command *c)
     if ((follows_write || (follows_read && !reads)) && admit_waits_for_replies(client)) {
         return true;
     }
-    if (!client->requests) {
+    if (!client_find_deferred(client, DEFERRED_FORWARD)) {
         client->keys_read = 0;
         client->keys_written = 0;
     }

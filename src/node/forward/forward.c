@@ -1,6 +1,5 @@
 #include "node/forward/forward.h"
-#include "node/core/reply_writer.h"
-#include "node/core/worker.h"
+#include "node/core/deferred.h"
 #include "node/forward/forward_coalesce.h"
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
@@ -10,8 +9,6 @@
 #include "node/replication/replicate.h"
 #include "node/stats/slow_commands.h"
 #include "types/tracepoints.h"
-
-#include <assert.h>
 
 #define PARTS_RATE 4 /* bytes per microsecond; extends the deadline of a large value */
 
@@ -49,20 +46,15 @@ void
 forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct command *c,
                    enum reply_code why)
 {
-    char text[PROTO_HEAD_MAX];
     struct reply r;
-    size_t n;
 
     forward_error_reply(d->worker, c, why, &r);
-    n = reply_writer_head(c, &r, text);
     if (c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last &&
         r.code != RPL_MISS) {
         d->line_failed = true; /* a multiget reports the error once, at its end */
-        n = 0;
-    }
-    if (!replyq_fill_copy(&d->out, slot, text, n)) {
         replyq_fill(&d->out, slot, NULL, 0);
-        d->lost = true;
+    } else {
+        deferred_reply(d, &(struct deferred_target){ .slot = slot }, c, &r);
     }
 }
 
@@ -106,7 +98,7 @@ forward_command(struct client *d, uint16_t target, const struct command *c, enum
         store_drop(w->ctx, item);
         return l && l->state == LINK_UP ? RPL_PEER_BUSY : RPL_PEER_DOWN;
     }
-    slot = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
+    slot = deferred_reserve(d);
     if (!slot) {
         d->lost = true;
         store_drop(w->ctx, item);
@@ -169,30 +161,16 @@ forward_flush(struct client *d, const struct command *c)
 
 /* -- waiting clients --------------------------------------------------------------------------- */
 
-static void
-waiter_leave(struct request *r)
-{
-    struct request **at = &r->waiter->requests;
-
-    while (*at != r) {
-        assert(*at);
-        at = &(*at)->waiter_next;
-    }
-    *at = r->waiter_next;
-    r->waiter = NULL;
-}
-
 void
 forward_cancel(struct client *d)
 {
-    while (d->requests) {
-        struct request *r = d->requests;
+    struct request *r;
 
-        d->requests = r->waiter_next;
+    while ((r = (struct request *)client_find_deferred(d, DEFERRED_FORWARD)) != NULL) {
         if (r->held != 0) {
             forward_pull_fail_all(r, RPL_NOTHING);
         }
-        r->waiter = NULL;
+        deferred_detach(&r->deferred);
         if (r->held != 0 && r->missing == 0) {
             link_take_off(r->link, r);
             forward_end(r);
@@ -205,9 +183,9 @@ forward_end(struct request *r)
 {
     struct peers *p = r->peers;
 
-    if (r->waiter) {
-        blocked_wake(r->waiter);
-        waiter_leave(r);
+    if (r->deferred.client) {
+        blocked_wake(r->deferred.client);
+        deferred_detach(&r->deferred);
     }
     peers_request_free(p, r);
 }
@@ -232,7 +210,7 @@ forward_record_latency(const struct request *r, unsigned i)
 void
 forward_fail(struct request *r, enum reply_code why)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct frame_iter_walk k;
 
     if (d && r->held != 0) {

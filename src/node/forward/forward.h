@@ -29,7 +29,7 @@ enum reply_code forward_command(struct client *d, uint16_t target, const struct 
 /* Finishes the frames of the batch. Requires w->peers. */
 void forward_batch_end(struct worker *w);
 /* Sends a round of flush_all (flush_all.h) to all other members and returns how many it was sent
- * to. Their replies update the flush fields of d. Complete when d->requests is NULL. */
+ * to. Their replies update the flush fields of d. It then has DEFERRED_FORWARD replies. */
 unsigned forward_flush(struct client *d, const struct command *c);
 /* Fills *r with the miss or error for a failed forwarded command. */
 void forward_error_reply(struct worker *w, const struct command *c, enum reply_code why,
@@ -39,7 +39,7 @@ void forward_fail_reply(struct client *d, struct replyq_segment *slot, const str
                         enum reply_code why);
 /* True if a failure of the primary is reported as an error rather than a miss. */
 bool forward_reports_error(const struct worker *w, const struct command *c);
-/* Detaches the client from its outstanding requests. */
+/* Detaches the client from its outstanding requests, and lets primaries drop its held values. */
 void forward_cancel(struct client *d);
 
 /* -- link side --------------------------------------------------------------------------------- */

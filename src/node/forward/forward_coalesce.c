@@ -1,12 +1,13 @@
 #include "node/forward/forward_coalesce.h"
+#include "node/core/deferred.h"
 #include "node/peer/peers.h"
 
 /* True if d has room for a value that the primary may send at once for r. */
 static bool
 allowance_fits(const struct client *d, const struct request *r)
 {
-    return !r->waiter || r->waiter->expect <= CLIENT_ALLOWANCE ||
-           r->waiter->expect / 2 <= client_allowance(d, 1);
+    return !r->deferred.client || r->deferred.client->expect <= CLIENT_ALLOWANCE ||
+           r->deferred.client->expect / 2 <= client_allowance(d, 1);
 }
 
 static struct request *
@@ -19,7 +20,8 @@ recent_find(const struct client *d, const struct link *l, const struct link_get 
         return NULL;
     }
     r = peers_request(l->peers, g->id);
-    if (!r || r->link != l || r->waiter == d || (r != l->open_frame && link_has_sent(l, r)) ||
+    if (!r || r->link != l || r->deferred.client == d ||
+        (r != l->open_frame && link_has_sent(l, r)) ||
         memcmp(r->block->bytes + r->at + g->at, bytes, n) != 0 || !allowance_fits(d, r)) {
         return NULL;
     }
@@ -37,7 +39,7 @@ recent_join(struct client *d, struct link *l, const struct link_get *g, struct r
         return false;
     }
     j->link = l;
-    j->waiter = d;
+    deferred_attach(&j->deferred, d, DEFERRED_FORWARD);
     j->block = r->block;
     sendq_hold(j->block);
     j->at = r->at + g->at - PEER_HEADER; /* as if it had a frame of its own */
@@ -51,7 +53,6 @@ recent_join(struct client *d, struct link *l, const struct link_get *g, struct r
     j->join_index = g->index;
     j->join_next = r->joiners;
     r->joiners = j;
-    link_await(j);
     metric_add(&d->worker->metrics, M_COALESCED, 1);
     return true;
 }

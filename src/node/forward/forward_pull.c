@@ -39,7 +39,7 @@ forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct slice 
 static bool
 note_add(struct request *r, unsigned i, const struct peer_entry *e, struct slice text)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct frame_iter_walk k;
 
     frame_iter_find(&k, r, i);
@@ -62,7 +62,7 @@ note_add(struct request *r, unsigned i, const struct peer_entry *e, struct slice
 bool
 forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e, struct slice text)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
 
     r->held |= UINT64_C(1) << i;
     if (!d) {
@@ -92,7 +92,7 @@ credit_end(struct request *r, unsigned i)
 {
     if ((r->pulled >> i & 1) != 0) {
         r->pulled &= ~(UINT64_C(1) << i);
-        r->waiter->credit = r->pulled != 0 ? r->waiter->credit : 0;
+        r->deferred.client->credit = r->pulled != 0 ? r->deferred.client->credit : 0;
     }
 }
 
@@ -100,7 +100,7 @@ credit_end(struct request *r, unsigned i)
 static void
 note_deliver(struct request *r, unsigned i)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct replyq_block *note = replyq_take_note(r->slot[i]);
     struct pull_note head;
 
@@ -115,7 +115,7 @@ note_deliver(struct request *r, unsigned i)
 void
 forward_pull_received(struct request *r, unsigned i, size_t n, bool last)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
 
     note_deliver(r, i);
     if (last || n >= d->credit) {
@@ -145,7 +145,7 @@ forward_pull_settle(struct request *r)
 void
 forward_pull_fail(struct request *r, unsigned i, enum reply_code why)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct replyq_block *note = replyq_take_note(r->slot[i]);
 
     if (note && why != RPL_NOTHING) {
@@ -194,7 +194,7 @@ value_bytes(const struct request *r, unsigned i)
 static void
 pull_bytes(struct request *r, unsigned i, size_t bytes)
 {
-    r->waiter->credit += (uint32_t)bytes;
+    r->deferred.client->credit += (uint32_t)bytes;
     r->pulled |= UINT64_C(1) << i;
     pull_send(r->link, r->id, i, 0, bytes);
 }
@@ -204,7 +204,7 @@ pull_bytes(struct request *r, unsigned i, size_t bytes)
 static void
 pull_piece(struct request *r, unsigned i)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct worker *w = d->worker;
     size_t room = w->owes_max > d->out.bytes ? w->owes_max - d->out.bytes : 0;
 
@@ -237,8 +237,10 @@ forward_pull_next(struct client *d)
     if (ready > (limit > WORKER_OWES_MIN ? limit / 2 : 0) && !d->is_datagram) {
         return;
     }
-    for (struct request *r = d->requests; r; r = r->waiter_next) {
-        for (uint64_t held = r->held; held != 0; held &= held - 1) {
+    for (struct deferred *at = d->deferred; at; at = at->next) {
+        struct request *r = at->reason == DEFERRED_FORWARD ? (struct request *)at : NULL;
+
+        for (uint64_t held = r ? r->held : 0; held != 0; held &= held - 1) {
             unsigned i = (unsigned)__builtin_ctzll(held);
 
             if (r->slot[i] == next) {

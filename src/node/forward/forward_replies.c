@@ -2,6 +2,7 @@
  * forward_replies.c - delivers the replies of a primary to the clients that wait for them.
  */
 #include "base/num.h"
+#include "node/core/deferred.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
@@ -19,7 +20,7 @@ answer_failure(struct request *r, unsigned i, enum reply_code why)
     for (unsigned n = 0; n <= i; n++) {
         frame_iter_next(&k);
     }
-    forward_fail_reply(r->waiter, r->slot[i], &k.c, why);
+    forward_fail_reply(r->deferred.client, r->slot[i], &k.c, why);
     forward_record_latency(r, i);
 }
 
@@ -30,7 +31,7 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     struct frame_iter_walk k;
 
     frame_iter_find(&k, r, i);
-    one->waiter = r->waiter;
+    deferred_attach(&one->deferred, r->deferred.client, DEFERRED_FORWARD);
     one->block = r->block;
     sendq_hold(one->block);
     one->at = (uint32_t)(k.entry.ptr - r->block->bytes) - PEER_HEADER; /* as if it had a frame */
@@ -41,7 +42,6 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     one->slot[0] = r->slot[i];
     one->count = 1;
     one->missing = 1;
-    link_await(one);
 }
 
 /* Handles NOT_OWNER, which means that the views differ; named is the peer's primary, or 0.
@@ -50,9 +50,10 @@ static void
 answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
 {
     struct request *one = peers_request_new(r->peers);
-    bool again = r->turned_away == 0 || named == 0 || r->waiter->worker->view->replicas > 1;
+    struct worker *w = r->peers->worker;
+    bool again = r->turned_away == 0 || named == 0 || w->view->replicas > 1;
 
-    metric_add(&r->waiter->worker->metrics, M_NOT_OWNER, 1);
+    metric_add(&w->metrics, M_NOT_OWNER, 1);
     if (!one || !again) {
         if (one) {
             peers_request_free(r->peers, one);
@@ -99,7 +100,7 @@ answer_learn(struct client *d, size_t n)
 void
 forward_fill_around(struct request *r, unsigned i, struct slice text, size_t tail)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct replyq_segment *between =
         replyq_fill_partial(&d->out, &d->worker->replyq, r->slot[i],
                             slice_of(text.ptr, text.len - tail), slice_from(text, text.len - tail));
@@ -112,7 +113,7 @@ forward_fill_around(struct request *r, unsigned i, struct slice text, size_t tai
 static bool
 answer_begin(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     size_t size = e->kib > 0 ? (size_t)e->kib << 10 : CLIENT_EXPECT_LONG;
 
     r->begun |= UINT64_C(1) << i;
@@ -134,7 +135,7 @@ answer_begin(struct request *r, unsigned i, const struct peer_entry *e, struct s
 static bool
 answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
 
     if (r->kind == REQUEST_FLUSH) {
         if (d) {
@@ -165,8 +166,8 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
 static void
 joiner_answered(const struct request *j)
 {
-    if (j->waiter) {
-        blocked_wake(j->waiter);
+    if (j->deferred.client) {
+        blocked_wake(j->deferred.client);
     }
 }
 
@@ -179,8 +180,8 @@ request_answered(struct link *l, struct request *r, unsigned answered)
     if (r->missing == 0) {
         link_take_off(l, r);
         forward_end(r);
-    } else if (r->waiter) {
-        blocked_wake(r->waiter);
+    } else if (r->deferred.client) {
+        blocked_wake(r->deferred.client);
         if (__builtin_expect(r->held != 0, 0)) {
             forward_pull_settle(r);
         }
@@ -262,7 +263,7 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
 static void
 part_take(struct request *r, unsigned i, struct slice body, bool last)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
     struct replyq_segment *rest;
 
     if (d && (r->held >> i & 1) != 0) {

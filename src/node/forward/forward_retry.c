@@ -1,6 +1,6 @@
 #include "node/forward/forward_retry.h"
 #include "node/command/exec_owned.h"
-#include "node/core/reply_writer.h"
+#include "node/core/deferred.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/peer/frame_iter.h"
@@ -17,7 +17,7 @@
 static bool
 request_may_retry(const struct request *r, usec_t now)
 {
-    return r->waiter && r->kind != REQUEST_FLUSH && !r->has_no_id && r->begun == 0 &&
+    return r->deferred.client && r->kind != REQUEST_FLUSH && !r->has_no_id && r->begun == 0 &&
            r->deadline > now;
 }
 
@@ -62,7 +62,7 @@ forward_retry_start(struct request *r, usec_t at)
         forward_fail(r, RPL_PEER_DOWN);
         return;
     }
-    r->waiter->ring = CLIENT_RING_RETRY;
+    r->deferred.client->ring = CLIENT_RING_RETRY;
     r->origin = r->origin != 0 ? r->origin : p->origin;
     r->link = NULL;
     r->next = NULL;
@@ -102,18 +102,14 @@ static void
 command_run(struct request *retried, struct replyq_segment *slot, const struct frame_iter_walk *k)
 {
     const struct command *c = &k->c;
-    struct client *d = retried->waiter;
-    struct worker *w = d->worker;
-    char head[PROTO_HEAD_MAX], tail[PROTO_TAIL_MAX];
+    struct client *d = retried->deferred.client;
     struct reply r = { 0 };
-    struct buf text = { 0 };
     struct exec_origin from = { .client = d,
                                 .request = c->request,
                                 .tried_at = retried->is_unsure ? retried->asked : 0,
-                                .slot = slot,
+                                .target.slot = slot,
                                 .value = retried->item ? PEER_VALUE_HERE : k->value,
                                 .item = retried->item };
-    bool ok;
 
     retried->item = NULL;
     if (!exec_owned(&from, c, &r)) {
@@ -121,29 +117,19 @@ command_run(struct request *retried, struct replyq_segment *slot, const struct f
     }
     if (exec_owned_is_failed_get(c, &r)) {
         forward_fail_reply(d, slot, c, r.code);
-        return;
+    } else {
+        deferred_reply(d, &from.target, c, &r);
     }
-    ok = buf_add(&text, head, reply_writer_head(c, &r, head));
-    if (r.code == RPL_HIT) {
-        ok = (r.pinned ? reply_writer_copy_value(w, &text, r.pinned)
-                       : buf_add(&text, r.value.ptr, r.value.len)) && ok;
-        ok = ok && buf_add(&text, tail, reply_writer_tail(c, &r, tail));
-    }
-    if (!ok || !replyq_fill_copy(&d->out, slot, text.ptr, text.len)) {
-        replyq_fill(&d->out, slot, NULL, 0);
-        d->lost = true;
-    }
-    buf_free(&text);
 }
 
 /* This node has become the key's primary. */
 static void
 command_run_here(struct request *r, struct replyq_segment *slot, const struct frame_iter_walk *k)
 {
-    struct wal_wait *g = wal_wait_open(r->waiter, &slot);
+    struct wal_wait *g = wal_wait_open(r->deferred.client, &slot);
 
     command_run(r, slot, k);
-    wal_wait_close(r->waiter->worker, g);
+    wal_wait_close(r->deferred.client->worker, g);
 }
 
 /* -- remote retries ---------------------------------------------------------------------------- */
@@ -173,7 +159,8 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
     if (r->item) {
         link_finish(l); /* it needs its own frame */
     }
-    room = link_room(l, r->waiter, PEER_COMMAND_MAX + k->c.value.len, l->peers->worker->now);
+    room = link_room(l, r->deferred.client, PEER_COMMAND_MAX + k->c.value.len,
+                     l->peers->worker->now);
     if (!room) {
         return false;
     }
@@ -201,7 +188,7 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
 static enum retry_result
 command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
 {
-    struct client *client = r->waiter;
+    struct client *client = r->deferred.client;
     struct worker *w = client->worker;
     struct link *named = redirect_link(w, r), *l = named;
 
@@ -296,7 +283,7 @@ forward_retry_drop(struct peers *p)
         struct request *r = p->retrying;
 
         p->retrying = r->next;
-        assert(!r->waiter);
+        assert(!r->deferred.client);
         peers_request_free(p, r);
     }
     p->retrying_last = NULL;

@@ -17,7 +17,7 @@
 static inline void
 forward_stall_note(const struct request *r)
 {
-    struct client *d = r->waiter;
+    struct client *d = r->deferred.client;
 
     if (d && d->blocked != BLOCKED_NONE && d->blocked != BLOCKED_BUFFER &&
         r->deadline <= d->worker->now && !d->has_timed_out) {

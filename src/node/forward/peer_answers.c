@@ -1,6 +1,6 @@
 #include "node/forward/peer_answers.h"
+#include "node/core/bulkq.h"
 #include "node/core/reply_writer.h"
-#include "node/peer/bulkq.h"
 
 #define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
 

@@ -124,7 +124,7 @@ serve_expect(const struct exec_origin *from, const struct command *c, struct rep
         r->code = s->receiving_count < RECEIVING_MAX ? RPL_NO_MEMORY : RPL_PEER_BUSY;
         return true;
     }
-    p->id = from->frame->id;
+    p->id = from->target.frame;
     p->command.request = from->request;
     p->tried_at = from->tried_at;
     p->next = s->receiving;
@@ -138,7 +138,11 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
 {
     struct worker *w = a->d->worker;
     struct reply r = { 0 };
-    struct exec_origin from = { .client = a->d, .frame = a->asked, .index = i, .value = value };
+    struct exec_origin from = {
+        .client = a->d,
+        .target = { .is_peer = true, .frame = a->asked->id, .index = (uint16_t)i },
+        .value = value,
+    };
     bool is_ready;
 
     /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
@@ -251,8 +255,9 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     struct upload *p = *at;
     struct item *item = p->item;
     struct reply r = { 0 };
-    struct exec_origin from = { .client = d, .frame = f, .item = item,
-                                .request = p->command.request, .tried_at = p->tried_at };
+    struct exec_origin from = { .client = d, .target = { .is_peer = true, .frame = f->id },
+                                .item = item, .request = p->command.request,
+                                .tried_at = p->tried_at };
     struct admission admission =
         admit_command(d, &p->command, ADMIT_PEER_UPLOAD_END, ROUTE_UNKNOWN);
 

@@ -6,8 +6,8 @@
  * Tested in t/unit/node/forward/forward.c.
  */
 #pragma once
+#include "node/core/bulkq.h"
 #include "node/core/client.h"
-#include "node/peer/bulkq.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/uio.h>

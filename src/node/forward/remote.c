@@ -40,7 +40,7 @@ remote_send(struct client *d, const struct command *c, uint16_t target, enum pee
 void
 remote_send_chunked(struct client *d, const struct command *c, uint16_t target, struct item *item)
 {
-    assert(!d->requests);
+    assert(!client_find_deferred(d, DEFERRED_FORWARD));
     remote_send(d, c, target, PEER_VALUE_PARTS, item);
     (void)admit_waits_for_replies(d);
 }

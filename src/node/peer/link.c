@@ -1,6 +1,6 @@
 #include "node/peer/link.h"
 #include "node/core/blocked.h"
-#include "node/core/client.h"
+#include "node/core/deferred.h"
 #include "node/core/worker.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
@@ -209,7 +209,7 @@ open_frame_fits(const struct link *l, const struct client *waiter, size_t n)
 {
     const struct request *r = l->open_frame;
 
-    return r && r->waiter == waiter && r->count < BATCH_MAX && r->len + n <= SENDQ_BLOCK &&
+    return r && r->deferred.client == waiter && r->count < BATCH_MAX && r->len + n <= SENDQ_BLOCK &&
            r->at + r->len + n <= SENDQ_BLOCK;
 }
 
@@ -231,7 +231,7 @@ link_room(struct link *l, struct client *waiter, size_t n, usec_t now)
         return NULL;
     }
     r->link = l;
-    r->waiter = waiter;
+    deferred_attach(&r->deferred, waiter, DEFERRED_FORWARD);
     r->block = l->out.last;
     sendq_hold(r->block);
     r->at = r->block->used;
@@ -255,13 +255,6 @@ link_add(struct link *l, size_t n, struct replyq_segment *slot)
     return r;
 }
 
-void
-link_await(struct request *r)
-{
-    r->waiter_next = r->waiter->requests;
-    r->waiter->requests = r;
-}
-
 usec_t
 link_timeout(const struct worker *w)
 {
@@ -272,7 +265,8 @@ link_timeout(const struct worker *w)
 static uint8_t
 frame_allowance(const struct request *r)
 {
-    size_t most = r->waiter->worker->owes_max, bytes = client_allowance(r->waiter, r->count);
+    const struct client *client = r->deferred.client;
+    size_t most = client->worker->owes_max, bytes = client_allowance(client, r->count);
 
     if (bytes < CLIENT_ALLOWANCE) {
         bytes = CLIENT_ALLOWANCE < most ? CLIENT_ALLOWANCE : most;
@@ -316,11 +310,10 @@ link_finish(struct link *l)
     }
     l->open_frame = NULL;
     if (r->count == 0) { /* out of memory, or its only command was coalesced */
-        r->waiter = NULL;
+        deferred_detach(&r->deferred);
         peers_request_free(l->peers, r);
         return;
     }
-    link_await(r);
     frame_head(l, r);
 }
 

@@ -18,10 +18,11 @@
 #pragma once
 #include "base/clock.h"
 #include "cluster/view.h"
+#include "node/core/bulkq.h"
+#include "node/core/deferred_reason.h"
 #include "node/core/recvbuf.h"
 #include "node/core/worker.h"
 #include "node/peer/breaker.h"
-#include "node/peer/bulkq.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/sendq.h"
 #include "proto/peer.h"
@@ -54,11 +55,10 @@ enum request_kind {
 
 /* A frame that waits for its reply. */
 struct request {
+    struct deferred     deferred;      /* without a client, its replies are discarded */
     struct request     *next, *prev;   /* in the link's list, by deadline */
-    struct request     *waiter_next;   /* in the client's list */
     struct link        *link;          /* NULL: awaits a retry, see forward_retry.h */
     struct peers       *peers;
-    struct client      *waiter;        /* NULL: the client has closed; discard the replies */
     struct sendq_block *block;         /* holds the frame */
     struct item        *item;          /* private: a command's chunked value, kept for a retry */
     uint32_t            at, len;       /* of the frame in the block, header included */
@@ -218,8 +218,6 @@ bool link_send_frame(struct link *l, const struct peer_frame *f, const char *bod
 void link_take_off(struct link *l, struct request *r);
 /* Returns the longest total wait of a request on a link that still receives data. */
 usec_t link_timeout(const struct worker *w);
-/* Adds the request to its client's list. */
-void link_await(struct request *r);
 /* Sets a new deadline, and ends a pause. */
 void link_renew(struct link *l, struct request *r, usec_t deadline);
 /* Adds a request that the peer knows without a frame of its own. */

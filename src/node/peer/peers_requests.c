@@ -102,7 +102,7 @@ peers_request_new(struct peers *p)
 void
 peers_request_free(struct peers *p, struct request *r)
 {
-    assert(!r->waiter && !(request_has_records(r) && r->held_replies));
+    assert(!r->deferred.client && !(request_has_records(r) && r->held_replies));
     if (r->block) {
         sendq_release(&p->pool, r->block);
     }

@@ -1,7 +1,7 @@
 #include "node/replication/page_server.h"
 #include "cluster/view.h"
+#include "node/core/bulkq.h"
 #include "node/core/reply_writer.h"
-#include "node/peer/bulkq.h"
 #include "node/replication/copy_role.h"
 #include "node/replication/removal_sync.h"
 #include "node/replication/repair.h"

@@ -11,25 +11,19 @@
 #include "types/command.h"
 #include "types/reply.h"
 
-struct client;
-struct peer_frame;
+struct deferred_target;
 struct request;
-struct replyq_segment;
 
 /* Sets the write level before a command. Returns false without a quorum: do not execute it. */
 bool replica_wait_begin(struct exec_ctx *x, const struct command *c);
 /* Returns the reply for that case. */
 enum reply_code replica_wait_no_quorum(const struct exec_ctx *x, const struct command *c);
 /*
- * Returns true and takes over the last command's reply if it has to wait. It later fills the
- * reserved reply `slot`, or a new one if that is NULL. On false the caller sends *r, which has
- * become an error if replicas may lack the write.
+ * Returns true and defers the last command's reply (deferred.h) if it has to wait. On false the
+ * caller sends *r, which has become an error if replicas may lack the write.
  */
 bool replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                      struct replyq_segment *slot);
-/* The same for the index-th forwarded command of a frame. The reply gets its own frame. */
-bool replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
-                           const struct peer_frame *asked, unsigned index);
+                       const struct deferred_target *target);
 /* The outcome of a replication frame. */
 enum replica_wait_end {
     REPLICA_ACKED,
@@ -40,7 +34,3 @@ enum replica_wait_end {
 void replica_wait_acked(struct request *r, enum replica_wait_end end);
 /* Sends the replies that no longer wait for a lease or an epoch; see quorum_write_check(). */
 void replica_wait_step(struct worker *w);
-/* Abandons a client's waiting replies. */
-void replica_wait_cancel(struct client *d);
-/* Frees the worker's free list. */
-void replica_wait_fini(struct worker *w);

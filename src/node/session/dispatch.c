@@ -1,6 +1,7 @@
 #include "node/session/dispatch.h"
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
+#include "node/core/deferred.h"
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
@@ -10,7 +11,6 @@
 #include "node/forward/forward_stall.h"
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
-#include "node/replication/replica_wait.h"
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
 #include "node/session/request_limit.h"
@@ -43,8 +43,7 @@ dispatch_release(struct client *d)
     struct worker *w = d->worker;
 
     forward_cancel(d);
-    replica_wait_cancel(d);
-    wal_wait_cancel(d);
+    deferred_cancel(d);
     blocked_cancel(d);
     if (d->protocol == CLIENT_BINARY_LOGIN) {
         login_sasl_end(d);
@@ -54,9 +53,6 @@ dispatch_release(struct client *d)
     metadump_free(d->dump);
     d->dump = NULL;
     replyq_clear(&d->out, &w->replyq);
-    if (d->redis) {
-        redis_session_drop(d);
-    }
     recvbuf_clear(&d->in);
     d->discard = 0;
     d->aborted = false;

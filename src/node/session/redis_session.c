@@ -1,5 +1,5 @@
 #include "node/session/redis_session.h"
-#include "node/core/reply_writer.h"
+#include "node/core/deferred.h"
 #include "node/core/route.h"
 #include "node/forward/forward.h"
 #include "node/peer/peers.h"
@@ -30,30 +30,24 @@ redis_session_free(struct redis_session *r)
     }
 }
 
-void
-redis_session_drop(struct client *d)
-{
-    d->redis->slot = NULL;
-    d->is_summing = false;
-}
-
 /* -- multi-key commands ------------------------------------------------------------------------ */
 
 /* Starts to hold back partial results. */
 static bool
 sum_open(struct client *d)
 {
-    struct worker *w = d->worker;
+    struct deferred *parts = &d->redis->parts;
 
-    if (reply_writer_flush(w, &d->out)) {
+    parts->target.slot = NULL;
+    if (reply_writer_flush(d->worker, &d->out)) {
         replyq_set_boundary(&d->out); /* earlier replies need not wait */
-        d->redis->slot = replyq_reserve(&d->out, &w->replyq);
+        parts->target.slot = deferred_reserve(d);
     }
-    if (!d->redis->slot) {
+    if (!parts->target.slot) {
         client_fail(d, M_RESP_BUF_OOM);
         return false;
     }
-    d->is_summing = true;
+    deferred_attach(parts, d, DEFERRED_SUM);
     return true;
 }
 
@@ -68,7 +62,7 @@ sum_close(struct client *d)
     if (w->peers) {
         forward_batch_end(w);
     }
-    if (d->requests || d->held_replies) {
+    if (client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_REPLICAS)) {
         blocked_begin(d, BLOCKED_REPLIES);
         return false;
     }
@@ -76,10 +70,9 @@ sum_close(struct client *d)
         client_fail(d, M_RESP_BUF_OOM);
         return false;
     }
-    n = replyq_retract(&d->out, &w->replyq, d->redis->slot, part, sizeof part);
+    n = replyq_retract(&d->out, &w->replyq, d->redis->parts.target.slot, part, sizeof part);
     resp_sum_add(&d->redis->sum, n <= sizeof part ? slice_of(part, n) : SLICE("?"));
-    replyq_fill(&d->out, d->redis->slot, NULL, 0);
-    redis_session_drop(d);
+    deferred_release(&d->redis->parts);
     return true;
 }
 
@@ -202,7 +195,7 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
 
     *ret_more = false;
     d->waiting = false;
-    if (r->slot && !sum_close(d)) {
+    if (r->parts.client && !sum_close(d)) {
         return 0;
     }
     while (n < most && d->in.rest.len > 0 && step <= STEP_TAKEN &&
@@ -223,6 +216,6 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
         }
     }
     d->waiting = step == STEP_MORE;
-    *ret_more = step == STEP_MORE && !d->is_summing; /* else the next call sums the parts */
+    *ret_more = step == STEP_MORE && !r->parts.client; /* else the next call sums the parts */
     return n;
 }

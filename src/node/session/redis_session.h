@@ -2,7 +2,7 @@
  * redis_session.h - parses and batches the commands of a Redis (RESP) connection.
  *
  * Key commands take the common path (dispatch.c). Multi-key DEL, EXISTS, UNLINK and MSET are split
- * into one part per key, each sent to its primary. A reserved reply holds back the partial results
+ * into one part per key, each sent to its primary. A deferred reply holds back the partial results
  * until a batch is complete; they are then removed and summed into one reply. Connection and server
  * commands are answered at once (redis_server_commands.c).
  *
@@ -17,7 +17,7 @@
 
 struct redis_session {
     uint64_t               id;   /* client id, unique until the node restarts */
-    struct replyq_segment *slot; /* precedes the partial results, or NULL */
+    struct deferred        parts; /* precedes the partial results, while it has a client */
     struct resp_sum        sum;
     struct buf             room; /* decoded quoted arguments */
     uint8_t                name_len;
@@ -28,8 +28,6 @@ struct redis_session {
 struct redis_session *redis_session_new(struct worker *w);
 /* NULL is allowed. */
 void redis_session_free(struct redis_session *r);
-/* Forgets the reserved reply. Call when the reply queue is cleared. */
-void redis_session_drop(struct client *d);
 
 /* Parses up to most commands into the worker's batch and returns their number. Answers server
  * commands that precede the batch. *ret_more: the input ends within a command. */

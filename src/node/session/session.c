@@ -530,7 +530,7 @@ session_is_busy(const struct session *s)
     const struct client *d = &s->client_state;
 
     return d->pending || d->waiting || d->discard > 0 || d->out.bytes > 0 || d->watcher ||
-           d->requests || d->serve;
+           d->serve || client_find_deferred(d, DEFERRED_FORWARD);
 }
 
 bool

@@ -1,16 +1,13 @@
 #include "node/wal/wal_wait.h"
-#include "node/core/reply_writer.h"
+#include "node/core/deferred.h"
 #include "node/wal/wal_buffer.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 struct wal_wait {
-    struct wal_wait       *next;
-    struct client         *client_state; /* NULL: the client has closed, and slot is invalid */
-    struct replyq_segment *slot;
-    /* log buffer position: at creation, later after the last change */
-    uint64_t               position;
+    struct deferred  deferred;
+    struct wal_wait *next;
+    uint64_t         position; /* in the log buffer: at creation, later after the last change */
 };
 
 bool
@@ -34,29 +31,18 @@ wal_wait_has_room(const struct worker *w)
 
 /* -- replies that wait for fsync --------------------------------------------------------------- */
 
+/* slot NULL: after the running client's replies so far. Returns NULL if out of memory. */
 static struct wal_wait *
-wait_new(struct client *d, struct replyq_segment *slot)
+wait_new(struct client *client, struct replyq_segment *slot)
 {
-    struct worker *w = d->worker;
-    struct wal_wait *g = w->wal_waits.spare;
+    struct worker *w = client->worker;
+    struct wal_wait *wait = deferred_new(client, DEFERRED_FSYNC,
+                                         &(struct deferred_target){ .slot = slot }, sizeof *wait);
 
-    if (g) {
-        w->wal_waits.spare = g->next;
-    } else {
-        g = malloc(sizeof *g);
+    if (wait) {
+        wait->position = wal_buffer_position(w->node->wal, w->index);
     }
-    if (g) {
-        *g = (struct wal_wait){ .client_state = d, .slot = slot,
-                                .position = wal_buffer_position(w->node->wal, w->index) };
-    }
-    return g;
-}
-
-static void
-wait_free(struct worker *w, struct wal_wait *g)
-{
-    g->next = w->wal_waits.spare;
-    w->wal_waits.spare = g;
+    return wait;
 }
 
 struct wal_wait *
@@ -73,7 +59,7 @@ wal_wait_open(struct client *d, struct replyq_segment **slot)
     behind = g ? replyq_reserve_after(&d->out, &w->replyq, *slot) : NULL;
     if (!behind) {
         if (g) {
-            wait_free(w, g);
+            deferred_free(w, &g->deferred);
         }
         d->lost = true;
         return NULL;
@@ -91,12 +77,11 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
         return;
     }
     position = wal_buffer_position(w->node->wal, w->index);
-    if (g->client_state && position == g->position) {
-        replyq_fill(&g->client_state->out, g->slot, NULL, 0);
-        g->client_state = NULL;
+    if (g->deferred.client && position == g->position) {
+        deferred_release(&g->deferred);
     }
-    if (!g->client_state) {
-        wait_free(w, g);
+    if (!g->deferred.client) {
+        deferred_free(w, &g->deferred);
         return;
     }
     g->position = position;
@@ -118,10 +103,10 @@ waits_release(struct worker *w)
     struct wal_wait *g;
 
     while ((g = w->wal_waits.first) != NULL) {
-        struct client *d = g->client_state;
+        struct client *d = g->deferred.client;
 
         if (d && wal_buffer_is_synced(wal, w->index, g->position)) {
-            replyq_fill(&d->out, g->slot, NULL, 0);
+            deferred_release(&g->deferred);
             blocked_wake(d);
         } else if (d && !d->aborted) {
             if (!wal_buffer_is_read_only(wal) || d->is_woken) {
@@ -132,7 +117,7 @@ waits_release(struct worker *w)
         }
         w->wal_waits.first = g->next;
         w->wal_waits.last = g->next ? w->wal_waits.last : NULL;
-        wait_free(w, g);
+        deferred_free(w, &g->deferred);
     }
 }
 
@@ -143,7 +128,6 @@ wal_wait_admit(struct client *d, const struct command *c)
 {
     struct worker *w = d->worker;
     bool changes = !c || wal_wait_is_write(c);
-    struct replyq_segment *slot;
 
     if (changes && !wal_wait_has_room(w)) {
         blocked_begin(d, BLOCKED_WAL);
@@ -152,8 +136,7 @@ wal_wait_admit(struct client *d, const struct command *c)
     if (!wal_buffer_is_always(w->node->wal) || w->wal_waits.now) {
         return true;
     }
-    slot = reply_writer_flush(w, &d->out) ? replyq_reserve(&d->out, &w->replyq) : NULL;
-    w->wal_waits.now = slot ? wait_new(d, slot) : NULL;
+    w->wal_waits.now = wait_new(d, NULL);
     if (!w->wal_waits.now) {
         client_fail(d, M_RESP_BUF_OOM);
         return false;
@@ -170,21 +153,8 @@ wal_wait_end_turn(struct client *d)
 
     w->wal_waits.now = NULL;
     wal_wait_close(w, g);
-    if (waited && d->out.reserved == d->is_summing) {
+    if (waited && !client_awaits_event(d)) {
         client_peer_replied(d); /* it waited only for its own fsync wait, which has ended */
-    }
-}
-
-void
-wal_wait_cancel(struct client *d)
-{
-    struct worker *w = d->worker;
-
-    if (w->wal_waits.now && w->wal_waits.now->client_state == d) {
-        w->wal_waits.now->client_state = NULL;
-    }
-    for (struct wal_wait *g = d->out.reserved > 0 ? w->wal_waits.first : NULL; g; g = g->next) {
-        g->client_state = g->client_state == d ? NULL : g->client_state;
     }
 }
 
@@ -195,15 +165,9 @@ wal_wait_fini(struct worker *w)
     while (w->wal_waits.first) {
         struct wal_wait *g = w->wal_waits.first;
 
-        assert(!g->client_state);
+        assert(!g->deferred.client);
         w->wal_waits.first = g->next;
-        wait_free(w, g);
-    }
-    while (w->wal_waits.spare) {
-        struct wal_wait *g = w->wal_waits.spare;
-
-        w->wal_waits.spare = g->next;
-        free(g);
+        deferred_free(w, &g->deferred);
     }
 }
 

@@ -1,7 +1,7 @@
 /*
  * wal_wait.h - delays writes while the log buffer is full, and replies until fsync (fsync=always).
  *
- * An fsync wait is a reserved reply (replyq.h) that blocks all later replies. It is created before
+ * An fsync wait is a deferred reply (deferred.h) that blocks all later ones. It is created before
  * the first write of a time slice. It is filled with zero bytes when the slice's changes are on
  * disk, or at the end of the slice if there were none. Clients may keep sending meanwhile. The same
  * mechanism serves TCP, UDP and the acknowledgements to other nodes.
@@ -50,7 +50,5 @@ void wal_wait_close(struct worker *w, struct wal_wait *g);
 /* Wakes the clients that have finished waiting for fsync or for room. */
 void wal_wait_poll(struct worker *w);
 
-/* Cancels the waits of a client that closes or resets. Works without a log. */
-void wal_wait_cancel(struct client *d);
-/* Frees the worker's free list. Works without a log. */
+/* Frees the waits of clients that have closed. Works without a log. */
 void wal_wait_fini(struct worker *w);

@@ -328,19 +328,9 @@ __typeof__(replica_wait_hold) __real_replica_wait_hold, __wrap_replica_wait_hold
 
 bool
 __wrap_replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
-                        struct replyq_segment *hole)
+                        const struct deferred_target *target)
 {
-    return !mutant_triggers(MUTANT_EARLY, 1) && __real_replica_wait_hold(x, c, r, hole);
-}
-
-__typeof__(replica_wait_hold_peer) __real_replica_wait_hold_peer, __wrap_replica_wait_hold_peer;
-
-bool
-__wrap_replica_wait_hold_peer(struct exec_ctx *x, const struct command *c, struct reply *r,
-                             const struct peer_frame *asked, unsigned index)
-{
-    return !mutant_triggers(MUTANT_EARLY, 1) &&
-           __real_replica_wait_hold_peer(x, c, r, asked, index);
+    return !mutant_triggers(MUTANT_EARLY, 1) && __real_replica_wait_hold(x, c, r, target);
 }
 
 __typeof__(resync_on_page) __real_resync_on_page, __wrap_resync_on_page;

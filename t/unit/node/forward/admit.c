@@ -89,3 +89,22 @@ Test(admit, gat_with_a_refused_last_key_hides_no_later_error)
     SAY("delete %s\r\n", remote);
     expect_reply("SERVER_ERROR the owner of the key is not reachable\r\n");
 }
+
+Test(admit, refused_write_is_not_overtaken_when_another_key_shares_its_frame)
+{
+    struct view *view = (struct view *)atomic_load(&mesh.node[1].node->view);
+    char other[64];
+
+    mesh_key(&mesh, 1, "k", 1, other);
+    cr_assert(store_hash(slice_of(remote, strlen(remote))) % 32 !=
+              store_hash(slice_of(other, strlen(other))) % 32);
+    mesh_pump(&mesh);
+    mesh.mute[0][1] = view->waits = true;
+    SAY("set %s 0 0 1\r\n1\r\ndelete %s\r\n", remote, other);
+    view->waits = false;
+    SAY("add %s 0 0 1\r\n2\r\n", remote);
+    mesh.mute[0][1] = false;
+    mesh_pump(&mesh);
+    mesh_wait(&mesh, 20 * USEC_PER_MSEC);
+    expect_reply("STORED\r\nNOT_FOUND\r\nNOT_STORED\r\n");
+}

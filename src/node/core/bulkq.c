@@ -1,4 +1,4 @@
-#include "node/peer/bulkq.h"
+#include "node/core/bulkq.h"
 #include <assert.h>
 #include <stdlib.h>
 

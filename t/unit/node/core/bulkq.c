@@ -1,4 +1,4 @@
-#include "node/peer/bulkq.h"
+#include "node/core/bulkq.h"
 #include "base/rng.h"
 #include "drive.h"
 #include <criterion/criterion.h>

@@ -1,0 +1,31 @@
+/*
+ * deferred_reason.h - lists why a reply can be deferred, and defines the state behind deferred.h.
+ */
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+/* What a reply waits for, and which function ends the wait. Each reason is one bit. */
+enum deferred_reason {
+    DEFERRED_FORWARD = 1 << 0,  /* the key's primary: forward_on_replies() */
+    DEFERRED_REPLICAS = 1 << 1, /* the replicas: replica_wait_acked() */
+    DEFERRED_FSYNC = 1 << 2,    /* the disk: wal_wait_poll() */
+    DEFERRED_SUM = 1 << 3,      /* all parts of a Redis command: redis_session_batch() */
+};
+
+/* Where a reply goes. Zeroed: behind the replies that the running client has so far. */
+struct deferred_target {
+    struct replyq_segment *slot; /* its reserved position, or NULL */
+    uint64_t frame;              /* is_peer: the id of the command's frame, */
+    uint16_t index;              /* ... and its position there */
+    bool is_peer;                /* another node has forwarded the command */
+};
+
+/* The first member of a reason's own state. */
+struct deferred {
+    struct deferred *next, **back; /* in the client's list, newest first */
+    struct client *client;         /* NULL: the client has closed, and the target is invalid */
+    struct deferred_target target;
+    enum deferred_reason reason;
+    bool is_pooled;
+};
