@@ -71,7 +71,9 @@ peer_server_free(struct worker *w, struct peer_server *s)
 void
 peer_server_received(struct peer_server *s, const struct worker *w, usec_t now)
 {
-    if (s->heard != 0 && w->peers && now - s->heard > link_ping_silence_max(w->peers)) {
+    /* A node that is in touch with all others knows of its own failover. */
+    if (w->view && w->view->degraded_at != 0 && s->heard != 0 &&
+        now - s->heard > link_ping_silence_max(w->peers)) {
         s->late_until = now + LATE_LASTS;
     }
     s->heard = now;
@@ -99,12 +101,12 @@ serve_redirect(struct peer_answers *a, unsigned i, uint16_t node)
                         node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
 }
 
-/* True if the sender may have retried this write on another node long ago. Executing it now would
- * undo the later writes of its key. A sender that still waits sends it again. */
+/* True if the sender may have retried the command on another node long ago. A write would now undo
+ * the later ones of its key. A sender that still waits sends all commands again, in order. */
 static bool
 serve_is_late(const struct peer_server *s, const struct command *c)
 {
-    return __builtin_expect(s->heard < s->late_until, 0) && !op_has(c->op, CMD_READ) &&
+    return __builtin_expect(s->heard < s->late_until, 0) && c->request == 0 &&
            c->op != OP_FLUSH_ALL;
 }
 
@@ -264,7 +266,7 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     *at = p->next;
     d->serve->receiving_count--;
     p->item = NULL;
-    if (serve_is_late(d->serve, &p->command)) {
+    if (d->serve->heard < d->serve->late_until) {
         store_drop(w->ctx, item);
         serve_redirect(&a, 0, ROUTE_NO_NODE);
     } else if (admission.verdict == ADMIT_REFUSE) { /* the ring has changed */
