@@ -473,6 +473,8 @@ Test(peer, wire_opcodes_are_those_of_released_nodes)
                                   .key = op_has(op, CMD_KEY) ? SLICE("k") : SLICE("") };
         enum peer_value how = c.has_value ? PEER_VALUE_HERE : PEER_VALUE_NONE;
         char out[PEER_COMMAND_MAX];
+
+        c.meta.key_sent = c.key;
         struct slice body = slice_of(out, peer_write_command(&c, how, out));
 
         cr_expect(eq(uint, (uint8_t)out[0], wire));
