@@ -1,5 +1,6 @@
 """Data directories, and nodes that keep their data there."""
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -18,6 +19,14 @@ class Folder:
         """The paths of its segments ("log.") or snapshots ("snapshot."), oldest first."""
         return sorted(os.path.join(self.path, name) for name in os.listdir(self.path)
                       if name.startswith(kind) and not name.endswith(".new"))
+
+    def unfinished_bytes(self):
+        """The size of the files that are still being written under a temporary name."""
+        total = 0
+        for name in os.listdir(self.path):
+            with contextlib.suppress(FileNotFoundError):
+                total += os.path.getsize(os.path.join(self.path, name)) * name.endswith(".new")
+        return total
 
     def __enter__(self):
         return self

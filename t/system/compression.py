@@ -289,6 +289,21 @@ def formats(folder):
     return {json.loads(line)["format"] for line in inspect(folder, "--json").splitlines()}
 
 
+def gets_format(node, folder, number):
+    """True once all files have that format.  Waits for as long as the snapshot grows: its thread
+    has a low priority, and gets little time on a busy machine."""
+    def is_done():
+        return not datadirs.figure(node, "snapshot_running") and formats(folder) == {number}
+
+    most = 0
+    while not wait_until(is_done):
+        size = folder.unfinished_bytes()
+        if size <= most:
+            return wait_until(is_done)  # it may just be removing the older files
+        most = size
+    return True
+
+
 def data_directory_restores_more_than_fits_plainly():
     """The files are compressed as long as the items are."""
     with datadirs.Folder() as folder:
@@ -308,11 +323,11 @@ def data_directory_restores_more_than_fits_plainly():
                     "the snapshot takes less than half of the memory")
         with datadirs.start(folder, *SMALL) as node:
             node.once(b"config set compression=no\r\n")
-            tap.ok(wait_until(lambda: formats(folder) == {1}),
+            tap.ok(gets_format(node, folder, 1),
                    "compression=no replaces them by files that every release reads")
         with datadirs.start(folder, *SMALL) as node:
             tap.between(len(held(node)), NEARLY_ALL, len(ITEMS), "those have the items too")
-            tap.ok(wait_until(lambda: formats(folder) == {2}), "and are compressed again")
+            tap.ok(gets_format(node, folder, 2), "and are compressed again")
 
 
 def nodes_with_and_without_compression_share_items():
