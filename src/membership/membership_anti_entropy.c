@@ -175,6 +175,16 @@ orphans_track(struct membership *c, const struct view *v)
     return is_back;
 }
 
+/* True if this node resyncs, and now owns keys that it had in neither ring. A change that leaves the
+ * next ring as it is starts no new round by itself. */
+static bool
+resync_falls_short(const struct membership *c, const struct view *v)
+{
+    return c->self.phase == PHASE_SYNCING && !view_is_serving(v) &&
+           v->next_ring_id == c->view->next_ring_id &&
+           view_under_replicated(v, c->view, true) != VIEW_UNCOPIED_NONE;
+}
+
 void
 membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
 {
@@ -212,8 +222,8 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
     if (uncopied == VIEW_UNCOPIED_PRIMARY) {
         membership_quorum_on_uncopied(c, v);
     }
-    if (skipped_is_back || is_unread || uncopied != VIEW_UNCOPIED_NONE ||
-        (failed && replicas_may_differ(c))) {
+    if (skipped_is_back || is_unread || resync_falls_short(c, v) ||
+        uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
         membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
                                         now);
     }

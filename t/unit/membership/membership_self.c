@@ -143,3 +143,33 @@ Test(membership_self, node_with_missed_updates_counts_as_absent_until_it_has_com
     pass(3 * SEC);
     cr_expect(not(world.node[1].view->has_missed));
 }
+
+/* Node 3 is in the current ring only, and node 4 in the next one only. */
+Test(membership_self, resync_starts_anew_if_only_the_current_ring_gives_it_more_keys)
+{
+    uint64_t round, next_ring_id;
+
+    for (int i = 0; i < 5; i++) {
+        set(i, "replicas", "2");
+        set(i, "rereplicate_after", "5s");
+        set(i, "remove_dead_after", "30s");
+    }
+    cluster(4);
+    world.node[4].copies_late = true;
+    start_again(4);
+    pass(SEC);
+    stop(3);
+    pass(15 * SEC);
+    world.node[2].copies_late = true;
+    stop(2);
+    start_again(2);
+    pass(3 * SEC);
+    cr_assert(shown(2, 3)->in_ring && !shown(2, 3)->in_next);
+    round = world.node[2].view->copies;
+    next_ring_id = world.node[2].view->next_ring_id;
+    cr_assert(ne(u64, round, 0));
+    pass(30 * SEC);
+    cr_assert(eq(uint, places(2), 3));
+    cr_assert(eq(u64, world.node[2].view->next_ring_id, next_ring_id));
+    cr_expect(lt(u64, round, world.node[2].view->copies));
+}
