@@ -23,7 +23,7 @@ from cluster import AGREE, Cluster  # noqa: E402
 from server import PROGRAM, exits, wait_until  # noqa: E402
 
 GROUPS = ("", "settings", "items", "slabs", "sizes", "conns", "metrics", "cluster", "ring", "peers",
-          "persist", "latency", "hotkeys", "node", "compression")
+          "persist", "latency", "hotkeys", "node", "compression", "history")
 REQUESTS = [("PUT", "/put", {"key": "web", "value": "x", "ttl": 1000}), ("GET", "/get/web", None),
             ("POST", "/set?key=web&value=y", None), ("GET", "/where/web", None),
             ("DELETE", "/delete/web", None), ("GET", "/get/web", None), ("GET", "/cluster", None),
