@@ -29,6 +29,7 @@ enum command_flag {
     CMD_WRITE = 16,     /* may change a record, so it needs the write-ahead log */
     CMD_CHEAP = 32,     /* takes as little of a time slice as a get */
     CMD_RESP_ONLY = 64, /* other nodes may forward it only for Redis clients */
+    CMD_MAY_MISS = 128, /* a miss is a valid reply if its primary cannot be asked */
 };
 
 /* The columns of commands.def that need no higher layer. */

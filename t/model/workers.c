@@ -232,7 +232,7 @@ record_relay(struct node *n, unsigned k)
     }
 }
 
-/* serve_owns(), worker_waits_for() */
+/* admit_from_peer(), worker_waits_for() */
 bool
 worker_serves(const struct node *n, unsigned k)
 {

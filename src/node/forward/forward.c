@@ -22,8 +22,8 @@ command_is_plain_get(const struct command *c)
 {
     uint64_t more = META_BIT('N') | META_BIT('T') | META_BIT('R') | META_BIT('E') | META_BIT('c');
 
-    return c->op == OP_GET || c->op == OP_LOOK ||
-           (c->op == OP_META_GET && (c->meta.has & more) == 0);
+    return op_has(c->op, CMD_MAY_MISS) &&
+           (op_kind(c->op) != KIND_META || (c->meta.has & more) == 0);
 }
 
 bool

@@ -62,7 +62,7 @@ sum_close(struct client *d)
     if (w->peers) {
         forward_batch_end(w);
     }
-    if (client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_REPLICAS)) {
+    if (client_find_deferred(d, ~(unsigned)(DEFERRED_SUM | DEFERRED_FSYNC))) {
         blocked_begin(d, BLOCKED_REPLIES);
         return false;
     }

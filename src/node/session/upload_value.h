@@ -20,7 +20,7 @@ upload_value_bytes(const struct command *c)
     return (uint64_t)c->value_len + (c->protocol == PROTO_BINARY ? 0 : 2);
 }
 
-/* Starts to receive the value of a storage command or of OP_ERROR.  place: see route.h. */
+/* Starts to receive the value of a storage command or of OP_ERROR. admission: see admit.h. */
 void upload_value_begin(struct client *d, const struct command *c,
                         const struct admission *admission);
 /* Starts to discard the command's value, which is then answered with code. */
