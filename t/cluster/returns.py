@@ -16,7 +16,8 @@ from machines import Machines, read, records, run, store, write  # noqa: E402
 
 AWAY = 2  # the node that leaves
 OLD, NEW = b"o" * 2000, b"n" * 2000
-SMALL = {"memory_limit": "8m", "compression": "no"}  # for about 3,900 such values
+# For about 3,900 such values. On a busy machine, the writes of an absence take over a minute.
+SMALL = {"memory_limit": "8m", "compression": "no", "rereplicate_after": "9m"}
 
 
 def keys_of(c: Machines, keys, indices) -> list:
