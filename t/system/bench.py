@@ -528,6 +528,11 @@ def notices(s):
         code, _, err = bench(small.port, "--idle", "30", *QUICK)
         tap.ok(code == 1 and "Too many open connections" in err, "more connections than -c",
                (code, err))
+    with Server("-o", "idle_timeout=1") as strict:
+        code, _, err = bench(strict.port, "--idle", "3", "--seconds", "4", "--warmup", "0",
+                             "--rate", "100", "--keys", "10", "--connections", "1")
+        tap.ok(code == 1 and "closed an idle connection" in err, "idle connections that end",
+               (code, err))
     with_few = ["sh", "-c", "ulimit -n 100; exec \"$@\"", "sh", BENCH, "-s",
                 "127.0.0.1:%d" % s.port, "--keys", "10", "--connections", "200"]
     done = subprocess.run(with_few, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* POLLRDHUP */
 #include "bench/load/load.h"
 #include "bench/load/incr_check.h"
 #include "bench/load/load_thread.h"
@@ -90,6 +91,28 @@ idle_open(struct load *l, struct err_detail *d)
         l->idle_count += !e;
     }
     return e;
+}
+
+/* Fails if the server has closed an idle connection: the run then had fewer than it reports. */
+static err_t
+idle_check(struct load *l, struct err_detail *d)
+{
+    for (unsigned i = 0; i < l->idle_count; i++) {
+        struct pollfd p = { .fd = l->idle[i].fd, .events = POLLRDHUP };
+        char said[80];
+
+        if (poll(&p, 1, 0) > 0) {
+            ssize_t got = channel_recv(&l->idle[i], said, sizeof said);
+            int n = 0;
+
+            while (n < got && said[n] >= ' ' && said[n] <= '~') {
+                n++;
+            }
+            return err_set(d, ERR_IO, "%s: the server closed an idle connection%s%.*s",
+                           l->plan->place, n > 0 ? ": " : "", n, said);
+        }
+    }
+    return ERR_OK;
 }
 
 /* Allocates and connects everything, but does not start the load. */
@@ -343,6 +366,7 @@ load_perform(const struct load_options *p, const struct keyspace *k, bool fills,
     e = load_open(l, d);
     if (!e) {
         e = load_make(l, d);
+        e = e ? e : idle_check(l, d);
         load_sum(l, ret);
     }
     load_close(l);
