@@ -175,8 +175,8 @@ orphans_track(struct membership *c, const struct view *v)
     return is_back;
 }
 
-/* True if this node resyncs, and now owns keys that it had in neither ring. A change that leaves the
- * next ring as it is starts no new round by itself. */
+/* True if this node resyncs, and now owns keys that it had in neither ring. A change that leaves
+ * the next ring as it is starts no new round by itself. */
 static bool
 resync_falls_short(const struct membership *c, const struct view *v)
 {
