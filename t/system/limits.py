@@ -477,6 +477,8 @@ def buffers():
             held += conns
             if good != 100:
                 tap.ok(False, "100 long lines at once", good)
+        # The maintenance thread returns freed buffers to the system, every two seconds.
+        wait_until(lambda: SANITIZED or (s.status("VmRSS") - before) * 1024 <= 4 * MIB)
         grown = (s.status("VmRSS") - before) * 1024
         within(grown <= 4 * MIB, "300 long lines leave no memory behind",
                "%d KiB" % (grown // 1024))
