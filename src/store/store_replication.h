@@ -143,6 +143,7 @@ void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash,
  * Judges another node's unverified record, which was current at record->as_of, without its value.
  * MISSING: it is to be merged.  OLDER: this store has it, or a newer one.  PURGED: a newer one may
  * have been lost.  REFUSED: it has expired or was flushed.  FUTURE: as for store_merge().
+ * An expired record is noted as removed, so that it still outdates older values.
  */
 enum store_merged store_decide_handoff(struct store_ctx *c, const struct store_record *record);
 /* Returns a tombstone that replaces this version and no later one. It borrows the key. */
