@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """magpie-bench on a real server, and on one that lies."""
 
+import concurrent.futures
 import csv
 import io
 import json
@@ -242,7 +243,7 @@ class Liar:
         """To one command; None: closes the connection."""
         with self.lock:
             self.seen += 1
-            if self.flaw == "pauses" and self.seen == 100:
+            if (self.flaw, self.seen) in (("pauses", 100), ("begins late", 1)):
                 time.sleep(0.5)  # this is the fault, not a wait for something
             if self.flaw == "is silent":
                 return b""
@@ -343,12 +344,18 @@ def failures():
         code, _, err = bench(liar.port, "--no-prefill", *LIAR)
         tap.ok(code == 1 and "check that it allows 2 connections" in err,
                "a server that hangs up: what it may be", (code, err))
-    with Liar("is silent") as liar:
-        for words in (("--depth", "3"), ("--rate", "100")):
-            code, out, err = bench(liar.port, "--no-prefill", *words, "--seconds", "1", "--warmup",
-                                   "0.05", "--connections", "5")
+    with Liar("is silent") as liar, concurrent.futures.ThreadPoolExecutor() as pool:
+        runs = {words: pool.submit(bench, liar.port, "--no-prefill", *words, "--seconds", "1",
+                                   "--warmup", "0.05", "--connections", "5")
+                for words in (("--depth", "3"), ("--rate", "100"))}
+        for words, run in runs.items():
+            code, out, err = run.result()
             tap.ok(code == 1 and "no answer to any of " in err and " operations/s" not in out,
                    "a server that is silent, %s" % " ".join(words), (code, out, err))
+    with Liar("begins late") as liar:
+        got = figures(liar.port, "--no-prefill", "--seconds", "0.01", "--warmup", "0")
+        tap.ok(got["requests"] > 0 and got["seconds"] > 0.4,
+               "a run that is shorter than a round trip lasts until the first answer", got)
     with Liar("is full") as liar:
         code, out, err = bench(liar.port, "--gets", "100", *LIAR)
         tap.ok(code == 0 and re.search(r"1\d? of 20 keys were not stored: .*out of memory", err) and

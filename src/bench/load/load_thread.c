@@ -14,6 +14,7 @@
 #define NSEC_PER_MSEC (NSEC_PER_SEC / 1000)
 #define FAR           (INT64_MAX / 8) /* nanoseconds; effectively infinite */
 #define SILENCE_MAX   (30 * NSEC_PER_SEC) /* without an answer the server counts as hung */
+#define FIRST_MAX     (5 * NSEC_PER_SEC)  /* a shorter run waits this long for its first answer */
 
 static err_t
 worker_fail(struct load_thread *l, const char *what)
@@ -442,6 +443,20 @@ worker_unanswered(const struct load_thread *l)
     return l->pool.busy + (more ? 1 + (uint64_t)((double)late / l->pace.interval) : 0);
 }
 
+/* Prolongs a run that has no answer yet: it may have been shorter than one round trip. */
+static err_t
+worker_await_first(struct load_thread *l)
+{
+    const struct load_conn_pool *p = &l->pool;
+    err_t e = ERR_OK;
+
+    while (!e && !l->stopped && l->result.requests == 0 && p->busy > 0 &&
+           p->now - l->began < FIRST_MAX) {
+        e = worker_serve(l, p->now + NSEC_PER_MSEC);
+    }
+    return e;
+}
+
 /* Runs the warm-up and the measurement. */
 static err_t
 worker_measure(struct load_thread *l)
@@ -467,6 +482,7 @@ worker_measure(struct load_thread *l)
         e = e ? e : worker_start(l, limited ? share : UINT64_MAX);
     }
     e = e ? e : worker_serve(l, shared->end);
+    e = e ? e : worker_await_first(l);
     l->ended = clock_nsec();
     l->cpu += thread_cpu();
     l->result.pending = l->pool.busy;
