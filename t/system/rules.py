@@ -26,7 +26,7 @@ import datadirs  # noqa: E402
 import grafana  # noqa: E402
 import tap  # noqa: E402
 from certs import Authority  # noqa: E402
-from cluster import CTL, Cluster  # noqa: E402
+from cluster import AGREE, CTL, Cluster  # noqa: E402
 from machines import Machines  # noqa: E402
 from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
@@ -74,13 +74,16 @@ def link_faults(samples):
     return {name: value for name, value in samples.items() if "_link_fault{" in name}
 
 
-def scrape_when(node, name, links_work=True):
-    """Waits until a sample is not 0.  A link that is just being made or given up must not be
-    extrapolated to a lasting fault."""
+def scrape_when(node, name="up", links_work=True, was=0):
+    """Waits until a sample differs from was.  A link that is just being made or given up must not
+    be extrapolated to a lasting fault."""
     def sample():
         now = scrape(node)
-        return now[name] and not (links_work and link_faults(now)) and now
-    return wait_until(sample) or scrape(node)
+        return now[name] != was and not (links_work and link_faults(now)) and now
+    found = wait_until(sample, AGREE)
+    if not found:
+        raise TimeoutError("%s stays %s, or a link fails: %s" % (name, was, scrape(node)))
+    return found
 
 
 def series(nodes, end=END, target=STATIC):
@@ -143,14 +146,14 @@ def busy():
         key, = c.keys_of(0, 1)
         conn.set(key, b"v")
         conn.ask(b"flush_all\r\n")
-        before = [scrape(node) for node in c.nodes]
+        before = [scrape_when(node) for node in c.nodes]
         conn.get(key)
         for number in range(100):
             conn.set(b"k%d" % number, b"v")
             conn.get(b"k%d" % number)
         conn.ask(b"get %s\r\n" % b" ".join(b"never%d" % number for number in range(199)))
         conn.ask(b"nonsense\r\n")
-        return [(was, scrape(node)) for node, was in zip(c.nodes, before)]
+        return [(was, scrape_when(node)) for node, was in zip(c.nodes, before)]
 
 
 def down():
@@ -161,7 +164,7 @@ def down():
 def dead():
     """A member has been dead for longer than replace_after, as it is before the alert is due."""
     with Cluster(3, http="127.0.0.1:0", replace_after="100ms") as c:
-        before = scrape(c.node(0))
+        before = scrape_when(c.node(0))
         c.kill(2)
         c.agree()
         tap.ok(wait_until(lambda: c.node(0).cluster()["in_sync"] == "all"),
@@ -172,7 +175,7 @@ def dead():
 def minority():
     """One node of three is left."""
     with Cluster(3, http="127.0.0.1:0") as c:
-        before = scrape(c.node(0))
+        before = scrape_when(c.node(0))
         c.kill(1)
         c.kill(2)
         scrape_when(c.node(0), "magpie_cluster_dead")
@@ -183,7 +186,7 @@ def link():
     """Two of three nodes do not reach each other."""
     with Machines(3, http="127.0.0.1:0") as c:
         c.synced()
-        before = scrape(c.node(0))
+        before = scrape_when(c.node(0))
         c.cut([0], [1])
         faults = wait_until(lambda: link_faults(scrape(c.node(0))), 30)
         return [(before, {**before, **(faults or {})})]
@@ -192,7 +195,7 @@ def link():
 def quorum():
     """One node is too few for a quorum of three replicas."""
     with Cluster(1, http="127.0.0.1:0", replicas=3) as c:
-        before = scrape(c.node(0))
+        before = scrape_when(c.node(0))
         c.node(0).once(b"config set write_level=quorum\r\n")
         return [(before, scrape_when(c.node(0), 'magpie_cluster_quorum{state="refused"}'))]
 
@@ -200,7 +203,7 @@ def quorum():
 def views():
     """A node that has not found the other two is a cluster of one."""
     with Cluster(2, http="127.0.0.1:0") as pair, Cluster(1, http="127.0.0.1:0") as one:
-        member = scrape(pair.node(0))
+        member = scrape_when(pair.node(0))
         return [(member, member), (member, scrape(one.node(0)))]
 
 
@@ -210,7 +213,7 @@ def clocks():
     if not library or SANITIZED:
         raise Unavailable("needs libfaketime, and no sanitizer")
     with Cluster(1, http="127.0.0.1:0") as c:
-        before = scrape(c.node(0))
+        before = scrape_when(c.node(0))
         c.more["env"] = {"LD_PRELOAD": library[0], "FAKETIME": "+60", "DONT_FAKE_MONOTONIC": "1"}
         c.add()
         during = scrape_when(c.node(0), "magpie_cluster_clock_skew_seconds")
@@ -228,7 +231,7 @@ def keys():
         with open(os.path.join(folder, "1"), "w", encoding="utf-8") as file:
             file.write(both)
         with Cluster(1, http="127.0.0.1:0", cluster_keys=os.path.join(folder, "%d")) as c:
-            before = scrape(c.node(0))
+            before = scrape_when(c.node(0))
             c.add()
             c.agree()
             return [(before, scrape_when(c.node(0), "magpie_cluster_keys_behind"))]
@@ -265,13 +268,15 @@ def disk():
 
 def forwarding():
     """The owner of half of the keys stands still, and has not been declared dead."""
-    with Cluster(2, http="127.0.0.1:0", replicas=1, peer_timeout="100ms") as c:
+    with Cluster(2, http="127.0.0.1:0", replicas=1) as c:
         wanted, node = c.keys_of(1, 20), c.node(0)
-        before = scrape(node)
+        before = scrape_when(node)
+        misses = 'magpie_forward_failures_total{answer="miss"}'
+        node.once(b"config set peer_timeout=100ms\r\n")  # a busy machine takes longer to prepare
         c.pause(1)
         with c.conn() as conn:
             conn.send(b"".join(b"get %s\r\n" % key for key in wanted))
-            during = scrape_when(node, 'magpie_forward_failures_total{answer="miss"}', False)
+            during = scrape_when(node, misses, False, before[misses])
         c.resume(1)
         return [(before, {name: (before if "_cluster_" in name else during)[name]
                           for name in before})]
