@@ -486,6 +486,24 @@ membership_quorum_keeps_dead(const struct membership *c)
            !consensus_status(c->votes.consensus)->has_majority;
 }
 
+static bool
+node_is_at(const void *arg, uint16_t index)
+{
+    return *(const uint16_t *)arg == index;
+}
+
+bool
+membership_quorum_keeps_stopped(const struct membership *c, node_id id, bool leaves_orphans)
+{
+    const struct view *v = c->view;
+    uint16_t at = view_find(v, id);
+    struct swim_member m;
+
+    return v->quorum.is_used && v->quorum.has_leases && c->settings->disk.data_dir[0] != '\0' &&
+           swim_member_find(c->swim, id, &m) && m.state == MEMBER_LEFT &&
+           (leaves_orphans || view_quorum_awaits(v, node_is_at, &at));
+}
+
 void
 membership_quorum_fini(struct membership *c)
 {

@@ -209,10 +209,13 @@ depose_step(struct membership *c, usec_t now)
             leaves_orphans = after != 0 && failover_leaves_orphans(c);
         }
         if (cluster_entry_is_serving(op) || membership_entry_is_disputed(op)) {
-            entry_conclude(c, op, leaves_orphans ? RING_REPLACED : RING_SYNCING, now);
+            bool replaces = leaves_orphans && !membership_quorum_keeps_stopped(c, op->node, true);
+
+            entry_conclude(c, op, replaces ? RING_REPLACED : RING_SYNCING, now);
         } else if (op->state == RING_JOINING) {
             membership_ring_remove(c, op->node, op->stamp + MEMBERSHIP_VERDICT_STEP, now);
-        } else if (op->state == RING_REPLACED || after == 0) {
+        } else if (op->state == RING_REPLACED || after == 0 ||
+                   membership_quorum_keeps_stopped(c, op->node, leaves_orphans)) {
             continue;
         } else if (now - since >= after || leaves_orphans || replicas_are_urgent(c)) {
             entry_conclude(c, op, RING_REPLACED, now);

@@ -1,6 +1,7 @@
 /*
  * membership_leave.c - tests nodes that leave, crash or stop, alone or all together.
  */
+#include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
 #include "membership_net.h"
 
@@ -923,6 +924,38 @@ Test(membership_leave, last_copies_of_quorum_keys_keep_their_place_until_the_nod
         teardown();
         setup();
     }
+}
+
+/* Its stop is no drain, because the wait for its offers has used the time up. */
+Test(membership_leave, stopped_node_with_the_last_copies_of_quorum_keys_is_not_replaced)
+{
+    struct membership_out out;
+
+    for (int i = 0; i < NODES; i++) {
+        set(i, "write_level", "quorum");
+        set(i, "drain_timeout", "2s");
+    }
+    cluster_with_disks(5, "2");
+    stop(1);
+    world.node[0].offers_late = true;
+    for (int i = 0; i < 5; i++) {
+        world.node[i].copies_late = true;
+    }
+    pass(10 * SEC);
+    stop_cleanly(0, false);
+    cr_assert(eq(int, state_at(3, 0), MEMBER_LEFT));
+    for (int i = 0; i < 5; i++) {
+        world.node[i].copies_late = false;
+    }
+    for (int gone = 1; gone >= 0; gone--) {
+        cr_assert(eq(uint, places(3), 5));
+        cr_assert(lt(uint, 0, view_quorum_orphaned_count(world.node[3].view)));
+        cr_assert(membership_remove_dead(world.node[3].control, id_of(gone), world.now, &out) ==
+                  ERR_OK);
+        obey(3, &out);
+        pass(120 * SEC);
+    }
+    agree(3, 3);
 }
 
 Test(membership_leave, node_that_has_kept_its_place_can_be_forgotten)
