@@ -31,9 +31,10 @@ enum admit_check {
     ADMIT_CHECK_BATCH = 1 << 2,   /* ... which one write checks for the rest of its batch */
     ADMIT_CHECK_DISK = 1 << 3,    /* the disk takes writes; exec_owned() checks that too */
     ADMIT_CHECK_ROOM = 1 << 4,    /* the log has room. Reads wait too, or they overtake writes */
-    ADMIT_CHECK_OWNER = 1 << 5,   /* it runs here and now, or the sender must try again */
-    ADMIT_CHECK_LINKS = 1 << 6,   /* the links can take its value */
-    ADMIT_CHECK_PRIMARY = 1 << 7, /* no ring barrier or lease is pending for its key */
+    ADMIT_CHECK_AGE = 1 << 5,     /* it was not held up on its way, or the sender must try again */
+    ADMIT_CHECK_OWNER = 1 << 6,   /* it runs here and now, or likewise */
+    ADMIT_CHECK_LINKS = 1 << 7,   /* the links can take its value */
+    ADMIT_CHECK_PRIMARY = 1 << 8, /* no ring barrier or lease is pending for its key */
 };
 
 /* Where a command comes from. */
@@ -46,8 +47,8 @@ enum admit_origin {
     ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG,
     ADMIT_UPLOAD_END = ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY,
     /* another node's command, and the last chunk of its value */
-    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_OWNER,
-    ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_OWNER,
+    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
+    ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
     /* a forwarded command that needs another attempt */
     ADMIT_RETRY = ADMIT_CHECK_ROOM | ADMIT_CHECK_PRIMARY,
 };
@@ -107,6 +108,16 @@ admit_to_log(struct client *client, const struct command *c, unsigned checks)
     return ADMIT_RUN;
 }
 
+/* True if the sender may have retried the command on another node long ago. A write would now undo
+ * the later ones of its key. A sender that still waits sends all commands again, and those run, so
+ * that they keep their order. A chunked value travels alone, so it has no order to keep. */
+static inline bool
+admit_is_too_late(const struct client *peer, const struct command *c, enum admit_origin origin)
+{
+    return __builtin_expect(peer->is_held_up, 0) && route_has_key(c) &&
+           (c->request == 0 || origin == ADMIT_PEER_UPLOAD_END);
+}
+
 /* A peer's command never waits for the ring or a lease: that would block the records behind it. */
 static inline struct admission
 admit_from_peer(const struct worker *w, const struct command *c, uint16_t node)
@@ -153,6 +164,9 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
     }
     if ((checks & ADMIT_CHECK_ROOM) && node == ROUTE_HERE && !wal_wait_has_room(w)) {
         return block;
+    }
+    if ((checks & ADMIT_CHECK_AGE) && admit_is_too_late(client, c, origin)) {
+        return (struct admission){ .verdict = ADMIT_REFUSE, .node = ROUTE_NO_NODE };
     }
     if (checks & ADMIT_CHECK_OWNER) {
         return admit_from_peer(w, c, node);

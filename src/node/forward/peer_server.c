@@ -69,14 +69,18 @@ peer_server_free(struct worker *w, struct peer_server *s)
 }
 
 void
-peer_server_received(struct peer_server *s, const struct worker *w, usec_t now)
+peer_server_received(struct client *d, usec_t now)
 {
+    const struct worker *w = d->worker;
+    struct peer_server *s = d->serve;
+
     /* A node that is in touch with all others knows of its own failover. */
     if (w->view && w->view->degraded_at != 0 && s->heard != 0 &&
         now - s->heard > link_ping_silence_max(w->peers)) {
         s->late_until = now + LATE_LASTS;
     }
     s->heard = now;
+    d->is_held_up = now < s->late_until;
 }
 
 size_t
@@ -99,15 +103,6 @@ serve_redirect(struct peer_answers *a, unsigned i, uint16_t node)
 {
     peer_answers_refuse(a, i, PEER_NOT_OWNER,
                         node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
-}
-
-/* True if the sender may have retried the command on another node long ago. A write would now undo
- * the later ones of its key. A sender that still waits sends all commands again, in order. */
-static bool
-serve_is_late(const struct peer_server *s, const struct command *c)
-{
-    return __builtin_expect(s->heard < s->late_until, 0) && c->request == 0 &&
-           c->op != OP_FLUSH_ALL;
 }
 
 /* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
@@ -222,8 +217,6 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
         }
         if (w->now - s->heard > (usec_t)f->deadline_ms * USEC_PER_MSEC) {
             peer_answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
-        } else if (serve_is_late(s, c)) {
-            serve_redirect(&a, s->executed, ROUTE_NO_NODE);
         } else if (admission.verdict == ADMIT_REFUSE) {
             serve_redirect(&a, s->executed, admission.node);
         } else {
@@ -266,10 +259,7 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     *at = p->next;
     d->serve->receiving_count--;
     p->item = NULL;
-    if (d->serve->heard < d->serve->late_until) {
-        store_drop(w->ctx, item);
-        serve_redirect(&a, 0, ROUTE_NO_NODE);
-    } else if (admission.verdict == ADMIT_REFUSE) { /* the ring has changed */
+    if (admission.verdict == ADMIT_REFUSE) {
         store_drop(w->ctx, item);
         serve_redirect(&a, 0, admission.node);
     } else if (!whole) {

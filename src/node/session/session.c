@@ -416,7 +416,7 @@ session_rx(struct session *s, size_t n, usec_t now)
         recvbuf_received(&d->in, w->rx, n);
     }
     if (d->serve) {
-        peer_server_received(d->serve, w, now);
+        peer_server_received(d, now);
     }
     s->rx_room = 0;
     session_run(s, now);

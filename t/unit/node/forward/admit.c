@@ -90,6 +90,41 @@ Test(admit, gat_with_a_refused_last_key_hides_no_later_error)
     expect_reply("SERVER_ERROR the owner of the key is not reachable\r\n");
 }
 
+/* Returns true if node 1 stores a value at once that comes after a silence of seconds. */
+static bool
+write_after_silence_runs(size_t value_len)
+{
+    static char request[PEER_INLINE_MAX + 256];
+    size_t head = (size_t)snprintf(request, 128, "set %s 0 0 %zu\r\n", remote, value_len);
+    int64_t items;
+
+    memset(request + head, 'v', value_len);
+    memcpy(request + head + value_len, "\r\n", 2);
+    mesh_settle(&mesh);
+    SAY("delete %s\r\n", remote);
+    mesh_pump(&mesh);
+    client.got.len = 0;
+    mesh.held[0][1] = mesh.mute[0][1] = true;
+    mesh_say(&mesh, &client, request, head + value_len + 2, DRIVE_ALL);
+    mesh.node[1].now += 5 * USEC_PER_SEC;
+    mesh.held[0][1] = false;
+    mesh_pump(&mesh);
+    items = drive_metric(&mesh.node[1], M_CURR_ITEMS);
+    mesh.mute[0][1] = false;
+    mesh_pump(&mesh);
+    mesh_wait(&mesh, 50 * USEC_PER_MSEC);
+    expect_reply("STORED\r\n"); /* a sender that still waits sends it again */
+    return items > 0;
+}
+
+Test(admit, write_that_was_held_up_is_sent_back_while_a_member_is_missed)
+{
+    cr_expect(write_after_silence_runs(1));
+    mesh.degraded_at = 1;
+    cr_expect(not(write_after_silence_runs(1)));
+    cr_expect(not(write_after_silence_runs(PEER_INLINE_MAX + 1)));
+}
+
 Test(admit, refused_write_is_not_overtaken_when_another_key_shares_its_frame)
 {
     struct view *view = (struct view *)atomic_load(&mesh.node[1].node->view);
