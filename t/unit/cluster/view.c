@@ -316,6 +316,52 @@ Test(view, node_that_gains_any_key_knows_it)
     }
 }
 
+static void
+entry_change(struct ring_entries *o, node_id id, enum ring_state state)
+{
+    struct ring_entry op = *ring_entries_find(o, id);
+
+    op.stamp++;
+    op.state = (uint8_t)state;
+    cr_assert(ring_entries_merge(o, &op));
+}
+
+/* The first node has copied only its keys of the ring with both. With ketama, the keys that it gets
+ * in addition lie between points that only that ring has. */
+Test(view, node_that_takes_over_before_another_joining_one_knows_that_it_lacks_keys)
+{
+    enum { FIRST = 1, SECOND = 4 };
+    struct view_node member[SECOND];
+
+    for (node_id id = 1; id <= SECOND; id++) {
+        member[id - 1] = node(id, PHASE_UP, MEMBER_ALIVE);
+    }
+    for (enum ring_placement p = RING_NATIVE; p <= RING_KETAMA_OAT; p++) {
+        struct ring_entries *o = facts_of_join(p, SECOND);
+        struct view         *before, *alone, *both;
+        unsigned             lacking = 0;
+
+        entry_change(o, FIRST, RING_JOINING);
+        before = view_of(member, SECOND, o);
+        entry_change(o, FIRST, RING_UP);
+        alone = view_of(member, SECOND, o);
+        entry_change(o, SECOND, RING_UP);
+        both = view_of(member, SECOND, o);
+        for (unsigned i = 0; i < 1000; i++) {
+            lacking += acting(alone, i) == alone->self && acting(both, i) != both->self;
+        }
+        cr_assert(lacking > 0, "placement %d", (int)p);
+        cr_expect(eq(int, view_under_replicated(alone, before, true), VIEW_UNCOPIED_PRIMARY),
+                  "placement %d", (int)p);
+        cr_expect(eq(int, view_under_replicated(both, before, true), VIEW_UNCOPIED_NONE),
+                  "placement %d: both take over at once", (int)p);
+        view_free(before);
+        view_free(alone);
+        view_free(both);
+        ring_entries_free(o);
+    }
+}
+
 /* Before any member is known. */
 Test(view, empty_view_has_no_primary)
 {

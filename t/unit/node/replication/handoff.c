@@ -540,6 +540,33 @@ Test(handoff, refused_offer_removes_an_older_value_from_the_replica)
     cr_expect(settled_on(0));
 }
 
+/* The sender would note the removal. Once that note is inexact, it covers the offered version too,
+ * and a repair by the sender deletes that version from other nodes. */
+Test(handoff, refused_offer_leaves_its_sender_no_doubt_about_the_offered_version)
+{
+    struct store_record offered = { .key = key, .version = version(150) };
+    struct worker *sender = m.node[OTHER].worker;
+
+    m.replicas = 3;
+    m.was_away[OTHER] = true;
+    mesh_settle_and_sweep(&m);
+    primary_doubts();
+    put(REPLICA, 140, 5);
+    m.held[PRIMARY][OTHER] = true; /* the verdict comes first */
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    m.held[PRIMARY][OTHER] = false;
+    pass(SEC);
+    cr_assert(settled_on(0));
+    for (uint64_t n = 0; n < 60000; n++) { /* later removals push any note into a filter */
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version(160) + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(sender->node->store, &other, sender->now);
+    }
+    cr_expect_eq(store_decide_handoff(sender->ctx, &offered), STORE_MISSING);
+}
+
 Test(handoff, malformed_floors_are_refused)
 {
     static const struct { uint64_t part; size_t len; bool good; const char *why; } row[] = {
