@@ -360,13 +360,15 @@ def rows(server, table):
 
 
 def wait_until(condition, seconds=DEADLINE):
-    """Asks condition() until it says yes or the time is over; its last answer."""
-    until = time.monotonic() + seconds
+    """Asks condition() until it says yes or the time is over; its last answer.  A long wait asks
+    less often, which prolongs it by 5 % at most."""
+    began = time.monotonic()
     while True:
         answer = condition()
-        if answer or time.monotonic() > until:
+        waited = time.monotonic() - began
+        if answer or waited > seconds:
             return answer
-        time.sleep(0.01)
+        time.sleep(min(max(0.01, waited / 20), 0.05))
 
 
 def exits(*args, env=None, user=True):
