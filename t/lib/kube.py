@@ -16,13 +16,16 @@ from server import wait_until
 TOP = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", ".."))
 CHART = "contrib/helm/magpie"
 PATIENCE = 120  # seconds for a tool
+# Tools in Go spend a third of a short run on collecting garbage and on idle threads.
+SHORT_GO_RUN = {"GOGC": "800", "GOMAXPROCS": "1"}
 
 os.environ["PATH"] = os.path.join(TOP, "build-check/tools/bin:") + os.environ["PATH"]
 
 
 def run(*command, stdin=None, cwd=TOP, env=None):
     """Returns the output; raises an error with it if the command fails."""
-    done = subprocess.run(command, input=stdin, cwd=cwd, env=dict(os.environ, **(env or {})),
+    done = subprocess.run(command, input=stdin, cwd=cwd,
+                          env={**os.environ, **SHORT_GO_RUN, **(env or {})},
                           capture_output=True, text=True, timeout=PATIENCE, check=False)
     if done.returncode != 0:
         raise RuntimeError("%s: %s%s" % (" ".join(command), done.stdout[-999:], done.stderr))

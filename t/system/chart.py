@@ -22,7 +22,7 @@ except ImportError:
     yaml = None
 import tap  # noqa: E402
 from cgroup import container  # noqa: E402
-from kube import CHART, PATIENCE, TOP, api_server, has, read, run  # noqa: E402
+from kube import CHART, PATIENCE, SHORT_GO_RUN, TOP, api_server, has, read, run  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 
 RELEASED = "5a675a3"  # version 0.2.0, the first with a chart
@@ -102,7 +102,7 @@ CHECKS = {"architecture", "enabled", "strict"}  # these decide whether other val
 def helm(*args, stdin=None):
     """Returns whether Helm succeeds, and its output or error."""
     done = subprocess.run(["helm", *args], input=stdin, cwd=TOP, check=False, capture_output=True,
-                          text=True, timeout=PATIENCE)
+                          text=True, timeout=PATIENCE, env={**os.environ, **SHORT_GO_RUN})
     return done.returncode == 0, done.stderr if done.returncode else done.stdout
 
 

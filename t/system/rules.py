@@ -27,6 +27,7 @@ import grafana  # noqa: E402
 import tap  # noqa: E402
 from certs import Authority  # noqa: E402
 from cluster import AGREE, CTL, Cluster  # noqa: E402
+from kube import SHORT_GO_RUN  # noqa: E402
 from machines import Machines  # noqa: E402
 from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
@@ -107,9 +108,10 @@ def series(nodes, end=END, target=STATIC):
     return rows
 
 
-def compute(*tests):
+def compute(*tests, every="1m"):
     """What promtool gets for each question, in its own words.  A test is (series, questions); a
-    question is (expression, minute), or first the name of an alert, for its texts at END."""
+    question is (expression, minute), or first the name of an alert, for its texts at END.  every is
+    the interval at which the rules are evaluated."""
     groups = [{
         "interval": "1m", "input_series": rows,
         "alert_rule_test": [
@@ -120,10 +122,11 @@ def compute(*tests):
             for one in questions if not isinstance(one, str)],
     } for rows, questions in tests]
     with tempfile.NamedTemporaryFile("w", suffix=".yml") as file:
-        json.dump({"rule_files": [RULES], "evaluation_interval": "1m", "tests": groups}, file)
+        json.dump({"rule_files": [RULES], "evaluation_interval": every, "tests": groups}, file)
         file.flush()
         done = subprocess.run(["promtool", "test", "rules", file.name], stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+                              stderr=subprocess.STDOUT, text=True, timeout=120, check=False,
+                              env={**os.environ, **SHORT_GO_RUN})
     got = re.findall(r"\bgot:(.*?)(?=\n *(?:expr|alertname): |\Z)", done.stdout, re.S)
     if len(got) != sum(len(questions) for _, questions in tests):
         raise ValueError(done.stdout)
@@ -437,7 +440,8 @@ def alerts_fit(reason, condition, wanted):
     for own in (MONITOR, ANNOTATED):
         labelled = "%s,%s}" % (FIRING[:-1], ",".join('%s="%s"' % pair for pair in own.items()))
         mine, others = compute((series(nodes, target=own) + crowd(own),
-                                [(labelled, END), (FIRING + " unless " + labelled, END)]))
+                                [(labelled, END), (FIRING + " unless " + labelled, END)]),
+                               every="5m")  # only the labels matter here, not the waiting times
         tap.is_([alerts_in(mine), alerts_in(others)], [wanted, set()],
                 "%s: among other targets, only its cluster in job %s alerts" % (reason, own["job"]))
 
@@ -504,19 +508,22 @@ def panels_keep_clusters_apart():
                        "magpie_cluster_surviving_hits_ratio": 0.9}) for before, during in BUSY]
 
     def drawn(rows, selected):
-        return compute((rows, [(grafana.expand(text, selected), END) for _, text in lines]))
+        minute = BEGIN + 6  # rates span five minutes; promtool computes all rules up to then
+        return compute((rows, [(grafana.expand(text, selected), minute) for _, text in lines]))
 
     def numbers(text):
         return sorted("%.6g" % float(number) for number in re.findall(r"\} ([^\s,]+)", text))
 
+    lone = {}
     for own in (STATIC, MONITOR, ANNOTATED):
         rows = series(nodes, target=own)
+        lone[str(own)] = drawn(rows, {})
         tap.is_([line for (line, _), alone, among in
-                 zip(lines, drawn(rows, {}), drawn(rows + crowd(own), own))
+                 zip(lines, lone[str(own)], drawn(rows + crowd(own), own))
                  if numbers(alone) != numbers(among)], [], "the panels of %s" % own)
     for own, other in NEIGHBOURS:
         rows = series(nodes, target=own)
-        pairs = list(zip(lines, drawn(rows, {}),
+        pairs = list(zip(lines, lone[str(own)],
                          drawn(rows + series(nodes, target=other) + strangers(own), {})))
         tap.is_([title for ((title, legend), _), one, both in pairs
                  if re.search("instance|job", legend)
