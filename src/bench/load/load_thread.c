@@ -391,7 +391,7 @@ worker_serve(struct load_thread *l, nsec_t until)
 
 /* -- a run ------------------------------------------------------------------------------------- */
 
-/* Sends the first requests. */
+/* Sends the first requests. They are due from l->pool.now on. */
 static err_t
 worker_start(struct load_thread *l, uint64_t requests)
 {
@@ -399,7 +399,7 @@ worker_start(struct load_thread *l, uint64_t requests)
     struct load_conn_pool *p = &l->pool;
     err_t e = ERR_OK;
 
-    p->now = p->answered = clock_nsec();
+    p->answered = p->now;
     l->left = requests;
     l->exhausted = requests == 0;
     if (l->shared->fills) {
@@ -468,6 +468,7 @@ worker_measure(struct load_thread *l)
     err_t e = ERR_OK;
 
     if (warm) {
+        l->pool.now = clock_nsec();
         e = worker_start(l, UINT64_MAX);
         e = e ? e : worker_serve(l, shared->measure);
     }
@@ -476,14 +477,14 @@ worker_measure(struct load_thread *l)
         e = e ? e : worker_serve(l, LOAD_THREAD_FOR_EVER);
     }
     result_clear(&l->result);
-    l->began = clock_nsec();
+    l->began = l->pool.now = clock_nsec();
     l->cpu = -thread_cpu();
     if (limited || !warm) {
         e = e ? e : worker_start(l, limited ? share : UINT64_MAX);
     }
     e = e ? e : worker_serve(l, shared->end);
     e = e ? e : worker_await_first(l);
-    l->ended = clock_nsec();
+    l->ended = l->pool.now = clock_nsec();
     l->cpu += thread_cpu();
     l->result.pending = l->pool.busy;
     l->result.unanswered = shared->plan->rate > 0 ? worker_unanswered(l) : 0;
