@@ -54,6 +54,7 @@ def away_and_back(c: Machines, leave, come_back) -> None:
     foreign = keys_of(c, records(b"other", 15000), [0, 1])
     tap.ok(len(its) > 1500, "the node is full of its own keys", len(its))
     evicted, overwritten, deleted, untouched = its[:200], its[200:300], its[300:400], its[400:]
+    c.synced()  # else no node stands in for it
     leave()
     c.agree(nodes=[c.node(0), c.node(1)])
     write_all(c, evicted, NEW)

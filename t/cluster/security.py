@@ -344,5 +344,6 @@ def links_anew(*words):
 if __name__ == "__main__":
     program_exists()
     certs.program_exists()
+    overheard()  # starts a node, which may take longer than another waits for a greeting
     tap.run([plaintext_is_refused_with_keys, node_without_the_key_cannot_join,
              peer_certificates_are_verified, removing_a_key_resets_its_links])

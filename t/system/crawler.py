@@ -152,8 +152,9 @@ def crawls():
         tap.is_(stats["crawler_reclaimed"], "1000", "crawler_reclaimed counts them")
         tap.ok(int(stats["crawler_items_checked"]) >= 1000, "crawler_items_checked",
                stats["crawler_items_checked"])
-        tap.ok(int(stats["lru_crawler_starts"]) > starts, "lru_crawler_starts",
-               stats["lru_crawler_starts"])
+        # The node's own sweep may have freed them before the requested pass begins.
+        tap.ok(wait_until(lambda: int(c.stats()["lru_crawler_starts"]) > starts),
+               "lru_crawler_starts", starts)
         tap.is_(stats["expired_unfetched"], "1000", "expired_unfetched: they were never requested")
         cls = re.search(rb" cls=(\d+) ", c.ask(b"me here0\r\n")).group(1)
         tap.is_(c.ask(b"lru_crawler crawl %s\r\n" % cls), pattern(rb"(OK|BUSY [a-z ]+)\r\n"),
