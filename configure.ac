@@ -214,6 +214,10 @@ AS_IF([test "$with_seccomp" != no && test $enable_sanitizers$enable_tsan = nono]
 # --- what only its tests stand on -------------------------------------------
 
 PKG_CHECK_MODULES([CRITERION], [criterion >= 2.4], [have_criterion=yes], [have_criterion=no])
+# Links and exports the function of t/lib/criterion_start.c.
+CRITERION_START= magpie_symbol=mbedtls_x509_crt_parse_file
+MAGPIE_LDFLAG([CRITERION_START], [-Wl,-u,$magpie_symbol,--export-dynamic-symbol=$magpie_symbol])
+AC_SUBST([CRITERION_START])
 AM_CONDITIONAL([HAVE_CRITERION], [test $have_criterion = yes])
 AC_PATH_PROG([PYTHON3], [python3], [no])
 AM_CONDITIONAL([HAVE_PYTHON3], [test $PYTHON3 != no])

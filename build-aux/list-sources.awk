@@ -119,7 +119,7 @@ function unit_libraries(path,    part, whole, i, more) {
             more = more " $(LINK_" folders[i] ")"
         }
     }
-    return whole "libtest.a $(LINK_" part[3] ")" more " $(CRITERION_LIBS)"
+    return whole "$(CRITERION_START) libtest.a $(LINK_" part[3] ")" more " $(CRITERION_LIBS)"
 }
 
 # Makes a program of each C file that matches, and defines the list of these programs.
