@@ -217,6 +217,9 @@ view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                 groups_add_of(bits, v, rings[r], i);
             }
         }
+        if (v->placement == RING_NATIVE && ring_points(rings[r]) > 0) {
+            return; /* the other rings have the same positions */
+        }
     }
 }
 
