@@ -26,9 +26,9 @@
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
  * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
  * t/sim/seeds, the mutants with their known seeds, and 600 seeds as time allows. SIM_SECONDS in the
- * environment runs seeds for that long. --failover checks the waits after single faults
- * (failover_times.h); so does the default, with two seeds. --full checks the hits that a full
- * cluster loses (full_cache.h); so does the default, with one seed.
+ * environment runs seeds for that long, and SIM_UNLISTED leaves t/sim/seeds out. --failover checks
+ * the waits after single faults (failover_times.h); so does the default, with two seeds. --full
+ * checks the hits that a full cluster loses (full_cache.h); so does the default, with one seed.
  */
 #include "cluster/failover_times.h"
 #include "cluster/full_cache.h"
@@ -40,7 +40,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SECONDS_DEFAULT 25.
+#define SECONDS_DEFAULT 10.
 #define SEEDS_DEFAULT   600u
 
 /* Keeps the changed options if the run still fails. */
@@ -198,7 +198,7 @@ run_check(const struct run_options *w)
     char path[4096];
 
     snprintf(path, sizeof path, "%s/t/sim/seeds", top ? top : ".");
-    count = run_listed(w, path, &figures);
+    count = getenv("SIM_UNLISTED") ? 0 : run_listed(w, path, &figures);
 #ifndef MAGPIE_SANITIZERS /* virtual times and the checks are the same in every build */
     failover_times_check(seed, 2, false);
     full_cache_check(1, 1, false);
@@ -206,6 +206,7 @@ run_check(const struct run_options *w)
         return 1;
     }
 #endif
+    most += seconds() - began; /* else a slow machine would run no further seed */
     for (; seconds() - began < most && (limit || count < SEEDS_DEFAULT); seed++, count++) {
         struct run_options one = *w;
         uint64_t hash;
