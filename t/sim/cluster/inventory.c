@@ -283,7 +283,7 @@ run_on_end(void *arg, struct host *h, bool in_peace)
         left.version[key] = version_served(r, h, key);
     }
     if (plan_has_churn(&r->plan, 0) || is_apart) {
-        gone_add(r, &left, &had, h, (struct gone){ .for_now = true });
+        gone_add(r, &left, &had, h, (struct gone){ .for_now = true, .host = h->index });
     }
     if (is_apart && !in_peace) {
         host_losses_add(r, &had, h);

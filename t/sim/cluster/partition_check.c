@@ -365,12 +365,28 @@ op_is_like_a_removal(const struct history *h, const struct operation *o)
     return was_removed && key_log_has(l, KEY_DOUBTED, o->version);
 }
 
-/* True if it cannot be known whether o is outdated. Below level quorum, the key then misses. */
+/* True if the primary lost o in a crash, no serving owner had it, and another node offered its copy
+ * only when the cluster no longer knew which keys it had removed since. */
+static bool
+op_is_too_old_to_restore(const struct history *h, const struct operation *o)
+{
+    bool was_lost = false;
+
+    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
+        was_lost |= g->key == o->key && g->for_now && !g->is_of_host && o->version > g->left &&
+                    o->version > g->saved && o->version <= g->had &&
+                    o->executed && g->host == o->executor;
+    }
+    return was_lost && key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version);
+}
+
+/* True if it cannot be known whether o is outdated, so that the key misses. */
 static bool
 op_is_in_doubt(const struct history *h, const struct operation *o)
 {
-    return h->key[o->key].level != WRITE_LEVEL_QUORUM &&
-           (op_is_too_old_to_merge(h, o) || op_is_like_a_removal(h, o));
+    return op_is_too_old_to_restore(h, o) ||
+           (h->key[o->key].level != WRITE_LEVEL_QUORUM &&
+            (op_is_too_old_to_merge(h, o) || op_is_like_a_removal(h, o)));
 }
 
 /* The write whose value the final read r should have found, or 0. */

@@ -35,7 +35,7 @@ struct gone {
     bool has_flush;
     /* only that host has lost them; a write is unavailable if all that applied it have done so */
     bool is_of_host;
-    unsigned host;
+    unsigned host; /* of that process, if for_now */
     uint64_t left, had;
     uint64_t saved; /* the version on the disk of that process */
 };

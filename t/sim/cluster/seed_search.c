@@ -130,7 +130,9 @@ static const char page_text[] = PAGE_HEADING
     "until its reply. Below `quorum`, a key may also miss if a node refused its record in a doubt. "
     "That counts in two cases only. Either a floor refused a write of the side that joins, over a "
     "minute before the sides first met. Or a filter matched, and another version of that very key "
-    "had been removed. A write that misses on a full node deletes the key, as the manual says.\n"
+    "had been removed. A write that misses on a full node deletes the key, as the manual says."
+    " A write that its primary lost in a crash, and that no serving owner had, may stay lost if a "
+    "floor refuses the copy of another node.\n"
     "\n";
 
 static const char page_modes[] =
