@@ -29,10 +29,17 @@ step_add(struct selection *s, const struct linear_step *step)
 
 /* -- undone writes ----------------------------------------------------------------------------- */
 
-/* True if a later command ran on an older version. */
+/* True if a later command ran on an older version. So did an earlier write that outranks this
+ * version: its primary was deposed before the reply, and has yet to offer it. */
 static bool
 event_is_undone(const struct key_log *l, const struct key_event *e)
 {
+    for (const struct key_event *earlier = l->event; earlier < e; earlier++) {
+        if (key_event_is_change(earlier) && earlier->before < e->version &&
+            earlier->version > e->version) {
+            return true;
+        }
+    }
     for (const struct key_event *later = e + 1; later < l->event + l->count; later++) {
         if (key_event_is_command(later) && later->before < e->version) {
             return true;
