@@ -116,7 +116,8 @@ def restore_fails_if_records_are_lost():
 def tools_work_with_a_read_only_root():
     """The pods of the chart cannot write to /var/tmp."""
     def read_only(*folders):
-        mounts = "".join("mount --bind -o ro %s %s && " % (one, one) for one in folders)
+        # A plain bind is refused while another test has a file system mounted below.
+        mounts = "".join("mount --rbind -o ro %s %s && " % (one, one) for one in folders)
         return ["env", "-u", "TMPDIR", "unshare", "-rm", "sh", "-c", mounts + 'exec "$@"', "sh"]
 
     if subprocess.run([*read_only("/var/tmp"), "true"], stderr=subprocess.DEVNULL,

@@ -463,13 +463,16 @@ def buffers():
         def wave():
             conns = [s.conn() for _ in range(100)]
             line = b"get " + b" ".join(b"%s%d" % (b"n" * 100, i) for i in range(1000)) + b"\r\n"
+            read = int(c.stats()["bytes_read"])
             for other in conns:
                 other.send(line[:60000])
+            # A node that is late would read whole lines, and need no buffer for them.
+            wait_until(lambda: int(c.stats()["bytes_read"]) >= read + 100 * 60000)
             for other in conns:
                 other.send(line[60000:])
             good = sum(other.until(b"END\r\n") == b"END\r\n" for other in conns)
             return conns, good
-        wave()
+        wave()  # the heap of each worker keeps up to 2 MiB of it for the next one
         before = s.status("VmRSS")
         held = []
         for _ in range(3):
