@@ -262,7 +262,8 @@ struct ring_entries *membership_majority_entries(struct membership *c, usec_t no
  * know that they are absent, and might found a series beside theirs. */
 bool membership_quorum_keeps_dead(const struct membership *c);
 /* True if a stopped node must not be replaced, because its data directory may have the last copies
- * of quorum keys. A replaced node that has left counts as given up. */
+ * of quorum keys. A replaced node that has left counts as given up. leaves_orphans: some key has no
+ * serving owner, which keeps every stopped node, whether it owns that key or not. */
 bool membership_quorum_keeps_stopped(const struct membership *c, node_id id, bool leaves_orphans);
 void membership_quorum_fini(struct membership *c);
 /* Tells the other nodes if this one has begun or ceased to use the level quorum. */
