@@ -6,6 +6,7 @@
  */
 #include "cluster/view.h"
 #include "history_check.h"
+#include "node/peer/peers.h"
 #include "node/stats/sync_verdict.h"
 #include "run_impl.h"
 #include <stdlib.h>
@@ -123,6 +124,31 @@ replica_is_news(const struct run *r, const struct host *says, const struct host 
            r->world.now - r->place[primary->index].in_ring_at[replica->index] < WRITE_AGE;
 }
 
+/* True if the replica has just handed the key over, and two of its new owners have the write. A node
+ * that is cut off does not know that ring, and its peers' reports count for a second. */
+static bool
+key_has_moved(struct run *r, const struct host *replica, const struct operation *w)
+{
+    const struct view *v = atomic_load(&replica->node->view);
+    char text[KEY_NAME_MAX];
+    struct slice name = key_name(w->key, text);
+    uint64_t hash = store_hash(name);
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    const struct peers *peers = replica->loop[1].worker->peers;
+    unsigned holders = 0;
+
+    if (!v || !peers || host_now(replica) - peers->ring_since >= WRITE_AGE ||
+        view_holds(v, name, hash)) {
+        return false;
+    }
+    for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
+        struct host *h = host_at(r, replica, v, owner[n]);
+
+        holders += h && copy_of(h, hash).version >= w->version;
+    }
+    return holders >= 2;
+}
+
 static void
 write_check(struct run *r, const struct host *says, const struct operation *w)
 {
@@ -144,8 +170,9 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
             continue;
         }
         struct copy has = copy_of(replica, hash);
-        if (has.version < w->version && (has.has_value || (copy_of(primary, hash).has_value &&
-                                                           !value_may_lack(r, replica, w)))) {
+        if (has.version < w->version && !key_has_moved(r, replica, w) &&
+            (has.has_value ||
+             (copy_of(primary, hash).has_value && !value_may_lack(r, replica, w)))) {
             history_check_print(&r->history, w->key);
             sim_fail(&r->world, "key %u: node %u says \"in sync\", but node %u lacks operation %u",
                      w->key, says->index, replica->index, (unsigned)(w - r->history.op));
