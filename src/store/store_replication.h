@@ -149,6 +149,11 @@ enum store_merged store_decide_handoff(struct store_ctx *c, const struct store_r
 /* Returns a tombstone that replaces this version and no later one. It borrows the key. */
 struct store_record store_tombstone_over(const struct store_ctx *c, struct slice key,
                                          uint64_t version);
+/* Stores that tombstone as unverified, so that the node offers it to the key's primary. */
+void store_offer_tombstone(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
+/* True if this store has certainly removed a newer record of the key before record->as_of. The
+ * sender of the record has then lost that write, or has never had it. */
+bool store_knows_newer(struct store *s, uint64_t hash, const struct store_record *record);
 /*
  * While keep is true, tombstones outlive their time; the oldest go when their memory runs out.
  * Looks at up to budget buckets for released ones, and returns true if there are more to look at.

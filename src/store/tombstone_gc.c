@@ -122,6 +122,17 @@ tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struc
     return doubt_applies(doubt, r) && doubt + span >= c->wall ? RECORD_IN_DOUBT : RECORD_CURRENT;
 }
 
+bool
+store_knows_newer(struct store *s, uint64_t hash, const struct store_record *record)
+{
+    if (removals_newest(&s->removals, removals_part(hash)) <= record->version) {
+        return false;
+    }
+    uint64_t removed = removals_find(&s->removals, hash).exact.version;
+
+    return removed > record->version && removed < record->as_of;
+}
+
 /* -- notes for other nodes and later runs ------------------------------------------------------ */
 
 bool

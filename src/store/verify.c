@@ -214,3 +214,14 @@ store_tombstone_over(const struct store_ctx *c, struct slice key, uint64_t versi
                                   .expires = c->sec + c->store->config.tombstone_life,
                                   .tombstone = true };
 }
+
+void
+store_offer_tombstone(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version)
+{
+    struct store_record tombstone = store_tombstone_over(c, key, version);
+
+    tombstone.as_of = UINT64_MAX; /* the note of a newer record must not reject it */
+    if (store_merge(c, &tombstone) == STORE_MERGED) {
+        (void)store_mark_unverified(c, key, hash, tombstone.version);
+    }
+}

@@ -1,5 +1,7 @@
 #include "node/replication/ownership.h"
 #include "node/replication/copy_role.h"
+#include "node/replication/missed_writes.h"
+#include "settings/write_level.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 
@@ -9,7 +11,27 @@ struct sweep {
     struct store_ctx  *ctx;
     unsigned           spares; /* records that have become that */
     bool               has_same_owners;
+    uint64_t           recent_from; /* a version */
 };
+
+/*
+ * Drops a copy for a next ring that was given up. It gets no updates any more, and would be served
+ * if its owners left before the offer. But an owner may have failed unnoticed, and may return with
+ * an older value. So a tombstone stays, and a recent value leaves one for its older versions.
+ * At level quorum the value may be of a failed write, which must not delete the acknowledged one.
+ */
+static void
+copy_give_up(const struct sweep *s, const struct store_record *r, uint64_t hash)
+{
+    if (r->tombstone) {
+        return;
+    }
+    store_drop_unverified(s->ctx, r->key, hash, r->version);
+    if (r->version >= s->recent_from && r->version > 2 &&
+        write_level_of_key(s->node->settings, r->key) != WRITE_LEVEL_QUORUM) {
+        store_offer_tombstone(s->ctx, r->key, hash, r->version - 2);
+    }
+}
 
 static void
 sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
@@ -23,11 +45,20 @@ sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
         !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
         store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
         metric_add(&s->node->maintenance, M_STRAYS, 1);
-        /* It gets no updates any more, and would be served if its owners left before the offer. */
         if (s->has_same_owners && !view_holds(v, r->key, hash)) {
-            store_drop_unverified(s->ctx, r->key, hash, r->version);
+            copy_give_up(s, r, hash);
         }
     }
+}
+
+/* Returns the version since which a member may have missed writes. */
+static uint64_t
+recent_from(const struct store *store, const struct view *v, const struct store_ctx *ctx)
+{
+    if (v->degraded_at != 0) {
+        return store_version_at(store, v->degraded_at - MISSED_WRITES_NOTICE);
+    }
+    return store_version_of_time(store_time_of(store_settled_version(ctx)) - MISSED_WRITES_NOTICE);
 }
 
 /* True if no worker uses an older ring. */
@@ -96,6 +127,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
         walk->cursor = 0;
     }
     s.has_same_owners = view_has_same_owners(v);
+    s.recent_from = recent_from(n->store, v, ctx);
     if (!store_scan_kinds(ctx, &walk->cursor, budget, STORE_VERIFIED | STORE_NO_VALUES,
                           sweep_record, &s)) {
         return true;

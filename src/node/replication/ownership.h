@@ -4,7 +4,8 @@
  * Such a record may be outdated, or the only current one. The maintenance thread walks the store
  * once for each event (struct view: past). resync.h verifies or replaces the records, and handoff.h
  * hands the rest to their primaries. Records of keys that this node serves stay as they are. The
- * walk removes only what this node has copied for a next ring that was given up.
+ * walk removes only what this node has copied for a next ring that was given up; a tombstone then
+ * stands for a recent value.
  *
  * After any change of the ring, a second walk ranks the records by their new roles (copy_role.h).
  *

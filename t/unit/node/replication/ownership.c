@@ -40,7 +40,7 @@ begin(void)
     struct slice key;
     unsigned n = 0;
 
-    mesh_init(&m, NODES, NULL);
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", NULL });
     m.replicas = 2;
     mesh_settle_and_sweep(&m);
     do {
@@ -79,6 +79,49 @@ Test(ownership, copy_for_a_ring_that_was_given_up_is_not_served_after_the_owners
     cr_assert_str_eq(reply_of(PRIMARY, "set", " 0 0 3\r\nnew"), "STORED\r\n");
     owners_leave();
     cr_expect_str_eq(reply_of(OTHER, "mg", " v"), "EN\r\n");
+}
+
+/* The primary has crashed unnoticed, and its disk has an older value. */
+static void
+older_value_does_not_stay(void)
+{
+    struct store_ctx *ctx = m.node[PRIMARY].worker->ctx;
+    struct slice key = slice_of(name, strlen(name));
+    struct store_record older = { .key = key, .value = slice_of("a", 1), .version = 1000 };
+
+    m.held[PRIMARY][OTHER] = true;
+    m.place[REPLICA] = RING_UP;
+    mesh_settle_and_sweep(&m);
+    cr_assert(store_drop_foreign(ctx, key, store_hash(key), UINT64_MAX));
+    cr_assert_eq(store_merge(ctx, &older), STORE_MERGED);
+    memset(m.held, 0, sizeof m.held);
+    for (unsigned i = 0; i < 100 && store_unverified(m.node[OTHER].node->store) > 0; i++) {
+        mesh_wait(&m, 100 * USEC_PER_MSEC);
+    }
+    cr_expect_str_eq(reply_of(PRIMARY, "mg", " v"), "EN\r\n");
+}
+
+Test(ownership, copy_for_a_ring_that_was_given_up_still_removes_older_values)
+{
+    older_value_does_not_stay();
+}
+
+Test(ownership, tombstone_for_a_ring_that_was_given_up_still_removes_older_values)
+{
+    cr_assert_str_eq(reply_of(PRIMARY, "delete", ""), "DELETED\r\n");
+    older_value_does_not_stay();
+}
+
+Test(ownership, copy_for_a_ring_that_was_given_up_leaves_the_same_value_alone)
+{
+    m.place[REPLICA] = RING_UP;
+    memset(m.held, 0, sizeof m.held);
+    mesh_settle_and_sweep(&m);
+    for (unsigned i = 0; i < 100 && store_unverified(m.node[OTHER].node->store) > 0; i++) {
+        mesh_wait(&m, 100 * USEC_PER_MSEC);
+    }
+    cr_expect_eq(store_unverified(m.node[OTHER].node->store), 0);
+    cr_expect_str_eq(reply_of(PRIMARY, "mg", " v"), "VA 3\r\nold\r\n");
 }
 
 /* The copy may be the last one. */

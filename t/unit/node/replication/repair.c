@@ -684,6 +684,24 @@ Test(repair, primary_that_compares_loses_the_value_that_its_replica_has_replaced
     }
 }
 
+/* The replica has never served, so it repairs no node. Its primary has revived an old copy. */
+Test(repair, primary_loses_the_value_whose_successor_a_resyncing_replica_has_removed)
+{
+    struct store_ctx *replica = m.node[FORMER].worker->ctx;
+    uint64_t version = store_version_at(store_of(replica), m.node[FORMER].worker->now - SEC);
+
+    put(NEXT, "a", version);
+    store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version);
+    for (int is_newer = 0; is_newer < 2; is_newer++) {
+        take_over(true);
+        resync_await();
+        cr_expect_eq(get(), is_newer ? '-' : 'a', "the replica has removed %s version",
+                     is_newer ? "a newer" : "the same");
+        (void)store_drop_foreign(replica, key_slice(), store_hash(key_slice()), UINT64_MAX);
+        store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version + 256);
+    }
+}
+
 /* -- one link is down -------------------------------------------------------------------------- */
 
 Test(repair, replica_behind_a_dead_link_loses_only_the_changed_keys)
