@@ -33,7 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} reports {{ $value }} dead members"
-          description: "The cache has less memory. magpiectl status lists them. Restart them, or remove them with magpiectl forget."
+          description: "The cache has less memory. magpiectl status lists them. Restart them, start as many new nodes, or remove them with magpiectl forget."
       - alert: MagpieLinkFails
         expr: max without (fault) (magpie_cluster_link_fault) == 1
         for: 1m

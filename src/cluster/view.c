@@ -331,7 +331,7 @@ view_dead_count(const struct view *v)
     unsigned count = 0;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        count += v->node[i].state == MEMBER_DEAD;
+        count += v->node[i].state == MEMBER_DEAD && !v->node[i].is_superseded;
     }
     return count;
 }

@@ -28,6 +28,8 @@ struct view_node {
                                        and this node's return has yet to repair that */
     bool               has_stayed;  /* since they were last in sync, neither has restarted, and
                                        this node has served in one ring */
+    bool               is_superseded; /* it is dead and off the ring, and another node has brought
+                                         its capacity back. Only for reports */
 };
 
 #define VIEW_PAST_MAX    8u
@@ -162,7 +164,7 @@ void view_lose_past(struct view *v);
 void view_take_over(struct view *v, const struct view *before);
 void view_free(struct view *v);
 
-/* Returns the number of dead members, in the ring or not. */
+/* Returns the number of dead members that are not superseded, in the ring or not. */
 unsigned view_dead_count(const struct view *v);
 
 /* True if the node is dead and removed from the ring. It gets no links and no requests. */

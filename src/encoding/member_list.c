@@ -81,3 +81,9 @@ member_list_is_replaced(const struct listed_member *m)
 {
     return slice_is(m->state, "dead") && slice_is(member_list_value(m, "place"), "-");
 }
+
+bool
+member_list_is_superseded(const struct listed_member *m)
+{
+    return member_list_is_replaced(m) && slice_is(member_list_value(m, "superseded"), "yes");
+}

@@ -33,3 +33,5 @@ bool member_list_is_called(const struct listed_member *m, struct slice word);
 bool member_list_is_down(const struct listed_member *m);
 /* True if the member is dead and has no ring entry.  Another node may have its address. */
 bool member_list_is_replaced(const struct listed_member *m);
+/* True if such a member's capacity is back, so that it fails no check. */
+bool member_list_is_superseded(const struct listed_member *m);

@@ -3,6 +3,7 @@
  *
  * A member counts as dead until it is back, an operator forgets it, or swim drops it after three
  * days. Its ring entry does not matter. A forgotten member counts as one that has left.
+ * Reports leave out the dead members that others have replaced (membership_superseded.c).
  *
  * Push/pull carries both kinds as GOSSIP_GONE, and its digest covers the dead. So a node learns of
  * a death or its end even if it starts later or misses the broadcast.
@@ -13,11 +14,15 @@ uint64_t
 membership_dead_digest(const struct membership *c)
 {
     struct swim_member m;
+    struct gossip_message former;
     uint64_t sum = 0;
 
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
         if (m.state == MEMBER_DEAD) {
             sum += m.info->id * UINT64_C(0x9e3779b97f4a7c15) + m.incarnation;
+        }
+        if (membership_superseded_message(c, &m, &former)) {
+            sum += (m.info->id * UINT64_C(0xbf58476d1ce4e5b9) | 1) * (former.seq + UINT64_C(1));
         }
     }
     return sum;

@@ -99,6 +99,16 @@ void membership_dead_keep(struct membership *c, usec_t now);
 /* Stops counting a member as dead, on all nodes.  Returns false if it is not dead. */
 bool membership_dead_forget(struct membership *c, node_id id, usec_t now);
 
+/* -- membership_superseded.c ------------------------------------------------------------------- */
+
+/* Makes the GOSSIP_FORMER_SIZE of a member. Returns false if it has none. */
+bool membership_superseded_message(const struct membership *c, const struct swim_member *m,
+                                   struct gossip_message *ret);
+/* Takes such a message. The next view drops it unless swim has that death too. */
+void membership_superseded_heard(struct membership *c, const struct gossip_message *m);
+/* Completes a view that is about to replace c->view. */
+void membership_superseded_on_view(struct membership *c, struct view *v);
+
 /* -- membership_disk.c ------------------------------------------------------------------------- */
 
 /* Go on with the saved votes if they are of the cluster of that ring, or give them up. Call one

@@ -105,6 +105,7 @@ membership_free(struct membership *c)
     buf_free(&c->bytes);
     free(c->absent.items);
     free(c->given_up.items);
+    free(c->superseded.deaths.items);
     free(c->majority.heard.items);
     free(c->barrier.confirmed.items);
     free(c->barrier.neighbours.items);

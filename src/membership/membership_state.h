@@ -264,6 +264,12 @@ struct membership_stand_in {
     bool     is_complete; /* that is the ring of the latest view, and it still is complete */
 };
 
+/* See membership_superseded.c. */
+struct membership_superseded {
+    struct membership_list deaths; /* struct death, sorted by id */
+    uint32_t               size;   /* the former size for the next death; 0: not known yet */
+};
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
@@ -298,6 +304,7 @@ struct membership {
     struct membership_restore  restore;
     struct membership_stand_in stand_in;
     struct membership_stop     stop;
+    struct membership_superseded superseded;
     struct membership_votes    votes;
     /* The ring. */
     uint64_t digest; /* of all ring entries */

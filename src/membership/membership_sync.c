@@ -182,7 +182,8 @@ state_add_all(struct membership *c, struct buf *out)
         }
     }
     for (size_t i = 1; swim_member_at(c->swim, i, &member); i++) {
-        if (membership_dead_message(&member, c->swim_now, &m) && !state_add(&m, out)) {
+        if ((membership_dead_message(&member, c->swim_now, &m) && !state_add(&m, out)) ||
+            (membership_superseded_message(c, &member, &m) && !state_add(&m, out))) {
             return false;
         }
     }

@@ -201,6 +201,7 @@ membership_view_step(struct membership *c, usec_t now)
     membership_anti_entropy_on_view(c, v, now);
     membership_former_keys_on_view(c, v);
     membership_stand_in_on_view(c, v, now);
+    membership_superseded_on_view(c, v);
     if (c->ring_missed) {
         view_lose_past(v);
     }

@@ -259,6 +259,22 @@ get_origin(struct input *in, struct gossip_message *m)
 }
 
 static char *
+put_former_size(char *p, const struct gossip_message *m)
+{
+    p = put(p, m->id, 8);
+    p = put(p, m->incarnation, 8);
+    return put(p, m->seq, 4);
+}
+
+static void
+get_former_size(struct input *in, struct gossip_message *m)
+{
+    m->id = get(in, 8);
+    m->incarnation = get(in, 8);
+    m->seq = (uint32_t)get(in, 4);
+}
+
+static char *
 put_gone(char *p, const struct gossip_message *m)
 {
     p = put(p, m->state == MEMBER_LEFT, 1);
@@ -350,6 +366,9 @@ put_body(char *p, const struct gossip_message *m)
         break;
     case GOSSIP_ORIGIN:
         p = put_origin(p, m);
+        break;
+    case GOSSIP_FORMER_SIZE:
+        p = put_former_size(p, m);
         break;
     }
     return p;
@@ -462,6 +481,9 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
     case GOSSIP_ORIGIN:
         get_origin(in, m);
         break;
+    case GOSSIP_FORMER_SIZE:
+        get_former_size(in, m);
+        break;
     case GOSSIP_GONE:
         get_gone(in, m, &r->info);
         break;
@@ -511,7 +533,7 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) &&
-            (type < GOSSIP_VOTE || type > GOSSIP_ORIGIN)) {
+            (type < GOSSIP_VOTE || type > GOSSIP_FORMER_SIZE)) {
             continue;
         }
         in.rest.len = (size_t)len;

@@ -134,6 +134,8 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_AGREE:
     case GOSSIP_AGREED:
         return TLV + 4 + 8;
+    case GOSSIP_FORMER_SIZE:
+        return TLV + 8 + 8 + 4;
     case GOSSIP_ORIGIN:
         return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:

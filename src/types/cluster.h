@@ -63,8 +63,12 @@ enum cluster_gap {
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
 #define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
+#define CLUSTER_GROUP_JOINS  0x20000u /* it knows RING_PROPOSER_GROUP */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
+
+/* In member_info.ring_ops: the joining node is ready to take over from the ring of ring_digest. */
+#define CLUSTER_CAUGHT_UP (1u << 31)
 
 /* The seeds of a node, or those that an invitation requires. */
 enum {
@@ -87,7 +91,7 @@ struct member_info {
     uint8_t             phase;       /* enum member_phase */
     uint8_t             version_min, version_max; /* of the protocols between nodes */
     uint64_t            features;    /* bits, see above */
-    uint32_t            ring_ops;    /* number of its ring entries */
+    uint32_t            ring_ops;    /* number of its ring entries, and CLUSTER_CAUGHT_UP */
     uint64_t            ring_digest;
     uint64_t            ready;       /* digest of the next ring for which it has resynced; 0:
                                         none */
@@ -185,6 +189,9 @@ cluster_entry_votes(const struct ring_entry *op)
 
 #define RING_CHANGES_MAX 7u /* of one epoch; they fit a datagram beside any vote */
 
+/* The proposer of a change that is no entry itself: it makes all JOINING entries UP. */
+#define RING_PROPOSER_GROUP UINT64_MAX
+
 /* The entries that turn one ring into the next, sorted by node. */
 struct ring_changes {
     unsigned          count;
@@ -220,6 +227,8 @@ enum gossip_kind {
     GOSSIP_ORIGIN,   /* digest: of the sender's installation, or 0; seq: an invitation for a
                         receiver with these seeds (CLUSTER_SEEDS_*); refused: the sender takes the
                         caller for a stranger. Only in a state */
+    GOSSIP_FORMER_SIZE, /* id, incarnation of a dead member; seq: the cluster's size before that
+                           death, or 0 if the member is superseded. Only in a state */
 };
 
 struct gossip_message {

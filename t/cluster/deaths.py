@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A dead member stays visible on every node until it is back or an operator forgets it."""
+"""A dead member stays visible on every node until it is back, superseded or forgotten."""
 
 import json
 import os
@@ -45,8 +45,8 @@ def death_outlasts_replacement():
         c.kill(2)
         all_count(c, 1, "dead after replace_after")
         reported(c.node(0), name)
-        late = c.add()
-        all_count(c, 1, "a node that joins later counts it")
+        late = c.add(weight=0)
+        all_count(c, 1, "a node that joins later, and brings no memory, counts it")
         least = c.node(0).figure(since)
         tap.ok(c.node(late).figure(since) >= max(1, least - 1), "and knows since when")
         reported(c.node(late), name)
@@ -57,5 +57,28 @@ def death_outlasts_replacement():
         tap.is_(c.node(0).ctl("sync-status", "--wait", str(int(AGREE)))[0], 0, "sync-status is 0")
 
 
+def new_node_supersedes_a_dead_one():
+    """No operator is needed, whichever node is asked."""
+    with Cluster(3, replace_after="1s", http="127.0.0.1:0") as c:
+        names = ["127.0.0.1:%d" % port for port in c.client_ports[:2]]
+        for index in range(2):
+            c.kill(index)
+            all_count(c, 1, "a death counts")
+            c.add()
+            all_count(c, 0, "until a new node has joined")
+        for node in c.running():
+            code, text = node.ctl("sync-status", "--wait", str(int(AGREE)))
+            tap.ok(code == 0 and text.startswith("in sync: 3 nodes"), "sync-status", text)
+            text = node.ctl("status")[1]
+            tap.ok("3 of 3 nodes alive" in text and "\ndead" not in text
+                   and re.search(r"\nsuperseded +%s, dead .* and 1 more" % names[1], text),
+                   "status", text)
+            status = json.loads(node.ctl("status", "--json")[1])
+            tap.is_((status["dead"], {m["client"] for m in status["superseded_members"]}),
+                    (0, set(names)), "JSON")
+            tap.is_(node.ctl("nodes")[1].count(" superseded "), 2, "nodes lists both")
+        tap.ok(wait_until(lambda: "no dead members remain" in c.node(2).stderr()), "the log")
+
+
 if __name__ == "__main__":
-    tap.run([death_outlasts_replacement])
+    tap.run([death_outlasts_replacement, new_node_supersedes_a_dead_one])

@@ -58,6 +58,7 @@ check_message(const struct gossip_message *m)
     case GOSSIP_DIGEST:
     case GOSSIP_AGREE:
     case GOSSIP_AGREED:
+    case GOSSIP_FORMER_SIZE:
     case GOSSIP_ORIGIN:
         break;
     case GOSSIP_VOTE:

@@ -379,7 +379,8 @@ node_end(struct node *n)
     buf_free(&c->bytes);
     struct membership_list *lists[] = { &c->absent, &c->send, &c->sync, &c->tcp, &c->note,
                                         &c->message, &c->info, &c->majority.heard,
-                                        &c->barrier.confirmed, &c->barrier.neighbours };
+                                        &c->barrier.confirmed, &c->barrier.neighbours,
+                                        &c->superseded.deaths };
 
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         free(lists[i]->items);
@@ -419,6 +420,7 @@ node_copy(const struct node *was)
     c->barrier.confirmed = ids_copy(c, &was->control.barrier.confirmed);
     c->barrier.neighbours = ids_copy(c, &was->control.barrier.neighbours);
     c->majority.heard = ids_copy(c, &was->control.majority.heard);
+    c->superseded = (struct membership_superseded){ .size = 0 }; /* only reports use it */
     c->votes.consensus = &n->consensus;
     c->ops = ring_entries_copy(was->control.ops, NULL);
     /* No modelled node restarts with records. */

@@ -132,7 +132,7 @@ def views(c):
     told = parsed(ctl("stats", "cluster", "--json"), "stats cluster --json").get("stats", {})
     tap.is_(told.get(rows["self"], {}).get("state"), "alive", "names with colons nest")
     tap.is_(parsed(ctl("sync-status", "--wait", "30", "--json"), "sync-status --json"),
-            {"in_sync": True, "nodes": 3, "replicas": 2, "partial_copies": False,
+            {"in_sync": True, "nodes": 3, "superseded": 0, "replicas": 2, "partial_copies": False,
              "surviving_hits": None, "problems": []}, "in sync")
     tap.is_([ctl("where")[0], ctl("nodes", "x")[0], ctl("get", "k", "--all")[0]], [USAGE] * 3,
             "wrong usage")

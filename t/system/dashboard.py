@@ -156,6 +156,17 @@ def remembers_a_death(page, address):
     tap.ok(shows(page, NAMES[2], "#scope-note"), "and says that the node's history is missing")
 
 
+def lists_a_superseded_node(page):
+    """A new node has joined in place of a dead one."""
+    with Cluster(3, replace_after="1s", http="127.0.0.1:0") as cluster:
+        open_page(page, "http://127.0.0.1:%d/" % port_of(cluster.node(0)))
+        cluster.kill(2)
+        cluster.add()
+        tap.ok(shows(page, ":%d" % cluster.client_ports[2], "#superseded"), "it is listed")
+        tap.ok(shows(page, "All is well", "#verdict"), "and is no fault", page.value(VERDICT))
+        tap.ok(shows(page, "3 of 3", "#ring"), "nor counted as a node")
+
+
 def fill(node):
     """Stores more than the node has room for."""
     with node.conn() as c:
@@ -459,6 +470,7 @@ def in_a_browser():
         tap.guarded(shows_a_full_node_alone, page, alone)
         tap.guarded(shows_memory_without_compression, page)
         tap.guarded(says_no_majority, page)
+        tap.guarded(lists_a_superseded_node, page)
         tap.guarded(wants_a_token, page)
 
 

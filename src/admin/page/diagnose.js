@@ -65,8 +65,8 @@ function* replaced({ nodes }) {
                 `${names(dead)} ${are(dead)} dead for ${roughly(longest)}. Clients are served ` +
                 `by ${nodes.length - dead.length} of ${nodes.length} nodes, with less memory.`,
             todo:
-                `Start ${dead.length > 1 ? "them" : "it"} again. If a node will not return: ` +
-                `magpiectl forget ${name(dead[0])}`,
+                `Start ${dead.length > 1 ? "them" : "it"} again, or as many new nodes. ` +
+                `If the cluster is to stay smaller: magpiectl forget ${name(dead[0])}`,
         };
     }
 }

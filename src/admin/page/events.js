@@ -1,7 +1,7 @@
 // events.js - lists the events that the nodes remember, the newest first.
 
 import { byId, make } from "./dom.js";
-import { moment, printable } from "./format.js";
+import { moment, nameOf, printable } from "./format.js";
 
 const SHOWN = 200;
 
@@ -64,10 +64,11 @@ export class Events {
     #list = byId("events");
     #items = new Map(); // they stay in place, so that a screen reader reads only new ones
 
-    show({ history, nodes }) {
+    show({ history, nodes, superseded }) {
         const events = history.events().filter(({ what }) => Object.hasOwn(WORDS, what));
         const names = new Map([
             ...events.filter(({ label }) => label).map(({ id, label }) => [id, printable(label)]),
+            ...superseded.map((member) => [member.node, nameOf(member)]),
             ...nodes.map(({ id, name }) => [id, name]),
         ]);
         const before = this.#items;

@@ -2,7 +2,7 @@
 
 import { linkFaults } from "./diagnose.js";
 import { byId, say } from "./dom.js";
-import { bytes, count, many, NOTHING, percent, printable, roughly, usec } from "./format.js";
+import { bytes, count, many, nameOf, NOTHING, percent, printable, roughly, usec } from "./format.js";
 import { survivalText } from "./survival.js";
 import { Table } from "./table.js";
 
@@ -89,6 +89,13 @@ function linksNote(nodes) {
     return faults.slice(0, 3).join("; ") + more;
 }
 
+// Dead nodes that new ones have replaced, the latest first.
+function supersededNote(members) {
+    const names = [...members].sort((a, b) => a.since - b.since).map(nameOf);
+    const more = names.length > 3 ? ` and ${names.length - 3} more` : "";
+    return names.length > 0 ? `Superseded by new nodes: ${names.slice(0, 3).join(", ")}${more}.` : "";
+}
+
 const figure = (name, format, value) => ({ name, end: true, cell: live(format, value) });
 
 const COLUMNS = [
@@ -121,9 +128,10 @@ export class Members {
         this.#table = new Table(place, "Nodes", COLUMNS, "None.");
     }
 
-    show({ nodes, cluster }) {
+    show({ nodes, cluster, superseded }) {
         this.#table.show(nodes, (node) => node.id);
         say(byId("links"), linksNote(nodes));
+        say(byId("superseded"), supersededNote(superseded));
         say(byId("survival"), survivalText({ cluster }));
     }
 }

@@ -42,8 +42,14 @@ export class Sampler {
             const since = this.#history.since();
             this.#history.take(await this.#list(`history&since=${since}`), since);
         }
-        const nodes = [...this.#nodes.values()];
-        return { at: Date.now(), cluster, ring: this.#ring, history: this.#history, nodes };
+        return {
+            at: Date.now(),
+            cluster,
+            ring: this.#ring,
+            history: this.#history,
+            nodes: [...this.#nodes.values()],
+            superseded: cluster.members.filter((member) => member.superseded),
+        };
     }
 
     // A list that the node does not know is empty: it may be older than the page's wishes.
@@ -59,13 +65,14 @@ export class Sampler {
     }
 
     #members(cluster) {
-        const here = new Set(cluster.members.map((member) => member.node));
+        const members = cluster.members.filter((member) => !member.superseded);
+        const here = new Set(members.map((member) => member.node));
         for (const id of this.#nodes.keys()) {
             if (!here.has(id)) {
                 this.#nodes.delete(id);
             }
         }
-        for (const member of cluster.members) {
+        for (const member of members) {
             const node = this.#nodes.get(member.node) ?? {
                 id: member.node,
                 lists: {},

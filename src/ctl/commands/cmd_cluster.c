@@ -70,6 +70,7 @@ static const struct text_table_column node_columns[] = {
     { NULL, "acts", .kind = TEXT_TABLE_NUMBER },
     { NULL, "voter", .kind = TEXT_TABLE_NUMBER },
     { NULL, "workers", .kind = TEXT_TABLE_NUMBER },
+    { NULL, "superseded", .kind = TEXT_TABLE_NUMBER },
 };
 
 /* Returns the member's value for the column with this JSON name. */
@@ -83,14 +84,18 @@ member_cell(const struct listed_member *m, const char *column)
 }
 
 static void
-node_add(struct text_table *t, const struct listed_member *m, struct slice ring)
+node_add(struct text_table *t, const struct listed_member *m, struct slice ring, bool is_json)
 {
     struct listed_member in_ring = member_list_find(ring, m->id);
 
     for (size_t i = 0; i < t->columns; i++) {
         const char *column = t->column[i].name;
 
-        text_table_add(t, member_cell(strstr(column, "share") ? &in_ring : m, column));
+        if (!is_json && strcmp(column, "state") == 0 && member_list_is_superseded(m)) {
+            text_table_add(t, SLICE("superseded"));
+        } else {
+            text_table_add(t, member_cell(strstr(column, "share") ? &in_ring : m, column));
+        }
     }
 }
 
@@ -155,7 +160,7 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     }
     rest = stat_query_of(&cluster);
     while (!e && member_list_next(&rest, &m)) {
-        node_add(&t, &m, stat_query_of(&ring));
+        node_add(&t, &m, stat_query_of(&ring), (c->given & SUBCOMMAND_JSON) != 0);
     }
     if (!e && cluster.len == 0) {
         e = cmd_cluster_self(&c->link, &self, d);

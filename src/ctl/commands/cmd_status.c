@@ -79,12 +79,12 @@ status_print_compression(struct slice rows)
     }
 }
 
-/* Takes the next dead member, and the seconds since its death. */
+/* Takes the next dead member that is superseded, or that is not, and the seconds since it died. */
 static bool
-dead_next(struct slice *rest, struct listed_member *ret, uint64_t *ret_since)
+dead_next(struct slice *rest, bool superseded, struct listed_member *ret, uint64_t *ret_since)
 {
     while (member_list_next(rest, ret)) {
-        if (slice_is(ret->state, "dead") &&
+        if (slice_is(ret->state, "dead") && member_list_is_superseded(ret) == superseded &&
             num_parse_u64(member_list_value(ret, "since"), ret_since)) {
             return true;
         }
@@ -100,11 +100,36 @@ status_print_dead(struct slice rows)
     uint64_t since;
     char text[32];
 
-    while (dead_next(&rows, &dead, &since)) {
+    while (dead_next(&rows, false, &dead, &since)) {
         text_table_seconds((double)since, text, sizeof text);
         printf("dead         %.*s for %s; %s\n", (int)dead.name.len, dead.name.ptr, text,
                is_minority ? "check the network first" : "start it or forget it");
     }
+}
+
+/* Prints one line, because a cluster that scales automatically can have hundreds. */
+static void
+status_print_superseded(struct slice rows)
+{
+    struct slice last = SLICE("");
+    struct listed_member dead;
+    uint64_t since, least = UINT64_MAX;
+    size_t count = 0;
+    char text[32];
+
+    for (; dead_next(&rows, true, &dead, &since); count++) {
+        last = since <= least ? dead.name : last;
+        least = since <= least ? since : least;
+    }
+    if (count == 0) {
+        return;
+    }
+    text_table_seconds((double)least, text, sizeof text);
+    printf("superseded   %.*s, dead for %s", (int)last.len, last.ptr, text);
+    if (count > 1) {
+        printf(", and %zu more", count - 1);
+    }
+    puts("; nothing to do");
 }
 
 static void
@@ -126,14 +151,14 @@ status_print_trouble(struct slice rows)
 }
 
 static void
-status_say_dead(struct output *s, struct slice rows)
+status_say_dead(struct output *s, struct slice rows, bool superseded)
 {
     struct listed_member dead;
     uint64_t since;
     int64_t count = 0;
 
-    json_open(&s->json, "dead_members", '[');
-    for (; dead_next(&rows, &dead, &since); count++) {
+    json_open(&s->json, superseded ? "superseded_members" : "dead_members", '[');
+    for (; dead_next(&rows, superseded, &dead, &since); count++) {
         json_open(&s->json, NULL, '{');
         json_put_string(&s->json, "name", dead.name);
         json_put_string(&s->json, "client", dead.client);
@@ -141,7 +166,7 @@ status_say_dead(struct output *s, struct slice rows)
         json_close(&s->json, '}');
     }
     json_close(&s->json, ']');
-    json_put_int(&s->json, "dead", count);
+    json_put_int(&s->json, superseded ? "superseded" : "dead", count);
 }
 
 /* Prints a fault between two members, if it is one. s: the JSON output, or NULL for text. */
@@ -197,7 +222,8 @@ release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_relea
 
     while (member_list_next(rest, &m)) {
         *ret_release = member_list_value(&m, "magpie_version");
-        if (ret_release->len > 0 && !slice_is(*ret_release, "-")) {
+        if (ret_release->len > 0 && !slice_is(*ret_release, "-") &&
+            !member_list_is_superseded(&m)) {
             *ret_name = m.name;
             return true;
         }
@@ -307,6 +333,7 @@ status_print_cluster(struct slice rows)
     status_print_trouble(rows);
     status_put_faults(NULL, rows);
     status_print_dead(rows);
+    status_print_superseded(rows);
 }
 
 /* Leaves *ret empty if the server lacks the command or denies it. */
@@ -398,7 +425,8 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     }
     if (cluster.len > 0) {
         status_say_releases(&s, cluster);
-        status_say_dead(&s, cluster);
+        status_say_dead(&s, cluster, false);
+        status_say_dead(&s, cluster, true);
         json_open(&s.json, "link_faults", '[');
         status_put_faults(&s, cluster);
         json_close(&s.json, ']');

@@ -23,7 +23,8 @@ struct round {
     struct member_poll    poll;     /* its link is to the server that the user named */
     struct buf            cluster;  /* that server's "stats cluster" */
     struct buf            report;   /* "STAT name client problem" for each node not in sync */
-    size_t                replaced; /* dead members without a ring entry */
+    size_t                replaced; /* dead members without a ring entry, unless superseded */
+    size_t                nodes;    /* members that are not superseded */
     enum copies_text_keys keys;     /* by all members that have answered */
 };
 
@@ -227,7 +228,7 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
 
     member_poll_fini(&r->poll);
     r->cluster.len = r->report.len = 0;
-    r->replaced = 0;
+    r->replaced = r->nodes = 0;
     r->keys = COPIES_TEXT_ALL;
     *ret_all = true;
     e = e ? e : answer_read(r->poll.link, &r->cluster, d);
@@ -236,6 +237,10 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
     for (size_t i = 0; !e && i < r->poll.count; i++) {
         const struct member_reply *m = &r->poll.reply[i];
 
+        if (member_list_is_superseded(&m->member)) {
+            continue;
+        }
+        r->nodes++;
         if (!(member_list_is_replaced(&m->member) ? member_report_replaced(r, m)
                                                   : member_report(r, m, ret_all))) {
             return err_set(d, ERR_NOMEM, "out of memory for the report");
@@ -254,7 +259,7 @@ cmd_sync_status_check(struct text_client *l, size_t nodes)
     bool all = false;
     err_t e = round_run(&r, &all, NULL);
 
-    all = !e && all && r.poll.count - r.replaced == nodes;
+    all = !e && all && r.nodes - r.replaced == nodes;
     round_fini(&r);
     return all;
 }
@@ -292,8 +297,8 @@ round_print_in_sync(const struct round *r)
     struct slice a = r->poll.cluster;
     char text[COPIES_TEXT_MAX];
 
-    printf("in sync: %zu nodes, %s", r->poll.count,
-           copies_text_keys(r->keys, stat_query_number(a, "replicas"), r->poll.count, text));
+    printf("in sync: %zu nodes, %s", r->nodes,
+           copies_text_keys(r->keys, stat_query_number(a, "replicas"), r->nodes, text));
     if (r->keys != COPIES_TEXT_ALL &&
         copies_text_survival(stat_rows_find(a, "surviving_hits"), text)) {
         printf("; %s a node", text);
@@ -320,7 +325,8 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     }
     output_begin(&s);
     json_put_bool(&s.json, "in_sync", all);
-    json_put_int(&s.json, "nodes", (int64_t)r->poll.count);
+    json_put_int(&s.json, "nodes", (int64_t)r->nodes);
+    json_put_int(&s.json, "superseded", (int64_t)(r->poll.count - r->nodes));
     stat_json_put(&s.json, "replicas", stat_rows_find(r->poll.cluster, "replicas"));
     stat_json_put(&s.json, "partial_copies", partial_copies_of(r, all));
     stat_json_put(&s.json, "surviving_hits", stat_rows_find(r->poll.cluster, "surviving_hits"));

@@ -441,14 +441,15 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     }
 }
 
-/* Returns the replaced member that died last, or NULL. */
+/* Returns the replaced member that died last and is not superseded, or NULL. */
 static const struct view_node *
 dead_latest(const struct view *v)
 {
     const struct view_node *latest = NULL;
 
     for (uint16_t i = 0; i < v->count; i++) {
-        if (view_node_is_replaced(&v->node[i]) && (!latest || v->node[i].since > latest->since)) {
+        if (view_node_is_replaced(&v->node[i]) && !v->node[i].is_superseded &&
+            (!latest || v->node[i].since > latest->since)) {
             latest = &v->node[i];
         }
     }
@@ -460,7 +461,7 @@ cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, us
 {
     char name[NAME_MAX_BYTES];
     const struct view_node *n;
-    unsigned count;
+    unsigned count, members = 0;
     bool due = last->count > 0 && now >= last->at + DEAD_EVERY;
 
     if (v->number == last->view && !due) {
@@ -471,11 +472,14 @@ cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, us
     if (count == last->count && v->ring_digest == last->ring_digest && !due) {
         return;
     }
+    for (uint16_t i = 0; i < v->count; i++) {
+        members += !v->node[i].is_superseded;
+    }
     n = dead_latest(v);
     if (n) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: %u of %u members dead, %s for %lld s; the cache is smaller, start the "
-                 "node or run magpiectl forget", count, v->count, member_name(&n->info, name),
+                 "node or run magpiectl forget", count, members, member_name(&n->info, name),
                  (long long)((now - n->since) / USEC_PER_SEC));
     } else if (count == 0 && last->count > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: no dead members remain");

@@ -140,12 +140,13 @@ cluster_emit_totals(struct stats_sink *s, const struct view *v)
     struct sync_verdict own = sync_verdict_of(n, v, s->worker->now, s->members);
     struct quorum_status quorum = quorum_status_of(v);
     struct survival survival = survival_of(v, s->hits);
-    int64_t in_state[MEMBER_LEFT + 1] = { 0 }, acting = 0;
+    int64_t in_state[MEMBER_LEFT + 1] = { 0 }, acting = 0, superseded = 0;
     struct metrics_sum counts;
 
     for (uint16_t i = 0; i < v->count; i++) {
         in_state[v->node[i].state]++;
         acting += v->node[i].serving;
+        superseded += v->node[i].is_superseded;
     }
     stats_counts(n, &counts);
 #define STATS_ROWS ROWS_OF_CLUSTER
