@@ -35,12 +35,19 @@ groups:
           summary: "{{ $labels.instance }} reports {{ $value }} dead members"
           description: "The cache has less memory. magpiectl status lists them. Restart them, start as many new nodes, or remove them with magpiectl forget."
       - alert: MagpieLinkFails
-        expr: max without (fault) (magpie_cluster_link_fault) == 1
+        expr: max without (fault) (magpie_cluster_link_fault{fault!="relayed"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} fails"
           description: "Commands fail, or the peer lacks writes. Stop no node. Check TCP on the cluster port between the two, and their load."
+      - alert: MagpieLinkRelayed
+        expr: magpie_cluster_link_fault{fault="relayed"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} works only through a third node"
+          description: "Commands work, but the cluster is not in sync. Check TCP on the cluster port between the two."
       - alert: MagpieFewHitsSurvive
         # The ratio is absent while it is unknown.  With replicas=1, no hit is meant to survive.
         expr: >

@@ -56,6 +56,7 @@ node_is_back(struct slice cluster)
 
     return admin_row_equals(cluster, "phase", "syncing") &&
            slice_is(member_list_value(&self, "in_ring"), "yes") &&
+           !slice_is(member_list_value(&self, "unreachable"), "yes") &&
            !admin_row_equals(cluster, "acting", "0");
 }
 

@@ -262,6 +262,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_VOTED:
         case GOSSIP_ORIGIN:
         case GOSSIP_FORMER_SIZE:
+        case GOSSIP_LINK:
             break;
         }
     }

@@ -13,6 +13,7 @@
  * enough, because that node's own firewall may cause it. In a cluster of two, a retry counts.
  *
  * A member that is silent on a data link is dead after config.silence, if helpers confirm that.
+ * A member that announces CLUSTER_UNREACHABLE is dead at once, and does not refute that.
  *
  * Id conflicts: a later run (greater nonce) at another address is rejected, unless the earlier one
  * has left or has been dead for 5 s. A new run at the same address replaces the old one at once.

@@ -110,7 +110,8 @@ self_refute(struct swim *s, uint64_t incarnation, node_id from, bool is_dead)
 {
     struct member_info info = *swim_self(s)->info;
 
-    if (s->leaving || incarnation < info.incarnation ||
+    if (s->leaving || (info.features & CLUSTER_UNREACHABLE) != 0 ||
+        incarnation < info.incarnation ||
         incarnation - info.incarnation > AHEAD_SELF_MAX) {
         return;
     }
@@ -295,8 +296,8 @@ member_describe(struct swim *s, uint16_t index, const struct member_info *kept)
     }
 }
 
-void
-swim_update_alive(struct swim *s, const struct member_info *info)
+static void
+alive_apply(struct swim *s, const struct member_info *info)
 {
     uint16_t                  index = member_table_find(&s->table, info->id);
     const struct member_info *kept;
@@ -325,6 +326,17 @@ swim_update_alive(struct swim *s, const struct member_info *info)
         member_renew(s, index, kept);
     } else {
         member_describe(s, index, kept);
+    }
+}
+
+void
+swim_update_alive(struct swim *s, const struct member_info *info)
+{
+    node_id self = swim_self(s)->info->id;
+
+    alive_apply(s, info);
+    if ((info->features & CLUSTER_UNREACHABLE) != 0 && info->id != self) {
+        swim_update_dead(s, info->id, info->incarnation, self);
     }
 }
 

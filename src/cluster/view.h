@@ -174,6 +174,13 @@ view_node_is_replaced(const struct view_node *n)
     return n->state == MEMBER_DEAD && !n->in_ring && !n->in_next;
 }
 
+/* True if the node counts as dead only until its data links work. It keeps its links. */
+static inline bool
+view_node_is_unreachable(const struct view_node *n)
+{
+    return n->state == MEMBER_DEAD && (n->info.features & CLUSTER_UNREACHABLE) != 0;
+}
+
 /* True if the node is given up for now.  One that is still a primary may well be alive. */
 static inline bool
 view_node_is_out(const struct view_node *n)

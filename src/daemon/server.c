@@ -34,7 +34,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-/* Descriptors for short connections on the cluster port and for data links. */
+/* Descriptors for short connections on the cluster port, for data links and for relays. */
 #define SERVER_CLUSTER_FDS(threads) (256u + 2048u * (unsigned)(threads)) /* 1,000 members */
 
 /* -- startup ----------------------------------------------------------------------------------- */

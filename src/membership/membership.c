@@ -135,6 +135,9 @@ membership_announce(struct membership *c, usec_t now)
 {
     struct member_info said = c->self;
 
+    if (c->unreachable.state == UNREACHABLE_OUT) {
+        return; /* a new incarnation would end its death */
+    }
     said.phase = c->stop.stage == STOP_ANNOUNCED ? PHASE_DRAINING : said.phase;
     membership_swim_step(c, &(struct swim_event){ .kind = SWIM_INFO, .info = &said }, now);
 }
@@ -197,6 +200,7 @@ ring_steps_run(struct membership *c, usec_t now)
     }
     membership_wake_by(c, c->ring_wake);
     membership_self_step(c, now);
+    membership_unreachable_step(c, now);
     isolation_step(c);
     membership_clock_step(c, now);
     if (c->members_moved && !c->is_routine) {
@@ -429,6 +433,28 @@ void
 membership_peer_silent(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
     control_event(c, &(struct swim_event){ .kind = SWIM_PEER_SILENT, .id = id }, now, out);
+}
+
+static void
+link_event(struct membership *c, node_id id, bool is_usable, usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    membership_unreachable_tell(c, id, is_usable);
+    membership_swim_step(c, &(struct swim_event){ .kind = SWIM_TICK }, now);
+    c->is_routine = call_is_routine(c, now);
+    membership_finish(c, now, out);
+}
+
+void
+membership_peer_unusable(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    link_event(c, id, false, now, out);
+}
+
+void
+membership_peer_usable(struct membership *c, node_id id, usec_t now, struct membership_out *out)
+{
+    link_event(c, id, true, now, out);
 }
 
 void

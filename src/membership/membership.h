@@ -43,6 +43,7 @@ enum membership_event_kind {
                           unknown nodes: a joining node receives all past removals */
     MEMBERSHIP_ISOLATED,          /* this node began (on) or ceased (!on) to seem isolated */
     MEMBERSHIP_MINORITY,          /* this node lost (on) or regained (!on) a majority of the ring */
+    MEMBERSHIP_UNREACHABLE,       /* most nodes cannot use its data links (on), or can again */
     MEMBERSHIP_EPOCH,             /* the view has a new agreed ring */
     MEMBERSHIP_FACTS,             /* it began (on) or ceased (!on) to gossip single ring entries */
     MEMBERSHIP_STALLED,           /* its requests get no decision, so it uses facts */
@@ -170,6 +171,11 @@ void membership_probe_answered(struct membership *c, node_id id, uint64_t nonce,
 void membership_peer_alive(struct membership *c, node_id id, usec_t now,
                            struct membership_out *out);
 void membership_peer_silent(struct membership *c, node_id id, usec_t now,
+                            struct membership_out *out);
+/* No route of a data link brings an answer from a member, or one does again. */
+void membership_peer_unusable(struct membership *c, node_id id, usec_t now,
+                              struct membership_out *out);
+void membership_peer_usable(struct membership *c, node_id id, usec_t now,
                             struct membership_out *out);
 /* A member refused the connection of a data link or probe: its process has ended. */
 void membership_peer_refused(struct membership *c, node_id id, usec_t now,

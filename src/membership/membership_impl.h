@@ -310,6 +310,15 @@ void membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_
 /* Tracks whether the cluster is degraded. */
 void membership_anti_entropy_step(struct membership *c, usec_t now);
 
+/* -- membership_unreachable.c ------------------------------------------------------------------ */
+
+/* Sends a member a GOSSIP_LINK. */
+void membership_unreachable_tell(struct membership *c, node_id id, bool is_usable);
+void membership_unreachable_received(struct membership *c, node_id from,
+                                     const struct gossip_message *m, usec_t now);
+/* Changes c->unreachable.state by the reports. membership_self_step() follows that state. */
+void membership_unreachable_step(struct membership *c, usec_t now);
+
 /* -- membership_stand_in.c --------------------------------------------------------------------- */
 
 /* Tracks whether the ring of c->view is complete. */

@@ -452,6 +452,10 @@ membership_self_step(struct membership *c, usec_t now)
         membership_leave_step(c, now);
     } else if (c->self.phase == PHASE_JOINING) {
         join_step(c, now);
+    } else if (c->unreachable.state != UNREACHABLE_NO) {
+        if (c->self.phase == PHASE_UP) {
+            entry_resync(c, now); /* it takes over again only after its return */
+        }
     } else if (c->self.phase == PHASE_SYNCING) {
         sync_step(c, now);
     } else {

@@ -23,7 +23,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.features |= CLUSTER_REMOVALS | CLUSTER_COPIES;
     c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
                         (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
-    c->self.features |= CLUSTER_IDENTITY;
+    c->self.features |= CLUSTER_IDENTITY | CLUSTER_RELAYS;
     (void)membership_identity_set_seeds(c, NULL, 0);
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;
@@ -107,6 +107,7 @@ membership_free(struct membership *c)
     free(c->given_up.items);
     free(c->superseded.deaths.items);
     free(c->majority.heard.items);
+    free(c->unreachable.reports.items);
     free(c->barrier.confirmed.items);
     free(c->barrier.neighbours.items);
     free(c->send.items);

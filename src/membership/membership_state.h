@@ -270,6 +270,17 @@ struct membership_superseded {
     uint32_t               size;   /* the former size for the next death; 0: not known yet */
 };
 
+/* See membership_unreachable.c. */
+struct membership_unreachable {
+    enum { UNREACHABLE_NO, UNREACHABLE_GIVES_UP, UNREACHABLE_OUT } state;
+    struct membership_list reports;       /* struct report */
+    usec_t                 give_up_until; /* end of UNREACHABLE_GIVES_UP */
+    usec_t                 report_until;  /* the first reports of UNREACHABLE_OUT arrive by then */
+    usec_t                 tell_at;       /* when it next repeats why it is dead */
+    usec_t                 ran_at;        /* time of the last step */
+    usec_t                 late_until;    /* reports may be about a pause until then */
+};
+
 struct membership {
     struct node            *node;   /* may be NULL */
     struct heartbeat       *heartbeat; /* may be NULL */
@@ -305,6 +316,7 @@ struct membership {
     struct membership_stand_in stand_in;
     struct membership_stop     stop;
     struct membership_superseded superseded;
+    struct membership_unreachable unreachable;
     struct membership_votes    votes;
     /* The ring. */
     uint64_t digest; /* of all ring entries */

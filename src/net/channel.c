@@ -72,6 +72,16 @@ channel_error(const struct channel *c, char out[TLS_ERROR_TEXT])
 }
 
 void
+channel_drop_tls(struct channel *c)
+{
+    if (c->tls != NULL) {
+        tls_abort(c->tls);
+        tls_free(c->tls);
+        c->tls = NULL;
+    }
+}
+
+void
 channel_close(struct channel *c)
 {
     if (c->fd < 0) {

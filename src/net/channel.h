@@ -40,5 +40,7 @@ int channel_send_all(struct channel *c, struct slice bytes);
 bool channel_has_more(const struct channel *c);
 /* Describes errno after a failed call.  Returns out or a static string. */
 const char *channel_error(const struct channel *c, char out[TLS_ERROR_TEXT]);
+/* Ends TLS without an alert, and keeps the socket.  Neither side may have a record under way. */
+void channel_drop_tls(struct channel *c);
 /* Shuts TLS down without blocking, and closes the socket.  No-op if closed. */
 void channel_close(struct channel *c);

@@ -275,6 +275,22 @@ get_former_size(struct input *in, struct gossip_message *m)
 }
 
 static char *
+put_link(char *p, const struct gossip_message *m)
+{
+    p = put(p, m->id, 8);
+    p = put(p, m->digest, 8);
+    return put(p, m->refused, 1);
+}
+
+static void
+get_link(struct input *in, struct gossip_message *m)
+{
+    m->id = get(in, 8);
+    m->digest = get(in, 8);
+    m->refused = get(in, 1) != 0;
+}
+
+static char *
 put_gone(char *p, const struct gossip_message *m)
 {
     p = put(p, m->state == MEMBER_LEFT, 1);
@@ -353,23 +369,19 @@ put_body(char *p, const struct gossip_message *m)
         p = put(p, m->ring_digest, 8);
         break;
     case GOSSIP_KEYS:
-        p = put_keys(p, m);
-        break;
+        return put_keys(p, m);
     case GOSSIP_CLOCK:
-        p = put_clock(p, m);
-        break;
+        return put_clock(p, m);
     case GOSSIP_GONE:
-        p = put_gone(p, m);
-        break;
+        return put_gone(p, m);
     case GOSSIP_VOTE:
-        p = vote_codec_write(p, m->vote);
-        break;
+        return vote_codec_write(p, m->vote);
     case GOSSIP_ORIGIN:
-        p = put_origin(p, m);
-        break;
+        return put_origin(p, m);
     case GOSSIP_FORMER_SIZE:
-        p = put_former_size(p, m);
-        break;
+        return put_former_size(p, m);
+    case GOSSIP_LINK:
+        return put_link(p, m);
     }
     return p;
 }
@@ -454,6 +466,16 @@ gossip_codec_unsealed(struct gossip_codec_reader *r, struct slice messages)
     return packet_check(messages);
 }
 
+static void
+get_accusation(struct input *in, struct gossip_message *m)
+{
+    m->id = get(in, 8);
+    m->incarnation = get(in, 8);
+    m->from = get(in, 8);
+    in->bad |= m->id == 0 || m->from == 0;
+    m->refused = m->kind == GOSSIP_SUSPECT && get(in, 1) != 0;
+}
+
 /* Reads the body of a known message type; ignores trailing bytes. */
 static void
 body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader *r)
@@ -484,6 +506,9 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
     case GOSSIP_FORMER_SIZE:
         get_former_size(in, m);
         break;
+    case GOSSIP_LINK:
+        get_link(in, m);
+        break;
     case GOSSIP_GONE:
         get_gone(in, m, &r->info);
         break;
@@ -493,11 +518,7 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         break;
     case GOSSIP_SUSPECT:
     case GOSSIP_DEAD:
-        m->id = get(in, 8);
-        m->incarnation = get(in, 8);
-        m->from = get(in, 8);
-        in->bad |= m->id == 0 || m->from == 0;
-        m->refused = m->kind == GOSSIP_SUSPECT && get(in, 1) != 0;
+        get_accusation(in, m);
         break;
     case GOSSIP_RING:
     case GOSSIP_VOTED:
@@ -533,7 +554,7 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) &&
-            (type < GOSSIP_VOTE || type > GOSSIP_FORMER_SIZE)) {
+            (type < GOSSIP_VOTE || type > GOSSIP_LINK)) {
             continue;
         }
         in.rest.len = (size_t)len;

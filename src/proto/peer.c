@@ -82,7 +82,7 @@ peer_write_hello(const struct peer_hello *h, char out[PEER_HELLO])
     put(&p, &h->worker, sizeof h->worker);
     put(&p, &h->from, sizeof h->from);
     put(&p, &h->nonce, sizeof h->nonce);
-    put(&p, &h->features, sizeof h->features);
+    put(&p, h->purpose == PEER_RELAY ? &h->target : &h->features, sizeof h->features);
     assert(p <= out + PEER_HELLO - PEER_PROOF);
 }
 
@@ -102,9 +102,10 @@ peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret)
     take(&t, &ret->worker, sizeof ret->worker);
     take(&t, &ret->from, sizeof ret->from);
     take(&t, &ret->nonce, sizeof ret->nonce);
-    take(&t, &ret->features, sizeof ret->features);
+    ret->features = ret->target = 0;
+    take(&t, purpose == PEER_RELAY ? &ret->target : &ret->features, sizeof ret->features);
     if (memcmp(magic, hello_magic, sizeof magic) != 0 || purpose < PEER_DATA ||
-        purpose > PEER_TEXT || verdict > PEER_KEY ||
+        purpose > PEER_RELAY || verdict > PEER_KEY ||
         (ret->from == 0 && verdict < PEER_PLAIN)) {
         return false;
     }

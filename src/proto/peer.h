@@ -85,6 +85,8 @@ enum peer_purpose {
     PEER_SYNC,     /* one push/pull: each side sends a u32 length and a state, initiator first */
     PEER_PROBE,    /* only the hello is exchanged */
     PEER_TEXT,     /* memcached's text protocol, as for an operator of this node */
+    PEER_RELAY,    /* with CLUSTER_RELAYS: TLS ends after the answer, without an alert. The acceptor
+                      then copies all bytes to and from the cluster port of a member */
 };
 enum peer_verdict {
     PEER_WELCOME = 0,
@@ -101,10 +103,11 @@ struct peer_hello {
     enum peer_verdict verdict;   /* set by the acceptor; the initiator sends WELCOME */
     uint8_t           version_min, version_max;
     uint16_t          label;     /* gossip_codec_label() of the cluster's name */
-    uint16_t          worker;    /* DATA: the initiator's thread, to spread links over workers */
+    uint16_t          worker;    /* DATA, RELAY: the initiator's thread, to spread the links */
     node_id           from;
     uint64_t          nonce;     /* identifies the process run */
     uint64_t          features;
+    node_id           target;    /* RELAY: that member; it is sent in place of the features */
 };
 /* "MAGPIE" and a NUL, format, ...; always PEER_HELLO bytes. */
 void peer_write_hello(const struct peer_hello *h, char out[PEER_HELLO]);
@@ -141,6 +144,7 @@ enum peer_type {
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
     PEER_WITH_HITS = 1, /* of PING; older releases ignore it */
+    PEER_CUT_OFF = 2, /* of PONG: the sender cannot replicate, so its writes fail; likewise */
     PEER_DROP = 1,    /* of PULL */
     PEER_SHARE = 2,   /* of PULL */
     PEER_REFUSED = 2, /* of MERGED, VERDICTS and PART */

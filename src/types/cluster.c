@@ -136,6 +136,8 @@ gossip_size(const struct gossip_message *m)
         return TLV + 4 + 8;
     case GOSSIP_FORMER_SIZE:
         return TLV + 8 + 8 + 4;
+    case GOSSIP_LINK:
+        return TLV + 8 + 8 + 1;
     case GOSSIP_ORIGIN:
         return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:

@@ -39,6 +39,8 @@ enum member_evidence {
     EVIDENCE_SILENT,  /* it owes replies and sends nothing, or its breaker opened */
     EVIDENCE_REFUSED, /* it refused a connection: no process listens there */
     EVIDENCE_DIFFERS, /* it has ring entries that this node lacks, or another process answers */
+    EVIDENCE_UNUSABLE, /* it gossips, but no route has brought an answer for seconds */
+    EVIDENCE_USABLE,  /* it answers again, while it has CLUSTER_UNREACHABLE */
 };
 
 /* Why a node has to compare its replicas with their primaries; bits. */
@@ -63,6 +65,10 @@ enum cluster_gap {
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
 #define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
+/* it counts as dead, because its data links fail (membership/membership_unreachable.c) */
+#define CLUSTER_UNREACHABLE  0x8000u
+/* it takes PEER_RELAY and GOSSIP_LINK, and fences relayed connections (node/peer/link_route.h) */
+#define CLUSTER_RELAYS       0x10000u
 #define CLUSTER_GROUP_JOINS  0x20000u /* it knows RING_PROPOSER_GROUP */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
@@ -229,6 +235,8 @@ enum gossip_kind {
                         caller for a stranger. Only in a state */
     GOSSIP_FORMER_SIZE, /* id, incarnation of a dead member; seq: the cluster's size before that
                            death, or 0 if the member is superseded. Only in a state */
+    GOSSIP_LINK,     /* id, digest: the receiver and its nonce; refused: the sender's data link to
+                        it does not work. Only in a datagram */
 };
 
 struct gossip_message {

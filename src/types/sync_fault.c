@@ -6,6 +6,7 @@ static const struct {
     [SYNC_FAULT_UNKNOWN] = { "unknown", NULL },
     [SYNC_FAULT_NONE] = { "ok", NULL },
     [SYNC_FAULT_BUSY] = { "busy", NULL },
+    [SYNC_FAULT_RELAYED] = { "relayed", "has only a relayed link to" },
     [SYNC_FAULT_WRITES] = { "writes", "has writes that are missing on" },
     [SYNC_FAULT_BREAKER] = { "breaker", "has an open circuit breaker for" },
     [SYNC_FAULT_SILENT] = { "silent", "gets no answer on its link to" },

@@ -10,6 +10,7 @@ enum sync_fault {
     SYNC_FAULT_NONE,
     SYNC_FAULT_BUSY, /* a member is away, the ring changes, or the node compares records */
     /* The others concern one peer. */
+    SYNC_FAULT_RELAYED, /* the link works only through a third node, which may die */
     SYNC_FAULT_WRITES,  /* it lacks writes that are older than a second */
     SYNC_FAULT_BREAKER, /* the circuit breaker for it is not closed */
     SYNC_FAULT_SILENT,  /* it does not answer on a connection */

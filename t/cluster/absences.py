@@ -181,7 +181,7 @@ def primary_ends_behind_a_cut() -> None:
             c.until(lambda values=values: not c.astray(values), "all copies are made")
             shared = [key for key in c.node(1).held() if owners[key] == 0]
             changed = dict.fromkeys(shared[::2], b"second")
-            c.cut([0], [1])
+            c.cut([0], [1], relays=False)
             store(c.node(2), changed)
             values.update(dict.fromkeys(changed))
             if number == signal.SIGKILL:

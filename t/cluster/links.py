@@ -1,19 +1,24 @@
 #!/usr/bin/python3
-"""One link between running nodes is down: stops end, and no output says "in sync".
+"""Links between running nodes fail: they are relayed, a node without any is out, and stops end.
 
 Arguments name the scenarios to run.
 """
 
 import os
+import re
+import shutil
 import signal
+import subprocess
 import sys
+import tempfile
 import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from machines import Machines, records, run, write  # noqa: E402
+from cluster import CTL  # noqa: E402
+from machines import Machines, read, records, run, write  # noqa: E402
 from web import ask  # noqa: E402
 
 NAMED = {"node_id": "node-%d"}
@@ -23,7 +28,7 @@ def stop_behind_a_cut(number: int, *lines: str) -> None:
     """Node 0 takes writes that it cannot replicate to node 1, and gets a signal."""
     with Machines(3, **NAMED, drain_timeout="2s") as c:
         c.synced()
-        c.cut([0], [1])
+        c.cut([0], [1], relays=False)
         write(c.node(2), records(b"key"))
         began = time.monotonic()
         c.node(0).proc.send_signal(number)
@@ -47,7 +52,7 @@ def all_outputs_name_the_link() -> None:
     down, missing = "node-0 has no link to node-1", "node-0 has writes that are missing on node-1"
     with Machines(3, **NAMED, http="127.0.0.1:0") as c:
         c.synced()
-        c.cut([0], [1])
+        c.cut([0], [1], relays=False)
         c.until(lambda: down in c.node(2).ctl("status")[1], "status names the idle link")
         write(c.node(2), records(b"key"))
         for node in c.running():
@@ -70,5 +75,87 @@ def all_outputs_name_the_link() -> None:
         tap.is_(c.node(0).stderr().count("node node-0 has no link to node node-1"), 1, "only once")
 
 
+def all_store(c: Machines, nodes: list, values: dict) -> None:
+    """Waits until each of these nodes acknowledges all writes, and reads them through each."""
+    c.until(lambda: all(write(c.node(i), values) == values for i in nodes), "all writes succeed")
+    c.expect(values, "all values are read", nodes)
+
+
+def link_is_relayed(**settings: str) -> None:
+    with Machines(3, **NAMED, write_level="all", **settings) as c:
+        c.synced()
+        c.cut([0], [1])
+        all_store(c, [0, 1, 2], {**records(b"key"), **records(b"large", 12, b"v" * 300000)})
+        line = "node node-0 has only a relayed link to node node-1, through node node-2"
+        c.until(lambda: line in c.node(0).stderr(), "the log names all three nodes")
+        for command in "status", "sync-status":
+            c.until(lambda command=command: "node-0 has only a relayed link to node-1" in
+                    c.node(2).ctl(command)[1], command + " names the link")
+        tap.is_(c.node(2).ctl("sync-status")[0], 1, "the cluster is not in sync")
+        c.heal()
+        c.synced()
+        c.kill(2)
+        all_store(c, [0, 1], records(b"later"))
+
+
+def encrypted_link_is_relayed() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        first = os.path.join(folder, "keys-0")
+        subprocess.run([CTL, "keys", "new", first], check=True, stdout=subprocess.DEVNULL)
+        for index in 1, 2:
+            shutil.copy(first, os.path.join(folder, "keys-%d" % index))
+        link_is_relayed(cluster_keys=os.path.join(folder, "keys-%d"))
+
+
+def frames_in_a_frozen_relay_are_not_executed() -> None:
+    """Node 2 holds writes that have failed, and passes them on after later ones."""
+    with Machines(3, **NAMED, gossip_profile="wan") as c:
+        c.synced()
+        keys = [key for key, owner in c.owners(list(records(b"key", 60))).items() if owner == 1]
+        c.cut([0], [1], udp=True)
+        all_store(c, [0], dict.fromkeys(keys, b"first"))
+        with c.node(0).conn() as conn:
+            conn.set(keys[0], b"first")
+            c.pause(2)
+            conn.send(b"".join(b"set %s 0 0 4\r\nheld\r\n" % key for key in keys))
+            tap.ok(b"STORED\r\n" not in [conn.line() for _ in keys], "the held writes fail")
+            c.heal()
+            c.until(lambda: all(conn.set(key, b"last").startswith(b"STORED") for key in keys),
+                    "the direct link works")
+        c.resume(2)
+        c.synced()
+        tap.ok(b"held" not in read(c.node(1), keys).values(), "no held write is executed")
+
+
+def node_without_tcp_is_out() -> None:
+    with Machines(3, **NAMED, write_level="all", http="127.0.0.1:0") as c:
+        c.synced()
+        c.cut([0, 1], [2], udp=True)
+        values = records(b"key")
+        all_store(c, [0, 1], values)
+        c.until(lambda: "most nodes cannot use the data links" in c.node(2).stderr(), "it knows")
+        tap.ok(re.search(r"node-2 \S+ declared dead by most nodes", c.node(0).stderr()), "the log names it")
+        tap.is_(c.node(0).ctl("status")[1].count("check TCP on its cluster port"), 1, "status too")
+        tap.is_(write(c.node(2), records(b"own", 20)), {}, "it acknowledges no write")
+        c.until(lambda: ask(c.node(2), "GET", "/health")[0] == 503, "its /health fails")
+        tap.ok("is back" not in c.node(0).stderr(), "it stays out")
+        c.heal()
+        c.synced()
+        c.expect(values, "it returns with all keys")
+
+
+def frozen_seed_is_no_wrong_port() -> None:
+    with Machines(2, **NAMED) as c:
+        c.synced()
+        c.pause(0)
+        c.kill(1)
+        c.start(1)
+        c.until(lambda: "does not answer (the node is frozen" in c.node(1).stderr(), "logged")
+        tap.ok("not a cluster port" not in c.node(1).stderr(), "the port is not blamed")
+        c.resume(0)
+
+
 if __name__ == "__main__":
-    run([stop_ends, drain_ends, all_outputs_name_the_link], sys.argv[1:])
+    run([stop_ends, drain_ends, all_outputs_name_the_link, link_is_relayed,
+         encrypted_link_is_relayed, frames_in_a_frozen_relay_are_not_executed,
+         node_without_tcp_is_out, frozen_seed_is_no_wrong_port], sys.argv[1:])

@@ -60,6 +60,7 @@ check_message(const struct gossip_message *m)
     case GOSSIP_AGREED:
     case GOSSIP_FORMER_SIZE:
     case GOSSIP_ORIGIN:
+    case GOSSIP_LINK:
         break;
     case GOSSIP_VOTE:
         assert(m->vote->kind < VOTE_KINDS && m->vote->ring.voter_count <= VOTERS_MAX &&

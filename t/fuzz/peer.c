@@ -52,7 +52,7 @@ hello_run(const uint8_t *bytes, size_t len)
     assert(h.purpose == again.purpose && h.verdict == again.verdict && h.from == again.from);
     assert(h.version_min == again.version_min && h.version_max == again.version_max);
     assert(h.label == again.label && h.worker == again.worker);
-    assert(h.nonce == again.nonce && h.features == again.features);
+    assert(h.nonce == again.nonce && h.features == again.features && h.target == again.target);
     /* The rest is spare. */
     assert(memcmp(in, out, 40) == 0);
 }

@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -28,10 +29,13 @@ enum disk {
     DISK_WRITES_FAIL,
 };
 
+enum { BLOCKED_ALL = 1, BLOCKED_TCP };
+
 struct machine {
     int64_t ahead_seconds;
     uint8_t blocked[UINT16_MAX + 1]; /* by port */
     uint8_t disk;                    /* enum disk; reads of the main thread always work */
+    bool has_no_relays;              /* its requests for a relay fail */
 };
 
 static volatile struct machine *machine;
@@ -116,12 +120,24 @@ sendmsg(int fd, const struct msghdr *message, int flags)
 ssize_t
 sendto(int fd, const void *bytes, size_t len, int flags, const struct sockaddr *to, socklen_t size)
 {
-    return address_is_blocked(to) ? (ssize_t)len : libc_sendto(fd, bytes, len, flags, to, size);
+    const struct sockaddr_in *in = (const void *)to;
+
+    if (address_is_blocked(to) && machine->blocked[ntohs(in->sin_port)] == BLOCKED_ALL) {
+        return (ssize_t)len;
+    }
+    return libc_sendto(fd, bytes, len, flags, to, size);
 }
 
 ssize_t
 send(int fd, const void *bytes, size_t len, int flags)
 {
+    static const char relay_hello[9] = "MAGPIE\0\1\5"; /* proto/peer.h */
+
+    if (machine->has_no_relays && len >= sizeof relay_hello &&
+        memcmp(bytes, relay_hello, sizeof relay_hello) == 0) {
+        errno = ENETUNREACH;
+        return -1;
+    }
     return peer_is_blocked(fd) ? -1 : libc_sendto(fd, bytes, len, flags, NULL, 0);
 }
 

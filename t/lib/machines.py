@@ -71,12 +71,15 @@ class Machines(Cluster):
         """Sets one of _DISKS.  "stalls" and "reads once" (then stalls) act on the recovery."""
         self._write(index, _CLOCK.size + 65536, bytes([_DISKS.index(state)]))
 
-    def cut(self, *groups):
-        """Separates the groups, and ends earlier cuts.  A node in no group reaches all."""
+    def cut(self, *groups, relays=True, udp=False):
+        """Separates the groups, and ends earlier cuts.  A node in no group reaches all.  It relays
+        unless relays is false, which needs plaintext links.  udp: datagrams still pass."""
+        for index in range(len(self.nodes)):
+            self._write(index, _CLOCK.size + 65536 + 1, bytes([not relays]))
         side = {index: number for number, group in enumerate(groups) for index in group}
         for a, b in itertools.permutations(range(len(self.nodes)), 2):
             blocked = a in side and b in side and side[a] != side[b]
-            self._write(a, _CLOCK.size + self.cluster_ports[b], bytes([blocked]))
+            self._write(a, _CLOCK.size + self.cluster_ports[b], bytes([blocked * (1 + udp)]))
 
     def heal(self):
         """Ends all cuts."""

@@ -16,11 +16,12 @@
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
- *              [--returns] [--plant WORD] [--plan] [--trace] [--watch KEY]
+ *              [--returns] [--links] [--plant WORD] [--plan] [--trace] [--watch KEY]
  *              [--shrink | --hunt | --failover | --full | --planted [--page FILE]]
  *
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
  * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
+ * --links adds a long fault of one link or of a node's TCP, and checks the service (link_faults.c).
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
@@ -176,6 +177,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             one.quorum = strstr(line, " --quorum") != NULL;
             one.upgrade = strstr(line, " --upgrade") != NULL;
             one.returns = strstr(line, " --returns") != NULL;
+            one.links = strstr(line, " --links") != NULL;
             one.basic = strstr(line, " --basic") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
@@ -215,6 +217,7 @@ run_check(const struct run_options *w)
         one.quorum = seed % 5 == 0;
         one.upgrade = seed % 7 == 0;
         one.returns = seed % 4 == 0;
+        one.links = seed % 11 == 0;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
@@ -282,10 +285,10 @@ option_flag(struct run_options *w, struct task *t, const char *name)
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
                                          "--failover", "--upgrade", "--basic", "--returns",
-                                         "--full" };
+                                         "--full", "--links" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
-                            &w->upgrade, &w->basic, &w->returns, &t->full };
+                            &w->upgrade, &w->basic, &w->returns, &t->full, &w->links };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

@@ -348,6 +348,8 @@ FINDINGS = [
     ("nodes[0].lists.cluster.now[1] = { link: 'breaker' }", "bad", "links"),
     ("nodes[0].lists.cluster.now[1] = { link: 'down' }", "bad", "links"),
     ("nodes[0].lists.cluster.now[1] = { link: 'ok', lacks_writes: true }", "bad", "links"),
+    ("nodes[0].lists.cluster.now[1] = { link: 'relayed' }", "warn", "links"),
+    ("nodes[1].member.unreachable = true", "bad", "unreachable"),
     ("view.cluster.in_sync = false", "busy", "sync"),
     ("view.cluster.surviving_hits = 0.8", "warn", "fragile"),
     ("view.cluster.surviving_hits = 0.8; view.cluster.replicas = 1", "good", "good"),

@@ -185,13 +185,14 @@ def minority():
         return [(before, scrape_when(c.node(0), "magpie_cluster_minority"))]
 
 
-def link():
-    """Two of three nodes do not reach each other."""
+def link(relays=False):
+    """Two of three nodes do not reach each other, or only through the third."""
     with Machines(3, http="127.0.0.1:0") as c:
         c.synced()
         before = scrape_when(c.node(0))
-        c.cut([0], [1])
-        faults = wait_until(lambda: link_faults(scrape(c.node(0))), 30)
+        c.cut([0], [1], relays=relays)
+        faults = wait_until(lambda: {name: 1 for name in link_faults(scrape(c.node(0)))
+                                     if ("relayed" in name) == relays}, 30)
         return [(before, {**before, **(faults or {})})]
 
 
@@ -376,6 +377,7 @@ CONDITIONS = [
     ("a member is dead", dead, "MemberDead"),
     ("most members are dead", minority, "NoMajority MemberDead"),
     ("a link is down", link, "LinkFails"),
+    ("a link is relayed", lambda: link(relays=True), "LinkRelayed"),
     ("replicas are too few", quorum, "RefusesQuorumKeys"),
     ("a node is cut off", views, "ViewsDiffer"),
     ("a clock is ahead", clocks, "ClocksDiffer"),

@@ -149,11 +149,13 @@ function* clocks({ nodes }) {
     }
 }
 
+const RELAYED = "has only a relayed link to";
 const FAULTS = new Map([
     ["down", "has no link to"],
     ["silent", "gets no answer on its link to"],
     ["breaker", "has an open circuit breaker for"],
     ["writes", "has writes that are missing on"],
+    ["relayed", RELAYED],
 ]);
 
 // The faults between two nodes that `from` reports, as sentences without a full stop.
@@ -171,14 +173,24 @@ function* links({ nodes }) {
     const faults = answering.flatMap((from) => linkFaults(from, answering));
     if (faults.length > 0) {
         const more = faults.length > 3 ? ` (and ${faults.length - 3} more)` : "";
+        const works = faults.every((fault) => fault.includes(RELAYED));
         yield {
-            level: "bad",
+            level: works ? "warn" : "bad",
             key: "links",
             patience: 2000,
             what: `${faults.slice(0, 3).join("; ")}${more}.`,
             todo:
-                "Stop no node: writes could be lost. Check TCP on the cluster port between " +
-                "these nodes, and their load.",
+                (works ? "Commands work. Stop no node. " : "Stop no node: writes could be lost. ") +
+                "Check TCP on the cluster port between these nodes, and their load.",
+        };
+    }
+    const out = nodes.filter(({ member }) => member.unreachable);
+    if (out.length > 0) {
+        yield {
+            level: "bad",
+            key: "unreachable",
+            what: `Most nodes cannot use the data links to ${names(out)}.`,
+            todo: "Check TCP on the cluster port there. A node returns when its links work.",
         };
     }
 }

@@ -101,9 +101,13 @@ status_print_dead(struct slice rows)
     char text[32];
 
     while (dead_next(&rows, false, &dead, &since)) {
+        const char *advice = is_minority ? "check the network first" : "start it or forget it";
+
+        if (slice_is(member_list_value(&dead, "unreachable"), "yes")) {
+            advice = "most nodes cannot use its data links, check TCP on its cluster port";
+        }
         text_table_seconds((double)since, text, sizeof text);
-        printf("dead         %.*s for %s; %s\n", (int)dead.name.len, dead.name.ptr, text,
-               is_minority ? "check the network first" : "start it or forget it");
+        printf("dead         %.*s for %s; %s\n", (int)dead.name.len, dead.name.ptr, text, advice);
     }
 }
 

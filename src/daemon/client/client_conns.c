@@ -255,6 +255,13 @@ client_hide(struct client_conn *c)
 }
 
 void
+client_set_source(struct client_conn *c, node_id node, uint64_t nonce, uint16_t worker)
+{
+    c->source_run = (node ^ nonce) | 1;
+    c->source_worker = worker;
+}
+
+void
 client_free(struct node *n, struct client_conn *c)
 {
     if (c == NULL) {
@@ -414,11 +421,26 @@ client_conns_init(struct client_conns *all, struct worker *worker, struct loop *
     client_memory_init(all);
 }
 
+/* Resets the link that c replaces.  There is one at most. */
+static void
+clients_fence(struct client_conns *all, const struct client_conn *c)
+{
+    for (struct client_conn *old = all->first; old != NULL; old = old->next) {
+        if (old->source_run == c->source_run && old->source_worker == c->source_worker) {
+            stream_abort(&old->stream);
+            return;
+        }
+    }
+}
+
 void
 client_conns_add(struct client_conns *all, struct client_conn *c)
 {
     struct node *n = all->worker->node;
 
+    if (c->source_run != 0) {
+        clients_fence(all, c);
+    }
     c->session = session_new(all->worker, c->accepts, c->row);
     if (c->session == NULL) {
         metric_add(&all->worker->metrics, M_MALLOC_FAILS, 1);

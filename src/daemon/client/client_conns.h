@@ -15,6 +15,7 @@
 #include "net/loop.h"
 #include "node/core/conn_table.h"
 #include "node/session/session.h"
+#include "types/cluster.h"
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -68,6 +69,9 @@ struct client_conn *client_new(struct node *n, struct channel *channel,
                                const struct conn_addr *local, usec_t now);
 /* Marks an internal client: not counted, no idle timeout.  Call before a worker gets it. */
 void client_hide(struct client_conn *c);
+/* Marks a data link that replaces the earlier ones of the same remote worker.  They are reset, so
+ * that frames which a relay still holds are never executed.  Call before a worker gets it. */
+void client_set_source(struct client_conn *c, node_id node, uint64_t nonce, uint16_t worker);
 /* Closes and frees a client that never reached a worker.  Any thread. */
 void client_free(struct node *n, struct client_conn *c);
 

@@ -11,6 +11,7 @@
 #include "daemon/client/wallclock.h"
 #include "daemon/os/thread.h"
 #include "daemon/peer/link_io.h"
+#include "daemon/peer/relay.h"
 #include "net/mailbox.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
@@ -41,6 +42,7 @@ struct thread {
     struct worker         *worker;
     struct loop            loop;
     struct mailbox         mailbox;
+    struct relay           relay; /* for other nodes */
     struct client_conns    clients;
     struct link_io         links; /* to the other nodes */
     struct udp_desk        udp;
@@ -359,6 +361,9 @@ thread_init(struct thread *t, struct worker_threads *all)
     if (!e && all->config.tls) {
         e = client_conns_start_handshakes(&t->clients);
     }
+    if (!e) {
+        e = relay_init(&t->relay, t->worker, &t->loop);
+    }
     if (e) {
         return e;
     }
@@ -410,6 +415,13 @@ worker_threads_assign_to(struct worker_threads *w, unsigned index, struct client
     return true;
 }
 
+void
+worker_threads_relay(struct worker_threads *w, unsigned index, int fd, node_id target)
+{
+    assert(index < w->config.count);
+    relay_post(&w->thread[index].relay, fd, target);
+}
+
 bool
 worker_threads_assign(struct worker_threads *w, struct client_conn **c)
 {
@@ -456,6 +468,7 @@ thread_fini(struct thread *t)
         }
     }
     mailbox_fini(&t->mailbox);
+    relay_fini(&t->relay);
     udp_stop(&t->udp); /* of a thread that never ran */
     if (t->clients.loop != NULL) {
         client_conns_fini(&t->clients); /* likewise */

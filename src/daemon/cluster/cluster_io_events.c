@@ -49,6 +49,8 @@ evidence_take(struct cluster_io *g)
         [EVIDENCE_SILENT] = membership_peer_silent,
         [EVIDENCE_REFUSED] = membership_peer_refused,
         [EVIDENCE_DIFFERS] = membership_ring_differs,
+        [EVIDENCE_UNUSABLE] = membership_peer_unusable,
+        [EVIDENCE_USABLE] = membership_peer_usable,
     };
     struct evidence taken[CLUSTER_IO_EVIDENCE_MAX];
     struct membership_out out;

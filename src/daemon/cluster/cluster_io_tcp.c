@@ -29,6 +29,11 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
     struct conn_addr peer, local;
     struct client_conn *c;
 
+    if (h->purpose == PEER_RELAY) {
+        channel_drop_tls(&taken);
+        worker_threads_relay(g->workers, h->worker % n->worker_count, taken.fd, h->target);
+        return;
+    }
     (void)sockaddr_of(from, &sa);
     (void)getsockname(taken.fd, (struct sockaddr *)&own, &len);
     peer = sockaddr_conv_of(&sa);
@@ -41,6 +46,9 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
         return;
     }
     client_hide(c);
+    if (h->purpose == PEER_DATA && (h->features & CLUSTER_RELAYS) != 0) {
+        client_set_source(c, h->from, h->nonce, h->worker);
+    }
     if (!worker_threads_assign_to(g->workers, h->worker % n->worker_count, &c)) {
         client_free(n, c);
     }
@@ -97,6 +105,9 @@ gossip_on_greeted(void *arg, bool calls, const struct addr *addr,
     if (h->purpose == PEER_SYNC) {
         address_check(arg, addr);
     }
+    if (h->purpose == PEER_RELAY) {
+        return membership_knows(c, h->from, h->nonce);
+    }
     if ((h->features & CLUSTER_IDENTITY) != 0) {
         return h->purpose != PEER_TEXT || membership_knows(c, h->from, h->nonce);
     }
@@ -139,9 +150,20 @@ gossip_on_odd(void *arg, const struct addr *from, const struct peer_hello *h,
     }
 }
 
+static bool
+member_has_addr(const struct view *v, const struct addr *addr)
+{
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (memcmp(&v->node[i].info.addr, addr, sizeof *addr) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Describes a failed connection.  Except for plain I/O errors, the text follows "it". */
 static const char *
-failure_text(const struct cluster_conns_result *r)
+failure_text(const struct view *v, const struct cluster_conns_result *r)
 {
     static const char *const refusal[] = {
         [PEER_LABEL] = "belongs to another cluster (cluster_name)",
@@ -157,6 +179,11 @@ failure_text(const struct cluster_conns_result *r)
         return r->error != 0 ? strerror(r->error) : "connection lost";
     case CLUSTER_CONNS_FOREIGN:
         return "is not a cluster port (by default the client port plus 10000)";
+    case CLUSTER_CONNS_SILENT:
+        return member_has_addr(v, &r->addr)
+                   ? "does not answer (the node is frozen or overloaded, or packets are lost)"
+                   : "does not answer (the node is frozen, or the port is wrong: by default the "
+                     "client port plus 10000)";
     case CLUSTER_CONNS_REFUSED:
         return refusal[r->hello.verdict] != NULL ? refusal[r->hello.verdict] : "refuses";
     case CLUSTER_CONNS_STRANGER:
@@ -218,7 +245,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
         log_line(failed ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,
                  "cluster: cannot exchange state with %s: %s%s; %s",
                  addr_print(&r->addr, place), r->end == CLUSTER_CONNS_FAILED ? "" : "it ",
-                 failure_text(r),
+                 failure_text(membership_view(g->membership), r),
                  membership_is_locked_out(g->membership)
                      ? "waiting without serving, data_dir is kept"
                      : "retrying");

@@ -63,6 +63,15 @@ members_alive(const struct membership *c)
     return (unsigned)membership_alive(c);
 }
 
+static const char *
+accuser_name(const struct membership *c, const struct membership_event *n,
+             char room[NAME_MAX_BYTES])
+{
+    return (n->info.features & CLUSTER_UNREACHABLE) != 0
+               ? "most nodes, because its data links do not work"
+               : id_name(c, n->from, room);
+}
+
 static void
 member_log(const struct membership *c, const struct membership_event *n)
 {
@@ -91,7 +100,7 @@ member_log(const struct membership *c, const struct membership_event *n)
     case SWIM_DIED:
         log_line(LOG_LEVEL_WARNING,
                  "cluster: %s declared dead by %s; %s; %u members left", node,
-                 id_name(c, n->from, from),
+                 accuser_name(c, n, from),
                  membership_view(c)->replicas > 1 ? "replicas serve its keys"
                                                   : "its keys miss until it is back",
                  members_alive(c));
@@ -381,6 +390,17 @@ minority_log(const struct membership_event *n)
                  : "cluster: a majority of the ring is reachable again");
 }
 
+static void
+unreachable_log(const struct membership_event *n)
+{
+    if (n->on) {
+        log_line(LOG_LEVEL_ERROR, "cluster: most nodes cannot use the data links to this node; it "
+                 "serves no keys until they work, check TCP on the cluster port");
+    } else {
+        log_line(LOG_LEVEL_NOTICE, "cluster: the data links to this node work again; it resyncs");
+    }
+}
+
 void
 cluster_log_event(const struct membership *c, const struct membership_event *n)
 {
@@ -404,6 +424,9 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         return;
     case MEMBERSHIP_MINORITY:
         minority_log(n);
+        return;
+    case MEMBERSHIP_UNREACHABLE:
+        unreachable_log(n);
         return;
     case MEMBERSHIP_EPOCH:
     case MEMBERSHIP_NO_LEASE:

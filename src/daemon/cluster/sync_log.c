@@ -14,6 +14,7 @@ struct sync_log_fault {
     node_id peer;
     bool is_link; /* else the peer lacks writes */
     bool is_logged;
+    bool is_relayed; /* so says the last line */
     usec_t since;
 };
 
@@ -73,18 +74,43 @@ fault_find(struct sync_log *log, node_id peer, bool is_link, usec_t now)
 }
 
 static void
-fault_note(struct sync_log *log, const struct view *v, node_id id, enum sync_fault fault,
-           usec_t now)
+fault_log(const struct view *v, node_id id, enum sync_fault fault, node_id relay)
 {
-    char self[CLUSTER_NAME_MAX], peer[CLUSTER_NAME_MAX];
-    const char *phrase = sync_fault_phrase(fault);
-    struct sync_log_fault *f = phrase ? fault_find(log, id, fault != SYNC_FAULT_WRITES, now) : NULL;
+    char self[CLUSTER_NAME_MAX], peer[CLUSTER_NAME_MAX], third[CLUSTER_NAME_MAX];
 
-    if (f && !f->is_logged && now - f->since >= PATIENCE) {
+    (void)cluster_member_name(&v->node[v->self].info, self);
+    (void)view_name(v, id, peer);
+    if (fault == SYNC_FAULT_RELAYED) {
+        log_line(LOG_LEVEL_WARNING,
+                 "links: node %s has only a relayed link to node %s, through node %s; commands "
+                 "work, check the network",
+                 self, peer, view_name(v, relay, third));
+    } else {
+        log_line(LOG_LEVEL_WARNING, "links: node %s %s node %s; %s, stop no node", self,
+                 sync_fault_phrase(fault), peer,
+                 fault != SYNC_FAULT_WRITES ? "commands between them fail"
+                                            : "a failover would lose them");
+    }
+}
+
+/* Logs a fault that has lasted, and again if a relay has begun or ceased to hide it. */
+static void
+fault_note(struct sync_log *log, const struct view *v, node_id id, const struct sync_member *m,
+           bool is_link, usec_t now)
+{
+    enum sync_fault fault = member_fault(m, is_link);
+    struct sync_log_fault *f = sync_fault_phrase(fault) ? fault_find(log, id, is_link, now) : NULL;
+
+    if (!f) {
+        return;
+    }
+    if (f->is_logged && f->is_relayed == (fault == SYNC_FAULT_RELAYED)) {
+        f->since = now;
+    } else if (now - f->since >= PATIENCE) {
         f->is_logged = true;
-        log_line(LOG_LEVEL_WARNING, "links: node %s %s node %s; %s, stop no node",
-                 cluster_member_name(&v->node[v->self].info, self), phrase, view_name(v, id, peer),
-                 f->is_link ? "commands between them fail" : "a failover would lose them");
+        f->is_relayed = fault == SYNC_FAULT_RELAYED;
+        f->since = now;
+        fault_log(v, id, fault, m->relay);
     }
 }
 
@@ -104,8 +130,8 @@ sync_log_step(struct sync_log *log, const struct node *n, const struct view *v, 
     (void)sync_verdict_of(n, v, now, members);
     faults_end(log, v, members);
     for (uint16_t i = 0; i < v->count; i++) {
-        fault_note(log, v, v->node[i].info.id, member_fault(&members[i], true), now);
-        fault_note(log, v, v->node[i].info.id, member_fault(&members[i], false), now);
+        fault_note(log, v, v->node[i].info.id, &members[i], true, now);
+        fault_note(log, v, v->node[i].info.id, &members[i], false, now);
     }
     free(members);
 }

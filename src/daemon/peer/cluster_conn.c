@@ -251,8 +251,10 @@ cluster_conn_fail(struct cluster_conn *k, const struct peer_hello *answer, enum 
         end = k->hello.verdict != PEER_WELCOME ? CLUSTER_CONNS_REFUSED : CLUSTER_CONNS_FOREIGN;
     } else if (fault == PEER_FAULT_UNTRUSTED) {
         end = CLUSTER_CONNS_UNTRUSTED;
-    } else if (fault == PEER_FAULT_MALFORMED || (fault == PEER_FAULT_TIMEOUT && k->dial.greeted)) {
+    } else if (fault == PEER_FAULT_MALFORMED) {
         end = CLUSTER_CONNS_FOREIGN;
+    } else if (fault == PEER_FAULT_TIMEOUT && k->dial.greeted) {
+        end = CLUSTER_CONNS_SILENT;
     }
     cluster_conn_end(k, end, k->dial.error);
 }
@@ -318,7 +320,7 @@ cluster_conn_part(struct cluster_conn *k)
 {
     struct cluster_conns *t = k->all;
 
-    if ((k->purpose == PEER_DATA || k->purpose == PEER_TEXT) && k->verdict == PEER_WELCOME) {
+    if (k->purpose != PEER_SYNC && k->purpose != PEER_PROBE && k->verdict == PEER_WELCOME) {
         struct addr from = k->addr;
         struct peer_hello h = k->hello;
         struct channel c = cluster_conn_release(k);

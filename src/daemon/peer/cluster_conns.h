@@ -41,8 +41,9 @@ enum cluster_conns_end {
     /* unreachable; see error, which is 0 for a timeout or a broken connection */
     CLUSTER_CONNS_FAILED,
     CLUSTER_CONNS_REFUSED,  /* hello.verdict says why */
-    /* the peer is not a node, is silent, or is not the expected node */
+    /* the peer is not a node, or is not the expected node */
     CLUSTER_CONNS_FOREIGN,
+    CLUSTER_CONNS_SILENT,    /* the peer has accepted the connection, and does not answer */
     CLUSTER_CONNS_STRANGER,  /* greeted() has rejected the node */
     CLUSTER_CONNS_UNTRUSTED, /* TLS failed; see why */
 };
@@ -58,8 +59,8 @@ struct cluster_conns_result {
 
 /* Callbacks; arg is that of cluster_conns_open(). */
 struct cluster_conns_ops {
-    /* A node has opened a data or text link.  Takes ownership of the non-blocking channel, after
-     * the hello. */
+    /* A node has opened a data or text link, or asks for a relay.  Takes ownership of the
+     * non-blocking channel, after the hello. */
     void (*linked)(void *arg, const struct channel *c, const struct addr *from,
                    const struct peer_hello *h);
     /* A valid hello has arrived.  Returns false to end the connection with a stranger. */

@@ -19,7 +19,7 @@ struct wire {
     struct link_io *owner;
     struct link *link;
     struct wire *next, *prev;
-    struct peer_dial call;
+    struct peer_dial call;  /* while the stream runs: the probe of the direct route */
     struct stream stream; /* valid after the hello is answered */
     node_id node;
     enum link_error fault; /* why it ends */
@@ -70,6 +70,7 @@ wire_end(struct wire *w)
     struct link *link = w->link;
     usec_t now = all->config.loop->now;
 
+    peer_dial_cancel(&w->call);
     if (w->fault != PEER_FAULT_NONE) {
         wire_note(w);
     }
@@ -80,9 +81,6 @@ wire_end(struct wire *w)
         w->prev->next = w->next;
     } else {
         all->first = w->next;
-    }
-    if (w->fault == PEER_FAULT_REFUSED) {
-        link_refused(link);
     }
     free(w);
     link_set_driver(link, NULL);
@@ -103,7 +101,6 @@ wire_kill(struct wire *w)
         stream_kill(&w->stream); /* ends in wire_closed() */
         return;
     }
-    peer_dial_cancel(&w->call);
     w->owner->calls--;
     wire_end(w);
 }
@@ -249,6 +246,46 @@ static const struct stream_ops wire_ops = {
 
 /* -- connecting -------------------------------------------------------------------------------- */
 
+static void wire_dial(struct wire *w);
+
+/* Starts w->call, to the link's node through w->call.relay. */
+static enum link_error
+wire_call(struct wire *w, enum peer_purpose purpose, const struct addr *addr, call_done done)
+{
+    const struct worker *worker = w->owner->config.worker;
+    const struct member_info *self = &worker->view->node[worker->view->self].info;
+    struct peer_hello hello = {
+        .purpose = purpose,
+        .verdict = PEER_WELCOME,
+        .version_min = CLUSTER_VERSION_MIN,
+        .version_max = CLUSTER_VERSION,
+        .label = gossip_codec_label(worker->node->settings->cluster.cluster_name),
+        .worker = (uint16_t)worker->index,
+        .from = self->id,
+        .nonce = self->nonce,
+        .features = self->features,
+    };
+
+    return peer_dial_start(&w->call, w->owner->config.loop, addr, &hello, w->node,
+                           LINK_IO_CALL_TIMEOUT, done, w);
+}
+
+/* Records a failed attempt.  The error of a relay says nothing about the link's node. */
+static void
+wire_attempt_failed(struct wire *w, enum link_error fault)
+{
+    if (w->call.relay != 0) {
+        return;
+    }
+    w->fault = fault;
+    wire_note(w);
+    w->fault = PEER_FAULT_NONE;
+    if (fault == PEER_FAULT_REFUSED) {
+        link_refused(w->link);
+        w->owner->evidence_at = w->owner->config.loop->now;
+    }
+}
+
 static void
 wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello *answer,
                enum link_error fault)
@@ -264,8 +301,12 @@ wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello
         fault = PEER_FAULT_WRONG_NODE;
     }
     if (fault != PEER_FAULT_NONE) {
-        w->fault = fault;
-        wire_end(w);
+        wire_attempt_failed(w, fault);
+        if (answer == NULL || w->call.asks_relay) {
+            wire_dial(w);
+        } else {
+            wire_end(w); /* the node would answer the same on any route */
+        }
         return;
     }
     stream_start(&w->stream, all->config.loop, *channel, &wire_ops, w);
@@ -280,24 +321,55 @@ wire_on_answer(void *arg, const struct channel *channel, const struct peer_hello
     }
 }
 
+/* Tries the link's next route, or ends w. */
+static void
+wire_dial(struct wire *w)
+{
+    struct addr addr;
+
+    while (link_route_next(w->link, w->owner->config.loop->now, &addr)) {
+        enum link_error fault;
+
+        w->call.relay = link_route_relay(w->link);
+        fault = wire_call(w, PEER_DATA, &addr, wire_on_answer);
+        if (fault == PEER_FAULT_NONE) {
+            w->owner->calls++;
+            return;
+        }
+        wire_attempt_failed(w, fault);
+    }
+    wire_end(w);
+}
+
+static void
+wire_on_probed(void *arg, const struct channel *channel, const struct peer_hello *answer,
+               enum link_error fault)
+{
+    struct wire *w = arg;
+    struct channel done = *channel;
+
+    channel_close(&done);
+    w->call.why = NULL;
+    link_route_probed(w->link, fault == PEER_FAULT_NONE && link_has_reached(w->link, answer->nonce),
+                      w->owner->config.loop->now);
+}
+
+/* Probes the direct route of a relayed link. */
+static void
+wire_probe(struct wire *w, usec_t now)
+{
+    struct addr addr = link_addr(w->link);
+
+    w->call.relay = 0;
+    if (wire_call(w, PEER_PROBE, &addr, wire_on_probed) != PEER_FAULT_NONE) {
+        link_route_probed(w->link, false, now);
+    }
+}
+
 /* Connects a link that has no connection. */
 static void
 links_call(struct link_io *all, struct link *link, usec_t now)
 {
-    const struct worker *worker = all->config.worker;
-    const struct member_info *self = &worker->view->node[worker->view->self].info;
-    struct addr addr = link_addr(link);
-    struct peer_hello hello = {
-        .purpose = PEER_DATA,
-        .verdict = PEER_WELCOME,
-        .version_min = CLUSTER_VERSION_MIN,
-        .version_max = CLUSTER_VERSION,
-        .label = gossip_codec_label(worker->node->settings->cluster.cluster_name),
-        .worker = (uint16_t)worker->index,
-        .from = self->id,
-        .nonce = self->nonce,
-        .features = self->features,
-    };
     struct wire *w = calloc(1, sizeof *w);
 
     assert(link_driver(link) == NULL);
@@ -316,13 +388,7 @@ links_call(struct link_io *all, struct link *link, usec_t now)
     }
     all->first = w;
     link_set_driver(link, w);
-    w->fault = peer_dial_start(&w->call, all->config.loop, &addr, &hello, w->node,
-                               LINK_IO_CALL_TIMEOUT, wire_on_answer, w);
-    if (w->fault != PEER_FAULT_NONE) {
-        wire_end(w);
-        return;
-    }
-    all->calls++;
+    wire_dial(w);
 }
 
 /* -- all links --------------------------------------------------------------------------------- */
@@ -358,9 +424,10 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
         next = peers_next(p, link); /* link may be freed below */
         if (link_is_over(link)) {
             if (w != NULL) {
-                w->fault = view_find(all->config.worker->view, w->node) == VIEW_NO_NODE
-                               ? PEER_FAULT_NONE
-                               : PEER_FAULT_TIMEOUT;
+                bool is_gone = view_find(all->config.worker->view, w->node) == VIEW_NO_NODE;
+
+                w->fault =
+                    is_gone || link_route_returns(link) ? PEER_FAULT_NONE : PEER_FAULT_TIMEOUT;
                 wire_abort(w);
             } else {
                 link_down(link, now);
@@ -371,6 +438,8 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
             } else {
                 all->queued = true;
             }
+        } else if (w != NULL && link_route_take_probe(link, now)) {
+            wire_probe(w, now);
         }
     }
 }

@@ -96,6 +96,7 @@ answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
         [PEER_KEY] = PEER_FAULT_UNTRUSTED,
     };
     enum peer_verdict verdict = answer->verdict;
+    node_id callee = c->asks_relay ? c->relay : c->callee;
 
     if (verdict == PEER_WELCOME) {
         verdict = peer_auth_judge(c->peer_auth, c->channel.tls, &c->said, answer, c->hello);
@@ -103,8 +104,26 @@ answer_judge(const struct peer_dial *c, const struct peer_hello *answer)
     if (verdict != PEER_WELCOME) {
         return fault[verdict];
     }
-    return c->callee != 0 && answer->from != c->callee ? PEER_FAULT_WRONG_NODE : PEER_FAULT_NONE;
+    return callee != 0 && answer->from != callee ? PEER_FAULT_WRONG_NODE : PEER_FAULT_NONE;
 }
+
+/* Encodes the hello for the next node on the way, and starts the time for its answer. */
+static void
+call_prepare(struct peer_dial *c)
+{
+    struct peer_hello hello = c->said;
+
+    if (c->asks_relay) {
+        hello.purpose = PEER_RELAY;
+        hello.target = c->callee;
+    }
+    peer_write_hello(&hello, c->hello);
+    c->greeted = false;
+    c->got = 0;
+    ev_timer_again(c->loop->ev, &c->timer);
+}
+
+static void call_open(struct peer_dial *c);
 
 static void
 call_answered(struct peer_dial *c)
@@ -120,6 +139,13 @@ call_answered(struct peer_dial *c)
     fault = answer_judge(c, &answer);
     if (fault != PEER_FAULT_NONE) {
         call_fail(c, &answer, fault);
+        return;
+    }
+    if (c->asks_relay) {
+        c->asks_relay = false;
+        channel_drop_tls(&c->channel);
+        call_prepare(c);
+        call_open(c);
         return;
     }
     channel = call_end(c);
@@ -149,6 +175,20 @@ call_greet(struct peer_dial *c)
     }
     c->greeted = true;
     return true;
+}
+
+/* Begins to talk to the next node on the connected socket. */
+static void
+call_open(struct peer_dial *c)
+{
+    if (!peer_auth_sends_plain(c->peer_auth)) {
+        c->channel.tls = peer_auth_call(c->peer_auth, c->channel.fd);
+        if (c->channel.tls == NULL) {
+            call_fail_with(c, ENOMEM);
+            return;
+        }
+    }
+    (void)call_greet(c);
 }
 
 static void
@@ -190,14 +230,7 @@ call_on_connected(void *arg, int fd, int error)
     ev_io_init(&c->io, call_on_readable, fd, EV_READ);
     c->io.data = c;
     ev_io_start(c->loop->ev, &c->io);
-    if (!peer_auth_sends_plain(c->peer_auth)) {
-        c->channel.tls = peer_auth_call(c->peer_auth, fd);
-        if (c->channel.tls == NULL) {
-            call_fail_with(c, ENOMEM);
-            return;
-        }
-    }
-    (void)call_greet(c);
+    call_open(c);
 }
 
 static void
@@ -223,16 +256,14 @@ peer_dial_start(struct peer_dial *c, struct loop *loop, const struct addr *addr,
     }
     c->loop = loop;
     c->channel = channel_of(-1);
-    c->greeted = false;
-    c->got = 0;
+    c->asks_relay = c->relay != 0;
     c->said = *hello;
     c->callee = callee;
     c->done = done;
     c->arg = arg;
-    peer_write_hello(hello, c->hello);
-    ev_timer_init(&c->timer, call_on_timer, (double)timeout / (double)USEC_PER_SEC, 0.);
+    ev_timer_init(&c->timer, call_on_timer, 0., (double)timeout / (double)USEC_PER_SEC);
     c->timer.data = c;
-    ev_timer_start(loop->ev, &c->timer);
+    call_prepare(c);
     return PEER_FAULT_NONE;
 }
 

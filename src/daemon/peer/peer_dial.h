@@ -27,6 +27,7 @@ typedef void (*call_done)(void *arg, const struct channel *channel,
 /* A zeroed one is idle. */
 struct peer_dial {
     struct peer_auth *peer_auth; /* not owned; the owner sets it.  NULL: nothing is encrypted */
+    node_id           relay; /* the owner sets it: the node at the address relays; 0: direct */
     struct loop      *loop; /* not owned; NULL while idle */
     struct connect    connect;
     struct ev_io      io;
@@ -39,11 +40,13 @@ struct peer_dial {
     const char       *why;  /* reason for UNTRUSTED, else NULL; valid during done() */
     int               error; /* errno of the failure, or 0 */
     bool              greeted; /* the local hello is sent */
+    bool              asks_relay; /* the current hello is for the relay */
     unsigned          got;  /* bytes of the answer */
     char              hello[PEER_HELLO]; /* ours until it is sent, then the answer */
 };
 
-/* Starts connecting.  callee: the expected node, or 0 for any.  timeout covers all steps.
+/* Starts connecting.  callee: the expected node, or 0 for any.  timeout covers all steps
+ * with one node, so a relayed dial may take it twice.
  * done() is called only if the result is PEER_FAULT_NONE, and never from within this call. */
 enum link_error peer_dial_start(struct peer_dial *c, struct loop *loop,
                                 const struct addr *addr, const struct peer_hello *hello,

@@ -20,6 +20,7 @@
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer.h"
+#include "settings/write_level.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -374,6 +375,10 @@ serve_ping(struct client *d, const struct peer_frame *f)
     struct peer_frame pong = { .type = PEER_PONG, .id = f->id };
 
     sync_verdict_report(w, &pong);
+    /* At level one, a failover would undo the writes that this node could not replicate. */
+    if (w->peers && w->peers->is_cut_off && !write_level_uses_one(w->node->settings)) {
+        pong.flags |= PEER_CUT_OFF;
+    }
     if (f->flags & PEER_WITH_HITS) {
         struct hit_report hits = hit_meter_read(w->node, w->now);
 

@@ -478,6 +478,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
     if (l->breaker.state == BREAKER_OPEN && l->failures > 0) {
         l->breaker = (struct breaker){ .since = now }; /* the peer was down, not slow */
     }
+    link_route_up(l, now);
     link_ping_connected(l, now);
     l->failures = 0;
     link_stats_add(l->row, PEER_ROW_RECONNECTS, l->stood);
@@ -492,7 +493,7 @@ link_up(struct link *l, uint64_t nonce, usec_t now)
 void
 link_refused(struct link *l)
 {
-    l->news_refused |= l->state == LINK_DIALING;
+    l->news_refused |= l->state == LINK_DIALING && l->route.relay == 0;
 }
 
 /* Returns the time of the next connect. stood: the last connection was established. */
@@ -501,7 +502,9 @@ redial_at(struct link *l, bool stood, usec_t now)
 {
     const struct view *v = l->peers->worker->view;
     uint16_t at = v ? view_find(v, l->node) : VIEW_NO_NODE;
-    usec_t most = at != VIEW_NO_NODE && v->node[at].state < MEMBER_DEAD ? REDIAL_ALIVE : REDIAL_MAX;
+    bool runs = at != VIEW_NO_NODE &&
+                (v->node[at].state < MEMBER_DEAD || view_node_is_unreachable(&v->node[at]));
+    usec_t most = runs ? REDIAL_ALIVE : REDIAL_MAX;
     usec_t wait = REDIAL_BASE;
 
     /* An ending process may accept one more connection; only the next is refused. */
@@ -522,6 +525,7 @@ link_down(struct link *l, usec_t now)
     bool stood = l->state == LINK_UP;
 
     assert(l->state != LINK_DOWN || l->is_gone);
+    link_route_down(l, now);
     if (!stood) {
         l->failures++;
         link_failed(l, true, now);

@@ -5,7 +5,7 @@
  * reply needs no copy. Replies are matched by frame id, in any order.
  *
  * The driver owns the connection and moves the bytes:
- * - link_is_due -> connect, handshake -> link_up
+ * - link_is_due -> link_route_next -> connect, handshake -> link_up
  * - link_rx_space -> read -> link_rx -> session_next_woken: flush those sessions
  * - after each loop iteration: peers_next_dirty -> link_tx -> writev -> link_tx_done
  *
@@ -23,6 +23,7 @@
 #include "node/core/recvbuf.h"
 #include "node/core/worker.h"
 #include "node/peer/breaker.h"
+#include "node/peer/link_route.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/sendq.h"
 #include "proto/peer.h"
@@ -181,6 +182,7 @@ struct link {
     struct copy_fetch     *fetch;      /* may be NULL: copy_fetch.h */
     struct key_lookup     *lookups;    /* to be sent; may be NULL: key_lookup.h */
     struct link_stats_row *row;        /* of "stats peers" */
+    struct link_route      route;
 };
 
 /* Returns NULL if out of memory. */
@@ -261,7 +263,7 @@ void link_dialing(struct link *l, usec_t now);
 bool link_has_reached(struct link *l, uint64_t nonce);
 /* Reports a completed handshake. nonce identifies the peer's process; 0: unknown. */
 void link_up(struct link *l, uint64_t nonce, usec_t now);
-/* Reports "connection refused". Call before link_down(). */
+/* Reports "connection refused". Call before link_route_next() and link_down(). */
 void link_refused(struct link *l);
 /* Reports a closed or failed connection. Retries or fails unanswered requests, so sessions may
  * get replies. Frees the link if its node has left the view. */

@@ -39,15 +39,26 @@ ping_send(struct link *l, usec_t now)
     }
 }
 
+static usec_t
+pong_wait(const struct peers *p)
+{
+    usec_t timeout = SETTINGS_LIVE(p->worker->node->settings->cluster.peer_timeout);
+
+    return timeout > PONG_WAIT ? timeout : PONG_WAIT;
+}
+
+usec_t
+link_ping_give_up_time(const struct peers *p)
+{
+    return link_ping_interval(p) + pong_wait(p);
+}
+
 /* Returns when the unanswered ping times out. Other input shows that the pong is only queued. */
 static usec_t
 pong_deadline(const struct link *l)
 {
-    usec_t timeout = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.peer_timeout);
-    usec_t wait = timeout > PONG_WAIT ? timeout : PONG_WAIT;
-
     return (l->heard > l->pinged ? l->heard : l->pinged) + 1 +
-           (l->breaker.state == BREAKER_OPEN ? PROBE_WAIT : wait);
+           (l->breaker.state == BREAKER_OPEN ? PROBE_WAIT : pong_wait(l->peers));
 }
 
 void
@@ -121,6 +132,7 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice b
         return;
     }
     l->pinged = 0;
+    link_route_answered(l, (pong->flags & PEER_CUT_OFF) != 0, now);
     /* A pong does not show that the peer makes progress with requests. SWIM has pings of its own,
      * and needs this one only to end a silence. */
     if (!l->first || l->breaker.state != BREAKER_CLOSED) {

@@ -116,7 +116,7 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
 static bool
 node_needs_link(const struct view_node *n)
 {
-    return n->state != MEMBER_LEFT && !view_node_is_replaced(n);
+    return n->state != MEMBER_LEFT && (!view_node_is_replaced(n) || view_node_is_unreachable(n));
 }
 
 /* Rebuilds p->at for the view, and creates links to new nodes. */
@@ -368,6 +368,9 @@ link_due(const struct link *l, usec_t now)
     if (link_silent_at(l) < due) {
         due = link_silent_at(l);
     }
+    if (link_route_due(l, now) < due) {
+        due = link_route_due(l, now);
+    }
     if (l->state == LINK_DOWN && l->dial_at > now && l->dial_at < due) {
         due = l->dial_at;
     }
@@ -385,6 +388,7 @@ peers_tick(struct peers *p, usec_t now)
     p->due = p->first && p->ping_at < now + TICK_IDLE ? p->ping_at : now + TICK_IDLE;
     if (is_round) {
         peers_shrink_requests(p);
+        p->is_cut_off = !link_route_reaches_most(p, now);
     }
     if (!worker_is_blocked(p->worker)) {
         blocked_end_all(p->worker, BLOCKED_VIEW);
@@ -408,6 +412,7 @@ peers_tick(struct peers *p, usec_t now)
         }
         p->ops->expire(l, now);
         link_ping_step(l, is_round, now);
+        link_route_step(l, now);
         p->ops->report_gap(l);
         due = link_due(l, now);
         p->due = due < p->due ? due : p->due;

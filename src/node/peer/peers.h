@@ -84,6 +84,7 @@ struct peers {
     struct peers_report report;
     usec_t            ping_at;     /* time of the next round: link_ping.h */
     usec_t            ping_before; /* idle links last heard before that time are pinged at once */
+    bool              is_cut_off;  /* at the last round, its links to most live members failed */
     usec_t            due;         /* when peers_tick() is to be called */
 };
 
@@ -109,9 +110,9 @@ usec_t peers_due(const struct peers *p);
 void peers_tick(struct peers *p, usec_t now);
 
 /*
- * Takes the next liveness evidence, for membership_peer_alive(), membership_peer_silent() and
- * membership_peer_refused(). Returns false if there is none. Reports a member as alive at most
- * twice a second, and at once after a silence. Repeats a silence every LINK_SILENCE.
+ * Takes the next liveness evidence, for the functions membership_peer_*(). Returns false if there
+ * is none. Reports a member as alive at most twice a second, and at once after a silence. Repeats
+ * a silence every LINK_SILENCE.
  */
 bool peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id,
                          enum member_evidence *ret_what);

@@ -17,6 +17,13 @@ bool
 peers_next_evidence(struct peers *p, usec_t now, node_id *ret_id, enum member_evidence *ret_what)
 {
     for (struct link *l = p->news_at ? p->news_at : p->first; l; l = l->next) {
+        if (l->route.has_report) {
+            l->route.has_report = false;
+            *ret_id = l->node;
+            *ret_what = l->route.report;
+            p->news_at = l;
+            return true;
+        }
         if (!l->news_refused && !l->news_differs && !l->news_bad && !link_is_heard(l, now)) {
             continue;
         }

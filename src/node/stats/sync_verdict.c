@@ -85,8 +85,10 @@ link_judge(const struct link_stats_row *row, usec_t now)
     if (now > works_until) {
         return works_until == 0 ? SYNC_FAULT_DOWN : SYNC_FAULT_SILENT;
     }
-    return link_stats_get(row, PEER_ROW_STATE) == PEER_ROW_UP ? SYNC_FAULT_NONE
-                                                              : SYNC_FAULT_BREAKER;
+    if (link_stats_get(row, PEER_ROW_STATE) != PEER_ROW_UP) {
+        return SYNC_FAULT_BREAKER;
+    }
+    return link_stats_get(row, PEER_ROW_RELAY) != 0 ? SYNC_FAULT_RELAYED : SYNC_FAULT_NONE;
 }
 
 /* Returns true if the link's peer lacks writes. */
@@ -144,6 +146,7 @@ row_judge(void *arg, const struct link_stats_row *row)
     m = k->members ? &k->members[at] : &unused;
     k->links++;
     m->link = link > m->link ? link : m->link;
+    m->relay = m->relay != 0 ? m->relay : (node_id)link_stats_get(row, PEER_ROW_RELAY);
     m->lacks_writes |= writes_judge(k, row);
     fault_add(&k->verdict, link, row->node);
     if (row->worker == LINK_PING_REPORTER && link < SYNC_FAULT_SILENT) {

@@ -314,6 +314,7 @@ run_on_look(void *arg)
     mutant_look(r);
     look_at_sides(r);
     run_check_sync(r);
+    run_check_links(r);
     if (r->world.trace && r->plan.watch >= 0) {
         run_trace_key(r);
     }

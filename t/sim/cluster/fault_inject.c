@@ -28,6 +28,10 @@ path_apply_fault(struct run *r, const struct fault *t, unsigned a, unsigned b)
     case FAULT_BLOCK:
         path->blocks += t->a == a && t->b == b;
         break;
+    case FAULT_NO_TCP:
+        path->no_tcp |= t->a == b && (t->mask >> a & 1) && ((int)t->amount & NO_TCP_IN);
+        path->no_tcp |= t->a == a && (t->mask >> b & 1) && ((int)t->amount & NO_TCP_OUT);
+        break;
     case FAULT_PARTITION:
         path->blocks += ((t->mask >> a ^ t->mask >> b) & 1) != 0;
         break;
@@ -66,11 +70,28 @@ run_apply_faults(struct run *r)
     }
 }
 
+/* True if a fault of node a keeps it from replicating to b. A node that only accepts no streams is
+ * not cut off: it replicates its writes, and forwards its commands. */
+static bool
+host_cannot_call(const struct run *r, unsigned a, unsigned b)
+{
+    for (unsigned i = 0; i < r->plan.faults; i++) {
+        const struct fault *t = &r->plan.fault[i];
+
+        if (r->fault[i].active && t->kind == FAULT_NO_TCP && t->a == a && (t->mask >> b & 1) &&
+            ((int)t->amount & NO_TCP_OUT)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if node a does not receive what b sends, or is stopped. */
 static bool
 host_misses(const struct run *r, unsigned a, unsigned b)
 {
-    return path_is_blocked(&r->paths, b, a) || r->host[a].stopped > 0 || r->host[a].stalled > 0;
+    return path_is_blocked(&r->paths, b, a) || host_cannot_call(r, b, a) ||
+           r->host[a].stopped > 0 || r->host[a].stalled > 0;
 }
 
 /* Records which nodes are cut from which. */
@@ -103,6 +124,7 @@ fault_note(struct run *r, const struct fault *t)
 
     switch (t->kind) {
     case FAULT_BLOCK:
+    case FAULT_NO_TCP:
     case FAULT_PARTITION:
     case FAULT_STOP:
     case FAULT_STALL:

@@ -14,7 +14,7 @@ static const char *const level_word[] = { [WRITE_LEVEL_ONE] = "one",
 const char *
 fault_word(enum fault_kind kind)
 {
-    return words[kind];
+    return kind == FAULT_NO_TCP ? "no-tcp" : words[kind];
 }
 
 const char *
@@ -270,8 +270,8 @@ plan_print(const struct plan *p, FILE *out)
 
         if (!t->skip) {
             fprintf(out, "  %2u: %-9s at %7.3f s for %7.3f s, a %u, b %u, mask %x, %g\n", i,
-                    words[t->kind], (double)t->at / 1e6, (double)t->span / 1e6, t->a, t->b, t->mask,
-                    t->amount);
+                    fault_word(t->kind), (double)t->at / 1e6, (double)t->span / 1e6, t->a, t->b,
+                    t->mask, t->amount);
         }
     }
 }

@@ -27,8 +27,10 @@ enum fault_kind {
     FAULT_POWER,     /* likewise, but its connections are not reset */
     FAULT_LEAVE,     /* a stops gracefully and restarts */
     FAULT_JOIN,      /* an additional node joins and stays */
-    FAULTS
+    FAULTS,          /* the number of kinds that plan_draw() uses */
+    FAULT_NO_TCP,    /* between a and the nodes in mask; amount: for which streams */
 };
+enum { NO_TCP_IN = 1, NO_TCP_OUT = 2 }; /* those that a accepts; those that it opens */
 
 struct fault {
     enum fault_kind kind;
@@ -89,6 +91,7 @@ struct plan {
     enum write_level level_of[PLAN_PREFIXES]; /* if so: by the first digit of the key */
     usec_t drain_timeout;   /* not 0: the setting; a stop then gets the time that it takes */
     usec_t busy_until;      /* not 0: clients stop sending at this time */
+    bool checks_links;      /* the only fault is that of plan_add_link_fault() */
     struct fault fault[FAULTS_MAX];
     unsigned faults;
 };
@@ -103,6 +106,8 @@ void plan_make_exact(struct plan *p, uint64_t seed);
 void plan_add_load(struct plan *p, uint64_t seed);
 /* After that: replaces most faults by absences of one node at a time, with full memories. */
 void plan_add_returns(struct plan *p, uint64_t seed);
+/* Last: adds a long fault of links, in half of the plans as the only one (link_faults.c). */
+void plan_add_link_fault(struct plan *p, uint64_t seed);
 enum write_level plan_level(const struct plan *p, unsigned key);
 /* Returns for how long clients send requests. */
 usec_t plan_busy_time(const struct plan *p);

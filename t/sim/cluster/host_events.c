@@ -25,6 +25,9 @@ host_take_note(struct host *h, const struct membership_event *n)
     case MEMBERSHIP_MINORITY:
         sim_trace(h->world, "node %u: in a minority: %d", h->index, n->on);
         break;
+    case MEMBERSHIP_UNREACHABLE:
+        sim_trace(h->world, "node %u: unreachable: %d", h->index, n->on);
+        break;
     case MEMBERSHIP_EPOCH:
         sim_trace(h->world, "node %u: epoch %" PRIu64 ".%" PRIu64, h->index,
                   membership_view(h->control)->quorum.ring.generation,

@@ -70,6 +70,7 @@ struct run {
     usec_t lenient_until; /* replies may be late until then */
     usec_t disputed_at;   /* since when nodes disagree on the ring; -1: they agree */
     usec_t sync_check_at; /* the earliest time of the next check of "in sync" */
+    int64_t link_misses;  /* failed gets at the last run_check_links() */
     bool talking;         /* clients are running */
     bool calm;            /* all faults have ended */
     enum mutant mutant;

@@ -68,6 +68,11 @@ void run_trace_key(struct run *r);
 /* Fails the run if a node says "in sync" while a replica lacks a write. */
 void run_check_sync(struct run *r);
 
+/* -- link_faults.c ----------------------------------------------------------------------------- */
+
+/* Fails the run if the service does not recover while the fault of a link lasts. */
+void run_check_links(struct run *r);
+
 /* -- key_probes.c ------------------------------------------------------------------------------ */
 
 /* Returns the entry of run.applied. */

@@ -32,6 +32,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (w->returns && !w->basic && !w->cuts && !w->quorum && !w->upgrade) {
         plan_add_returns(p, seed);
     }
+    if (w->links && !w->fixed) {
+        plan_add_link_fault(p, seed);
+    }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
             (w->skip >> i & 1) != 0 || (w->fixed && p->fault[i].kind >= FAULT_LEAVE);
@@ -66,6 +69,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->quorum, " --quorum")
     WORD(w->upgrade, " --upgrade")
     WORD(w->returns, " --returns")
+    WORD(w->links, " --links")
     WORD(w->basic, " --basic")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {

@@ -17,6 +17,7 @@ struct run_options {
     bool quorum; /* plan_make_exact() */
     bool upgrade; /* plan.upgrades */
     bool returns; /* plan_add_returns() */
+    bool links; /* plan_add_link_fault() */
     bool basic; /* without plan_add_load() */
 };
 

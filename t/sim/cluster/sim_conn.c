@@ -76,7 +76,9 @@ conn_free(struct conn *c, bool reset)
         tcp_close(c->tcp);
     }
     session_free(c->session);
-    if (c->link) {
+    sim_relay_detach(c);
+    if (c->link && (c->greeted || c->is_rejected || !h->running || link_is_over(c->link) ||
+                    !sim_relay_dial(c->loop, c->link))) {
         link_set_driver(c->link, NULL);
         link_down(c->link, host_now(h));
     }
@@ -340,10 +342,11 @@ conn_drain(struct conn *c)
     return true;
 }
 
-static void
-hello_send(struct conn *c, enum peer_purpose purpose, enum peer_verdict verdict)
+void
+conn_hello(struct conn *c, enum peer_purpose purpose, enum peer_verdict verdict)
 {
     struct host *h = c->host;
+    const struct view *v = atomic_load(&h->node->view);
     struct peer_hello hello = {
         .purpose = purpose,
         .verdict = verdict,
@@ -353,6 +356,8 @@ hello_send(struct conn *c, enum peer_purpose purpose, enum peer_verdict verdict)
         .worker = (uint16_t)(c->loop->index > 0 ? c->loop->index - 1 : 0),
         .from = host_id(h->index),
         .nonce = host_nonce(h),
+        .features = v && v->self != VIEW_NO_NODE ? v->node[v->self].info.features : 0,
+        .target = c->id,
     };
     char bytes[PEER_HELLO];
 
@@ -403,7 +408,7 @@ state_read(struct conn *c)
     return true;
 }
 
-static struct conn *conn_pass(struct conn *c, struct loop *loop);
+static void conn_pass(struct conn *c, const struct peer_hello *hello);
 
 /* The accepting side: reads the handshake and replies with a verdict. */
 static void
@@ -421,7 +426,7 @@ greeted_turn(struct conn *c)
                  c->site);
     }
     verdict = hello.from == host_id(h->index) ? PEER_SELF : PEER_WELCOME;
-    hello_send(c, hello.purpose, verdict);
+    conn_hello(c, hello.purpose, verdict);
     if (!conn_drain(c)) {
         return;
     }
@@ -436,7 +441,7 @@ greeted_turn(struct conn *c)
         c->give_up = host_now(h) + SYNC_TIMEOUT;
         conn_ready(c);
     } else {
-        conn_pass(c, &h->loop[1 + hello.worker % h->worker_count]);
+        conn_pass(c, &hello);
     }
 }
 
@@ -447,7 +452,7 @@ conn_refused(struct conn *c)
     struct host *h = c->host;
     struct membership_out out = { 0 };
 
-    if (c->kind == CONN_LINK) {
+    if (c->link) {
         link_refused(c->link);
     } else if (c->kind == CONN_PROBE) {
         membership_peer_refused(h->control, c->id, host_now(h), &out);
@@ -477,6 +482,7 @@ greeting_turn(struct conn *c, uint64_t *ret_nonce)
     }
     if (hello.verdict != PEER_WELCOME ||
         (c->kind == CONN_LINK && !link_has_reached(c->link, hello.nonce))) {
+        c->is_rejected = c->kind == CONN_LINK;
         conn_free(c, false);
         return false;
     }
@@ -523,30 +529,35 @@ conn_tap(struct conn *c)
 }
 
 /* Hands a connection to a worker after the handshake. */
-static struct conn *
-conn_pass(struct conn *c, struct loop *loop)
+static void
+conn_pass(struct conn *c, const struct peer_hello *hello)
 {
-    struct host *h = c->host;
-
     conn_unqueue(c);
-    c->loop = loop;
-    c->kind = CONN_PEER;
+    c->loop = &c->host->loop[1 + hello->worker % c->host->worker_count];
     c->give_up = 0;
-    c->session = session_new(loop->worker, SESSION_PEER, NULL);
-    sim_need(c->session);
-    session_set_driver(c->session, c);
     c->in.len = 0;
-    conn_tap(c);
+    c->id = hello->target;
+    c->kind = hello->purpose == PEER_RELAY ? CONN_RELAY_ASKED : CONN_PEER;
+    if (c->kind == CONN_PEER) {
+        for (c->site = 0; host_id(c->site) != hello->from;) {
+            c->site++; /* the socket may be a relay's */
+        }
+        c->source = (hello->features & CLUSTER_RELAYS) ? hello->nonce << 8 | hello->worker : 0;
+        sim_relay_fence(c);
+        c->session = session_new(c->loop->worker, SESSION_PEER, NULL);
+        sim_need(c->session);
+        session_set_driver(c->session, c);
+        conn_tap(c);
+    }
     conn_ready(c);
-    (void)h;
-    return c;
 }
 
 struct conn *
 conn_call(struct host *h, struct loop *loop, enum conn_kind kind, unsigned site)
 {
-    static const enum peer_purpose purpose[] = {
-        [CONN_LINK] = PEER_DATA, [CONN_SYNC_CALL] = PEER_SYNC, [CONN_PROBE] = PEER_PROBE
+    static const enum peer_purpose purpose[CONN_RELAY + 1] = {
+        [CONN_LINK] = PEER_DATA, [CONN_SYNC_CALL] = PEER_SYNC, [CONN_PROBE] = PEER_PROBE,
+        [CONN_ROUTE_PROBE] = PEER_PROBE,
     };
     struct conn *c = conn_new(h, loop, kind, NULL);
 
@@ -555,7 +566,9 @@ conn_call(struct host *h, struct loop *loop, enum conn_kind kind, unsigned site)
     c->give_up = host_now(h) + (kind == CONN_SYNC_CALL ? SYNC_TIMEOUT
                                 : kind == CONN_LINK    ? CONNECT_TIMEOUT
                                                        : GREETING_TIMEOUT);
-    hello_send(c, purpose[kind], PEER_WELCOME);
+    if (purpose[kind] != 0) {
+        conn_hello(c, purpose[kind], PEER_WELCOME);
+    }
     if (kind == CONN_SYNC_CALL) {
         state_send(c);
     }
@@ -572,6 +585,19 @@ conn_call_turn(struct conn *c)
         uint64_t nonce;
 
         if (!greeting_turn(c, &nonce)) {
+            return;
+        }
+        if (c->kind == CONN_RELAY_CALL) {
+            c->kind = CONN_LINK;
+            c->greeted = false;
+            c->give_up = host_now(h) + GREETING_TIMEOUT;
+            conn_hello(c, PEER_DATA, PEER_WELCOME);
+            conn_ready(c);
+            return;
+        }
+        if (c->kind == CONN_ROUTE_PROBE) {
+            c->greeted = c->other && link_has_reached(c->other->link, nonce);
+            conn_free(c, false);
             return;
         }
         if (c->kind == CONN_LINK) {
@@ -626,7 +652,15 @@ conn_turn(struct conn *c)
     case CONN_LINK:
     case CONN_SYNC_CALL:
     case CONN_PROBE:
+    case CONN_ROUTE_PROBE:
+    case CONN_RELAY_CALL:
         conn_call_turn(c);
+        break;
+    case CONN_RELAY_ASKED:
+        sim_relay_begin(c);
+        break;
+    case CONN_RELAY:
+        sim_relay_turn(c);
         break;
     }
 }

@@ -12,6 +12,10 @@ enum conn_kind {
     CONN_SYNC_CALL,  /* outgoing; exchanges full states */
     CONN_SYNC_SERVE, /* accepted; likewise */
     CONN_PROBE,      /* outgoing; handshake only */
+    CONN_ROUTE_PROBE, /* likewise, for a relayed link */
+    CONN_RELAY_CALL,  /* outgoing; becomes a CONN_LINK when the relay has answered */
+    CONN_RELAY_ASKED, /* accepted; its worker has not connected to the target yet */
+    CONN_RELAY,       /* either half of a relayed connection */
 };
 
 struct conn {
@@ -23,13 +27,16 @@ struct conn {
     enum conn_kind kind;
     struct tcp_end *tcp;
     unsigned site; /* at the other end */
-    node_id id;    /* CONN_PROBE: the probed node */
+    node_id id;    /* the probed node, or the target of a relay */
+    struct conn *other; /* the other half of a relay, a link's probe, or that probe's link */
+    uint64_t source;    /* CONN_PEER: the remote process and worker; 0: it has no fence */
     struct session *session;
     struct link *link;
     struct buf in, out; /* handshakes and full states */
     usec_t give_up;     /* deadline in local time; 0: none */
     bool greeted;       /* outgoing: the handshake reply has arrived */
     bool eof;
+    bool is_rejected;   /* a link's node has answered, but is not the expected process */
 };
 
 struct conn *conn_new(struct host *h, struct loop *loop, enum conn_kind kind, struct tcp_end *tcp);
@@ -37,6 +44,8 @@ struct conn *conn_new(struct host *h, struct loop *loop, enum conn_kind kind, st
 void conn_free(struct conn *c, bool reset);
 /* Connects to another host. */
 struct conn *conn_call(struct host *h, struct loop *loop, enum conn_kind kind, unsigned site);
+/* Appends a hello to c->out. */
+void conn_hello(struct conn *c, enum peer_purpose purpose, enum peer_verdict verdict);
 /* Queues the connection for the next iteration of its loop. */
 void conn_ready(struct conn *c);
 /* Handles the connection's events; may free it. */
@@ -45,6 +54,18 @@ void conn_turn(struct conn *c);
 void conn_push(struct conn *c);
 /* Flushes all sessions that received replies from peers. */
 void conn_push_answered(struct loop *l);
+
+/* sim_relay.c.  Connects a dialing link by its next route.  Returns false if none is left. */
+bool sim_relay_dial(struct loop *loop, struct link *link);
+/* Probes the direct route of the link of c, if that is due. */
+void sim_relay_probe(struct conn *c);
+/* Handle a CONN_RELAY_ASKED and a CONN_RELAY; may free it. */
+void sim_relay_begin(struct conn *c);
+void sim_relay_turn(struct conn *c);
+/* Tells c->other that c ends. */
+void sim_relay_detach(struct conn *c);
+/* Resets the CONN_PEER that c replaces. */
+void sim_relay_fence(const struct conn *c);
 
 /* Schedules the next loop iteration. */
 void loop_hurry(struct loop *l);

@@ -178,12 +178,10 @@ worker_links(struct loop *l)
                 link_down(k, host_now(h));
             }
         } else if (!c && link_is_due(k, host_now(h))) {
-            struct addr addr = link_addr(k);
-
             link_dialing(k, host_now(h));
-            c = conn_call(h, l, CONN_LINK, site_of(&addr));
-            c->link = k;
-            link_set_driver(k, c);
+            sim_need(sim_relay_dial(l, k));
+        } else if (c) {
+            sim_relay_probe(c);
         }
     }
 }
@@ -227,6 +225,10 @@ worker_evidence(struct loop *l)
             membership_peer_silent(h->control, id, host_now(h), &out);
         } else if (what == EVIDENCE_DIFFERS) {
             membership_ring_differs(h->control, id, host_now(h), &out);
+        } else if (what == EVIDENCE_UNUSABLE) {
+            membership_peer_unusable(h->control, id, host_now(h), &out);
+        } else if (what == EVIDENCE_USABLE) {
+            membership_peer_usable(h->control, id, host_now(h), &out);
         } else {
             membership_peer_refused(h->control, id, host_now(h), &out);
         }
@@ -933,7 +935,7 @@ host_bad_links(struct host *h)
             unsigned at = view_find(v, link_node(k));
 
             if (at != VIEW_NO_NODE && v->node[at].state == MEMBER_ALIVE &&
-                (k->state != LINK_UP || k->breaker.state != BREAKER_CLOSED)) {
+                (k->state != LINK_UP || k->breaker.state != BREAKER_CLOSED || k->route.relay)) {
                 sim_trace(h->world, "node %u: worker %u: link to %u: state %d, breaker %d",
                           h->index, i, site_of(&k->addr), (int)k->state, (int)k->breaker.state);
                 bad++;

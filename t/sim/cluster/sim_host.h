@@ -144,7 +144,7 @@ int64_t host_metric(struct host *h, enum metric id);
 const char *host_bounds(struct host *h);
 /* Describes a resource still allocated after all clients have left, or returns NULL. */
 const char *host_leftovers(struct host *h);
-/* Counts this host's links to live nodes that are down or have an open circuit breaker. */
+/* Counts this host's links to live nodes that are down, relayed or held by their breaker. */
 unsigned host_bad_links(struct host *h);
 /* Returns the host that a worker belongs to. */
 struct host *host_of(struct host *const *all, unsigned count, const struct worker *w);

@@ -124,8 +124,8 @@ replica_is_news(const struct run *r, const struct host *says, const struct host 
            r->world.now - r->place[primary->index].in_ring_at[replica->index] < WRITE_AGE;
 }
 
-/* True if the replica has just handed the key over, and two of its new owners have the write. A node
- * that is cut off does not know that ring, and its peers' reports count for a second. */
+/* True if the replica has just handed the key over, and two of its new owners have the write. A
+ * node that is cut off does not know that ring, and its peers' reports count for a second. */
 static bool
 key_has_moved(struct run *r, const struct host *replica, const struct operation *w)
 {

@@ -201,7 +201,8 @@ static bool
 segment_is_held(struct tcp_end *e, struct tcp_end *to, enum segment_kind kind)
 {
     struct sim_network *p = e->tcp->paths;
-    bool blocked = path_is_blocked(p, e->site, to->site);
+    bool blocked = path_is_blocked(p, e->site, to->site) ||
+                   p->path[e->tcp->end[0].site][e->tcp->end[1].site].no_tcp;
     bool dark = !p->site[to->site].powered;
 
     if (!blocked && !dark) {

@@ -351,7 +351,7 @@ Test(cluster_conns, call_to_a_silent_peer_times_out)
     a.conns.timeout = USEC_PER_SEC; /* includes the connect, which must not time out */
     cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
     until(&a.ended, 1);
-    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_FOREIGN));
+    cr_expect(eq(int, a.result.end, CLUSTER_CONNS_SILENT));
 }
 
 /* -- what others say --------------------------------------------------------------------------- */

@@ -49,7 +49,7 @@ tell(char c)
 
 struct fake {
     struct link link;
-    bool exists, wants, over, bad, no_memory, no_park;
+    bool exists, wants, has_route, over, bad, no_memory, no_park;
     int dials, ups, downs, refusals;
     const char *out;
     size_t out_len;
@@ -168,6 +168,49 @@ link_dialing(struct link *l, usec_t now)
     cr_assert(eq(int, l->state, LINK_DOWN));
     l->state = LINK_DIALING;
     fake_of(l)->dials++;
+    fake_of(l)->has_route = true;
+}
+
+/* The only route is the direct one. */
+bool
+link_route_next(struct link *l, usec_t now, struct addr *ret)
+{
+    bool is_first = fake_of(l)->has_route;
+
+    (void)now;
+    fake_of(l)->has_route = false;
+    *ret = l->addr;
+    return is_first;
+}
+
+node_id
+link_route_relay(const struct link *l)
+{
+    (void)l;
+    return 0;
+}
+
+bool
+link_route_take_probe(struct link *l, usec_t now)
+{
+    (void)l;
+    (void)now;
+    return false;
+}
+
+void
+link_route_probed(struct link *l, bool is_answered, usec_t now)
+{
+    (void)l;
+    (void)now;
+    cr_fatal("a direct link is probed: %d", is_answered);
+}
+
+bool
+link_route_returns(const struct link *l)
+{
+    (void)l;
+    return false;
 }
 
 bool

@@ -1,0 +1,329 @@
+#include "node/peer/link_route.h"
+#include "node/peer/link_ping.h"
+#include "node/peer/peers.h"
+
+#define OVERDUE      (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
+#define ENDING       (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
+#define PROBE_EVERY  USEC_PER_SEC
+#define PROBES_EXTRA 3u                  /* for which a return waits for the end of large values */
+#define RELAPSE_TIME (30 * USEC_PER_SEC) /* a direct route that fails sooner was not healed */
+#define REPORT_EVERY USEC_PER_SEC
+#define REROUTE_TIME (2 * USEC_PER_SEC) /* for a dial, after a connection is given up */
+
+/* Returns NULL if the view lacks the node. */
+static const struct view_node *
+member_find(const struct peers *p, node_id id)
+{
+    const struct view *v = p->worker->view;
+    uint16_t at = v ? view_find(v, id) : VIEW_NO_NODE;
+
+    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
+}
+
+static bool
+member_knows_relays(const struct view_node *n)
+{
+    return n && (n->info.features & CLUSTER_RELAYS) != 0;
+}
+
+static bool
+ping_is_overdue(const struct link *l, usec_t now)
+{
+    return l->pinged != 0 && now - l->pinged >= OVERDUE && now - l->heard >= OVERDUE;
+}
+
+/* l may be NULL. */
+static bool
+link_works(const struct link *l, usec_t now)
+{
+    return l && l->state == LINK_UP && !link_is_over(l) && l->breaker.state != BREAKER_OPEN &&
+           !ping_is_overdue(l, now);
+}
+
+static bool
+link_works_directly(const struct link *l, usec_t now)
+{
+    return link_works(l, now) && l->route.relay == 0;
+}
+
+/* -- dials ------------------------------------------------------------------------------------- */
+
+/* Returns the link to the first possible relay after that id, in the cyclic order of the view. */
+static const struct link *
+relay_after(const struct peers *p, node_id after, usec_t now)
+{
+    const struct link *lowest = NULL;
+
+    for (unsigned i = 0; i < p->at_count; i++) {
+        const struct view_node *n = &p->worker->view->node[i];
+
+        if (n->state != MEMBER_ALIVE || !member_knows_relays(n) ||
+            !link_works_directly(p->at[i], now)) {
+            continue;
+        }
+        if (n->info.id > after) {
+            return p->at[i];
+        }
+        lowest = lowest ? lowest : p->at[i];
+    }
+    return lowest;
+}
+
+/* True if another relay is worth an attempt. One would only delay the refusal by which an ended
+ * process is found. */
+static bool
+dial_may_relay(const struct link *l, usec_t now)
+{
+    const struct view_node *n = member_find(l->peers, l->node);
+
+    return l->route.relays_tried < LINK_ROUTE_RELAYS && member_knows_relays(n) &&
+           (n->state < MEMBER_DEAD || view_node_is_unreachable(n)) &&
+           (l->route.relays_first || now - l->lost >= ENDING);
+}
+
+static bool
+relay_next(struct link *l, usec_t now, struct addr *ret)
+{
+    struct link_route *r = &l->route;
+    const struct link *relay;
+
+    if (!dial_may_relay(l, now)) {
+        return false;
+    }
+    if (r->last_relay == 0) { /* spreads the links of all workers over the relays */
+        r->last_relay = l->node + l->peers->origin * UINT64_C(0x9e3779b97f4a7c15);
+    }
+    relay = relay_after(l->peers, r->last_relay, now);
+    if (!relay || relay->node == r->first_relay) {
+        return false;
+    }
+    r->first_relay = r->relays_tried++ == 0 ? relay->node : r->first_relay;
+    r->relay = r->last_relay = relay->node;
+    *ret = relay->addr;
+    return true;
+}
+
+bool
+link_route_next(struct link *l, usec_t now, struct addr *ret)
+{
+    struct link_route *r = &l->route;
+
+    if (r->relays_first != r->has_tried_direct && relay_next(l, now, ret)) {
+        return true;
+    }
+    if (r->has_tried_direct) {
+        return false;
+    }
+    r->has_tried_direct = true;
+    r->relay = 0;
+    *ret = l->addr;
+    return true;
+}
+
+node_id
+link_route_relay(const struct link *l)
+{
+    return l->route.relay;
+}
+
+bool
+link_route_find_target(const struct peers *p, node_id id, usec_t now, struct addr *ret)
+{
+    const struct link *l = NULL;
+
+    if (p && p->worker->view) {
+        l = peers_at(p, view_find(p->worker->view, id));
+    }
+    if (!link_works_directly(l, now)) {
+        return false;
+    }
+    *ret = l->addr;
+    return true;
+}
+
+void
+link_route_up(struct link *l, usec_t now)
+{
+    struct link_route *r = &l->route;
+
+    r->up_at = now;
+    link_stats_set(l->row, PEER_ROW_RELAY, (int64_t)r->relay);
+    if (r->relay == 0) {
+        return;
+    }
+    l->breaker = (struct breaker){ .since = now }; /* it has judged another route */
+    r->probe_at = now;
+    r->answers = 0;
+    if (r->returned_at != 0 && now - r->returned_at >= RELAPSE_TIME) {
+        r->relapses = 0;
+    } else if (r->returned_at != 0 && 1u << r->relapses < LINK_ROUTE_PROBES_MAX) {
+        r->relapses++;
+    }
+    r->returned_at = 0;
+}
+
+void
+link_route_down(struct link *l, usec_t now)
+{
+    struct link_route *r = &l->route;
+
+    r->relays_first = l->state == LINK_UP && !link_route_returns(l) &&
+                      (r->relay != 0 || (l->is_bad && ping_is_overdue(l, now)));
+    r->relay = r->first_relay = 0;
+    r->has_tried_direct = false;
+    r->relays_tried = 0;
+    r->probe = ROUTE_PROBE_IDLE;
+    r->cut_off_at = 0;
+    link_stats_set(l->row, PEER_ROW_RELAY, 0);
+}
+
+/* -- the way back ------------------------------------------------------------------------------ */
+
+static bool
+link_is_relayed(const struct link *l)
+{
+    return l->state == LINK_UP && l->route.relay != 0;
+}
+
+bool
+link_route_take_probe(struct link *l, usec_t now)
+{
+    struct link_route *r = &l->route;
+
+    if (!link_is_relayed(l) || r->probe != ROUTE_PROBE_IDLE || now < r->probe_at) {
+        return false;
+    }
+    r->probe = ROUTE_PROBE_SENT;
+    r->probe_at = now + PROBE_EVERY;
+    return true;
+}
+
+void
+link_route_probed(struct link *l, bool is_answered, usec_t now)
+{
+    l->route.probe = ROUTE_PROBE_IDLE;
+    l->route.answers = is_answered ? l->route.answers + 1 : 0;
+    l->peers->due = now;
+}
+
+bool
+link_route_returns(const struct link *l)
+{
+    return l->route.probe == ROUTE_PROBE_PASSED;
+}
+
+usec_t
+link_route_due(const struct link *l, usec_t now)
+{
+    return link_is_relayed(l) && l->route.probe_at > now ? l->route.probe_at : INT64_MAX;
+}
+
+/* A new connection retries all requests, but a client that has a part of a value loses its own. */
+static bool
+link_carries_values(const struct link *l, usec_t now)
+{
+    return l->paused || l->bulk.first || now - l->parts_at < LINK_SILENCE;
+}
+
+static void
+relayed_step(struct link *l, usec_t now)
+{
+    struct link_route *r = &l->route;
+    const struct view_node *relay = member_find(l->peers, r->relay);
+    unsigned needed = (1u << r->relapses) + (link_carries_values(l, now) ? PROBES_EXTRA : 0);
+
+    if (r->answers >= needed) {
+        r->probe = ROUTE_PROBE_PASSED;
+        r->returned_at = now;
+        l->is_bad = true;
+    } else if (!relay || relay->state >= MEMBER_DEAD) {
+        l->is_bad = true;
+    }
+}
+
+/* -- reports ----------------------------------------------------------------------------------- */
+
+void
+link_route_answered(struct link *l, bool is_cut_off, usec_t now)
+{
+    if (!is_cut_off) {
+        l->route.cut_off_at = 0;
+    } else if (l->route.cut_off_at == 0) {
+        l->route.cut_off_at = now;
+    }
+}
+
+bool
+link_route_reaches_most(const struct peers *p, usec_t now)
+{
+    unsigned live = 0, reached = 1;
+
+    for (unsigned i = 0; i < p->at_count; i++) {
+        if (p->worker->view->node[i].state < MEMBER_DEAD) {
+            live++;
+            reached += link_works(p->at[i], now);
+        }
+    }
+    return 2 * reached > live;
+}
+
+/* True if gossip finds no fault with a node that should answer, or it is out for its links. */
+static bool
+member_is_judged(const struct view_node *n)
+{
+    return member_knows_relays(n) && n->info.weight > 0 &&
+           (view_node_is_unreachable(n) ||
+            (n->state == MEMBER_ALIVE && n->info.phase != PHASE_JOINING));
+}
+
+static void
+report_make(struct link_route *r, enum member_evidence what, usec_t now)
+{
+    r->has_report = true;
+    r->report = what;
+    r->report_at = now + REPORT_EVERY;
+}
+
+static void
+report_step(struct link *l, usec_t now)
+{
+    struct link_route *r = &l->route;
+    const struct view_node *n = member_find(l->peers, l->node);
+    usec_t patience = link_ping_give_up_time(l->peers) + REROUTE_TIME;
+    bool is_silent;
+
+    if (l->state == LINK_UP && l->heard > r->up_at) {
+        r->answered_at = l->heard;
+    }
+    if (!member_is_judged(n)) {
+        r->waits_since = 0;
+        return;
+    }
+    if (r->waits_since == 0 || r->run != n->info.nonce) {
+        r->waits_since = now;
+        r->run = n->info.nonce;
+    }
+    if (now < r->report_at) {
+        return;
+    }
+    is_silent = r->answered_at == 0 || now - r->answered_at >= patience;
+    if (view_node_is_unreachable(n)) {
+        bool is_usable = !is_silent && r->cut_off_at == 0 && link_works(l, now);
+
+        report_make(r, is_usable ? EVIDENCE_USABLE : EVIDENCE_UNUSABLE, now);
+    } else if (now - r->waits_since >= patience &&
+               (is_silent || (n->serving && r->cut_off_at != 0 &&
+                              now - r->cut_off_at >= link_ping_give_up_time(l->peers))) &&
+               link_route_reaches_most(l->peers, now)) { /* else the fault may be here */
+        report_make(r, EVIDENCE_UNUSABLE, now);
+    }
+}
+
+void
+link_route_step(struct link *l, usec_t now)
+{
+    if (link_is_relayed(l)) {
+        relayed_step(l, now);
+    }
+    report_step(l, now);
+}

@@ -1,0 +1,218 @@
+/*
+ * link_route.c - tests the routes of the link from node 0 to node 1, of five nodes.
+ */
+#include "node/peer/link_route.h"
+#include "mesh.h"
+#include <criterion/criterion.h>
+#include <criterion/new/assert.h>
+
+#define SEC USEC_PER_SEC
+
+static struct mesh m;
+static struct link *l;
+static usec_t now;
+
+static struct view_node *
+member(unsigned i)
+{
+    struct view *v = (struct view *)(uintptr_t)m.node[0].worker->view;
+
+    return &v->node[view_find(v, mesh_id(i))];
+}
+
+static void
+setup(void)
+{
+    mesh_init(&m, 5, NULL);
+    mesh_settle_and_sweep(&m);
+    mesh_wait(&m, SEC);
+    for (unsigned i = 0; i < 5; i++) {
+        member(i)->info.features |= CLUSTER_RELAYS;
+    }
+    l = m.wire[0][1].link;
+    m.cut[0][1] = true;
+    mesh_break(&m, 0, 1);
+    now = m.node[0].now + SEC;
+}
+
+static void
+teardown(void)
+{
+    if (l->state != LINK_DOWN) {
+        link_down(l, now);
+    }
+    mesh_fini(&m);
+}
+
+TestSuite(link_route, .init = setup, .fini = teardown);
+
+/* Dials until the route of that number answers, if any. Returns a letter for each route tried. */
+static char *
+dial(unsigned answers)
+{
+    static char routes[16];
+    struct addr addr;
+    unsigned n = 0;
+
+    link_dialing(l, now);
+    while (n != answers && link_route_next(l, now, &addr)) {
+        cr_assert(lt(uint, n, 10));
+        routes[n++] = link_route_relay(l) != 0 ? 'r' : 'd';
+    }
+    routes[n] = '\0';
+    if (n == answers) {
+        link_up(l, l->expected, now);
+    } else {
+        link_down(l, now);
+    }
+    return routes;
+}
+
+/* Answers probes until the link returns, and connects it directly. Returns their number. */
+static unsigned
+probes_until_return(void)
+{
+    unsigned n = 0;
+
+    for (; !link_is_over(l); n++, now += SEC) {
+        cr_assert(link_route_take_probe(l, now));
+        link_route_probed(l, true, now);
+        link_route_step(l, now);
+    }
+    link_down(l, now);
+    cr_assert(eq(str, dial(1), "d"));
+    return n;
+}
+
+/* The connection goes silent, and a relay takes over. */
+static void
+fall_silent(void)
+{
+    l->pinged = now;
+    now += 2 * SEC;
+    l->is_bad = true;
+    link_down(l, now);
+    cr_assert(eq(str, dial(1), "r"));
+}
+
+/* Returns the reports of so many seconds: 'x' for a bad one, 'o' for a good one. */
+static char *
+reports(unsigned seconds)
+{
+    static char text[16];
+
+    for (unsigned i = 0; i < seconds; i++, now += SEC) {
+        l->route.has_report = false;
+        link_route_step(l, now);
+        text[i] = !l->route.has_report ? '.' : l->route.report == EVIDENCE_USABLE ? 'o' : 'x';
+    }
+    text[seconds] = '\0';
+    return text;
+}
+
+Test(link_route, failed_direct_dial_tries_each_possible_relay_once)
+{
+    cr_expect(eq(str, dial(9), "drrr"));
+    member(2)->info.features &= ~(uint64_t)CLUSTER_RELAYS;
+    cr_expect(eq(str, dial(9), "drr"), "an older release does not relay");
+    m.wire[0][3].link->route.relay = mesh_id(4);
+    cr_expect(eq(str, dial(9), "dr"), "nor does a node behind a relay");
+    member(4)->state = MEMBER_SUSPECT;
+    cr_expect(eq(str, dial(9), "d"), "nor does a suspect");
+}
+
+Test(link_route, dead_node_or_older_release_is_only_dialed_directly)
+{
+    member(1)->state = MEMBER_DEAD;
+    cr_expect(eq(str, dial(9), "d"));
+    member(1)->info.features |= CLUSTER_UNREACHABLE;
+    cr_expect(eq(str, dial(9), "drrr"), "unless only its links are at fault");
+    member(1)->state = MEMBER_ALIVE;
+    member(1)->info.features = 0;
+    cr_expect(eq(str, dial(9), "d"), "an older release has no fence");
+}
+
+Test(link_route, refusal_by_a_relay_is_no_evidence_of_a_death)
+{
+    struct addr addr;
+
+    link_dialing(l, now);
+    cr_assert(link_route_next(l, now, &addr) && link_route_next(l, now, &addr));
+    l->news_refused = false;
+    link_refused(l);
+    cr_expect(not(l->news_refused));
+}
+
+Test(link_route, relay_serves_only_members_with_a_working_direct_link)
+{
+    const struct peers *p = m.node[0].worker->peers;
+    struct addr addr;
+
+    cr_expect(link_route_find_target(p, mesh_id(2), now, &addr));
+    cr_expect(not(link_route_find_target(p, mesh_id(0), now, &addr)), "itself");
+    cr_expect(not(link_route_find_target(p, 0xbad, now, &addr)), "a stranger");
+    cr_expect(not(link_route_find_target(p, mesh_id(1), now, &addr)), "no link");
+    cr_assert(eq(str, dial(2), "dr"));
+    cr_expect(not(link_route_find_target(p, mesh_id(1), now, &addr)), "a relayed link");
+}
+
+Test(link_route, dead_relay_is_replaced_by_another)
+{
+    node_id first;
+
+    cr_assert(eq(str, dial(2), "dr"));
+    first = link_route_relay(l);
+    for (unsigned i = 2; i < 5; i++) {
+        member(i)->state = mesh_id(i) == first ? MEMBER_DEAD : MEMBER_ALIVE;
+    }
+    link_route_step(l, now);
+    cr_assert(link_is_over(l));
+    link_down(l, now);
+    cr_expect(eq(str, dial(1), "r"));
+    cr_expect(ne(u64, link_route_relay(l), first));
+}
+
+Test(link_route, direct_route_that_keeps_failing_needs_more_probes)
+{
+    static const unsigned needed[] = { 1, 2, 4, 8, 16, 32, 32 };
+
+    cr_assert(eq(str, dial(2), "dr"));
+    for (size_t i = 0; i < sizeof needed / sizeof *needed; i++) {
+        cr_expect(eq(uint, probes_until_return(), needed[i]));
+        fall_silent();
+    }
+    (void)probes_until_return();
+    now += 60 * SEC;
+    fall_silent();
+    cr_expect(eq(uint, probes_until_return(), 1), "it has worked for a minute");
+}
+
+Test(link_route, peer_without_any_route_is_reported_until_it_answers)
+{
+    cr_expect(eq(str, reports(7), ".....xx"));
+    member(1)->state = MEMBER_DEAD;
+    member(1)->info.features |= CLUSTER_UNREACHABLE;
+    cr_assert(eq(str, dial(1), "d"));
+    cr_expect(eq(str, reports(2), "xx"), "a hello is no answer of its worker");
+    l->heard = now;
+    cr_expect(eq(str, reports(2), "oo"));
+}
+
+Test(link_route, peer_whose_own_links_fail_is_reported)
+{
+    cr_assert(eq(str, dial(1), "d"));
+    (void)reports(6);
+    link_route_answered(l, true, now);
+    l->heard = now;
+    cr_expect(eq(str, reports(4), "...x"));
+    link_route_answered(l, false, now);
+    l->heard = now;
+    cr_expect(eq(str, reports(4), "...."));
+}
+
+Test(link_route, worker_that_reaches_few_nodes_reports_none)
+{
+    mesh_break(&m, 0, 2);
+    mesh_break(&m, 0, 3);
+    cr_expect(eq(str, reports(8), "........"));
+}
