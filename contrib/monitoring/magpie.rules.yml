@@ -48,6 +48,16 @@ groups:
         annotations:
           summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} works only through a third node"
           description: "Commands work, but the cluster is not in sync. Check TCP on the cluster port between the two."
+      - alert: MagpieNodeSlow
+        # Each of its peers reports it. A node that relapses is healthy for some seconds at a time.
+        expr: >
+          max by (cluster, namespace, job, service, app, peer)
+          (max_over_time(magpie_cluster_slow_node_seconds[1m]))
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} of {{ $labels.job }} is slow, round trip {{ $value | humanizeDuration }}"
+          description: "Check its CPU quota, swap, host and network, and look for a hot key. magpiectl status tells whether it is demoted; its keys then have one replica less."
       - alert: MagpieFewHitsSurvive
         # The ratio is absent while it is unknown.  With replicas=1, no hit is meant to survive.
         expr: >

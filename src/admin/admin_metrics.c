@@ -181,6 +181,28 @@ put_links(struct prom *p, struct slice rows)
     }
 }
 
+/* Exports the slow peers in "stats cluster". */
+static void
+put_slow_nodes(struct prom *p, struct slice rows)
+{
+    struct slice self = stat_rows_find(rows, "self");
+    struct listed_member m;
+
+    family(p, "cluster_slow_node_seconds");
+    while (member_list_next(&rows, &m)) {
+        struct slice round_trip = member_list_value(&m, "round_trip");
+
+        if (member_list_is_slow(&m) && !slice_eq(m.id, self) && json_valid_number(round_trip)) {
+            add_text(p, "magpie_cluster_slow_node_seconds{peer=\"");
+            add_label_value(p, m.name);
+            add_text(p, "\",demoted=\"");
+            add_text(p, member_list_is_demoted(&m) ? "yes\"} " : "no\"} ");
+            add(p, round_trip);
+            add_text(p, "\n");
+        }
+    }
+}
+
 /* -- computed statistics ----------------------------------------------------------------------- */
 
 /* True if the row's name is the key, in which "N:" stands for a slab class. */
@@ -388,6 +410,7 @@ admin_metrics(struct call *c)
         put_counted(&p, slice_of_buf(&counted));
         put_exports(&p, "stats", slice_of_buf(&general));
         put_links(&p, slice_of_buf(&cluster));
+        put_slow_nodes(&p, slice_of_buf(&cluster));
         put_exports(&p, "stats cluster", slice_of_buf(&cluster));
         put_exports(&p, "stats slabs", slice_of_buf(&slabs));
         put_exports(&p, "stats items", slice_of_buf(&items));

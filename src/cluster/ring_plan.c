@@ -159,6 +159,12 @@ ring_plan_request(struct ring_changes *next, const struct ring_entries *entries,
 {
     bool switches = entry_switches(entries, op);
 
+    if (next->count > 0 && cluster_entry_is_demoted(op)) {
+        return;
+    }
+    if (next->count > 0 && cluster_entry_is_demoted(&next->at[0])) {
+        next->count = 0;
+    }
     if (next->count > 0 && entry_switches(entries, &next->at[0]) != switches) {
         if (switches) {
             return;

@@ -43,7 +43,7 @@ struct vote_ring ring_plan_next(const struct vote_ring *r, struct plan_members a
 /*
  * Adds a requested entry to the changes for the next epoch, if it fits. Keys get other owners only
  * in an epoch in which nothing else changes: the new owners have copied them from the primaries of
- * this one.
+ * this one. A demotion is alone too, because its node has checked that this ring can spare it.
  */
 void ring_plan_request(struct ring_changes *next, const struct ring_entries *entries,
                        const struct ring_entry *op);

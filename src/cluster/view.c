@@ -94,6 +94,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
         }
         n->place = (enum ring_state)op->state;
         n->entry_stamp = op->stamp;
+        n->is_demoted = cluster_entry_is_demoted(op);
         n->in_ring = n->place != RING_JOINING;
         n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED &&
                      n->place != RING_REPLACED_DISPUTED;

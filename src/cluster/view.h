@@ -18,6 +18,7 @@ struct view_node {
     enum ring_state    place;       /* state of its ring entry */
     bool               in_next;     /* is in the next ring, which applies once all resyncs finish */
     bool               serving;     /* serves as a primary: its entry is UP or LEAVING */
+    bool               is_demoted;  /* by its entry: it is slow, and only a replica */
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;       /* time of day at which the state began */
     usec_t             live_since;  /* the same, but a suspicion does not count as a change */
@@ -128,7 +129,7 @@ struct view {
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
-    bool              will_return; /* it stops, and keeps its records for its next run */
+    bool              will_return; /* it steps down, and keeps its records for its return */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint32_t          complete_ring;   /* names the last ring in which all nodes served and this one
@@ -186,6 +187,13 @@ static inline bool
 view_node_is_out(const struct view_node *n)
 {
     return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->serving;
+}
+
+/* True if the node has announced that it will give up its keys: it stops, or it is slow. */
+static inline bool
+view_node_steps_down(const struct view_node *n)
+{
+    return n->info.phase == PHASE_DRAINING || (n->info.features & CLUSTER_SLOW) != 0;
 }
 
 /* True if the node fetches the keys that it takes over from one that stops: copy_fetch.h. */

@@ -71,6 +71,18 @@ member_list_is_called(const struct listed_member *m, struct slice word)
 }
 
 bool
+member_list_is_demoted(const struct listed_member *m)
+{
+    return slice_is(member_list_value(m, "slow"), "demoted");
+}
+
+bool
+member_list_is_slow(const struct listed_member *m)
+{
+    return member_list_is_demoted(m) || slice_is(member_list_value(m, "slow"), "yes");
+}
+
+bool
 member_list_is_down(const struct listed_member *m)
 {
     return slice_is(m->state, "dead") || slice_is(m->state, "left");

@@ -29,6 +29,10 @@ struct slice member_list_name(struct slice reply, struct slice id, struct slice 
 struct slice member_list_value(const struct listed_member *m, const char *name);
 /* True if the word is the member's name, id or address for clients. */
 bool member_list_is_called(const struct listed_member *m, struct slice word);
+/* True if the member is no primary because it is slow. */
+bool member_list_is_demoted(const struct listed_member *m);
+/* True if it is that, or slow. */
+bool member_list_is_slow(const struct listed_member *m);
 /* True if the member is dead or has stopped. */
 bool member_list_is_down(const struct listed_member *m);
 /* True if the member is dead and has no ring entry.  Another node may have its address. */

@@ -401,6 +401,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
         c->had_gap |= (work->gap & GAP_MISSED) != 0;
     }
     c->unverified = work->unverified != 0;
+    c->slow.verdict = (enum slow_judge_verdict)work->slow;
     c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
     c->stop.unacked = work->unacked;
     c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;

@@ -56,6 +56,7 @@ enum membership_event_kind {
     MEMBERSHIP_DISCARDS,          /* it gives up the records of its memory file: the ring lacks its
                                      last run (on), or no other node serves (!on) */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
+    MEMBERSHIP_SLOW,              /* of member info; change: enum membership_slow_change */
     MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */
     /* the ring's placement or replica count differs from this node's settings */
     MEMBERSHIP_PLACEMENT,
@@ -77,6 +78,13 @@ enum membership_unfinished {
     UNFINISHED_TAKEOVER, /* full nodes have not fetched all keys that they take over */
     UNFINISHED_RING,   /* the voters have not decided the change of its entry */
     UNFINISHED_QUORUM, /* it stays in the ring, because it may have the last copies of such keys */
+};
+enum membership_slow_change {
+    SLOW_PEER,           /* ahead: its round trip */
+    SLOW_PEER_RECOVERED,
+    SLOW_SELF,           /* this node begins to hand over; ahead: its round trip */
+    SLOW_DEMOTED,        /* it has; ahead: its pause */
+    SLOW_NEEDED,         /* it returns early, because the ring cannot spare it */
 };
 struct membership_event {
     enum membership_event_kind kind;
@@ -240,6 +248,7 @@ struct membership_progress {
     uint64_t was_full;   /* not 0: the store has evicted, so it may lack copies */
     uint64_t taken_over; /* nodes that have fetched what they take over from this one */
     uint64_t fetched_at; /* about the last time that one of them asked for more; 0: none has */
+    uint64_t slow;       /* enum slow_judge_verdict on this node */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
     uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };

@@ -198,7 +198,7 @@ usec_t membership_ring_gone(struct membership *c, node_id id, usec_t now);
 /* The same, but only if failover is due. A node unknown to gossip gets a grace period. */
 usec_t membership_ring_dead(struct membership *c, const struct ring_entry *op, usec_t now);
 /* Requests a ring entry. The stamp is raised above that of the old entry. The caller repeats the
- * request in its later steps until the ring has changed. */
+ * request in its later steps until the ring has changed. Without a proposer, this node is it. */
 void membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now);
 /* True if this node has the lowest id of all live nodes. */
 bool membership_self_is_lowest(const struct membership *c);
@@ -386,10 +386,21 @@ bool membership_memfile_is_settled(struct membership *c, usec_t now);
 
 /* -- membership_takeover.c --------------------------------------------------------------------- */
 
-/* True if this node stops for a while, and keeps its records. */
+/* Call when a stop or demotion begins, before it is announced. */
+void membership_takeover_begin(struct membership *c, usec_t now);
+/* True if this node steps down for a while, and keeps its records. */
 bool membership_takeover_will_return(const struct membership *c);
-/* True while a stop has to wait for nodes that fetch its keys. */
+/* True while it has to wait for nodes that fetch its keys. */
 bool membership_takeover_is_due(struct membership *c, usec_t now);
+
+/* -- membership_slow.c ------------------------------------------------------------------------- */
+
+/* Reports slow peers, and demotes this node if that is due. Returns true if it has requested so. */
+bool membership_slow_step(struct membership *c, usec_t now);
+/* True while a demoted node must not take its keys back. */
+bool membership_slow_stays_out(struct membership *c, usec_t now);
+/* True if it is demoted, and quorum writes have not waited for it. It then needs a new resync. */
+bool membership_slow_lacks_quorum_writes(const struct membership *c);
 
 /* -- membership_restore.c ---------------------------------------------------------------------- */
 

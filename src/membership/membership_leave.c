@@ -497,7 +497,7 @@ void
 membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
     if (c->stop.stage == STOP_NONE) {
-        c->stop.takeover.began = now;
+        membership_takeover_begin(c, now);
         c->stop.deadline = now + 2 * SETTINGS_LIVE(c->settings->cluster.drain_timeout) + SPARE;
     }
     c->view_stale = true; /* the workers list keys for the nodes that take over */

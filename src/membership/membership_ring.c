@@ -43,7 +43,7 @@ membership_ring_propose(struct membership *c, struct ring_entry op, usec_t now)
 {
     const struct ring_entry *old = ring_entries_find(c->ops, op.node);
 
-    op.proposer = c->self.id;
+    op.proposer = op.proposer != 0 ? op.proposer : c->self.id;
     if (old && old->stamp >= op.stamp) {
         op.stamp = old->stamp + 1;
     }

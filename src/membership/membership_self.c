@@ -195,7 +195,10 @@ membership_self_propose(struct membership *c, enum change_kind change, enum ring
     if (change == CHANGE_REMOVE) {
         membership_ring_remove(c, c->self.id, membership_clock_wall(c, now), now);
     } else {
-        membership_ring_propose(c, entry_make(c, state, now), now);
+        struct ring_entry op = entry_make(c, state, now);
+
+        op.proposer = change == CHANGE_DEMOTE ? ~op.node : op.node; /* cluster_entry_is_demoted() */
+        membership_ring_propose(c, op, now);
     }
 }
 
@@ -205,7 +208,7 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
 {
     bool is_stopping = c->self.phase == PHASE_DRAINING;
 
-    if (change == CHANGE_RESYNC && !is_stopping) {
+    if ((change == CHANGE_RESYNC || change == CHANGE_DEMOTE) && !is_stopping) {
         if (c->self.phase == PHASE_UP) {
             membership_contact_lost(c, now);
         }
@@ -361,6 +364,10 @@ sync_step(struct membership *c, usec_t now)
         if (self_is_first(c) && !others_may_serve(c, now)) {
             entry_serve(c, now);
         }
+    } else if (membership_slow_stays_out(c, now)) {
+        return;
+    } else if (membership_slow_lacks_quorum_writes(c)) {
+        entry_resync(c, now);
     } else if (!c->copied || membership_barrier_is_open(c) || c->applied_digest != c->digest ||
                !membership_others_ready(c) || c->view_stale ||
                (own->state == RING_JOINING &&
@@ -448,7 +455,9 @@ membership_self_step(struct membership *c, usec_t now)
             membership_anti_entropy_request(c, false, now); /* it may have missed updates */
         }
     }
-    if (c->stop.stage != STOP_NONE) { /* in any phase: a resync may begin after the announcement */
+    if (membership_slow_step(c, now)) {
+        /* no other change of its entry may replace that request */
+    } else if (c->stop.stage != STOP_NONE) { /* in any phase: a resync may begin meanwhile */
         membership_leave_step(c, now);
     } else if (c->self.phase == PHASE_JOINING) {
         join_step(c, now);

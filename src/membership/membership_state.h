@@ -6,9 +6,11 @@
 #include "base/rng.h"
 #include "cluster/consensus.h"
 #include "cluster/ring.h"
+#include "cluster/slow_judge.h"
 #include "cluster/swim.h"
 #include "cluster/view.h"
 #include "membership/gossip_crypto.h"
+#include "node/core/slow_nodes.h"
 #include "settings/settings.h"
 #include "types/metrics.h"
 
@@ -84,6 +86,7 @@ struct membership_disk {
 enum change_kind {
     CHANGE_NONE,
     CHANGE_RESYNC,    /* every record may be outdated or belong to another node */
+    CHANGE_DEMOTE,    /* the same, for a slow node that still serves */
     CHANGE_CATCH_UP,  /* the resync is complete; one more barrier follows */
     CHANGE_TAKE_OVER, /* it serves after that barrier */
     CHANGE_SERVE,     /* it serves what it has */
@@ -142,8 +145,9 @@ enum stop_stage {
 
 /* membership_takeover.c */
 struct membership_takeover {
-    usec_t   began;    /* the stop */
+    usec_t   began;    /* the stop or demotion */
     uint64_t done;     /* membership_progress.taken_over */
+    uint64_t earlier;  /* the same when it began */
     usec_t   asked_at; /* membership_progress.fetched_at */
     bool     is_given_up;
 };
@@ -258,6 +262,17 @@ struct membership_complete {
                                another cluster; else 0 */
 };
 
+/* See membership_slow.c. */
+struct membership_slow {
+    enum slow_judge_verdict verdict;
+    bool                    is_demoted;  /* by its entry, at the last step */
+    bool                    is_needed;   /* it returns, or has returned, before its pause is over */
+    usec_t                  pause;       /* of the last demotion; it counts from slow_at */
+    usec_t                  slow_at;     /* when it last seemed slow */
+    usec_t                  returned_at; /* 0: never */
+    node_id                 noted[SLOW_NODES_MAX]; /* the slow peers that it has reported */
+};
+
 /* See membership_stand_in.c. */
 struct membership_stand_in {
     uint32_t last_ring;   /* view->complete_ring */
@@ -313,6 +328,7 @@ struct membership {
     struct membership_memfile  memfile;
     struct membership_quorum   quorum;
     struct membership_restore  restore;
+    struct membership_slow     slow;
     struct membership_stand_in stand_in;
     struct membership_stop     stop;
     struct membership_superseded superseded;

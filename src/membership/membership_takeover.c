@@ -4,14 +4,31 @@
  * A node that has been full lacks copies of cold keys. When it sees another node's stop, it fetches
  * them and reports that it is done (node/replication/copy_fetch.h). The stopping node serves until
  * then. It waits for half of drain_timeout at most, and not for nodes that have fallen silent.
+ * A slow node does the same before its demotion (membership_slow.c), but waits only briefly.
  */
 #include "membership/membership_impl.h"
 
-#define SILENCE USEC_PER_SEC /* beyond peer_timeout */
+#define SILENCE   USEC_PER_SEC       /* beyond peer_timeout */
+#define SLOW_WAIT (3 * USEC_PER_SEC) /* the clients of a slow node wait meanwhile */
+
+void
+membership_takeover_begin(struct membership *c, usec_t now)
+{
+    struct membership_takeover *t = &c->stop.takeover;
+
+    t->began = now;
+    t->is_given_up = false;
+    if (!(c->self.features & CLUSTER_SLOW)) { /* else the others go on, and report only once */
+        t->earlier = t->done;
+    }
+}
 
 bool
 membership_takeover_will_return(const struct membership *c)
 {
+    if (c->stop.stage == STOP_NONE) {
+        return (c->self.features & CLUSTER_SLOW) != 0;
+    }
     return (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING) &&
            (c->settings->disk.data_dir[0] != '\0' || c->settings->ext.memory_file[0] != '\0');
 }
@@ -34,10 +51,11 @@ membership_takeover_is_due(struct membership *c, usec_t now)
     struct membership_takeover *t = &c->stop.takeover;
     usec_t heard = t->asked_at > t->began ? t->asked_at : t->began;
     usec_t silent = heard + SETTINGS_LIVE(set->peer_timeout) + SILENCE;
-    usec_t limit = t->began + SETTINGS_LIVE(set->drain_timeout) / 2;
+    usec_t limit =
+        t->began + (c->stop.stage == STOP_NONE ? SLOW_WAIT : SETTINGS_LIVE(set->drain_timeout) / 2);
     struct membership_event *n;
 
-    if (t->is_given_up || t->done >= takers_count(c->view)) {
+    if (t->is_given_up || t->done - t->earlier >= takers_count(c->view)) {
         return false;
     }
     if (!membership_is_due(c, silent < limit ? silent : limit, now)) {

@@ -17,7 +17,10 @@
  *   PING      answered by PONG with the same id.  Unless count is 0, the PONG is a report: count
  *             is the sender's enum sync_fault, ring the node that it concerns, origin the low half
  *             of its ring digest, deadline_ms the age of its oldest unacknowledged write.
- *             Its body is empty, or reports hits if the PING has WITH_HITS (peer_write_hits)
+ *             Its body is empty, or reports hits if the PING has WITH_HITS (peer_write_hits).
+ *             A PING may name its sender in ring, with its load (cluster/slow_judge.h): cpu in
+ *             origin, traffic in deadline_ms.  first of the PONG, unless 0, then calls the sender
+ *             slow, and is its round trip in ms.  Releases up to 0.2.0 leave all these 0
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
  *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
  *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a
@@ -145,6 +148,7 @@ enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */
     PEER_WITH_HITS = 1, /* of PING; older releases ignore it */
     PEER_CUT_OFF = 2, /* of PONG: the sender cannot replicate, so its writes fail; likewise */
+    PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */
     PEER_DROP = 1,    /* of PULL */
     PEER_SHARE = 2,   /* of PULL */
     PEER_REFUSED = 2, /* of MERGED, VERDICTS and PART */

@@ -70,6 +70,7 @@ enum cluster_gap {
 /* it takes PEER_RELAY and GOSSIP_LINK, and fences relayed connections (node/peer/link_route.h) */
 #define CLUSTER_RELAYS       0x10000u
 #define CLUSTER_GROUP_JOINS  0x20000u /* it knows RING_PROPOSER_GROUP */
+#define CLUSTER_SLOW         0x40000u /* it is slow, and about to hand its keys over */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 
@@ -183,6 +184,15 @@ cluster_entry_is_serving(const struct ring_entry *op)
 {
     return op && op->kind == RING_ENTRY_MEMBER &&
            (op->state == RING_UP || op->state == RING_LEAVING);
+}
+
+/* True if the entry's node has given up its keys for being slow: membership/membership_slow.c. The
+ * mark is in the proposer, which all releases keep and relay. NULL is allowed. */
+static inline bool
+cluster_entry_is_demoted(const struct ring_entry *op)
+{
+    return op && op->kind == RING_ENTRY_MEMBER && op->state == RING_SYNCING &&
+           op->proposer == ~op->node;
 }
 
 /* True if the entry's node owns keys, and so counts for a majority. NULL is allowed. */

@@ -17,6 +17,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import threading
 
 import tap
 from server import DEADLINE, SANITIZED, NotStarted, Server, wait_until
@@ -270,6 +271,25 @@ class Cluster:
         """It goes on."""
         self.nodes[index].proc.send_signal(signal.SIGCONT)
         self.paused.discard(index)
+
+    @contextlib.contextmanager
+    def throttled(self, index, stopped=0.32, running=0.08):
+        """Suspends a node for most of each period, as a CPU quota does."""
+        process, over = self.nodes[index].proc, threading.Event()
+
+        def cycle():
+            while not over.wait(running):
+                process.send_signal(signal.SIGSTOP)
+                over.wait(stopped)
+                process.send_signal(signal.SIGCONT)
+
+        thread = threading.Thread(target=cycle)
+        thread.start()
+        try:
+            yield
+        finally:
+            over.set()
+            thread.join()
 
     # -- all of them ---------------------------------------------------------
 

@@ -62,6 +62,7 @@ struct one {
     unsigned       taken_over;  /* nodes that have fetched the keys of its stop, */
     usec_t         fetched_at;  /* ... and when one last asked */
     bool           offers_late; /* it keeps unverified records */
+    unsigned       slow;        /* enum slow_judge_verdict of its peers */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
     unsigned            noted[MEMBERSHIP_MALFORMED_PACKET + 1];
@@ -295,6 +296,7 @@ work(int i, struct membership_out *out)
                                         .unverified = n->offers_late,
                                         .was_full = n->was_full,
                                         .taken_over = n->taken_over,
+                                        .slow = n->slow,
                                         .fetched_at = (uint64_t)n->fetched_at,
                                         .votes_saved = n->votes_saved };
 

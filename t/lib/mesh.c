@@ -56,7 +56,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
                                  .node = mesh_id(k),
                                  .state = (uint8_t)m->place[k],
                                  .stamp = 1 + in[k],
-                                 .proposer = mesh_id(k),
+                                 .proposer = m->is_demoted[k] ? ~mesh_id(k) : mesh_id(k),
                                  .client_port = (uint16_t)(11211 + k),
                                  .weight = 1 };
 

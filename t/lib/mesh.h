@@ -28,6 +28,7 @@ struct mesh {
     size_t            piece;                    /* most bytes that move at once; 0: any */
     unsigned          replicas;                 /* replicas per key; 0: one */
     enum ring_state   place[MESH_MAX];          /* each node's ring state in future views */
+    bool              is_demoted[MESH_MAX];     /* with RING_SYNCING */
     uint64_t          copies;                   /* resync round of the nodes that lack records */
     usec_t            sure_until;               /* ... and until when they missed no update */
     bool              dead[MESH_MAX];           /* in views from now on, like the next four */

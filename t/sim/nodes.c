@@ -12,16 +12,18 @@
  *   write through any node is readable through any other.
  * - A graceful stop ends within twice drain_timeout plus 10 s.
  * - A node says "in sync" only if the replicas have the acknowledged writes (sync_check.c).
+ * - Only slow nodes are demoted, and service recovers while one stays slow (slow_check.c).
  * - The same seed gives the same run.
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
- *              [--returns] [--links] [--plant WORD] [--plan] [--trace] [--watch KEY]
+ *              [--returns] [--links] [--slow] [--plant WORD] [--plan] [--trace] [--watch KEY]
  *              [--shrink | --hunt | --failover | --full | --planted [--page FILE]]
  *
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
  * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
  * --links adds a long fault of one link or of a node's TCP, and checks the service (link_faults.c).
+ * --slow adds nodes that stay slow, or one that is far away (slow_plan.c).
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
@@ -178,6 +180,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             one.upgrade = strstr(line, " --upgrade") != NULL;
             one.returns = strstr(line, " --returns") != NULL;
             one.links = strstr(line, " --links") != NULL;
+            one.slow = strstr(line, " --slow") != NULL;
             one.basic = strstr(line, " --basic") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
@@ -218,6 +221,7 @@ run_check(const struct run_options *w)
         one.upgrade = seed % 7 == 0;
         one.returns = seed % 4 == 0;
         one.links = seed % 11 == 0;
+        one.slow = seed % 13 == 0;
         hash = run_options_run(&one, seed, &figures);
         if (seed % 50 == 1) {
             check_repeat(&one, seed, hash);
@@ -285,10 +289,10 @@ option_flag(struct run_options *w, struct task *t, const char *name)
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
                                          "--failover", "--upgrade", "--basic", "--returns",
-                                         "--full", "--links" };
+                                         "--full", "--links", "--slow" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
-                            &w->upgrade, &w->basic, &w->returns, &t->full, &w->links };
+                            &w->upgrade, &w->basic, &w->returns, &t->full, &w->links, &w->slow };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

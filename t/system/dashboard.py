@@ -350,6 +350,8 @@ FINDINGS = [
     ("nodes[0].lists.cluster.now[1] = { link: 'ok', lacks_writes: true }", "bad", "links"),
     ("nodes[0].lists.cluster.now[1] = { link: 'relayed' }", "warn", "links"),
     ("nodes[1].member.unreachable = true", "bad", "unreachable"),
+    ("nodes[1].member.slow = true", "bad", "slow 1"),
+    ("nodes[1].member.slow = 'demoted'", "warn", "slow 1"),
     ("view.cluster.in_sync = false", "busy", "sync"),
     ("view.cluster.surviving_hits = 0.8", "warn", "fragile"),
     ("view.cluster.surviving_hits = 0.8; view.cluster.replicas = 1", "good", "good"),
@@ -362,6 +364,8 @@ FINDINGS = [
 OLDER = "delete nodes[1].member.partial_copies; nodes[1].lists.general.now.evictions = %d"
 COPIES = [
     ("", "3 nodes, each key on 2."),
+    ("Object.assign(nodes[1].member, { slow: 'demoted', round_trip: 0.18 })",
+     "n1 is demoted for being slow, round trip 180 ms."),
     ("nodes[1].member.partial_copies = true", "3 nodes, hot keys on 2."),
     (OLDER % 0, "3 nodes, each key on 2."),
     (OLDER % 1, "3 nodes, keys on up to 2."),

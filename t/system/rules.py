@@ -196,6 +196,17 @@ def link(relays=False):
         return [(before, {**before, **(faults or {})})]
 
 
+def slow_node():
+    """One of three nodes hardly runs."""
+    with Machines(3, http="127.0.0.1:0", gossip_profile="lan") as c:
+        c.synced()
+        before = scrape_when(c.node(0))
+        with c.throttled(1):
+            named = wait_until(lambda: {name: value for name, value in scrape(c.node(0)).items()
+                                        if "_slow_node_seconds{" in name}, 120)
+        return [(before, {**before, **(named or {})})]
+
+
 def quorum():
     """One node is too few for a quorum of three replicas."""
     with Cluster(1, http="127.0.0.1:0", replicas=3) as c:
@@ -378,6 +389,7 @@ CONDITIONS = [
     ("most members are dead", minority, "NoMajority MemberDead"),
     ("a link is down", link, "LinkFails"),
     ("a link is relayed", lambda: link(relays=True), "LinkRelayed"),
+    ("a node is slow", slow_node, "NodeSlow"),
     ("replicas are too few", quorum, "RefusesQuorumKeys"),
     ("a node is cut off", views, "ViewsDiffer"),
     ("a clock is ahead", clocks, "ClocksDiffer"),

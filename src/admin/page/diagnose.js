@@ -8,7 +8,7 @@
 //   note  nothing fails, but the operator should know
 //   good
 
-import { clock, count, many, percent, printable, roughly, seconds } from "./format.js";
+import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
 import { combine } from "./history.js";
 import { copiedKeys, copiesText, survivalText } from "./survival.js";
 
@@ -191,6 +191,31 @@ function* links({ nodes }) {
             key: "unreachable",
             what: `Most nodes cannot use the data links to ${names(out)}.`,
             todo: "Check TCP on the cluster port there. A node returns when its links work.",
+        };
+    }
+}
+
+// The longest round trip that another node reports of a slow one, in seconds; 0 if none does.
+function slowRoundTrip(node, nodes) {
+    const rows = nodes.map((from) => (from.error ? null : from.lists.cluster?.now[node.id]));
+    const slow = [node.member, ...rows].filter((row) => row?.slow);
+    return Math.max(0, ...slow.map((row) => row.round_trip ?? 0));
+}
+
+function* slow({ nodes }) {
+    for (const node of nodes.filter(({ member }) => member.slow)) {
+        const isDemoted = node.member.slow === "demoted";
+        const trip = slowRoundTrip(node, nodes);
+        yield {
+            level: isDemoted ? "warn" : "bad",
+            key: `slow ${node.id}`,
+            what:
+                `${name(node)} ${isDemoted ? "is demoted for being slow" : "is slow"}` +
+                (trip > 0 ? `, round trip ${usec(1e6 * trip)}. ` : ". ") +
+                (isDemoted ? "Replicas serve its keys." : "Requests for its keys wait."),
+            todo:
+                "Check its CPU quota, swap, host and network. " +
+                (isDemoted ? "It returns by itself once it is healthy." : "Look for a hot key."),
         };
     }
 }
@@ -378,7 +403,10 @@ function* starting({ cluster, nodes }) {
 }
 
 function* copying({ nodes, ring }) {
-    const busy = nodes.filter((node) => !node.error && node.lists.cluster?.now.ready === false);
+    const busy = nodes.filter(
+        ({ error, lists, member }) =>
+            !error && lists.cluster?.now.ready === false && member.slow !== "demoted",
+    );
     const leaving = nodes.filter(({ member }) => member.place === "leaving");
     if (leaving.length > 0) {
         yield {
@@ -450,6 +478,7 @@ const CHECKS = [
     silent,
     keys,
     links,
+    slow,
     disks,
     replaced,
     starting,

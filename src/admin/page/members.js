@@ -17,6 +17,9 @@ function condition({ member, error, lists }) {
     if (member.state === "suspect") {
         return { text: "suspect", tone: "warn" };
     }
+    if (member.slow) {
+        return { text: member.slow === "demoted" ? "demoted" : "slow", tone: "warn" };
+    }
     if (lists.cluster?.now.ready === false || member.acts === false) {
         return { text: member.place ?? member.phase, tone: "busy" };
     }

@@ -5,6 +5,7 @@
 #include "ctl/cli/copies_text.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
@@ -218,6 +219,37 @@ status_put_faults(struct output *s, struct slice rows)
     }
 }
 
+static void
+status_print_slow(struct slice rows)
+{
+    struct listed_member m;
+    char text[SLOW_TEXT_MAX];
+
+    while (member_list_next(&rows, &m)) {
+        if (member_list_is_slow(&m)) {
+            printf("warning      %.*s %s\n", (int)m.name.len, m.name.ptr, slow_text_of(&m, text));
+        }
+    }
+}
+
+static void
+status_say_slow(struct output *s, struct slice rows)
+{
+    struct listed_member m;
+
+    json_open(&s->json, "slow_members", '[');
+    while (member_list_next(&rows, &m)) {
+        if (member_list_is_slow(&m)) {
+            json_open(&s->json, NULL, '{');
+            json_put_string(&s->json, "name", m.name);
+            stat_json_put(&s->json, "round_trip", member_list_value(&m, "round_trip"));
+            json_put_bool(&s->json, "demoted", member_list_is_demoted(&m));
+            json_close(&s->json, '}');
+        }
+    }
+    json_close(&s->json, ']');
+}
+
 /* Takes the name and version of the next member with a known version. */
 static bool
 release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_release)
@@ -336,6 +368,7 @@ status_print_cluster(struct slice rows)
     status_print_releases(rows);
     status_print_trouble(rows);
     status_put_faults(NULL, rows);
+    status_print_slow(rows);
     status_print_dead(rows);
     status_print_superseded(rows);
 }
@@ -431,6 +464,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
         status_say_releases(&s, cluster);
         status_say_dead(&s, cluster, false);
         status_say_dead(&s, cluster, true);
+        status_say_slow(&s, cluster);
         json_open(&s.json, "link_faults", '[');
         status_put_faults(&s, cluster);
         json_close(&s.json, ']');

@@ -9,6 +9,7 @@
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
@@ -166,6 +167,9 @@ member_report(struct round *r, const struct member_reply *m, bool *all)
 
         r->keys = keys > r->keys ? keys : r->keys;
         answer_judge(a, r->poll.cluster, why, sizeof why);
+    }
+    if (member_list_is_demoted(&m->member)) {
+        (void)slow_text_of(&m->member, why);
     }
     *all = *all && why[0] == '\0' && says(a, "in_sync", "all");
     return (why[0] == '\0' ||

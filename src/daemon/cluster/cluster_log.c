@@ -167,6 +167,11 @@ place_log(const struct membership_event *n, const struct member_info *node)
     if (op->state == RING_UP) {
         snprintf(weight, sizeof weight, ", weight %u", op->weight);
     }
+    if (cluster_entry_is_demoted(op)) {
+        log_line(LOG_LEVEL_WARNING, "ring: node %s (%s) is demoted because it is slow; replicas "
+                 "serve its keys", cluster_member_name(node, name), member_detail(node, detail));
+        return;
+    }
     log_line(op->state == RING_REPLACED || op->state == RING_REPLACED_DISPUTED ? LOG_LEVEL_WARNING
                                                                                : LOG_LEVEL_INFO,
              "ring: node %s (%s) %s%s", cluster_member_name(node, name),
@@ -381,6 +386,35 @@ restart_log(const struct membership_event *n)
 }
 
 static void
+slow_log(const struct membership_event *n)
+{
+    char name[NAME_MAX_BYTES];
+    long long ms = n->ahead / USEC_PER_MSEC;
+
+    switch ((enum membership_slow_change)n->change) {
+    case SLOW_PEER:
+        log_line(LOG_LEVEL_WARNING, "cluster: %s is slow, round trip %lld ms; check its CPU, "
+                 "memory and network", member_name(&n->info, name), ms);
+        return;
+    case SLOW_PEER_RECOVERED:
+        log_line(LOG_LEVEL_NOTICE, "cluster: %s is no longer slow", member_name(&n->info, name));
+        return;
+    case SLOW_SELF:
+        log_line(LOG_LEVEL_WARNING, "cluster: most peers find this node slow, round trip %lld ms; "
+                 "handing its keys over", ms);
+        return;
+    case SLOW_DEMOTED:
+        log_line(LOG_LEVEL_NOTICE, "cluster: this node takes its keys back once it has been "
+                 "healthy for %lld s", ms / 1000);
+        return;
+    case SLOW_NEEDED:
+        log_line(LOG_LEVEL_NOTICE, "cluster: other nodes are away; this node takes its keys back "
+                 "although it may be slow");
+        return;
+    }
+}
+
+static void
 minority_log(const struct membership_event *n)
 {
     log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
@@ -447,6 +481,9 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
     case MEMBERSHIP_DRAINS:
         log_line(LOG_LEVEL_NOTICE, "cluster: too few nodes would remain for some keys; this node "
                  "drains and leaves the ring");
+        return;
+    case MEMBERSHIP_SLOW:
+        slow_log(n);
         return;
     case MEMBERSHIP_UNFINISHED:
         unfinished_log(membership_view(c), n);

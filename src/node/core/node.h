@@ -13,6 +13,7 @@
 #include "node/core/clock_skew.h"
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
+#include "node/core/slow_nodes.h"
 #include "settings/settings.h"
 #include "types/cluster.h"
 #include "types/metrics.h"
@@ -114,6 +115,7 @@ struct node {
     _Atomic uint64_t      votes_saved; /* for struct membership_progress */
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
+    struct slow_nodes     slow;
     struct buffer_budget  buffers;
     _Atomic int           request;    /* enum node_request */
     _Atomic uint64_t      forget;     /* node_id of a dead member to remove; 0: none */

@@ -52,11 +52,17 @@ admit_waits_for_new_ring(struct client *client, const struct command *c)
 }
 
 /* True if the link has a long backlog that is worth waiting for. At level one, only a burst is: a
- * replica that lags would set the pace of its primary. */
+ * replica that lags would set the pace of its primary. So would a demoted one, unless a quorum
+ * needs it. */
 static bool
-link_is_busy(const struct link *l, const struct worker *w)
+link_is_busy(const struct worker *w, uint16_t node)
 {
+    const struct link *l = peers_at(w->peers, node);
+
     if (!l || l->state != LINK_UP || w->now - l->heard >= LINK_SILENCE || !link_is_slow(l)) {
+        return false;
+    }
+    if (w->view->node[node].is_demoted && (!w->uses_quorum || w->view->replicas > 2)) {
         return false;
     }
     return !l->oldest || w->now - l->oldest->sent_at < LINK_SILENCE ||
@@ -78,7 +84,7 @@ admit_waits_for_busy_link(struct client *client, const struct command *c)
         count = view_replicas(w->view, c->key, c->hash, node);
     }
     for (unsigned i = 0; i < count; i++) {
-        if (link_is_busy(peers_at(w->peers, node[i]), w)) {
+        if (link_is_busy(w, node[i])) {
             peers_hold(w->peers, client);
             return true;
         }

@@ -379,6 +379,7 @@ serve_ping(struct client *d, const struct peer_frame *f)
     if (w->peers && w->peers->is_cut_off && !write_level_uses_one(w->node->settings)) {
         pong.flags |= PEER_CUT_OFF;
     }
+    link_pace_answer(w, f, &pong);
     if (f->flags & PEER_WITH_HITS) {
         struct hit_report hits = hit_meter_read(w->node, w->now);
 

@@ -23,6 +23,7 @@
 #include "node/core/recvbuf.h"
 #include "node/core/worker.h"
 #include "node/peer/breaker.h"
+#include "node/peer/link_pace.h"
 #include "node/peer/link_route.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/sendq.h"
@@ -183,6 +184,7 @@ struct link {
     struct key_lookup     *lookups;    /* to be sent; may be NULL: key_lookup.h */
     struct link_stats_row *row;        /* of "stats peers" */
     struct link_route      route;
+    struct link_pace       pace;
 };
 
 /* Returns NULL if out of memory. */

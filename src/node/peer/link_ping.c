@@ -34,6 +34,7 @@ ping_send(struct link *l, usec_t now)
     struct peer_frame ping = { .type = PEER_PING, .id = (uint64_t)now };
 
     ping.flags = l->peers->worker->index == LINK_PING_REPORTER ? PEER_WITH_HITS : 0;
+    link_pace_ask(l, &ping);
     if (link_send_frame(l, &ping, "")) {
         l->pinged = now;
     }
@@ -91,6 +92,7 @@ link_ping_due(const struct link *l)
 void
 link_ping_connected(struct link *l, usec_t now)
 {
+    link_pace_connected(l, now);
     l->pinged = 0;
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, 0);
     link_stats_set(l->row, PEER_ROW_REPORT, 0);
@@ -131,6 +133,7 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice b
     if (l->pinged == 0) {
         return;
     }
+    link_pace_answered(l, pong, now);
     l->pinged = 0;
     link_route_answered(l, (pong->flags & PEER_CUT_OFF) != 0, now);
     /* A pong does not show that the peer makes progress with requests. SWIM has pings of its own,

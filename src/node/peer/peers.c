@@ -389,6 +389,7 @@ peers_tick(struct peers *p, usec_t now)
     if (is_round) {
         peers_shrink_requests(p);
         p->is_cut_off = !link_route_reaches_most(p, now);
+        link_pace_round(p, now);
     }
     if (!worker_is_blocked(p->worker)) {
         blocked_end_all(p->worker, BLOCKED_VIEW);

@@ -86,6 +86,7 @@ struct peers {
     usec_t            ping_before; /* idle links last heard before that time are pinged at once */
     bool              is_cut_off;  /* at the last round, its links to most live members failed */
     usec_t            due;         /* when peers_tick() is to be called */
+    struct link_pace_totals pace;
 };
 
 /* The worker owns the result. seed is for jitter. Returns NULL if out of memory. */

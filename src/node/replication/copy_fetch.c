@@ -80,13 +80,13 @@ copy_fetch_want(struct link *l, uint64_t hash)
 
 /* -- taking over ------------------------------------------------------------------------------- */
 
-/* True if the node will stop soon, and waits for this worker to fetch what this node lacks. */
+/* True if the node steps down soon, and waits for this worker to fetch what this node lacks. */
 static bool
 node_hands_over(const struct link *l, const struct view_node *n)
 {
     const struct worker *w = l->peers->worker;
 
-    return n->serving && n->info.phase == PHASE_DRAINING && n->state < MEMBER_DEAD &&
+    return n->serving && view_node_steps_down(n) && n->state < MEMBER_DEAD &&
            (n->info.features & CLUSTER_COPIES) != 0 &&
            view_node_takes_over(&w->view->node[w->view->self]) &&
            l->node % w->node->worker_count == w->index;

@@ -18,7 +18,7 @@ copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t
         if (owner[i] == index) {
             return true;
         }
-        if (n->serving && n->info.phase != PHASE_DRAINING) {
+        if (n->serving && !view_node_steps_down(n)) {
             if (v->next == v->ring) {
                 return false;
             }

@@ -253,7 +253,7 @@ takeover_note(struct worker *w, const struct peer_frame *f)
     if (f->flags & PEER_LAST) {
         atomic_fetch_add_explicit(&w->node->taken_over, 1, memory_order_relaxed);
     } else if (w->view && w->view->self != VIEW_NO_NODE &&
-               w->view->node[w->view->self].info.phase == PHASE_DRAINING) {
+               view_node_steps_down(&w->view->node[w->view->self])) {
         atomic_store_explicit(&w->node->fetched_at, w->now, memory_order_relaxed);
     }
     return (f->flags & PEER_LAST) != 0;

@@ -205,6 +205,24 @@ record_miss(struct link *l, const struct view_node *n, const struct record *r)
     }
 }
 
+/* True if the reply to a write does not wait for a demoted replica. At level quorum, the replicas
+ * that serve have to be a majority by themselves. */
+static bool
+demoted_is_skipped(const struct exec_ctx *x, struct slice key)
+{
+    const struct view *v = x->worker->view;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned serving = 0;
+
+    if (x->acks.level != WRITE_LEVEL_QUORUM) {
+        return true;
+    }
+    for (unsigned n = ring_owners(v->ring, key, store_hash(key), owner); n-- > 0;) {
+        serving += v->node[owner[n]].serving && v->node[owner[n]].state < MEMBER_DEAD;
+    }
+    return 2 * serving > v->replicas;
+}
+
 /* Sends the record to one current or future replica. */
 static void
 send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *written,
@@ -228,7 +246,7 @@ send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *writte
         x->acks.missed = x->acks.missed || n->serving;
         return;
     }
-    if (x->acks.level != WRITE_LEVEL_ONE) {
+    if (x->acks.level != WRITE_LEVEL_ONE && !(n->is_demoted && demoted_is_skipped(x, r.key))) {
         told_add(x, l->copying);
     }
     metric_add(&w->metrics, M_COPIES_SENT, 1);
@@ -254,6 +272,9 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
             send_to_replica(x, target[i], &r, record->pinned, sent == 0);
             sent += !view_node_is_out(&w->view->node[target[i]]);
         }
+    }
+    if (x->acks.level == WRITE_LEVEL_QUORUM && x->acks.count == 0 && w->view->replicas > 1) {
+        x->acks.missed = true; /* the only other replica does not serve, and its queue is full */
     }
 }
 

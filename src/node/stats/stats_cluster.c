@@ -120,12 +120,26 @@ quorum_text(const struct quorum_status *q)
     return text[q->keys];
 }
 
+static const char *
+slow_text(const struct node *n, const struct view *v, uint16_t i)
+{
+    usec_t round_trip = i == v->self ? atomic_load(&n->slow.round_trip)
+                                     : slow_nodes_find(&n->slow, v->node[i].info.id);
+
+    if (v->node[i].state >= MEMBER_DEAD) {
+        return "no";
+    }
+    return v->node[i].is_demoted ? "demoted" : round_trip > 0 ? "yes" : "no";
+}
+
 static void
 cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
 {
     const struct view_node *m = &v->node[i];
     const struct sync_member *sync = &s->members[i];
     const struct survival_member *hits = &s->hits[i];
+    usec_t round_trip =
+        i == v->self ? atomic_load(&s->worker->node->slow.round_trip) : sync->round_trip;
 
 #define STATS_ROWS ROWS_OF_CLUSTER_MEMBER
 #include "node/stats/stats_rows.def"

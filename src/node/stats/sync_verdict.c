@@ -152,6 +152,9 @@ row_judge(void *arg, const struct link_stats_row *row)
     if (row->worker == LINK_PING_REPORTER && link < SYNC_FAULT_SILENT) {
         report_judge(k, row, m);
     }
+    if (row->worker == LINK_PING_REPORTER) {
+        m->round_trip = link_stats_get(row, PEER_ROW_ROUND_TRIP);
+    }
 }
 
 /* -- the verdict ------------------------------------------------------------------------------- */

@@ -20,6 +20,7 @@
 struct sync_member {
     enum sync_fault link;  /* the worst link of all workers; UNKNOWN: there is none */
     node_id relay;         /* of one of those links; 0: none is relayed */
+    usec_t round_trip;     /* 0: unknown */
     bool lacks_writes;     /* of this node */
     enum sync_fault fault; /* the member's own worst fault, */
     node_id peer;          /* ... and the node that it concerns, or 0 */

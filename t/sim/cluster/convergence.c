@@ -87,7 +87,7 @@ look_at_view(struct run *r, const struct host *h)
     }
     if (v->told_from != p->told_from) {
         forget_tombstones(r, h->index);
-        if (p->served) {
+        if (p->served && !v->node[v->self].is_demoted) {
             history_lose(&r->history, h->index);
         }
         p->served = false;
@@ -205,6 +205,7 @@ run_on_ring(void *arg, struct host *h)
     struct run *r = arg;
 
     look_at_view(r, h);
+    run_check_demoted(r, h);
     run_look_at_ring(r, true);
     look_for_two_clusters(r);
 }

@@ -46,9 +46,12 @@ run_apply_faults(struct run *r)
 {
     r->paths.squeeze = 0;
     for (unsigned a = 0; a < r->host_count; a++) {
-        r->host[a].slowness = 0;
+        r->host[a].slowness = r->host[a].slow_period = 0;
         for (unsigned b = 0; b < r->host_count; b++) {
             r->paths.path[a][b] = (struct path){ .delay = 100, .jitter = 400 };
+            if ((a == r->plan.far_host) != (b == r->plan.far_host)) {
+                r->paths.path[a][b].delay += r->plan.far_delay;
+            }
         }
     }
     for (unsigned i = 0; i < r->plan.faults; i++) {
@@ -66,6 +69,7 @@ run_apply_faults(struct run *r)
             r->paths.squeeze = (unsigned)t->amount;
         } else if (t->kind == FAULT_SLOW) {
             r->host[t->a].slowness = (usec_t)t->amount;
+            r->host[t->a].slow_period = t->period;
         }
     }
 }
@@ -299,7 +303,7 @@ run_begin_cut(struct run *r)
             r->fault[i] = (struct run_fault){ .run = r, .fault = t, .active = true };
         }
     }
-    if (r->plan.begins_cut) {
+    if (r->plan.begins_cut || r->plan.far_delay > 0) {
         run_apply_faults(r);
         run_note_sides(r);
     }

@@ -256,6 +256,9 @@ plan_print(const struct plan *p, FILE *out)
     if (p->quiet_keys > 0) {
         load_print(p, out);
     }
+    if (p->far_delay > 0) {
+        fprintf(out, "  node %u is %lld us away\n", p->far_host, (long long)p->far_delay);
+    }
     if (p->cuts) {
         fprintf(out,
                 "  replace_after %.1f s, auto_forget %.1f s (0: default)%s%s; no requests to "
@@ -272,6 +275,9 @@ plan_print(const struct plan *p, FILE *out)
             fprintf(out, "  %2u: %-9s at %7.3f s for %7.3f s, a %u, b %u, mask %x, %g\n", i,
                     fault_word(t->kind), (double)t->at / 1e6, (double)t->span / 1e6, t->a, t->b,
                     t->mask, t->amount);
+        }
+        if (!t->skip && t->period > 0) {
+            fprintf(out, "      of each %lld us\n", (long long)t->period);
         }
     }
 }

@@ -39,6 +39,7 @@ struct fault {
     uint32_t mask;
     double amount;
     bool skip; /* omitted by the shrinker */
+    usec_t period; /* FAULT_SLOW, unless 0: a stands still for `amount` of each such time */
 };
 
 #define FAULTS_DRAWN  24 /* at most, before plan_add_load() */
@@ -49,6 +50,17 @@ struct fault {
 struct silence {
     usec_t from, until;
     uint32_t hosts;
+};
+
+/* What plan_add_slow() has added. */
+enum plan_slow {
+    PLAN_SLOW_NONE,
+    PLAN_SLOW_ONE,   /* one slow node, and no other fault */
+    PLAN_SLOW_EXIT,  /* besides, a node stops, drains or crashes */
+    PLAN_SLOW_MIXED, /* besides, the plan keeps some of its faults */
+    PLAN_SLOW_SOME,  /* two or three slow nodes */
+    PLAN_SLOW_ALL,   /* all nodes are equally slow */
+    PLAN_SLOW_FAR,   /* no node is slow, but one is far away */
 };
 
 struct plan {
@@ -92,6 +104,10 @@ struct plan {
     usec_t drain_timeout;   /* not 0: the setting; a stop then gets the time that it takes */
     usec_t busy_until;      /* not 0: clients stop sending at this time */
     bool checks_links;      /* the only fault is that of plan_add_link_fault() */
+    /* Set by plan_add_slow(). */
+    enum plan_slow slow;
+    unsigned far_host;
+    usec_t far_delay; /* of its packets, each way and from the start */
     struct fault fault[FAULTS_MAX];
     unsigned faults;
 };
@@ -108,6 +124,8 @@ void plan_add_load(struct plan *p, uint64_t seed);
 void plan_add_returns(struct plan *p, uint64_t seed);
 /* Last: adds a long fault of links, in half of the plans as the only one (link_faults.c). */
 void plan_add_link_fault(struct plan *p, uint64_t seed);
+/* Last: makes nodes slow for long enough to be demoted (slow_plan.c). */
+void plan_add_slow(struct plan *p, uint64_t seed);
 enum write_level plan_level(const struct plan *p, unsigned key);
 /* Returns for how long clients send requests. */
 usec_t plan_busy_time(const struct plan *p);

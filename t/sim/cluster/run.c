@@ -453,6 +453,7 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
         figures->on_begin(r, figures->arg);
     }
     run_talk(r);
+    run_check_recovery(r);
     if (figures->on_end) {
         figures->on_end(r, figures->arg);
     }

@@ -63,6 +63,13 @@ void run_take_inventory(struct run *r, const char *when);
 /* Prints each node's version of plan.watch.  "=": primary; "x": deleted; "?": unverified. */
 void run_trace_key(struct run *r);
 
+/* -- slow_check.c ------------------------------------------------------------------------------ */
+
+/* Fails the run if the host's ring demotes a healthy node, or too many. */
+void run_check_demoted(struct run *r, const struct host *h);
+/* Before the faults end: fails the run if a single slow node still delays other nodes' clients. */
+void run_check_recovery(struct run *r);
+
 /* -- sync_check.c ------------------------------------------------------------------------------ */
 
 /* Fails the run if a node says "in sync" while a replica lacks a write. */

@@ -32,6 +32,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (w->returns && !w->basic && !w->cuts && !w->quorum && !w->upgrade) {
         plan_add_returns(p, seed);
     }
+    if (w->slow) {
+        plan_add_slow(p, seed);
+    }
     if (w->links && !w->fixed) {
         plan_add_link_fault(p, seed);
     }
@@ -70,6 +73,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->upgrade, " --upgrade")
     WORD(w->returns, " --returns")
     WORD(w->links, " --links")
+    WORD(w->slow, " --slow")
     WORD(w->basic, " --basic")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {

@@ -18,6 +18,7 @@ struct run_options {
     bool upgrade; /* plan.upgrades */
     bool returns; /* plan_add_returns() */
     bool links; /* plan_add_link_fault() */
+    bool slow; /* plan_add_slow() */
     bool basic; /* without plan_add_load() */
 };
 

@@ -103,7 +103,12 @@ loop_hurry(struct loop *l)
 {
     struct host *h = l->host;
 
-    if (l->turn.place == 0) {
+    if (l->turn.place == 0 && h->slow_period > 0) {
+        usec_t left = h->slowness - (h->world->now + 25013 * (usec_t)h->index) % h->slow_period;
+
+        timer_set(h->world, &l->turn,
+                  h->world->now + (left > 0 ? left : 0) + 5 + (usec_t)rng_below(&h->rng, 20));
+    } else if (l->turn.place == 0) {
         timer_set(h->world, &l->turn,
                   h->world->now + 5 + (usec_t)rng_below(&h->rng, (uint64_t)h->slowness + 20));
     }

@@ -80,6 +80,7 @@ struct host {
     usec_t offset;
     double drift;    /* clock drift, as a fraction */
     usec_t slowness; /* largest delay of a loop iteration */
+    usec_t slow_period; /* not 0: instead, it stands still for that long in each such period */
     bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool has_disk;     /* it keeps its records across restarts */

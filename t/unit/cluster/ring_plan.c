@@ -108,6 +108,25 @@ Test(ring_plan, owners_change_only_in_an_epoch_without_other_changes)
     ring_entries_free(entries);
 }
 
+Test(ring_plan, demotion_is_alone_in_its_epoch)
+{
+    struct ring_entries *entries = entries_of(members_of("lllll", NULL));
+    struct ring_entry op[3];
+    struct ring_changes next = { .count = 0 };
+
+    for (node_id i = 0; i < 3; i++) {
+        op[i] = (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = i + 1, .stamp = 1,
+                                     .state = RING_SYNCING, .proposer = i < 2 ? ~(i + 1) : i + 1 };
+    }
+    ring_plan_request(&next, entries, &op[0]);
+    ring_plan_request(&next, entries, &op[1]);
+    cr_expect(next.count == 1 && next.at[0].node == 1, "a second one waits");
+    ring_plan_request(&next, entries, &op[2]);
+    ring_plan_request(&next, entries, &op[0]);
+    cr_expect(next.count == 1 && next.at[0].node == 3, "a failover comes first");
+    ring_entries_free(entries);
+}
+
 Test(ring_plan, any_two_majorities_share_a_voter)
 {
     static const char *const voters[] = { "1", "12", "123", "1234", "12345" };

@@ -1,0 +1,194 @@
+/*
+ * membership_slow.c - gives up this node's keys while most peers find it slow.
+ *
+ * The node hands over as at a stop, and then resyncs like a node that has returned. It stays a
+ * replica and keeps its records, but does not take its keys back until it has seemed healthy for a
+ * while (cluster/slow_judge.h). It returns at once if the ring can no longer spare it.
+ *
+ * Its ring entry is RING_SYNCING with a mark (cluster_entry_is_demoted()). Writes do not wait for
+ * such a node. The mark ends with the entry that precedes a takeover, so the barrier of that entry
+ * proves that all primaries wait again, and that the node has their earlier writes.
+ */
+#include "membership/membership_impl.h"
+#include "node/core/node.h"
+
+/* -- the log ----------------------------------------------------------------------------------- */
+
+static void
+slow_note(struct membership *c, enum membership_slow_change change, node_id id, usec_t time)
+{
+    const struct member_info *m = membership_find(c, id);
+    struct membership_event *n = m ? membership_note_add(c, MEMBERSHIP_SLOW) : NULL;
+
+    if (n) {
+        n->change = (int)change;
+        n->info = *m;
+        n->ahead = time;
+    }
+}
+
+/* Reports the peers that have become slow or have recovered. A death has its own event. */
+static void
+peers_note(struct membership *c, const struct slow_nodes *s)
+{
+    for (unsigned i = 0; i < SLOW_NODES_MAX; i++) {
+        node_id was = c->slow.noted[i], is = atomic_load(&s->peer[i].id);
+        struct swim_member m;
+
+        if (was != is && was != 0 && membership_find_live(c, was, &m)) {
+            slow_note(c, SLOW_PEER_RECOVERED, was, 0);
+        }
+        if (was != is && is != 0) {
+            slow_note(c, SLOW_PEER, is, atomic_load(&s->peer[i].round_trip));
+        }
+        c->slow.noted[i] = is;
+    }
+}
+
+/* -- the other nodes --------------------------------------------------------------------------- */
+
+/* Describes the ring. *ret_is_calm: no other node joins, compares, or is away unless demoted. */
+static struct slow_judge_ring
+ring_survey(const struct membership *c, bool *ret_is_calm)
+{
+    struct slow_judge_ring r = { .replicas = membership_replicas(c),
+                                 .uses_quorum = c->view->quorum.is_used };
+
+    *ret_is_calm = true;
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+        struct swim_member m;
+        bool runs, serves;
+
+        if (op->kind != RING_ENTRY_MEMBER || op->weight == 0) {
+            continue;
+        }
+        r.nodes += op->state != RING_JOINING;
+        if (op->node == c->self.id) {
+            continue;
+        }
+        runs = membership_find_live(c, op->node, &m) && m.info->nonce <= op->run &&
+               m.info->phase < PHASE_DRAINING;
+        serves = runs && op->state == RING_UP;
+        r.away += !serves && op->state != RING_JOINING;
+        *ret_is_calm &= serves ? m.info->ready != 0 : runs && cluster_entry_is_demoted(op);
+    }
+    return r;
+}
+
+/* Without voters, two nodes could step down at the same moment. */
+static bool
+ring_is_agreed(const struct membership *c)
+{
+    return membership_is_voted(c) && c->votes.draft == 0 && c->majority.state != MAJORITY_NO;
+}
+
+/* -- demotion ---------------------------------------------------------------------------------- */
+
+/* Returns NULL unless the ring has an entry of this process. */
+static const struct ring_entry *
+entry_of_run(const struct membership *c)
+{
+    const struct ring_entry *own = membership_self_entry(c);
+
+    return own && own->run == c->self.nonce ? own : NULL;
+}
+
+/* A node that is slow enough to be declared dead now and then steps down during its resync. */
+static bool
+demotion_is_due(const struct membership *c, usec_t now)
+{
+    const struct ring_entry *own = c->slow.verdict == SLOW_JUDGE_SLOW ? entry_of_run(c) : NULL;
+    bool is_calm;
+
+    if (!own || own->weight == 0 || c->slow.is_demoted || c->stop.stage != STOP_NONE || c->taken ||
+        own->state != (c->self.phase == PHASE_UP ? RING_UP : RING_SYNCING) ||
+        (c->slow.returned_at != 0 && now - c->slow.returned_at < SLOW_JUDGE_TIME)) {
+        return false;
+    }
+    return ring_is_agreed(c) && membership_majority_decides(c, now) &&
+           slow_judge_can_spare(ring_survey(c, &is_calm)) && is_calm;
+}
+
+/* Follows the mark of this node's entry. */
+static void
+entry_follow(struct membership *c, usec_t now)
+{
+    struct membership_slow *s = &c->slow;
+    bool is_demoted = cluster_entry_is_demoted(entry_of_run(c));
+
+    if (is_demoted && !s->is_demoted) {
+        /* A node that was called back has had no chance to prove itself. */
+        s->pause = s->is_needed ? s->pause : slow_judge_pause(s->pause, now - s->returned_at);
+        s->is_needed = false;
+        s->slow_at = now;
+        metric_add(c->metrics, M_CLUSTER_DEMOTIONS, 1);
+        slow_note(c, SLOW_DEMOTED, c->self.id, s->pause);
+    } else if (!is_demoted && s->is_demoted) {
+        s->returned_at = now;
+        if (s->is_needed) {
+            slow_note(c, SLOW_NEEDED, c->self.id, 0);
+        }
+    }
+    s->is_demoted = is_demoted;
+    c->caught_up &= !is_demoted; /* only the barrier of an entry without the mark counts */
+}
+
+/* Tells full nodes to fetch the keys that they take over, or that this is over. */
+static void
+handover_announce(struct membership *c, bool hands_over, usec_t now)
+{
+    if (hands_over == ((c->self.features & CLUSTER_SLOW) != 0)) {
+        return;
+    }
+    if (hands_over) {
+        membership_takeover_begin(c, now);
+        slow_note(c, SLOW_SELF, c->self.id, c->node ? atomic_load(&c->node->slow.round_trip) : 0);
+    }
+    c->self.features ^= CLUSTER_SLOW;
+    c->view_stale = true;
+    membership_announce(c, now);
+}
+
+bool
+membership_slow_step(struct membership *c, usec_t now)
+{
+    bool is_due;
+
+    if (c->node) {
+        peers_note(c, &c->node->slow);
+    }
+    entry_follow(c, now);
+    if (c->slow.verdict != SLOW_JUDGE_NORMAL || membership_is_late(c, now)) {
+        c->slow.slow_at = now;
+    }
+    is_due = demotion_is_due(c, now);
+    handover_announce(c, is_due, now);
+    if (!is_due || (c->self.phase == PHASE_UP && membership_takeover_is_due(c, now))) {
+        return false;
+    }
+    membership_self_propose(c, CHANGE_DEMOTE, RING_SYNCING, now);
+    return true;
+}
+
+bool
+membership_slow_stays_out(struct membership *c, usec_t now)
+{
+    bool is_calm;
+
+    if (!c->slow.is_demoted) {
+        return false;
+    }
+    c->slow.is_needed = false;
+    if (membership_is_due(c, c->slow.slow_at + c->slow.pause, now)) {
+        return false;
+    }
+    c->slow.is_needed = !ring_is_agreed(c) || !slow_judge_can_spare(ring_survey(c, &is_calm));
+    return !c->slow.is_needed;
+}
+
+bool
+membership_slow_lacks_quorum_writes(const struct membership *c)
+{
+    return c->slow.is_demoted && c->view->quorum.is_used && membership_replicas(c) > 2;
+}

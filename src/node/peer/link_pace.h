@@ -1,0 +1,39 @@
+/*
+ * link_pace.h - feeds cluster/slow_judge.h from pings and pongs, and publishes its findings.
+ *
+ * The pings of LINK_PING_REPORTER measure the round trips, on the connections that carry the data.
+ * Each names its sender and that node's load. The pong tells whether the sender seems slow or busy.
+ *
+ * The worker's thread. Tested in t/sim/cluster/slow_check.c and t/cluster/slow.py.
+ */
+#pragma once
+#include "cluster/slow_judge.h"
+
+struct link;
+struct peer_frame;
+struct peers;
+struct worker;
+
+/* Of one link. A zeroed struct is a new one. */
+struct link_pace {
+    uint64_t nonce; /* of the peer's process */
+    struct slow_judge_meter meter;
+    struct slow_judge_vote vote;
+};
+
+/* Of the worker. Likewise. */
+struct link_pace_totals {
+    usec_t judged_at, sampled_at;
+    usec_t cpu; /* used until sampled_at */
+    int64_t bytes;
+};
+
+/* Completes a ping, and the pong that answers one. */
+void link_pace_ask(const struct link *l, struct peer_frame *ping);
+void link_pace_answer(const struct worker *w, const struct peer_frame *ping,
+                      struct peer_frame *pong);
+/* Call these before l->pinged is cleared: for its pong, and for a new connection. */
+void link_pace_answered(struct link *l, const struct peer_frame *pong, usec_t now);
+void link_pace_connected(struct link *l, usec_t now);
+/* Updates the node's struct slow_nodes. Call before each round of pings. */
+void link_pace_round(struct peers *p, usec_t now);
