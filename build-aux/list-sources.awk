@@ -159,6 +159,7 @@ function tests() {
     parts["t/sim/disk"] = "persist/"
     parts["t/sim/members"] = "engine/|swim/"
     parts["t/sim/nodes"] = "engine/|cluster/"
+    parts["t/sim/joins"] = "engine/|large/|swim/member_cache"
     parts["t/sim/scale"] = "engine/|large/|swim/member_cache"
     parts["t/sim/sessions"] = "session/"
 

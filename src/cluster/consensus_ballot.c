@@ -9,6 +9,7 @@
 
 #define YIELD_MIN       (400 * USEC_PER_MSEC)
 #define YIELD_DOUBLINGS 3u
+#define GATHER_TIME     (100 * USEC_PER_MSEC) /* less than a request lasts */
 
 int
 consensus_rank(const struct consensus *c)
@@ -108,6 +109,31 @@ ballot_is_due(struct consensus *c, usec_t now)
     return c->checks_voters;
 }
 
+static bool
+change_is_join(const struct ring_entry *op)
+{
+    return op->kind == RING_ENTRY_MEMBER && op->state == RING_JOINING;
+}
+
+/* True if the ballot should wait for more requests, because several nodes are joining. Each epoch
+ * costs every node a view, and voids the requests that are on their way. No key waits for these. */
+static bool
+ballot_gathers(const struct consensus *c)
+{
+    bool others_join = false;
+
+    for (unsigned i = 0; i < c->requests.count; i++) {
+        if (!change_is_join(&c->requests.at[i])) {
+            return false;
+        }
+    }
+    for (unsigned i = 0; i < c->last.count; i++) {
+        others_join |=
+            change_is_join(&c->last.at[i]) && !ring_changes_find(&c->requests, c->last.at[i].node);
+    }
+    return others_join && c->requests.count > 0 && c->requests.count < RING_CHANGES_MAX;
+}
+
 usec_t
 consensus_ballot_step(struct consensus *c, usec_t now)
 {
@@ -130,7 +156,7 @@ consensus_ballot_step(struct consensus *c, usec_t now)
     }
     b->due_at = b->due_at != 0 ? b->due_at : now;
     at = b->yield_until > b->due_at && rival_is_live(c) ? b->yield_until : b->due_at;
-    at += consensus_rank(c) * CONSENSUS_RANK_DELAY;
+    at += consensus_rank(c) * CONSENSUS_RANK_DELAY + (ballot_gathers(c) ? GATHER_TIME : 0);
     if (now < at) {
         return at;
     }

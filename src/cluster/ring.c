@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define LOG_BITS        8  /* the table of logarithms has 2^LOG_BITS steps */
+#define CANDIDATES      8  /* and two for each owner: the average length of a short list */
 #define ONE             (UINT64_C(1) << 32) /* of fixed-point numbers */
 
 _Static_assert(CLUSTER_PARTITIONS == 1 << (64 - RING_PARTITION_SHIFT),
@@ -26,7 +27,7 @@ struct ring {
     struct ketama *ketama;  /* NULL: native, or empty */
     enum ring_placement placement;
     unsigned       owners_max; /* of a key: the replicas asked for, or fewer */
-    unsigned       zones_max;  /* zones that have a point */
+    unsigned       zones_max;  /* zones; with ketama, those that have a point */
     struct place  *place;
     uint32_t       count;
     unsigned       users;
@@ -108,6 +109,7 @@ places_zone(struct ring *r, const struct ring_node *const *sorted)
         }
         r->place[by_zone[i] - sorted].zone = zone;
     }
+    r->zones_max = zone + 1u;
     free(by_zone);
     return true;
 }
@@ -176,7 +178,9 @@ struct draft {
     uint64_t   *seed;  /* the mixed id */
     uint64_t   *cost;  /* -log2(u) for the current partition */
     uint32_t   *room;  /* partitions it may still be first owner of */
-    uint32_t   *taken; /* number of the last partition that it owns, from 1 */
+    uint32_t   *some;  /* the candidates for the current partition, in order */
+    uint32_t    some_count;
+    uint64_t    limit; /* every node whose cost for its weight is at most this is among them */
 };
 
 static void
@@ -185,7 +189,7 @@ draft_fini(struct draft *d)
     free(d->seed);
     free(d->cost);
     free(d->room);
-    free(d->taken);
+    free(d->some);
 }
 
 static bool
@@ -197,8 +201,8 @@ draft_init(struct draft *d, const struct ring *r, const struct ring_node *const 
     d->seed = malloc(r->count * sizeof *d->seed);
     d->cost = malloc(r->count * sizeof *d->cost);
     d->room = malloc(r->count * sizeof *d->room);
-    d->taken = calloc(r->count, sizeof *d->taken);
-    if (!d->seed || !d->cost || !d->room || !d->taken) {
+    d->some = malloc(r->count * sizeof *d->some);
+    if (!d->seed || !d->cost || !d->room || !d->some) {
         return false;
     }
     for (uint32_t i = 0; i < r->count; i++) {
@@ -212,6 +216,7 @@ draft_init(struct draft *d, const struct ring *r, const struct ring_node *const 
         rooms += d->room[i];
     }
     assert(rooms >= CLUSTER_PARTITIONS);
+    d->limit = ONE * (CANDIDATES + 2 * r->owners_max) / total;
     return true;
 }
 
@@ -222,65 +227,77 @@ draft_before(const struct draft *d, const struct ring *r, uint32_t a, uint32_t b
     return d->cost[a] * r->place[b].weight < d->cost[b] * r->place[a].weight;
 }
 
-/* The first owner: the best of those with room, of which there always is one. */
+static uint64_t
+draft_hash(const struct draft *d, uint32_t node, uint32_t partition)
+{
+    return mix(d->seed[node] + (partition + 1) * UINT64_C(0x9e3779b97f4a7c15));
+}
+
+/* Lists the candidates, with their costs. A short list spares most logarithms: -log2(u) is at least
+ * 1.44 * (1 - u), so a node cannot be within the limit unless 1 - u is. */
+static void
+draft_list(struct draft *d, const struct ring *r, uint32_t partition, bool is_short)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < r->count; i++) {
+        d->some[count] = i;
+        count += !is_short | (~draft_hash(d, i, partition) >> 32 <= d->limit * r->place[i].weight);
+    }
+    for (uint32_t k = 0; k < count; k++) {
+        d->cost[d->some[k]] = minus_log(&d->logs, draft_hash(d, d->some[k], partition));
+    }
+    d->some_count = count;
+}
+
+/* Picks the owner after n others, or returns r->count. The first is the best candidate with room.
+ * A further one is the best in an unused zone if there is such a zone, else the best remaining. */
 static uint32_t
-draft_first(const struct draft *d, const struct ring *r)
+draft_pick(const struct draft *d, const struct ring *r, const uint32_t *owner, unsigned n)
 {
     uint32_t best = r->count;
 
-    for (uint32_t i = 0; i < r->count; i++) {
-        if (d->room[i] > 0 && (best == r->count || draft_before(d, r, i, best))) {
-            best = i;
+    for (const uint32_t *i = d->some; i < d->some + d->some_count; i++) {
+        bool fits = n > 0 || d->room[*i] > 0;
+
+        for (unsigned j = 0; j < n; j++) {
+            fits &= n < r->zones_max ? r->place[owner[j]].zone != r->place[*i].zone : owner[j] != *i;
+        }
+        if (fits && (best == r->count || draft_before(d, r, *i, best))) {
+            best = *i;
         }
     }
-    assert(best < r->count);
     return best;
 }
 
-/* Picks the owner after n others: the best in an unused zone, else the best remaining node. */
-static uint32_t
-draft_next(const struct draft *d, const struct ring *r, const uint32_t *owner, unsigned n,
-           uint32_t mark)
+/* Picks all owners. Returns false if a node that is no candidate might be a better one. */
+static bool
+draft_owners(const struct draft *d, const struct ring *r, uint32_t owner[CLUSTER_OWNERS_MAX])
 {
-    uint32_t best = r->count, best_apart = r->count;
-
-    for (uint32_t i = 0; i < r->count; i++) {
-        bool apart = true;
-
-        if (d->taken[i] == mark) {
-            continue;
+    for (unsigned n = 0; n < r->owners_max; n++) {
+        owner[n] = draft_pick(d, r, owner, n);
+        if (d->some_count < r->count &&
+            (owner[n] == r->count || d->cost[owner[n]] > d->limit * r->place[owner[n]].weight)) {
+            return false;
         }
-        if (best == r->count || draft_before(d, r, i, best)) {
-            best = i;
-        }
-        for (unsigned j = 0; j < n; j++) {
-            apart = apart && r->place[owner[j]].zone != r->place[i].zone;
-        }
-        if (apart && (best_apart == r->count || draft_before(d, r, i, best_apart))) {
-            best_apart = i;
-        }
+        assert(owner[n] < r->count);
     }
-    assert(best < r->count);
-    return best_apart < r->count ? best_apart : best;
+    return true;
 }
 
 /* All owners of one partition. */
 static void
 draft_partition(struct draft *d, struct ring *r, uint32_t partition)
 {
-    uint32_t  owner[CLUSTER_OWNERS_MAX];
+    uint32_t  owner[CLUSTER_OWNERS_MAX] = { 0 };
     uint16_t *other = r->others + partition * r->others_max;
 
-    for (uint32_t i = 0; i < r->count; i++) {
-        d->cost[i] = minus_log(&d->logs, mix(d->seed[i] + (partition + 1) *
-                                             UINT64_C(0x9e3779b97f4a7c15)));
+    draft_list(d, r, partition, true);
+    while (!draft_owners(d, r, owner)) {
+        draft_list(d, r, partition, false);
     }
-    for (unsigned n = 0; n < r->owners_max; n++) {
-        owner[n] = n == 0 ? draft_first(d, r) : draft_next(d, r, owner, n, partition + 1);
-        d->taken[owner[n]] = partition + 1;
-        if (n > 0) {
-            other[n - 1] = r->place[owner[n]].index;
-        }
+    for (unsigned n = 1; n < r->owners_max; n++) {
+        other[n - 1] = r->place[owner[n]].index;
     }
     d->room[owner[0]]--;
     r->first[partition] = r->place[owner[0]].index;

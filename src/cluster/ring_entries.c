@@ -298,6 +298,21 @@ ring_entries_merge(struct ring_entries *o, const struct ring_entry *op)
     return true;
 }
 
+/* Makes all JOINING entries UP, with this stamp or a later one. */
+static void
+group_promote(struct ring_entries *o, usec_t stamp)
+{
+    for (uint32_t i = 0; i < o->count; i++) {
+        struct ring_entry op = o->op[i];
+
+        if (op.kind == RING_ENTRY_MEMBER && op.state == RING_JOINING) {
+            op.state = RING_UP;
+            op.stamp = stamp > op.stamp ? stamp : op.stamp + 1;
+            (void)ring_entries_merge(o, &op);
+        }
+    }
+}
+
 struct ring_entries *
 ring_entries_copy(const struct ring_entries *o, const struct ring_changes *changes)
 {
@@ -317,7 +332,14 @@ ring_entries_copy(const struct ring_entries *o, const struct ring_changes *chang
     }
     copy->digest = o->digest;
     for (unsigned i = 0; changes && i < changes->count; i++) {
-        (void)ring_entries_merge(copy, &changes->at[i]);
+        if (changes->at[i].proposer == RING_PROPOSER_GROUP) {
+            group_promote(copy, changes->at[i].stamp); /* first: the others may add JOINING ones */
+        }
+    }
+    for (unsigned i = 0; changes && i < changes->count; i++) {
+        if (changes->at[i].proposer != RING_PROPOSER_GROUP) {
+            (void)ring_entries_merge(copy, &changes->at[i]);
+        }
     }
     return copy;
 }

@@ -51,7 +51,7 @@ membership_fetch(struct membership *c, node_id id, usec_t now)
     struct swim_member m;
 
     if (now >= c->differs_next && swim_member_find(c->swim, id, &m)) {
-        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY;
+        c->differs_next = now + MEMBERSHIP_DIFFERS_EVERY + membership_exchange_pause(c);
         membership_call(c, &m.info->addr);
     }
 }

@@ -10,6 +10,8 @@
 /* For the profile "lan"; see membership_scale(). */
 #define ASK_EVERY (5 * USEC_PER_MSEC) /* retry interval */
 #define ASK_EACH  ((usec_t)100)       /* more for each node asked: time to handle its answer */
+#define ASK_DOUBLINGS 5u              /* of ASK_EACH: late answers mean that the nodes are busy */
+#define QUIET_EACH (5 * USEC_PER_MSEC) /* without a ring change, for each other joining node */
 #define WAIT_MAX  USEC_PER_SEC        /* timeout */
 
 #define LARGE_VIEW 500u /* nodes */
@@ -23,6 +25,7 @@ membership_barrier_begin(struct membership *c, node_id cause, bool takes_over, u
     b->ask = BARRIER_ASK_ALL;
     b->cause = cause;
     b->since = b->ask_at = now;
+    b->tries = 0;
     b->confirmed.count = b->neighbours.count = 0;
 }
 
@@ -35,6 +38,9 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
     /* Building a large view takes milliseconds. A stopping node builds its own in the next call, so
      * that it still serves its keys while their next primaries build theirs. */
     c->view_next = now + (c->self.phase == PHASE_DRAINING && v->count > LARGE_VIEW);
+    if (membership_group_others(c) > 0) {
+        return; /* no key moves yet */
+    }
     c->barrier.ask = BARRIER_ASK_NEIGHBOURS;
     for (size_t i = 0; i < ring_points(v->ring); i++) {
         uint32_t at = ring_position_at(v->ring, i);
@@ -79,6 +85,17 @@ has_confirmed(const struct membership *c, node_id id)
     return membership_list_has(&c->barrier.confirmed, id);
 }
 
+/* True if this node and the member both copy their first keys. No key moves between them. */
+static bool
+joins_beside(const struct membership *c, const struct member_info *m)
+{
+    const struct ring_entry *own = membership_self_entry(c), *other = membership_entry(c, m->id);
+
+    return c->self.phase == PHASE_SYNCING && own && own->state == RING_JOINING &&
+           m->phase == PHASE_SYNCING && other && other->state == RING_JOINING &&
+           other->run == m->nonce;
+}
+
 /* True if the member can have served a key. */
 static bool
 must_confirm(const struct membership *c, const struct swim_member *m)
@@ -86,7 +103,7 @@ must_confirm(const struct membership *c, const struct swim_member *m)
     /* After an outage, a node that still seems to be starting may have begun to serve as well. */
     return m->state < MEMBER_DEAD &&
            (m->info->phase != PHASE_JOINING || (c->restore.is_told && c->was_away)) &&
-           m->info->phase != PHASE_LEFT;
+           m->info->phase != PHASE_LEFT && !joins_beside(c, m->info);
 }
 
 /* True if only the former primaries of this node's new keys have to confirm. */
@@ -141,6 +158,18 @@ membership_barrier_asked(struct membership *c, const struct gossip_message *m,
 }
 
 void
+membership_barrier_on_vote(struct membership *c, const struct vote_ring *theirs)
+{
+    struct membership_barrier *b = &c->barrier;
+
+    if (b->question.ring_digest == theirs->digest && theirs->digest != c->digest &&
+        c->votes.draft == 0) {
+        b->questioner.port = 0;
+        b->asker_count = 0;
+    }
+}
+
+void
 membership_barrier_answer(struct membership *c)
 {
     struct membership_barrier *b = &c->barrier;
@@ -151,8 +180,9 @@ membership_barrier_answer(struct membership *c)
         return;
     }
     if (b->question.ring_digest != c->digest) {
-        if (c->sync.count == 0) {
+        if (c->sync.count == 0 && c->swim_now >= b->call_next) {
             membership_call(c, &b->questioner); /* the rings differ; the sender will retry */
+            b->call_next = c->swim_now + membership_exchange_pause(c);
         }
     } else if (c->applied_digest != c->digest) {
         return;
@@ -223,7 +253,7 @@ membership_barrier_step(struct membership *c, usec_t now)
     }
     if (c->barrier.digest != c->digest) {
         c->barrier.digest = c->digest;
-        c->barrier.confirmed.count = 0;
+        c->barrier.confirmed.count = c->barrier.tries = 0;
     }
     for (size_t at = 0; (all || is_late) && unconfirmed_next(c, &at, &m);) {
         all = false;
@@ -280,6 +310,16 @@ neighbours_have_confirmed(struct membership *c)
     return true;
 }
 
+/* True while other nodes that join with this one probably have changes to come. Each change voids
+ * all answers, so every such node would ask all nodes in every epoch. */
+static bool
+ring_is_busy(struct membership *c, usec_t now)
+{
+    usec_t quiet = c->self.phase == PHASE_SYNCING ? QUIET_EACH * membership_group_others(c) : 0;
+
+    return quiet > 0 && !membership_is_due(c, c->ring_changed_at + quiet, now);
+}
+
 void
 membership_barrier_ask(struct membership *c, usec_t now)
 {
@@ -287,6 +327,10 @@ membership_barrier_ask(struct membership *c, usec_t now)
     struct swim_member m;
 
     if (!membership_barrier_is_open(c)) {
+        return;
+    }
+    if (ring_is_busy(c, now)) {
+        c->barrier.since = now; /* the timeout is for the answers */
         return;
     }
     if (c->barrier.ask == BARRIER_ASK_NEIGHBOURS) {
@@ -300,7 +344,8 @@ membership_barrier_ask(struct membership *c, usec_t now)
             request_send(c, &m, true);
         }
         c->barrier.ask = BARRIER_ASK_ALL;
-        c->barrier.ask_at = now + ASK_EVERY + ASK_EACH * asked;
+        c->barrier.ask_at = now + ASK_EVERY + (ASK_EACH << c->barrier.tries) * asked;
+        c->barrier.tries += c->barrier.tries < ASK_DOUBLINGS;
     }
     membership_wake_by(c, c->barrier.ask_at);
 }

@@ -157,33 +157,47 @@ ring_diff_next(struct ring_diff *d)
     return false;
 }
 
+/* True if the rings differ in one entry, or only in that joining nodes take over. */
+static bool
+ring_diff_is_one_change(struct ring_diff d)
+{
+    unsigned count = 0;
+    bool is_takeover = true;
+
+    while ((count < 2 || is_takeover) && ring_diff_next(&d)) {
+        count++;
+        is_takeover &= d.was.kind == RING_ENTRY_MEMBER && d.was.state == RING_JOINING &&
+                       cluster_entry_is_serving(&d.is) && d.is.state == RING_UP &&
+                       d.is.run == d.was.run;
+    }
+    return count == 1 || is_takeover;
+}
+
 void
 membership_entries_replace(struct membership *c, struct ring_entries *next, usec_t now)
 {
     struct ring_entries *before = c->ops;
-    struct ring_diff d = { .before = before, .after = next }, counted = d;
+    struct ring_diff d = { .before = before, .after = next };
     bool was_settled = membership_is_settled(c), is_own = false, goes_back = false;
-    unsigned count = 0;
+    bool is_only = was_settled && ring_diff_is_one_change(d), has_changed = false;
 
-    while (count < 2 && ring_diff_next(&counted)) {
-        count++;
-    }
     c->ops = next;
     c->digest = ring_entries_digest(next);
     while (ring_diff_next(&d)) {
-        entry_changed(c, &d.was, &d.is, was_settled && count == 1, now);
+        entry_changed(c, &d.was, &d.is, is_only, now);
+        has_changed = true;
         is_own |= d.is.node == c->self.id;
         goes_back |= d.was.kind != 0 && d.is.stamp <= d.was.stamp;
     }
     ring_entries_free(before);
-    if (count > 0) {
+    if (has_changed) {
         /* Quorum keys wait until all nodes use the ring. */
         usec_t at = was_settled && c->view->quorum.is_used ? now : c->view_soon;
 
         c->view_next = at < c->view_next ? at : c->view_next;
     }
     if (is_own) {
-        membership_self_on_entry(c, was_settled && count == 1, now);
+        membership_self_on_entry(c, is_only, now);
     }
     if (goes_back) {
         /* The two rings have different histories: other nodes have served the same keys. */

@@ -22,6 +22,7 @@
 
 /* See membership_scale_up(). */
 #define STALL_MAX   (5 * USEC_PER_SEC)   /* of a request, while the voters are alive */
+#define STALL_NODES 20u /* so many members add that time again: voters are busy when all join */
 #define STALL_RETRY (600 * USEC_PER_SEC) /* then it tries the votes again */
 
 void
@@ -173,9 +174,10 @@ static void
 stall_step(struct membership *c, usec_t now)
 {
     bool is_used = c->view->quorum.is_used;
+    usec_t stall_max =
+        membership_scale_up(c, STALL_MAX) * (usec_t)(1 + swim_alive(c->swim) / STALL_NODES);
     bool gives_up = !c->facts.in_use && !is_used && c->votes.stalled_at != 0 &&
-                    !membership_is_late(c, now) &&
-                    now - c->votes.stalled_at > membership_scale_up(c, STALL_MAX);
+                    !membership_is_late(c, now) && now - c->votes.stalled_at > stall_max;
     struct swim_member m;
 
     if (!gives_up && (c->facts.votes_again == 0 || (now < c->facts.votes_again && !is_used))) {

@@ -132,6 +132,13 @@ void membership_former_keys_on_view(struct membership *c, struct view *v);
 /* No node lacks a write of this one any more, or it has no records. Frees the state. */
 void membership_former_keys_forget(struct membership *c);
 
+/* -- membership_group.c ------------------------------------------------------------------------ */
+
+/* Returns how many other nodes join at the same time; 0 unless this node's entry is JOINING. */
+unsigned membership_group_others(const struct membership *c);
+/* Call while this node is ready to take over. Returns false if it has to request that alone. */
+bool membership_group_take_over(struct membership *c, usec_t now);
+
 /* -- membership_identity.c --------------------------------------------------------------------- */
 
 /* Returns the identity for the header of a packet. */
@@ -357,6 +364,9 @@ void membership_barrier_lead(struct membership *c, bool takes_over, usec_t now);
 /* Handles a barrier request. */
 void membership_barrier_asked(struct membership *c, const struct gossip_message *m,
                               const struct addr *from);
+/* Drops a request for that agreed ring if this node has another. The vote of the same packet brings
+ * the later ring to the node that lacks it, so no push/pull is needed. */
+void membership_barrier_on_vote(struct membership *c, const struct vote_ring *theirs);
 /* Another node has applied the ring with this digest. */
 void membership_barrier_heard(struct membership *c, node_id from, uint64_t digest);
 /* Answers the pending barrier request once this node has applied the ring. */
@@ -571,6 +581,16 @@ static inline usec_t
 membership_timeout(const struct membership *c, usec_t lan, size_t members)
 {
     return membership_scale(c, lan) * (usec_t)(1 + swim_alive(c->swim) / members);
+}
+
+/* Returns the pause after a poll, or a push/pull for a differing ring: 5 ms with 10 members, 0.5 s
+ * from 100. Both their cost and the number of nodes that begin one grow with the cluster. */
+static inline usec_t
+membership_exchange_pause(const struct membership *c)
+{
+    usec_t members = swim_alive(c->swim) < 100 ? (usec_t)swim_alive(c->swim) : 100;
+
+    return 50 * members * members;
 }
 
 static inline void

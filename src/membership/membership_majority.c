@@ -18,6 +18,7 @@
 /* For the profile "lan"; see membership_scale(). */
 #define POLL_EVERY  (100 * USEC_PER_MSEC)
 #define POLL_MAX    (500 * USEC_PER_MSEC) /* then it is a minority, and pings at this interval */
+#define POLL_CROWD  20u /* so many members add both times again: each voter answers them all */
 #define SILENT_MIN  (3 * USEC_PER_SEC)
 #define POLL_VOTERS 64u /* a larger ring goes by gossip alone: all nodes would ping all */
 
@@ -103,8 +104,11 @@ membership_majority_remains(const struct membership *c)
 void
 membership_majority_poll(struct membership *c, usec_t now)
 {
+    /* Each poll has all nodes ping all voters, and a busy cluster has many suspicions. */
+    usec_t at = c->majority.polled_at + membership_exchange_pause(c);
+
     c->majority.heard.count = 0;
-    c->majority.poll_next = now;
+    c->majority.poll_next = at > now ? at : now;
     if (c->majority.state == MAJORITY_YES) {
         c->majority.state = MAJORITY_POLLING;
         c->majority.poll_since = now;
@@ -152,8 +156,9 @@ majority_judge(const struct membership *c, usec_t now)
     if (c->majority.state == MAJORITY_YES || majority_is_here(c, VOTE_HEARD)) {
         return MAJORITY_YES;
     }
-    return now - c->majority.poll_since < membership_scale(c, POLL_MAX) ? c->majority.state
-                                                                        : MAJORITY_NO;
+    return now - c->majority.poll_since < membership_timeout(c, POLL_MAX, POLL_CROWD)
+               ? c->majority.state
+               : MAJORITY_NO;
 }
 
 static void
@@ -235,9 +240,10 @@ membership_majority_step(struct membership *c, usec_t now)
     }
     if (!membership_majority_decides(c, now)) {
         if (now >= c->majority.poll_next) {
+            c->majority.polled_at = now;
             c->majority.poll_next =
-                now +
-                membership_scale(c, c->majority.state == MAJORITY_NO ? POLL_MAX : POLL_EVERY);
+                now + membership_timeout(
+                          c, c->majority.state == MAJORITY_NO ? POLL_MAX : POLL_EVERY, POLL_CROWD);
             if (voters_count(c) <= POLL_VOTERS) {
                 poll_send(c);
             }

@@ -395,6 +395,7 @@ packet_rings_take(struct membership *c, bool state, const struct gossip_codec_he
         }
     } else if (swim_member_find(c->swim, h->from, &sender)) {
         membership_votes_received(c, (struct vote_voter){ h->from, h->nonce }, r, now);
+        membership_barrier_on_vote(c, &r->vote.ring);
     }
     ring_entries_clear(r->used);
     ring_entries_clear(r->voted);

@@ -376,7 +376,7 @@ sync_step(struct membership *c, usec_t now)
     } else if (!c->caught_up) {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         membership_self_propose(c, CHANGE_CATCH_UP, (enum ring_state)own->state, now);
-    } else if (!membership_quorum_delays_takeover(c, now)) {
+    } else if (!membership_quorum_delays_takeover(c, now) && !membership_group_take_over(c, now)) {
         membership_self_propose(c, CHANGE_TAKE_OVER, RING_UP, now);
     }
 }

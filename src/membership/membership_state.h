@@ -125,6 +125,7 @@ struct membership_barrier {
     node_id                cause;  /* the node of the ring entry that has begun it */
     uint32_t               seq;
     usec_t                 since, ask_at;
+    unsigned               tries;  /* rounds of requests for this ring, up to a limit */
     uint64_t               digest; /* of the ring to confirm */
     struct membership_list neighbours, confirmed; /* node_id */
     /* The pending request of other nodes. */
@@ -132,6 +133,7 @@ struct membership_barrier {
     struct addr            questioner;                   /* port 0: there is none */
     struct addr            asker[MEMBERSHIP_ASKERS_MAX]; /* earlier senders of the same request */
     unsigned               asker_count;
+    usec_t                 call_next; /* the next push/pull with one that has another ring */
 };
 
 /* A stop only moves down this list, and can end in any stage. */
@@ -178,7 +180,7 @@ enum majority_state { MAJORITY_YES, MAJORITY_POLLING, MAJORITY_NO };
 struct membership_majority {
     enum majority_state    state;
     bool                   is_noted; /* a minority, in the log and the metric */
-    usec_t                 poll_since, poll_next;
+    usec_t                 poll_since, polled_at, poll_next;
     struct membership_list heard;       /* node_id: since the last suspicion */
     usec_t                 skips_until; /* its views skip dead nodes, and it deposes none */
     uint64_t               skipped;     /* digest of those nodes */

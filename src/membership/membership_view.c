@@ -9,6 +9,7 @@
 
 #define VIEW_EVERY    (5 * USEC_PER_MSEC)
 #define VIEW_PER_NODE ((usec_t)200) /* large views are expensive to build */
+#define VIEW_CROWD    20u /* live members; from there on, a burst of member changes shares a view */
 
 bool
 membership_view_cares(const struct membership *c, const struct member_info *m)
@@ -210,5 +211,7 @@ membership_view_step(struct membership *c, usec_t now)
     membership_view_take(c, v);
     c->view_stale = false;
     c->view_soon = now + VIEW_PER_NODE * v->count;
-    c->view_next = c->view_soon + VIEW_EVERY;
+    /* Ring changes, barriers and deaths do not wait for this. */
+    c->view_next = c->view_soon + VIEW_EVERY +
+                   (swim_alive(c->swim) >= VIEW_CROWD ? membership_exchange_pause(c) : 0);
 }

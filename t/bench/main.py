@@ -39,6 +39,7 @@ import page  # noqa: E402
 import persist  # noqa: E402
 import server  # noqa: E402
 import speed  # noqa: E402
+import start  # noqa: E402
 import three  # noqa: E402
 import tls  # noqa: E402
 from harness import Settings  # noqa: E402
@@ -83,6 +84,7 @@ COMPARISONS = {
     "cluster": Comparison([three.proxy_tables], ["cluster"], beside_proxy),
     "copies": Comparison([three.copies_tables], ["copies", "copies round trips"], alone),
     "failover": Comparison([failover.tables], [], alone, rounds=4, seconds=0),
+    "start": Comparison([start.tables], [], alone, rounds=1, seconds=0),
     "full": Comparison([full.tables], ["full", "full hints"], rounds=1, seconds=0),
     "tls": Comparison([tls.tables], ["tls", "tls connections"]),
     "keys": Comparison([three.keys_tables], ["keys"], alone),

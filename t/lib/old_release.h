@@ -8,7 +8,8 @@
 static inline void
 old_release_act(struct membership *c, usec_t now)
 {
-    c->self.features &= ~(uint64_t)(CLUSTER_VOTES | CLUSTER_IDENTITY | CLUSTER_RELAYS);
+    c->self.features &= ~(uint64_t)(CLUSTER_VOTES | CLUSTER_IDENTITY | CLUSTER_GROUP_JOINS |
+                                    CLUSTER_RELAYS);
     c->facts.in_use = true;
     membership_announce(c, now);
 }

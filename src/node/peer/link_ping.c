@@ -4,14 +4,22 @@
 #define REPORT_EVERY (250 * USEC_PER_MSEC) /* between the rounds of LINK_PING_REPORTER */
 #define PING_EVERY   USEC_PER_SEC          /* ... and of the other workers */
 #define PING_LINKS   64u /* so many links add one interval, or pings would dominate the traffic */
+#define REPORT_LINKS 16u /* the same for the reporter, until it is as slow as the other workers */
 #define PROBE_WAIT   USEC_PER_SEC       /* for the pong while the circuit breaker is open */
 #define PONG_WAIT    (2 * USEC_PER_SEC) /* for input after another ping; at least peer_timeout */
 
 usec_t
 link_ping_interval(const struct peers *p)
 {
-    return (p->worker->index == LINK_PING_REPORTER ? REPORT_EVERY : PING_EVERY) *
-           (1 + (usec_t)p->at_count / PING_LINKS);
+    usec_t links = 0;
+
+    for (unsigned i = 0; i < p->at_count; i++) {
+        links += p->at[i] != NULL; /* replaced members have none */
+    }
+    usec_t report = REPORT_EVERY * (1 + links / REPORT_LINKS);
+    usec_t ping = PING_EVERY * (1 + links / PING_LINKS);
+
+    return p->worker->index == LINK_PING_REPORTER && report < ping ? report : ping;
 }
 
 usec_t

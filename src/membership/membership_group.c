@@ -1,0 +1,97 @@
+/*
+ * membership_group.c - lets the nodes that join at the same time take over in one epoch.
+ *
+ * Each of them has copied its share of the next ring, which has them all. A ring with only some of
+ * them would give those more keys than they have copied. Such keys would miss, and all nodes would
+ * compare their records, once for each joining node.
+ *
+ * So a node that is ready to take over announces that (CLUSTER_CAUGHT_UP), for the current entries.
+ * A node that sees this from all joining nodes requests one change for the group. Like any request,
+ * it is void if the ring changes first.
+ */
+#include "membership/membership_impl.h"
+
+/* For each ten members. Then a node takes over alone: another one may reach no majority. */
+#define WAIT_MAX (3 * USEC_PER_SEC)
+
+static bool
+entry_is_joining(const struct ring_entry *op)
+{
+    return op && op->kind == RING_ENTRY_MEMBER && op->state == RING_JOINING;
+}
+
+unsigned
+membership_group_others(const struct membership *c)
+{
+    unsigned count = 0;
+
+    if (!entry_is_joining(membership_self_entry(c))) {
+        return 0;
+    }
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        count += entry_is_joining(ring_entries_at(c->ops, i));
+    }
+    return count - 1;
+}
+
+/* True if the voters decide, and every running node can apply the change. */
+static bool
+group_is_possible(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
+        if (m.state < MEMBER_DEAD && (m.info->features & CLUSTER_GROUP_JOINS) == 0) {
+            return false;
+        }
+    }
+    return membership_is_voted(c) && c->votes.draft == 0;
+}
+
+static bool
+member_is_caught_up(const struct membership *c, const struct member_info *m)
+{
+    return (m->ring_ops & CLUSTER_CAUGHT_UP) != 0 && m->ring_digest == c->digest;
+}
+
+static bool
+group_is_caught_up(const struct membership *c)
+{
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+        struct swim_member m;
+
+        if (entry_is_joining(op) && (!membership_find_live(c, op->node, &m) ||
+                                     m.info->nonce != op->run || !member_is_caught_up(c, m.info))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+membership_group_take_over(struct membership *c, usec_t now)
+{
+    usec_t wait = membership_scale_up(c, WAIT_MAX) * (usec_t)(1 + swim_alive(c->swim) / 10);
+    struct ring_entry op;
+
+    if (membership_group_others(c) == 0 || !group_is_possible(c)) {
+        return false;
+    }
+    if (!member_is_caught_up(c, &c->self)) {
+        /* Its next membership_ring_announce() withdraws this. */
+        c->self.ring_ops = ring_entries_count(c->ops) | CLUSTER_CAUGHT_UP;
+        c->self.ring_digest = c->digest;
+        membership_announce(c, now);
+        c->change = (struct membership_change){ CHANGE_TAKE_OVER, RING_UP, now, now };
+    }
+    if (!group_is_caught_up(c)) {
+        return !membership_is_due(c, c->change.first_at + wait, now);
+    }
+    op = *membership_self_entry(c);
+    op.state = RING_UP;
+    op.stamp = membership_clock_wall(c, now);
+    op.proposer = RING_PROPOSER_GROUP;
+    membership_votes_request(c, &op, now);
+    return true;
+}

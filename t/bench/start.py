@@ -1,0 +1,89 @@
+"""Measures how long many nodes that start at once need until they are in sync, and what that costs.
+
+All nodes have default settings but `-m 8 -t 1`, and the first three as their seeds.  The time runs
+from their start until `magpiectl sync-status` succeeds.  The counts are sums over all nodes.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import tempfile
+import time
+
+import harness
+import page
+from cluster import CTL, free_ports
+from server import _die_with_parent
+
+SIZES = (10, 30, 60, 100)
+LIMIT = 75  # s
+COUNTS = ("syncs", "gossip_packets_out", "suspected", "disagreed")
+
+
+def ctl(port: int, *words: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([CTL, "-s", "127.0.0.1:%d" % port, *words], check=False, text=True,
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+
+
+def figures(port: int) -> dict[str, str]:
+    """Returns the rows of "stats cluster"; none if the node does not answer."""
+    rows = (line.split(None, 1) for line in ctl(port, "stats", "cluster").stdout.splitlines())
+    return {row[0]: row[1] for row in rows if len(row) == 2}
+
+
+def is_in_sync(port: int, nodes: int) -> bool:
+    """Asks one node first, because sync-status keeps all of them busy."""
+    seen = figures(port)
+    return (seen.get("acting"), seen.get("in_sync")) == (str(nodes), "all") and \
+        ctl(port, "sync-status").returncode == 0
+
+
+def cpu_seconds(pid: int) -> float:
+    with open("/proc/%d/stat" % pid) as stat:
+        fields = stat.read().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def measure(program: str, nodes: int, folder: str) -> list[object]:
+    """Returns a row of the table.  The nodes log into the folder."""
+    clients, peers = free_ports(nodes), free_ports(nodes)
+    common = ["sh", "-c", 'read -r _; exec "$@"', "sh",  # waits until the gate is closed
+              program, "-l", "127.0.0.1", "-m", "8", "-t", "1", "--http=no",
+              "--join=" + ",".join("127.0.0.1:%d" % port for port in peers[:3]),
+              *(["-u", "root"] if os.geteuid() == 0 else [])]
+    running, gate = [], os.pipe()
+    try:
+        for index, (client, peer) in enumerate(zip(clients, peers)):
+            with open(os.path.join(folder, "%d.log" % index), "wb") as log:
+                running.append(subprocess.Popen(
+                    [*common, "-p", str(client), "--cluster-port=%d" % peer], stderr=log,
+                    stdin=gate[0], preexec_fn=_die_with_parent))
+        began = time.monotonic()
+        for end in gate:
+            os.close(end)
+        while not is_in_sync(clients[0], nodes) and time.monotonic() < began + LIMIT:
+            time.sleep(0.5)
+        took = time.monotonic() - began
+        cpu = sum(cpu_seconds(one.pid) for one in running)
+        seen = [figures(port) for port in clients]
+    finally:
+        for one in running:
+            one.kill()
+        for one in running:
+            one.wait()
+    return [nodes, "%.1f" % took if took < LIMIT else "over %d" % LIMIT, "%.1f" % cpu,
+            seen[0].get("epoch", "-"), *(sum(int(one.get(name, 0)) for one in seen)
+                                         for name in COUNTS)]
+
+
+def tables(settings: harness.Settings) -> page.Tables:
+    """The table of starts."""
+    rows = []
+    for nodes in SIZES[:1] if settings.is_short else SIZES:
+        for _ in range(settings.rounds if settings.only in "%d nodes" % nodes else 0):
+            with tempfile.TemporaryDirectory(prefix="magpie-bench-") as folder:
+                rows.append(measure(settings.ours, nodes, folder))
+            harness.progress(page.row(rows[-1]))
+    return {"start": page.table(["nodes", "in sync after, s", "CPU, s", "epochs", "full states",
+                                 "datagrams", "suspicions", "barrier timeouts"], rows)}
