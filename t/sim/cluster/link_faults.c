@@ -40,6 +40,7 @@ plan_clear(struct plan *p, struct rng *r)
     p->filling = 0;
     p->until = p->busy_until = 0;
     p->replace_after = pick(r, 2) ? 3 * USEC_PER_SEC : 0;
+    p->slow = PLAN_SLOW_NONE;
     p->checks_links = true;
 }
 

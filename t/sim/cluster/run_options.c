@@ -35,7 +35,7 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (w->slow) {
         plan_add_slow(p, seed);
     }
-    if (w->links && !w->fixed) {
+    if (w->links && !w->fixed && (!w->slow || p->slow == PLAN_SLOW_MIXED)) {
         plan_add_link_fault(p, seed);
     }
     for (unsigned i = 0; i < p->faults; i++) {
