@@ -20,6 +20,7 @@ enum key_event_kind {
     KEY_ORPHANED, /* a serving node saw no serving owner */
     KEY_DOUBTED,  /* a node refused the record because a filter of removed keys matched */
     KEY_TOO_OLD,  /* likewise, because it was below a floor */
+    KEY_INVALIDATED, /* a replica was told of a write by its version alone */
 };
 
 struct key_event {

@@ -4,7 +4,10 @@
 #include "cluster/view.h"
 #include "node/command/execute.h"
 #include "node/core/route.h"
+#include "node/peer/peers.h"
+#include "node/replication/invalidation.h"
 #include "node/replication/replicate.h"
+#include "proto/block.h"
 #include "run_impl.h"
 #include "store/item_lock.h"
 
@@ -310,6 +313,31 @@ __wrap_tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_rec
         }
     }
     return verdict;
+}
+
+__typeof__(invalidation_send) __real_invalidation_send, __wrap_invalidation_send;
+
+/* Sees the calls of the node in between. The replica notes these versions like removals. */
+bool
+__wrap_invalidation_send(struct link *l, const struct peer_frame *f, const char *body)
+{
+    struct run *r = run_current;
+    struct slice rest = slice_of(body, f->body_len);
+    bool is_sent = __real_invalidation_send(l, f, body);
+    struct entry e;
+
+    while (is_sent && r && rest.len > 0 && entry_read(&rest, &e) == BLOCK_OK) {
+        unsigned key = key_of_hash(r, e.removal.hash);
+        struct key_event told = { .kind = KEY_INVALIDATED,
+                                  .at = r->world.now,
+                                  .host = host_of(r->hosts, r->host_count, l->peers->worker)->index,
+                                  .version = e.removal.version };
+
+        if (key != KEY_ALL) {
+            key_log_add(&r->history.key[key].log, &told);
+        }
+    }
+    return is_sent;
 }
 
 /* -- owners ------------------------------------------------------------------------------------ */

@@ -351,13 +351,14 @@ op_is_too_old_to_merge(const struct history *h, const struct operation *o)
            key_log_has(&h->key[o->key].log, KEY_TOO_OLD, o->version);
 }
 
-/* True if a filter refused the value of o, and this very key had been removed in another version.
+/* True if a filter refused the value of o, and this very key had been removed or invalidated.
  * A filter knows only the highest version of all its keys, so it cannot tell which is the newer. */
 static bool
 op_is_like_a_removal(const struct history *h, const struct operation *o)
 {
     const struct key_log *l = &h->key[o->key].log;
-    bool was_removed = key_log_has(l, KEY_EVICTED, 0) || key_log_has(l, KEY_DELETED, 0);
+    bool was_removed = key_log_has(l, KEY_EVICTED, 0) || key_log_has(l, KEY_DELETED, 0) ||
+                       key_log_has(l, KEY_INVALIDATED, 0);
 
     for (uint32_t i = h->key_first[o->key]; i; i = h->key_next[i]) {
         was_removed |= h->op[i].ttl > 0;
