@@ -20,6 +20,7 @@
 #define SAME_TIME  (500 * USEC_PER_MSEC)   /* a smaller clock offset is ignored */
 #define SET_BACK_MS 10000                  /* a frame so much older than the last: a step */
 #define TIMING     USEC_PER_SEC            /* to measure the offset on a new connection */
+#define RELAY_AGE_MS 1000                  /* exceeds the clock difference of a primary's threads */
 
 /* How a record has arrived. */
 struct source {
@@ -270,8 +271,8 @@ record_decline(struct worker *w, const struct store_record *r)
     return true;
 }
 
-/* True if a page lists a value whose successor this node has removed. The primary never had that
- * write, so this node offers it a tombstone. A primary of 0.1.0 takes no offers. */
+/* True if a page or a relay has a value whose successor this node has removed. The primary never
+ * had that write, so this node offers it a tombstone. A primary of 0.1.0 takes no offers. */
 static bool
 record_refute(struct worker *w, const struct store_record *r)
 {
@@ -299,7 +300,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
     bool is_chunked = !r->known && r->value.len > 0 && !r->value.ptr;
     bool lags = from->is_told && w->view && w->view->lag != VIEW_LAG_NONE;
     bool is_declined = (lags && repair_declines(w, r)) ||
-                       (!from->is_told && record_refute(w, here)) || record_decline(w, here);
+                       (here->as_of != 0 && record_refute(w, here)) || record_decline(w, here);
 
     /* If a chunked value breaks off, a retry must execute the command. */
     if (r->request != 0 && (!is_chunked || is_declined)) {
@@ -378,6 +379,16 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
     return replica_apply_record(w, in, r);
 }
 
+/* Returns the version at which the records of a relay were current. Their primary has just judged
+ * them, so older doubts must not keep them from its replicas. */
+static uint64_t
+relay_as_of(int64_t sent_ms)
+{
+    bool is_time = sent_ms > RELAY_AGE_MS && sent_ms < INT64_MAX / USEC_PER_MSEC;
+
+    return is_time ? store_version_of_time((sent_ms - RELAY_AGE_MS) * USEC_PER_MSEC) : 0;
+}
+
 enum replica_apply_end
 replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       struct slice body, bool told, bool *ret_refused)
@@ -393,6 +404,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         return REPLICA_APPLY_BAD;
     }
     in->has_ids = from.has_ids = told && (f->flags & PEER_RELAYED) == 0;
+    page.as_of = told && !from.has_ids ? relay_as_of(page.now_ms) : page.as_of;
     /* Sent before the sender knew of this node's resync: the primary may have newer records. */
     from.is_early = told && w->view && entry_stamp < w->view->told_from;
     shift = told ? clock_shift(w, in, page.now_ms, true) : replica_apply_page(w, in, &page, false);

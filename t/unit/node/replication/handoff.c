@@ -315,6 +315,33 @@ Test(handoff, primary_revives_and_replicates_its_own_record)
     cr_expect(settled_on(160), "by a command");
 }
 
+/* The replica has once evicted an older value of the key, and its filter cannot tell which. */
+Test(handoff, replica_takes_a_revived_record_in_spite_of_an_old_doubt)
+{
+    struct worker *replica = m.node[REPLICA].worker;
+
+    store_drop_outdated(replica->ctx, key, hash, version(145));
+    for (uint64_t n = 0; n < 60000; n++) {
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version(160) + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(replica->node->store, &other, replica->now);
+    }
+    put_unverified(PRIMARY, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(150));
+}
+
+Test(handoff, replica_refutes_a_revived_record_whose_successor_it_has_removed)
+{
+    store_drop_outdated(m.node[REPLICA].worker->ctx, key, hash, version(160));
+    put_unverified(PRIMARY, 150, 9);
+    pass(SEC);
+    mesh_settle_and_sweep(&m);
+    pass(SEC);
+    cr_expect(settled_on(0));
+}
+
 /* -- faults ------------------------------------------------------------------------------------ */
 
 Test(handoff, offer_is_repeated_after_a_lost_connection)
