@@ -23,6 +23,17 @@ link_ping_interval(const struct peers *p)
 }
 
 usec_t
+link_ping_pause(struct peers *p)
+{
+    usec_t interval = link_ping_interval(p);
+
+    if (p->worker->index != LINK_PING_REPORTER) {
+        return interval;
+    }
+    return interval - (usec_t)rng_below(&p->rng, (uint64_t)interval * 2 / 5);
+}
+
+usec_t
 link_ping_silence_max(const struct peers *p)
 {
     return PING_EVERY * (1 + (usec_t)p->at_count / PING_LINKS) + PING_EVERY / 2;

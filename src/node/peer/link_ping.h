@@ -22,8 +22,11 @@ struct peers;
 #define LINK_PING_REPORTER 0u           /* the worker that collects the reports */
 #define LINK_PING_TRUST    USEC_PER_SEC /* a report counts for this long */
 
-/* Returns the time between two rounds. */
+/* Returns the longest time between two rounds. */
 usec_t link_ping_interval(const struct peers *p);
+/* Returns the time until the next round. The reporter's is random, or its pings could keep missing
+ * the stalls of a peer with a CPU quota. */
+usec_t link_ping_pause(struct peers *p);
 /* Returns how long a connection from another node is silent at most, unless it is held up. */
 usec_t link_ping_silence_max(const struct peers *p);
 /* Returns after how long without input a connection is given up at the latest. */

@@ -384,7 +384,7 @@ peers_tick(struct peers *p, usec_t now)
     bool is_round = now >= p->ping_at;
     usec_t due;
 
-    p->ping_at = is_round ? now + link_ping_interval(p) : p->ping_at;
+    p->ping_at = is_round ? now + link_ping_pause(p) : p->ping_at;
     p->due = p->first && p->ping_at < now + TICK_IDLE ? p->ping_at : now + TICK_IDLE;
     if (is_round) {
         peers_shrink_requests(p);
