@@ -180,7 +180,7 @@ struct draft {
     uint32_t   *room;  /* partitions it may still be first owner of */
     uint32_t   *some;  /* the candidates for the current partition, in order */
     uint32_t    some_count;
-    uint64_t    limit; /* every node whose cost for its weight is at most this is among them */
+    uint64_t    limit; /* they include every node with at most this cost for its weight */
 };
 
 static void
@@ -261,7 +261,8 @@ draft_pick(const struct draft *d, const struct ring *r, const uint32_t *owner, u
         bool fits = n > 0 || d->room[*i] > 0;
 
         for (unsigned j = 0; j < n; j++) {
-            fits &= n < r->zones_max ? r->place[owner[j]].zone != r->place[*i].zone : owner[j] != *i;
+            fits &= n < r->zones_max ? r->place[owner[j]].zone != r->place[*i].zone
+                                     : owner[j] != *i;
         }
         if (fits && (best == r->count || draft_before(d, r, *i, best))) {
             best = *i;

@@ -1,5 +1,5 @@
 /*
- * membership_superseded.c - finds the dead members whose capacity the cluster has got back.
+ * membership_superseded.c - finds the dead members that new nodes have made up for.
  *
  * Each dead member has a former size: the number of nodes that owned keys before it died, those
  * that were dead already included. A node that enters the ring can raise that number above a former
@@ -180,7 +180,7 @@ deaths_measure(struct membership *c, uint32_t most)
     }
 }
 
-/* Supersedes one member whose former size is below this size. Returns false if there is none. All
+/* Supersedes one member with a former size below this size. Returns false if there is none. All
  * nodes choose the same one. */
 static bool
 death_supersede(struct membership *c, uint32_t size)

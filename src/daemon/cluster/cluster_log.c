@@ -415,19 +415,20 @@ slow_log(const struct membership_event *n)
 }
 
 static void
-minority_log(const struct membership_event *n)
+reach_log(const struct membership_event *n)
 {
-    log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
-                 ? "cluster: no majority of the ring is reachable; quorum keys are refused "
-                   "and no node is replaced or added; use \"magpiectl forget\" for "
-                   "permanently lost nodes"
-                 : "cluster: a majority of the ring is reachable again");
-}
-
-static void
-unreachable_log(const struct membership_event *n)
-{
-    if (n->on) {
+    if (n->kind == MEMBERSHIP_ISOLATED) {
+        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
+                     ? "cluster: too many members unreachable, this node may be isolated; not "
+                       "declaring others dead"
+                     : "cluster: this node is no longer isolated");
+    } else if (n->kind == MEMBERSHIP_MINORITY) {
+        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
+                     ? "cluster: no majority of the ring is reachable; quorum keys are refused "
+                       "and no node is replaced or added; use \"magpiectl forget\" for "
+                       "permanently lost nodes"
+                     : "cluster: a majority of the ring is reachable again");
+    } else if (n->on) {
         log_line(LOG_LEVEL_ERROR, "cluster: most nodes cannot use the data links to this node; it "
                  "serves no keys until they work, check TCP on the cluster port");
     } else {
@@ -451,16 +452,9 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         clock_log(n);
         return;
     case MEMBERSHIP_ISOLATED:
-        log_line(n->on ? LOG_LEVEL_WARNING : LOG_LEVEL_NOTICE, n->on
-                     ? "cluster: too many members unreachable, this node may be isolated; not "
-                       "declaring others dead"
-                     : "cluster: this node is no longer isolated");
-        return;
     case MEMBERSHIP_MINORITY:
-        minority_log(n);
-        return;
     case MEMBERSHIP_UNREACHABLE:
-        unreachable_log(n);
+        reach_log(n);
         return;
     case MEMBERSHIP_EPOCH:
     case MEMBERSHIP_NO_LEASE:

@@ -271,7 +271,7 @@ record_decline(struct worker *w, const struct store_record *r)
     return true;
 }
 
-/* True if a page or a relay has a value whose successor this node has removed. The primary never
+/* True if a page or a relay has a value, and this node has removed a newer one. The primary never
  * had that write, so this node offers it a tombstone. A primary of 0.1.0 takes no offers. */
 static bool
 record_refute(struct worker *w, const struct store_record *r)

@@ -10,16 +10,16 @@
 #include <stdint.h>
 
 enum key_event_kind {
-    KEY_SEEN,     /* a command changed nothing */
-    KEY_MISSED,   /* likewise: it was a read, and found no value */
-    KEY_STORED,   /* a command changed the key */
-    KEY_COUNTED,  /* likewise, an incr */
-    KEY_DELETED,  /* likewise, a delete */
-    KEY_EVICTED,  /* a node removed or declined the record for lack of memory */
-    KEY_VOIDED,   /* a write that missed left a tombstone, while no node had a value */
-    KEY_ORPHANED, /* a serving node saw no serving owner */
-    KEY_DOUBTED,  /* a node refused the record because a filter of removed keys matched */
-    KEY_TOO_OLD,  /* likewise, because it was below a floor */
+    KEY_SEEN,        /* a command changed nothing */
+    KEY_MISSED,      /* likewise: it was a read, and found no value */
+    KEY_STORED,      /* a command changed the key */
+    KEY_COUNTED,     /* likewise, an incr */
+    KEY_DELETED,     /* likewise, a delete */
+    KEY_EVICTED,     /* a node removed or declined the record for lack of memory */
+    KEY_VOIDED,      /* a write that missed left a tombstone, while no node had a value */
+    KEY_ORPHANED,    /* a serving node saw no serving owner */
+    KEY_DOUBTED,     /* a node refused the record because a filter of removed keys matched */
+    KEY_TOO_OLD,     /* likewise, because it was below a floor */
     KEY_INVALIDATED, /* a replica was told of a write by its version alone */
 };
 
