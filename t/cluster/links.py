@@ -134,7 +134,8 @@ def node_without_tcp_is_out() -> None:
         values = records(b"key")
         all_store(c, [0, 1], values)
         c.until(lambda: "most nodes cannot use the data links" in c.node(2).stderr(), "it knows")
-        tap.ok(re.search(r"node-2 \S+ declared dead by most nodes", c.node(0).stderr()), "the log names it")
+        tap.ok(re.search(r"node-2 \S+ declared dead by most nodes", c.node(0).stderr()),
+               "the log names it")
         tap.is_(c.node(0).ctl("status")[1].count("check TCP on its cluster port"), 1, "status too")
         tap.is_(write(c.node(2), records(b"own", 20)), {}, "it acknowledges no write")
         c.until(lambda: ask(c.node(2), "GET", "/health")[0] == 503, "its /health fails")
