@@ -236,7 +236,8 @@ void swim_refused_received(struct swim *s, const struct swim_event *ev,
 /* True if the suspect m recently refused a connection of `from`. */
 bool swim_was_refused(const struct swim *s, const struct member *m, node_id from);
 /* Call when a member announces a new incarnation: discounts its refused connections. */
-void swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news);
+void swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news,
+                        bool is_same);
 void swim_refused_run(struct swim *s);
 /* Tells m, then some dozen random members, that m is suspected or dead. */
 void swim_tell_all(struct swim *s, const struct member *m);

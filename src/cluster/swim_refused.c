@@ -55,13 +55,15 @@ member_spare(struct swim *s, node_id id, usec_t until)
 }
 
 /* After a restart, refusals by the old run may still be reported. If the same run is alive, a
- * firewall caused the refusal and will cause more. */
+ * firewall caused the refusal and will cause more. But changed info proves nothing, because it may
+ * have been sent just before a crash. */
 void
-swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news)
+swim_refusals_void(struct swim *s, const struct member *m, const struct member_info *news,
+                   bool is_same)
 {
     if (m->info->nonce != news->nonce) {
         member_spare(s, news->id, s->now + NEW_RUN);
-    } else if (swim_was_refused(s, m, swim_self(s)->info->id)) {
+    } else if (is_same && swim_was_refused(s, m, swim_self(s)->info->id)) {
         member_spare(s, news->id, s->now + WALL);
     }
 }

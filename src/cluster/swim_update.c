@@ -258,7 +258,7 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     enum member_state was = (enum member_state)m->state;
     bool              same = info_equal(m->info, kept);
 
-    swim_refusals_void(s, m, kept);
+    swim_refusals_void(s, m, kept, same);
     member_lift(s, m);
     member_table_release(&s->table, m->info);
     m->info = kept;

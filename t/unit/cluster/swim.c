@@ -1165,6 +1165,24 @@ Test(swim, firewall_refusal_declares_no_node_dead)
     }
 }
 
+Test(swim, change_announced_just_before_a_crash_is_no_sign_of_a_firewall)
+{
+    struct member_info    info = info_of(2, 1000);
+    struct gossip_message alive = { .kind = GOSSIP_ALIVE, .info = &info };
+
+    cluster_begin(4, 67);
+    node_kill(2);
+    refuse(0, 2);
+    info.incarnation = 1001;
+    info.phase = PHASE_DRAINING;
+    node_step(0, &(struct swim_event){ .kind = SWIM_PACKET, .from = id_of(1), .addr = addr_of(1),
+                                       .message = &alive, .count = 1 });
+    cr_assert(eq(int, held(0, 2), MEMBER_ALIVE));
+    refuse(0, 2);
+    cr_expect(eq(int, held(0, 2), MEMBER_SUSPECT));
+    world_end();
+}
+
 /* With two nodes left no third can be asked, so the peer is dialed again after a moment. */
 Test(swim, one_of_two_nodes_is_dead_after_two_refusals)
 {
