@@ -107,7 +107,7 @@ bool membership_superseded_message(const struct membership *c, const struct swim
 /* Takes such a message. The next view drops it unless swim has that death too. */
 void membership_superseded_heard(struct membership *c, const struct gossip_message *m);
 /* Completes a view that is about to replace c->view. */
-void membership_superseded_on_view(struct membership *c, struct view *v);
+void membership_superseded_on_view(struct membership *c, struct view *v, usec_t now);
 
 /* -- membership_disk.c ------------------------------------------------------------------------- */
 

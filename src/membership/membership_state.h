@@ -285,6 +285,8 @@ struct membership_stand_in {
 struct membership_superseded {
     struct membership_list deaths; /* struct death, sorted by id */
     uint32_t               size;   /* the former size for the next death; 0: not known yet */
+    uint32_t               grown;  /* the latest size, which may not have lasted yet */
+    usec_t                 since, grown_at;
 };
 
 /* See membership_unreachable.c. */

@@ -5,6 +5,9 @@
  * that were dead already included. A node that enters the ring can raise that number above a former
  * size. One dead member is then superseded, and its former size becomes 0 for good.
  *
+ * A successor may also join first. So a size that has lasted rises only when the higher one has
+ * lasted too.
+ *
  * All nodes derive this from their views. Push/pull carries the sizes for nodes that start later,
  * and the lowest size of a death wins. Only reports use the result: a superseded member may still
  * run behind a partition, so majorities and repairs count it as dead.
@@ -14,6 +17,7 @@
 #include <string.h>
 
 #define SIZE_UNKNOWN UINT32_MAX
+#define SIZE_LASTS   (600 * USEC_PER_SEC)
 
 struct death {
     node_id id;
@@ -199,34 +203,47 @@ death_supersede(struct membership *c, uint32_t size)
     return chosen != NULL;
 }
 
+static void
+size_set(struct membership_superseded *s, uint32_t size, usec_t now)
+{
+    s->size = s->grown = size;
+    s->since = now;
+}
+
 /* The size rises only when more nodes run. It falls when nodes leave the ring or are forgotten. So
  * a restart leaves it as it is, and so does a new node in place of a stopped one. */
 static void
-size_follow(struct membership *c, const struct view *v)
+size_follow(struct membership *c, const struct view *v, usec_t now)
 {
+    struct membership_superseded *s = &c->superseded;
     struct census n = census_take(c, v);
-    uint32_t *size = &c->superseded.size, most = n.running + n.missing + n.away;
+    uint32_t most = n.running + n.missing + n.away;
 
-    if (*size == 0) {
-        *size = most;
-    } else if (*size > most + n.joining) {
-        *size = most + n.joining;
+    if (s->grown > s->size && now - s->grown_at >= SIZE_LASTS) {
+        size_set(s, s->grown, s->grown_at);
+    }
+    if (s->size == 0) {
+        size_set(s, most, now);
+    } else if (s->size > most + n.joining) {
+        size_set(s, most + n.joining, now);
     }
     deaths_measure(c, most);
     while (n.missing > 0 && death_supersede(c, n.running + n.missing)) {
         n.missing--;
     }
-    if (*size < n.running + n.missing) {
-        *size = n.running + n.missing;
+    s->grown_at = s->grown > s->size ? s->grown_at : now;
+    s->grown = n.running + n.missing;
+    if (s->grown > s->size && now - s->since < SIZE_LASTS) {
+        size_set(s, s->grown, now);
     }
 }
 
 void
-membership_superseded_on_view(struct membership *c, struct view *v)
+membership_superseded_on_view(struct membership *c, struct view *v, usec_t now)
 {
     deaths_update(c);
     if (c->self.phase != PHASE_JOINING) { /* else it may not have the cluster's ring yet */
-        size_follow(c, v);
+        size_follow(c, v, now);
     }
     for (struct view_node *n = v->node; n < v->node + v->count; n++) {
         const struct death *death = view_node_is_replaced(n) ? death_find(c, n->info.id) : NULL;

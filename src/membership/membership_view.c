@@ -202,7 +202,7 @@ membership_view_step(struct membership *c, usec_t now)
     membership_anti_entropy_on_view(c, v, now);
     membership_former_keys_on_view(c, v);
     membership_stand_in_on_view(c, v, now);
-    membership_superseded_on_view(c, v);
+    membership_superseded_on_view(c, v, now);
     if (c->ring_missed) {
         view_lose_past(v);
     }

@@ -44,7 +44,8 @@ forget(int i)
     obey(0, &out);
 }
 
-/* Each word is a letter and the digit of a node. "w-" waits until the dead have left the ring. */
+/* Each word is a letter and the digit of a node. "w-" waits until the dead have left the ring, and
+ * "W-" until the size has lasted. */
 static void
 play(const char *script)
 {
@@ -63,7 +64,7 @@ play(const char *script)
         } else if (word[0] == 'f') {
             forget(i);
         }
-        pass(word[0] == 'w' ? 15 * SEC : word[0] == 'K' ? 0 : SETTLE);
+        pass(word[0] == 'W' ? 610 * SEC : word[0] == 'w' ? 15 * SEC : word[0] == 'K' ? 0 : SETTLE);
     }
 }
 
@@ -105,7 +106,10 @@ Test(membership_superseded, dead_member_counts_until_the_cluster_has_its_former_
         { "k4 +5", 1, 0, "it is still in the ring" },
         { "k4 +5 w-", 0, 1, "a node has come before the re-replication" },
         { "K4 +5 w-", 0, 1, "a node has come before the death was known" },
-        { "+5 k4 w-", 1, 0, "the cluster had grown" },
+        { "+5 k4 w-", 1, 0, "the cluster was still forming" },
+        { "W- +5 k4 w- w- w-", 0, 1, "the successor has come first" },
+        { "W- +5 k4 w- k3 w- w- w-", 1, 1, "and makes up for one death only" },
+        { "W- +5 W- k4 w-", 1, 0, "the cluster had grown" },
         { "K3 k4 w- +5", 1, 1, "one node makes up for one" },
         { "K3 k4 w- +5 +6", 0, 2, "and the next for the other" },
         { "k4 w- +5 k3 w-", 1, 1, "a later death counts" },
