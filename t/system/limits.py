@@ -459,7 +459,7 @@ def slow_readers():
 
 def buffers():
     """Large requests leave no memory behind."""
-    with Server("-m", "64") as s, s.conn() as c:
+    with Server("-m", "64", "-t", "1") as s, s.conn() as c:
         def wave():
             conns = [s.conn() for _ in range(100)]
             line = b"get " + b" ".join(b"%s%d" % (b"n" * 100, i) for i in range(1000)) + b"\r\n"
@@ -472,7 +472,7 @@ def buffers():
                 other.send(line[60000:])
             good = sum(other.until(b"END\r\n") == b"END\r\n" for other in conns)
             return conns, good
-        wave()  # the heap of each worker keeps up to 2 MiB of it for the next one
+        wave()  # the worker's heap keeps up to 2 MiB of any wave for the next one
         before = s.status("VmRSS")
         held = []
         for _ in range(3):
