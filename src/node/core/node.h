@@ -116,6 +116,7 @@ struct node {
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
     struct slow_nodes     slow;
+    _Atomic bool failover_is_near; /* its data links fail: node/peer/link_route.h */
     struct buffer_budget  buffers;
     _Atomic int           request;    /* enum node_request */
     _Atomic uint64_t      forget;     /* node_id of a dead member to remove; 0: none */

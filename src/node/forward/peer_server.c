@@ -20,7 +20,6 @@
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer.h"
-#include "settings/write_level.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -375,8 +374,7 @@ serve_ping(struct client *d, const struct peer_frame *f)
     struct peer_frame pong = { .type = PEER_PONG, .id = f->id };
 
     sync_verdict_report(w, &pong);
-    /* At level one, a failover would undo the writes that this node could not replicate. */
-    if (w->peers && w->peers->is_cut_off && !write_level_uses_one(w->node->settings)) {
+    if (w->peers && w->peers->is_cut_off) {
         pong.flags |= PEER_CUT_OFF;
     }
     link_pace_answer(w, f, &pong);

@@ -537,6 +537,7 @@ link_down(struct link *l, usec_t now)
     }
     l->state = LINK_DOWN;
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, 0);
+    l->pace.lost_ping = stood ? l->pinged : l->pace.lost_ping;
     l->pinged = 0;
     l->is_bad = false;
     blocked_detach_woken(p->worker); /* replies from before the failure may point into l->in */

@@ -57,21 +57,23 @@ link_pace_answer(const struct worker *w, const struct peer_frame *ping, struct p
     }
 }
 
-/* Takes the age of the unanswered ping as a round trip. */
+/* Takes the age of a ping as a round trip. A relay or a pause of this worker would falsify it. */
 static void
-ping_measure(struct link *l, usec_t now)
+ping_measure(struct link *l, usec_t pinged, usec_t now)
 {
     const struct view *v = l->peers->worker->view;
     uint16_t at = view_find(v, l->node);
     struct slow_judge_sample s = {
-        .round_trip = now - l->pinged,
+        .round_trip = now - pinged,
         .interval = link_ping_interval(l->peers),
         .is_remote =
             at != VIEW_NO_NODE && strcmp(v->node[at].info.zone, v->node[v->self].info.zone) != 0,
     };
 
-    slow_judge_measure(&l->pace.meter, s, now);
-    link_stats_set(l->row, PEER_ROW_ROUND_TRIP, l->pace.meter.round_trip);
+    if (link_route_relay(l) == 0 && pinged >= peers_awake_since(l->peers, now)) {
+        slow_judge_measure(&l->pace.meter, s, now);
+        link_stats_set(l->row, PEER_ROW_ROUND_TRIP, l->pace.meter.round_trip);
+    }
 }
 
 void
@@ -82,7 +84,7 @@ link_pace_answered(struct link *l, const struct peer_frame *pong, usec_t now)
                                    .is_busier = (pong->flags & PEER_BUSIER) != 0 };
 
     if (worker_measures(l->peers->worker)) {
-        ping_measure(l, now);
+        ping_measure(l, l->pinged, now);
         slow_judge_hear(&l->pace.vote, a, now);
     }
 }
@@ -93,9 +95,10 @@ link_pace_connected(struct link *l, usec_t now)
     if (l->pace.nonce != l->nonce) {
         l->pace = (struct link_pace){ .nonce = l->nonce };
         link_stats_set(l->row, PEER_ROW_ROUND_TRIP, 0);
-    } else if (l->pinged != 0 && worker_measures(l->peers->worker)) {
-        ping_measure(l, now); /* else the longest stalls would not count */
+    } else if (l->pace.lost_ping != 0 && worker_measures(l->peers->worker)) {
+        ping_measure(l, l->pace.lost_ping, now); /* else the longest stalls would not count */
     }
+    l->pace.lost_ping = 0;
 }
 
 /* -- rounds ------------------------------------------------------------------------------------ */

@@ -17,6 +17,7 @@ struct worker;
 /* Of one link. A zeroed struct is a new one. */
 struct link_pace {
     uint64_t nonce; /* of the peer's process */
+    usec_t lost_ping; /* when the last connection sent its unanswered ping; 0: it had none */
     struct slow_judge_meter meter;
     struct slow_judge_vote vote;
 };
@@ -32,7 +33,7 @@ struct link_pace_totals {
 void link_pace_ask(const struct link *l, struct peer_frame *ping);
 void link_pace_answer(const struct worker *w, const struct peer_frame *ping,
                       struct peer_frame *pong);
-/* Call these before l->pinged is cleared: for its pong, and for a new connection. */
+/* Call these for a pong, before l->pinged is cleared, and for a new connection. */
 void link_pace_answered(struct link *l, const struct peer_frame *pong, usec_t now);
 void link_pace_connected(struct link *l, usec_t now);
 /* Updates the node's struct slow_nodes. Call before each round of pings. */

@@ -48,9 +48,15 @@ link_works_directly(const struct link *l, usec_t now)
 
 /* -- dials ------------------------------------------------------------------------------------- */
 
+static bool
+member_is_slow(const struct peers *p, const struct view_node *n)
+{
+    return n->is_demoted || slow_nodes_find(&p->worker->node->slow, n->info.id) != 0;
+}
+
 /* Returns the link to the first possible relay after that id, in the cyclic order of the view. */
 static const struct link *
-relay_after(const struct peers *p, node_id after, usec_t now)
+relay_after(const struct peers *p, node_id after, bool is_slow, usec_t now)
 {
     const struct link *lowest = NULL;
 
@@ -58,7 +64,7 @@ relay_after(const struct peers *p, node_id after, usec_t now)
         const struct view_node *n = &p->worker->view->node[i];
 
         if (n->state != MEMBER_ALIVE || !member_knows_relays(n) ||
-            !link_works_directly(p->at[i], now)) {
+            member_is_slow(p, n) != is_slow || !link_works_directly(p->at[i], now)) {
             continue;
         }
         if (n->info.id > after) {
@@ -76,7 +82,8 @@ dial_may_relay(const struct link *l, usec_t now)
 {
     const struct view_node *n = member_find(l->peers, l->node);
 
-    return l->route.relays_tried < LINK_ROUTE_RELAYS && member_knows_relays(n) &&
+    return l->route.relays_tried < LINK_ROUTE_RELAYS && !l->route.has_tried_slow &&
+           member_knows_relays(n) &&
            (n->state < MEMBER_DEAD || view_node_is_unreachable(n)) &&
            (l->route.relays_first || now - l->lost >= ENDING);
 }
@@ -93,8 +100,12 @@ relay_next(struct link *l, usec_t now, struct addr *ret)
     if (r->last_relay == 0) { /* spreads the links of all workers over the relays */
         r->last_relay = l->node + l->peers->origin * UINT64_C(0x9e3779b97f4a7c15);
     }
-    relay = relay_after(l->peers, r->last_relay, now);
+    relay = relay_after(l->peers, r->last_relay, false, now);
     if (!relay || relay->node == r->first_relay) {
+        relay = relay_after(l->peers, r->last_relay, true, now);
+        r->has_tried_slow = relay != NULL;
+    }
+    if (!relay) {
         return false;
     }
     r->first_relay = r->relays_tried++ == 0 ? relay->node : r->first_relay;
@@ -170,7 +181,7 @@ link_route_down(struct link *l, usec_t now)
     r->relays_first = l->state == LINK_UP && !link_route_returns(l) &&
                       (r->relay != 0 || (l->is_bad && ping_is_overdue(l, now)));
     r->relay = r->first_relay = 0;
-    r->has_tried_direct = false;
+    r->has_tried_direct = r->has_tried_slow = false;
     r->relays_tried = 0;
     r->probe = ROUTE_PROBE_IDLE;
     r->cut_off_at = 0;
@@ -236,7 +247,8 @@ relayed_step(struct link *l, usec_t now)
         r->probe = ROUTE_PROBE_PASSED;
         r->returned_at = now;
         l->is_bad = true;
-    } else if (!relay || relay->state >= MEMBER_DEAD) {
+    } else if (!relay || relay->state >= MEMBER_DEAD ||
+               (!r->has_tried_slow && member_is_slow(l->peers, relay))) {
         l->is_bad = true;
     }
 }
@@ -267,6 +279,48 @@ link_route_reaches_most(const struct peers *p, usec_t now)
     return 2 * reached > live;
 }
 
+/* True if gossip finds no fault with two or more other nodes, but none of them can be reached. */
+static bool
+links_all_fail(const struct peers *p, usec_t now)
+{
+    unsigned failing = 0;
+
+    for (unsigned i = 0; i < p->at_count; i++) {
+        const struct view_node *n = &p->worker->view->node[i];
+
+        if (link_works(p->at[i], now)) {
+            return false;
+        }
+        failing += p->at[i] && n->state == MEMBER_ALIVE && member_knows_relays(n);
+    }
+    return failing >= 2;
+}
+
+/* Returns for how long a peer may be silent on all routes. */
+static usec_t
+patience_of(const struct peers *p)
+{
+    return link_ping_give_up_time(p) + REROUTE_TIME;
+}
+
+void
+link_route_watch_self(struct peers *p, usec_t now)
+{
+    if (p->worker->index != LINK_PING_REPORTER) {
+        return;
+    }
+    if (!links_all_fail(p, now)) {
+        p->all_fail_since = 0;
+    } else if (p->all_fail_since == 0) {
+        p->all_fail_since = now;
+    }
+    bool is_near = p->all_fail_since != 0 && now - p->all_fail_since < 2 * patience_of(p);
+
+    if (is_near != atomic_load_explicit(&p->worker->node->failover_is_near, memory_order_relaxed)) {
+        atomic_store_explicit(&p->worker->node->failover_is_near, is_near, memory_order_relaxed);
+    }
+}
+
 /* True if gossip finds no fault with a node that should answer, or it is out for its links. */
 static bool
 member_is_judged(const struct view_node *n)
@@ -289,7 +343,7 @@ report_step(struct link *l, usec_t now)
 {
     struct link_route *r = &l->route;
     const struct view_node *n = member_find(l->peers, l->node);
-    usec_t patience = link_ping_give_up_time(l->peers) + REROUTE_TIME;
+    usec_t patience = patience_of(l->peers);
     bool is_silent;
 
     if (l->state == LINK_UP && l->heard > r->up_at) {
@@ -299,7 +353,8 @@ report_step(struct link *l, usec_t now)
         r->waits_since = 0;
         return;
     }
-    if (r->waits_since == 0 || r->run != n->info.nonce) {
+    if (r->waits_since == 0 || r->run != n->info.nonce ||
+        r->waits_since < peers_awake_since(l->peers, now)) {
         r->waits_since = now;
         r->run = n->info.nonce;
     }

@@ -3,7 +3,8 @@
  *
  * One dial tries the direct route and up to LINK_ROUTE_RELAYS relays, until the peer answers. The
  * relays come first if the last connection has gone silent or was relayed. A relay needs working
- * direct links to both nodes, so a route has one relay at most.
+ * direct links to both nodes, so a route has one relay at most. A slow node relays only if no other
+ * one can.
  *
  * While a link is relayed, the driver probes the direct route once a second. The link moves back
  * after one answered probe. That number doubles each time that the direct route fails again soon.
@@ -39,6 +40,7 @@ struct link_route {
     /* The current dial. */
     bool relays_first;
     bool has_tried_direct;
+    bool has_tried_slow; /* a slow relay, as the last one; the link then stays on it */
     unsigned relays_tried;
     node_id first_relay;
     node_id last_relay; /* the next one follows it in the view */
@@ -87,7 +89,10 @@ void link_route_down(struct link *l, usec_t now);
 void link_route_answered(struct link *l, bool is_cut_off, usec_t now);
 /* True if this node and those that answer this worker are most of the live members. */
 bool link_route_reaches_most(const struct peers *p, usec_t now);
-/* Gives up a relay that is dead or no longer needed, and makes reports. For peers_tick(). */
+/* Sets the node's failover_is_near while no link works, until the peers have had time to take it
+ * out. After that their links have failed too, and it stays. For peers_tick(). */
+void link_route_watch_self(struct peers *p, usec_t now);
+/* Gives up a relay that is dead, slow or no longer needed, and makes reports. For peers_tick(). */
 void link_route_step(struct link *l, usec_t now);
 /* Returns the time of the next probe, or INT64_MAX. */
 usec_t link_route_due(const struct link *l, usec_t now);

@@ -377,6 +377,12 @@ link_due(const struct link *l, usec_t now)
     return due;
 }
 
+usec_t
+peers_awake_since(const struct peers *p, usec_t now)
+{
+    return now - p->ticked_at > 2 * TICK_IDLE ? now : p->resumed_at;
+}
+
 void
 peers_tick(struct peers *p, usec_t now)
 {
@@ -384,6 +390,8 @@ peers_tick(struct peers *p, usec_t now)
     bool is_round = now >= p->ping_at;
     usec_t due;
 
+    p->resumed_at = peers_awake_since(p, now);
+    p->ticked_at = now;
     p->ping_at = is_round ? now + link_ping_pause(p) : p->ping_at;
     p->due = p->first && p->ping_at < now + TICK_IDLE ? p->ping_at : now + TICK_IDLE;
     if (is_round) {
@@ -391,6 +399,7 @@ peers_tick(struct peers *p, usec_t now)
         p->is_cut_off = !link_route_reaches_most(p, now);
         link_pace_round(p, now);
     }
+    link_route_watch_self(p, now);
     if (!worker_is_blocked(p->worker)) {
         blocked_end_all(p->worker, BLOCKED_VIEW);
     }

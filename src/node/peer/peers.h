@@ -85,6 +85,9 @@ struct peers {
     usec_t            ping_at;     /* time of the next round: link_ping.h */
     usec_t            ping_before; /* idle links last heard before that time are pinged at once */
     bool              is_cut_off;  /* at the last round, its links to most live members failed */
+    usec_t            ticked_at;   /* the last peers_tick() */
+    usec_t            resumed_at;  /* the first one after a pause of this worker */
+    usec_t            all_fail_since; /* 0: a link works; link_route_watch_self() */
     usec_t            due;         /* when peers_tick() is to be called */
     struct link_pace_totals pace;
 };
@@ -109,6 +112,9 @@ struct link *peers_next_dirty(struct peers *p);
 usec_t peers_due(const struct peers *p);
 /* Handles timeouts, pings and reconnects. Sessions may get replies. */
 void peers_tick(struct peers *p, usec_t now);
+/* Returns since when this worker has run without a long pause. A peer's silence before that time
+ * is no fault of the peer. */
+usec_t peers_awake_since(const struct peers *p, usec_t now);
 
 /*
  * Takes the next liveness evidence, for the functions membership_peer_*(). Returns false if there

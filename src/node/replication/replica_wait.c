@@ -35,6 +35,10 @@ bool
 replica_wait_begin(struct exec_ctx *x, const struct command *c)
 {
     x->acks.level = write_level_of_key(x->worker->node->settings, c->key);
+    if (atomic_load_explicit(&x->worker->node->failover_is_near, memory_order_relaxed) &&
+        x->acks.level == WRITE_LEVEL_ONE) {
+        x->acks.level = WRITE_LEVEL_ALL; /* the failover would undo what no replica has */
+    }
     return x->acks.level != WRITE_LEVEL_QUORUM || c->op == OP_FLUSH_ALL ||
            quorum_check(x->worker, c) == QUORUM_SERVE;
 }

@@ -71,10 +71,6 @@ plan_add_link_fault(struct plan *p, uint64_t seed)
     t.amount = shape == SHAPE_TCP_DEAF   ? NO_TCP_IN
                : shape == SHAPE_TCP_MUTE ? NO_TCP_OUT
                                          : NO_TCP_IN | NO_TCP_OUT;
-    if (shape == SHAPE_TCP_MUTE && p->checks_links) { /* at level one, the node would stay */
-        p->level = p->level == WRITE_LEVEL_ONE ? WRITE_LEVEL_ALL : p->level;
-        p->mixes_levels = false;
-    }
     p->fault[p->faults++] = t;
     if (shape == SHAPE_LINK) {
         p->fault[p->faults] = t;

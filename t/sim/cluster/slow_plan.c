@@ -22,12 +22,12 @@ between_ms(struct rng *r, unsigned least, unsigned most)
     return (least + pick(r, most - least + 1)) * USEC_PER_MSEC;
 }
 
-/* Either a CPU quota, or loop iterations that start late. Neither causes a failover. */
+/* Either a CPU quota, or loop iterations that start late. The longest stalls cause failovers. */
 static struct fault
 slowness_draw(struct rng *r, unsigned a)
 {
     struct fault t = { .kind = FAULT_SLOW, .at = BEGIN, .span = SPAN, .a = a };
-    usec_t stopped = between_ms(r, 80, 350);
+    usec_t stopped = pick(r, 4) ? between_ms(r, 80, 350) : between_ms(r, 350, 1500);
 
     t.amount = (double)stopped;
     if (pick(r, 3) != 0) {

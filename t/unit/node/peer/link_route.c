@@ -5,6 +5,7 @@
 #include "mesh.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
+#include <stdio.h>
 
 #define SEC USEC_PER_SEC
 
@@ -24,6 +25,7 @@ static void
 setup(void)
 {
     mesh_init(&m, 5, NULL);
+    m.replicas = 2;
     mesh_settle_and_sweep(&m);
     mesh_wait(&m, SEC);
     for (unsigned i = 0; i < 5; i++) {
@@ -103,6 +105,8 @@ reports(unsigned seconds)
 
     for (unsigned i = 0; i < seconds; i++, now += SEC) {
         l->route.has_report = false;
+        l->peers->resumed_at = peers_awake_since(l->peers, now);
+        l->peers->ticked_at = now;
         link_route_step(l, now);
         text[i] = !l->route.has_report ? '.' : l->route.report == EVIDENCE_USABLE ? 'o' : 'x';
     }
@@ -172,6 +176,42 @@ Test(link_route, dead_relay_is_replaced_by_another)
     cr_expect(ne(u64, link_route_relay(l), first));
 }
 
+Test(link_route, slow_relay_is_left_unless_no_other_one_works)
+{
+    node_id first;
+
+    cr_assert(eq(str, dial(2), "dr"));
+    first = link_route_relay(l);
+    for (unsigned i = 2; i < 5; i++) {
+        member(i)->is_demoted = mesh_id(i) == first;
+    }
+    link_route_step(l, now);
+    cr_assert(link_is_over(l));
+    link_down(l, now);
+    cr_assert(eq(str, dial(3), "rrr"));
+    cr_expect(eq(u64, link_route_relay(l), first), "it is tried last");
+    link_route_step(l, now);
+    cr_expect(not(link_is_over(l)));
+}
+
+Test(link_route, relayed_round_trip_is_not_held_against_the_peer)
+{
+    cr_assert(eq(str, dial(2), "dr"));
+    l->pinged = l->peers->ticked_at = now;
+    link_pace_answered(l, &(struct peer_frame){ 0 }, now + 2 * SEC);
+    cr_expect(lt(i64, l->pace.meter.round_trip, SEC));
+}
+
+Test(link_route, stall_that_ends_the_connection_counts_as_a_round_trip)
+{
+    cr_assert(eq(str, dial(1), "d"));
+    l->pinged = now;
+    link_down(l, now + SEC);
+    l->peers->ticked_at = now += 2 * SEC;
+    cr_assert(eq(str, dial(1), "d"));
+    cr_expect(gt(i64, l->pace.meter.round_trip, SEC));
+}
+
 Test(link_route, direct_route_that_keeps_failing_needs_more_probes)
 {
     static const unsigned needed[] = { 1, 2, 4, 8, 16, 32, 32 };
@@ -198,6 +238,17 @@ Test(link_route, peer_without_any_route_is_reported_until_it_answers)
     cr_expect(eq(str, reports(2), "oo"));
 }
 
+Test(link_route, pause_of_this_worker_is_not_held_against_the_peer)
+{
+    cr_assert(eq(str, dial(1), "d"));
+    l->heard = l->pinged = now + 1;
+    cr_expect(eq(str, reports(1), "."));
+    now += 60 * SEC;
+    link_pace_answered(l, &(struct peer_frame){ 0 }, now);
+    cr_expect(lt(i64, l->pace.meter.round_trip, SEC));
+    cr_expect(eq(str, reports(6), ".....x"));
+}
+
 Test(link_route, peer_whose_own_links_fail_is_reported)
 {
     cr_assert(eq(str, dial(1), "d"));
@@ -215,4 +266,39 @@ Test(link_route, worker_that_reaches_few_nodes_reports_none)
     mesh_break(&m, 0, 2);
     mesh_break(&m, 0, 3);
     cr_expect(eq(str, reports(8), "........"));
+}
+
+/* Writes a key of node 0 at level one, after that time. Returns true if it is acknowledged. */
+static bool
+write_is_stored_after(usec_t time)
+{
+    char key[64], line[128];
+    struct drive d;
+    bool is_stored;
+
+    now += time;
+    link_route_watch_self(l->peers, now);
+    mesh_key(&m, 0, "k", 0, key);
+    mesh_client(&m, 0, &d);
+    snprintf(line, sizeof line, "set %s 0 0 1\r\nx\r\n", key);
+    drive_say(&d, line, strlen(line), DRIVE_ALL);
+    is_stored = slice_is(slice_of(d.got.ptr, d.got.len), "STORED\r\n");
+    drive_fini(&d);
+    return is_stored;
+}
+
+Test(link_route, node_that_is_about_to_be_taken_out_acknowledges_no_write)
+{
+    for (unsigned i = 2; i < 5; i++) {
+        cr_expect(write_is_stored_after(0), "it still reaches node %u", i);
+        m.cut[0][i] = true;
+        mesh_break(&m, 0, i);
+    }
+    cr_expect(not(write_is_stored_after(0)));
+    cr_expect(not(write_is_stored_after(7 * SEC)));
+    cr_expect(write_is_stored_after(3 * SEC), "it has stayed, so TCP has failed everywhere");
+    for (unsigned i = 1; i < 5; i++) {
+        member(i)->state = MEMBER_SUSPECT;
+    }
+    cr_expect(write_is_stored_after(0) && write_is_stored_after(0), "a partition");
 }
