@@ -263,6 +263,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_ORIGIN:
         case GOSSIP_FORMER_SIZE:
         case GOSSIP_LINK:
+        case GOSSIP_RELAYED:
             break;
         }
     }

@@ -4,7 +4,11 @@
  * This keeps a new primary from serving keys that the old one still serves. Those keys have no
  * primary meanwhile. So views are built at once, and a node that changes its own entry first tells
  * its neighbours: the other owners of the keys that can move.
+ *
+ * A member that stays silent is also asked through a third node, since the link to it may be cut.
+ * That node keeps no state: it passes the request on, and later the answer.
  */
+#include "base/hash.h"
 #include "membership/membership_impl.h"
 
 /* For the profile "lan"; see membership_scale(). */
@@ -13,6 +17,10 @@
 #define ASK_DOUBLINGS 5u              /* of ASK_EACH: late answers mean that the nodes are busy */
 #define QUIET_EACH (5 * USEC_PER_MSEC) /* without a ring change, for each other joining node */
 #define WAIT_MAX  USEC_PER_SEC        /* timeout */
+
+/* Most silent members are only busy. These limits keep the added datagrams below a third. */
+#define RELAY_EVERY 6u /* rounds of requests */
+#define RELAY_MAX   4u /* members in such a round */
 
 #define LARGE_VIEW 500u /* nodes */
 
@@ -155,6 +163,64 @@ membership_barrier_asked(struct membership *c, const struct gossip_message *m,
     }
     b->question = *m;
     b->questioner = *from;
+}
+
+/* Finds another live member that knows GOSSIP_RELAYED. */
+static bool
+relay_find(const struct membership *c, node_id id, struct swim_member *ret)
+{
+    return id != c->self.id && membership_find_live(c, id, ret) &&
+           (ret->info->features & c->self.features & CLUSTER_RELAYS) != 0;
+}
+
+static void
+relayed_send(struct membership *c, const struct swim_member *via, node_id to, enum gossip_kind kind)
+{
+    struct gossip_message m = { .kind = GOSSIP_RELAYED, .seq = kind, .from = c->self.id, .id = to,
+                                .ring_digest = c->digest };
+
+    membership_send(c, &via->info->addr, &m, 1);
+}
+
+/* Asks a member through a third node, which varies from call to call. */
+static void
+request_relay(struct membership *c, node_id to)
+{
+    const struct view *v = c->view;
+    uint64_t first = hash_bytes(&c->barrier.seq, sizeof c->barrier.seq) >> 1;
+    struct swim_member via;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        node_id id = v->node[(first + i) % v->count].info.id;
+
+        if (id != to && relay_find(c, id, &via) && via.state == MEMBER_ALIVE) {
+            relayed_send(c, &via, to, GOSSIP_AGREE);
+            return;
+        }
+    }
+}
+
+void
+membership_barrier_relayed(struct membership *c, node_id sender, const struct gossip_message *m)
+{
+    struct swim_member near, far;
+
+    if (!relay_find(c, sender, &near) ||
+        !relay_find(c, m->id == c->self.id ? m->from : m->id, &far)) {
+        return;
+    }
+    if (m->id != c->self.id) {
+        /* A member that lacks the ring fetches it from this node, which therefore has to have it. */
+        if (m->from == sender && (m->seq == GOSSIP_AGREED || m->ring_digest == c->digest)) {
+            membership_send(c, &far.info->addr, m, 1);
+        }
+    } else if (m->seq == GOSSIP_AGREED) {
+        membership_barrier_heard(c, m->from, m->ring_digest);
+    } else if (m->ring_digest == c->digest && c->applied_digest == c->digest) {
+        relayed_send(c, &near, m->from, GOSSIP_AGREED);
+    } else {
+        membership_barrier_asked(c, m, &near.info->addr); /* to be ready for the next request */
+    }
 }
 
 void
@@ -320,12 +386,30 @@ ring_is_busy(struct membership *c, usec_t now)
     return quiet > 0 && !membership_is_due(c, c->ring_changed_at + quiet, now);
 }
 
-void
-membership_barrier_ask(struct membership *c, usec_t now)
+/* Sends one round of requests. */
+static void
+unconfirmed_ask(struct membership *c, usec_t now)
 {
+    struct membership_barrier *b = &c->barrier;
+    unsigned doublings = b->tries < ASK_DOUBLINGS ? b->tries : ASK_DOUBLINGS;
+    unsigned relays = ++b->tries % RELAY_EVERY == 0 ? RELAY_MAX : 0;
     usec_t asked = 0;
     struct swim_member m;
 
+    for (size_t at = 0; unconfirmed_next(c, &at, &m); asked++) {
+        request_send(c, &m, true);
+        if (relays > 0 && (m.info->features & CLUSTER_RELAYS) != 0) {
+            request_relay(c, m.info->id);
+            relays--;
+        }
+    }
+    b->ask = BARRIER_ASK_ALL;
+    b->ask_at = now + ASK_EVERY + (ASK_EACH << doublings) * asked;
+}
+
+void
+membership_barrier_ask(struct membership *c, usec_t now)
+{
     if (!membership_barrier_is_open(c)) {
         return;
     }
@@ -340,12 +424,7 @@ membership_barrier_ask(struct membership *c, usec_t now)
     }
     if (now >= c->barrier.ask_at ||
         (c->barrier.ask == BARRIER_ASK_LATER && neighbours_have_confirmed(c))) {
-        for (size_t at = 0; unconfirmed_next(c, &at, &m); asked++) {
-            request_send(c, &m, true);
-        }
-        c->barrier.ask = BARRIER_ASK_ALL;
-        c->barrier.ask_at = now + ASK_EVERY + (ASK_EACH << c->barrier.tries) * asked;
-        c->barrier.tries += c->barrier.tries < ASK_DOUBLINGS;
+        unconfirmed_ask(c, now);
     }
     membership_wake_by(c, c->barrier.ask_at);
 }

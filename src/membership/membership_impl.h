@@ -369,6 +369,9 @@ void membership_barrier_asked(struct membership *c, const struct gossip_message 
 void membership_barrier_on_vote(struct membership *c, const struct vote_ring *theirs);
 /* Another node has applied the ring with this digest. */
 void membership_barrier_heard(struct membership *c, node_id from, uint64_t digest);
+/* Passes a GOSSIP_RELAYED on, or handles it. sender: of the datagram. */
+void membership_barrier_relayed(struct membership *c, node_id sender,
+                                const struct gossip_message *m);
 /* Answers the pending barrier request once this node has applied the ring. */
 void membership_barrier_answer(struct membership *c);
 /* Ends the barrier when all live nodes have confirmed, or it times out. */

@@ -343,6 +343,7 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
     struct gossip_message *m = c->message.items;
     struct member_info *info = c->info.items;
     size_t kept = 0;
+    bool may_relay = !state; /* once, so that a datagram causes no more than one */
 
     for (size_t i = 0; i < c->message.count; i++) {
         if (membership_rings_add(c, &c->rings, &m[i])) {
@@ -358,6 +359,9 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
             membership_barrier_heard(c, from, m[i].ring_digest);
         } else if (m[i].kind == GOSSIP_AGREE) {
             membership_barrier_asked(c, &m[i], addr);
+        } else if (m[i].kind == GOSSIP_RELAYED && may_relay) {
+            may_relay = false;
+            membership_barrier_relayed(c, from, &m[i]);
         } else if (m[i].kind == GOSSIP_CLOCK) {
             membership_clock_received(c, from, &m[i], now);
         } else if (state && m[i].kind == GOSSIP_FORMER_SIZE) {

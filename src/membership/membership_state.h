@@ -125,7 +125,7 @@ struct membership_barrier {
     node_id                cause;  /* the node of the ring entry that has begun it */
     uint32_t               seq;
     usec_t                 since, ask_at;
-    unsigned               tries;  /* rounds of requests for this ring, up to a limit */
+    unsigned               tries;  /* rounds of requests for this ring */
     uint64_t               digest; /* of the ring to confirm */
     struct membership_list neighbours, confirmed; /* node_id */
     /* The pending request of other nodes. */

@@ -291,6 +291,25 @@ get_link(struct input *in, struct gossip_message *m)
 }
 
 static char *
+put_relayed(char *p, const struct gossip_message *m)
+{
+    p = put(p, m->from, 8);
+    p = put(p, m->id, 8);
+    p = put(p, m->ring_digest, 8);
+    return put(p, m->seq, 1);
+}
+
+static void
+get_relayed(struct input *in, struct gossip_message *m)
+{
+    m->from = get(in, 8);
+    m->id = get(in, 8);
+    m->ring_digest = get(in, 8);
+    m->seq = (uint32_t)get(in, 1);
+    in->bad |= m->from == m->id || (m->seq != GOSSIP_AGREE && m->seq != GOSSIP_AGREED);
+}
+
+static char *
 put_gone(char *p, const struct gossip_message *m)
 {
     p = put(p, m->state == MEMBER_LEFT, 1);
@@ -325,6 +344,15 @@ get_alive(struct input *in, struct gossip_message *m, struct member_info *info)
 }
 
 static char *
+put_accusation(char *p, const struct gossip_message *m)
+{
+    p = put(p, m->id, 8);
+    p = put(p, m->incarnation, 8);
+    p = put(p, m->from, 8);
+    return m->kind == GOSSIP_SUSPECT ? put(p, m->refused, 1) : p;
+}
+
+static char *
 put_body(char *p, const struct gossip_message *m)
 {
     switch (m->kind) {
@@ -348,13 +376,7 @@ put_body(char *p, const struct gossip_message *m)
         break;
     case GOSSIP_SUSPECT:
     case GOSSIP_DEAD:
-        p = put(p, m->id, 8);
-        p = put(p, m->incarnation, 8);
-        p = put(p, m->from, 8);
-        if (m->kind == GOSSIP_SUSPECT) {
-            p = put(p, m->refused, 1);
-        }
-        break;
+        return put_accusation(p, m);
     case GOSSIP_RING:
     case GOSSIP_VOTED:
         p = put_op(p, &m->op);
@@ -382,6 +404,8 @@ put_body(char *p, const struct gossip_message *m)
         return put_former_size(p, m);
     case GOSSIP_LINK:
         return put_link(p, m);
+    case GOSSIP_RELAYED:
+        return put_relayed(p, m);
     }
     return p;
 }
@@ -476,6 +500,17 @@ get_accusation(struct input *in, struct gossip_message *m)
     m->refused = m->kind == GOSSIP_SUSPECT && get(in, 1) != 0;
 }
 
+static void
+get_ping(struct input *in, struct gossip_message *m)
+{
+    m->seq = (uint32_t)get(in, 4);
+    m->id = get(in, 8);
+    in->bad |= m->id == 0;
+    if (m->kind == GOSSIP_PING_REQ) {
+        get_addr(in, &m->addr);
+    }
+}
+
 /* Reads the body of a known message type; ignores trailing bytes. */
 static void
 body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader *r)
@@ -483,12 +518,7 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
     switch (m->kind) {
     case GOSSIP_PING:
     case GOSSIP_PING_REQ:
-        m->seq = (uint32_t)get(in, 4);
-        m->id = get(in, 8);
-        in->bad |= m->id == 0;
-        if (m->kind == GOSSIP_PING_REQ) {
-            get_addr(in, &m->addr);
-        }
+        get_ping(in, m);
         break;
     case GOSSIP_ACK:
     case GOSSIP_NACK:
@@ -508,6 +538,9 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         break;
     case GOSSIP_LINK:
         get_link(in, m);
+        break;
+    case GOSSIP_RELAYED:
+        get_relayed(in, m);
         break;
     case GOSSIP_GONE:
         get_gone(in, m, &r->info);
@@ -554,7 +587,7 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) &&
-            (type < GOSSIP_VOTE || type > GOSSIP_LINK)) {
+            (type < GOSSIP_VOTE || type > GOSSIP_RELAYED)) {
             continue;
         }
         in.rest.len = (size_t)len;

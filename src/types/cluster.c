@@ -138,6 +138,8 @@ gossip_size(const struct gossip_message *m)
         return TLV + 8 + 8 + 4;
     case GOSSIP_LINK:
         return TLV + 8 + 8 + 1;
+    case GOSSIP_RELAYED:
+        return TLV + 8 + 8 + 8 + 1;
     case GOSSIP_ORIGIN:
         return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:

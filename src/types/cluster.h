@@ -67,7 +67,7 @@ enum cluster_gap {
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
 /* it counts as dead, because its data links fail (membership/membership_unreachable.c) */
 #define CLUSTER_UNREACHABLE  0x8000u
-/* it takes PEER_RELAY and GOSSIP_LINK, and fences relayed connections (node/peer/link_route.h) */
+/* it takes PEER_RELAY, PEER_ECHO, GOSSIP_LINK and GOSSIP_RELAYED (node/peer/link_route.h) */
 #define CLUSTER_RELAYS       0x10000u
 #define CLUSTER_GROUP_JOINS  0x20000u /* it knows RING_PROPOSER_GROUP */
 #define CLUSTER_SLOW         0x40000u /* it is slow, and about to hand its keys over */
@@ -247,6 +247,8 @@ enum gossip_kind {
                            death, or 0 if the member is superseded. Only in a state */
     GOSSIP_LINK,     /* id, digest: the receiver and its nonce; refused: the sender's data link to
                         it does not work. Only in a datagram */
+    GOSSIP_RELAYED,  /* ring_digest; from, id: the two ends, with a third node between them; seq:
+                        GOSSIP_AGREE or GOSSIP_AGREED, which it stands for. Only in a datagram */
 };
 
 struct gossip_message {

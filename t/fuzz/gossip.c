@@ -62,6 +62,9 @@ check_message(const struct gossip_message *m)
     case GOSSIP_ORIGIN:
     case GOSSIP_LINK:
         break;
+    case GOSSIP_RELAYED:
+        assert(m->from != m->id && (m->seq == GOSSIP_AGREE || m->seq == GOSSIP_AGREED));
+        break;
     case GOSSIP_VOTE:
         assert(m->vote->kind < VOTE_KINDS && m->vote->ring.voter_count <= VOTERS_MAX &&
                (m->vote->ring.generation != 0) == (m->vote->ring.voter_count != 0));

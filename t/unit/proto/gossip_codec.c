@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KINDS 23 /* messages that messages_make() makes */
+#define KINDS 24 /* messages that messages_make() makes */
 
 static const struct member_info full = {
     .id = UINT64_C(0x1122334455667788),
@@ -110,6 +110,8 @@ messages_make(struct gossip_message m[KINDS], struct member_info *plain,
     m[n++] = (struct gossip_message){ .kind = GOSSIP_FORMER_SIZE, .id = UINT64_MAX - 5,
                                       .incarnation = UINT64_MAX - 6, .seq = UINT32_MAX - 7 };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_LINK, .id = 9, .digest = 8, .refused = true };
+    m[n++] = (struct gossip_message){ .kind = GOSSIP_RELAYED, .from = UINT64_MAX, .id = 9,
+                                      .ring_digest = UINT64_MAX - 8, .seq = GOSSIP_AGREED };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_ORIGIN, .digest = UINT64_MAX - 4,
                                       .seq = 0xfffffffc, .refused = true };
     m[n++] = (struct gossip_message){ .kind = GOSSIP_VOTE, .vote = &vote_plain };
@@ -440,7 +442,7 @@ Test(gossip_codec, unknown_messages_are_skipped)
         size_t n = gossip_codec_write(&m[i], body, sizeof body);
 
         packet_tlv(&p, (int)m[i].kind, body + 3, n - 3 + 5); /* five bytes more than we know */
-        packet_tlv(&p, i % 2 ? GOSSIP_LINK + 1 : GOSSIP_CLOCK + 1, body, 40);
+        packet_tlv(&p, i % 2 ? GOSSIP_RELAYED + 1 : GOSSIP_CLOCK + 1, body, 40);
     }
     cr_assert(
         eq(int, gossip_codec_open(&r, slice_of(p.bytes, p.len), header.label), GOSSIP_CODEC_OK));
