@@ -105,7 +105,7 @@ peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret)
     ret->features = ret->target = 0;
     take(&t, purpose == PEER_RELAY ? &ret->target : &ret->features, sizeof ret->features);
     if (memcmp(magic, hello_magic, sizeof magic) != 0 || purpose < PEER_DATA ||
-        purpose > PEER_RELAY || verdict > PEER_KEY ||
+        purpose > PEER_ECHO || verdict > PEER_KEY ||
         (ret->from == 0 && verdict < PEER_PLAIN)) {
         return false;
     }

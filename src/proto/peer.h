@@ -90,7 +90,11 @@ enum peer_purpose {
     PEER_TEXT,     /* memcached's text protocol, as for an operator of this node */
     PEER_RELAY,    /* with CLUSTER_RELAYS: TLS ends after the answer, without an alert. The acceptor
                       then copies all bytes to and from the cluster port of a member */
+    PEER_ECHO,     /* with CLUSTER_RELAYS: after the answer, the initiator sends PEER_ECHO_BYTES.
+                      The acceptor returns them once it has all */
 };
+#define PEER_ECHO_BYTES (12u << 10) /* more than a jumbo frame, less than TCP's first window */
+
 enum peer_verdict {
     PEER_WELCOME = 0,
     PEER_LABEL,   /* of another cluster */

@@ -232,6 +232,9 @@ cluster_conn_answer(struct cluster_conn *k)
     if (k->verdict == PEER_WELCOME && k->purpose == PEER_SYNC) {
         k->step = CLUSTER_CONN_RECEIVING;
         cluster_conn_allow(k, SYNC_FACTOR * t->timeout);
+    } else if (k->verdict == PEER_WELCOME && k->purpose == PEER_ECHO) {
+        k->step = CLUSTER_CONN_ECHOING;
+        cluster_conn_allow(k, t->timeout);
     } else {
         k->step = CLUSTER_CONN_PARTING;
     }
@@ -314,13 +317,25 @@ cluster_conn_receive(struct cluster_conn *k)
     return true;
 }
 
+static bool
+cluster_conn_echo(struct cluster_conn *k)
+{
+    if (!buf_add(&k->out, k->in.ptr, k->in.len)) {
+        cluster_conn_end(k, CLUSTER_CONNS_FAILED, ENOMEM);
+        return false;
+    }
+    k->step = CLUSTER_CONN_PARTING;
+    return true;
+}
+
 /* Finishes the exchange after the last output is sent. */
 static void
 cluster_conn_part(struct cluster_conn *k)
 {
     struct cluster_conns *t = k->all;
 
-    if (k->purpose != PEER_SYNC && k->purpose != PEER_PROBE && k->verdict == PEER_WELCOME) {
+    if (k->purpose != PEER_SYNC && k->purpose != PEER_PROBE && k->purpose != PEER_ECHO &&
+        k->verdict == PEER_WELCOME) {
         struct addr from = k->addr;
         struct peer_hello h = k->hello;
         struct channel c = cluster_conn_release(k);
@@ -344,6 +359,9 @@ cluster_conn_room(const struct cluster_conn *k)
     if (k->step == CLUSTER_CONN_GREETING) {
         return PEER_HELLO - k->in.len;
     }
+    if (k->step == CLUSTER_CONN_ECHOING) {
+        return PEER_ECHO_BYTES - k->in.len;
+    }
     if (k->step != CLUSTER_CONN_RECEIVING) {
         return 0;
     }
@@ -366,6 +384,9 @@ cluster_conn_received(struct cluster_conn *k, size_t n)
             return false;
         }
         return cluster_conn_receive(k);
+    }
+    if (k->step == CLUSTER_CONN_ECHOING) {
+        return k->in.len < PEER_ECHO_BYTES || cluster_conn_echo(k);
     }
     if (k->in.len < PEER_HELLO) {
         return true;

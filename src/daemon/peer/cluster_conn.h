@@ -16,6 +16,7 @@ enum cluster_conn_step {
     CLUSTER_CONN_GREETING,  /* reading the hello */
     CLUSTER_CONN_SENDING,   /* sending the local state; the initiator sends first */
     CLUSTER_CONN_RECEIVING, /* receiving the peer's state */
+    CLUSTER_CONN_ECHOING,   /* receiving the bytes of a PEER_ECHO */
     CLUSTER_CONN_PARTING,   /* all received, flushing the output */
 };
 

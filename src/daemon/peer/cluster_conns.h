@@ -2,7 +2,7 @@
  * cluster_conns.h - manages short TCP exchanges on the cluster port: hellos, push/pull, probes.
  *
  * The initiator's hello states the purpose (proto/peer.h).  A probe ends with the reply, push/pull
- * when both states are sent.  A data link goes to a worker after the hello.
+ * when both states are sent, an echo with its bytes.  A data link goes to a worker after the hello.
  *
  * Every connection has a timeout, and each direction is limited to CLUSTER_CONNS_MAX.  At the
  * limit, a new connection evicts the oldest unidentified one of the address that has the most.  A

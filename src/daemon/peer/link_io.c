@@ -361,7 +361,7 @@ wire_probe(struct wire *w, usec_t now)
     struct addr addr = link_addr(w->link);
 
     w->call.relay = 0;
-    if (wire_call(w, PEER_PROBE, &addr, wire_on_probed) != PEER_FAULT_NONE) {
+    if (wire_call(w, PEER_ECHO, &addr, wire_on_probed) != PEER_FAULT_NONE) {
         link_route_probed(w->link, false, now);
     }
 }

@@ -4,6 +4,9 @@
 #include <assert.h>
 #include <errno.h>
 #include <stddef.h>
+#include <sys/socket.h>
+
+#define ECHO_PART (4u << 10) /* bytes read at once */
 
 enum link_error
 peer_dial_fault(int error)
@@ -59,6 +62,11 @@ call_fail(struct peer_dial *c, const struct peer_hello *answer, enum link_error 
     struct channel channel = call_end(c);
 
     assert(fault != PEER_FAULT_NONE);
+    if (c->sent > 0) { /* else the kernel would retransmit these bytes for minutes */
+        struct linger at_once = { .l_onoff = 1, .l_linger = 0 };
+
+        (void)setsockopt(channel.fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    }
     channel_close(&channel);
     c->done(c->arg, &channel, answer, fault);
 }
@@ -119,8 +127,65 @@ call_prepare(struct peer_dial *c)
     }
     peer_write_hello(&hello, c->hello);
     c->greeted = false;
-    c->got = 0;
+    c->got = c->sent = 0;
     ev_timer_again(c->loop->ev, &c->timer);
+}
+
+static void
+call_succeed(struct peer_dial *c, const struct peer_hello *answer)
+{
+    struct channel channel = call_end(c);
+
+    c->done(c->arg, &channel, answer, PEER_FAULT_NONE);
+}
+
+/* Sends what is left of an echo's bytes.  Returns as channel_flush(). */
+static int
+echo_send(struct peer_dial *c)
+{
+    static const char zeros[PEER_ECHO_BYTES];
+
+    while (c->sent < PEER_ECHO_BYTES) {
+        struct iovec rest = { (void *)(uintptr_t)zeros, PEER_ECHO_BYTES - c->sent };
+        ssize_t n = channel_send(&c->channel, &rest, 1);
+
+        if (n < 0) {
+            return errno == EAGAIN || errno == EINTR ? 0 : -1;
+        }
+        c->sent += (unsigned)n;
+    }
+    return channel_flush(&c->channel);
+}
+
+/* Continues a PEER_ECHO that has been welcomed. */
+static void
+echo_step(struct peer_dial *c)
+{
+    int gone = echo_send(c);
+    struct peer_hello answer;
+
+    if (gone < 0) {
+        call_fail_with(c, errno);
+        return;
+    }
+    ev_io_stop(c->loop->ev, &c->io);
+    ev_io_set(&c->io, c->channel.fd, gone > 0 ? EV_READ : EV_WRITE);
+    ev_io_start(c->loop->ev, &c->io);
+    while (c->got < PEER_HELLO + PEER_ECHO_BYTES) {
+        char part[ECHO_PART];
+        ssize_t n = gone > 0 ? channel_recv(&c->channel, part, sizeof part) : 0;
+
+        if (gone == 0 || (n < 0 && (errno == EAGAIN || errno == EINTR))) {
+            return;
+        }
+        if (n <= 0) {
+            call_break(c, n == 0 ? 0 : errno);
+            return;
+        }
+        c->got += (unsigned)n;
+    }
+    (void)peer_read_hello(c->hello, &answer); /* it has been read before */
+    call_succeed(c, &answer);
 }
 
 static void call_open(struct peer_dial *c);
@@ -128,7 +193,6 @@ static void call_open(struct peer_dial *c);
 static void
 call_answered(struct peer_dial *c)
 {
-    struct channel channel;
     struct peer_hello answer;
     enum link_error fault;
 
@@ -146,10 +210,12 @@ call_answered(struct peer_dial *c)
         channel_drop_tls(&c->channel);
         call_prepare(c);
         call_open(c);
-        return;
+    } else if (c->said.purpose == PEER_ECHO) {
+        ev_timer_again(c->loop->ev, &c->timer);
+        echo_step(c);
+    } else {
+        call_succeed(c, &answer);
     }
-    channel = call_end(c);
-    c->done(c->arg, &channel, &answer, PEER_FAULT_NONE);
 }
 
 /* Sends the hello after any handshake.  Returns false if not done yet, or on failure. */
@@ -199,6 +265,10 @@ call_on_readable(struct ev_loop *ev, struct ev_io *w, int events)
 
     (void)ev;
     (void)events;
+    if (c->got >= PEER_HELLO) {
+        echo_step(c);
+        return;
+    }
     if (!c->greeted && !call_greet(c)) {
         return;
     }

@@ -2,8 +2,9 @@
  * peer_dial.h - connects to another node's cluster port, with TLS if configured, and exchanges
  * hellos.  All outgoing connections between nodes begin here.
  *
- * The hello states the purpose (proto/peer.h); the caller handles all later traffic.  All calls:
- * the loop's thread.
+ * The hello states the purpose (proto/peer.h); the caller handles all later traffic.  Only the
+ * bytes of a PEER_ECHO are exchanged here too, with a timeout of their own.  All calls: the loop's
+ * thread.
  */
 #pragma once
 #include "base/clock.h"
@@ -41,7 +42,8 @@ struct peer_dial {
     int               error; /* errno of the failure, or 0 */
     bool              greeted; /* the local hello is sent */
     bool              asks_relay; /* the current hello is for the relay */
-    unsigned          got;  /* bytes of the answer */
+    unsigned          got;  /* bytes of the answer, and of an echo after it */
+    unsigned          sent; /* bytes for that echo */
     char              hello[PEER_HELLO]; /* ours until it is sent, then the answer */
 };
 

@@ -5,6 +5,7 @@
 #define OVERDUE      (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
 #define ENDING       (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
 #define PROBE_EVERY  USEC_PER_SEC
+#define SERIES_PAUSE (50 * USEC_PER_MSEC)
 #define PROBES_EXTRA 3u                  /* for which a return waits for the end of large values */
 #define RELAPSE_TIME (30 * USEC_PER_SEC) /* a direct route that fails sooner was not healed */
 #define REPORT_EVERY USEC_PER_SEC
@@ -214,6 +215,9 @@ link_route_probed(struct link *l, bool is_answered, usec_t now)
 {
     l->route.probe = ROUTE_PROBE_IDLE;
     l->route.answers = is_answered ? l->route.answers + 1 : 0;
+    if (is_answered && l->route.answers <= LINK_ROUTE_SERIES) {
+        l->route.probe_at = now + SERIES_PAUSE;
+    }
     l->peers->due = now;
 }
 
@@ -241,7 +245,8 @@ relayed_step(struct link *l, usec_t now)
 {
     struct link_route *r = &l->route;
     const struct view_node *relay = member_find(l->peers, r->relay);
-    unsigned needed = (1u << r->relapses) + (link_carries_values(l, now) ? PROBES_EXTRA : 0);
+    unsigned needed =
+        LINK_ROUTE_SERIES + (1u << r->relapses) + (link_carries_values(l, now) ? PROBES_EXTRA : 0);
 
     if (r->answers >= needed) {
         r->probe = ROUTE_PROBE_PASSED;

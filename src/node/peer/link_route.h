@@ -6,8 +6,9 @@
  * direct links to both nodes, so a route has one relay at most. A slow node relays only if no other
  * one can.
  *
- * While a link is relayed, the driver probes the direct route once a second. The link moves back
- * after one answered probe. That number doubles each time that the direct route fails again soon.
+ * While a link is relayed, the driver probes the direct route once a second, with full packets in
+ * both directions. A quick series follows an answer, since a lossy route passes single probes. The
+ * link moves back after one more. That number doubles each time that the route fails again soon.
  *
  * A relay can hold frames for any time. So a driver that accepts a data connection closes the
  * earlier ones of the same remote worker, and their frames cannot follow those of the new one.
@@ -23,7 +24,8 @@
 #include <stdbool.h>
 
 #define LINK_ROUTE_RELAYS     3u  /* tried in one dial */
-#define LINK_ROUTE_PROBES_MAX 32u /* consecutive answers that a direct route needs at most */
+#define LINK_ROUTE_SERIES     5u  /* answered probes that the next one follows quickly */
+#define LINK_ROUTE_PROBES_MAX 32u /* further answers that a direct route needs at most */
 
 struct link;
 struct peers;
@@ -69,7 +71,7 @@ bool link_route_next(struct link *l, usec_t now, struct addr *ret);
 /* Returns the relay of that route, or 0. */
 node_id link_route_relay(const struct link *l);
 
-/* True if the driver has to send a PEER_PROBE to link_addr() now, and report the result. It cancels
+/* True if the driver has to send a PEER_ECHO to link_addr() now, and report the result. It cancels
  * the probe when the link's connection ends. */
 bool link_route_take_probe(struct link *l, usec_t now);
 void link_route_probed(struct link *l, bool is_answered, usec_t now);

@@ -3,6 +3,7 @@
  * that send arbitrary bytes.
  */
 #include "daemon/peer/cluster_conns.h"
+#include "daemon/peer/peer_dial.h"
 #include "net/listener.h"
 #include "net/sockaddr.h"
 #include "proto/gossip_codec.h"
@@ -451,6 +452,71 @@ Test(cluster_conns, data_link_of_a_stranger_is_refused)
     close(fd);
 }
 
+Test(cluster_conns, echo_is_sent_only_for_all_bytes_and_only_after_a_welcome)
+{
+    static char bytes[PEER_HELLO + 2 * PEER_ECHO_BYTES];
+    int fd = visit(&a);
+
+    hello_of(9, PEER_ECHO, bytes);
+    say(fd, bytes, PEER_HELLO + PEER_ECHO_BYTES - 1);
+    turns(10);
+    cr_expect(eq(int, (int)recv(fd, bytes, sizeof bytes, 0), PEER_HELLO));
+    say(fd, "x", 1);
+    until(&a.odd, 0);
+    cr_expect(eq(int, (int)recv(fd, bytes, sizeof bytes, MSG_WAITALL), PEER_ECHO_BYTES));
+    cr_expect(lt(int, a.link.fd, 0));
+    close(fd);
+
+    fd = visit(&a);
+    hello_of(9, PEER_ECHO, bytes);
+    a.conns.self.label++;
+    say(fd, bytes, PEER_HELLO + PEER_ECHO_BYTES);
+    until(&a.odd, 1);
+    cr_expect(le(int, (int)recv(fd, bytes, sizeof bytes, MSG_WAITALL), PEER_HELLO));
+    close(fd);
+}
+
+static void
+on_echoed(void *arg, const struct channel *channel, const struct peer_hello *answer,
+          enum link_error fault)
+{
+    (void)answer;
+    *(enum link_error *)arg = fault;
+    a.link = *channel;
+    a.ended++;
+}
+
+/* Returns the result of an echo from side b. is_hole: nothing arrives after the hellos. */
+static enum link_error
+echo(bool is_hole)
+{
+    struct peer_dial dial = { .peer_auth = a.conns.peer_auth };
+    struct peer_hello hello = a.conns.self;
+    enum link_error fault;
+
+    hello.purpose = PEER_ECHO;
+    fault = peer_dial_start(&dial, &loop, &b.addr, &hello, 2, is_hole ? USEC_PER_SEC : DEADLINE,
+                            on_echoed, &fault);
+    cr_assert(eq(int, fault, PEER_FAULT_NONE));
+    while (a.ended == 0) {
+        turns(1);
+        if (is_hole && dial.got >= PEER_HELLO) {
+            ev_io_stop(loop.ev, &b.conns.ready);
+        }
+    }
+    return fault;
+}
+
+Test(cluster_conns, echo_passes)
+{
+    cr_expect(eq(int, echo(false), PEER_FAULT_NONE));
+}
+
+Test(cluster_conns, echo_fails_on_a_route_that_carries_only_the_hellos)
+{
+    cr_expect(eq(int, echo(true), PEER_FAULT_TIMEOUT));
+}
+
 /* A client command, an oversized length, half a handshake: each is closed and counted. */
 Test(cluster_conns, malformed_input_closes_the_connection)
 {
@@ -592,6 +658,12 @@ Test(cluster_conns_tls, peers_with_shared_keys_exchange_states)
     until(&a.ended, 2);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_DONE));
     cr_expect(zero(uint, a.odd + b.odd));
+}
+
+Test(cluster_conns_tls, echo_passes)
+{
+    setup_keys(KEY_ONE, REQUIRE, KEY_ONE, REQUIRE);
+    cr_expect(eq(int, echo(false), PEER_FAULT_NONE));
 }
 
 /* The caller is rejected, both sides report that, and no state is exchanged. */

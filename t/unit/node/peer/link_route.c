@@ -218,13 +218,29 @@ Test(link_route, direct_route_that_keeps_failing_needs_more_probes)
 
     cr_assert(eq(str, dial(2), "dr"));
     for (size_t i = 0; i < sizeof needed / sizeof *needed; i++) {
-        cr_expect(eq(uint, probes_until_return(), needed[i]));
+        cr_expect(eq(uint, probes_until_return(), LINK_ROUTE_SERIES + needed[i]));
         fall_silent();
     }
     (void)probes_until_return();
     now += 60 * SEC;
     fall_silent();
-    cr_expect(eq(uint, probes_until_return(), 1), "it has worked for a minute");
+    cr_expect(eq(uint, probes_until_return(), LINK_ROUTE_SERIES + 1), "it has worked for a minute");
+}
+
+Test(link_route, lossy_route_is_not_used_and_a_healed_one_within_a_second_and_a_half)
+{
+    unsigned probes = 0;
+    usec_t healed_at = now + 60 * SEC;
+
+    cr_assert(eq(str, dial(2), "dr"));
+    for (; !link_is_over(l) && now < healed_at + 3 * SEC / 2; now += 10 * USEC_PER_MSEC) {
+        if (link_route_take_probe(l, now)) {
+            link_route_probed(l, now >= healed_at || ++probes % 4 != 0, now);
+        }
+        link_route_step(l, now);
+    }
+    cr_expect(link_route_returns(l));
+    cr_expect(gt(i64, now, healed_at));
 }
 
 Test(link_route, peer_without_any_route_is_reported_until_it_answers)
