@@ -74,7 +74,9 @@ slow_judge_measure(struct slow_judge_meter *m, struct slow_judge_sample s, usec_
     } while (left > least && ++added < SLOW_JUDGE_SAMPLES / 2);
     samples_sort(m, sorted);
     m->round_trip = sorted[m->count - 1 - m->count / 4];
+    m->tail = sorted[m->count - 1 - m->count / 8];
     m->distance = s.is_remote ? sorted[0] : least;
+    m->has_late = sorted[m->count - 1] - m->distance >= DELAY_MIN;
     m->fresh_until = now + s.interval + FRESH;
 }
 
@@ -84,11 +86,18 @@ meter_is_fresh(const struct slow_judge_meter *m, usec_t now)
     return m->count >= SLOW_JUDGE_SAMPLES / 2 && now <= m->fresh_until;
 }
 
+static usec_t
+meter_delay(const struct slow_judge_meter *m, bool of_tail)
+{
+    return (of_tail ? m->tail : m->round_trip) - m->distance;
+}
+
 /* True if the link's delay is far above that of most other links. */
 static bool
-meter_stands_out(const struct slow_judge_meter *m, const struct slow_judge_meter *first, usec_t now)
+meter_stands_out(const struct slow_judge_meter *m, const struct slow_judge_meter *first,
+                 bool by_tail, usec_t now)
 {
-    usec_t delay = m->round_trip - m->distance;
+    usec_t delay = meter_delay(m, by_tail);
     unsigned others = 0, faster = 0;
 
     if (!meter_is_fresh(m, now) || delay < DELAY_MIN || delay < m->distance) {
@@ -97,7 +106,7 @@ meter_stands_out(const struct slow_judge_meter *m, const struct slow_judge_meter
     for (const struct slow_judge_meter *o = first; o; o = o->next) {
         if (o != m && meter_is_fresh(o, now)) {
             others++;
-            faster += FAR_ABOVE * (o->round_trip - o->distance) <= delay;
+            faster += FAR_ABOVE * meter_delay(o, by_tail) <= delay;
         }
     }
     return 2 * faster > others;
@@ -109,7 +118,8 @@ slow_judge_round(struct slow_judge_meter *first, usec_t elapsed, usec_t now)
     usec_t step = shorter(elapsed, STEP_MAX);
 
     for (struct slow_judge_meter *m = first; m; m = m->next) {
-        if (meter_stands_out(m, first, now)) {
+        if (meter_stands_out(m, first, false, now) ||
+            (m->score > 0 && meter_stands_out(m, first, true, now))) {
             m->score = shorter(m->score + step, SLOW_JUDGE_TIME);
         } else {
             m->score -= shorter(m->score, SCORE_FALL * step);

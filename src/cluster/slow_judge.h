@@ -3,8 +3,9 @@
  *
  * Each node measures the round trips of its links. The delay of a link is the upper quartile of its
  * last samples, less its shortest round trip, so distance does not count. A peer is slow once its
- * delay has been far above that of most other links for 10 s. A cluster that is busy as a whole has
- * no such peer.
+ * delay has been far above that of most other links for 10 s. Few samples scatter widely, so the
+ * upper eighth is enough to keep that count going. A cluster that is busy as a whole has no such
+ * peer.
  *
  * A node adds up what its peers say of it. A peer that does clearly less work has no vote: the node
  * is then busy, for example with a hot key, and its load would only move to the next primary.
@@ -29,7 +30,9 @@ struct slow_judge_meter {
     usec_t fresh_until;                  /* afterwards they say nothing */
     usec_t least[2], least_since;        /* shortest round trips: of this period, and of the last */
     usec_t round_trip;                   /* upper quartile; 0: unknown */
-    usec_t distance;                     /* the part of it that is normal for this link */
+    usec_t tail;                         /* the same for the upper eighth */
+    usec_t distance;                     /* the part of them that is normal for this link */
+    bool has_late;                       /* one of the samples is late */
     usec_t score;                        /* rises while the peer stands out, and falls faster */
     bool is_slow;
 };

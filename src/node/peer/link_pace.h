@@ -16,7 +16,7 @@ struct worker;
 
 /* Of one link. A zeroed struct is a new one. */
 struct link_pace {
-    uint64_t nonce; /* of the peer's process */
+    uint64_t nonce;   /* of the peer's process */
     usec_t lost_ping; /* when the last connection sent its unanswered ping; 0: it had none */
     struct slow_judge_meter meter;
     struct slow_judge_vote vote;

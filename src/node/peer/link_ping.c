@@ -25,12 +25,15 @@ link_ping_interval(const struct peers *p)
 usec_t
 link_ping_pause(struct peers *p)
 {
-    usec_t interval = link_ping_interval(p);
+    usec_t interval = link_ping_interval(p), spread = interval * 2 / 5;
 
     if (p->worker->index != LINK_PING_REPORTER) {
         return interval;
     }
-    return interval - (usec_t)rng_below(&p->rng, (uint64_t)interval * 2 / 5);
+    for (const struct link *l = p->first; l; l = l->next) {
+        spread = l->pace.meter.has_late ? interval * 4 / 5 : spread;
+    }
+    return interval - (usec_t)rng_below(&p->rng, (uint64_t)spread);
 }
 
 usec_t

@@ -25,7 +25,8 @@ struct peers;
 /* Returns the longest time between two rounds. */
 usec_t link_ping_interval(const struct peers *p);
 /* Returns the time until the next round. The reporter's is random, or its pings could keep missing
- * the stalls of a peer with a CPU quota. */
+ * the stalls of a peer with a CPU quota. It varies more after a late pong, which costs more pings.
+ */
 usec_t link_ping_pause(struct peers *p);
 /* Returns how long a connection from another node is silent at most, unless it is held up. */
 usec_t link_ping_silence_max(const struct peers *p);

@@ -84,8 +84,7 @@ dial_may_relay(const struct link *l, usec_t now)
     const struct view_node *n = member_find(l->peers, l->node);
 
     return l->route.relays_tried < LINK_ROUTE_RELAYS && !l->route.has_tried_slow &&
-           member_knows_relays(n) &&
-           (n->state < MEMBER_DEAD || view_node_is_unreachable(n)) &&
+           member_knows_relays(n) && (n->state < MEMBER_DEAD || view_node_is_unreachable(n)) &&
            (l->route.relays_first || now - l->lost >= ENDING);
 }
 

@@ -30,6 +30,10 @@ round_trip_of(char kind, usec_t t)
         return t < 7 * SEC ? round_trip_of('q', t) : fast;
     case 'h': /* it stands still for one second of two */
         return t % (2 * SEC) < SEC ? SEC - t % SEC : fast;
+    case 'e': /* every second ping is late for 4 s, then every fifth */
+        return t / INTERVAL % (t < 4 * SEC ? 2 : 5) == 0 ? 100 * MSEC : fast;
+    case 'r': /* every fifth from the start */
+        return t / INTERVAL % 5 == 0 ? 100 * MSEC : fast;
     case 'p': /* one long pause */
         return t < 15 * SEC ? 15 * SEC - t : fast;
     case 'd': /* a new, constant delay */
@@ -202,4 +206,12 @@ Test(slow_judge, pause_doubles_up_to_a_limit_and_is_forgotten)
     cr_expect(eq(i64, slow_judge_pause(15 * SEC, 60 * SEC), 30 * SEC));
     cr_expect(eq(i64, slow_judge_pause(960 * SEC, 60 * SEC), 960 * SEC));
     cr_expect(eq(i64, slow_judge_pause(960 * SEC, 1800 * SEC), 15 * SEC));
+}
+
+Test(slow_judge, fewer_late_pings_keep_the_count_going_but_do_not_start_it)
+{
+    usec_t until = 0;
+
+    cr_expect(lt(i64, 0, links_run("e..", 60 * SEC, &until)));
+    cr_expect(eq(i64, links_run("r..", 60 * SEC, &until), NEVER));
 }
