@@ -18,12 +18,14 @@
  * wait for a transfer once all other nodes have announced their stop.
  *
  * A node that could not hand over the last copies of quorum keys exits like a crash, and stays in
- * the ring. Those keys would otherwise miss, and come back with its data directory.
+ * the ring. Those keys would otherwise miss, and come back with its data directory. A node that is
+ * stopped before it has joined cannot know whether it has such copies, so it exits like a crash too.
  *
  * One deadline ends the stop in any stage. Transfers end a little earlier, so that the node can
  * still give up its keys in an orderly way.
  */
 #include "membership/membership_impl.h"
+#include "settings/write_level.h"
 
 /* For the profile "lan"; see membership_scale(). */
 #define STOP_WAIT (1000 * USEC_PER_MSEC) /* for the next node to announce its stop */
@@ -486,7 +488,8 @@ leave_end(struct membership *c, usec_t now)
     c->stop.is_done = true;
     if (quorum_keys_need_entry(c)) {
         unfinished_note(c, UNFINISHED_QUORUM, NULL); /* the others give up a node that has left */
-    } else {
+    } else if (!(c->stop.is_early && c->restore.has_records &&
+                 write_level_uses_quorum(c->settings))) {
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }
 }
@@ -498,6 +501,7 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
     if (c->stop.stage == STOP_NONE) {
         membership_takeover_begin(c, now);
+        c->stop.is_early = c->self.phase == PHASE_JOINING;
         c->stop.deadline = now + 2 * SETTINGS_LIVE(c->settings->cluster.drain_timeout) + SPARE;
     }
     c->view_stale = true; /* the workers list keys for the nodes that take over */

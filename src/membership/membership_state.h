@@ -163,6 +163,7 @@ struct membership_stop {
     uint64_t            unacked;        /* membership_progress.unacked, */
     usec_t              acked_at;       /* ... and when it last changed */
     bool                is_done;
+    bool                is_early;       /* it began before this node had joined */
     bool                has_drained;    /* its drain has ended while other nodes still drain */
     bool                offers_last;    /* it offers records that no other node may have */
     bool                offers_dropped; /* ... or those that a replica has missed */
@@ -267,11 +268,12 @@ struct membership_complete {
 /* See membership_slow.c. */
 struct membership_slow {
     enum slow_judge_verdict verdict;
-    bool                    is_demoted;  /* by its entry, at the last step */
+    bool                    is_demoted;  /* at the last step: by its entry, or it has none */
     bool                    is_needed;   /* it returns, or has returned, before its pause is over */
     usec_t                  pause;       /* of the last demotion; it counts from slow_at */
     usec_t                  slow_at;     /* when it last seemed slow */
     usec_t                  returned_at; /* 0: never */
+    usec_t                  replaced_at, replaced_since; /* after stalls: last, first of a series */
     node_id                 noted[SLOW_NODES_MAX]; /* the slow peers that it has reported */
 };
 

@@ -958,6 +958,28 @@ Test(membership_leave, stopped_node_with_the_last_copies_of_quorum_keys_is_not_r
     agree(3, 3);
 }
 
+/* The others remember their removals only for a dead member. They need them to take its records. */
+Test(membership_leave, node_with_quorum_keys_that_stops_before_it_has_joined_stays_dead)
+{
+    struct membership_out out;
+
+    for (int i = 0; i < NODES; i++) {
+        set(i, "write_level", "quorum");
+    }
+    cluster_with_disks(4, "2");
+    stop(0);
+    pass(30 * SEC);
+    set(0, "join", "somewhere");
+    start(0);
+    membership_leave(world.node[0].control, false, world.now, &out);
+    obey(0, &out);
+    seeds(0, 1, 4);
+    pass(100 * MSEC);
+    stop(0);
+    pass(30 * SEC);
+    cr_expect(eq(int, state_at(3, 0), MEMBER_DEAD));
+}
+
 Test(membership_leave, node_that_has_kept_its_place_can_be_forgotten)
 {
     struct membership_out out;
