@@ -90,6 +90,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
         v->fallback &= n->state >= MEMBER_DEAD || (n->info.features & CLUSTER_OFFERS) != 0;
         if (!op || op->kind != RING_ENTRY_MEMBER) {
+            n->is_demoted = n->state < MEMBER_DEAD && (n->info.features & CLUSTER_SLOW) != 0;
             continue;
         }
         n->place = (enum ring_state)op->state;

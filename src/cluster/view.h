@@ -18,7 +18,7 @@ struct view_node {
     enum ring_state    place;       /* state of its ring entry */
     bool               in_next;     /* is in the next ring, which applies once all resyncs finish */
     bool               serving;     /* serves as a primary: its entry is UP or LEAVING */
-    bool               is_demoted;  /* by its entry: it is slow, and only a replica */
+    bool               is_demoted;  /* it is slow, and only a replica or out of the ring */
     bool               hands_over; /* was the primary, by view->before, of keys of this node */
     usec_t             since;       /* time of day at which the state began */
     usec_t             live_since;  /* the same, but a suspicion does not count as a change */
@@ -107,6 +107,7 @@ struct view {
     bool              waits;       /* in a ring barrier: this node executes no commands */
     struct view      *before;      /* if waits: it still serves its keys of this view; may be
                                       NULL */
+    usec_t            paused;      /* the last pause of the process that it takes into account */
     bool              minority;    /* it reaches no majority of the ring, or still skips nodes */
     bool              fallback;    /* any serving node may take a key that has no serving owner */
     bool              orphans;     /* some keys have no serving owner */

@@ -336,6 +336,8 @@ void membership_stand_in_on_view(struct membership *c, struct view *v, usec_t no
 /* -- membership_self.c ------------------------------------------------------------------------- */
 
 void membership_self_init(struct membership *c, usec_t now);
+/* Enters the phase of a node that has to resync. The caller announces it. */
+void membership_self_step_down(struct membership *c, usec_t now);
 /* Advances this node through its phases: joining, resync, serving, leaving. */
 void membership_self_step(struct membership *c, usec_t now);
 /* Requests a change of this node's entry. c->change.kind is set until the entry has changed. */

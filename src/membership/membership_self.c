@@ -202,6 +202,15 @@ membership_self_propose(struct membership *c, enum change_kind change, enum ring
     }
 }
 
+void
+membership_self_step_down(struct membership *c, usec_t now)
+{
+    if (c->self.phase == PHASE_UP) {
+        membership_contact_lost(c, now);
+    }
+    c->self.phase = PHASE_SYNCING;
+}
+
 /* Enters the phase that follows a change. A stop may have begun since the request. */
 static void
 change_apply(struct membership *c, enum change_kind change, usec_t now)
@@ -209,10 +218,7 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
     bool is_stopping = c->self.phase == PHASE_DRAINING;
 
     if ((change == CHANGE_RESYNC || change == CHANGE_DEMOTE) && !is_stopping) {
-        if (c->self.phase == PHASE_UP) {
-            membership_contact_lost(c, now);
-        }
-        c->self.phase = PHASE_SYNCING;
+        membership_self_step_down(c, now);
         c->misses_some = false;
         membership_anti_entropy_request(c, false, now);
         c->told_from = membership_self_entry(c)->stamp;

@@ -8,9 +8,14 @@
  * Its ring entry is RING_SYNCING with a mark (cluster_entry_is_demoted()). Writes do not wait for
  * such a node. The mark ends with the entry that precedes a takeover, so the barrier of that entry
  * proves that all primaries wait again, and that the node has their earlier writes.
+ *
+ * With two replicas of quorum keys, a long stall costs a node its entry at once. If that keeps
+ * happening, it does not join again for the same pause. CLUSTER_SLOW is its mark meanwhile.
  */
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
+
+#define SERIES_GAP (SLOW_JUDGE_TIME / 2) /* between two replacements of this node, at most */
 
 /* -- the log ----------------------------------------------------------------------------------- */
 
@@ -47,6 +52,21 @@ peers_note(struct membership *c, const struct slow_nodes *s)
 
 /* -- the other nodes --------------------------------------------------------------------------- */
 
+/* Counts the other nodes that are demoted without an entry. */
+static unsigned
+outsiders_count(const struct membership *c)
+{
+    const struct view *v = c->view;
+    unsigned count = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        count += i != v->self && n->is_demoted && !n->in_ring && !n->in_next;
+    }
+    return count;
+}
+
 /* Describes the ring. *ret_is_calm: no other node joins, compares, or is away unless demoted. */
 static struct slow_judge_ring
 ring_survey(const struct membership *c, bool *ret_is_calm)
@@ -55,6 +75,8 @@ ring_survey(const struct membership *c, bool *ret_is_calm)
                                  .uses_quorum = c->view->quorum.is_used };
 
     *ret_is_calm = true;
+    r.away = outsiders_count(c);
+    r.nodes = r.away + (membership_self_entry(c) == NULL);
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
         struct swim_member m;
@@ -81,6 +103,14 @@ static bool
 ring_is_agreed(const struct membership *c)
 {
     return membership_is_voted(c) && c->votes.draft == 0 && c->majority.state != MAJORITY_NO;
+}
+
+static bool
+ring_can_spare(const struct membership *c)
+{
+    bool is_calm;
+
+    return ring_is_agreed(c) && slow_judge_can_spare(ring_survey(c, &is_calm));
 }
 
 /* -- demotion ---------------------------------------------------------------------------------- */
@@ -110,12 +140,31 @@ demotion_is_due(const struct membership *c, usec_t now)
            slow_judge_can_spare(ring_survey(c, &is_calm)) && is_calm;
 }
 
-/* Follows the mark of this node's entry. */
-static void
-entry_follow(struct membership *c, usec_t now)
+/* True if this node has been replaced after its stalls for 10 s, and is not to join yet. */
+static bool
+join_is_put_off(struct membership *c, usec_t now)
 {
     struct membership_slow *s = &c->slow;
-    bool is_demoted = cluster_entry_is_demoted(entry_of_run(c));
+
+    if (membership_self_entry(c) || c->self.weight == 0 || c->self.phase == PHASE_JOINING ||
+        c->stop.stage != STOP_NONE || c->taken || !membership_others_serve(c)) {
+        return false;
+    }
+    if (s->is_demoted) {
+        return membership_slow_stays_out(c, now);
+    }
+    if (now >= c->slept_until) {
+        return false;
+    }
+    s->replaced_since = now - s->replaced_at > SERIES_GAP ? now : s->replaced_since;
+    s->replaced_at = now;
+    return now - s->replaced_since >= SLOW_JUDGE_TIME && ring_can_spare(c);
+}
+
+static void
+demotion_follow(struct membership *c, bool is_demoted, usec_t now)
+{
+    struct membership_slow *s = &c->slow;
 
     if (is_demoted && !s->is_demoted) {
         /* A node that was called back has had no chance to prove itself. */
@@ -143,6 +192,8 @@ handover_announce(struct membership *c, bool hands_over, usec_t now)
     }
     if (hands_over) {
         membership_takeover_begin(c, now);
+    }
+    if (hands_over && !c->slow.is_demoted) {
         slow_note(c, SLOW_SELF, c->self.id, c->node ? atomic_load(&c->node->slow.round_trip) : 0);
     }
     c->self.features ^= CLUSTER_SLOW;
@@ -153,19 +204,24 @@ handover_announce(struct membership *c, bool hands_over, usec_t now)
 bool
 membership_slow_step(struct membership *c, usec_t now)
 {
-    bool is_due;
+    bool is_out, is_due;
 
     if (c->node) {
         peers_note(c, &c->node->slow);
     }
-    entry_follow(c, now);
     if (c->slow.verdict != SLOW_JUDGE_NORMAL || membership_is_late(c, now)) {
         c->slow.slow_at = now;
     }
+    c->slow.slow_at = c->paused > c->slow.slow_at ? c->paused : c->slow.slow_at;
+    is_out = join_is_put_off(c, now);
+    if (is_out) {
+        membership_self_step_down(c, now);
+    }
+    demotion_follow(c, is_out || cluster_entry_is_demoted(entry_of_run(c)), now);
     is_due = demotion_is_due(c, now);
-    handover_announce(c, is_due, now);
+    handover_announce(c, is_due || is_out, now);
     if (!is_due || (c->self.phase == PHASE_UP && membership_takeover_is_due(c, now))) {
-        return false;
+        return is_out;
     }
     membership_self_propose(c, CHANGE_DEMOTE, RING_SYNCING, now);
     return true;
@@ -174,8 +230,6 @@ membership_slow_step(struct membership *c, usec_t now)
 bool
 membership_slow_stays_out(struct membership *c, usec_t now)
 {
-    bool is_calm;
-
     if (!c->slow.is_demoted) {
         return false;
     }
@@ -183,7 +237,7 @@ membership_slow_stays_out(struct membership *c, usec_t now)
     if (membership_is_due(c, c->slow.slow_at + c->slow.pause, now)) {
         return false;
     }
-    c->slow.is_needed = !ring_is_agreed(c) || !slow_judge_can_spare(ring_survey(c, &is_calm));
+    c->slow.is_needed = !ring_can_spare(c);
     return !c->slow.is_needed;
 }
 

@@ -152,6 +152,7 @@ membership_view_take(struct membership *c, struct view *v)
 {
     uint64_t ready = c->self.ready;
 
+    v->paused = c->paused;
     view_instruct(c, v);
     membership_view_set(c, v);
     /* While it joins, an announcement would replace the digest of its last run. */

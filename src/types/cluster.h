@@ -70,7 +70,7 @@ enum cluster_gap {
 /* it takes PEER_RELAY, PEER_ECHO, GOSSIP_LINK and GOSSIP_RELAYED (node/peer/link_route.h) */
 #define CLUSTER_RELAYS       0x10000u
 #define CLUSTER_GROUP_JOINS  0x20000u /* it knows RING_PROPOSER_GROUP */
-#define CLUSTER_SLOW         0x40000u /* it is slow, and about to hand its keys over */
+#define CLUSTER_SLOW         0x40000u /* it is slow: about to hand over, or out of the ring */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 

@@ -33,6 +33,9 @@ worker_adopt(struct worker *w)
             return; /* the next loop iteration retries */
         }
     }
+    if (w->now < w->slept_until && v->paused < w->paused) {
+        w->slept_view = v->number; /* it was made before the pause */
+    }
     w->view = v;
     w->replicates = true;
     copy_keep_attach(w->keeper, w->node, v, w->ctx);

@@ -85,6 +85,10 @@ look_at_view(struct run *r, const struct host *h)
             run_on_removed(r, h);
         }
     }
+    if (p->served && v->node[v->self].is_demoted && !v->node[v->self].in_ring) {
+        history_lose(&r->history, h->index); /* it was replaced, and puts off its join */
+        p->served = false;
+    }
     if (v->told_from != p->told_from) {
         forget_tombstones(r, h->index);
         if (p->served && !v->node[v->self].is_demoted) {

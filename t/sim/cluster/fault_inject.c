@@ -90,12 +90,27 @@ host_cannot_call(const struct run *r, unsigned a, unsigned b)
     return false;
 }
 
+/* True if b has to hand its keys over, and no node can open a stream to a. */
+static bool
+host_cannot_inherit(const struct run *r, unsigned a, unsigned b)
+{
+    for (unsigned i = 0; r->host[b].leaving && i < r->plan.faults; i++) {
+        const struct fault *t = &r->plan.fault[i];
+
+        if (r->fault[i].active && t->kind == FAULT_NO_TCP && t->a == a && t->mask == UINT32_MAX &&
+            ((int)t->amount & NO_TCP_IN)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if node a does not receive what b sends, or is stopped. */
 static bool
 host_misses(const struct run *r, unsigned a, unsigned b)
 {
     return path_is_blocked(&r->paths, b, a) || host_cannot_call(r, b, a) ||
-           r->host[a].stopped > 0 || r->host[a].stalled > 0;
+           host_cannot_inherit(r, a, b) || r->host[a].stopped > 0 || r->host[a].stalled > 0;
 }
 
 /* Records which nodes are cut from which. */

@@ -120,8 +120,9 @@ void plan_draw_cuts(struct plan *p, uint64_t seed);
 void plan_make_exact(struct plan *p, uint64_t seed);
 /* Adds short-lived and quiet keys, full memories, mixed levels and an episode (load_plan.c). */
 void plan_add_load(struct plan *p, uint64_t seed);
-/* After that: replaces most faults by absences of one node at a time, with full memories. */
-void plan_add_returns(struct plan *p, uint64_t seed);
+/* After that: replaces most faults by absences of one node at a time, with full memories.
+ * others_follow: faults will be added that can overlap with them. */
+void plan_add_returns(struct plan *p, uint64_t seed, bool others_follow);
 /* Last: adds a long fault of links, in half of the plans as the only one (link_faults.c). */
 void plan_add_link_fault(struct plan *p, uint64_t seed);
 /* Last: makes nodes slow for long enough to be demoted (slow_plan.c). */

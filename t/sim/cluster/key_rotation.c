@@ -67,7 +67,7 @@ operator_comes(void *arg)
         return;
     }
     timer_set(&r->world, &r->operator, r->world.now + OPERATOR_EVERY);
-    if (h->running && h->control && host_is_able(h)) {
+    if (h->running && h->control && host_is_able(h) && host_quota_wait(h) == 0) {
         operator_works(r, h);
     }
 }

@@ -171,7 +171,7 @@ plan_add_load(struct plan *p, uint64_t seed)
 }
 
 void
-plan_add_returns(struct plan *p, uint64_t seed)
+plan_add_returns(struct plan *p, uint64_t seed, bool others_follow)
 {
     static const enum fault_kind kinds[] = { FAULT_STOP, FAULT_PARTITION, FAULT_LEAVE, FAULT_LEAVE,
                                              FAULT_CRASH };
@@ -182,7 +182,7 @@ plan_add_returns(struct plan *p, uint64_t seed)
 
     rng_init(&r, seed ^ UINT64_C(0x6261636b73));
     /* A flood of removals causes false doubts. They cost keys if absences overlap. */
-    floods = pick(&r, 2);
+    floods = pick(&r, 2) && !others_follow;
     p->faults = floods || pick(&r, 2) ? 0 : p->faults < 3 ? p->faults : 3;
     p->replicas = p->replicas > 1 ? p->replicas : 2;
     p->disks = p->small_memory = true;

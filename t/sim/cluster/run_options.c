@@ -30,7 +30,7 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
         plan_add_load(p, seed);
     }
     if (w->returns && !w->basic && !w->cuts && !w->quorum && !w->upgrade) {
-        plan_add_returns(p, seed);
+        plan_add_returns(p, seed, w->slow || w->links);
     }
     if (w->slow) {
         plan_add_slow(p, seed);

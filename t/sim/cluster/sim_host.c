@@ -75,6 +75,15 @@ host_is_able(const struct host *h)
     return h->running && h->stopped == 0 && h->stalled == 0;
 }
 
+usec_t
+host_quota_wait(const struct host *h)
+{
+    usec_t phase = h->slow_period > 0 ? (h->world->now + 25013 * (usec_t)h->index) % h->slow_period
+                                      : h->slowness;
+
+    return h->slowness > phase ? h->slowness - phase : 0;
+}
+
 void
 host_name(unsigned index, char room[static 32])
 {
@@ -104,10 +113,8 @@ loop_hurry(struct loop *l)
     struct host *h = l->host;
 
     if (l->turn.place == 0 && h->slow_period > 0) {
-        usec_t left = h->slowness - (h->world->now + 25013 * (usec_t)h->index) % h->slow_period;
-
         timer_set(h->world, &l->turn,
-                  h->world->now + (left > 0 ? left : 0) + 5 + (usec_t)rng_below(&h->rng, 20));
+                  h->world->now + host_quota_wait(h) + 5 + (usec_t)rng_below(&h->rng, 20));
     } else if (l->turn.place == 0) {
         timer_set(h->world, &l->turn,
                   h->world->now + 5 + (usec_t)rng_below(&h->rng, (uint64_t)h->slowness + 20));

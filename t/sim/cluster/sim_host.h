@@ -135,6 +135,8 @@ void host_stall(struct host *h, bool on);
 
 usec_t host_now(const struct host *h);
 bool host_is_able(const struct host *h);
+/* Returns for how long its CPU quota still keeps it from running. */
+usec_t host_quota_wait(const struct host *h);
 /* Return a node's name in the settings, and its id. */
 void host_name(unsigned index, char room[static 32]);
 node_id host_id(unsigned index);

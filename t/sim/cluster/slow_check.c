@@ -96,7 +96,8 @@ run_check_recovery(struct run *r)
     if (!v->node[v->self].is_demoted || host_metric(&r->host[t->a], M_CLUSTER_DEMOTIONS) != 1) {
         sim_fail(&r->world, "node %u is slow, but has not been demoted once and for all", t->a);
     }
-    if (!v->quorum.is_used || p->replicas > 2) { /* else a quorum needs that node */
+    if (!v->quorum.is_used || p->replicas > 2 || !v->node[v->self].in_ring) { /* else a quorum
+                                                                                 needs that node */
         requests_check(r, t);
     }
 }

@@ -114,13 +114,16 @@ primary_has_lost(const struct run *r, struct host *primary, const struct operati
            key_log_was_evicted(&k->log, w->version, 0, r->world.now);
 }
 
-/* True if a merge has only just put the replica into the primary's ring, and `says` has not heard
- * of that node at all. */
+/* True if a merge or a return has only just put the replica into the primary's ring, and `says`
+ * has not heard of that. */
 static bool
 replica_is_news(const struct run *r, const struct host *says, const struct host *primary,
                 const struct host *replica)
 {
-    return view_find(atomic_load(&says->node->view), replica->id) == VIEW_NO_NODE &&
+    const struct view *v = atomic_load(&says->node->view);
+    uint16_t at = view_find(v, replica->id);
+
+    return (at == VIEW_NO_NODE || (!v->node[at].in_ring && v->node[at].state >= MEMBER_DEAD)) &&
            r->world.now - r->place[primary->index].in_ring_at[replica->index] < WRITE_AGE;
 }
 
@@ -149,24 +152,22 @@ key_has_moved(struct run *r, const struct host *replica, const struct operation 
     return holders >= 2;
 }
 
-static void
-write_check(struct run *r, const struct host *says, const struct operation *w)
+/* Checks the key's owners in that view. Returns false if `says` cannot know one of them. */
+static bool
+owners_check(struct run *r, const struct host *says, struct host *primary, const struct view *v,
+             const struct operation *w)
 {
-    const struct view *v = atomic_load(&says->node->view);
     char text[KEY_NAME_MAX];
     struct slice name = key_name(w->key, text);
     uint64_t hash = store_hash(name);
-    struct host *primary = host_at(r, says, v, view_primary(v, name, hash));
     uint16_t owner[CLUSTER_OWNERS_MAX];
+    bool knows_all = true;
 
-    if (!primary || !primary_has_had(r, primary, w) || primary_has_lost(r, primary, w)) {
-        return;
-    }
-    v = atomic_load(&primary->node->view); /* a ring change may not have reached the other node */
     for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
         struct host *replica = host_at(r, says, v, owner[n]);
 
         if (!replica || replica_is_news(r, says, primary, replica)) {
+            knows_all &= !replica;
             continue;
         }
         struct copy has = copy_of(replica, hash);
@@ -177,6 +178,23 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
             sim_fail(&r->world, "key %u: node %u says \"in sync\", but node %u lacks operation %u",
                      w->key, says->index, replica->index, (unsigned)(w - r->history.op));
         }
+    }
+    return knows_all;
+}
+
+/* A ring change may not have reached `says`. If the primary's ring has a new node, the former
+ * owners must still have the write. */
+static void
+write_check(struct run *r, const struct host *says, const struct operation *w)
+{
+    const struct view *v = atomic_load(&says->node->view);
+    char text[KEY_NAME_MAX];
+    struct slice name = key_name(w->key, text);
+    struct host *primary = host_at(r, says, v, view_primary(v, name, store_hash(name)));
+
+    if (primary && primary_has_had(r, primary, w) && !primary_has_lost(r, primary, w) &&
+        !owners_check(r, says, primary, atomic_load(&primary->node->view), w)) {
+        (void)owners_check(r, says, primary, v, w);
     }
 }
 
