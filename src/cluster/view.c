@@ -89,13 +89,13 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
         v->fallback &= n->state >= MEMBER_DEAD || (n->info.features & CLUSTER_OFFERS) != 0;
+        n->is_demoted = n->state < MEMBER_DEAD && (n->info.features & CLUSTER_SLOW) != 0;
         if (!op || op->kind != RING_ENTRY_MEMBER) {
-            n->is_demoted = n->state < MEMBER_DEAD && (n->info.features & CLUSTER_SLOW) != 0;
             continue;
         }
         n->place = (enum ring_state)op->state;
         n->entry_stamp = op->stamp;
-        n->is_demoted = cluster_entry_is_demoted(op);
+        n->is_demoted = n->place == RING_REPLACED ? n->is_demoted : cluster_entry_is_demoted(op);
         n->in_ring = n->place != RING_JOINING;
         n->in_next = n->place != RING_LEAVING && n->place != RING_REPLACED &&
                      n->place != RING_REPLACED_DISPUTED;

@@ -12,6 +12,7 @@
  * With two replicas of quorum keys, a long stall costs a node its entry at once. If that keeps
  * happening, it does not join again for the same pause. CLUSTER_SLOW is its mark meanwhile.
  */
+#include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
 
@@ -144,10 +145,13 @@ demotion_is_due(const struct membership *c, usec_t now)
 static bool
 join_is_put_off(struct membership *c, usec_t now)
 {
+    const struct ring_entry *own = membership_self_entry(c);
     struct membership_slow *s = &c->slow;
 
-    if (membership_self_entry(c) || c->self.weight == 0 || c->self.phase == PHASE_JOINING ||
-        c->stop.stage != STOP_NONE || c->taken || !membership_others_serve(c)) {
+    if ((own && own->state != RING_REPLACED) || c->self.weight == 0 ||
+        c->self.phase == PHASE_JOINING || c->stop.stage != STOP_NONE || c->taken ||
+        !c->view->quorum.is_used || view_quorum_orphaned_count(c->view) > 0 ||
+        !membership_others_serve(c)) {
         return false;
     }
     if (s->is_demoted) {

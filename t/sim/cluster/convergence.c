@@ -85,7 +85,7 @@ look_at_view(struct run *r, const struct host *h)
             run_on_removed(r, h);
         }
     }
-    if (p->served && v->node[v->self].is_demoted && !v->node[v->self].in_ring) {
+    if (p->served && v->node[v->self].is_demoted && !v->node[v->self].in_next) {
         history_lose(&r->history, h->index); /* it was replaced, and puts off its join */
         p->served = false;
     }
