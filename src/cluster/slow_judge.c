@@ -1,10 +1,11 @@
 #include "cluster/slow_judge.h"
 
-#define DELAY_MIN  (20 * USEC_PER_MSEC)  /* less is noise of the scheduler */
-#define FAR_ABOVE  5                     /* times the delay of another link */
-#define SCORE_FALL 4                     /* times faster than it rises */
-#define STEP_MAX   (SLOW_JUDGE_TIME / 4) /* a pause of this node proves nothing of a peer */
-#define FRESH      (3 * USEC_PER_SEC) /* a sample or a vote counts so long after the next is due */
+#define DELAY_MIN   (20 * USEC_PER_MSEC)  /* less is noise of the scheduler */
+#define FAR_ABOVE   5                     /* times the delay of another link */
+#define SCORE_FALL  4                     /* times faster than it rises */
+#define STEP_MAX    (SLOW_JUDGE_TIME / 4) /* a pause of this node proves nothing of a peer */
+#define HELD_UP_MAX (2 * USEC_PER_SEC)    /* of a stall; else one outage looks like 10 s of them */
+#define FRESH       (3 * USEC_PER_SEC) /* a sample or a vote counts so long after the next is due */
 #define LEAST_EVERY                                                                                \
     (600 * USEC_PER_SEC) /* a constant delay is distance after one or two of these */
 
@@ -71,7 +72,7 @@ slow_judge_measure(struct slow_judge_meter *m, struct slow_judge_sample s, usec_
     do {
         sample_add(m, left);
         left -= s.interval;
-    } while (left > least && ++added < SLOW_JUDGE_SAMPLES / 2);
+    } while (left > least && ++added < SLOW_JUDGE_SAMPLES / 2 && added * s.interval < HELD_UP_MAX);
     samples_sort(m, sorted);
     m->round_trip = sorted[m->count - 1 - m->count / 4];
     m->tail = sorted[m->count - 1 - m->count / 8];

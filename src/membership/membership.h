@@ -78,11 +78,13 @@ enum membership_unfinished {
     UNFINISHED_TAKEOVER, /* full nodes have not fetched all keys that they take over */
     UNFINISHED_RING,   /* the voters have not decided the change of its entry */
     UNFINISHED_QUORUM, /* it stays in the ring, because it may have the last copies of such keys */
+    UNFINISHED_JOIN,   /* the same may hold for a node that has not joined yet */
 };
 enum membership_slow_change {
     SLOW_PEER,           /* ahead: its round trip */
     SLOW_PEER_RECOVERED,
     SLOW_SELF,           /* this node begins to hand over; ahead: its round trip */
+    SLOW_STAYS_OUT,      /* its stalls keep costing it its entry */
     SLOW_DEMOTED,        /* it has; ahead: its pause */
     SLOW_NEEDED,         /* it returns early, because the ring cannot spare it */
 };

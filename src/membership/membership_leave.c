@@ -488,8 +488,9 @@ leave_end(struct membership *c, usec_t now)
     c->stop.is_done = true;
     if (quorum_keys_need_entry(c)) {
         unfinished_note(c, UNFINISHED_QUORUM, NULL); /* the others give up a node that has left */
-    } else if (!(c->stop.is_early && c->restore.has_records &&
-                 write_level_uses_quorum(c->settings))) {
+    } else if (c->stop.is_early && c->restore.has_records && write_level_uses_quorum(c->settings)) {
+        unfinished_note(c, UNFINISHED_JOIN, NULL);
+    } else {
         membership_swim_step(c, &(struct swim_event){ .kind = SWIM_LEAVE }, now);
     }
 }

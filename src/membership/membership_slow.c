@@ -16,7 +16,7 @@
 #include "membership/membership_impl.h"
 #include "node/core/node.h"
 
-#define SERIES_GAP (SLOW_JUDGE_TIME / 2) /* between two replacements of this node, at most */
+#define SERIES_GAP (SLOW_JUDGE_TIME / 2) /* between two stalls of a series, at most */
 
 /* -- the log ----------------------------------------------------------------------------------- */
 
@@ -147,6 +147,7 @@ join_is_put_off(struct membership *c, usec_t now)
 {
     const struct ring_entry *own = membership_self_entry(c);
     struct membership_slow *s = &c->slow;
+    bool is_calm;
 
     if ((own && own->state != RING_REPLACED) || c->self.weight == 0 ||
         c->self.phase == PHASE_JOINING || c->stop.stage != STOP_NONE || c->taken ||
@@ -155,14 +156,17 @@ join_is_put_off(struct membership *c, usec_t now)
         return false;
     }
     if (s->is_demoted) {
+        /* It has no vote meanwhile, and two voters cannot do without either. */
+        s->pause = ring_survey(c, &is_calm).nodes > 3 ? s->pause : slow_judge_pause(0, 0);
         return membership_slow_stays_out(c, now);
     }
-    if (now >= c->slept_until) {
+    if (c->paused == 0 || now - c->paused > SERIES_GAP) {
         return false;
     }
-    s->replaced_since = now - s->replaced_at > SERIES_GAP ? now : s->replaced_since;
-    s->replaced_at = now;
-    return now - s->replaced_since >= SLOW_JUDGE_TIME && ring_can_spare(c);
+    s->replaced_since = c->paused - s->replaced_at > SERIES_GAP ? c->paused : s->replaced_since;
+    s->replaced_at = c->paused;
+    return now - s->replaced_since >= SLOW_JUDGE_TIME && s->verdict != SLOW_JUDGE_BUSY &&
+           ring_can_spare(c);
 }
 
 static void
@@ -218,6 +222,9 @@ membership_slow_step(struct membership *c, usec_t now)
     }
     c->slow.slow_at = c->paused > c->slow.slow_at ? c->paused : c->slow.slow_at;
     is_out = join_is_put_off(c, now);
+    if (is_out && !c->slow.is_demoted) {
+        slow_note(c, SLOW_STAYS_OUT, c->self.id, 0);
+    }
     if (is_out) {
         membership_self_step_down(c, now);
     }

@@ -273,7 +273,7 @@ struct membership_slow {
     usec_t                  pause;       /* of the last demotion; it counts from slow_at */
     usec_t                  slow_at;     /* when it last seemed slow */
     usec_t                  returned_at; /* 0: never */
-    usec_t                  replaced_at, replaced_since; /* after stalls: last, first of a series */
+    usec_t                  replaced_at, replaced_since; /* the last and first stall of a series */
     node_id                 noted[SLOW_NODES_MAX]; /* the slow peers that it has reported */
 };
 

@@ -362,6 +362,10 @@ unfinished_log(const struct view *v, const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, the voters (%s) did not change "
                  "the ring; this node exits like a crash", voters_text(v, voters));
         return;
+    case UNFINISHED_JOIN:
+        log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, this node has not joined yet; "
+                 "it exits like a crash");
+        return;
     case UNFINISHED_QUORUM:
         log_line(LOG_LEVEL_WARNING, "cluster: handover incomplete, this node stays in the ring; "
                  "its quorum keys are refused until it returns or is forgotten");
@@ -402,6 +406,10 @@ slow_log(const struct membership_event *n)
     case SLOW_SELF:
         log_line(LOG_LEVEL_WARNING, "cluster: most peers find this node slow, round trip %lld ms; "
                  "handing its keys over", ms);
+        return;
+    case SLOW_STAYS_OUT:
+        log_line(LOG_LEVEL_WARNING, "cluster: this node keeps stalling and being replaced; it is "
+                 "demoted, and stays out of the ring");
         return;
     case SLOW_DEMOTED:
         log_line(LOG_LEVEL_NOTICE, "cluster: this node takes its keys back once it has been "

@@ -215,3 +215,19 @@ Test(slow_judge, fewer_late_pings_keep_the_count_going_but_do_not_start_it)
     cr_expect(lt(i64, 0, links_run("e..", 60 * SEC, &until)));
     cr_expect(eq(i64, links_run("r..", 60 * SEC, &until), NEVER));
 }
+
+Test(slow_judge, one_outage_is_no_slowness_where_pings_are_rare)
+{
+    struct slow_judge_meter m[2] = { { .next = &m[1] } };
+    const usec_t interval = 1750 * MSEC;
+
+    for (unsigned i = 0; i < 60; i++) {
+        usec_t now = START + i * interval;
+
+        slow_judge_measure(
+            &m[0], (struct slow_judge_sample){ i == 20 ? 15 * SEC : 200, interval, false }, now);
+        slow_judge_measure(&m[1], (struct slow_judge_sample){ 200, interval, false }, now);
+        slow_judge_round(m, interval, now);
+        cr_assert(not(m[0].is_slow), "round %u", i);
+    }
+}
