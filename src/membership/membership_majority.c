@@ -233,10 +233,14 @@ membership_majority_step(struct membership *c, usec_t now)
 
     c->majority.poll_since = membership_is_late(c, now) ? now : c->majority.poll_since;
     majority_set(c, majority_judge(c, now));
-    if (c->majority.state == MAJORITY_NO ||
-        (c->majority.state == MAJORITY_POLLING && c->majority.skipped != 0)) {
+    if (c->majority.state == MAJORITY_NO) {
         /* When the first nodes are back, the others declared dead may be about to follow. */
         c->majority.skips_until = now + membership_scale(c, MEMBERSHIP_NEWS_FRESH);
+    } else if (c->majority.state == MAJORITY_POLLING && c->majority.skipped != 0) {
+        /* Only for this poll, or one node that keeps stalling would prolong it forever. */
+        usec_t until = now + membership_timeout(c, POLL_MAX, POLL_CROWD);
+
+        c->majority.skips_until = until > c->majority.skips_until ? until : c->majority.skips_until;
     }
     if (!membership_majority_decides(c, now)) {
         if (now >= c->majority.poll_next) {
