@@ -210,7 +210,7 @@ membership_barrier_relayed(struct membership *c, node_id sender, const struct go
         return;
     }
     if (m->id != c->self.id) {
-        /* A member that lacks the ring fetches it from this node, which therefore has to have it. */
+        /* A member that lacks the ring fetches it from this node, which therefore needs it. */
         if (m->from == sender && (m->seq == GOSSIP_AGREED || m->ring_digest == c->digest)) {
             membership_send(c, &far.info->addr, m, 1);
         }

@@ -19,7 +19,7 @@
  *
  * A node that could not hand over the last copies of quorum keys exits like a crash, and stays in
  * the ring. Those keys would otherwise miss, and come back with its data directory. A node that is
- * stopped before it has joined cannot know whether it has such copies, so it exits like a crash too.
+ * stopped before it has joined cannot know whether it has such copies, and does the same.
  *
  * One deadline ends the stop in any stage. Transfers end a little earlier, so that the node can
  * still give up its keys in an orderly way.

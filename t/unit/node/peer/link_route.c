@@ -209,7 +209,7 @@ Test(link_route, stall_that_ends_the_connection_counts_as_a_round_trip)
     link_down(l, now + SEC);
     l->peers->ticked_at = now += 2 * SEC;
     cr_assert(eq(str, dial(1), "d"));
-    cr_expect(gt(i64, l->pace.meter.round_trip, SEC));
+    cr_expect(lt(i64, SEC, l->pace.meter.round_trip));
 }
 
 Test(link_route, direct_route_that_keeps_failing_needs_more_probes)
