@@ -240,7 +240,7 @@ Test(link_route, lossy_route_is_not_used_and_a_healed_one_within_a_second_and_a_
         link_route_step(l, now);
     }
     cr_expect(link_route_returns(l));
-    cr_expect(gt(i64, now, healed_at));
+    cr_expect(lt(i64, healed_at, now));
 }
 
 Test(link_route, peer_without_any_route_is_reported_until_it_answers)
