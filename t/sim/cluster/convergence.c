@@ -169,6 +169,20 @@ rings_share_a_node(const struct view *a, const struct view *b)
     return false;
 }
 
+/* True if a stall of the host has left the nodes of this view without a majority. That splits the
+ * cluster like any other pause. */
+static bool
+stall_splits(const struct view *v, const struct host *h)
+{
+    unsigned all = 0, alive = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        all += n->in_ring;
+        alive += n->in_ring && n->state < MEMBER_DEAD;
+    }
+    return host_quota_wait(h) > 0 && v->minority && 2 * alive <= all;
+}
+
 /* Records serving nodes that do not know each other: a node that starts while all others are down
  * forms its own cluster. So does one that gets no answer, although the others have heard it. A
  * cluster also counts as unsettled while all owners of a key are down. */
@@ -193,7 +207,7 @@ look_for_two_clusters(struct run *r)
             }
             is_unknown = view_find(v, host_id(j)) == VIEW_NO_NODE;
             is_alone = is_unknown && !rings_share_a_node(v, other);
-            if (is_alone || !host_is_there(other, i)) {
+            if (is_alone || !host_is_there(other, i) || stall_splits(v, &r->host[j])) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
             }
             if (is_unknown && !run_is_known(other, v) && r->world.now < r->history.exact_until) {
