@@ -205,6 +205,10 @@ look_for_two_clusters(struct run *r)
             if (!other || !view_is_serving(other) || host_is_there(v, j)) {
                 continue;
             }
+            if (stall_splits(v, &r->host[j])) {
+                times_add(&r->history.cut, r->world.now,
+                          r->world.now + host_quota_wait(&r->host[j]));
+            }
             is_unknown = view_find(v, host_id(j)) == VIEW_NO_NODE;
             is_alone = is_unknown && !rings_share_a_node(v, other);
             if (is_alone || !host_is_there(other, i) || stall_splits(v, &r->host[j])) {

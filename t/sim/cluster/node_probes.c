@@ -2,6 +2,7 @@
  * node_probes.c - observes the commands that nodes execute (by --wrap) and the frames they send.
  */
 #include "cluster/view.h"
+#include "history_check.h"
 #include "mutants.h"
 #include "node/command/execute.h"
 #include "node/core/route.h"
@@ -141,6 +142,7 @@ node_probe_merged(const struct store_record *record, enum store_merged end)
                record->as_of <= last->version &&
                (r->host[host].able_at == r->host[host].started_at ||
                 r->world.now - r->host[host].able_at > USEC_PER_SEC)) {
+        history_check_print(&r->history, number);
         sim_fail(&r->world, "node %u revives key k%u after applying its tombstone", host, number);
     }
 }
