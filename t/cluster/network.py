@@ -353,17 +353,23 @@ def one_way(c, network):
 
 
 def refusals(c, network):
-    """A firewall that refuses looks like a process that is gone, but to one alone."""
+    """A firewall that refuses looks like a process that is gone, but to one alone. If all refuse
+    that one, it cannot replicate and is taken out."""
     for others in ([4], [1, 2, 3, 4]):
-        died, refuted = c.total("died"), c.node(0).figure("refuted")
+        died, refuted = [n.figure("died") for n in c.running()], c.node(0).figure("refuted")
+        is_out = len(others) == 4
         for i in others:
             network.closed(i, [0], c.cluster_ports[i])
         tap.ok(wait_until(lambda: c.node(0).figure("refuted") > refuted, AGREE),
                "a node that refuses one peer is suspected, and refutes it", c.node(0).cluster())
+        if is_out:
+            c.agree(4, [c.node(i) for i in others])
         time.sleep(2)
         suspected = c.total("suspected")
         time.sleep(2)
-        tap.is_(c.total("died"), died, "%d refuse one: no node is declared dead" % len(others))
+        tap.is_([n.figure("died") - before for n, before in zip(c.running(), died)],
+                [0] + [int(is_out)] * 4,
+                "%d refuse one: none of them is declared dead" % len(others))
         tap.between(c.total("suspected") - suspected, 0, 8, "and it is not said again and again")
         network.heal()
         c.agree(5)
