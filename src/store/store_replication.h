@@ -137,8 +137,7 @@ bool store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t
 /* Makes the key's unverified value visible if it has that version.  Removes it instead if the store
  * knows for certain of a newer one. */
 void store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
-/* Removes the key's record if it is unverified and not newer than that version. A tombstone is
- * remembered as a removal. */
+/* Removes the key's record if it is unverified and not newer than that version. */
 void store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t version);
 /*
  * Judges another node's unverified record, which was current at record->as_of, without its value.

@@ -167,9 +167,6 @@ store_drop_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
 
     store_lock_fields(c, key, hash, &t);
     if (txn_is_unverified(&t) && item_load_version(t.raw) <= version) {
-        if (meta_is_deletion(item_meta(t.raw))) { /* older values may still be in transit */
-            tombstone_gc_note(c, hash, item_load_version(t.raw), false);
-        }
         store_forget(&t);
     }
     store_unlock(&t);

@@ -185,6 +185,20 @@ record_is_given_up(const struct request *offer, const struct record *r)
            !view_holds(offer->peers->worker->view, r->key, store_hash(r->key));
 }
 
+/* A replica remembers the tombstone that it drops, because an older write may be in transit. */
+static void
+record_drop(struct worker *w, const struct record *r)
+{
+    struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
+                                 .hash = store_hash(r->key),
+                                 .version = r->version };
+
+    if (r->tombstone && view_holds(w->view, r->key, note.hash)) {
+        store_learn_removal(w->ctx, &note);
+    }
+    store_drop_unverified(w->ctx, r->key, note.hash, r->version);
+}
+
 static void
 verdicts_obey(struct request *offer, const char *verdict)
 {
@@ -196,7 +210,7 @@ verdicts_obey(struct request *offer, const char *verdict)
     for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
         if (verdict[i] == PEER_OFFER_DROP ||
             (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
-            store_drop_unverified(ctx, r.key, store_hash(r.key), r.version);
+            record_drop(offer->peers->worker, &r);
         } else if (verdict[i] == PEER_OFFER_VERIFY) {
             record_verify(offer, &r);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {

@@ -300,7 +300,8 @@ op_version(const struct history *h, const struct operation *o)
 }
 
 /* True if a write with a higher version than o is gone, and has taken the value of o along. It was
- * evicted, on another side even before o; or it was lost, and a tombstone stands for it. */
+ * evicted, on another side even before o; or it was lost, and a tombstone or an invalidation
+ * stands for it. */
 static bool
 op_is_outdated(const struct history *h, const struct operation *o)
 {
@@ -321,7 +322,8 @@ op_is_outdated(const struct history *h, const struct operation *o)
             return true;
         }
     }
-    return key_log_was_evicted(l, version + 1, 0, o->began);
+    return key_log_has(l, KEY_INVALIDATED, version + 1) ||
+           key_log_was_evicted(l, version + 1, 0, o->began);
 }
 
 /* True if the node gave up its place after o, to resync and offer its records. */

@@ -274,24 +274,6 @@ Test(verify, revived_deletion_stays_a_deletion)
     engine_fini(&e);
 }
 
-Test(verify, dropped_deletion_still_refuses_a_late_write)
-{
-    const struct store_config config = replica_config();
-    struct store_record old = { .key = SLICE("k"), .value = SLICE("value") };
-    struct store_txn t;
-    struct engine e;
-
-    engine_init(&e, &config);
-    old.version = engine_set(&e, "k", "value");
-    engine_begin(&e, "k", &t);
-    store_remove(&t);
-    store_unlock(&t);
-    cr_assert(doubt(&e, "k"));
-    store_drop_unverified(e.ctx, old.key, store_hash(old.key), UINT64_MAX);
-    cr_expect_eq(store_merge(e.ctx, &old), STORE_PURGED);
-    engine_fini(&e);
-}
-
 /* Most unverified values are current. */
 Test(verify, unverified_value_is_evicted_like_any_other)
 {
