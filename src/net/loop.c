@@ -159,6 +159,16 @@ loop_cancel(struct loop_job *job)
     job->prev = NULL;
 }
 
+bool
+loop_is_due(const struct loop *l, usec_t *next, usec_t interval)
+{
+    if (l->now < *next) {
+        return false;
+    }
+    *next = l->now + interval;
+    return true;
+}
+
 const char *
 loop_library(void)
 {

@@ -60,5 +60,8 @@ void loop_defer(struct loop *l, struct loop_job *job);
 /* Dequeues a job.  No-op if idle. */
 void loop_cancel(struct loop_job *job);
 
+/* Limits an action to one per interval.  True if *next has come, and then advances it. */
+bool loop_is_due(const struct loop *l, usec_t *next, usec_t interval);
+
 /* Returns a static string such as "libev-4.33". */
 const char *loop_library(void);

@@ -304,6 +304,9 @@ bool settings_has_udp(const struct settings *s);
  * client certificates. */
 MUST_CHECK err_t settings_check_tls(const struct settings *s, struct err_detail *d);
 #define SETTINGS_CLUSTER_OFFSET 10000 /* default cluster port minus client port */
+/* Returns the cluster port of a node with that client port.  Returns 0 for any free port, and if
+ * the client port gives no valid default. */
+uint16_t settings_cluster_port(const struct settings *s, int64_t client_port);
 /* Part of settings_check(): ports are valid and distinct. */
 MUST_CHECK err_t settings_check_ports(const struct settings *s, struct err_detail *d);
 

@@ -472,14 +472,12 @@ empty_options_check(const struct settings *s, struct err_detail *d)
     return ERR_OK;
 }
 
-/* weight=0 alone starts a standalone node.  The gateway's unit adds cluster=no to rule that out. */
 static err_t
-gateway_check(const struct settings *s, struct err_detail *d)
+seeds_check(const struct settings *s, struct err_detail *d)
 {
-    if (s->cluster.weight == 0 && s->cluster.join[0] == '\0' && !s->cluster.cluster &&
-        s->given[SETTING_cluster] >= SETTINGS_FROM_NAME) {
+    if (s->cluster.require_join && s->cluster.join[0] == '\0') {
         return err_set(d, ERR_INVALID,
-                       "join: a gateway needs seeds; set join to the addresses of the nodes");
+                       "require_join: the process needs seeds; set join to the nodes' addresses");
     }
     return ERR_OK;
 }
@@ -508,7 +506,7 @@ settings_check(const struct settings *s, struct err_detail *d)
         e = peers_check(&s->cluster, d);
     }
     if (!e) {
-        e = gateway_check(s, d);
+        e = seeds_check(s, d);
     }
     if (!e) {
         e = login_options_check(s, d);

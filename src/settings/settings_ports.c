@@ -82,24 +82,34 @@ settings_http(const struct settings *s, struct settings_http *ret, struct err_de
 
 /* -- port conflicts ---------------------------------------------------------------------------- */
 
+uint16_t
+settings_cluster_port(const struct settings *s, int64_t client_port)
+{
+    int64_t port = s->cluster.cluster_port;
+
+    if (port == 0 && client_port > 0) {
+        port = client_port + SETTINGS_CLUSTER_OFFSET;
+    }
+    return port > 0 && port <= UINT16_MAX ? (uint16_t)port : 0;
+}
+
 /* *ret is 0 if the cluster port is disabled or ephemeral. */
 static err_t
 cluster_port(const struct settings *s, int64_t client, int64_t *ret, struct err_detail *d)
 {
     bool is_member = (s->cluster.cluster || s->cluster.join[0] != '\0') && !settings_is_gateway(s);
 
-    *ret = is_member && s->cluster.cluster_port > 0 ? s->cluster.cluster_port : 0;
+    *ret = is_member ? settings_cluster_port(s, client) : 0;
     if (!is_member || s->cluster.cluster_port != 0) {
         return ERR_OK;
     }
     if (client == 0) {
         return err_set(d, ERR_INVALID, "without a TCP port for clients a cluster_port is needed");
     }
-    if (client > UINT16_MAX - SETTINGS_CLUSTER_OFFSET) {
+    if (client > 0 && *ret == 0) {
         return err_set(d, ERR_RANGE, "port %lld + %d is out of range; set cluster_port",
                        (long long)client, SETTINGS_CLUSTER_OFFSET);
     }
-    *ret = client > 0 ? client + SETTINGS_CLUSTER_OFFSET : 0;
     return ERR_OK;
 }
 

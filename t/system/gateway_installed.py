@@ -45,7 +45,7 @@ def unit_needs_seeds_and_serves_a_socket():
         config.write_text(shipped)
         code, said = exits("-p", "-1", *options)
         final = re.search(r"RestartPreventExitStatus=(.*)", UNIT)[1].split()
-        tap.ok(str(code) in final and "a gateway needs seeds" in said,
+        tap.ok(str(code) in final and "the process needs seeds" in said,
                "without seeds it fails for good, and says why", (code, said))
         join = "join = %s\n" % c.seeds(None)
         config.write_text(shipped + join)

@@ -34,11 +34,7 @@ cluster_io_scale(const struct cluster_io *g, usec_t lan)
 bool
 cluster_io_may_log(const struct cluster_io *g, usec_t *next)
 {
-    if (g->config.loop->now < *next) {
-        return false;
-    }
-    *next = g->config.loop->now + GOSSIP_LOG_EVERY;
-    return true;
+    return loop_is_due(g->config.loop, next, GOSSIP_LOG_EVERY);
 }
 
 /* Warns if a node with seeds is alone: the cluster may be partitioned. */

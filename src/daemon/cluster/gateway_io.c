@@ -35,15 +35,6 @@ struct gateway_io {
     bool is_lost;     /* likewise */
 };
 
-static bool
-is_due(const struct gateway_io *g, usec_t *at, usec_t every)
-{
-    bool due = g->config.loop->now >= *at;
-
-    *at = due ? g->config.loop->now + every : *at;
-    return due;
-}
-
 static const struct view *
 view_of(const struct gateway_io *g)
 {
@@ -197,7 +188,7 @@ on_synced(void *arg, bool calls, bool secret, const struct addr *from, struct sl
 
     (void)calls;
     gateway_on_state(g->core, from, secret, bytes, g->config.loop->now, &out);
-    if (out.is_stranger && is_due(g, &g->stranger_log_at, LOG_EVERY)) {
+    if (out.is_stranger && loop_is_due(g->config.loop, &g->stranger_log_at, LOG_EVERY)) {
         log_line(LOG_LEVEL_WARNING,
                  "gateway: the node at %s is of another cluster or installation; ignored",
                  addr_print(from, place));
@@ -231,12 +222,12 @@ on_ended(void *arg, const struct cluster_conns_result *r)
         return;
     }
     metric_add(&g->config.node->shared, M_CLUSTER_SYNC_FAILS, 1);
-    if ((g->is_lost || !is_down) && is_due(g, &g->failure_log_at, LOG_EVERY)) {
+    if ((g->is_lost || !is_down) && loop_is_due(g->config.loop, &g->failure_log_at, LOG_EVERY)) {
         log_line(LOG_LEVEL_WARNING, "gateway: cannot get the ring from %s: %s%s; retrying",
                  addr_print(&r->addr, place), is_down ? "" : "it ",
                  cluster_io_failure_text(view_of(g), r));
     }
-    if (is_due(g, &g->refresh_at, USEC_PER_SEC)) {
+    if (loop_is_due(g->config.loop, &g->refresh_at, USEC_PER_SEC)) {
         seeds_refresh(g->seeds);
     }
 }
@@ -250,19 +241,6 @@ static const struct cluster_conns_ops conns_ops = {
 };
 
 /* -- life cycle -------------------------------------------------------------------------------- */
-
-/* Returns the cluster port that a node with these settings would have. */
-static uint16_t
-seed_port(const struct settings *s, unsigned client_port)
-{
-    if (s->cluster.cluster_port > 0) {
-        return (uint16_t)s->cluster.cluster_port;
-    }
-    return s->cluster.cluster_port < 0 || client_port == 0 ||
-                   client_port > UINT16_MAX - SETTINGS_CLUSTER_OFFSET
-               ? CLUSTER_IO_PORT_DEFAULT
-               : (uint16_t)(client_port + SETTINGS_CLUSTER_OFFSET);
-}
 
 static err_t
 core_make(struct gateway_io *g, struct err_detail *d)
@@ -295,8 +273,9 @@ static err_t
 parts_make(struct gateway_io *g, struct err_detail *d)
 {
     const struct settings *s = g->config.node->settings;
+    uint16_t port = settings_cluster_port(s, g->config.client_port);
     struct seeds_config seeds = { .list = s->cluster.join,
-                                  .port = seed_port(s, g->config.client_port),
+                                  .port = port != 0 ? port : CLUSTER_IO_PORT_DEFAULT,
                                   .interval = SEEDS_EVERY,
                                   .changed = news_signal,
                                   .arg = g };

@@ -242,33 +242,27 @@ err_t
 cluster_sockets_open(struct cluster_sockets *all, const struct settings *settings,
                      unsigned client_port, struct err_detail *d)
 {
-    int64_t wanted = settings->cluster.cluster_port;
+    unsigned wanted = settings_cluster_port(settings, client_port);
+    bool is_default = settings->cluster.cluster_port == 0;
     struct err_detail why = { "" };
     err_t e = ERR_OK;
 
     all->settings = settings;
-    if (wanted == 0 && client_port == 0) {
+    if (is_default && client_port == 0) {
         return err_set(d, ERR_INVALID, "cluster_port is required without a TCP client port");
     }
-    if (wanted == 0) {
-        wanted = (int64_t)client_port + SETTINGS_CLUSTER_OFFSET;
-        if (wanted > 65535 && all->settings->net.port > 0) {
-            return err_set(d, ERR_RANGE, "port %u + %d is out of range; set cluster_port",
-                           client_port, SETTINGS_CLUSTER_OFFSET);
-        }
-    }
-    if (wanted < 0 || wanted > 65535) {
-        wanted = 0;
+    if (is_default && wanted == 0 && settings->net.port > 0) {
+        return err_set(d, ERR_RANGE, "port %u + %d is out of range; set cluster_port",
+                       client_port, SETTINGS_CLUSTER_OFFSET);
     }
     for (int i = 0; i < (wanted == 0 ? PLACES_PORT_TRIES : 1); i++) {
-        e = places_open_at(all, (unsigned)wanted, &why);
+        e = places_open_at(all, wanted, &why);
         if (e != ERR_INUSE) {
             break;
         }
     }
     if (e) {
-        return err_set(d, e, "failed to listen on cluster port %lld: %.180s", (long long)wanted,
-                       why.text);
+        return err_set(d, e, "failed to listen on cluster port %u: %.180s", wanted, why.text);
     }
     return ERR_OK;
 }

@@ -449,6 +449,8 @@ Test(settings, ports_have_to_be_distinct)
         { "unix_socket=/tmp/s join=a", false },
         { "unix_socket=/tmp/s join=a weight=0", true }, /* a gateway has no cluster port */
         { "port=60000 join=a weight=0", true },
+        { "port=55535 cluster=yes", true },
+        { "port=55536 cluster=yes", false },
     };
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
@@ -465,6 +467,41 @@ Test(settings, ports_have_to_be_distinct)
         }
         cr_expect(eq(int, settings_check(&settings, &d) == ERR_OK, row[i].good), "%s: %s",
                   row[i].words, d.text);
+    }
+}
+
+Test(settings, seeds_are_needed_only_with_require_join)
+{
+    struct err_detail d = { "" };
+
+    settings_defaults(&settings);
+    cr_assert(eq(int, set("weight", "0"), ERR_OK));
+    cr_assert(eq(int, set("cluster", "no"), ERR_OK));
+    cr_expect(eq(int, settings_check(&settings, &d), ERR_OK), "it runs alone, as in 0.2.0");
+    cr_assert(eq(int, set("require_join", "yes"), ERR_OK));
+    cr_expect(eq(int, settings_check(&settings, &d), ERR_INVALID));
+    cr_assert(eq(int, set("cluster", "yes"), ERR_OK));
+    cr_expect(eq(int, settings_check(&settings, &d), ERR_INVALID), "a member is no gateway");
+    cr_assert(eq(int, set("join", "a"), ERR_OK));
+    cr_expect(eq(int, settings_check(&settings, &d), ERR_OK), "%s", d.text);
+}
+
+Test(settings, cluster_port_follows_the_client_port_unless_it_is_set)
+{
+    static const struct {
+        const char *cluster_port;
+        int64_t client_port;
+        unsigned want;
+    } row[] = {
+        { "0", 11211, 21211 }, { "0", 55535, 65535 },   { "0", 55536, 0 },   { "0", 0, 0 },
+        { "0", -1, 0 },        { "7000", 60000, 7000 }, { "7000", 0, 7000 }, { "-1", 11211, 0 },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        settings_defaults(&settings);
+        cr_assert(eq(int, set("cluster_port", row[i].cluster_port), ERR_OK));
+        cr_expect(eq(uint, settings_cluster_port(&settings, row[i].client_port), row[i].want),
+                  "row %zu", i);
     }
 }
 
