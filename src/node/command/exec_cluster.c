@@ -140,19 +140,39 @@ exec_cluster_value(struct worker *w, struct reply *r)
 
 /* -- for operators ----------------------------------------------------------------------------- */
 
+static bool
+client_is_local(const struct client *client)
+{
+    return client->row && conn_is_local(client->row);
+}
+
 bool
 exec_is_operator(const struct exec_ctx *x)
 {
     switch ((enum settings_commands)x->worker->node->settings->admin.cluster_commands) {
     case SETTINGS_COMMANDS_LOCAL: /* a member or gateway that relays has checked its own client */
-        return x->client->accepts == SESSION_TRUSTED ||
-               (x->client->row && conn_is_local(x->client->row));
+        return x->client->accepts == SESSION_TRUSTED || client_is_local(x->client);
     case SETTINGS_COMMANDS_YES:
         return true;
     case SETTINGS_COMMANDS_NO:
         break;
     }
     return false;
+}
+
+/* With cluster_commands=local, the cluster port accepts only what a gateway passes on. While it
+ * admits connections without a key, those must not change the keys. */
+static bool
+client_may_run(const struct exec_ctx *x, struct slice verb)
+{
+    const struct settings *s = x->worker->node->settings;
+
+    if (!exec_is_operator(x)) {
+        return false;
+    }
+    return s->admin.cluster_commands == SETTINGS_COMMANDS_YES || client_is_local(x->client) ||
+           slice_is(verb, "forget") || slice_is(verb, "join") ||
+           (slice_is(verb, "keys") && s->cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE);
 }
 
 static bool
@@ -251,7 +271,7 @@ exec_cluster(struct exec_ctx *x, const struct command *c, struct reply *r)
         r->code = RPL_ERROR; /* as memcached replies */
     } else if (exec_where(w, &words, r)) {
         return;
-    } else if (!exec_is_operator(x)) {
+    } else if (!client_may_run(x, words.word[0])) {
         r->code = RPL_CLUSTER_REFUSED;
     } else if (words.count == 1 &&
                (slice_is(words.word[0], "drain") || slice_is(words.word[0], "leave"))) {

@@ -303,6 +303,43 @@ Test(operator, must_connect_from_the_same_machine)
     }
 }
 
+Test(operator, cluster_port_accepts_only_what_a_gateway_passes_on)
+{
+    static const struct {
+        const char *who_may, *encrypt, *command;
+        bool may;
+    } row[] = {
+        { "local", "require", "cluster forget 2\r\n", true },
+        { "local", "accept", "cluster join a\r\n", true },
+        { "local", "require", "cluster keys install\r\n", true },
+        { "local", "prefer", "cluster keys install\r\n", false }, /* the sender may lack a key */
+        { "local", "accept", "cluster keys install\r\n", false },
+        { "local", "require", "cluster drain\r\n", false }, /* no process passes it on */
+        { "local", "require", "cluster leave\r\n", false },
+        { "local", "require", "cluster\r\n", false },
+        { "yes", "accept", "cluster drain\r\n", true },
+        { "no", "require", "cluster forget 2\r\n", false },
+        { "no", "require", "cluster join a\r\n", false },
+        { "no", "require", "cluster keys install\r\n", false },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct err_detail d = { "" };
+        struct fixture f;
+
+        fixture_init(&f, row[i].who_may);
+        cr_assert(settings_set(&f.n.settings, "cluster_encrypt", row[i].encrypt, &d) == ERR_OK);
+        f.row.peer = (struct conn_addr){ .kind = CONN_TCP, .addr.ip = { ADDR_V4(10, 0, 0, 2) } };
+        session_free(f.d.session);
+        f.d.session = session_new(f.n.worker, SESSION_TRUSTED, &f.row);
+        fixture_add(&f, MEMBER_ALIVE, RING_UP);
+        fixture_settle(&f);
+        cr_expect(eq(int, strstr(say(&f, row[i].command), "not allowed") == NULL, row[i].may),
+                  "row %zu", i);
+        fixture_fini(&f);
+    }
+}
+
 /* -- stats cluster ----------------------------------------------------------------------------- */
 
 /* A node may be restarted without a loss only while all others have their copies. */
