@@ -52,9 +52,6 @@ static bool
 client_holds_replies(struct client_conn *c)
 {
     c->has_held = !c->has_held && session_tx_precedes_links(c->session);
-    if (c->has_held) {
-        loop_defer(c->owner->loop, &c->stream.job);
-    }
     return c->has_held;
 }
 
@@ -72,10 +69,13 @@ client_tx_done(void *arg, size_t n)
     session_tx_done(((struct client_conn *)arg)->session, n);
 }
 
+/* Held replies count, so that the next iteration sends them even while the input is paused. */
 static bool
 client_has_work(void *arg)
 {
-    return session_has_work(((struct client_conn *)arg)->session);
+    const struct client_conn *c = arg;
+
+    return c->has_held || session_has_work(c->session);
 }
 
 static void
