@@ -77,7 +77,7 @@ class Nodes(pair.Side):
         super().__init__(running.node(0), name, timed)
         self.cluster = running
         self.rng = random.Random(0)
-        self.barriers = [self.barrier] + [running.conn(i) for i in (1, 2)]
+        self.barriers = [self.barrier] + [pair.Barrier(running.node(i), name) for i in (1, 2)]
 
     def open(self, name):
         """Another connection, to a node by chance."""
@@ -96,9 +96,9 @@ class Nodes(pair.Side):
             del total["curr_items"]  # a replica drops an expired item only when it is accessed
         return total
 
-    def alive(self):
-        """True while all processes run."""
-        return all(node.proc.poll() is None for node in self.cluster.nodes)
+    def processes(self):
+        """Returns the nodes."""
+        return self.cluster.nodes
 
 
 class Three(pair.Pair):

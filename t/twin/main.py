@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import time
+import traceback
 
 import cases
 import differences
@@ -43,6 +44,8 @@ def describe(number, case, verdict):
     if step.their_counts or step.our_counts:
         lines.append("theirs: %r" % step.their_counts)
         lines.append("ours:   %r" % step.our_counts)
+    if verdict.detail:
+        lines.append(verdict.detail)
     return "\n".join(lines)
 
 
@@ -74,18 +77,19 @@ class Search:
         return "".join(judge.pair.close() for judge in self.judges.values())
 
     def verdict(self, case):
-        """Judges; a server that dies over a case is a difference too."""
+        """Judges; a server that dies or hangs over a case is a difference too."""
         operated = operators.is_operators(case)
         judge = self.judge(operated)
         try:
             return judge.judge(case)
         except (OSError, ValueError) as error:
             dead = [side.name for side in judge.pair.sides if not side.alive()]
-            said = "%s: %r; dead: %s" % (type(error).__name__, error, dead)
+            said = "%s; dead: %s" % (type(error).__name__, dead)
+            detail = traceback.format_exc() + "".join(side.logs() for side in judge.pair.sides)
             del self.judges[operated]
             said += "; " + judge.pair.close()
             step = runner.Step("", said.encode(), b"", ({}, {"ours": [said.encode()]}), ({}, {}))
-            return runner.Verdict(step, (), "a server that is gone")
+            return runner.Verdict(step, (), "a server that is gone or hangs", detail)
 
     def count(self, verdict):
         """Notes which entries were met."""

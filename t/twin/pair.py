@@ -8,6 +8,7 @@ is going to, is known by two round trips on another connection of the same worke
 connections in turn.
 """
 
+import contextlib
 import glob
 import os
 import select
@@ -30,11 +31,49 @@ def faketime():
     return found[0] if found else None
 
 
+@contextlib.contextmanager
+def awaiting(target, request):
+    """Adds the server and the request to a timeout."""
+    try:
+        yield
+    except TimeoutError as error:
+        raise TimeoutError("%s has not answered %.300r" % (target, request)) from error
+
+
+def label(name, running):
+    """Names one process of a side."""
+    return "%s at port %d" % (name, running.port)
+
+
+class Barrier(server.Conn):
+    """A connection for the test's own requests.  A timeout names the server and the last one."""
+
+    def __init__(self, running, name):
+        self.target = label(name, running)
+        self.request = b""
+        with awaiting(self.target, "connect"):
+            super().__init__(running.socket())
+
+    def send(self, data):
+        self.request = data
+        with awaiting(self.target, data):
+            super().send(data)
+
+    def line(self):
+        with awaiting(self.target, self.request):
+            return super().line()
+
+    def exact(self, n):
+        with awaiting(self.target, self.request):
+            return super().exact(n)
+
+
 class Line:
     """One connection to one of the servers."""
 
-    def __init__(self, sock, answers):
+    def __init__(self, sock, answers, target):
         self.sock = sock
+        self.target = target
         self.answers = answers
         self.closed = False
         self.got = []  # answers that were not taken yet
@@ -48,7 +87,8 @@ class Line:
                 view = view[self.sock.send(view[:1 << 18]):]
             except BlockingIOError:
                 drain()
-                select.select([self.sock], [self.sock], [], server.DEADLINE)
+                if not any(select.select([self.sock], [self.sock], [], server.DEADLINE)):
+                    raise TimeoutError("%s has not read %.300r" % (self.target, data)) from None
             except (BrokenPipeError, ConnectionResetError):
                 self.drain()
                 self.closed = True
@@ -85,25 +125,28 @@ class Side:
         self.running = running
         self.name = name
         self.timed = timed
-        self.barrier = running.conn()
+        self.barrier = Barrier(running, name)
         self.lines = {}
         self.numbers = normaliser.Numbers()
 
     def open(self, name):
         """Another connection, known to the server."""
-        sock = self.running.socket()
+        target = label(self.name, self.running)
+        with awaiting(target, "connect"):
+            sock = self.running.socket()
         binary = cases.is_binary(name)
         hello = b"\x80\x0a" + bytes(22) if binary else b"mn\r\n"
         sock.sendall(hello)
         want = 24 if binary else 4
         while want > 0:
-            data = sock.recv(want)
+            with awaiting(target, hello):
+                data = sock.recv(want)
             if not data:
                 raise ConnectionError("%s: no hello from %s" % (name, self.name))
             want -= len(data)
         sock.setblocking(False)
         kind = normaliser.BinaryAnswers if binary else normaliser.TextAnswers
-        self.lines[name] = Line(sock, kind(self.numbers, self.timed))
+        self.lines[name] = Line(sock, kind(self.numbers, self.timed), target)
 
     def drain(self):
         """Takes what has come on all lines."""
@@ -126,8 +169,17 @@ class Side:
         self.numbers = normaliser.Numbers()
 
     def alive(self):
-        """True while the process runs."""
-        return self.running.proc.poll() is None
+        """True while all processes run."""
+        return all(running.proc.poll() is None for running in self.processes())
+
+    def processes(self):
+        """Returns the servers of this side."""
+        return [self.running]
+
+    def logs(self):
+        """Returns the end of each server's log."""
+        return "".join("log of %s:\n%s\n" % (label(self.name, running), running.stderr()[-2000:])
+                       for running in self.processes())
 
 
 class Pair:
@@ -174,7 +226,8 @@ class Pair:
                 if time.monotonic() > until:
                     raise RuntimeError("the clock of %s is %d, not %d" % (
                         side.name, side.time(), self.now))
-                side.running.socket().close()
+                with awaiting(label(side.name, side.running), "connect"):
+                    side.running.socket().close()
 
     def shift(self, seconds):
         """Both clocks go on."""

@@ -61,10 +61,11 @@ def _form(answers):
 class Verdict:
     """What came of a case."""
 
-    def __init__(self, step=None, used=(), kind=""):
+    def __init__(self, step=None, used=(), kind="", detail=""):
         self.step = step    # the Step that nothing explains, or None
         self.used = used    # entries of the list of differences that were met
         self.kind = kind    # whether it takes more than one request
+        self.detail = detail  # for the report, if a server is gone or hangs
 
     def form(self):
         """Two failures of one form are most likely the same one."""
