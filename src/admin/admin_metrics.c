@@ -11,6 +11,7 @@
 #include "types/sync_fault.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 struct prom {
     struct buf *out;
@@ -113,26 +114,30 @@ is_same_family(const char *a, const char *b)
 
 /* -- counted metrics --------------------------------------------------------------------------- */
 
-/* rows: those of "stats metrics", one for each enum metric. A family must stand together. */
+/* rows: those of "stats metrics", in the order of enum metric. A family must stand together. */
 static void
 put_counted(struct prom *p, struct slice rows)
 {
     struct slice name[METRICS], value[METRICS];
-    bool is_written[METRICS] = { false };
-    enum metric count = 0;
+    bool is_due[METRICS];
 
-    while (count < METRICS && stat_rows_next(&rows, &name[count], &value[count])) {
-        count++;
+    for (enum metric id = 0; id < METRICS; id++) {
+        struct slice rest = rows;
+
+        /* A node without flash omits those rows. */
+        is_due[id] = stat_rows_next(&rest, &name[id], &value[id]) &&
+                     slice_is(name[id], metric_name(id));
+        rows = is_due[id] ? rest : rows;
     }
-    for (enum metric first = 0; first < count; first++) {
-        if (is_written[first]) {
+    for (enum metric first = 0; first < METRICS; first++) {
+        if (!is_due[first]) {
             continue;
         }
         family(p, metric_name(first));
-        for (enum metric id = first; id < count; id++) {
-            if (is_same_family(metric_name(id), metric_name(first))) {
+        for (enum metric id = first; id < METRICS; id++) {
+            if (is_due[id] && is_same_family(metric_name(id), metric_name(first))) {
                 sample(p, name[id], value[id]);
-                is_written[id] = true;
+                is_due[id] = false;
             }
         }
     }
@@ -336,28 +341,44 @@ next_with_prefix(struct slice *rows, struct slice prefix, struct slice *ret_rest
     return false;
 }
 
+/* Exports the rows KEYcount, KEYsum_us and KEYle_N as a histogram. False if there are none. */
+static bool
+put_durations(struct prom *p, struct slice rows, const char *key, const char *metric)
+{
+    struct slice count, rest = rows, name, value;
+    char row[32];
+
+    snprintf(row, sizeof row, "%scount", key);
+    count = stat_rows_find(rows, row);
+    if (!json_valid_number(count)) {
+        return false;
+    }
+    family(p, metric);
+    snprintf(row, sizeof row, "%sle_", key);
+    while (next_with_prefix(&rest, slice_of(row, strlen(row)), &name, &value)) {
+        p->failed = p->failed || !buf_printf(p->out, "magpie_%s_bucket{le=\"", metric);
+        put_seconds(p, name);
+        p->failed = p->failed || !buf_printf(p->out, "\"} %.*s\n", (int)value.len, value.ptr);
+    }
+    p->failed = p->failed ||
+                !buf_printf(p->out, "magpie_%s_bucket{le=\"+Inf\"} %.*s\nmagpie_%s_count %.*s\n"
+                            "magpie_%s_sum ", metric, (int)count.len, count.ptr, metric,
+                            (int)count.len, count.ptr, metric);
+    snprintf(row, sizeof row, "%ssum_us", key);
+    put_seconds(p, stat_rows_find(rows, row));
+    add_text(p, "\n");
+    return true;
+}
+
 /* Exports the duration of event loop iterations, and the longest ones by command. */
 static void
 put_turns(struct prom *p, struct slice rows)
 {
-    struct slice count = stat_rows_find(rows, "turn_count"), rest = rows, name, value;
+    struct slice name, value;
 
-    if (count.len == 0) {
+    if (!put_durations(p, rows, "turn_", "turn_duration_seconds")) {
         return;
     }
-    family(p, "turn_duration_seconds");
-    while (next_with_prefix(&rest, SLICE("turn_le_"), &name, &value)) {
-        add_text(p, "magpie_turn_duration_seconds_bucket{le=\"");
-        put_seconds(p, name);
-        add_text(p, "\"} ");
-        add(p, value);
-        add_text(p, "\n");
-    }
-    sample(p, SLICE("turn_duration_seconds_bucket{le=\"+Inf\"}"), count);
-    sample(p, SLICE("turn_duration_seconds_count"), count);
-    add_text(p, "magpie_turn_duration_seconds_sum ");
-    put_seconds(p, stat_rows_find(rows, "turn_sum_us"));
-    add_text(p, "\n");
     family(p, "turn_longest_seconds");
     while (next_with_prefix(&rows, SLICE("turn_longest_us:"), &name, &value)) {
         add_text(p, "magpie_turn_longest_seconds{command=\"");
@@ -382,6 +403,19 @@ ask_optional(struct call *c, const char *command, struct buf *ret)
         ret->len = 0;
     }
     buf_free(&ignored.body);
+}
+
+/* Exports what "stats metrics" lacks about flash. latency: the rows of "stats latency". */
+static void
+put_flash(struct prom *p, struct call *c, struct slice latency)
+{
+    struct buf rows = { 0 };
+
+    if (put_durations(p, latency, "flash_", "flash_read_duration_seconds")) {
+        ask_optional(c, "stats flash", &rows);
+        put_exports(p, "stats flash", slice_of_buf(&rows));
+    }
+    buf_free(&rows);
 }
 
 void
@@ -418,6 +452,7 @@ admin_metrics(struct call *c)
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
             put_turns(&p, slice_of_buf(&latency));
+            put_flash(&p, c, slice_of_buf(&latency));
         }
         if (p.open) {
             add_text(&p, "# EOF\n");

@@ -320,6 +320,22 @@ enum settings_fsync { SETTINGS_FSYNC_ALWAYS, SETTINGS_FSYNC_INTERVAL, SETTINGS_F
 /* Parses the fsync setting.  *interval is 0 except for INTERVAL. */
 MUST_CHECK err_t settings_fsync(const struct settings *s, enum settings_fsync *ret,
                                 usec_t *interval, struct err_detail *d);
+
+#define SETTINGS_FLASH_FILES_MAX 16
+
+/* An entry of flash_path. */
+struct settings_flash_file {
+    struct slice path; /* points into the settings; it does not end with a NUL */
+    uint64_t bytes;
+};
+/* Parses flash_path, which has passed settings_check().  Returns the number of files. */
+unsigned settings_flash_files(const struct settings *s,
+                              struct settings_flash_file ret[SETTINGS_FLASH_FILES_MAX]);
+/* Applies -o ext_path: adds a file to those of the command line.  entry may be NULL. */
+MUST_CHECK err_t settings_flash_add(struct settings *s, const char *entry, struct err_detail *d);
+/* Part of settings_check(): flash_path is valid. */
+MUST_CHECK err_t settings_flash_check(const struct settings *s, struct err_detail *d);
+
 /* True if any setting requests memcached's chunk sizes. */
 bool settings_has_geometry(const struct settings *s);
 
@@ -347,4 +363,11 @@ static inline bool
 settings_is_gateway(const struct settings *s)
 {
     return s->cluster.weight == 0 && s->cluster.join[0] != '\0';
+}
+
+/* True if the process keeps values on flash.  A gateway ignores flash_path. */
+static inline bool
+settings_has_flash(const struct settings *s)
+{
+    return s->flash.flash_path[0] != '\0' && !settings_is_gateway(s);
 }

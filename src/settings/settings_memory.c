@@ -66,9 +66,10 @@ err_t
 settings_memory_check(const struct settings *s, struct err_detail *d)
 {
     const struct settings_machine *m = &s->machine;
-
     /* A memory file may be on a device that is larger than the memory. */
-    if (m->total == 0 || s->store.memory_limit <= m->total || s->ext.memory_file[0] != '\0' ||
+    bool has_file = s->ext.memory_file[0] != '\0' && !settings_has_flash(s);
+
+    if (m->total == 0 || s->store.memory_limit <= m->total || has_file ||
         (!s->given[SETTING_memory_limit] && !s->store.preallocate)) {
         return ERR_OK;
     }

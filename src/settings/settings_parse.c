@@ -500,6 +500,9 @@ settings_check(const struct settings *s, struct err_detail *d)
         e = disk_check(s, d);
     }
     if (!e) {
+        e = settings_flash_check(s, d);
+    }
+    if (!e) {
         e = settings_check_ports(s, d);
     }
     if (!e) {

@@ -374,6 +374,7 @@ enum stat_form {
     AS_PROTOCOL,
     AS_NUMBER, /* of a choice, from 1 */
     AS_THOUSANDTHS,
+    AS_MEGABYTES, /* a count of them, shown in bytes */
     AS_TLS_VERSION,
     AS_FIXED, /* a constant */
 };
@@ -437,7 +438,17 @@ static const struct stat_row {
     { "read_buf_mem_limit", SETTING_read_buf_mem_limit, AS_TYPE, NULL },
     { "track_sizes", SETTING_track_sizes, AS_TYPE, NULL },
     { "inline_ascii_response", SETTING_inline_ascii_resp, AS_TYPE, NULL },
+    { "ext_item_size", SETTING_flash_item_size, AS_TYPE, NULL },
+    { "ext_item_age", SETTING_ext_item_age, AS_TYPE, NULL },
+    { "ext_low_ttl", SETTING_ext_low_ttl, AS_TYPE, NULL },
+    { "ext_recache_rate", SETTING_ext_recache_rate, AS_TYPE, NULL },
+    { "ext_wbuf_size", SETTING_ext_wbuf_size, AS_MEGABYTES, NULL },
+    { "ext_compact_under", SETTING_ext_compact_under, AS_TYPE, NULL },
+    { "ext_drop_under", SETTING_ext_drop_under, AS_TYPE, NULL },
+    { "ext_max_sleep", SETTING_ext_max_sleep, AS_TYPE, NULL },
+    { "ext_max_frag", SETTING_ext_max_frag, AS_TYPE, NULL },
     { "slab_automove_freeratio", SETTING_slab_automove_freeratio, AS_THOUSANDTHS, NULL },
+    { "ext_drop_unread", SETTING_ext_drop_unread, AS_TYPE, NULL },
     { "ssl_enabled", SETTING_tls, AS_TYPE, NULL },
     { "ssl_chain_cert", SETTING_tls_cert, AS_NIL, NULL },
     { "ssl_key", SETTING_tls_key, AS_NIL, NULL },
@@ -508,6 +519,9 @@ stat_value(const struct settings *s, const struct stat_row *stat, char *room, si
         return room;
     case AS_THOUSANDTHS:
         snprintf(room, size, "%.3f", real_get(s, row));
+        return room;
+    case AS_MEGABYTES:
+        snprintf(room, size, "%lld", (long long)settings_number(s, row) << 20);
         return room;
     case AS_TLS_VERSION:
         return strcmp(room, "3") == 0 ? "tlsv1.3" : "tlsv1.2"; /* minimum version */

@@ -183,7 +183,6 @@ enum word_value {
     WORD_ALONE, /* none; a value is ignored */
     WORD_MAYBE, /* anything or nothing */
     WORD_NUMBER, /* 32 bits */
-    WORD_REAL,
 };
 
 /* memcached options without a row in settings.def. */
@@ -195,21 +194,8 @@ static const struct {
     { "modern", WORD_IGNORED, WORD_ALONE },
     { "no_hashexpand", WORD_IGNORED, WORD_ALONE },
     { "resp_obj_mem_limit", WORD_IGNORED, WORD_MAYBE },
-    { "ext_path", WORD_REFUSED, WORD_MAYBE },
     { "ext_page_size", WORD_IGNORED, WORD_NUMBER },
-    { "ext_wbuf_size", WORD_IGNORED, WORD_NUMBER },
-    { "ext_threads", WORD_IGNORED, WORD_NUMBER },
     { "ext_io_depth", WORD_IGNORED, WORD_NUMBER },
-    { "ext_item_size", WORD_IGNORED, WORD_NUMBER },
-    { "ext_item_age", WORD_IGNORED, WORD_NUMBER },
-    { "ext_low_ttl", WORD_IGNORED, WORD_NUMBER },
-    { "ext_recache_rate", WORD_IGNORED, WORD_NUMBER },
-    { "ext_compact_under", WORD_IGNORED, WORD_NUMBER },
-    { "ext_drop_under", WORD_IGNORED, WORD_NUMBER },
-    { "ext_max_frag", WORD_IGNORED, WORD_REAL },
-    { "ext_max_sleep", WORD_IGNORED, WORD_NUMBER },
-    { "ext_drop_unread", WORD_IGNORED, WORD_ALONE },
-    { "no_ext_drop_unread", WORD_IGNORED, WORD_ALONE },
     { "proxy_config", WORD_REFUSED, WORD_MAYBE },
     { "proxy_arg", WORD_IGNORED, WORD_MAYBE },
     { "proxy_uring", WORD_IGNORED, WORD_ALONE },
@@ -291,6 +277,9 @@ key_format_named(const char *value)
 static err_t
 row_set(struct settings *s, const struct setting *row, const char *value, struct err_detail *d)
 {
+    if (settings_id(row) == SETTING_flash_path) {
+        return settings_flash_add(s, value, d);
+    }
     if (row->type == SETTING_TYPE_BOOL) {
         /* As in memcached, a switch ignores its value. */
         return settings_set_row(s, row, "yes", row->unit, d);
@@ -315,7 +304,7 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
 {
     struct slice name = slice_of(word, strlen(word)), none = { 0 };
     char room[2 * NUM_PRINT_MAX];
-    size_t digits, rest;
+    size_t digits;
     uint64_t n;
 
     if (wants == WORD_ALONE || wants == WORD_MAYBE) {
@@ -326,12 +315,6 @@ idle_value_check(const char *word, enum word_value wants, const char *value, str
     }
     value = number_trim(value, room, sizeof room);
     digits = strspn(value, "0123456789");
-    if (wants == WORD_REAL) {
-        rest = value[digits] == '.' ? 1 + strspn(value + digits + 1, "0123456789") : 0;
-        return digits + rest > (rest > 0) && value[digits + rest] == '\0'
-                   ? ERR_OK
-                   : memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_UNREADABLE, name, none);
-    }
     if (digits == 0 || value[digits] != '\0' || !num_parse_u64(slice_of(value, digits), &n) ||
         n > UINT32_MAX) {
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_WORD_UNREADABLE, name, none);

@@ -82,6 +82,8 @@ side_effect_pick(const struct settings *s, unsigned *which)
         { s->auth.sasl && s->net.protocol == SETTINGS_PROTOCOL_AUTO,
           "sasl (-S) turns the text protocol off; confirm it with protocol=binary" },
         { s->store.preallocate, "preallocate (-L): memory_limit cannot change at run time" },
+        { settings_has_flash(s) && s->ext.memory_file[0] != '\0',
+          "memory_file (-e) has no effect with flash_path; values on flash survive a restart" },
     };
 
     return row_pick(row, sizeof row / sizeof *row, which);
@@ -112,6 +114,7 @@ blank_pick(const struct settings *s, unsigned *which)
         { variable_is_blank(s, SETTING_join) && !is_member,
           "join is empty: the node runs alone, and no other node can join it" },
         { variable_is_blank(s, SETTING_data_dir), "data_dir is empty: no data is kept on disk" },
+        { variable_is_blank(s, SETTING_flash_path), "flash_path is empty: flash is off" },
     };
 
     return row_pick(row, sizeof row / sizeof *row, which);

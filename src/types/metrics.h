@@ -65,6 +65,13 @@ void metrics_collect(struct metrics_sum *sum, const struct metrics *row);
 int64_t metrics_since(const struct metrics_sum *now, const struct metrics_sum *base,
                       enum metric id);
 
+/* True if the metric is shown only with flash.  These have consecutive numbers. */
+static inline bool
+metric_is_of_flash(enum metric id)
+{
+    return id >= M_FLASH_HITS && id <= M_FLASH_STATE;
+}
+
 enum metric_kind metric_kind(enum metric id);
 /* True if it counts microseconds, which are to be shown as seconds under its Prometheus name. */
 bool metric_is_usec(enum metric id);

@@ -56,7 +56,7 @@ INVALID = [
     ("-l\n-m 64", "-:1: '-l' needs a value"),
     ("--daemon=no", "-:1: '--daemon' takes no value"),
     ("port = 1", "-:1: 'port' is not a memcached option"),
-    ('PORT=1\nOPTIONS="-o ext_path=/x:1g"\nUSER=x', "-:2: option -o ext_path"),
+    ('PORT=1\nOPTIONS="-o proxy_config=x"\nUSER=x', "-:2: option -o proxy_config"),
     ('OPTIONS="-l $HOST"', "-:1: cannot expand '$'"),
     ('\nOPTIONS="-M\n\n', '-:2: missing closing "'),
     ("SIZE=1", "-:1: unknown variable"),

@@ -21,7 +21,7 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "NAME": '[^"]+', "VERSION": r"[\d.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
-          "sizes", "conns", "settings", "node", "history", "compression")
+          "sizes", "conns", "settings", "node", "history", "compression", "flash")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
@@ -76,6 +76,16 @@ def collect_compressed(shown):
         return web.ask(node, "GET", "/metrics")[2].decode()
 
 
+def collect_flash(shown):
+    """Adds the keys of a node with flash.  Returns its metrics."""
+    with tempfile.TemporaryDirectory() as folder, \
+            Server("-o", f"ext_path={folder}/flash:64m", "--http=127.0.0.1:0") as node, \
+            node.conn() as conn:
+        for group in ("", "flash", "latency"):
+            shown[group] |= set(conn.stats(group.encode()))
+        return web.ask(node, "GET", "/metrics")[2].decode()
+
+
 def collect_survival() -> str:
     """Returns the metrics of a cluster that has measured its hits, and would lose some."""
     def measured() -> str:
@@ -89,7 +99,7 @@ def collect_survival() -> str:
 
 
 def page_matches_running_nodes():
-    """A single node with optional features on, a cluster node, and one that compresses."""
+    """A node with optional features on, a cluster node, one with flash, one that compresses."""
     shown = {group: set() for group in GROUPS}
     with tempfile.TemporaryDirectory() as folder, \
             Server("--data-dir", folder, "-U", "-1",
@@ -101,7 +111,7 @@ def page_matches_running_nodes():
         collect(cluster.node(0), shown)
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
-    metrics += collect_survival() + (more or "")
+    metrics += collect_survival() + collect_flash(shown) + (more or "")
     absent = NEED_TLS if more else NEED_TLS | NEED_ZSTD
     text = page("statistics.md")
     sections = dict(part.split("\n", 1) for part in text.split("\n## "))

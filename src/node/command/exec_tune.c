@@ -1,5 +1,5 @@
 /*
- * exec_tune.c - executes the operator commands slabs, lru, lru_crawler and watch.
+ * exec_tune.c - executes the operator commands slabs, lru, lru_crawler, extstore and watch.
  */
 #include "base/num.h"
 #include "encoding/tokenize.h"
@@ -351,6 +351,45 @@ exec_lru_crawler(struct exec_ctx *x, const struct command *c, struct reply *r)
     } else if (words.count == 1) {
         r->code = crawler_switch(x->client, words.word[0]);
     }
+}
+
+/* -- extstore ---------------------------------------------------------------------------------- */
+
+/* Changes only what "stats settings" shows: flash needs no tuning.  False: invalid line. */
+static bool
+extstore_tune(struct client *d, const struct words *words)
+{
+    struct slice what = words->word[0], value = words->word[1];
+    char name[WORD_TEXT + 4], text[WORD_TEXT];
+    uint32_t number, chunks;
+    double fraction;
+
+    if (slice_is(what, "max_frag")) {
+        return factor_parse(value, &fraction) && tune_factor(d, "ext_max_frag", fraction);
+    }
+    if (!num_token_u32(value, &number)) {
+        return false;
+    }
+    if (slice_is(what, "free_memchunks")) {
+        return number < CLASS_IDS && num_token_u32(words->word[2], &chunks);
+    }
+    if (slice_is(what, "drop_unread")) {
+        return client_tune(d, "ext_drop_unread", number != 0 ? "yes" : "no");
+    }
+    snprintf(name, sizeof name, "ext_%s", word_text(what, text));
+    /* flash_item_size needs a restart, and "stats settings" keeps showing the size in use. */
+    return slice_is(what, "item_size") || tune_word(d, name, value);
+}
+
+void
+exec_extstore(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct words words;
+
+    words_split(c->args, &words);
+    r->code = settings_has_flash(x->worker->node->settings) && extstore_tune(x->client, &words)
+                  ? RPL_OK
+                  : RPL_ERROR;
 }
 
 /* -- watch ------------------------------------------------------------------------------------- */

@@ -20,7 +20,7 @@ latency_name(enum latency_kind kind)
     static const char *const name[LATENCY_KINDS] = {
         [LATENCY_OTHER] = "other", [LATENCY_GET] = "get",     [LATENCY_STORE] = "store",
         [LATENCY_DELETE] = "delete", [LATENCY_ARITH] = "arith", [LATENCY_TOUCH] = "touch",
-        [LATENCY_FORWARDED] = "forwarded",
+        [LATENCY_FORWARDED] = "forwarded", [LATENCY_FLASH] = "flash",
     };
 
     assert((unsigned)kind < LATENCY_KINDS);

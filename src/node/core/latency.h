@@ -24,8 +24,10 @@ enum latency_kind {
     LATENCY_ARITH,
     LATENCY_TOUCH,
     LATENCY_FORWARDED, /* including those that failed */
+    LATENCY_FLASH,     /* reads from the device, which are no commands */
     LATENCY_KINDS,
 };
+#define LATENCY_COMMAND_KINDS LATENCY_FLASH /* lower kinds are commands */
 #define LATENCY_TURN_KINDS LATENCY_FORWARDED /* lower kinds are counted per iteration */
 
 /* Microseconds, of one worker or summed. */

@@ -106,6 +106,7 @@ struct node {
     struct metrics        disk;       /* of the write-ahead log thread */
     struct metrics        snapshots;  /* of the snapshot thread */
     struct metrics        recovery;   /* of recovery at startup */
+    struct metrics        flash;      /* of the thread that writes to flash */
     struct metrics_sum    baseline;   /* of "stats reset"; under baseline_lock */
     _Atomic int           baseline_lock;
     struct latency       *latency_base; /* the same for latency.h, or NULL; under latency_lock */

@@ -4,6 +4,7 @@
 #include "node/core/latency.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
+#include "node/stats/flash_limit.h"
 #include "store/store_admin.h"
 
 #include <stdio.h>
@@ -68,9 +69,11 @@ struct history {
     double       idle_sum, idle_weight;
     int64_t      symptom[CONDITIONS];
     unsigned     lasts[CONDITIONS]; /* steps until the condition ends; 0: it is absent */
+    struct flash_limit flash;
 
     struct spin   lock;   /* protects the fields below */
     uint32_t      newest; /* step of the last sample; 0: there is none */
+    const char   *flash_limit; /* see history_flash_limit(); NULL before the first sample */
     uint64_t      events; /* recorded so far */
     struct event  event[HISTORY_EVENTS];
     struct sample sample[HISTORY_SAMPLES]; /* at step % HISTORY_SAMPLES */
@@ -210,7 +213,7 @@ waits_take(const struct node *n, struct sample *ret)
     double counts[LATENCY_BOUNDS + 1], own, away;
 
     for (unsigned i = 0; i < n->worker_count; i++) {
-        for (unsigned kind = LATENCY_GET; kind < LATENCY_KINDS; kind++) {
+        for (unsigned kind = LATENCY_GET; kind < LATENCY_COMMAND_KINDS; kind++) {
             waits_add(kind == LATENCY_FORWARDED ? now.forwarded : now.own,
                       &n->workers[i]->latency->kind[kind]);
         }
@@ -235,6 +238,7 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     bool is_first = h->step == 0;
     struct store_stats store;
     struct metrics_sum m;
+    const char *flash_limit;
 
     if (s.step == h->step) {
         return;
@@ -259,13 +263,27 @@ history_sample(struct node *n, usec_t now, usec_t wall)
         return;
     }
     conditions_follow(h, &m, wall);
+    flash_limit = flash_limit_sample(
+        &h->flash, &m, (int64_t)SETTINGS_LIVE(n->settings->flash.flash_write_rate) * HISTORY_STEP);
     spin_lock(&h->lock);
+    h->flash_limit = flash_limit;
     h->sample[s.step % HISTORY_SAMPLES] = s;
     h->newest = s.step;
     spin_unlock(&h->lock);
 }
 
 /* -- reading ----------------------------------------------------------------------------------- */
+
+const char *
+history_flash_limit(struct history *h)
+{
+    const char *word;
+
+    spin_lock(&h->lock);
+    word = h->flash_limit;
+    spin_unlock(&h->lock);
+    return word != NULL ? word : "-";
+}
 
 typedef void emit_fn(void *arg, const char *key, const char *value);
 

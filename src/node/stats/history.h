@@ -32,6 +32,9 @@ void history_sample(struct node *n, usec_t now, usec_t wall);
 /* Records an event about a member.  what: a static word.  A long label is truncated. */
 void history_note(struct history *h, usec_t wall, const char *what, node_id id, const char *label);
 
+/* Returns why a node with flash has evicted lately: a word of flash_limit_sample(). */
+const char *history_flash_limit(struct history *h);
+
 /* Emits the rows of "stats history", without samples and events before since (Unix seconds). */
 void history_each(struct history *h, int64_t since,
                   void (*emit)(void *arg, const char *key, const char *value), void *arg);

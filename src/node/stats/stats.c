@@ -319,6 +319,9 @@ stats_metrics(struct stats_sink *s)
     node_metrics(w->node, &now);
     now.value[M_CLUSTER_IN_SYNC] = w->view && sync_verdict_of_worker(w, NULL).is_in_sync;
     for (enum metric id = 0; id < METRICS; id++) {
+        if (metric_is_of_flash(id) && !settings_has_flash(w->node->settings)) {
+            continue;
+        }
         stats_emit(s, metric_name(id),
                    metric_is_usec(id) ? stats_decimal(s, 6, (double)now.value[id] / USEC_PER_SEC)
                                       : stats_number(s, now.value[id]));
@@ -425,7 +428,7 @@ static const struct {
     { "peers", stats_peers_emit, true },     { "persist", stats_persist_emit, true },
     { "latency", stats_latency_emit, true }, { "hotkeys", stats_hotkeys_emit, true },
     { "node", stats_node_emit, true },       { "compression", stats_compression_emit, true },
-    { "gateways", stats_gateways_emit, true },
+    { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },
 };
 
 static void

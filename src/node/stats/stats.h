@@ -57,6 +57,11 @@ const char *stats_compression_obstacle(const struct node *n);
 /* The rows of "stats persist"; only one without persistence. */
 void stats_persist_emit(struct stats_sink *s);
 
+/* The rows of "stats flash"; only one without flash. */
+void stats_flash_emit(struct stats_sink *s);
+/* Returns the bytes in used regions that hold no live value. */
+int64_t stats_flash_fragmented(const struct metrics_sum *counts);
+
 /* The rows of "stats cluster", "stats ring", "stats peers"; a node that is alone has only one. */
 void stats_cluster_emit(struct stats_sink *s);
 void stats_node_emit(struct stats_sink *s);

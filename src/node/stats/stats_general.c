@@ -31,6 +31,7 @@ stats_general_emit(struct stats_sink *s)
     const struct settings *set = n->settings;
     bool moves_pages = SETTINGS_LIVE(set->store.slab_reassign);
     bool crawls = SETTINGS_LIVE(set->store.lru_crawler);
+    bool has_flash = settings_has_flash(set);
     struct metrics_sum counts;
     struct store_stats store;
     usec_t user = 0, system = 0;

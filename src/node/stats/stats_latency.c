@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const enum latency_kind order[LATENCY_KINDS] = {
+static const enum latency_kind order[LATENCY_COMMAND_KINDS] = {
     LATENCY_GET,   LATENCY_STORE, LATENCY_DELETE,    LATENCY_ARITH,
     LATENCY_TOUCH, LATENCY_OTHER, LATENCY_FORWARDED,
 };
@@ -74,7 +74,7 @@ stats_latency_emit(struct stats_sink *s)
     struct latency *sum = latency_sum(s->worker->node);
 
     s->failed = s->failed || !sum;
-    for (unsigned i = 0; sum && i < LATENCY_KINDS; i++) {
+    for (unsigned i = 0; sum && i < LATENCY_COMMAND_KINDS; i++) {
         char prefix[16];
 
         snprintf(prefix, sizeof prefix, "%s:", latency_name(order[i]));
@@ -83,6 +83,9 @@ stats_latency_emit(struct stats_sink *s)
     if (sum) {
         /* No colon: readers add up all rows "KIND:count" as commands. */
         emit_histogram(s, "turn_", &sum->turns);
+        if (settings_has_flash(s->worker->node->settings)) {
+            emit_histogram(s, "flash_", &sum->kind[LATENCY_FLASH]);
+        }
         emit_longest(s, sum);
     }
     free(sum);

@@ -6,6 +6,7 @@
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 
+static bool has_flash;
 static char *table; /* "stats metrics" */
 static struct fake_answer answers[] = {
     { "stats metrics", NULL },
@@ -14,6 +15,7 @@ static struct fake_answer answers[] = {
       "STAT turn_longest_us:append 3000\r\n"
       "STAT get:count 9\r\nSTAT get:sum_us 2500000\r\nSTAT get:p50_us 70\r\nSTAT get:le_50 2\r\n"
       "STAT get:le_200000 8\r\nSTAT forwarded:count 0\r\nSTAT forwarded:sum_us 0\r\nEND\r\n" },
+    { "stats flash", "STAT fragmented_bytes 7\r\nSTAT write_rate_limit 0\r\nEND\r\n" },
     { "stats slabs", "STAT 2:chunk_size 40\r\nSTAT active_slabs 1\r\nEND\r\n" },
     { "stats items", "STAT items:2:number 3\r\nSTAT items:12:evicted 4\r\nEND\r\n" },
     { "stats\r\n", "STAT uptime 8\r\nSTAT rusage_user 0.100000\r\nEND\r\n" },
@@ -27,7 +29,9 @@ table_text(void)
     struct buf b = { 0 };
 
     for (int id = 0; id < METRICS; id++) {
-        cr_assert(buf_printf(&b, "STAT %s %d\r\n", metric_name((enum metric)id), id));
+        if (has_flash || !metric_is_of_flash((enum metric)id)) {
+            cr_assert(buf_printf(&b, "STAT %s %d\r\n", metric_name((enum metric)id), id));
+        }
     }
     cr_assert(buf_add(&b, "END\r\n", 6));
     return b.ptr;
@@ -88,6 +92,29 @@ Test(admin_metrics, the_text_format)
 
     expect_lines(text, lines, sizeof lines / sizeof *lines);
     cr_expect(strstr(text, "# EOF") == NULL);
+    cr_expect(strstr(text, "flash") == NULL && strstr(text, "extstore") == NULL);
+    free(text);
+}
+
+Test(admin_metrics, node_with_flash_exports_its_metrics)
+{
+    static const char *const lines[] = {
+        "magpie_flash_hits_total 209",
+        "# TYPE magpie_extstore_bytes_limit gauge",
+        "magpie_extstore_bytes_fragmented 7",
+        "# TYPE magpie_flash_read_duration_seconds histogram",
+        "magpie_flash_read_duration_seconds_bucket{le=\"0.001\"} 2",
+        "magpie_flash_read_duration_seconds_bucket{le=\"+Inf\"} 3",
+        "magpie_flash_read_duration_seconds_count 3",
+        "magpie_flash_read_duration_seconds_sum 0.004",
+    };
+    char *text;
+
+    has_flash = true;
+    answers[1].answer = "STAT flash_count 3\r\nSTAT flash_sum_us 4000\r\n"
+                        "STAT flash_le_1000 2\r\nEND\r\n";
+    text = scrape("*/*", "text/plain");
+    expect_lines(text, lines, sizeof lines / sizeof *lines);
     free(text);
 }
 

@@ -6,7 +6,7 @@
 
 static struct settings settings;
 
-/* What memcached 1.6.45, built without TLS, extstore, proxy and seccomp, prints after start. */
+/* What memcached 1.6.45, built without proxy and seccomp, prints after start. */
 static const char settings_of_memcached[] =
     "maxbytes 67108864\nmaxconns 1024\ntcpport 11211\nudpport 0\ninter NULL\nverbosity 0\n"
     "oldest 0\nevictions on\ndomain_socket NULL\numask 700\nshutdown_command no\n"
@@ -21,7 +21,9 @@ static const char settings_of_memcached[] =
     "hot_max_factor 0.20\nwarm_max_factor 2.00\ntemp_lru no\ntemporary_ttl 61\n"
     "idle_timeout 0\nwatcher_logbuf_size 262144\nworker_logbuf_size 65536\n"
     "read_buf_mem_limit 0\ntrack_sizes no\ninline_ascii_response no\n"
-    "slab_automove_freeratio 0.010\n"
+    "ext_item_size 128\next_item_age 4294967295\next_low_ttl 0\next_recache_rate 2000\n"
+    "ext_wbuf_size 4194304\next_compact_under 0\next_drop_under 0\next_max_sleep 1000000\n"
+    "ext_max_frag 0.80\nslab_automove_freeratio 0.010\next_drop_unread no\n"
     "ssl_enabled no\nssl_chain_cert (null)\nssl_key (null)\nssl_verify_mode 0\nssl_keyformat 1\n"
     "ssl_ciphers NULL\nssl_ca_cert NULL\nssl_wbuf_size 16384\nssl_session_cache no\n"
     "ssl_kernel_tls no\nssl_min_version tlsv1.2\nnum_napi_ids 0\n"
@@ -52,7 +54,7 @@ stats_print(void)
     return b;
 }
 
-/* Tools parse this list; the one difference is hash_algorithm, where we tell the truth. */
+/* Tools parse this list; hash_algorithm and ext_item_size differ, to tell the truth. */
 Test(settings_print, stats_as_memcached_prints_them, .init = start)
 {
     struct buf b = stats_print();

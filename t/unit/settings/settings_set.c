@@ -280,7 +280,7 @@ Test(settings_set, bad_extended_options_give_specific_errors, .init = start)
           "idle_timeout: 'abc' is not a time such as 100us, 20ms, 5s, 10m, 2h or 1d" },
         { "ext_page_size", ERR_INVALID, "Missing ext_page_size argument" },
         { "ext_page_size=1x", ERR_INVALID, "could not parse argument to ext_page_size" },
-        { "ext_threads=4294967296", ERR_INVALID, "could not parse argument to ext_threads" },
+        { "ext_threads=4294967296", ERR_RANGE, "could not parse argument to ext_threads" },
         { "ext_max_frag=.", ERR_INVALID, "could not parse argument to ext_max_frag" },
         { "ssl_key", ERR_INVALID, "Missing ssl_key argument" },
         { "ssl_verify_mode=4", ERR_RANGE,
@@ -288,7 +288,7 @@ Test(settings_set, bad_extended_options_give_specific_errors, .init = start)
         { "ssl_keyformat=3", ERR_INVALID, "could not parse argument to ssl_keyformat" },
         { "ssl_min_version=4", ERR_RANGE,
           "Invalid ssl_min_version. Use help to see valid options." },
-        { "ext_path=/a:1G", ERR_DENIED, "option -o ext_path is not supported" },
+        { "ext_item_size=-1", ERR_INVALID, "could not parse argument to ext_item_size" },
         { "proxy_config=a", ERR_DENIED, "option -o proxy_config is not supported" },
     };
 

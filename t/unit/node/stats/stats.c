@@ -1,6 +1,8 @@
 /* The lists behind "stats": programs parse them, so names, number and order are fixed. */
 #include "drive.h"
 #include "node/core/conn_table.h"
+#include "node/core/latency.h"
+#include "types/flash_state.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -335,5 +337,87 @@ Test(stats, sizes_count_every_item)
                  "1234567890123456789012345678901234567890\r\n");
     cr_expect(eq(str, (char *)(uintptr_t)talk_ask(&t, "stats sizes\r\n"),
                  "STAT 32 2\r\nSTAT 64 1\r\nEND\r\n"));
+    talk_fini(&t);
+}
+
+/* -- flash; the tests set the metrics that the engine would count ------------------------------ */
+
+static const char *const with_flash[] = { "flash_path=/f:64m", NULL };
+
+static void
+expect_row(struct talk *t, const char *command, const char *row)
+{
+    const char *got = talk_ask(t, command);
+
+    cr_expect(strstr(got, row) != NULL, "%s lacks %s", got, row);
+}
+
+Test(stats, node_without_flash_shows_nothing_of_it)
+{
+    struct talk t;
+    const char *got;
+
+    talk_init(&t, NULL);
+    got = talk_ask(&t, "stats\r\nstats metrics\r\nstats latency\r\n");
+    cr_expect(strstr(got, "extstore") == NULL && strstr(got, "flash") == NULL);
+    cr_expect_str_eq(talk_ask(&t, "stats flash\r\n"), "STAT flash no\r\nEND\r\n");
+    cr_expect_str_eq(talk_ask(&t, "stats extstore\r\nextstore low_ttl 1\r\n"),
+                     "ERROR\r\nERROR\r\n");
+    talk_fini(&t);
+}
+
+Test(stats, flash_rows_of_all_threads_are_summed)
+{
+    struct talk t;
+
+    talk_init(&t, with_flash);
+    metric_add(&t.n.worker->metrics, M_FLASH_HITS, 3);
+    metric_add(&t.n.worker->metrics, M_FLASH_BYTES, 700);
+    expect_row(&t, "stats\r\n", "STAT extstore_bytes_fragmented 0\r\n");
+    metric_set(&t.n.node->flash, M_FLASH_BYTES_FILLED, 1000);
+    metric_set(&t.n.node->flash, M_FLASH_STATE, FLASH_SLOW);
+    expect_row(&t, "stats\r\n", "STAT get_flushed 0\r\nSTAT get_extstore 3\r\n");
+    expect_row(&t, "stats\r\n", "STAT extstore_bytes_fragmented 300\r\n");
+    expect_row(&t, "stats flash\r\n", "STAT state slow\r\n");
+    expect_row(&t, "stats metrics\r\n", "STAT flash_state 1\r\n");
+    talk_fini(&t);
+}
+
+Test(stats, reads_of_the_device_are_no_commands)
+{
+    struct talk t;
+
+    talk_init(&t, with_flash);
+    latency_add(t.n.worker, LATENCY_FLASH, 150, 1);
+    expect_row(&t, "stats latency\r\n", "STAT flash_le_100 0\r\nSTAT flash_le_200 1\r\n");
+    cr_expect(strstr(talk_ask(&t, "stats latency\r\n"), "flash:") == NULL);
+    talk_fini(&t);
+}
+
+Test(stats, extstore_command_changes_what_settings_show)
+{
+    static const struct {
+        const char *line, *reply, *shown;
+    } row[] = {
+        { "extstore item_age 5\r\n", "OK\r\n", "ext_item_age 5\r\n" },
+        { "extstore recache_rate 0\r\n", "OK\r\n", "ext_recache_rate 0\r\n" },
+        { "extstore max_frag 0.5\r\n", "OK\r\n", "ext_max_frag 0.50\r\n" },
+        { "extstore drop_unread 2\r\n", "OK\r\n", "ext_drop_unread yes\r\n" },
+        { "extstore item_size 900\r\n", "OK\r\n", "ext_item_size 128\r\n" },
+        { "extstore free_memchunks 1 2\r\n", "OK\r\n", "" },
+        { "extstore free_memchunks 64 2\r\n", "ERROR\r\n", "" },
+        { "extstore wbuf_size 8\r\n", "ERROR\r\n", "ext_wbuf_size 4194304\r\n" },
+        { "extstore item_age x\r\n", "ERROR\r\n", "ext_item_age 5\r\n" },
+        { "extstore item_age\r\n", "ERROR\r\n", "" },
+        { "extstore frob 1\r\n", "ERROR\r\n", "" },
+        { "extstore\r\n", "ERROR\r\n", "" },
+    };
+    struct talk t;
+
+    talk_init(&t, with_flash);
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        cr_expect_str_eq(talk_ask(&t, row[i].line), row[i].reply, "%s", row[i].line);
+        expect_row(&t, "stats settings\r\n", row[i].shown);
+    }
     talk_fini(&t);
 }
