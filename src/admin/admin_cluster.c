@@ -91,6 +91,26 @@ slice_of_buf(const struct buf *b)
     return slice_of(b->ptr, b->len);
 }
 
+/* A bad device costs only misses. Failing a probe for it would cost the hits in memory too. */
+static void
+put_flash(struct call *c, struct json *j)
+{
+    struct buf rows = { 0 };
+    struct slice state;
+
+    admin_ask_optional(c, "stats flash", &rows);
+    state = stat_rows_find(slice_of_buf(&rows), "state");
+    if (state.len > 0) {
+        admin_json_text(j, "flash", state);
+    }
+    if (slice_is(state, "slow")) {
+        json_put_text(j, "problem", "the flash device is slow");
+    } else if (slice_is(state, "failing")) {
+        json_put_text(j, "problem", "the flash device is failing");
+    }
+    buf_free(&rows);
+}
+
 void
 admin_health(struct call *c)
 {
@@ -112,6 +132,7 @@ admin_health(struct call *c)
             stat_json_put(&j, "progress",
                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
         }
+        put_flash(c, &j);
         admin_json_end(c, &j);
     }
     buf_free(&cluster);

@@ -129,6 +129,19 @@ admin_ask_rows(struct call *c, const char *address, const char *command, struct 
 }
 
 void
+admin_ask_optional(struct call *c, const char *command, struct buf *ret)
+{
+    struct admin_response ignored = { 0 };
+    struct call one = *c;
+
+    one.response = &ignored;
+    if (!admin_ask_rows(&one, NULL, command, ret)) {
+        ret->len = 0;
+    }
+    buf_free(&ignored.body);
+}
+
+void
 admin_complain(struct call *c, struct slice answer)
 {
     static const struct {

@@ -74,6 +74,8 @@ bool admin_ask(struct call *c, const char *address, const struct slice *part, si
                struct buf *ret);
 /* Like admin_ask(), but also fails unless the reply is a list of "STAT name value" lines. */
 bool admin_ask_rows(struct call *c, const char *address, const char *command, struct buf *ret);
+/* Asks this node for rows. Leaves *ret empty if its version or build lacks the command. */
+void admin_ask_optional(struct call *c, const char *command, struct buf *ret);
 /* Converts an error reply to an HTTP error with the matching status. */
 void admin_complain(struct call *c, struct slice answer);
 

@@ -391,20 +391,6 @@ put_turns(struct prom *p, struct slice rows)
 
 /* -- the scrape -------------------------------------------------------------------------------- */
 
-/* Leaves *ret empty if the node's version or build lacks the command. */
-static void
-ask_optional(struct call *c, const char *command, struct buf *ret)
-{
-    struct admin_response ignored = { 0 };
-    struct call one = *c;
-
-    one.response = &ignored;
-    if (!admin_ask_rows(&one, NULL, command, ret)) {
-        ret->len = 0;
-    }
-    buf_free(&ignored.body);
-}
-
 /* Exports what "stats metrics" lacks about flash. latency: the rows of "stats latency". */
 static void
 put_flash(struct prom *p, struct call *c, struct slice latency)
@@ -412,7 +398,7 @@ put_flash(struct prom *p, struct call *c, struct slice latency)
     struct buf rows = { 0 };
 
     if (put_durations(p, latency, "flash_", "flash_read_duration_seconds")) {
-        ask_optional(c, "stats flash", &rows);
+        admin_ask_optional(c, "stats flash", &rows);
         put_exports(p, "stats flash", slice_of_buf(&rows));
     }
     buf_free(&rows);
@@ -434,10 +420,10 @@ admin_metrics(struct call *c)
         admin_ask_rows(c, NULL, "stats", &general) &&
         admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
         admin_ask_rows(c, NULL, "stats items", &items)) {
-        ask_optional(c, "stats compression", &compression);
-        ask_optional(c, "stats latency", &latency);
-        ask_optional(c, "stats node", &node);
-        ask_optional(c, "stats cluster", &cluster);
+        admin_ask_optional(c, "stats compression", &compression);
+        admin_ask_optional(c, "stats latency", &latency);
+        admin_ask_optional(c, "stats node", &node);
+        admin_ask_optional(c, "stats cluster", &cluster);
         if (node.len > 0) {
             put_build(&p, slice_of_buf(&node), c->admin->name);
         }

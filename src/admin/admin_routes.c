@@ -85,9 +85,9 @@ const struct admin_route admin_routes[] = {
       .answer = JSON_TYPE,
       .help = "Returns the output of \"stats\".",
       .query = { { "of",
-                   "cluster, compression, conns, gateways, history, hotkeys, items, latency, "
-                   "metrics, peers, persist, ring, settings, sizes or slabs; default: general "
-                   "statistics." },
+                   "cluster, compression, conns, flash, gateways, history, hotkeys, items, "
+                   "latency, metrics, peers, persist, ring, settings, sizes or slabs; default: "
+                   "general statistics." },
                  { "node", "A node's name or ID, or all." },
                  { "since", "With of=history: omits what precedes this Unix time." } } },
     { .method = "GET",
@@ -95,7 +95,8 @@ const struct admin_route admin_routes[] = {
       .open = true,
       .run = admin_health,
       .answer = JSON_TYPE,
-      .help = "Readiness. 200: serving; 503: recovering, joining or draining." },
+      .help = "Readiness. 200: serving; 503: recovering, joining or draining. A slow or "
+              "failing flash device is named as problem, and does not change the status." },
     { .method = "GET",
       .path = "/health/live",
       .open = true,

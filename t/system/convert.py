@@ -37,6 +37,9 @@ VALID = [
      ["max_connections = 9", "threads = 2", "idle_timeout = 5s"]),
     ("-U sets the TCP port", "-U 5000", ["port = 5000", "udp_port = 5000"]),
     ("a value that needs quotes", "-D \\#", ['detail_prefix = "#"', "detail_enabled = yes"]),
+    ("extstore", "-o ext_path=/a:9G,ext_wbuf_size=16,ext_threads=4\n-o ext_path=/b:1g:compact",
+     ["flash_path = /a:9G,/b:1g:compact"
+      "  # must be writable by the service, as /var/cache/magpie is", "flash_threads = 4"]),
     ("an empty file", "", []),
     ("a redirection", 'OPTIONS="-t 8 >> /var/log/memcached.log 2>&1 -M"',
      ["threads = 8", "evict = no"]),

@@ -327,6 +327,9 @@ def wants_a_token(page):
 
 # -- the first line ------------------------------------------------------------------------------
 
+# A node with flash, and therefore with full memory: its state, and what limits it.
+FLASH = ("nodes[1].isFull = true; nodes[1].lists.flash = { now: { flash: true, state: '%s', "
+         "limited_by: %s, bytes: 1, limit_bytes: 4 } }")
 # What is changed in a cluster that is well, and the level and the key of what is then told first.
 FINDINGS = [
     ("", "good", "good"),
@@ -360,6 +363,14 @@ FINDINGS = [
     ("nodes[1].lists.general.now.accepting_conns = 0", "bad", "connections"),
     ("nodes[1].lists.persist.now.state = 'failed'", "warn", "disk 1"),
     ("nodes[1].lists.persist.now.state = 'readonly'", "bad", "disk 1"),
+    (FLASH % ("ok", "null"), "good", "good"),
+    (FLASH % ("slow", "'device'"), "warn", "flash slow"),
+    (FLASH % ("failing", "null"), "warn", "flash failing"),
+    (FLASH % ("failing", "null") + "; nodes[1].error = 'no answer'", "warn", "silent"),
+    (FLASH % ("ok", "'file'"), "note", "flash file"),
+    (FLASH % ("ok", "'write_rate'"), "note", "flash write_rate"),
+    (FLASH % ("ok", "'memory'") + "; nodes[1].lastMinute = { evictions: 1, idle: 20 }",
+     "warn", "flash memory"),
     ("nodes[0].lists.cluster.now[1] = { link: 'breaker' }", "bad", "links"),
     ("nodes[0].lists.cluster.now[1] = { link: 'down' }", "bad", "links"),
     ("nodes[0].lists.cluster.now[1] = { link: 'ok', lacks_writes: true }", "bad", "links"),
@@ -375,7 +386,7 @@ FINDINGS = [
     ("view.cluster.surviving_hits = null", "good", "good"),
 ]
 
-# The same, and what the first finding then says of copies.
+# The same, and what the first finding then says of copies or of flash.
 OLDER = "delete nodes[1].member.partial_copies; nodes[1].lists.general.now.evictions = %d"
 COPIES = [
     ("", "3 nodes, each key on 2."),
@@ -387,6 +398,9 @@ COPIES = [
     ("nodes[1].member.state = 'dead'", "replicas of its keys."),
     ("nodes[1].member.state = 'dead'; nodes[0].member.partial_copies = true",
      "replicas of its hot keys."),
+    (FLASH % ("ok", "'file'"), "too low, enlarge flash_path."),
+    (FLASH % ("ok", "'file'") + "; view.cluster.surviving_hits = 0.8", "Enlarge flash_path or add"),
+    (FLASH % ("ok", "'memory'"), "not flash, limits the values on n1: flash is 25.0 % full."),
 ]
 
 EXAMINE = """(async () => {

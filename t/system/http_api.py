@@ -182,7 +182,7 @@ def views(s):
     with s.conn() as c:
         named = set(c.stats()) | {"x"}
     tap.is_(set(ask(s, "GET", "/stats")[2]["stats"]) | {"x"}, named, "all statistics")
-    for what in "cluster conns items metrics peers persist ring settings sizes slabs".split():
+    for what in "cluster conns flash items metrics peers persist ring settings sizes slabs".split():
         data = ask(s, "GET", "/stats?node=all&of=" + what)[2]
         tap.ok(len(data["nodes"]) == 1 and data["nodes"][0]["stats"], "stats of " + what, data)
     tap.is_([status(s, "GET", "/stats" + q) for q in ("?of=reset", "?of=", "?node=1", "?of=%zz")],

@@ -4,6 +4,7 @@
 
 import { Chart } from "./chart.js";
 import { byId, make, say } from "./dom.js";
+import { flashOf } from "./flash.js";
 import { bytes, cores, count, percent, roughly, usec } from "./format.js";
 import { combine } from "./history.js";
 import { sum } from "./rates.js";
@@ -119,8 +120,58 @@ export const CHARTS = [
     },
 ];
 
+// Shown if a node has flash.  Grafana has them in a row of their own.
+const FLASH_CHARTS = [
+    {
+        title: "Hits/s by tier",
+        hint: "Hits that were served from memory, and from flash",
+        format: count,
+        top: DECIMAL,
+        big: (f) => f.hits,
+        note: (f) => (f.hits > 0 ? `${percent(Math.min(1, f.flashHits / f.hits))} from flash` : ""),
+        lines: [
+            ["memory", (f) => (f.hits === null ? null : Math.max(0, f.hits - f.flashHits))],
+            ["flash", (f) => f.flashHits],
+        ],
+    },
+    {
+        title: "Flash",
+        hint: "Bytes of the values on flash. Full files stay somewhat below their size",
+        format: bytes,
+        top: (high) => high || 1024,
+        note: (f) => percent(f.flashUsed / f.flashLimit),
+        lines: [
+            ["values", (f) => f.flashUsed],
+            ["size", (f) => f.flashLimit],
+        ],
+    },
+    {
+        title: "Flash traffic",
+        hint: "Bytes a second to and from the device. Writes wear it",
+        format: bytes,
+        top: BINARY,
+        note: () => "/s written",
+        lines: [
+            ["written", (f) => f.flashWritten],
+            ["read", (f) => f.flashRead],
+        ],
+    },
+    {
+        title: "Flash latency",
+        hint: "Time to read a value from the device, on the slowest node",
+        format: usec,
+        big: (f) => f.flashP99,
+        note: () => "p99",
+        lines: [
+            ["p50", (f) => f.flashP50],
+            ["p99", (f) => f.flashP99],
+        ],
+    },
+];
+
 export class Charts {
     #charts;
+    #flashCharts = null; // made when a node first has flash
     #view = null;
     #options = "";
 
@@ -136,7 +187,11 @@ export class Charts {
         const nodes = view.nodes.filter((node) => !id || node.id === id);
         const rows = view.history.rows(id, Number(byId("span").value));
         const now = combine(nodes.map((node) => node.rates));
-        this.#charts.forEach((chart) => chart.show(rows, now));
+        if (!this.#flashCharts && view.nodes.some(flashOf)) {
+            byId("flash-charts").hidden = false;
+            this.#flashCharts = FLASH_CHARTS.map((spec) => new Chart(byId("flash-charts"), spec));
+        }
+        [...this.#charts, ...(this.#flashCharts ?? [])].forEach((chart) => chart.show(rows, now));
         const lacking = nodes.filter((node) => view.history.lacks(node.id, rows[0].time));
         const names =
             lacking.length > 2

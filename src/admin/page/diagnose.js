@@ -8,6 +8,7 @@
 //   note  nothing fails, but the operator should know
 //   good
 
+import { DEVICES, flashOf, LIMITS } from "./flash.js";
 import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
 import { combine } from "./history.js";
 import { copiedKeys, copiesText, survivalText } from "./survival.js";
@@ -21,6 +22,7 @@ const FULL = 0.95; // of the memory limit
 const NEARLY = 0.8; // the same, for a node that has just evicted
 const name = (node) => node.name;
 const names = (nodes) => (nodes.length > 3 ? `${nodes.length} nodes` : nodes.map(name).join(", "));
+const capital = (text) => text[0].toUpperCase() + text.slice(1);
 const isGone = ({ state }) => state === "dead" || state === "left";
 const are = (nodes) => (nodes.length > 1 ? "are" : "is");
 
@@ -243,6 +245,20 @@ function* disks({ nodes }) {
     }
 }
 
+function* flashDevices({ nodes }) {
+    for (const [state, { what, todo }] of Object.entries(DEVICES)) {
+        const named = nodes.filter((node) => flashOf(node)?.state === state);
+        if (named.length > 0) {
+            yield {
+                level: "warn",
+                key: `flash ${state}`,
+                what: `${what} on ${names(named)}. Clients are served, with more misses.`,
+                todo,
+            };
+        }
+    }
+}
+
 function* full({ nodes }) {
     const crowded = nodes.filter(
         (node) =>
@@ -283,8 +299,8 @@ export function isFull({ error, rates, lastMinute, lists }) {
 }
 
 // A cache is meant to be full.  The age of evicted items tells whether it is large enough.
-function* evicting({ nodes }) {
-    const filled = nodes.filter((node) => node.isFull);
+// limitOf(named) gives the cause, as a row of LIMITS in flash.js.
+function* evictions(key, filled, nodes, limitOf) {
     if (filled.length === 0) {
         return;
     }
@@ -292,26 +308,39 @@ function* evicting({ nodes }) {
     const early = filled.filter((node) => (figures(node).idle ?? Infinity) < EARLY);
     const named = early.length > 0 ? early : filled;
     const age = combine(named.map(figures)).idle;
-    const where = named.length === nodes.length ? "" : ` on ${names(named)}`;
-    const hasRoom = named.every(
-        ({ lists, rates }) => lists.slabs?.now.total_malloced < rates.limit / 2,
-    );
-    const [cause, setting] = hasRoom
-        ? ["max_items is reached", "max_items"]
-        : ["Memory is full", "memory_limit"];
+    const { what, remedy } = limitOf(named);
     yield {
         level: early.length > 0 ? "warn" : "note",
-        key: "full",
+        key,
         what:
-            `${cause}${where}.` +
+            what(named.length === nodes.length ? "" : ` on ${names(named)}`, named) +
             (age !== null ? ` Items last used ${roughly(age)} ago are evicted.` : ""),
         todo:
             early.length > 0
-                ? `Clients miss items that they used a moment ago. Raise ${setting} or add a node.`
-                : age === null
+                ? "Clients miss items that they used a moment ago. " +
+                  `${capital(remedy)} or add a node.`
+                : age === null && key === "full"
                   ? "New items displace old ones; with evict=no they are refused."
-                  : `This is normal for a cache. If the hit ratio is too low, raise ${setting}.`,
+                  : `This is normal for a cache. If the hit ratio is too low, ${remedy}.`,
     };
+}
+
+function limitWithoutFlash(named) {
+    const hasRoom = named.every(
+        ({ lists, rates }) => lists.slabs?.now.total_malloced < rates.limit / 2,
+    );
+    return hasRoom
+        ? { what: (where) => `max_items is reached${where}.`, remedy: "raise max_items" }
+        : { what: (where) => `Memory is full${where}.`, remedy: "raise memory_limit" };
+}
+
+function* evicting({ nodes }) {
+    const filled = nodes.filter((node) => node.isFull && !flashOf(node));
+    yield* evictions("full", filled, nodes, limitWithoutFlash);
+    for (const [cause, limit] of Object.entries(LIMITS)) {
+        const limited = nodes.filter((node) => flashOf(node)?.limited_by === cause);
+        yield* evictions(`flash ${cause}`, limited, nodes, () => limit);
+    }
 }
 
 function* minority({ cluster, nodes }) {
@@ -455,12 +484,14 @@ function* suspects({ nodes }) {
 function* fragile(view) {
     const { surviving_hits: share, replicas, in_sync: inSync } = view.cluster;
     if ((share ?? 1) < FRAGILE && replicas > 1 && view.nodes.length > 1 && inSync !== false) {
+        const limits = view.nodes.map((node) => LIMITS[flashOf(node)?.limited_by]);
+        const remedy = limits.find(Boolean)?.remedy ?? "raise memory_limit";
         yield {
             level: "warn",
             key: "fragile",
             patience: 60000,
             what: `Only ${survivalText(view)}`,
-            todo: "Raise memory_limit or add a node, so that more keys have replicas.",
+            todo: `${capital(remedy)} or add a node, so that more keys have replicas.`,
         };
     }
 }
@@ -480,6 +511,7 @@ const CHECKS = [
     links,
     slow,
     disks,
+    flashDevices,
     replaced,
     starting,
     copying,

@@ -16,6 +16,8 @@ const WORDS = {
     rejecting_ended: ["has not rejected connections for a minute", ""],
     disk_failed: ["cannot write to its disk", "bad"],
     disk_failed_ended: ["writes to its disk again", ""],
+    flash_degraded: ["has a slow or failing flash device", "warn"],
+    flash_degraded_ended: ["has a working flash device again", ""],
     minority: ["reaches no majority", "warn"],
     minority_ended: ["reaches a majority again", ""],
     quorum_refused: ["refuses quorum keys", "bad"],

@@ -22,14 +22,25 @@ const RATES = {
     received: "received_bytes",
     sent: "sent_bytes",
     cpu: "cpu_us",
+    flashHits: "flash_hits",
+    flashRead: "flash_read_bytes",
+    flashWritten: "flash_written_bytes",
 };
 const LEVELS = {
     connections: "connections",
     memory: "memory_bytes",
     saved: "saved_bytes",
     limit: "limit_bytes",
+    flashUsed: "flash_bytes",
+    flashLimit: "flash_limit_bytes",
 };
-const WAITS = { p50: "p50_us", p99: "p99_us", p999: "p999_us" };
+const WAITS = {
+    p50: "p50_us",
+    p99: "p99_us",
+    p999: "p999_us",
+    flashP50: "flash_p50_us",
+    flashP99: "flash_p99_us",
+};
 
 const total = (rows, name) => sum(rows.map((row) => row[name]));
 const highest = (rows, name) => Math.max(0, ...rows.map((row) => row[name] ?? 0)) || null;

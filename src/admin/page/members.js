@@ -2,6 +2,7 @@
 
 import { linkFaults } from "./diagnose.js";
 import { byId, say } from "./dom.js";
+import { flashOf } from "./flash.js";
 import { bytes, count, many, nameOf, NOTHING, percent, printable, roughly, usec } from "./format.js";
 import { survivalText } from "./survival.js";
 import { Table } from "./table.js";
@@ -45,15 +46,24 @@ function share({ member, color }) {
 }
 
 function memory({ lists, error, isFull }) {
-    const { bytes: used, limit_maxbytes: limit, curr_items: items } = lists.general?.now ?? {};
+    const { bytes: used, limit_maxbytes: limit, curr_items: stored } = lists.general?.now ?? {};
     const saved = lists.compression?.now.saved_bytes;
     return {
         text: bytes(used),
         title: saved > 0 ? `${bytes(used + saved)} without compression` : "",
-        note: typeof items === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
+        note: typeof stored === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
         bar: used / limit || 0,
         tone: error ? "old" : "",
         color: isFull ? "var(--line-2)" : null,
+    };
+}
+
+function items(node) {
+    const flash = flashOf(node);
+    return {
+        text: count(node.lists.general?.now.curr_items),
+        note: flash ? `${count(flash.items)} on flash` : "",
+        title: flash ? `flash: ${bytes(flash.bytes)} of ${bytes(flash.limit_bytes)}` : "",
     };
 }
 
@@ -119,7 +129,7 @@ const COLUMNS = [
     figure("Writes/s", count, ({ rates }) => rates.writes),
     figure("Hit ratio", percent, ({ rates }) => Math.min(1, rates.hits / rates.reads)),
     figure("p99", usec, ({ rates }) => rates.p99),
-    figure("Items", count, ({ lists }) => lists.general?.now.curr_items),
+    { name: "Items", end: true, cell: (node) => (node.error ? NOTHING : items(node)) },
     { name: "Memory", cell: memory },
     { name: "Replicas", cell: copies },
 ];

@@ -47,6 +47,13 @@ export function ratesOf(node, recent) {
         memory: general?.now.bytes,
         saved: compression?.now.saved_bytes,
         limit: general?.now.limit_maxbytes,
+        ...(general?.now.get_extstore !== undefined && {
+            flashHits: rate(general, ["get_extstore"]),
+            flashRead: rate(general, ["extstore_bytes_read"]),
+            flashWritten: rate(general, ["extstore_bytes_written"]),
+            flashUsed: general.now.extstore_bytes_used,
+            flashLimit: general.now.extstore_limit_maxbytes,
+        }),
     };
     const isLive = live.reads !== null;
     return {
@@ -90,7 +97,7 @@ function waits({ lists: { latency } }) {
     const own = new Map(),
         forwarded = new Map();
     for (const [kind, now] of Object.entries(latency?.before ? latency.now : {})) {
-        if (kind !== "other" && !kind.startsWith("turn_")) {
+        if (kind !== "other" && typeof now?.count === "number") {
             addBuckets(kind === "forwarded" ? forwarded : own, now, latency.before.now[kind]);
         }
     }

@@ -17,6 +17,7 @@ const SLOW = [
     ["compression", "compression"],
     ["hotkeys", "hot"],
     ["persist", "persist"],
+    ["flash", "flash"],
 ];
 const SLOW_EVERY = 3;
 

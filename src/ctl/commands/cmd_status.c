@@ -3,6 +3,7 @@
  */
 #include "base/num.h"
 #include "ctl/cli/copies_text.h"
+#include "ctl/cli/flash_text.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/slow_text.h"
@@ -443,7 +444,37 @@ status_print_recovery(struct slice rows)
 /* The answers of a node. */
 struct status {
     struct buf rows, self, cluster, recovery, compression;
+    struct buf flash, latency; /* empty without flash */
 };
+
+static err_t
+status_ask_flash(struct text_client *l, struct status *st, struct err_detail *d)
+{
+    err_t e = status_ask_optional(l, "stats flash", &st->flash, d);
+
+    if (e || !slice_is(stat_rows_find(stat_query_of(&st->flash), "flash"), "yes")) {
+        st->flash.len = 0;
+        return e;
+    }
+    return status_ask_optional(l, "stats latency", &st->latency, d);
+}
+
+static void
+status_say_flash(struct output *s, const struct status *st)
+{
+    static const char *const own[] = { "state", "limited_by", "items", "bytes", "limit_bytes" };
+    struct slice rows = stat_query_of(&st->rows), latency = stat_query_of(&st->latency);
+
+    json_open(&s->json, "flash", '{');
+    for (size_t i = 0; i < sizeof own / sizeof *own; i++) {
+        stat_json_put(&s->json, own[i], stat_rows_find(stat_query_of(&st->flash), own[i]));
+    }
+    stat_json_put(&s->json, "hits", stat_rows_find(rows, "get_extstore"));
+    stat_json_put(&s->json, "bytes_written", stat_rows_find(rows, "extstore_bytes_written"));
+    stat_json_put(&s->json, "p50_us", stat_rows_find(latency, "flash_p50_us"));
+    stat_json_put(&s->json, "p99_us", stat_rows_find(latency, "flash_p99_us"));
+    json_close(&s->json, '}');
+}
 
 static err_t
 status_say(const struct subcommand_call *c, const struct status *st, struct err_detail *d)
@@ -480,6 +511,9 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
         stat_json_put(&s.json, "compressed_items", stat_rows_find(compression, "compressed_items"));
         stat_json_put(&s.json, "saved_bytes", stat_rows_find(compression, "saved_bytes"));
     }
+    if (st->flash.len > 0) {
+        status_say_flash(&s, st);
+    }
     json_put_bool(&s.json, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         stat_json_put(&s.json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
@@ -511,12 +545,17 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     e = e ? e : cmd_cluster_self(&c->link, &st.self, d);
     e = e ? e : status_ask_recovery(&c->link, &st.recovery, d);
     e = e ? e : status_ask_optional(&c->link, "stats compression", &st.compression, d);
+    e = e ? e : status_ask_flash(&c->link, &st, d);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(c, &st, d);
     } else if (!e) {
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
         status_print(stat_query_of(&st.rows), stat_query_of(&st.cluster));
         status_print_compression(stat_query_of(&st.compression));
+        if (st.flash.len > 0) {
+            flash_text_print(stdout, stat_query_of(&st.rows), stat_query_of(&st.flash),
+                             stat_query_of(&st.latency));
+        }
         status_print_recovery(stat_query_of(&st.recovery));
         if (st.cluster.len > 0) {
             status_print_cluster(stat_query_of(&st.cluster));
@@ -527,6 +566,8 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     buf_free(&st.cluster);
     buf_free(&st.recovery);
     buf_free(&st.compression);
+    buf_free(&st.flash);
+    buf_free(&st.latency);
     return e;
 }
 

@@ -19,6 +19,7 @@ static const struct {
 #define VARIABLES (sizeof variables / sizeof *variables)
 
 #define NO_COMPRESSION "selects memcached's slab classes, which turn compression off"
+#define NO_TUNING      "no effect; flash needs no tuning"
 
 /* Settings that need attention after the move. */
 static const struct {
@@ -36,6 +37,16 @@ static const struct {
     [SETTING_slab_sizes] = { false, NO_COMPRESSION },
     [SETTING_unix_socket] = { false, "the service can create sockets in /run/magpie" },
     [SETTING_memory_file] = { false, "must be writable by the service" },
+    [SETTING_flash_path] = { false, "must be writable by the service, as /var/cache/magpie is" },
+    [SETTING_ext_item_age] = { true, NO_TUNING },
+    [SETTING_ext_low_ttl] = { true, NO_TUNING },
+    [SETTING_ext_recache_rate] = { true, NO_TUNING },
+    [SETTING_ext_wbuf_size] = { true, NO_TUNING },
+    [SETTING_ext_compact_under] = { true, NO_TUNING },
+    [SETTING_ext_drop_under] = { true, NO_TUNING },
+    [SETTING_ext_max_sleep] = { true, NO_TUNING },
+    [SETTING_ext_max_frag] = { true, NO_TUNING },
+    [SETTING_ext_drop_unread] = { true, NO_TUNING },
     [SETTING_auth_file] = { false, "must be readable by user magpie" },
     [SETTING_tls_key] = { false, "must be readable by user magpie" },
 };

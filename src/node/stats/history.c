@@ -17,16 +17,29 @@
 
 /* The columns before COUNTERS hold growth during the sample; the others hold a level. */
 enum column {
-    MS, READS, HITS, WRITES, EVICTIONS, ERRORS, UNANSWERED, REJECTED, RECEIVED, SENT, CPU,
+    MS, READS, HITS, WRITES, EVICTIONS, ERRORS, UNANSWERED, REJECTED, RECEIVED, SENT,
+    FLASH_HITS, FLASH_READ, FLASH_WRITTEN, CPU,
     COUNTERS,
     CONNECTIONS = COUNTERS, MEMORY, LIMIT, IDLE, P50, P99, P999, SAVED,
+    FLASH_USED, FLASH_SIZE, FLASH_P50, FLASH_P99,
     COLUMNS
 };
 
-static const char column_names[] =
-    "ms,reads,hits,writes,evictions,errors,unanswered,rejected,received_bytes,sent_bytes,cpu_us,"
-    "connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us,p99_us,p999_us,"
-    "saved_bytes";
+#define COLUMN_NAMES(flash_counters, flash_levels)                                            \
+    "ms,reads,hits,writes,evictions,errors,unanswered,rejected,received_bytes,sent_bytes,"    \
+    flash_counters "cpu_us,connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us," \
+    "p99_us,p999_us,saved_bytes" flash_levels
+
+static const char column_names[] = COLUMN_NAMES("", "");
+static const char column_names_with_flash[] =
+    COLUMN_NAMES("flash_hits,flash_read_bytes,flash_written_bytes,",
+                 ",flash_bytes,flash_limit_bytes,flash_p50_us,flash_p99_us");
+
+static bool
+column_is_of_flash(enum column c)
+{
+    return (c >= FLASH_HITS && c < CPU) || c >= FLASH_USED;
+}
 
 /* Node states that cause an event when they begin and end. */
 static const struct {
@@ -37,6 +50,7 @@ static const struct {
     { M_NO_MEMORY, "refusing", "refusing_ended" },
     { M_REJECTED_CONNS, "rejecting", "rejecting_ended" },
     { M_DISK_FAILED, "disk_failed", "disk_failed_ended" },
+    { M_FLASH_STATE, "flash_degraded", "flash_degraded_ended" },
     { M_CLUSTER_MINORITY, "minority", "minority_ended" },
     { M_QUORUM_REFUSED, "quorum_refused", "quorum_refused_ended" },
     { M_CLUSTER_ORPHANED, "orphaned", "orphaned_ended" },
@@ -65,6 +79,7 @@ struct history {
     uint32_t     step;
     int64_t      total[COUNTERS];
     struct waits waits;
+    int64_t      flash_waits[LATENCY_BOUNDS + 1];
     int64_t      evicted[CLASS_IDS];
     double       idle_sum, idle_weight;
     int64_t      symptom[CONDITIONS];
@@ -140,6 +155,9 @@ counters_take(const struct node *n, const int64_t *m, usec_t now, struct sample 
         [REJECTED] = m[M_REJECTED_CONNS],
         [RECEIVED] = m[M_BYTES_READ],
         [SENT] = m[M_BYTES_WRITTEN],
+        [FLASH_HITS] = m[M_FLASH_HITS],
+        [FLASH_READ] = m[M_FLASH_BYTES_READ],
+        [FLASH_WRITTEN] = m[M_FLASH_BYTES_WRITTEN],
     };
     usec_t user = 0, system = 0;
 
@@ -230,6 +248,25 @@ waits_take(const struct node *n, struct sample *ret)
     ret->value[P999] = waits_quantile(counts, 0.999);
 }
 
+static void
+flash_take(const struct node *n, const struct metrics_sum *m, struct sample *ret)
+{
+    int64_t now[LATENCY_BOUNDS + 1] = { 0 }, *last = n->history->flash_waits;
+    double counts[LATENCY_BOUNDS + 1];
+
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        waits_add(now, &n->workers[i]->latency->kind[LATENCY_FLASH]);
+    }
+    for (size_t i = 0; i <= LATENCY_BOUNDS; i++) {
+        counts[i] = (double)(now[i] - last[i]);
+        last[i] = now[i];
+    }
+    ret->value[FLASH_USED] = (float)m->value[M_FLASH_BYTES];
+    ret->value[FLASH_SIZE] = (float)m->value[M_FLASH_LIMIT];
+    ret->value[FLASH_P50] = waits_quantile(counts, 0.5);
+    ret->value[FLASH_P99] = waits_quantile(counts, 0.99);
+}
+
 void
 history_sample(struct node *n, usec_t now, usec_t wall)
 {
@@ -248,6 +285,9 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     store_get_stats(n->store, &store);
     counters_take(n, m.value, now, &s);
     waits_take(n, &s);
+    if (settings_has_flash(n->settings)) {
+        flash_take(n, &m, &s);
+    }
     h->idle_sum *= IDLE_DECAY;
     h->idle_weight *= IDLE_DECAY;
     if (s.value[EVICTIONS] > 0) {
@@ -288,7 +328,7 @@ history_flash_limit(struct history *h)
 typedef void emit_fn(void *arg, const char *key, const char *value);
 
 static void
-samples_each(struct history *h, int64_t since, emit_fn *emit, void *arg)
+samples_each(struct history *h, int64_t since, bool has_flash, emit_fn *emit, void *arg)
 {
     char key[32] = "samples:", text[COLUMNS * (NUM_PRINT_MAX + 1)];
     const size_t prefix = strlen(key);
@@ -310,10 +350,13 @@ samples_each(struct history *h, int64_t since, emit_fn *emit, void *arg)
         if (s.step != step) {
             continue; /* the node did not run, or the clock was set */
         }
-        for (int i = 0; i < COLUMNS; i++) {
-            len += num_print_i64(text + len, (int64_t)s.value[i]);
-            text[len++] = i < COLUMNS - 1 ? ',' : '\0';
+        for (enum column c = 0; c < COLUMNS; c++) {
+            if (has_flash || !column_is_of_flash(c)) {
+                len += num_print_i64(text + len, (int64_t)s.value[c]);
+                text[len++] = ',';
+            }
         }
+        text[len - 1] = '\0';
         key[prefix + num_print_i64(key + prefix, step * HISTORY_STEP)] = '\0';
         emit(arg, key, text);
     }
@@ -346,9 +389,11 @@ events_each(struct history *h, int64_t since, emit_fn *emit, void *arg)
 }
 
 void
-history_each(struct history *h, int64_t since, emit_fn *emit, void *arg)
+history_each(const struct node *n, int64_t since, emit_fn *emit, void *arg)
 {
-    emit(arg, "columns", column_names);
-    samples_each(h, since, emit, arg);
-    events_each(h, since, emit, arg);
+    bool has_flash = settings_has_flash(n->settings);
+
+    emit(arg, "columns", has_flash ? column_names_with_flash : column_names);
+    samples_each(n->history, since, has_flash, emit, arg);
+    events_each(n->history, since, emit, arg);
 }

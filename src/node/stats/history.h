@@ -36,5 +36,5 @@ void history_note(struct history *h, usec_t wall, const char *what, node_id id, 
 const char *history_flash_limit(struct history *h);
 
 /* Emits the rows of "stats history", without samples and events before since (Unix seconds). */
-void history_each(struct history *h, int64_t since,
+void history_each(const struct node *n, int64_t since,
                   void (*emit)(void *arg, const char *key, const char *value), void *arg);

@@ -409,7 +409,7 @@ stats_history(struct worker *w, const struct command *c, const struct words *wor
         return;
     }
     sink_init(&s, w, c);
-    history_each(w->node->history, since, stats_emit, &s);
+    history_each(w->node, since, stats_emit, &s);
     sink_finish(&s, r);
 }
 

@@ -107,6 +107,33 @@ Test(admin_cluster, resyncing_node_is_ready_if_it_has_a_place_and_others_serve)
     }
 }
 
+Test(admin_cluster, bad_flash_device_is_named_and_fails_no_probe)
+{
+    static const struct {
+        const char *rows, *json;
+    } row[] = {
+        { "STAT flash no\r\nEND\r\n", "" },
+        { "STAT state ok\r\nEND\r\n", ",\"flash\":\"ok\"" },
+        { "STAT state slow\r\nEND\r\n",
+          ",\"flash\":\"slow\",\"problem\":\"the flash device is slow\"" },
+        { "STAT state failing\r\nEND\r\n",
+          ",\"flash\":\"failing\",\"problem\":\"the flash device is failing\"" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct fake_answer answers[] = { { "stats cluster", "STAT cluster no\r\nEND\r\n" },
+                                         { "stats persist", "STAT persist no\r\nEND\r\n" },
+                                         { "stats flash", row[i].rows },
+                                         { 0 } };
+        char want[160];
+
+        snprintf(want, sizeof want, "{\"live\":true,\"ready\":true,\"state\":\"ready\"%s}",
+                 row[i].json);
+        fake_answers = answers;
+        expect(&fake_admin, "/health", 200, want);
+    }
+}
+
 Test(admin_cluster, members_and_their_shares)
 {
     char cluster[1024];

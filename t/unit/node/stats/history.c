@@ -211,3 +211,25 @@ Test(history, newest_events_replace_the_oldest_and_long_labels_are_cut)
     cr_expect(eq(u32, occurrences(say("stats history\r\n"), "started"), 0));
     cr_expect(eq(u32, occurrences(d.got.ptr, ",died,00000000000000ab,xxx"), HISTORY_EVENTS));
 }
+
+Test(history, node_with_flash_has_more_columns)
+{
+    pass(1);
+    cr_expect(eq(u32, occurrences(say("stats history\r\n"), "flash"), 0));
+    cr_expect(eq(llong, value(5, "limit_bytes"), 4 << 20));
+    cr_assert(eq(int, settings_set(&n.settings, "flash_path", "/f:64m", NULL), ERR_OK));
+    metric_add(&n.worker->metrics, M_FLASH_HITS, 3);
+    metric_add(&n.node->flash, M_FLASH_BYTES_WRITTEN, 4096);
+    metric_set(&n.node->flash, M_FLASH_LIMIT, 64 << 20);
+    metric_set(&n.node->flash, M_FLASH_STATE, 1);
+    latency_add(n.worker, LATENCY_FLASH, 150, 1);
+    pass(2);
+    cr_expect(eq(llong, value(10, "flash_hits"), 3));
+    cr_expect(eq(llong, value(10, "flash_written_bytes"), 4096));
+    cr_expect(eq(llong, value(10, "limit_bytes"), 4 << 20));
+    cr_expect(eq(llong, value(10, "flash_limit_bytes"), 64 << 20));
+    cr_expect(eq(llong, value(10, "flash_p50_us"), 150));
+    cr_expect(eq(llong, value(15, "flash_p50_us"), 0));
+    cr_expect(lt(llong, value(10, "p999_us"), 100), "a read of the device is no command");
+    cr_expect(eq(u32, occurrences(say("stats history\r\n"), ",flash_degraded,"), 1));
+}
