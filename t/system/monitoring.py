@@ -56,15 +56,16 @@ def names_are_there(port):
         with open(os.path.join(FILES, name)) as file:
             used = set(re.findall(r"\bmagpie_\w+", file.read()))
         tap.is_(used - told, set(), "%s names metrics that there are" % name)
-    with open(os.path.join(FILES, "grafana.json")) as file:
-        panels = json.load(file)["panels"]
+    panels = grafana.panels() + grafana.panels("Flash")
     tap.is_(len({panel["id"] for panel in panels}), len(panels), "each panel has its own id")
     with open(os.path.join(TOP, "src", "admin", "page", "charts.js")) as file:
-        charts = re.findall(r'title: "(.*)",\n *hint: "(.*)"', file.read())
-    words = [(panel["title"], panel.get("description")) for panel in panels
-             if panel["type"] == "timeseries"]
-    tap.ok(charts and words[:len(charts)] == charts,
-           "Grafana has the dashboard's charts, in the same order and words", (charts, words))
+        lists = file.read().split("const FLASH_CHARTS")
+    for row, text in zip((None, "Flash"), lists, strict=True):
+        charts = re.findall(r'title: "(.*)",\n *hint: "(.*)"', text)
+        words = [(panel["title"], panel.get("description")) for panel in grafana.panels(row)
+                 if panel["type"] == "timeseries"]
+        tap.ok(charts and words[:len(charts)] == charts,
+               "Grafana has the dashboard's charts, in the same order and words", (charts, words))
 
 
 def promtool_agrees(port):
@@ -240,7 +241,8 @@ def two_releases_share_a_prometheus(_):
 def main():
     """One node, and everything that looks at it."""
     port = free_ports(1)[0]
-    with Server("--http=127.0.0.1:%d" % port) as server:
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
+            Server("--http=127.0.0.1:%d" % port, "-o", f"ext_path={folder}/flash:64m") as server:
         with server.conn() as conn:
             conn.set(b"key", b"value")
             conn.get(b"key")

@@ -281,6 +281,14 @@ def disk():
         return [(before, {**scrape(s), **{name: scrape_when(s, name)[name] for name in both}})]
 
 
+def flash_slow():
+    """A node with flash, if its device were slow."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
+            Server(HTTP, "-o", f"ext_path={folder}/flash:64m") as s:
+        before = scrape(s)
+    return [(before, {**before, "magpie_flash_state": before["magpie_flash_state"] + 1})]
+
+
 def forwarding():
     """The owner of half of the keys stands still, and has not been declared dead."""
     with Cluster(2, http="127.0.0.1:0", replicas=1) as c:
@@ -431,6 +439,7 @@ CONDITIONS = [
     ("versions differ", versions, "VersionsDiffer"),
     ("files are set aside", aside, "DiskAside"),
     ("the disk is full", disk, "DiskFailed DiskBehind"),
+    ("flash is slow", flash_slow, "FlashDegraded"),
     ("a certificate ends", certificate, "CertificateEnds"),
     ("a primary hangs", forwarding, "ForwardingFails"),
     ("new items are evicted", evicts_early, "EvictsEarly"),

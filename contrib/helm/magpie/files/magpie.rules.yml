@@ -78,7 +78,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Only {{ $value | humanizePercentage }} of the hits of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} would survive the loss of a node"
-          description: "magpiectl status names the node. If the cluster is in sync, raise memory_limit or add a node."
+          description: "magpiectl status names the node. If the cluster is in sync, raise memory_limit or add a node. With flash, status also says whether memory or flash is short."
       - alert: MagpieViewsDiffer
         # A standalone node has no members.
         expr: >
@@ -149,6 +149,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of files set aside"
           description: "List them with magpiectl aside. Load them with magpiectl restore, or delete them."
+      - alert: MagpieFlashDegraded
+        # A bad device works for some seconds at a time.
+        expr: max_over_time(magpie_flash_state[2m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The flash device of {{ $labels.instance }} is {{ if eq $value 1.0 }}slow{{ else }}failing{{ end }}"
+          description: "Clients are served, with more misses. The log has the reason. Check the device for errors, free space and load; a restart does not help."
       - alert: MagpieCertificateEnds
         # Short-lived (ACME) certificates alert only in the last sixth of their validity.
         expr: >
@@ -176,8 +184,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Memory is full on {{ $labels.instance }}. Items last used {{ $value }} s ago are evicted"
-          description: "Clients miss items that they used a moment ago. Raise memory_limit or add a node."
+          summary: "The cache is full on {{ $labels.instance }}. Items last used {{ $value }} s ago are evicted"
+          description: "Clients miss items that they used a moment ago. Raise memory_limit or add a node. With flash, magpiectl status says whether memory or flash is short."
       - alert: MagpieRefusesWrites
         expr: rate(magpie_refused_total{reason="no_memory"}[5m]) > 0
         for: 5m
