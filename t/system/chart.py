@@ -45,6 +45,7 @@ SAMPLES = {
     "extraEnvVars": [{"name": "MAGPIE_THREADS", "value": "2"}],
     "extraVolumeMounts": [{"name": "extra", "mountPath": "/extra"}],
     "extraVolumes": [{"name": "extra", "emptyDir": {}}],
+    "flash.size": "20Gi",
     "gateway.affinity": {"podAffinity": {}},
     "gateway.memoryLimit": "64Mi",
     "gateway.resources": {"limits": {"cpu": 2}},
@@ -94,7 +95,7 @@ SAMPLES = {
 # The values that a value needs, by a pattern of its name.  The first match applies.
 NEEDS = [
     (r"(auth|redis|tls|persistence|startupProbe|metrics\.\w+)\.(?!enabled)", r"\1.enabled=true"),
-    (r"(gateway|networkPolicy)\.(?!enabled)", r"\1.enabled=true"),
+    (r"(flash|gateway|networkPolicy)\.(?!enabled)", r"\1.enabled=true"),
     (r"clusterDomain", "tls.enabled=true"),
     (r"extraVolumeMounts", "extraVolumes[0].name=extra"),
     (r"global\..*torageClass", "persistence.enabled=true"),
@@ -231,6 +232,8 @@ def values_that_cannot_work_are_refused():
             ("persistence.enabled=true,persistence.size=4400M", "4400Mi"),
             ("gateway.enabled=true,gateway.memoryLimit=200Mi", "gateway.memoryLimit (200Mi)"),
             ("gateway.enabled=true,image.tag=0.2.0", "newer than 0.2.0"),
+            ("flash.enabled=true,image.tag=0.2.0", "newer than 0.2.0"),
+            ("flash.enabled=true,flash.size=10Mi", "from 16Mi to 16Ti"),
             ("terminationGracePeriodSeconds=10", "killed while it stops"),
             ("terminationGracePeriodSeconds=99,extraArgs={--drain-timeout=1m}", "at least 135"),
             ("auth.enabled=true,metrics.serviceMonitor.enabled=true,"
@@ -306,6 +309,28 @@ def sizes_follow_the_memory():
         tap.is_((claim["spec"]["resources"]["requests"]["storage"],
                  variables(pod)["MAGPIE_DRAIN_TIMEOUT"], pod["terminationGracePeriodSeconds"]),
                 (volume, "%ds" % drain, grace), values or "the defaults")
+
+
+def flash_has_a_volume_of_its_own():
+    """Loki's chart gives its chunk cache these arguments, and 1.2 times -m as its limit."""
+    loki = "resources.limits.memory=9830Mi,extraArgs={-m,8192,-I,5m,-c,16384},flash.size=10G"
+    for values, volumes, file, drain in (
+            ("", {"flash": "11Gi"}, 10137, 547),
+            ("persistence.enabled=true,flash.size=100Gi", {"data": "5Gi", "flash": "100Gi"},
+             92160, 3110),
+            (loki, {"flash": "10G"}, 8582, 2061)):
+        objects = render("flash.enabled=true,gateway.enabled=true," + values)
+        pod = pod_of(objects)
+        claims = {claim["metadata"]["name"]: claim["spec"]["resources"]["requests"]["storage"]
+                  for claim in objects["StatefulSet"]["spec"]["volumeClaimTemplates"]}
+        mounts = {row["mountPath"]: row["name"] for row in pod["containers"][0]["volumeMounts"]}
+        tap.is_((claims, mounts["/flash"], variables(pod)["MAGPIE_FLASH_PATH"],
+                 variables(pod)["MAGPIE_DRAIN_TIMEOUT"]),
+                (volumes, "flash", "/flash/values:%dm" % file, "%ds" % drain), values or "defaults")
+    tap.ok({"name": mounts[variables(pod)["RUNTIME_DIRECTORY"]], "emptyDir": {"medium": "Memory"}}
+           in pod["volumes"], "the live map is in memory that outlives the container")
+    tap.ok("flash" not in json.dumps(objects["DaemonSet"]).lower(), "gateways have no flash")
+    tap.is_(warnings("flash.enabled=true," + loki), [], "Loki's memory limit is enough")
 
 
 def magpied_gets_the_memory_that_kubernetes_means():
@@ -417,6 +442,21 @@ def volumes_grow_as_the_error_says(kubectl, top):
             "the new StatefulSet has larger volumes", text)
 
 
+def flash_volume_keeps_its_size(kubectl, top):
+    release = Release(kubectl, top, "flash", CHART, "persistence.enabled=true,flash.enabled=true")
+    before = release.spec()["volumeClaimTemplates"]
+    for values, said in (("flash.size=20Gi", "flash.size of a StatefulSet cannot change from 11Gi"),
+                         ("flash.storageClass=fast", "flash.storageClass of a StatefulSet"),
+                         ("flash.enabled=false", "flash.enabled of a StatefulSet"),
+                         ("resources.limits.memory=700Mi", "deployed")):
+        text = release.upgrade(values, "--reuse-values")
+        tap.ok(said in text, "upgrade with %s: %s" % (values, said), text)
+    spec = release.spec()
+    file = variables(spec["template"]["spec"])["MAGPIE_FLASH_PATH"]
+    tap.is_((spec["volumeClaimTemplates"], file),
+            (before, "/flash/values:10137m"), "with less memory, the volumes and the file stay")
+
+
 def api_server_takes_the_chart():
     if not has("API server", "etcd", "kube-apiserver", "kubectl", "openssl"):
         return
@@ -426,6 +466,7 @@ def api_server_takes_the_chart():
         tap.guarded(every_value_has_an_effect, kubectl)
         tap.guarded(released_chart_upgrades, kubectl, top)
         tap.guarded(volumes_grow_as_the_error_says, kubectl, top)
+        tap.guarded(flash_volume_keeps_its_size, kubectl, top)
 
 
 def main():
@@ -434,7 +475,8 @@ def main():
         tap.skip_all("PyYAML is not installed")
     tap.run([values_of_other_charts_mean_the_same, values_that_cannot_work_are_refused,
              harmless_values_only_warn, chart_and_magpied_need_the_same_memory,
-             sizes_follow_the_memory, magpied_gets_the_memory_that_kubernetes_means,
+             sizes_follow_the_memory, flash_has_a_volume_of_its_own,
+             magpied_gets_the_memory_that_kubernetes_means,
              each_release_alerts_for_its_own_pods, api_server_takes_the_chart]
             if has("chart", "helm") else [])
 

@@ -23,7 +23,7 @@ global:
   # Overrides image.registry, unless image.repository names a registry.
   imageRegistry: ""
   imagePullSecrets: []
-  # The first that is set is the default of persistence.storageClass.
+  # The first that is set is the default of persistence.storageClass and flash.storageClass.
   storageClass: ""
   defaultStorageClass: ""
 
@@ -152,6 +152,16 @@ persistence:
   labels: {}
   annotations: {}
   selector: {}
+
+# Move cold values to a second volume of each pod, which should be a fast SSD.  Cannot be changed
+# after the installation.
+flash:
+  enabled: false
+  # Of the volume; the file takes 90 % of it.  Empty: ten times the memory for items, and at least
+  # 1Gi.  An upgrade keeps the size.
+  size: ""
+  # Empty: the cluster's default.  "-": no class.
+  storageClass: ""
 
 # Every pod serves /metrics on port 8080.
 metrics:

@@ -25,6 +25,9 @@
 {{- if (.Values.gateway).enabled }}
 {{- include "magpie.validateGateway" . }}
 {{- end }}
+{{- if (.Values.flash).enabled }}
+{{- include "magpie.validateFlash" . }}
+{{- end }}
 {{- if include "magpie.existing" . | fromJson }}
 {{- include "magpie.validateChange" . }}
 {{- else if and (not .Release.IsUpgrade) (ne (toString .Values.strict) "false") }}
@@ -47,6 +50,17 @@
 {{- end }}
 {{- end }}
 
+{{/* Ends the rendering if flash cannot work. */}}
+{{- define "magpie.validateFlash" -}}
+{{- $file := (include "magpie.sizes" . | fromJson).flash | int }}
+{{- if include "magpie.isOldImage" . }}
+{{- fail "flash.enabled needs an image that is newer than 0.2.0" }}
+{{- end }}
+{{- if or (lt $file 16) (gt $file 16777216) }}
+{{- fail (printf "flash.size gives a file of %dMi, which must have from 16Mi to 16Ti" $file) }}
+{{- end }}
+{{- end }}
+
 {{/* Ends the rendering if the existing StatefulSet cannot take the values. */}}
 {{- define "magpie.validateChange" -}}
 {{- $old := (include "magpie.existing" . | fromJson).spec -}}
@@ -58,21 +72,28 @@
 {{- if and (eq (toString (.Values.updateStrategy).type) "OnDelete") $old.updateStrategy.rollingUpdate }}
 {{- fail (print "Helm cannot change the updateStrategy of a StatefulSet to OnDelete: " $recreate) }}
 {{- end }}
-{{- if eq (empty $old.volumeClaimTemplates) .Values.persistence.enabled }}
-{{- fail (print "persistence.enabled of a StatefulSet cannot change: " $recreate) }}
+{{- range $key, $name := dict "persistence" "data" "flash" "flash" }}
+{{- $values := get $.Values $key | default dict }}
+{{- $claim := list $ $name | include "magpie.existingClaim" | fromJson }}
+{{- if ne (empty $claim) (empty $values.enabled) }}
+{{- fail (print $key ".enabled of a StatefulSet cannot change: " $recreate) }}
+{{- end }}
+{{- if $claim }}
+{{- $size := $claim.resources.requests.storage }}
+{{- if ne (include "magpie.mebibytes" $size) ($values.size | default $size | include "magpie.mebibytes") }}
+{{- fail (printf "%s.size of a StatefulSet cannot change from %s: expand its claims, %s" $key $size $recreate) }}
+{{- end }}
+{{- with $values.storageClass }}
+{{- if not (has (get $claim "storageClassName") (list . (trimPrefix "-" .))) }}
+{{- fail (print $key ".storageClass of a StatefulSet cannot change: install a second release") }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- if .Values.persistence.enabled }}
 {{- $volume := include "magpie.volume" . | fromJson }}
 {{- $has := include "magpie.mebibytes" $volume.size | int }}
 {{- $sizes := include "magpie.sizes" . | fromJson }}
-{{- if ne $has (.Values.persistence.size | default $volume.size | include "magpie.mebibytes" | int) }}
-{{- fail (printf "persistence.size of a StatefulSet cannot change from %s: expand its claims, %s" $volume.size $recreate) }}
-{{- end }}
-{{- with .Values.persistence.storageClass }}
-{{- if not (has (get $volume "storageClassName") (list . (trimPrefix "-" .))) }}
-{{- fail "persistence.storageClass of a StatefulSet cannot change: install a second release" }}
-{{- end }}
-{{- end }}
 {{- $grows := gt (int $sizes.items) (first $old.template.spec.containers | include "magpie.itemsOf" | int) }}
 {{- if and $grows (lt $has (int $sizes.volume)) (ne (toString .Values.strict) "false") }}
 {{- fail (printf "volumes of %s are too small for this memory: expand the claims to %dMi, %s" $volume.size (int $sizes.volume) $recreate) }}

@@ -1,4 +1,4 @@
-{{/* Derives the volume and the time to stop from the memory of a pod. */}}
+{{/* Derives the volumes and the time to stop from the memory of a pod. */}}
 
 {{/* A Kubernetes quantity such as 1400Mi, 1400M or 1.5e9, in MiB and rounded down. */}}
 {{- define "magpie.mebibytes" -}}
@@ -68,6 +68,7 @@ The sizes of a pod, as JSON:
   items        MiB of memory for items
   process      MiB that magpied may need with them; 0 if it fits them to the limit itself
   volume       MiB that the data directory may need
+  flash        MiB of the file on the volume for flash, or 0
   fullDrain    seconds of drain_timeout in which a full pod hands over all items
   drain, grace seconds of drain_timeout and of the grace period
 */}}
@@ -75,6 +76,10 @@ The sizes of a pod, as JSON:
 {{- $args := include "magpie.args" . | fromJsonArray -}}
 {{- $env := prepend (.Values.extraEnvVars | default list) (dict "name" "MAGPIE_MEMORY_LIMIT" "value" (include "magpie.memoryLimit" .)) -}}
 {{- $items := dict "args" $args "env" $env "resources" .Values.resources | include "magpie.itemsOf" | int -}}
+{{- $flash := 0 -}}
+{{- if (.Values.flash).enabled }}
+{{- $flash = div ((list . $items | include "magpie.flashClaim" | fromJson).size | include "magpie.mebibytes" | mul 9) 10 }}
+{{- end }}
 
 {{- /* Tables, code and buffers, as in src/settings/settings_memory.c.  In 80ths of a MiB. */ -}}
 {{- $value := list $args $env "item_size_max|max_item_size" | include "magpie.setting" | default "1m" -}}
@@ -87,7 +92,7 @@ The sizes of a pod, as JSON:
 {{- $density := list $args $env "compression" | include "magpie.setting" | eq "no" | ternary 1 7 -}}
 {{- $rate := list $args $env "resync_rate|copy_rate" | include "magpie.setting" | default "64m" -}}
 {{- $rate = list $rate "" | include "magpie.settingMebibytes" | max 1 -}}
-{{- $fullDrain := divf (mul 2 $density $items) $rate | ceil | max 60 | min 86400 -}}
+{{- $fullDrain := divf (mul $density $items | add $flash | mul 2) $rate | ceil | max 60 | min 86400 -}}
 
 {{- /* A stop takes 5 s of preStop, twice drain_timeout, and 10 s. */ -}}
 {{- $grace := int .Values.terminationGracePeriodSeconds -}}
@@ -96,21 +101,42 @@ The sizes of a pod, as JSON:
 {{- with list $args $env "drain_timeout" | include "magpie.setting" }}{{ $drain = include "magpie.seconds" . | int }}{{ end }}
 {{- $grace = $grace | default (mul 2 $drain | add 15) -}}
 
-{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "fullDrain" $fullDrain "drain" $drain "grace" $grace | toJson -}}
+{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "flash" $flash "fullDrain" $fullDrain "drain" $drain "grace" $grace | toJson -}}
+{{- end }}
+
+{{/* The spec of a volumeClaimTemplate of the existing StatefulSet, as JSON.  Takes the context and its name. */}}
+{{- define "magpie.existingClaim" -}}
+{{- $spec := dict -}}
+{{- range ((first . | include "magpie.existing" | fromJson).spec).volumeClaimTemplates }}
+{{- if eq .metadata.name (last $) }}{{ $spec = .spec }}{{ end }}
+{{- end }}
+{{- toJson $spec -}}
 {{- end }}
 
 {{/*
 The size and storageClassName of a pod's volume, as JSON.  Kubernetes cannot change those of an
-existing StatefulSet, so they stay.  5Gi is the least, as it was the default of version 0.2.0.
+existing StatefulSet, so they stay.  Takes the context, the volume's name, its values and its default
+size in GiB.
 */}}
-{{- define "magpie.volume" -}}
-{{- $needed := (include "magpie.sizes" . | fromJson).volume -}}
-{{- $size := .Values.persistence.size | default (divf $needed 1024 | ceil | max 5 | printf "%dGi") -}}
-{{- $class := coalesce .Values.persistence.storageClass (.Values.global).storageClass (.Values.global).defaultStorageClass -}}
-{{- $volume := dict "size" $size -}}
+{{- define "magpie.claim" -}}
+{{- $top := first . -}}
+{{- $values := index . 2 -}}
+{{- $class := coalesce $values.storageClass ($top.Values.global).storageClass ($top.Values.global).defaultStorageClass -}}
+{{- $volume := dict "size" ($values.size | default (last . | printf "%dGi")) -}}
 {{- with $class }}{{ $_ := set $volume "storageClassName" (eq . "-" | ternary "" .) }}{{ end }}
-{{- range ((include "magpie.existing" . | fromJson).spec).volumeClaimTemplates }}
-{{- $volume = set (pick .spec "storageClassName") "size" .spec.resources.requests.storage }}
+{{- with list $top (index . 1) | include "magpie.existingClaim" | fromJson }}
+{{- $volume = set (pick . "storageClassName") "size" .resources.requests.storage }}
 {{- end }}
 {{- toJson $volume -}}
+{{- end }}
+
+{{/* The claim for the data directory.  5Gi is the least, as it was the default of version 0.2.0. */}}
+{{- define "magpie.volume" -}}
+{{- $needed := (include "magpie.sizes" . | fromJson).volume -}}
+{{- list . "data" .Values.persistence (divf $needed 1024 | ceil | max 5) | include "magpie.claim" -}}
+{{- end }}
+
+{{/* The claim for flash.  Takes the context and the MiB for items. */}}
+{{- define "magpie.flashClaim" -}}
+{{- list (first .) "flash" (first .).Values.flash (divf (mul 10 (last .)) 1024 | ceil | max 1) | include "magpie.claim" -}}
 {{- end }}

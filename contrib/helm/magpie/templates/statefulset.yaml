@@ -84,6 +84,11 @@ spec:
             {{- if .Values.persistence.enabled }}
             - {name: MAGPIE_DATA_DIR, value: /data/magpie}
             {{- end }}
+            {{- if $sizes.flash }}
+            - {name: MAGPIE_FLASH_PATH, value: "/flash/values:{{ int $sizes.flash }}m"}
+            # After a crash of the container, the node finds there which values are still valid.
+            - {name: RUNTIME_DIRECTORY, value: /run/magpie-flash}
+            {{- end }}
           {{- include "magpie.env" . | indent 10 }}
           ports:
             - {name: memcached, containerPort: 11211}
@@ -106,24 +111,33 @@ spec:
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           {{- include "magpie.unlessDisabled" (list "securityContext" .Values.containerSecurityContext) | nindent 10 }}
-          {{- if or .Values.persistence.enabled (include "magpie.mounts" .) }}
+          {{- if or .Values.persistence.enabled $sizes.flash (include "magpie.mounts" .) }}
           volumeMounts:
             {{- if .Values.persistence.enabled }}
             - {name: data, mountPath: /data}
+            {{- end }}
+            {{- if $sizes.flash }}
+            - {name: flash, mountPath: /flash}
+            - {name: magpie-flash-map, mountPath: /run/magpie-flash}
             {{- end }}
             {{- include "magpie.mounts" . | indent 12 }}
           {{- end }}
         {{- with .Values.sidecars }}
         {{- tpl (toYaml .) $ | nindent 8 }}
         {{- end }}
-      {{- with include "magpie.volumes" . }}
+      {{- if or $sizes.flash (include "magpie.volumes" .) }}
       volumes:
-        {{- indent 8 . }}
+        {{- if $sizes.flash }}
+        - name: magpie-flash-map
+          emptyDir: {medium: Memory}
+        {{- end }}
+        {{- include "magpie.volumes" . | indent 8 }}
       {{- end }}
-  {{- if .Values.persistence.enabled }}
-  {{- $volume := include "magpie.volume" . | fromJson }}
+  {{- if or .Values.persistence.enabled $sizes.flash }}
   # Immutable, and therefore without commonLabels.
   volumeClaimTemplates:
+    {{- if .Values.persistence.enabled }}
+    {{- $volume := include "magpie.volume" . | fromJson }}
     - metadata:
         name: data
         {{- include "magpie.given" (list .Values.persistence "labels" "annotations") | indent 8 }}
@@ -135,4 +149,17 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ $volume.size }}}
+    {{- end }}
+    {{- if $sizes.flash }}
+    {{- $volume := list . (int $sizes.items) | include "magpie.flashClaim" | fromJson }}
+    - metadata:
+        name: flash
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- if hasKey $volume "storageClassName" }}
+        storageClassName: {{ quote $volume.storageClassName }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ $volume.size }}}
+    {{- end }}
   {{- end }}
