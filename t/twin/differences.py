@@ -264,8 +264,8 @@ LIST = [
     Difference("tune-range", OURS + ": the ratio of automove and the shares of lru tune have the "
                "limits that they have as options", rb"(?:slabs automove ratio (?:-|[1-9])|"
                rb"lru tune (?:80|\d+ 0 |0 ))[^\n]*\n", rb"OK\r\n", rb"ERROR\r\n", parts=True),
-    Difference("stats-extstore", OURS + ": there is no extstore", rb"stats extstore *\r?\n",
-               rb"END\r\n", rb"ERROR\r\n"),
+    Difference("stats-extstore", OURS + ": without flash, as a memcached built without extstore",
+               rb"stats extstore *\r?\n", rb"END\r\n", rb"ERROR\r\n"),
     Difference("ma-quiet-create", OLD + ": answers, in spite of q, that a counter was created",
                rb"ma [^\n]*\n", rb"(?:HD|VA).*", rb"", parts=True,
                when=lambda s: {b"N", b"q"} <= flags(s)),
