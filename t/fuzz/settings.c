@@ -49,6 +49,22 @@ pair_check(void *arg, const char *key, const char *value)
     require(key[0] != '\0' && strlen(value) < SETTINGS_TEXT_MAX);
 }
 
+/* A list that passes the check has files, and these lie within the text. */
+static void
+flash_check(void)
+{
+    struct settings_flash_file files[SETTINGS_FLASH_FILES_MAX];
+    const char *list = now.flash.flash_path;
+    unsigned count = settings_flash_files(&now, files);
+
+    require((count > 0) == (list[0] != '\0' && settings_flash_check(&now, NULL) == ERR_OK));
+    for (unsigned i = 0; i < count; i++) {
+        require(files[i].path.len > 0 && files[i].path.ptr >= list &&
+                files[i].path.ptr + files[i].path.len < list + strlen(list));
+        require(files[i].bytes >= UINT64_C(16) << 20 && files[i].bytes <= UINT64_C(16) << 40);
+    }
+}
+
 /* What a node does with its settings when it starts. */
 static void
 start_check(void)
@@ -61,6 +77,7 @@ start_check(void)
     e = settings_refuse(&now, &why);
     require(e == ERR_OK || why.text[0] != '\0');
     (void)settings_has_geometry(&now);
+    flash_check();
     settings_each(&now, pair_check, NULL);
     settings_each_stat(&now, pair_check, NULL);
 }
