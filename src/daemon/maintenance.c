@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/panic.h"
 #include "daemon/client/worker_threads.h"
+#include "daemon/flash/flash_report.h"
 #include "daemon/os/heap.h"
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
@@ -33,6 +34,7 @@ struct maintenance {
     int64_t                trainings; /* at the last heap_trim() */
     unsigned               trims_left;
     usec_t                 trim_at;   /* the earliest time of the next */
+    unsigned               flash_troubles; /* that are logged */
     struct thread_worker thread;
 };
 
@@ -107,6 +109,7 @@ maintenance_step(struct maintenance *u)
         sleep = 0;
     }
     maintenance_trim(u, clock_now());
+    u->flash_troubles = flash_report(n, u->flash_troubles, from.now);
     history_sample(n, clock_now(), clock_wall());
     if (n->wal != NULL) {
         wal_buffer_put_evicted(n->wal, n->worker_count, u->ctx);

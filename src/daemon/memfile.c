@@ -4,7 +4,7 @@
 #include "daemon/memfile_tail.h"
 #include "node/node_setup.h"
 #include "store/store.h"
-#include "store/store_replication.h"
+#include "store/store_flash.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -77,7 +77,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
 {
     err_t e;
 
-    m->path = settings_is_gateway(s) ? "" : s->ext.memory_file;
+    m->path = settings_is_gateway(s) || settings_has_flash(s) ? "" : s->ext.memory_file;
     if (m->path[0] == '\0') {
         return ERR_OK;
     }
@@ -204,7 +204,11 @@ static void
 record_discard(void *arg, const struct store_record *r, uint8_t class_id)
 {
     (void)class_id;
-    (void)store_drop_foreign(arg, r->key, store_hash(r->key), UINT64_MAX);
+    if (r->place != 0) {
+        store_leave_over(arg, r->key);
+    } else {
+        (void)store_drop_foreign(arg, r->key, store_hash(r->key), UINT64_MAX);
+    }
 }
 
 bool

@@ -75,6 +75,7 @@ server_reserved_fds(const struct settings *s)
     reserved += s->tls.tls_cert[0] != '\0' ? 3 * (size_t)s->net.threads : 0;
     reserved += cluster_io_wanted(s) ? SERVER_CLUSTER_FDS(s->net.threads) : 0;
     reserved += cluster_io_wanted(s) && !settings_is_gateway(s) ? SERVER_GATEWAY_FDS : 0;
+    reserved += settings_has_flash(s) ? SETTINGS_FLASH_FILES_MAX + (size_t)s->net.threads : 0;
     reserved += strcmp(s->admin.http, "no") != 0 ? HTTP_FDS : 0;
     return reserved;
 }
@@ -264,6 +265,20 @@ server_drop_root(struct server *srv)
     return startup_confine(&srv->startup);
 }
 
+static err_t
+server_open_flash(struct server *srv, struct err_detail *d)
+{
+    struct flash_thread_config config = {
+        .node = srv->node,
+        .id = cluster_io_id(srv->gossip),
+        .has_data_dir = srv->persist != NULL,
+        .has_last_ring = srv->persist != NULL && persist_last_ring(srv->persist).len > 0,
+    };
+
+    server_events_bind_flash(srv, &config);
+    return flash_thread_open(&config, &srv->flash, d);
+}
+
 static int
 server_start(struct server *srv)
 {
@@ -285,9 +300,11 @@ server_start(struct server *srv)
     server_events_bind_workers(srv, &config);
     server_events_bind_persist(srv, &persist);
     e = persist_open(&persist, &srv->persist, &d);
+    e = e ? e : server_open_flash(srv, &d);
     if (e) {
         return startup_fail_to_open(e, &d);
     }
+    config.read_pool = flash_thread_pool(srv->flash);
     if (worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {
         return startup_fail(&d, EX_OSERR);
@@ -296,23 +313,12 @@ server_start(struct server *srv)
         cyrus_start(srv->node, srv->workers, &srv->cyrus, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
-    if (srv->persist == NULL) {
-        if (maintenance_start(srv->node, srv->workers, &srv->maintenance, &d)) {
-            return startup_fail(&d, EX_OSERR);
-        }
-        server_events_loaded(srv);
-        if (srv->gateway != NULL) {
-            library_pages_release();
-        }
-        return 0;
-    }
-    /* Maintenance starts later: it must not remove items during recovery (recovery_apply.h). */
-    if (persist_recover(srv->persist,
-                        cluster_io_was_whole_at(srv->gossip, persist_last_ring(srv->persist)),
-                        &d)) {
+    if (server_events_load(srv, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
-    server_events_recovers(srv);
+    if (srv->gateway != NULL) {
+        library_pages_release();
+    }
     return 0;
 }
 
@@ -341,6 +347,10 @@ server_stop(struct server *srv)
     }
     persist_close(srv->persist, snapshot_until);
     srv->persist = NULL;
+    if (srv->flash != NULL) { /* the same time again for the device's cache */
+        stop_deadline_extend(clock_now() + 2 * FLASH_THREAD_SAVE);
+        flash_thread_save(srv->flash);
+    }
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
     memfile_save(&srv->memfile, srv->node);
     process_remove_pid();
@@ -348,6 +358,8 @@ server_stop(struct server *srv)
     client_certs_close(srv->certs);
     srv->node = NULL;
     memfile_close(&srv->memfile);
+    flash_thread_free(srv->flash);
+    srv->flash = NULL;
     cluster_io_free(srv->gossip);
     srv->gossip = NULL;
     gateway_io_free(srv->gateway);
@@ -388,7 +400,7 @@ server_run(struct settings *settings)
         code = server_start(&srv);
     }
     if (code == 0) {
-        if (srv.state != SERVER_RECOVERING) {
+        if (!server_events_is_loading(&srv)) {
             startup_detach(&srv.startup);
         }
         srv.runs = true;

@@ -36,7 +36,7 @@ server_begin_stop(struct server *srv, bool graceful)
     (void)stop_deadline_start(srv->settings);
     srv->graceful = graceful || srv->gateway != NULL ||
                     (srv->gossip != NULL && srv->state != SERVER_LEAVING);
-    if (srv->gossip == NULL || srv->state == SERVER_LEAVING || srv->state == SERVER_RECOVERING) {
+    if (srv->gossip == NULL || srv->state == SERVER_LEAVING || server_events_is_loading(srv)) {
         loop_stop(&srv->loop);
         return;
     }
@@ -184,6 +184,7 @@ server_follow_settings(struct server *srv)
     }
 }
 
+static void server_look_at_flash(struct server *srv);
 static void server_look_at_disk(struct server *srv);
 
 void
@@ -198,6 +199,9 @@ server_events_poll(void *arg)
     server_obey(srv);
     if (store_is_asked(srv->node->store)) {
         maintenance_wake(srv->maintenance);
+    }
+    if (srv->state == SERVER_LOADING) {
+        server_look_at_flash(srv);
     }
     if (srv->persist != NULL) {
         server_look_at_disk(srv);
@@ -249,10 +253,16 @@ server_on_backlog(struct ev_loop *ev, struct ev_timer *w, int events)
     server_accept(w->data);
 }
 
-void
-server_events_recovers(struct server *srv)
+static void
+server_begin_loading(struct server *srv, enum server_state state)
 {
-    srv->state = SERVER_RECOVERING;
+    bool has_begun = server_events_is_loading(srv);
+
+    srv->state = state;
+    if (has_begun) {
+        return;
+    }
+    atomic_store_explicit(&srv->node->recovering, true, memory_order_relaxed);
     if (srv->gossip == NULL) {
         server_accept(srv);
         return;
@@ -277,9 +287,13 @@ server_serve(struct server *srv)
     }
 }
 
-void
-server_events_loaded(struct server *srv)
+/* The store is loaded: joins the cluster, or serves at once without one. */
+static void
+server_loaded(struct server *srv)
 {
+    struct flash_thread_found on_flash = flash_thread_found(srv->flash);
+
+    flash_thread_serve(srv->flash);
     if (srv->gossip != NULL && srv->persist != NULL) {
         uint64_t last = persist_last_version(srv->persist);
         struct slice facts = persist_last_ring(srv->persist);
@@ -287,7 +301,7 @@ server_events_loaded(struct server *srv)
         /* Also without records: the other nodes wait for all previous members. */
         if (last != 0 || facts.len > 0) {
             cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts,
-                             persist_was_damaged(srv->persist));
+                             persist_was_damaged(srv->persist) || !on_flash.is_whole);
         } else {
             ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
         }
@@ -299,6 +313,9 @@ server_events_loaded(struct server *srv)
         cluster_io_holds_memfile(srv->gossip, m->until, slice_of(m->ring.ptr, m->ring.len),
                                  m->is_damaged);
     }
+    if (srv->gossip != NULL && on_flash.ring.len > 0) {
+        cluster_io_holds_memfile(srv->gossip, on_flash.until, on_flash.ring, !on_flash.is_whole);
+    }
     if (srv->gossip != NULL) {
         srv->state = SERVER_JOINING;
         cluster_io_start(srv->gossip, srv->workers);
@@ -307,6 +324,56 @@ server_events_loaded(struct server *srv)
         gateway_io_start(srv->gateway, srv->workers);
     } else {
         server_serve(srv);
+    }
+}
+
+/* Continues the start after the flash file. */
+static err_t
+server_load_disk(struct server *srv, struct err_detail *d)
+{
+    if (srv->persist != NULL) {
+        usec_t whole_at = cluster_io_was_whole_at(srv->gossip, persist_last_ring(srv->persist));
+
+        /* Maintenance starts later: it must not remove items during recovery (recovery_apply.h). */
+        server_begin_loading(srv, SERVER_RECOVERING);
+        return persist_recover(srv->persist, whole_at, d);
+    }
+    srv->state = SERVER_STARTING;
+    err_t e = maintenance_start(srv->node, srv->workers, &srv->maintenance, d);
+    if (!e) {
+        server_loaded(srv);
+    }
+    return e;
+}
+
+err_t
+server_events_load(struct server *srv, struct err_detail *d)
+{
+    bool loads = flash_thread_is_loading(srv->flash);
+    err_t e;
+
+    if (loads) {
+        server_begin_loading(srv, SERVER_LOADING);
+    }
+    e = flash_thread_start(srv->flash, d);
+    return e || loads ? e : server_load_disk(srv, d);
+}
+
+static void
+server_look_at_flash(struct server *srv)
+{
+    struct err_detail d = { "out of memory for the values in the flash file" };
+
+    if (flash_thread_is_loading(srv->flash)) {
+        return;
+    }
+    if (flash_thread_found(srv->flash).has_failed || server_load_disk(srv, &d)) {
+        log_line(LOG_LEVEL_ERROR, "%s", d.text);
+        srv->state = SERVER_STARTING;
+        srv->code = EX_OSERR;
+        loop_stop(&srv->loop);
+    } else if (!server_events_is_loading(srv)) {
+        startup_detach(&srv->startup);
     }
 }
 
@@ -326,7 +393,7 @@ server_look_at_disk(struct server *srv)
             return;
         }
         startup_detach(&srv->startup);
-        server_events_loaded(srv);
+        server_loaded(srv);
     }
     if (persist_wants_stop(srv->persist) && srv->code == 0) {
         srv->code = EX_IOERR;
@@ -364,6 +431,18 @@ server_on_wal(void *arg)
 }
 
 static void
+server_on_flash_asked(void *arg)
+{
+    flash_thread_wake(((struct server *)arg)->flash);
+}
+
+static void
+server_on_flash_progress(void *arg, uint64_t workers)
+{
+    worker_threads_wake(((struct server *)arg)->workers, workers);
+}
+
+static void
 server_on_inquired(void *arg)
 {
     cyrus_wake(((struct server *)arg)->cyrus);
@@ -377,7 +456,9 @@ server_on_ended(void *arg)
 
     persist_unserve(srv->persist, slice_of(clean_stop.ptr, clean_stop.len));
     memfile_extend_ring(&srv->memfile, slice_of(clean_stop.ptr, clean_stop.len));
+    flash_thread_extend_ring(srv->flash, slice_of(clean_stop.ptr, clean_stop.len));
     buf_free(&clean_stop);
+    flash_thread_stop(srv->flash);
     cyrus_stop(srv->cyrus);
 }
 
@@ -388,6 +469,7 @@ server_on_ring(void *arg, struct slice facts)
 
     persist_set_ring(srv->persist, facts);
     memfile_set_ring(&srv->memfile, facts);
+    flash_thread_set_ring(srv->flash, facts);
 }
 
 static bool
@@ -395,6 +477,7 @@ server_on_discard(void *arg)
 {
     struct server *srv = arg;
 
+    flash_thread_set_ring(srv->flash, (struct slice){ 0 });
     return memfile_discard(&srv->memfile, srv->node);
 }
 
@@ -438,6 +521,7 @@ server_events_bind_workers(struct server *srv, struct worker_threads_config *c)
     c->left = server_on_left;
     c->requested = server_on_request;
     c->wal = server_on_wal;
+    c->flash_asked = server_on_flash_asked;
     c->inquired = server_on_inquired;
     c->ended = server_on_ended;
     c->evidence = server_on_evidence;
@@ -448,5 +532,13 @@ void
 server_events_bind_persist(struct server *srv, struct persist_config *c)
 {
     c->changed = server_on_request;
+    c->arg = srv;
+}
+
+void
+server_events_bind_flash(struct server *srv, struct flash_thread_config *c)
+{
+    c->loaded = server_on_request;
+    c->wake = server_on_flash_progress;
     c->arg = srv;
 }

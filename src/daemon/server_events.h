@@ -10,6 +10,7 @@
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/gateway_io.h"
 #include "daemon/config_relay.h"
+#include "daemon/flash/flash_thread.h"
 #include "daemon/memfile.h"
 #include "daemon/os/startup.h"
 #include "daemon/persist/persist.h"
@@ -20,6 +21,7 @@ enum { SERVER_TERM, SERVER_INT, SERVER_USR1, SERVER_HUP, SERVER_SIGNALS };
 
 enum server_state {
     SERVER_STARTING,
+    SERVER_LOADING,    /* reads the flash file */
     SERVER_RECOVERING, /* reads the data directory */
     SERVER_JOINING,    /* has its data and waits for its ring entry */
     SERVER_SERVING,
@@ -45,6 +47,7 @@ struct server {
     struct cyrus          *cyrus;  /* NULL: Cyrus SASL is not used */
     struct maintenance    *maintenance;
     struct persist        *persist; /* NULL: no persistence */
+    struct flash_thread   *flash;   /* NULL: no flash file */
     struct watchdog        watchdog;
     struct ev_signal       signal[SERVER_SIGNALS];
     struct ev_timer        backlog;   /* ends the wait of clients during a cluster node's start */
@@ -65,13 +68,19 @@ void server_events_poll(void *arg);
 void server_events_bind_cluster(struct server *srv, struct cluster_io_config *c);
 void server_events_bind_workers(struct server *srv, struct worker_threads_config *c);
 void server_events_bind_persist(struct server *srv, struct persist_config *c);
+void server_events_bind_flash(struct server *srv, struct flash_thread_config *c);
 /* Returns the means to ask a member by text commands. */
 struct peer_text server_events_peer_text(const struct server *srv);
 /* Warns if the certificate shown to other nodes expires soon. */
 void server_events_check_peer_cert(struct server *srv);
-/* Recovery has begun.  Clients get misses and errors until the node serves. */
-void server_events_recovers(struct server *srv);
-/* The store is loaded: joins the cluster, or serves at once without one. */
-void server_events_loaded(struct server *srv);
+/* Loads the flash file and the data directory, if any.  Then the node joins its cluster, or serves
+ * at once without one.  Clients get misses and errors until it serves. */
+MUST_CHECK err_t server_events_load(struct server *srv, struct err_detail *d);
+/* True until that has loaded everything. */
+static inline bool
+server_events_is_loading(const struct server *srv)
+{
+    return srv->state == SERVER_LOADING || srv->state == SERVER_RECOVERING;
+}
 /* Reports to the log and the service manager that the node serves. */
 void server_events_report_ready(struct server *srv);

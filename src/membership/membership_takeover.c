@@ -30,7 +30,8 @@ membership_takeover_will_return(const struct membership *c)
         return (c->self.features & CLUSTER_SLOW) != 0;
     }
     return (c->stop.stage == STOP_ANNOUNCED || c->stop.stage == STOP_KEEPING) &&
-           (c->settings->disk.data_dir[0] != '\0' || c->settings->ext.memory_file[0] != '\0');
+           (c->settings->disk.data_dir[0] != '\0' || c->settings->ext.memory_file[0] != '\0' ||
+            settings_has_flash(c->settings));
 }
 
 static uint64_t

@@ -4,6 +4,7 @@
 #include "node/core/conn_table.h"
 #include "node/core/gateway_table.h"
 #include "node/core/worker.h"
+#include "node/flash/flash_read.h"
 #include "node/peer/link_stats.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_keep.h"
@@ -36,12 +37,14 @@ static void
 worker_free(struct worker *w)
 {
     assert(!worker_session(w) && !w->watching);
+    flash_reader_cancel(w);
     peers_free(w->peers);
     replica_wait_step(w); /* frees the replies that wait for a lease */
     wal_wait_fini(w);
     freelist_fini(&w->upload_spare);
     freelist_fini(&w->deferred_spare);
     replyq_pool_fini(&w->replyq);
+    flash_reader_fini(w);
     buf_free(&w->blob);
     if (w->ctx) {
         store_ctx_free(w->ctx);
@@ -77,7 +80,7 @@ worker_new(struct node *n, unsigned index)
     w->keeper = calloc(1, sizeof *w->keeper);
     w->login_state = n->auth ? calloc(1, sizeof *w->login_state) : NULL;
     if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->slow || !w->keeper ||
-        (n->auth && !w->login_state)) {
+        (n->auth && !w->login_state) || (n->flash && !flash_reader_init(w))) {
         worker_free(w);
         return NULL;
     }
@@ -87,6 +90,7 @@ worker_new(struct node *n, unsigned index)
     time_slice_init(&w->time_slice, n->settings);
     request_limit_init(w);
     w->replicates = n->wal != NULL;
+    w->admits = w->replicates || w->flash != NULL;
     (void)wal_buffer_turn_end(w); /* makes the store start recording evictions */
     metric_add(&w->metrics, M_READ_BUFS, 1);
     metric_add(&w->metrics, M_READ_BUF_BYTES, WORKER_RX_BYTES);
@@ -269,6 +273,7 @@ node_free(struct node *n)
     free(n->kept);
     key_filter_free(n->stand_in_keys);
     store_free(n->store);
+    free(n->flash);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->config.relay);
     free(n->latency_base);

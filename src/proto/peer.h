@@ -284,6 +284,13 @@ struct peer_entry {
     struct peer_tagged   value;
 };
 /* Writes PEER_ENTRY bytes, and PEER_TAGGED more with has_tag. */
+/* Returns the entry's kib for a value of so many bytes. */
+static inline uint16_t
+peer_entry_kib(uint32_t len)
+{
+    return (uint16_t)(len >> 10 < UINT16_MAX ? (len >> 10) + 1 : UINT16_MAX);
+}
+
 void peer_write_entry(const struct peer_entry *e, char *out);
 /* Reads one entry and advances *body; *bytes is its content without the tag. */
 enum peer_result peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes);

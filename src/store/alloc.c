@@ -97,13 +97,23 @@ pieces_free(struct store_ctx *c, uint64_t handle)
 static __attribute__((noinline)) void
 item_release_rare(struct store_ctx *c, struct item *it)
 {
-    if (item_load_meta(it) & ITEM_COMPRESSED) {
-        atomic_fetch_sub(&compressed_item_dictionary(c->store, it)->items, 1);
+    uint32_t meta = item_load_meta(it);
+
+    if (meta & ITEM_COMPRESSED) {
+        if (item_is_stub(&c->store->slab, it, meta)) {
+            stub_release(c->store, it);
+        } else {
+            atomic_fetch_sub(&compressed_item_dictionary(c->store, it)->items, 1);
+        }
     } else {
         struct item_big *big = item_big(it);
         uint32_t refs = atomic_fetch_sub_explicit(&big->refs, 1, memory_order_acq_rel);
         assert(refs > 0);
         if (refs > 1) {
+            return;
+        }
+        if (meta_key_len(meta) == 0) {
+            stub_release_loose(it);
             return;
         }
         pieces_free(c, atomic_load_explicit(&big->piece, memory_order_relaxed));
@@ -361,7 +371,9 @@ item_count_rare(struct store_ctx *c, struct class_tally *tally, const struct ite
     if (meta & ITEM_TEMP) {
         tally_add(&tally->items_temp, sign);
     }
-    if (meta & ITEM_COMPRESSED) {
+    if (item_is_stub(&s->slab, it, meta)) {
+        stub_count(c, it, sign);
+    } else if (meta & ITEM_COMPRESSED) {
         int64_t saved = sign * ((int64_t)item_plain_size(&s->slab, it, meta) - size);
 
         metric_add(c->metrics, M_COMPRESSED_ITEMS, sign);
@@ -383,10 +395,13 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
     uint32_t meta = item_meta(it);
 
     if (meta & ITEM_TOMBSTONE) {
+        if (item_is_stub(&s->slab, it, meta)) {
+            stub_count(c, it, sign);
+        }
         if (meta_is_unverified(meta)) {
             atomic_fetch_add_explicit(&s->unverified, sign, memory_order_relaxed);
             metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
-        } else {
+        } else if (!meta_is_leftover(meta)) {
             tombstone_gc_count(c, it, sign);
         }
         return;

@@ -234,7 +234,7 @@ alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
 {
     _Atomic bool *overflowed = &c->store->compressor.overflowed;
 
-    if (TUNED(c->store, moves) && alloc_spare_page(c, k)) {
+    if ((TUNED(c->store, moves) || c->store->flash != NULL) && alloc_spare_page(c, k)) {
         return true;
     }
     if (may_reclaim && free_dead_items(c)) {

@@ -10,7 +10,7 @@
  * Tested in t/unit/store/compressed_item.c.
  */
 #pragma once
-#include "store/store_impl.h"
+#include "store/stub.h"
 
 #define COMPRESSED_PREFIX 6u
 /* Bytes of a buffer for compressed_item_encode(). */
@@ -34,6 +34,9 @@ item_plain_size(const struct slab *s, const struct item *it, uint32_t meta)
 {
     if (__builtin_expect(!(meta & ITEM_COMPRESSED), 1)) {
         return item_size(it, meta);
+    }
+    if (item_is_stub(s, it, meta)) {
+        return stub_value_len(s, it, meta);
     }
     uint32_t at = meta_value_at(meta);
     return at + COMPRESSED_PREFIX <= slab_room(s, it)

@@ -9,6 +9,7 @@
  */
 #include "store/compressor.h"
 #include "store/evict_rank.h"
+#include "store/stub.h"
 
 #define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
 #define RESERVE_MIN   (1 << 20) /* bytes: a first page for each class of compressed items */
@@ -64,20 +65,27 @@ static int64_t
 reserve_bytes(const struct store *s)
 {
     int64_t share = share_of_limit(s, RESERVE_SHARE);
+    /* Values are compressed before any go to flash. */
+    int64_t least = s->flash != NULL ? (int64_t)spill_reserve_bytes(s) * 3 / 2 : RESERVE_MIN;
 
-    return share > RESERVE_MIN ? share : RESERVE_MIN;
+    return share > least ? share : least;
 }
 
 /* -- hot items --------------------------------------------------------------------------------- */
 
+bool
+compressor_read_is_hot(struct store_ctx *c, uint32_t seen)
+{
+    return rng_next(&c->rng) % HOT_SAMPLE == 0 && (seen & SEEN_FREQ_MASK) == SEEN_FREQ_MASK &&
+           item_age_idle_seconds(seen, c->sec) <= 1 &&
+           item_age_of(&c->store->age, seen, c->sec) <= 1;
+}
+
 void
 compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen)
 {
-    struct store *s = c->store;
-
-    if (rng_next(&c->rng) % HOT_SAMPLE == 0 && (seen & SEEN_FREQ_MASK) == SEEN_FREQ_MASK &&
-        item_age_idle_seconds(seen, c->sec) <= 1 && item_age_of(&s->age, seen, c->sec) <= 1) {
-        atomic_store_explicit(&s->compressor.hot[hash % COMPRESSOR_HOT_SLOTS], hash,
+    if (compressor_read_is_hot(c, seen)) {
+        atomic_store_explicit(&c->store->compressor.hot[hash % COMPRESSOR_HOT_SLOTS], hash,
                               memory_order_relaxed);
     }
 }

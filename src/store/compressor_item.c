@@ -204,7 +204,8 @@ compressor_expand(struct store_ctx *c, uint64_t hash)
 
     g.it = store_find_hash(s, g.bucket, hash);
     g.meta = g.it != NULL ? item_meta(g.it) : 0;
-    if ((g.meta & ITEM_COMPRESSED) && compressed_item_decode_locked(c, g.it, value)) {
+    if ((g.meta & ITEM_COMPRESSED) && !item_is_stub(&s->slab, g.it, g.meta) &&
+        compressed_item_decode_locked(c, g.it, value)) {
         uint32_t len = item_plain_size(&s->slab, g.it, g.meta);
         uint8_t class_id = slab_class_for(&s->slab.table, meta_value_at(g.meta) + len);
         struct item *to = chunk_take_free(c, class_id, true);

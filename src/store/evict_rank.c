@@ -14,6 +14,7 @@
 #define PROVEN_READS    2u
 #define PROVEN_AGE      (0.5f * ITEM_AGE_TURNOVER)
 #define PROVEN_SLOWDOWN 64.0f
+#define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
 #define LEARN_PAUSE     (5 * USEC_PER_MSEC)
 
@@ -95,12 +96,31 @@ short_extra_age(const struct store *s, uint32_t seen)
     return steps / 2 < most ? steps / 2 : most;
 }
 
-static float
+/* Evicting a stub loses a value and frees next to nothing.  By age alone, the stubs would all go
+ * before any value in memory. */
+static __attribute__((noinline)) float
+worth_of_stub(const struct store *s, struct sizes size, uint32_t seen, uint32_t age)
+{
+    uint32_t ratio = (size.head + size.plain) / (size.head + size.stored);
+    float worth = seen_is_spare(seen) ? WORTH_SPARE / (float)(age + 1)
+                                      : worth_by_reads(s, size, seen, age);
+
+    return evict_rank_is_estimate(worth)
+               ? worth
+               : worth * (float)(ratio < STUB_RATIO_MAX ? ratio : STUB_RATIO_MAX);
+}
+
+static inline __attribute__((always_inline)) float
 worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
 {
-    uint32_t stored = item_size(it, meta);
-    uint32_t plain = meta & ITEM_COMPRESSED ? item_plain_size(&s->slab, it, meta) : stored;
+    uint32_t stored = item_size(it, meta), plain = stored;
 
+    if (meta & ITEM_COMPRESSED) {
+        plain = item_plain_size(&s->slab, it, meta);
+        if (item_is_stub(&s->slab, it, meta) && !(meta & ITEM_TOMBSTONE)) {
+            return worth_of_stub(s, (struct sizes){ meta_value_at(meta), stored, plain }, seen, age);
+        }
+    }
     if (seen_is_spare(seen)) {
         return WORTH_SPARE / (float)(age + 1);
     }
@@ -123,8 +143,8 @@ evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r,
     return worth_by_reads(c->store, size, seen, item_age_of(&c->store->age, seen, c->sec));
 }
 
-uint64_t
-evict_rank_of(struct store_ctx *c, const struct item *it)
+static inline __attribute__((always_inline)) uint64_t
+rank_of(struct store_ctx *c, const struct item *it, const bool is_moved)
 {
     const struct store *s = c->store;
     uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta), bits;
@@ -140,18 +160,38 @@ evict_rank_of(struct store_ctx *c, const struct item *it)
         return EVICT_RANK_DEAD;
     }
     if (__builtin_expect(found == STORE_MISS, 0) && !meta_is_deletion(meta)) {
-        if (!s->config.evict) {
+        if (!is_moved && !s->config.evict) {
             return EVICT_RANK_DEAD;
         }
         meta &= ~(uint32_t)ITEM_MARKS; /* most unverified values are current */
     }
-    if (!s->config.evict) {
+    if (!is_moved && !s->config.evict) {
         return EVICT_RANK_NONE;
     }
     float worth = worth_of(s, it, meta, seen, item_age_of(&s->age, seen, c->sec));
 
     memcpy(&bits, &worth, sizeof bits);
     return (uint64_t)bits << 32 | item_age_second(seen, c->sec);
+}
+
+uint64_t
+evict_rank_of(struct store_ctx *c, const struct item *it)
+{
+    return rank_of(c, it, false);
+}
+
+uint64_t
+evict_rank_to_spill(struct store_ctx *c, const struct item *it)
+{
+    return rank_of(c, it, true);
+}
+
+bool
+evict_rank_expects_hits(uint64_t rank)
+{
+    float worth = evict_rank_worth(rank);
+
+    return evict_rank_is_estimate(worth) && worth < WORTH_NEW / ITEM_AGE_TURNOVER;
 }
 
 void

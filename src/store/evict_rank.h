@@ -21,6 +21,10 @@
 
 /* Returns the rank of a linked item.  Needs no lock; the item may change meanwhile. */
 uint64_t evict_rank_of(struct store_ctx *c, const struct item *it);
+/* The same for a move to flash, which is allowed where eviction is not (-M). */
+uint64_t evict_rank_to_spill(struct store_ctx *c, const struct item *it);
+/* True if the rank is of group 4. */
+bool evict_rank_expects_hits(uint64_t rank);
 /* Returns the worth in a rank; the ratio of two is meaningful. */
 float evict_rank_worth(uint64_t rank);
 /* Returns the worth that the record's plain item would have with this `seen` word. */

@@ -240,9 +240,16 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
 {
     struct store_txn t;
 
-    store_lock(c, key, hash, &t);
-    if (t.found == STORE_HIT) {
-        if (!(options & STORE_NO_VALUE)) {
+    store_lock_fields(c, key, hash, &t);
+    if (t.old == NULL || !item_is_stub(&c->store->slab, t.old, item_meta(t.old))) {
+        store_lock_value(&t);
+    } else if (!(options & STORE_NO_VALUE)) {
+        t.found = STORE_ON_FLASH;
+        t.hit.place = stub_place(t.old, item_meta(t.old));
+        t.hit.is_hot = false;
+    }
+    if (t.old != NULL) {
+        if (t.found == STORE_HIT && !(options & STORE_NO_VALUE)) {
             store_fetch(&t);
         }
         *ret = t.hit;
@@ -277,18 +284,23 @@ probe_copy(struct store_ctx *c, const struct probe *p, struct store_hit *ret)
     ret->value = slice_of(item_get_bytes(p->item, at, ret->value_len, c->scratch), ret->value_len);
 }
 
-/* Decompresses the value to the scratch buffer.  Returns false if that fails, or the bucket has
- * changed.  get_locked() then finds out whether the item is corrupt. */
-static __attribute__((noinline)) bool
+/* Decompresses the value to the scratch buffer, or reads a stub.  Returns STORE_MISS if that fails,
+ * or the bucket has changed.  get_locked() then finds out whether the item is corrupt. */
+static __attribute__((noinline)) enum store_found
 probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct store_hit *ret)
 {
+    if (item_is_stub(&c->store->slab, p.item, p.meta)) {
+        ret->place = stub_place(p.item, p.meta);
+        ret->is_hot = compressor_read_is_hot(c, p.seen);
+        return bucket_read_ok(p.bucket, p.seq) ? STORE_ON_FLASH : STORE_MISS;
+    }
     if (!compressed_item_decode(c, p.item, p.meta, (char *)c->scratch) ||
         !bucket_read_ok(p.bucket, p.seq)) {
-        return false;
+        return STORE_MISS;
     }
     ret->value = slice_of(c->scratch, ret->value_len);
     compressor_note_read(c, hash, p.seen);
-    return true;
+    return STORE_HIT;
 }
 
 enum store_found
@@ -325,11 +337,15 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
         if (found == STORE_EXPIRED || found == STORE_FLUSHED) {
             break; /* get_locked() removes it */
         }
-        if (found == STORE_HIT && with_value && !is_copied &&
-            !(p.meta & ITEM_IS_BIG ? probe_pin(&p, ret) : probe_decompress(c, p, hash, ret))) {
+        if (found == STORE_MISS) {
+            return found;
+        }
+        if (with_value && !is_copied &&
+            (p.meta & ITEM_IS_BIG ? !probe_pin(&p, ret)
+                                  : (found = probe_decompress(c, p, hash, ret)) == STORE_MISS)) {
             continue;
         }
-        if (found == STORE_HIT && !(options & STORE_PEEK)) {
+        if (!(options & STORE_PEEK)) {
             probe_bump(c, &p, hash, ret);
         }
         return found;

@@ -4,7 +4,7 @@
  * Seconds count steady time. Versions follow the time of day, but never go back. After a backward
  * step they have a lead, and advance at half speed until it is used up.
  */
-#include "store/store_impl.h"
+#include "store/stub.h"
 
 #include <assert.h>
 
@@ -108,6 +108,7 @@ flush_restamp_locked(struct store *s)
 
     if (at != 0 && version != 0) {
         store_raise(&s->flush_version, version - 1);
+        stub_save_flush_locked(s);
     }
 }
 
@@ -395,6 +396,7 @@ store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version)
         if (now) {
             atomic_store_explicit(&s->floor, version, memory_order_relaxed);
         }
+        stub_save_flush_locked(s);
     }
     spin_unlock(&s->flush_lock);
 }
@@ -425,6 +427,7 @@ store_due_flush(struct store_ctx *c)
     if (at != 0 && c->sec >= at) {
         store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
         atomic_store_explicit(&s->flush_at, 0, memory_order_relaxed);
+        stub_save_flush_locked(s);
     }
     spin_unlock(&s->flush_lock);
 }

@@ -123,3 +123,12 @@ item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
     item_unlock(g);
     return g->it;
 }
+
+void
+item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
+{
+    spin_lock(&k->lock);
+    struct item *it = item_lock_remove(c, k, g, why);
+    spin_unlock(&k->lock);
+    item_release(c, it);
+}

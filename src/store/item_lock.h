@@ -34,3 +34,6 @@ bool item_lock_is_pinned(const struct item_lock *g);
  * the result once no class is locked. */
 struct item *item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
                               enum removal why);
+/* The same, but locks the class itself, and releases the item. */
+void item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
+                     enum removal why);

@@ -56,7 +56,7 @@ raw_wins(struct store_ctx *c, const struct store_txn *t, const struct store_reco
 {
     int order = merge_compare(t, r);
 
-    if (order != 0 || r->tombstone) {
+    if (order != 0 || r->tombstone || item_is_stub(&c->store->slab, t->raw, item_meta(t->raw))) {
         return order >= 0;
     }
     return value_rank(c, t->raw) >=

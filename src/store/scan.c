@@ -54,6 +54,10 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
     store_describe(s, it, &ret->record);
     ret->record.key = slice_of(item_get_bytes(it, at, n, ret->key), n);
     ret->kind = meta_is_unverified(meta) ? STORE_UNVERIFIED : STORE_VERIFIED;
+    if (item_is_stub(&s->slab, it, meta) && !meta_is_deletion(meta)) {
+        ret->record.place = stub_place(it, meta);
+        ret->kind = meta_is_leftover(meta) ? STORE_LEFTOVERS : ret->kind;
+    }
     if (item_is_dead(c, it)) {
         ret->kind = 0;
         /* a copy of the store lacks it */
@@ -70,7 +74,7 @@ shown_take(struct store_ctx *c, struct item *it, struct shown *ret)
         return;
     }
     ret->record.value = slice_of(NULL, item_plain_size(&s->slab, it, meta));
-    if ((ret->kind & ret->wanted) && !(ret->wanted & STORE_NO_VALUES) &&
+    if ((ret->kind & ret->wanted) && !(ret->wanted & STORE_NO_VALUES) && ret->record.place == 0 &&
         !shown_take_value(c, it, ret)) {
         ret->corrupt = true;
         ret->kind = 0;
@@ -131,7 +135,7 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
     }
     /* The node stays degraded until the last unverified record is gone, and the crawler may never
      * come for a few dead ones.  Locking a key removes its dead item. */
-    if (one->kind == 0 && (kinds & STORE_ANY) == STORE_UNVERIFIED) {
+    if (one->kind == 0 && ((kinds & STORE_ANY) == STORE_UNVERIFIED || (kinds & STORE_REMOVES_DEAD))) {
         store_lock_fields(c, r->key, store_hash(r->key), &t);
         store_unlock(&t);
     }

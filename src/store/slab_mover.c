@@ -51,16 +51,6 @@ pieces_set_owner(struct store *s, struct item *it)
     }
 }
 
-/* Removes a locked item. */
-static void
-gripped_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
-{
-    spin_lock(&k->lock);
-    struct item *it = item_lock_remove(c, k, g, why);
-    spin_unlock(&k->lock);
-    item_release(c, it);
-}
-
 /*
  * Returns a free chunk for an item, or one of its pieces, in a page that is being cleared.  An item
  * above the cutoff gets the chunk of a victim.  Returns NULL if the item should be evicted.
@@ -125,7 +115,7 @@ chunk_clear_item(struct store_ctx *c, struct slab_class *k, struct item *it, str
         return;
     }
     if (item_is_dead(c, it)) {
-        gripped_evict(c, k, &g, REMOVE_DEAD_WRITER);
+        item_lock_evict(c, k, &g, REMOVE_DEAD_WRITER);
         moved_count(c, M_MOVE_RECLAIMS);
         return;
     }
@@ -137,7 +127,7 @@ chunk_clear_item(struct store_ctx *c, struct slab_class *k, struct item *it, str
         move_is_busy(c, m, BUSY_NOMEM);
         return;
     }
-    gripped_evict(c, k, &g, REMOVE_EVICT);
+    item_lock_evict(c, k, &g, REMOVE_EVICT);
     moved_count(c, M_MOVE_BUSY_DELETES);
 }
 
@@ -182,7 +172,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         return;
     }
     if (item_is_dead(c, owner)) {
-        gripped_evict(c, k, &g, REMOVE_DEAD_WRITER);
+        item_lock_evict(c, k, &g, REMOVE_DEAD_WRITER);
         moved_count(c, M_MOVE_RECLAIMS);
         return;
     }
@@ -195,7 +185,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         moved_count(c, M_MOVE_CHUNK_RESCUES);
     } else if (s->config.evict) {
         uint8_t id = slab_shown_class(&s->slab, owner, g.meta);
-        gripped_evict(c, &s->slab.classes[id], &g, REMOVE_EVICT);
+        item_lock_evict(c, &s->slab.classes[id], &g, REMOVE_EVICT);
         moved_count(c, M_MOVE_BUSY_DELETES);
     } else {
         item_unlock(&g);

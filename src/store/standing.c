@@ -145,7 +145,7 @@ store_decline(struct store_ctx *c, const struct store_record *r)
         return false;
     }
     store_observe_version(c, r->version);
-    store_lock_fields(c, r->key, store_hash(r->key), &t);
+    store_lock_any(c, r->key, store_hash(r->key), &t);
     bool is_absent = t.raw == NULL;
     if (is_absent) {
         tombstone_gc_note_record(c, t.hash, r);

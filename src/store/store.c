@@ -1,6 +1,7 @@
 #include "store/restart.h"
 
 #include "store/evict_rank.h"
+#include "store/stub.h"
 #include "types/limits.h"
 
 #include <assert.h>
@@ -140,6 +141,7 @@ store_free(struct store *s)
     dictionary_free_all(s);
     removals_fini(&s->removals);
     kept_values_fini(&s->kept);
+    stub_free_flash(s->flash);
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);

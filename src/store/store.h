@@ -1,9 +1,9 @@
 /*
  * store.h - stores items by key in bounded memory, for many threads: the storage engine.
  *
- * This header has setup, lookups and transactions; see also store_replication.h and store_admin.h.
- * The engine starts no thread, reads no clock, writes no file and logs nothing. Each thread has its
- * own struct store_ctx. Functions that take a struct store are for any thread.
+ * This header has setup, lookups and transactions; see also store_replication.h, store_admin.h and
+ * store_flash.h. The engine starts no thread, reads no clock, writes no file and logs nothing. Each
+ * thread has its own struct store_ctx. Functions that take a struct store are for any thread.
  *
  * Reads take no lock. Writes hold the spin lock of the key's bucket from store_lock() to
  * store_unlock(). Meanwhile the thread must not block or lock a second key.
@@ -169,6 +169,7 @@ enum store_found {
     STORE_HIT,
     STORE_EXPIRED, /* a miss: the item has expired */
     STORE_FLUSHED, /* a miss: the item is older than a flush_all */
+    STORE_ON_FLASH, /* only of store_get(): a hit whose value has to be read (store_flash.h) */
 };
 
 struct store_hit {
@@ -186,6 +187,8 @@ struct store_hit {
     uint32_t size; /* bytes of header, key and value, uncompressed */
     bool fetched;  /* hit before */
     bool stale, win_sent, key_binary;
+    bool is_hot;    /* STORE_ON_FLASH: the value is read so often that it belongs in memory */
+    uint64_t place; /* STORE_ON_FLASH: see types/live_map.h */
 };
 
 enum {
@@ -193,7 +196,7 @@ enum {
     STORE_NO_VALUE = 2 /* only the fields: value empty, nothing pinned */
 };
 
-/* Looks a key up without a lock.  *ret is filled with STORE_HIT only. */
+/* Looks a key up without a lock.  *ret is filled with STORE_HIT and STORE_ON_FLASH only. */
 enum store_found store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options,
                            struct store_hit *ret);
 /* Counts a read on another node for eviction, so that this replica stays as long. Does not set
@@ -284,9 +287,10 @@ struct store_txn {
     uint64_t gone; /* version of a removal that left no tombstone; 0: it has none yet */
 };
 
-/* Locks the key's bucket and looks the key up. Removes an expired, flushed or corrupt item. */
+/* Locks the key's bucket and looks the key up. Removes an expired, flushed or corrupt item, and one
+ * with its value on flash. */
 void store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
-/* The same if the old value is replaced or removed, but not read: saves its decompression. */
+/* The same if the old value is replaced or removed, but not read; it may be on flash. */
 void store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
 void store_unlock(struct store_txn *t);
 

@@ -226,6 +226,7 @@ struct store {
     struct compressor compressor;
     struct dictionary dictionaries[DICTIONARY_IDS];
     struct kept_values kept;
+    struct store_flash *flash; /* stub.h; NULL: there is no flash file */
 };
 
 /* Returns STORE_HIT for a live item, else the kind of miss. A tombstone is not live. */
@@ -288,6 +289,13 @@ void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, un
 bool store_link(struct store_txn *t, struct item *it, const struct store_record *r);
 /* Returns the value of t->old, which must not be BIG.  Valid until that changes or is unlocked. */
 struct slice store_old_value(const struct store_txn *t);
+/* As store_lock_fields(), but a leftover (store_flash.h) stays, as t->raw. */
+void store_lock_any(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
+/* Turns store_lock_fields() into store_lock(). */
+void store_lock_value(struct store_txn *t);
+/* Replaces t->old, which must not be BIG, by a plain item with the same fields and this value.
+ * Returns false if out of memory. */
+bool store_reshape(struct store_txn *t, struct slice value, uint32_t layout);
 /* Unlinks the key's item or tombstone; leaves no tombstone. */
 void store_forget(struct store_txn *t);
 
@@ -298,6 +306,10 @@ uint32_t merge_marks(const struct store_record *r);
 int merge_compare(const struct store_txn *t, const struct store_record *r);
 /* Returns the result of store_merge() for an absent key, assuming enough memory. */
 enum store_merged merge_decide(const struct store_txn *t, struct store_record *r);
+
+/* verify.c */
+/* Replaces the marks of a linked item.  Bucket locked. */
+void verify_set_marks(struct store_ctx *c, struct item *it, uint32_t marks);
 
 /* tombstone_gc.c */
 /* Notes a removed version, because older records may still arrive. Bucket locked. */

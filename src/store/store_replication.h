@@ -62,6 +62,7 @@ struct store_record {
     uint32_t accessed; /* store seconds of the last access */
     uint32_t size;     /* bytes of header, key and value */
     bool fetched;      /* hit before */
+    uint64_t place;    /* set by a scan if the value is on flash; value.ptr is then NULL */
 };
 
 /*
@@ -249,7 +250,9 @@ enum store_scan_kind {
     STORE_UNVERIFIED = 2,
     STORE_ANY = 3,
     STORE_NO_VALUES = 4,       /* an option: of a value only the length is set */
-    STORE_NO_DECOMPRESSION = 8 /* the same for compressed values only */
+    STORE_NO_DECOMPRESSION = 8, /* the same for compressed values only */
+    STORE_LEFTOVERS = 16,       /* a further kind: store_flash.h */
+    STORE_REMOVES_DEAD = 32     /* an option: the scan removes the dead items that it meets */
 };
 bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
                       store_scan_fn *each, void *arg);

@@ -66,7 +66,7 @@ tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_
 void
 tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
 {
-    if (c->store->config.tombstone_life == 0) {
+    if (c->store->config.tombstone_life == 0 || meta_is_leftover(item_meta(it))) {
         return;
     }
     uint32_t meta = item_meta(it);

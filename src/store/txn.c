@@ -56,8 +56,9 @@ txn_unlink_raw(struct store_txn *t)
     t->old = NULL;
 }
 
-void
-store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
+static inline __attribute__((always_inline)) void
+txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t,
+         const bool keeps_leftover)
 {
     t->ctx = c;
     t->key = key;
@@ -82,31 +83,53 @@ store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct s
         }
         tombstone_gc_note_item(c, t->raw);
         txn_unlink_raw(t);
+    } else if (!keeps_leftover && meta_is_leftover(item_meta(t->raw))) {
+        txn_unlink_raw(t);
     }
 }
 
-/* Puts the value of a compressed item into the ctx.  Removes a corrupt item like an evicted one. */
+void
+store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
+{
+    txn_lock(c, key, hash, t, false);
+}
+
+void
+store_lock_any(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
+{
+    txn_lock(c, key, hash, t, true);
+}
+
+/* Puts the value of a compressed item into the ctx.  Removes a corrupt item or a stub like an
+ * evicted one. */
 static __attribute__((noinline)) void
 txn_decompress(struct store_txn *t)
 {
     struct store_ctx *c = t->ctx;
+    bool is_stub = item_is_stub(&c->store->slab, t->old, item_meta(t->old));
 
-    if (compressed_item_decode_locked(c, t->old, c->plain)) {
+    if (!is_stub && compressed_item_decode_locked(c, t->old, c->plain)) {
         c->decoded = t->old;
         return;
     }
-    metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
+    metric_add(c->metrics, is_stub ? M_FLASH_MISSES : M_COMPRESS_CORRUPT, 1);
     tombstone_gc_note_item(c, t->raw);
     store_forget(t);
+}
+
+void
+store_lock_value(struct store_txn *t)
+{
+    if (t->old != NULL && (item_meta(t->old) & ITEM_COMPRESSED)) {
+        txn_decompress(t);
+    }
 }
 
 void
 store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
 {
     store_lock_fields(c, key, hash, t);
-    if (t->old != NULL && (item_meta(t->old) & ITEM_COMPRESSED)) {
-        txn_decompress(t);
-    }
+    store_lock_value(t);
 }
 
 struct slice
@@ -264,12 +287,11 @@ store_publish(struct store_txn *t, struct item **item)
     return v;
 }
 
-/* Replaces the old item by itself in another layout. */
-static bool
-txn_reshape(struct store_txn *t, uint32_t layout)
+bool
+store_reshape(struct store_txn *t, struct slice value, uint32_t layout)
 {
     uint64_t version = item_load_version(t->old);
-    struct item *it = item_reshape(t->ctx, t->old, store_old_value(t), layout);
+    struct item *it = item_reshape(t->ctx, t->old, value, layout);
 
     if (it == NULL) {
         return false;
@@ -282,7 +304,7 @@ txn_reshape(struct store_txn *t, uint32_t layout)
 static bool
 txn_require(struct store_txn *t, uint32_t layout)
 {
-    return (item_meta(t->old) & layout) == layout || txn_reshape(t, layout);
+    return (item_meta(t->old) & layout) == layout || store_reshape(t, store_old_value(t), layout);
 }
 
 bool
@@ -384,7 +406,7 @@ store_rewrite(struct store_txn *t, struct slice bytes, uint64_t cas)
     uint32_t meta = item_meta(t->old);
 
     if (meta & ITEM_IS_BIG || bytes.len != t->hit.value_len ||
-        ((meta & ITEM_COMPRESSED) && !txn_reshape(t, meta & ITEM_LAYOUT)) ||
+        ((meta & ITEM_COMPRESSED) && !store_reshape(t, store_old_value(t), meta & ITEM_LAYOUT)) ||
         !store_new_version(t, cas)) {
         return false;
     }

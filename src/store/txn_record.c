@@ -92,6 +92,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .accessed = 0,
         .size = 0,
         .fetched = false,
+        .place = 0,
     };
     if (meta & ITEM_IS_BIG) {
         store_fetch(t);

@@ -14,9 +14,8 @@
 
 #include <assert.h>
 
-/* Bucket locked. */
-static void
-item_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
+void
+verify_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
 {
     item_count(c, it, -1);
     item_change_bits(it, ITEM_MARKS, marks);
@@ -34,7 +33,7 @@ store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
                item_load_version(t.raw) <= newest;
     if (ret) {
         atomic_fetch_add_explicit(&c->store->unverified_total, 1, memory_order_release);
-        item_set_marks(c, t.raw, item_meta(t.raw) & ITEM_MARKS ? ITEM_MARKS : ITEM_UNVERIFIED);
+        verify_set_marks(c, t.raw, item_meta(t.raw) & ITEM_MARKS ? ITEM_MARKS : ITEM_UNVERIFIED);
     }
     store_unlock(&t);
     return ret;
@@ -54,9 +53,29 @@ raw_is(const struct store_txn *t, const struct store_record *r)
            !meta_is_deletion(meta);
 }
 
+/* Makes a leftover an item if the record would be stored and equals it.  Else removes it. */
+static bool
+leftover_confirm(struct store_txn *t, struct store_record *r)
+{
+    struct store_txn absent = *t;
+
+    absent.raw = NULL;
+    if (!raw_is(t, r) || merge_decide(&absent, r) != STORE_MERGED || r->in_doubt) {
+        store_forget(t);
+        return false;
+    }
+    verify_set_marks(t->ctx, t->raw, 0);
+    item_age_set_seen(&t->ctx->store->age, t->raw, item_meta(t->raw), standing_seen(t->ctx, r));
+    metric_add(t->ctx->metrics, M_CONFIRMED, 1);
+    return true;
+}
+
 static enum store_merged
 txn_confirm(struct store_txn *t, struct store_record *r)
 {
+    if (t->raw != NULL && meta_is_leftover(item_meta(t->raw)) && leftover_confirm(t, r)) {
+        return STORE_MERGED;
+    }
     if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
         standing_raise(t, r);
         return merge_compare(t, r) >= 0 ? STORE_OLDER : STORE_MISSING;
@@ -68,7 +87,7 @@ txn_confirm(struct store_txn *t, struct store_record *r)
     if (t->raw == NULL || !raw_is(t, r)) {
         return STORE_MISSING;
     }
-    item_set_marks(t->ctx, t->raw, 0);
+    verify_set_marks(t->ctx, t->raw, 0);
     standing_raise(t, r);
     metric_add(t->ctx->metrics, M_CONFIRMED, 1);
     return ret;
@@ -85,7 +104,7 @@ store_verify(struct store_ctx *c, const struct store_record *record)
         return STORE_FUTURE;
     }
     store_observe_version(c, record->version);
-    store_lock_fields(c, record->key, store_hash(record->key), &t);
+    store_lock_any(c, record->key, store_hash(record->key), &t);
     enum store_merged ret = txn_confirm(&t, &copy);
     store_unlock(&t);
     return ret;
@@ -131,12 +150,12 @@ store_revive(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t as_o
     store_lock_fields(c, key, hash, &t);
     bool ret = txn_is_unverified(&t);
     if (ret && meta_is_deletion(item_meta(t.raw))) {
-        item_set_marks(c, t.raw, ITEM_TOMBSTONE);
+        verify_set_marks(c, t.raw, ITEM_TOMBSTONE);
     } else if (ret && txn_may_be_outdated(&t, as_of)) {
         store_forget(&t);
         ret = false;
     } else if (ret) {
-        item_set_marks(c, t.raw, 0);
+        verify_set_marks(c, t.raw, 0);
     }
     store_unlock(&t);
     return ret;
@@ -153,7 +172,7 @@ store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
         if (txn_may_be_outdated(&t, UINT64_MAX)) {
             store_forget(&t);
         } else {
-            item_set_marks(c, t.raw, 0);
+            verify_set_marks(c, t.raw, 0);
             metric_add(c->metrics, M_CONFIRMED, 1);
         }
     }

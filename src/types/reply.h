@@ -36,6 +36,7 @@ struct reply {
     bool            stale;        /* meta X */
     bool            sent;         /* meta Z: another client holds the token */
     bool            key_binary;   /* the item's key was stored as base64: k answers base64 and b */
+    bool            is_hot;       /* ON_FLASH: the value belongs in memory */
     uint32_t        client_flags;
     uint32_t        value_len;    /* bytes of the value that follows (HIT), or meta s */
     int64_t         ttl;          /* seconds left, -1 never: meta t (before or after T: decided);
@@ -46,6 +47,9 @@ struct reply {
         uint64_t    number;       /* RPL_NUMBER */
         uint64_t    version;      /* HIT of a read: of the item; 0: the value is no item's */
     };
-    struct slice    value;        /* HIT: the bytes, if they are not pinned; BLOB: the bytes */
+    union {
+        struct slice value;       /* HIT: the bytes, if they are not pinned; BLOB: the bytes */
+        uint64_t    place;        /* ON_FLASH: see live_map.h */
+    };
     void           *pinned;       /* HIT: the item, if sent directly from the slab; else NULL */
 };

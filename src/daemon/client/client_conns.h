@@ -40,6 +40,7 @@ struct client_conns {
     unsigned               faults_missed; /* TLS failures not logged */
     struct ev_timer sweep;             /* runs while a connection may time out */
     struct ev_timer resume, look;      /* run while buffers are scarce: client_memory.h */
+    usec_t flash_shed_at; /* the earliest time of the next client_memory_shed_flash() */
 };
 
 void client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,

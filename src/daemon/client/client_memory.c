@@ -6,7 +6,9 @@
 
 #define RESUME_SECONDS 0.005 /* other workers free buffers too, so waiting clients are polled */
 #define LOOK_SECONDS   0.5
-#define HOLDS_MUCH     (64u << 10) /* bytes; such holders are closed first */
+#define FLASH_LOOK     (20 * USEC_PER_MSEC)
+#define FLASH_STALL    (250 * USEC_PER_MSEC) /* exceeds the first retransmission timeout */
+#define HOLDS_MUCH     (64u << 10)           /* bytes; such holders are closed first */
 
 /* A slow reader wakes the worker rarely, so the kernel is asked too. */
 static bool
@@ -46,6 +48,30 @@ client_memory_shed_items(struct client_conns *all)
         }
     }
     closed_report(all, closed, "item");
+}
+
+void
+client_memory_shed_flash(struct client_conns *all)
+{
+    struct client_conn *next;
+    unsigned closed = 0;
+
+    if (all->loop->now < all->flash_shed_at) {
+        return;
+    }
+    all->flash_shed_at = all->loop->now + FLASH_LOOK;
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (client_is_peer(c)) {
+            session_shed_held(c->session, CLIENT_MEMORY_STALL_MAX);
+        } else if (client_counts(c) && c->phase == CLIENT_STREAM &&
+                   session_holds_flash_values(c->session) &&
+                   stream_stalled_for(&c->stream) > FLASH_STALL) {
+            stream_kill(&c->stream);
+            closed++;
+        }
+    }
+    closed_report(all, closed, "buffer");
 }
 
 /* Closes stalled clients with at least so many bytes of buffers, until the level is lower. */

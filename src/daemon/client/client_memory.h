@@ -19,3 +19,6 @@ void client_memory_init(struct client_conns *all);
 bool client_memory_step(struct client_conns *all);
 /* Closes stalled clients that hold item memory. Call when nothing can be stored. */
 void client_memory_shed_items(struct client_conns *all);
+/* Closes the clients that hold values from flash and have stopped reading them, after a much
+ * shorter time.  Call while other reads wait for that memory, because they soon time out. */
+void client_memory_shed_flash(struct client_conns *all);

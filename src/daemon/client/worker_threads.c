@@ -9,6 +9,7 @@
 #include "daemon/client/udp.h"
 #include "daemon/client/verbose.h"
 #include "daemon/client/wallclock.h"
+#include "daemon/flash/flash_port.h"
 #include "daemon/os/thread.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/relay.h"
@@ -16,6 +17,7 @@
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
 #include "node/core/worker.h"
+#include "node/flash/flash_admit.h"
 #include "node/node_setup.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
@@ -46,6 +48,7 @@ struct thread {
     struct client_conns    clients;
     struct link_io         links; /* to the other nodes */
     struct udp_desk        udp;
+    struct flash_port      flash;
     struct log_limit  slowlog;
     struct log_limit logins_log;
     struct ev_timer        deadline; /* of draining */
@@ -217,6 +220,18 @@ thread_push_woken(struct thread *t)
 }
 
 static void
+thread_drive_flash(struct thread *t)
+{
+    if (flash_read_is_starved(t->worker)) {
+        client_memory_shed_flash(&t->clients);
+    }
+    flash_port_turn_end(&t->flash);
+    if (flash_admit_take_ask(t->worker)) {
+        t->all->config.flash_asked(t->all->config.arg);
+    }
+}
+
+static void
 thread_turn_end(void *arg)
 {
     struct thread *t = arg;
@@ -225,6 +240,9 @@ thread_turn_end(void *arg)
 
     thread_verbose(t);
     thread_relieve(t);
+    if (t->worker->flash != NULL) {
+        flash_port_receive(&t->flash);
+    }
     thread_push_woken(t);
     if (t->worker->login_state != NULL) {
         thread_ask_users(t);
@@ -235,6 +253,9 @@ thread_turn_end(void *arg)
     thread_obey(t); /* before the links: drained clients may forward commands */
     link_io_turn_end(&t->links);
     thread_obey(t);
+    if (t->worker->flash != NULL) {
+        thread_drive_flash(t);
+    }
     if (wal_buffer_turn_end(t->worker)) { /* after all steps that may write */
         t->all->config.wal(t->all->config.arg);
     }
@@ -351,6 +372,9 @@ thread_init(struct thread *t, struct worker_threads *all)
     thread_verbose(t); /* early: another worker may start before worker 0 */
     client_conns_init(&t->clients, t->worker, &t->loop, all->config.left, all->config.arg);
     thread_init_links(t);
+    if (all->config.read_pool != NULL) {
+        flash_port_init(&t->flash, t->worker, &t->loop, all->config.read_pool);
+    }
     ev_timer_init(&t->deadline, thread_on_deadline, WORKER_THREADS_GRACE_SECONDS, 0.);
     t->deadline.data = t;
     ev_async_init(&t->beat, thread_on_beat);
@@ -469,6 +493,7 @@ thread_fini(struct thread *t)
     }
     mailbox_fini(&t->mailbox);
     relay_fini(&t->relay);
+    flash_port_fini(&t->flash);
     udp_stop(&t->udp); /* of a thread that never ran */
     if (t->clients.loop != NULL) {
         client_conns_fini(&t->clients); /* likewise */

@@ -12,6 +12,7 @@
 struct client_conn;
 struct node;
 struct peer_auth;
+struct read_pool;
 struct udp;
 struct worker_threads;
 
@@ -21,6 +22,9 @@ struct worker_threads_config {
     unsigned     count; /* 1..NODE_WORKERS_MAX */
     bool         tls;   /* clients may use TLS: each worker gets a handshake thread */
     struct udp  *udp;   /* its sockets are taken */
+    struct read_pool *read_pool; /* not owned; NULL without flash.  ended() must stop it */
+    /* The flash thread has work.  Called in a worker's thread. */
+    void (*flash_asked)(void *arg);
     /* A client has closed.  Called in a worker's thread. */
     void (*left)(void *arg);
     /* node->request is set.  Called in a worker's thread, after its loop iteration. */

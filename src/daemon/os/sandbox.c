@@ -30,7 +30,7 @@ static const char *const always[] = {
     "truncate64", "ftruncate", "ftruncate64", "fallocate", "fsync", "fdatasync", "sync_file_range",
     "flock", "fcntl", "fcntl64", "dup", "dup2", "dup3", "pipe", "pipe2", "chmod", "fchmod",
     "fchmodat", "umask", "fadvise64", "fadvise64_64", "readahead", "copy_file_range", "sendfile",
-    "sendfile64", "memfd_create",
+    "sendfile64", "memfd_create", "io_setup", "io_submit", "io_getevents", "io_destroy",
     /* existing sockets */
     "bind", "listen", "accept", "accept4", "connect", "getsockname", "getpeername", "getsockopt",
     "setsockopt", "send", "sendto", "sendmsg", "sendmmsg", "recv", "recvfrom", "recvmsg",

@@ -51,7 +51,7 @@ capture_record(void *arg, const struct store_record *r, uint8_t class_id)
     int spans = 0;
 
     (void)class_id;
-    if (c->error) {
+    if (c->error || r->place != 0) { /* the flash file keeps that one */
         return;
     }
     if (r->pinned != NULL) {

@@ -30,6 +30,11 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
         replica_heat_read(w, c, h.size);
         return;
     }
+    if (found == STORE_ON_FLASH) {
+        hit_reply(&h, r);
+        exec_on_flash(x, c, &h, r);
+        return;
+    }
     if (w->view && slice_is(c->key, EXEC_CLUSTER_KEY)) {
         exec_cluster_value(w, r);
         return;

@@ -114,6 +114,20 @@ exec_count_get(struct worker *w, enum store_found found, uint8_t class_id)
     exec_count_gone(w, found);
 }
 
+/* A retrieval that has found a stub, with its metadata in *r. node/flash/flash_reply.h counts it. */
+static inline void
+exec_on_flash(struct exec_ctx *x, const struct command *c, const struct store_hit *h,
+              struct reply *r)
+{
+    exec_saw(x, STORE_HIT, h);
+    r->code = RPL_ON_FLASH;
+    r->version = h->version;
+    r->place = h->place;
+    r->is_hot = h->is_hot;
+    store_count(x->worker->ctx, h->class_id, SC_GET_HITS);
+    replica_heat_read(x->worker, c, h->size);
+}
+
 /* A touch, with or without retrieval. */
 static inline void
 exec_count_touch(struct worker *w, enum store_found found, uint8_t class_id)
@@ -197,7 +211,7 @@ exec_forget(struct exec_ctx *x, const struct command *c)
 {
     struct store_txn t;
 
-    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    store_lock_fields(x->worker->ctx, c->key, c->hash, &t);
     exec_count_gone(x->worker, t.found);
     if (!t.old) {
         exec_unlock_absent(x, &t);

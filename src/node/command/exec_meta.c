@@ -190,6 +190,15 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
     /* Most reads change only the access time and need no lock. */
     found = store_get(w->ctx, c->key, c->hash, options, &h);
     exec_saw(x, found, &h);
+    if (found == STORE_ON_FLASH && !get_wins(w, c, &h) && get_shows_value(c, &h)) {
+        get_describe(w, &h, r);
+        exec_on_flash(x, c, &h, r);
+        return;
+    }
+    if (found == STORE_ON_FLASH) {
+        found = STORE_HIT; /* without its value */
+        exec_saw(x, found, &h);
+    }
     if (found != STORE_HIT && exec_has(c, 'N')) {
         exec_count_gone(w, found); /* the second lookup will not find the expired item */
         get_locked(x, c, NULL, r);
@@ -288,7 +297,7 @@ exec_meta_delete(struct exec_ctx *x, const struct command *c, struct reply *r)
     struct store_txn t;
 
     r->key_binary = c->key_binary;
-    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    (exec_has(c, 'I') ? store_lock : store_lock_fields)(x->worker->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     r->code = delete_run(x->worker, c, &t, r);
     if (r->code == RPL_NOT_FOUND) {

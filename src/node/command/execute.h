@@ -13,7 +13,7 @@
  * Executes c and fills *r, which starts zeroed. The value of a storage command is in c->value, or
  * in an item from execute_reserve(). Takes ownership of item, which may be NULL. RPL_HIT may set
  * r->pinned: the caller sends it and calls store_unpin(). With RPL_BLOB, r->value points into
- * w->blob and is valid until the next call.
+ * w->blob and is valid until the next call. RPL_ON_FLASH goes to node/flash/flash_reply.h.
  */
 void execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r);
 

@@ -31,7 +31,8 @@ queue_remove(struct blocked_queue *q, enum queue_link link, struct client *clien
 static bool
 reason_has_queue(enum blocked_reason reason)
 {
-    return reason != BLOCKED_NONE && reason != BLOCKED_ROOM && reason != BLOCKED_REPLIES;
+    return reason != BLOCKED_NONE && reason != BLOCKED_ROOM && reason != BLOCKED_REPLIES &&
+           reason != BLOCKED_FLASH_VALUE;
 }
 
 static void

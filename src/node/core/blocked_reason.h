@@ -8,12 +8,14 @@ struct client;
 /* What a client waits for, and which function ends the wait. */
 enum __attribute__((packed)) blocked_reason {
     BLOCKED_NONE,
-    BLOCKED_ROOM,    /* room for replies: client_peer_replied() */
-    BLOCKED_REPLIES, /* the replies to its forwarded commands: client_peer_replied() */
-    BLOCKED_VIEW,    /* a ring barrier, a lease or a busy link: peers_tick() */
-    BLOCKED_WAL,     /* room in the log buffer: wal_wait_poll() */
-    BLOCKED_LOGIN,   /* the external user database: login_poll() */
-    BLOCKED_BUFFER,  /* memory for the rest of a long request: session_memory_poll() */
+    BLOCKED_ROOM,        /* room for replies: client_peer_replied() */
+    BLOCKED_REPLIES,     /* the replies to its forwarded commands: client_peer_replied() */
+    BLOCKED_VIEW,        /* a ring barrier, a lease or a busy link: peers_tick() */
+    BLOCKED_WAL,         /* room in the log buffer: wal_wait_poll() */
+    BLOCKED_LOGIN,       /* the external user database: login_poll() */
+    BLOCKED_BUFFER,      /* memory for the rest of a long request: session_memory_poll() */
+    BLOCKED_FLASH_ROOM,  /* the flash thread's next block: flash_admit_poll() */
+    BLOCKED_FLASH_VALUE, /* its key's value from flash: flash_read_end() */
     BLOCKED_REASONS,
 };
 
@@ -24,7 +26,7 @@ struct blocked_queue {
 
 /* One per worker. Zeroed: no client waits. */
 struct blocked_queues {
-    /* ROOM and REPLIES stay empty, because each client's own replies end those blocks. */
+    /* ROOM, REPLIES and FLASH_VALUE stay empty, because each client's own events end them. */
     struct blocked_queue blocked[BLOCKED_REASONS];
     struct blocked_queue woken;
 };

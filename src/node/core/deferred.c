@@ -96,6 +96,9 @@ send_to_peer(struct client *client, const struct deferred_target *target,
                                 .body_len = PEER_ENTRY + entry.len };
     char header[PEER_HEADER + PEER_ENTRY];
 
+    if (text->pinned) {
+        entry.kib = peer_entry_kib(item_value_len(text->pinned));
+    }
     peer_write_header(&frame, header);
     peer_write_entry(&entry, header + PEER_HEADER);
     return (!text->pinned ||
@@ -107,20 +110,9 @@ send_to_peer(struct client *client, const struct deferred_target *target,
 static bool
 send_to_slot(struct client *client, struct replyq_segment *slot, const struct deferred_text *text)
 {
-    struct buf all = { 0 };
-    bool ok;
+    struct slice parts[] = { text->head, text->value, text->tail };
 
-    if (!text->pinned && text->value.len == 0 && text->tail.len == 0) {
-        return replyq_fill_copy(&client->out, slot, text->head.ptr, text->head.len);
-    }
-    ok = buf_add(&all, text->head.ptr, text->head.len);
-    ok = (text->pinned ? reply_writer_copy_value(client->worker, &all, text->pinned)
-                       : buf_add(&all, text->value.ptr, text->value.len)) &&
-         ok;
-    ok = ok && buf_add(&all, text->tail.ptr, text->tail.len) &&
-         replyq_fill_copy(&client->out, slot, all.ptr, all.len);
-    buf_free(&all);
-    return ok;
+    return replyq_fill_copy(&client->out, &client->worker->replyq, slot, parts, text->pinned);
 }
 
 void

@@ -7,10 +7,12 @@
 
 /* What a reply waits for, and which function ends the wait. Each reason is one bit. */
 enum deferred_reason {
-    DEFERRED_FORWARD = 1 << 0,  /* the key's primary: forward_on_replies() */
-    DEFERRED_REPLICAS = 1 << 1, /* the replicas: replica_wait_acked() */
-    DEFERRED_FSYNC = 1 << 2,    /* the disk: wal_wait_poll() */
-    DEFERRED_SUM = 1 << 3,      /* all parts of a Redis command: redis_session_batch() */
+    DEFERRED_FORWARD = 1 << 0,     /* the key's primary: forward_on_replies() */
+    DEFERRED_REPLICAS = 1 << 1,    /* the replicas: replica_wait_acked() */
+    DEFERRED_FSYNC = 1 << 2,       /* the disk: wal_wait_poll() */
+    DEFERRED_SUM = 1 << 3,         /* all parts of a Redis command: redis_session_batch() */
+    DEFERRED_FLASH = 1 << 4,       /* values from flash: flash_read_end() */
+    DEFERRED_FLASH_VALUE = 1 << 5, /* the same, but it only ends BLOCKED_FLASH_VALUE */
 };
 
 /* Where a reply goes. Zeroed: behind the replies that the running client has so far. */

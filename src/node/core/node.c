@@ -60,7 +60,7 @@ node_metrics(struct node *n, struct metrics_sum *ret)
     metrics_collect(ret, &n->disk);
     metrics_collect(ret, &n->snapshots);
     metrics_collect(ret, &n->recovery);
-    metrics_collect(ret, &n->flash);
+    metrics_collect(ret, &n->flash_metrics);
     for (unsigned i = 0; i < n->worker_count; i++) {
         metrics_collect(ret, &n->workers[i]->metrics);
     }

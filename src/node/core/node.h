@@ -23,6 +23,7 @@
 #include <stdint.h>
 
 struct auth;
+struct flash;
 struct store;
 struct store_tuning;
 struct conn_table;
@@ -92,6 +93,7 @@ struct node {
     struct request_dedup *requests;   /* node/replication/request_dedup.h */
     /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
     struct wal_buffer    *wal;
+    struct flash         *flash;      /* node/flash/flash.h, or NULL. Owned and set likewise */
     struct auth          *auth;       /* NULL: no login required. Owned and set like journal */
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
@@ -106,7 +108,7 @@ struct node {
     struct metrics        disk;       /* of the write-ahead log thread */
     struct metrics        snapshots;  /* of the snapshot thread */
     struct metrics        recovery;   /* of recovery at startup */
-    struct metrics        flash;      /* of the thread that writes to flash */
+    struct metrics        flash_metrics; /* of the thread that writes to flash */
     struct metrics_sum    baseline;   /* of "stats reset"; under baseline_lock */
     _Atomic int           baseline_lock;
     struct latency       *latency_base; /* the same for latency.h, or NULL; under latency_lock */

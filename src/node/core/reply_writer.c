@@ -108,21 +108,3 @@ reply_writer_write(struct worker *w, struct replyq *q, const struct command *c,
     }
     return true;
 }
-
-bool
-reply_writer_copy_value(struct worker *w, struct buf *b, struct item *item)
-{
-    struct value_cursor v;
-    bool ok = true;
-
-    value_cursor_init(&v, w->node->store, item);
-    while (ok && v.left > 0) {
-        size_t n;
-        const void *span = value_cursor_span(&v, w->node->store, &n);
-
-        ok = buf_add(b, span, n);
-        value_cursor_advance(&v, w->node->store, n);
-    }
-    store_unpin(w->ctx, item);
-    return ok;
-}

@@ -23,9 +23,6 @@
 size_t reply_writer_head(const struct command *c, const struct reply *r, char *out);
 size_t reply_writer_tail(const struct command *c, const struct reply *r, char *out);
 
-/* Appends a pinned value to b and unpins it. Returns false if out of memory. */
-MUST_CHECK bool reply_writer_copy_value(struct worker *w, struct buf *b, struct item *item);
-
 /* Limit on outstanding remote replies per client. */
 #define REPLY_WRITER_SLOTS_MAX 256u
 

@@ -1,5 +1,6 @@
 #include "node/core/replyq.h"
 #include "node/core/replyq_segment.h"
+#include "store/store_flash.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -121,11 +122,7 @@ replyq_push_item(struct replyq *q, struct replyq_pool *p, struct item *item)
         store_unpin(p->ctx, item);
         return false;
     }
-    s->kind = SEG_ITEM;
-    value_cursor_init(&s->u.item.cursor, store_of(p->ctx), item);
-    s->left = s->u.item.cursor.left;
-    s->u.item.bytes = s->u.item.cursor.left;
-    p->pinned_bytes += s->left;
+    segment_set_item(p, s, item);
     segment_append(q, s);
     return true;
 }
@@ -339,6 +336,17 @@ replyq_find_pinned(const struct replyq *q)
         s = s->next;
     }
     return s ? s->u.item.cursor.item : NULL;
+}
+
+bool
+replyq_has_loose(const struct replyq *q)
+{
+    const struct replyq_segment *s = q->first;
+
+    while (s && (s->kind != SEG_ITEM || !store_is_loose(s->u.item.cursor.item))) {
+        s = s->next;
+    }
+    return s != NULL;
 }
 
 void

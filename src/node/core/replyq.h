@@ -59,9 +59,11 @@ struct replyq_segment *replyq_reserve_after(struct replyq *q, struct replyq_pool
                                             struct replyq_segment *slot);
 /* Fills a reserved reply with n >= 0 bytes, borrowed until they are sent or replyq_detach(). */
 void replyq_fill(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n);
-/* The same with a copy. Returns false if out of memory; the reply stays reserved. */
-MUST_CHECK bool replyq_fill_copy(struct replyq *q, struct replyq_segment *slot, const char *bytes,
-                                 size_t n);
+/* The same with a copy of three parts. A pinned item, if not NULL, follows the second; the call
+ * takes ownership of its pin. Returns false if out of memory; the reply stays reserved. */
+MUST_CHECK bool replyq_fill_copy(struct replyq *q, struct replyq_pool *p,
+                                 struct replyq_segment *slot, const struct slice parts[3],
+                                 struct item *pinned);
 /* Adds borrowed bytes before (front) and after (back) the missing part of a reply. Returns the
  * reservation that replaces slot, or NULL if out of memory; slot then stays valid. */
 struct replyq_segment *replyq_fill_partial(struct replyq *q, struct replyq_pool *p,
@@ -116,5 +118,7 @@ MUST_CHECK bool replyq_detach(struct replyq *q, struct replyq_pool *p);
 const struct replyq_segment *replyq_find_reserved(const struct replyq *q, size_t *ret_ready);
 /* Returns the first pinned item, or NULL. */
 const struct item *replyq_find_pinned(const struct replyq *q);
+/* True if it has a loose item (store/store_flash.h). */
+bool replyq_has_loose(const struct replyq *q);
 /* Drops all replies and pins. */
 void replyq_clear(struct replyq *q, struct replyq_pool *p);

@@ -30,29 +30,69 @@ replyq_fill(struct replyq *q, struct replyq_segment *slot, const char *bytes, si
     q->lent_bytes += n;
 }
 
-bool
-replyq_fill_copy(struct replyq *q, struct replyq_segment *slot, const char *bytes, size_t n)
+/* Makes the segment a copy of the parts, at the end of the block. */
+static void
+segment_set_copy(struct replyq *q, struct replyq_segment *s, struct replyq_block *b,
+                 const struct slice *parts, unsigned count)
 {
-    char *copy;
+    s->kind = SEG_BLOCK;
+    s->left = 0;
+    s->u.bytes.ptr = b->bytes + b->used;
+    s->u.bytes.block = b;
+    for (unsigned i = 0; i < count; i++) {
+        if (parts[i].len > 0) {
+            memcpy(b->bytes + b->used + s->left, parts[i].ptr, parts[i].len);
+        }
+        s->left += parts[i].len;
+    }
+    b->used += s->left;
+    b->refs++;
+    q->bytes += s->left;
+}
 
-    if (n == 0) {
+/* Links the item and the tail after the filled slot.  Takes ownership of both segments. */
+static void
+item_insert(struct replyq *q, struct replyq_segment *slot, struct replyq_segment *item,
+            struct replyq_segment *tail)
+{
+    tail->next = slot->next;
+    tail->is_marked = slot->is_marked;
+    item->next = tail;
+    slot->next = item;
+    slot->is_marked = false;
+    q->last = q->last == slot ? tail : q->last;
+    q->bytes += item->left;
+}
+
+bool
+replyq_fill_copy(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot,
+                 const struct slice parts[3], struct item *pinned)
+{
+    size_t n = parts[0].len + parts[1].len + parts[2].len;
+
+    assert(slot->kind == SEG_RESERVED && q->reserved > 0);
+    if (n == 0 && !pinned) {
         replyq_fill(q, slot, NULL, 0);
         return true;
     }
-    copy = malloc(n);
-    if (!copy) {
+    struct replyq_block *b = block_new(q, p, n);
+    struct replyq_segment *item = pinned && b ? segment_new(p) : NULL;
+    struct replyq_segment *tail = item ? segment_new(p) : NULL;
+    if (!b || (pinned && !tail)) {
+        free(item);
+        replyq_free_note(q, p, b);
+        if (pinned) {
+            store_unpin(p->ctx, pinned);
+        }
         return false;
     }
-    assert(slot->kind == SEG_RESERVED && q->reserved > 0);
-    memcpy(copy, bytes, n);
-    slot->kind = SEG_BLOB;
-    slot->left = n;
-    slot->u.bytes.ptr = copy;
-    slot->u.bytes.blob = copy;
-    slot->u.bytes.blob_cap = n;
     q->reserved--;
-    q->bytes += n;
-    q->heap_bytes += n;
+    segment_set_copy(q, slot, b, parts, pinned ? 2 : 3);
+    if (pinned) {
+        segment_set_item(p, item, pinned);
+        segment_set_copy(q, tail, b, parts + 2, 1);
+        item_insert(q, slot, item, tail);
+    }
     return true;
 }
 

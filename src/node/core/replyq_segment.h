@@ -69,6 +69,17 @@ segment_new(struct replyq_pool *p)
     return s;
 }
 
+/* Takes ownership of the pin. */
+static inline void
+segment_set_item(struct replyq_pool *p, struct replyq_segment *s, struct item *item)
+{
+    s->kind = SEG_ITEM;
+    value_cursor_init(&s->u.item.cursor, store_of(p->ctx), item);
+    s->left = s->u.item.cursor.left;
+    s->u.item.bytes = s->u.item.cursor.left;
+    p->pinned_bytes += s->left;
+}
+
 /* Releases the segment's content. */
 static inline void
 segment_drop(struct replyq *q, struct replyq_pool *p, struct replyq_segment *s)

@@ -28,6 +28,7 @@
 #define WORKER_OWES_MIN (8u << 10)
 #define WORKER_OWES_MAX (1u << 20)
 
+struct flash_reader;  /* node/flash/flash_reader.h */
 struct held_reply;
 struct client;        /* node/core/client.h */
 struct wal_wait;      /* node/wal/wal_wait.c */
@@ -73,9 +74,11 @@ struct worker {
     usec_t                now;        /* of this loop iteration */
     const struct view *view;          /* as of this loop iteration; NULL: standalone */
     bool                  replicates; /* changes are propagated: there is a view or a log */
+    bool                  admits;     /* a command may have to wait: it replicates or has flash */
     bool                  unverified; /* the store may have unverified records: ownership.h */
     bool                  uses_quorum; /* with a view: some keys have that level */
     struct peers         *peers;      /* links to the other nodes; NULL until there is a view */
+    struct flash_reader  *flash;      /* NULL without a flash file */
     /* reads until the next sample for replica_heat.h; 0: off */
     uint32_t              hint_in;
     _Atomic uint32_t      lookup_interval; /* the least that this worker needs: replica_heat.c */

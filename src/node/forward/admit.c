@@ -108,3 +108,17 @@ admit_waits_for_reports(struct client *client, const struct command *c)
     peers_hold(w->peers, client);
     return true;
 }
+
+bool
+admit_waits_for_flash(struct client *client, const struct command *c, enum admit_origin origin)
+{
+    /* A value that is not here yet gets its memory piece by piece. */
+    size_t bytes =
+        c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE;
+    unsigned checks = origin;
+
+    return route_has_key(c) && (((checks & ADMIT_CHECK_MEMORY) && c->has_value &&
+                                 flash_admit_waits_for_room(client, c->key.len + bytes)) ||
+                                ((checks & ADMIT_CHECK_VALUE) &&
+                                 flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY)));
+}

@@ -20,6 +20,7 @@
 #pragma once
 #include "node/core/client.h"
 #include "node/core/route.h"
+#include "node/flash/flash_admit.h"
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"
 #include "node/wal/wal_wait.h"
@@ -35,28 +36,33 @@ enum admit_check {
     ADMIT_CHECK_OWNER = 1 << 6,   /* it runs here and now, or likewise */
     ADMIT_CHECK_LINKS = 1 << 7,   /* the links can take its value */
     ADMIT_CHECK_PRIMARY = 1 << 8, /* no ring barrier or lease is pending for its key */
+    ADMIT_CHECK_MEMORY = 1 << 9,  /* with flash: its value finds memory without an eviction */
+    ADMIT_CHECK_VALUE = 1 << 10,  /* with flash: the value that it changes is in memory */
 };
 
 /* Where a command comes from. */
 enum admit_origin {
     /* a client's command, with its whole value */
     ADMIT_CLIENT = ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_BATCH | ADMIT_CHECK_DISK |
-                   ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY,
+                   ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_MEMORY | ADMIT_CHECK_VALUE,
     /* a client's streamed value: before it, before each part, and after the last part */
-    ADMIT_UPLOAD_BEGIN = ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_DISK,
-    ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG,
-    ADMIT_UPLOAD_END = ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY,
+    ADMIT_UPLOAD_BEGIN =
+        ADMIT_CHECK_ORDER | ADMIT_CHECK_LOG | ADMIT_CHECK_DISK | ADMIT_CHECK_MEMORY,
+    ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG | ADMIT_CHECK_MEMORY,
+    ADMIT_UPLOAD_END =
+        ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
     /* another node's command, and the last chunk of its value */
-    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
+    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER | ADMIT_CHECK_MEMORY |
+                 ADMIT_CHECK_VALUE,
     ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
     /* a forwarded command that needs another attempt */
-    ADMIT_RETRY = ADMIT_CHECK_ROOM | ADMIT_CHECK_PRIMARY,
+    ADMIT_RETRY = ADMIT_CHECK_ROOM | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
 };
 
 enum admit_verdict {
     ADMIT_RUN,
     ADMIT_FORWARD, /* never for a peer's command */
-    ADMIT_BLOCK,   /* ask again. A client is now blocked or has failed; peers and retries are not */
+    ADMIT_BLOCK,   /* ask again. A client is now blocked or has failed, a peer only by flash */
     ADMIT_REFUSE,  /* a client gets the error, a peer a redirect to the node */
 };
 
@@ -75,6 +81,10 @@ bool admit_waits_for_new_ring(struct client *client, const struct command *c);
 bool admit_waits_for_busy_link(struct client *client, const struct command *c);
 /* Blocks a gateway's client that asks for the cluster's status until the nodes have reported. */
 bool admit_waits_for_reports(struct client *client, const struct command *c);
+
+/* Runs the checks for flash, which the node has. A retry is not blocked. */
+bool admit_waits_for_flash(struct client *client, const struct command *c,
+                           enum admit_origin origin);
 
 static inline bool
 admit_waits_for_ring(struct client *client, const struct command *c)
@@ -171,7 +181,12 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
         return (struct admission){ .verdict = ADMIT_REFUSE, .node = ROUTE_NO_NODE };
     }
     if (checks & ADMIT_CHECK_OWNER) {
-        return admit_from_peer(w, c, node);
+        struct admission ret = admit_from_peer(w, c, node);
+
+        return __builtin_expect(w->flash != NULL, 0) && ret.verdict == ADMIT_RUN &&
+                       admit_waits_for_flash(client, c, origin)
+                   ? block
+                   : ret;
     }
     if ((checks & ADMIT_CHECK_LINKS) && w->view && admit_waits_for_links(client, c, node)) {
         return block;
@@ -187,6 +202,9 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
     }
     if (origin == ADMIT_CLIENT && __builtin_expect(c->op == OP_STATS, 0) &&
         admit_waits_for_reports(client, c)) {
+        return block;
+    }
+    if (__builtin_expect(w->flash != NULL, 0) && admit_waits_for_flash(client, c, origin)) {
         return block;
     }
     return (struct admission){ .verdict = ADMIT_RUN, .node = node };

@@ -1,6 +1,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/command/exec_owned.h"
 #include "node/core/deferred.h"
+#include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/peer/frame_iter.h"
@@ -117,7 +118,7 @@ command_run(struct request *retried, struct replyq_segment *slot, const struct f
     }
     if (exec_owned_is_failed_get(c, &r)) {
         forward_fail_reply(d, slot, c, r.code);
-    } else {
+    } else if (r.code != RPL_ON_FLASH || !flash_reply_defer(d, &from.target, c, &r)) {
         deferred_reply(d, &from.target, c, &r);
     }
 }

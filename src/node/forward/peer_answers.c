@@ -1,8 +1,10 @@
 #include "node/forward/peer_answers.h"
 #include "node/core/bulkq.h"
 #include "node/core/reply_writer.h"
+#include "node/flash/flash_reply.h"
 #include "node/forward/conditional_read.h"
 
+#define PINNED_MIN    4096u /* bytes; a shorter value in memory is copied, and needs no allowance */
 #define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
 
 /* Returns the unsent bytes, including those not queued yet. */
@@ -63,7 +65,7 @@ answers_put_long(struct peer_answers *a, unsigned i, const struct command *c, co
     struct worker *w = d->worker;
     bool ok;
 
-    e->kib = (uint16_t)(r->value_len >> 10 < UINT16_MAX ? (r->value_len >> 10) + 1 : UINT16_MAX);
+    e->kib = peer_entry_kib(r->value_len);
     answers_put_around(w, c, r, e);
     ok = (e->kind == PEER_ANSWER_HELD ? bulkq_hold : bulkq_add)(d->bulk, w->ctx, a->asked->id,
                                                                 (uint16_t)i, r->pinned);
@@ -149,6 +151,35 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
     e.len = (uint32_t)(answer_made(d) - before);
     peer_write_entry(&e, entry);
     a->count++;
+}
+
+void
+peer_answers_put_on_flash(struct peer_answers *a, const struct deferred_target *target,
+                          struct flash_held *held, const struct command *c, struct reply *r)
+{
+    struct worker *w = a->d->worker;
+    struct peer_entry e = { .kind = PEER_ANSWER_HELD, .kib = peer_entry_kib(r->value_len) };
+    bool is_held = r->value_len >= PINNED_MIN && answers_admit(a, r->value_len) == PEER_ANSWER_HELD;
+
+    if (is_held ? !flash_reply_hold(a->d, held, target, c, r)
+                : !flash_reply_defer(a->d, target, c, r)) {
+        peer_answers_put(a, target->index, c, r);
+    } else if (is_held) {
+        if (a->head && (target->index != (unsigned)a->first + a->count ||
+                        answer_made(a->d) - a->start > ANSWERS_BYTES)) {
+            peer_answers_end(a);
+        }
+        if (!a->head) {
+            answers_begin(a, target->index);
+        }
+        size_t entry = w->tx_used;
+        w->tx_used += PEER_ENTRY;
+        r->code = RPL_HIT;
+        answers_put_around(w, c, r, &e);
+        e.len = (uint32_t)(w->tx_used - entry - PEER_ENTRY);
+        peer_write_entry(&e, w->tx + entry);
+        a->count++;
+    }
 }
 
 void

@@ -11,6 +11,8 @@
 #include "node/core/client.h"
 #include "proto/peer.h"
 
+struct flash_held;
+
 /* The caller sets the first three fields, and zeroes the rest. */
 struct peer_answers {
     struct client *d;
@@ -23,6 +25,9 @@ struct peer_answers {
 
 /* Writes the reply to the i-th command. Takes ownership of r->pinned. */
 void peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, struct reply *r);
+/* The same for RPL_ON_FLASH. The reply follows in a frame of its own, unless it is held. */
+void peer_answers_put_on_flash(struct peer_answers *a, const struct deferred_target *target,
+                               struct flash_held *held, const struct command *c, struct reply *r);
 /* Reports why the i-th command is not executed. */
 void peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why,
                          node_id owner);

@@ -4,6 +4,7 @@
 #include "node/command/execute.h"
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
+#include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/gateway_server.h"
 #include "node/forward/peer_answers.h"
@@ -32,11 +33,12 @@
 enum serve_end {
     SERVE_GO,   /* call again */
     SERVE_MORE, /* the frame is incomplete */
-    SERVE_FULL, /* no room for replies, or the time slice is over */
+    SERVE_FULL, /* no room for replies, the time slice is over, or it waits for flash */
 };
 
 struct peer_server {
     struct bulkq         bulk;
+    struct flash_held    on_flash;
     struct replica_apply applier;   /* applies the peer's records */
     struct gateway_server gateway;
     struct upload       *receiving; /* chunked uploads, by frame id */
@@ -66,6 +68,7 @@ peer_server_free(struct worker *w, struct peer_server *s)
         upload_free(w, p);
     }
     bulkq_drop(&s->bulk, w->ctx);
+    flash_reply_drop_held(w, &s->on_flash);
     gateway_server_fini(w, &s->gateway);
     replica_apply_cancel(w, &s->applier);
     free(s);
@@ -163,6 +166,8 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
     }
     if (exec_owned_is_failed_get(c, &r)) {
         peer_answers_refuse(a, i, PEER_EXPIRED, 0);
+    } else if (__builtin_expect(r.code == RPL_ON_FLASH, 0)) {
+        peer_answers_put_on_flash(a, &from.target, &a->d->serve->on_flash, c, &r);
     } else if (from.item ? serve_expect(&from, c, &r) : is_ready) {
         peer_answers_put(a, i, c, &r);
     }
@@ -350,7 +355,7 @@ serve_record_part(struct client *d, const struct peer_frame *f, struct slice bod
     return known;
 }
 
-static void
+static enum serve_end
 serve_part(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct upload **at;
@@ -358,22 +363,26 @@ serve_part(struct client *d, const struct peer_frame *f, struct slice body)
     bool last = (f->flags & PEER_LAST) != 0;
 
     if (serve_record_part(d, f, body)) {
-        return;
+        return SERVE_GO;
     }
     at = serve_find(d->serve, f->id);
     p = *at;
     if (!p) {
-        return; /* it was refused already */
+        return SERVE_GO; /* it was refused already */
     }
     if (body.len > p->cursor.left || last != (body.len == p->cursor.left)) {
         d->closing = d->broken = true;
-        return;
+        return SERVE_GO;
+    }
+    if (last && d->worker->flash && flash_admit_waits_for_value(d, &p->command, true)) {
+        return SERVE_FULL;
     }
     if (!upload_write(d->worker, &p->cursor, &body)) {
         serve_value_end(d, f, at, false);
     } else if (last) {
         serve_value_end(d, f, at, true);
     }
+    return SERVE_GO;
 }
 
 /* -- frames ------------------------------------------------------------------------------------ */
@@ -410,7 +419,8 @@ serve_pull(struct client *d, const struct peer_frame *f)
     struct peer_frame gone = { .type = PEER_PART, .flags = PEER_LAST | PEER_REFUSED, .id = f->id,
                                .first = f->first };
 
-    if (!bulkq_pull(d->bulk, w->ctx, f)) {
+    if (!(w->flash && flash_reply_pull(d, &d->serve->on_flash, f)) &&
+        !bulkq_pull(d->bulk, w->ctx, f)) {
         peer_write_header(&gone, w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
     }
@@ -424,8 +434,7 @@ serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
     case PEER_COMMANDS:
         return serve_commands(d, f, body);
     case PEER_PART:
-        serve_part(d, f, body);
-        break;
+        return serve_part(d, f, body);
     case PEER_RECORDS:
         serve_records(d, f, body);
         break;
@@ -480,6 +489,11 @@ serve_frame(struct client *d)
     if (f.type != PEER_COMMANDS && !time_slice_admit(&d->worker->time_slice, OP_CLUSTER)) {
         return SERVE_FULL;
     }
+    if (__builtin_expect(d->worker->flash != NULL, 0) &&
+        (f.type == PEER_RECORDS || f.type == PEER_PART || f.type == PEER_OFFER) &&
+        flash_admit_waits_for_room(d, f.body_len)) {
+        return SERVE_FULL;
+    }
     end = serve_dispatch(d, &f, body);
     if (end == SERVE_GO && !d->closing) {
         d->in.rest = slice_from(d->in.rest, PEER_HEADER + f.body_len);
@@ -508,6 +522,9 @@ peer_server_run(struct client *d)
             break;
         }
         end = serve_frame(d);
+        if (end == SERVE_FULL && d->blocked != BLOCKED_NONE) {
+            break;
+        }
         if (end == SERVE_FULL && time_slice_is_spent(&d->worker->time_slice)) {
             d->work = true;
         } else if (end == SERVE_FULL) {

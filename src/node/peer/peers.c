@@ -331,20 +331,40 @@ peers_copies_sent(struct peers *p, struct request *r)
     copies_show(r);
 }
 
+static void
+flight_end(struct peers *p, uint64_t ring_number)
+{
+    assert(p->copies_flight > 0);
+    p->copies_flight--;
+    if (p->copies_old > 0 && ring_number < p->ring_number) {
+        p->copies_old--;
+        applied_view_update(p);
+    }
+}
+
 void
 peers_copies_over(struct peers *p, const struct request *r)
 {
     struct link *l = r->link;
 
-    assert(p->copies_flight > 0);
     *(r->older ? &r->older->newer : &l->oldest) = r->newer;
     *(r->newer ? &r->newer->older : &l->newest) = r->older;
-    p->copies_flight--;
     copies_show(r);
-    if (p->copies_old > 0 && r->ring_number < p->ring_number) {
-        p->copies_old--;
-        applied_view_update(p);
-    }
+    flight_end(p, r->ring_number);
+}
+
+void
+peers_relay_unread(struct peers *p)
+{
+    p->relays_unread++;
+    p->copies_flight++;
+}
+
+void
+peers_relay_read(struct peers *p, uint64_t ring_number)
+{
+    p->relays_unread--;
+    flight_end(p, ring_number);
 }
 
 /* -- clients that wait for a new view ---------------------------------------------------------- */

@@ -106,6 +106,7 @@ struct peers {
     usec_t            invalidated_at; /* as a replica, unless 0: invalidation.h */
     unsigned          copies_flight; /* frames of records that are not acknowledged, */
     unsigned          copies_old;    /* ... and those sent under an older ring */
+    unsigned          relays_unread; /* records that count there while they are read from flash */
     uint64_t          compare_round; /* of the view */
     struct handoff   *offers;        /* only the first worker walks the store */
     struct replica_heat *heat;
@@ -205,6 +206,9 @@ void peers_shrink_requests(struct peers *p);
 /* Count the record frames in flight. */
 void peers_copies_sent(struct peers *p, struct request *r);
 void peers_copies_over(struct peers *p, const struct request *r);
+/* The same for a record that is read from flash before it is relayed. */
+void peers_relay_unread(struct peers *p);
+void peers_relay_read(struct peers *p, uint64_t ring_number);
 /* Suspends the client until the next view, or briefly, if it is not blocked by then. */
 void peers_hold(struct peers *p, struct client *d);
 /* Returns false if so many circuit breakers are open that the fault is probably local. */

@@ -1,12 +1,13 @@
 #include "node/replication/handoff.h"
 #include "cluster/view.h"
+#include "node/flash/flash_fetch.h"
 #include "node/peer/peers.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
-#include "store/store_replication.h"
+#include "store/store_flash.h"
 
 #define STEP_BUCKETS 512u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
@@ -144,14 +145,50 @@ handoff_lost(struct request *r)
 
 /* -- verdicts ---------------------------------------------------------------------------------- */
 
+static void value_send(void *arg, const struct store_record *r, uint8_t class_id);
+
+/* A value that cannot be read counts as evicted, or a drain would never end. */
+static void
+value_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
+              enum flash_read_end how)
+{
+    struct peers *p = w->peers;
+
+    p->offers->flight--;
+    p->due = w->now;
+    if (how == FLASH_READ_CANCELLED) {
+        return;
+    }
+    struct link *l = peers_at(p, view_find(w->view, note->node));
+    if (how != FLASH_READ_DONE) {
+        (void)store_stub_drop(w->ctx, store_hash(r->key), r->place);
+    } else if (l && note->ring_number == w->view->ring_number) {
+        value_send(l, r, 0);
+        handoff_flush(l);
+        return;
+    }
+    p->offers->failed = true;
+    p->offers->losses++;
+}
+
 static void
 value_send(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct link *l = arg;
+    struct worker *w = l->peers->worker;
     struct handoff *o = l->peers->offers;
-    uint64_t rate = SETTINGS_LIVE(l->peers->worker->node->settings->cluster.resync_rate);
+    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate);
 
     (void)class_id;
+    if (r->place != 0) {
+        struct flash_fetch_note note = { .node = l->node, .ring_number = w->view->ring_number };
+
+        o->flight++;
+        if (!flash_fetch(w, r, value_on_read, note)) {
+            value_on_read(w, &note, r, FLASH_READ_LATE);
+        }
+        return;
+    }
     if ((r->pinned && l->bulk.bytes > LINK_QUEUE_MAX / 4) || !frame_add(l, r, true)) {
         o->failed = true;
         o->losses++; /* the walk or the page of the repair is repeated */

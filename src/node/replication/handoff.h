@@ -37,7 +37,7 @@ struct handoff {
     enum handoff_stage stage; /* a walk that ends without that advances it */
     handoff_select_fn *selects;
     unsigned walks;    /* such walks in a row that have left records */
-    unsigned flight;   /* frames without an answer */
+    unsigned flight;   /* frames without an answer, and values that are being read from flash */
     unsigned losses;   /* counts the offers that got no verdict, in all rounds */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */
     size_t   bytes;    /* of the records of this step */

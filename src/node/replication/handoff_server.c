@@ -37,7 +37,7 @@ replicas_have(const struct worker *w, struct slice key, uint64_t hash)
             return false;
         }
     }
-    return true;
+    return w->peers->relays_unread == 0;
 }
 
 /* This node has the record, or a newer one. */

@@ -1,5 +1,6 @@
 #include "node/replication/page_pull.h"
 #include "cluster/view.h"
+#include "node/flash/flash_admit.h"
 #include "node/peer/peers.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store_admin.h"
@@ -10,11 +11,13 @@
 bool
 page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
 {
+    struct worker *w = l->peers->worker;
     usec_t next = p->next;
 
-    /* Records arrive uncompressed.  Too many at once would evict those that came before. */
-    if (next <= now && now < p->asked + COMPRESS_WAIT &&
-        store_compress_is_behind(l->peers->worker->node->store)) {
+    /* Records arrive plain.  Too many at once would evict those that came before. */
+    if (next <= now && p->id == 0 && now < p->asked + COMPRESS_WAIT &&
+        (store_compress_is_behind(w->node->store) ||
+         (w->flash && flash_admit_is_short(w, FLASH_ADMIT_PIECE)))) {
         next = now + COMPRESS_LOOK;
     }
     if (p->id == 0 && next > now && next < l->peers->due) {
@@ -147,6 +150,9 @@ page_pull_on_part(struct link *l, struct page_pull *p, const struct peer_frame *
 {
     bool known;
 
+    if (l->peers->worker->flash) {
+        flash_admit_note_growth(l->peers->worker, body.len);
+    }
     p->bytes += f->body_len;
     return replica_apply_part(l->peers->worker, &p->applier, f, body, &known) != REPLICA_APPLY_BAD;
 }

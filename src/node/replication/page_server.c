@@ -3,6 +3,7 @@
 #include "node/core/bulkq.h"
 #include "node/core/reply_writer.h"
 #include "node/replication/copy_role.h"
+#include "node/replication/page_rest.h"
 #include "node/replication/removal_sync.h"
 #include "node/replication/repair.h"
 #include "node/wal/record_convert.h"
@@ -34,7 +35,8 @@ struct page {
     uint32_t begun; /* time of the first page, in store seconds */
     char *head;     /* of the open frame; NULL: none */
     uint16_t first, count;
-    size_t bytes; /* of all frames */
+    size_t bytes;           /* of all frames */
+    struct page_rest *rest; /* its records with values on flash; NULL: none */
 };
 
 static void
@@ -133,6 +135,11 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
 
     (void)class_id;
     if (!page_wants(p, r)) {
+        return;
+    }
+    if (inlined > 0 && r->place != 0) {
+        page_rest_add(&p->rest, p->d, r, page_heat(p, r));
+        p->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
         return;
     }
     if (inlined > 0 && r->value.ptr == NULL) { /* compressed */
@@ -259,6 +266,25 @@ takeover_note(struct worker *w, const struct peer_frame *f)
     return (f->flags & PEER_LAST) != 0;
 }
 
+static void
+page_end(struct page *p, uint64_t cursor, bool last)
+{
+    if (p->rest) {
+        if (p->head) {
+            page_end_frame(p, 0, false);
+        }
+        page_rest_end(p->rest, &(struct peer_frame){ .flags = last ? PEER_LAST : 0,
+                                                     .id = p->asked->id,
+                                                     .ring = cursor,
+                                                     .first = p->first });
+        return;
+    }
+    if (!p->head) {
+        page_begin_frame(p, 0);
+    }
+    page_end_frame(p, cursor, last);
+}
+
 bool
 page_server_run(struct client *d, const struct peer_frame *f, struct slice body)
 {
@@ -297,9 +323,6 @@ page_server_run(struct client *d, const struct peer_frame *f, struct slice body)
         resync.cursor = end && floors ? CURSOR_REMOVALS : resync.cursor;
         end = end && !floors;
     }
-    if (!p.head) {
-        page_begin_frame(&p, 0);
-    }
-    page_end_frame(&p, resync.cursor, end);
+    page_end(&p, resync.cursor, end);
     return true;
 }

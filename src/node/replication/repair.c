@@ -112,11 +112,13 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     theirs->is_held = true;
     /* A page of large values would overflow the link. The handoff replaces their tombstones. A
      * quorum key must not miss meanwhile, so its primary has to ask for the value. */
-    if (r->pinned && r->version > theirs->version + 1 &&
+    bool is_large = r->pinned || r->place != 0;
+
+    if (is_large && r->version > theirs->version + 1 &&
         write_level_of_key(settings, r->key) != WRITE_LEVEL_QUORUM) {
         tombstone_offer(theirs);
     } else if (r->version > theirs->version) {
-        handoff_offer(theirs->primary, r, !r->pinned);
+        handoff_offer(theirs->primary, r, !is_large);
     }
 }
 

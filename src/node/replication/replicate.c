@@ -17,7 +17,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define PREFERRED_READS 2u
+#define PREFERRED_READS   2u
+#define RELAYS_UNREAD_MAX 16u
 
 /* A long value of a frame. It stays pinned until the frame is acknowledged or times out. */
 struct replicate_value {
@@ -396,22 +397,12 @@ replicate_relay(struct worker *w, const struct store_record *record, uint16_t sk
     }
 }
 
-static void
-relay_shown(void *arg, const struct store_record *record, uint8_t class_id)
-{
-    (void)class_id;
-    replicate_relay(arg, record, VIEW_NO_NODE);
-}
-
-void
-replicate_relay_stored(struct worker *w, uint64_t hash)
-{
-    store_show(w->ctx, hash, STORE_VERIFIED, relay_shown, w);
-}
-
 bool
 replicate_has_backlog(const struct worker *w)
 {
+    if (w->peers->relays_unread > RELAYS_UNREAD_MAX) {
+        return true;
+    }
     for (const struct link *l = w->peers->first; l; l = l->next) {
         if (l->relays > 0 && l->state == LINK_UP &&
             l->out.unsent + l->bulk.bytes > LINK_QUEUE_MAX / 4) {

@@ -9,7 +9,7 @@
 #include "node/replication/removal_sync.h"
 #include "node/replication/repair.h"
 #include "node/replication/replicate.h"
-#include "store/store_replication.h"
+#include "store/store_flash.h"
 #include "types/record.h"
 
 #include <stdlib.h>
@@ -71,7 +71,9 @@ resync_since(const struct worker *w)
     if (store_is_full(s)) {
         return RECORD_VERSION_MAX;
     }
-    return store_unverified(s) > 0 ? store_version_at(s, w->view->sure_until) : 0;
+    uint64_t own = store_unverified(s) > 0 ? store_version_at(s, w->view->sure_until) : 0;
+
+    return own > store_leftover_version(s) ? own : store_leftover_version(s);
 }
 
 static void

@@ -5,6 +5,7 @@
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
+#include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/flush_all.h"
 #include "node/forward/forward.h"
@@ -265,8 +266,9 @@ dispatch_watch(struct exec_ctx *x, const struct command *c, const struct worker_
 }
 
 /* Executes a command that needs no replica: it has no key, or the node is standalone. */
-static inline void
-dispatch_local(struct client *client, struct exec_ctx *x, const struct command *c)
+static inline __attribute__((always_inline)) void
+dispatch_local(struct client *client, struct exec_ctx *x, const struct command *c,
+               const bool has_flash)
 {
     struct reply r = { 0 };
 
@@ -275,7 +277,11 @@ dispatch_local(struct client *client, struct exec_ctx *x, const struct command *
     } else {
         execute(x, c, NULL, &r);
     }
-    client_reply(client, c, &r);
+    if (has_flash) {
+        flash_reply_send(client, c, &r);
+    } else {
+        client_reply(client, c, &r);
+    }
 }
 
 /* Executes a command as the primary of its key. */
@@ -292,7 +298,7 @@ dispatch_primary(struct client *client, const struct command *c)
         remote_fail(client, c, r.code);
         return;
     }
-    client_reply(client, c, &r);
+    flash_reply_send(client, c, &r);
 }
 
 /* Executes or forwards an admitted command in a cluster. Returns false if it is not finished. */
@@ -316,7 +322,7 @@ dispatch_cluster(struct client *client, struct command *c, const struct worker_m
         struct exec_ctx x;
 
         exec_ctx_init(&x, client);
-        dispatch_local(client, &x, c);
+        dispatch_local(client, &x, c, false);
     }
     return !reports_error || !is_last || remote_end_multiget(client, c);
 }
@@ -330,6 +336,19 @@ dispatch_refuse(struct client *client, const struct command *c, enum reply_code 
     client_reply(client, c, &(struct reply){ .code = error });
 }
 
+/* Runs a command on a standalone node with flash and without a log. Returns false if it must wait. */
+static inline bool
+dispatch_with_flash(struct client *client, struct exec_ctx *x, const struct command *c,
+                    const struct worker_mark *mark)
+{
+    if (c->op != OP_GET && admit_waits_for_flash(client, c, ADMIT_CLIENT)) {
+        return false;
+    }
+    dispatch_watch(x, c, mark);
+    dispatch_local(client, x, c, true);
+    return true;
+}
+
 /* Runs, forwards or refuses a complete command. Returns false if it must wait. */
 static inline bool
 dispatch_command(struct client *client, struct exec_ctx *x, struct command *c,
@@ -337,9 +356,12 @@ dispatch_command(struct client *client, struct exec_ctx *x, struct command *c,
 {
     const struct worker *w = client->worker;
 
-    if (__builtin_expect(w->replicates, 0)) {
+    if (__builtin_expect(w->admits, 0)) {
         struct admission admission;
 
+        if (!w->replicates) {
+            return dispatch_with_flash(client, x, c, mark);
+        }
         if (client->begun == BEGUN_LINE) { /* all keys have run; peer_error may have changed */
             return remote_end_multiget(client, c);
         }
@@ -356,9 +378,14 @@ dispatch_command(struct client *client, struct exec_ctx *x, struct command *c,
             dispatch_watch(x, c, mark);
             return dispatch_cluster(client, c, mark);
         }
+        if (w->flash && route_has_key(c)) {
+            dispatch_watch(x, c, mark);
+            dispatch_primary(client, c);
+            return true;
+        }
     }
     dispatch_watch(x, c, mark);
-    dispatch_local(client, x, c);
+    dispatch_local(client, x, c, false);
     return true;
 }
 
@@ -548,7 +575,7 @@ dispatch_run(struct client *d)
 {
     assert(worker_session(d->worker));
     d->work = false;
-    if (d->worker->replicates) {
+    if (d->worker->admits) {
         replyq_set_boundary(&d->out);
     }
     if (d->protocol == CLIENT_UNKNOWN && d->in.rest.len > 0) {

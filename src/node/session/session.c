@@ -2,6 +2,8 @@
 #include "node/core/conn_table.h"
 #include "node/core/reply_writer.h"
 #include "node/core/upload.h"
+#include "node/flash/flash_admit.h"
+#include "node/flash/flash_read.h"
 #include "node/forward/peer_server.h"
 #include "node/peer/peers.h"
 #include "node/session/dispatch.h"
@@ -127,6 +129,10 @@ session_poll(struct worker *w)
 {
     if (w->node->wal) {
         wal_wait_poll(w);
+    }
+    if (w->flash) {
+        flash_read_poll(w);
+        flash_admit_poll(w);
     }
     if (worker_first_blocked(w, BLOCKED_LOGIN)) {
         login_poll(w);
@@ -346,8 +352,8 @@ session_run(struct session *s, usec_t now)
     }
 }
 
-/* Returns the space up to the end of the upload's current item chunk. Returns {NULL, 0} if out
- * of memory; the buffered path then retries or fails the upload. */
+/* Returns the space up to the end of the upload's current item chunk. Returns {NULL, 0} if memory
+ * is short; the buffered path then waits, retries or fails the upload. */
 static __attribute__((noinline)) struct iovec
 session_item_space(struct session *s)
 {
@@ -356,7 +362,7 @@ session_item_space(struct session *s)
     size_t n, most = v->left - DIRECT_MIN / 2;
     void *room;
 
-    if (!store_extend(w->ctx, v)) {
+    if ((w->flash && flash_admit_is_short(w, 0)) || !store_extend(w->ctx, v)) {
         return (struct iovec){ 0 };
     }
     room = value_cursor_span(v, w->node->store, &n);

@@ -30,8 +30,8 @@ void *session_driver(const struct session *s);
 struct client;
 /* Returns the session that contains d. */
 struct session *session_of(struct client *d);
-/* Ends the waits for the log, logins and buffers (blocked.h) that are over. Call once at the
- * end of a loop iteration, so that a client that blocks again cannot starve the others. */
+/* Ends the waits for the log, flash, logins and buffers (blocked.h) that are over. Call once at
+ * the end of a loop iteration, so that a client that blocks again cannot starve the others. */
 void session_poll(struct worker *w);
 /* Takes the next session that has new replies or may continue. Returns NULL if there is none. The
  * driver must flush it and call session_park() now, because it may hold the worker's buffers. */
@@ -108,6 +108,8 @@ uint32_t session_tx_stalled_for(const struct session *s);
 size_t session_buffer_bytes(const struct session *s);
 /* True if its unsent replies pin items. */
 bool session_pins_items(const struct session *s);
+/* True if they hold the memory of a read from flash, and wait only for the client. */
+bool session_holds_flash_values(const struct session *s);
 /* Unpins the values that another node has not pulled for so many seconds. Requires SESSION_PEER. */
 void session_shed_held(struct session *s, uint32_t seconds);
 /* True if its replies pin items, and those of the worker pin a large part of the cache. */

@@ -118,6 +118,16 @@ session_pins_items(const struct session *s)
     return replyq_find_pinned(&s->client_state.out) != NULL;
 }
 
+bool
+session_holds_flash_values(const struct session *s)
+{
+    const struct client *d = &s->client_state;
+    struct iovec first;
+
+    return s->tx_waits && replyq_iov(&d->out, &d->worker->replyq, &first, 1) > 0 &&
+           replyq_has_loose(&d->out);
+}
+
 void
 session_shed_held(struct session *s, uint32_t seconds)
 {

@@ -152,7 +152,7 @@ upload_value_continue(struct client *d)
         return true;
     }
     d->active = d->worker->now;
-    if (w->node->wal &&
+    if ((w->node->wal || w->flash) &&
         admit_command(d, c, ADMIT_UPLOAD_PART, ROUTE_UNKNOWN).verdict == ADMIT_BLOCK) {
         return false;
     }

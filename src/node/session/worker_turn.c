@@ -1,6 +1,7 @@
 #include "node/session/worker_turn.h"
 #include "base/hash.h"
 #include "cluster/view.h"
+#include "node/flash/flash_admit.h"
 #include "node/forward/link_handlers.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_keep.h"
@@ -37,7 +38,10 @@ worker_adopt(struct worker *w)
         w->slept_view = v->number; /* it was made before the pause */
     }
     w->view = v;
-    w->replicates = true;
+    w->replicates = w->admits = true;
+    if (w->flash && view_is_serving(v) && v->copies == 0) {
+        flash_admit_end_leftovers(w);
+    }
     copy_keep_attach(w->keeper, w->node, v, w->ctx);
     atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until resync has checked this
                                                                    view */

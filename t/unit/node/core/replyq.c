@@ -14,6 +14,15 @@
 #define REST  "and the rest.\n"
 #define LARGE 100000
 
+static bool
+fill_copy(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot, const char *bytes,
+          size_t n)
+{
+    const struct slice parts[3] = { { bytes, n / 2 }, { 0 }, { n > 0 ? bytes + n / 2 : NULL, n - n / 2 } };
+
+    return replyq_fill_copy(q, p, slot, parts, NULL);
+}
+
 /* A pinned item of LARGE bytes. */
 static struct item *
 item_pinned(struct worker *w, char *value)
@@ -211,7 +220,7 @@ Test(replyq, reserved_reply_blocks_later_replies)
     shows(&q, n.worker, "");
     cr_assert(replyq_detach(&q, &n.worker->replyq));
     shows(&q, n.worker, "");
-    cr_assert(replyq_fill_copy(&q, one, "bbb", 3));
+    cr_assert(fill_copy(&q, &n.worker->replyq, one, "bbb", 3));
     cr_expect(eq(sz, q.reserved, 0));
     shows(&q, n.worker, "bbbcdde");
     replyq_sent(&q, &n.worker->replyq, 2);
@@ -295,7 +304,7 @@ Test(replyq, pieces_are_gathered)
     two = replyq_reserve(&q, &n.worker->replyq);
     cr_assert(two && replyq_push_borrowed(&q, &n.worker->replyq, "d", 1));
     cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->replyq, room, sizeof room), 0));
-    cr_assert(replyq_fill_copy(&q, one, "aa", 2));
+    cr_assert(fill_copy(&q, &n.worker->replyq, one, "aa", 2));
     replyq_fill(&q, two, NULL, 0);
     cr_assert(replyq_push_copy(&q, &n.worker->replyq, lot, sizeof lot));
     cr_expect(eq(sz, replyq_coalesce(&q, &n.worker->replyq, room, sizeof room), 4));
@@ -325,7 +334,7 @@ Test(replyq, reserved_reply_may_be_empty)
     cr_assert(replyq_push_borrowed(&q, &n.worker->replyq, "z", 1));
     replyq_fill(&q, hole[0], NULL, 0);
     replyq_fill(&q, hole[1], "", 0);
-    cr_assert(replyq_fill_copy(&q, hole[2], NULL, 0));
+    cr_assert(fill_copy(&q, &n.worker->replyq, hole[2], NULL, 0));
     replyq_sent(&q, &n.worker->replyq, 0);
     cr_expect(eq(u64, n.worker->replyq.spare.count, 3), "they are gone");
     replyq_fill(&q, hole[4], "y", 1);
@@ -480,7 +489,7 @@ model_fill(struct model *m)
         p->hole = NULL;
         break;
     case 1:
-        cr_assert(replyq_fill_copy(&m->q, p->hole, bytes, left));
+        cr_assert(fill_copy(&m->q, &m->n.worker->replyq, p->hole, bytes, left));
         p->hole = NULL;
         break;
     default:

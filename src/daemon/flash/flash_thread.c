@@ -1,0 +1,355 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/flash/flash_thread.h"
+#include "base/log.h"
+#include "base/panic.h"
+#include "daemon/flash/read_pool.h"
+#include "daemon/os/thread.h"
+#include "disk/flash_file.h"
+#include "node/flash/flash_load.h"
+#include "node/flash/flash_save.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define MIB(bytes) ((unsigned long long)(bytes) >> 20)
+
+_Static_assert(SETTINGS_FLASH_FILES_MAX == FLASH_FILES_MAX, "a header describes all files");
+
+enum phase { PHASE_LOADS, PHASE_LOAD_FAILED, PHASE_LOADED, PHASE_SERVES };
+
+struct flash_thread {
+    struct flash_thread_config config;
+    struct flash_file file;
+    struct flash_writer *writer;
+    struct read_pool *pool;
+    struct flash_load load;
+    struct buf ring; /* to save */
+    struct thread_worker thread;
+    bool runs;
+    _Atomic int phase; /* enum phase */
+};
+
+/* -- opening ----------------------------------------------------------------------------------- */
+
+static int
+device_read(void *arg, char *room, size_t bytes, uint64_t offset)
+{
+    return flash_file_read(&((struct flash_thread *)arg)->file, room, bytes, offset);
+}
+
+static int
+device_write(void *arg, const char *bytes, size_t len, uint64_t offset)
+{
+    return flash_file_write(&((struct flash_thread *)arg)->file, bytes, len, offset);
+}
+
+static usec_t
+device_now(void *arg)
+{
+    return node_time(((struct flash_thread *)arg)->config.node, clock_now());
+}
+
+static err_t
+files_open(struct flash_thread *t, struct err_detail *d)
+{
+    const struct flash_thread_config *c = &t->config;
+    const struct settings *s = c->node->settings;
+    const char *runtime = getenv("RUNTIME_DIRECTORY");
+    struct settings_flash_file named[SETTINGS_FLASH_FILES_MAX];
+    struct flash_file_config config = {
+        .files = settings_flash_files(s, named),
+        .value_max = s->store.item_size_max,
+        .memory_limit = s->store.memory_limit,
+        .owner = c->id == 0        ? FLASH_STANDALONE
+                 : c->has_data_dir ? FLASH_CLUSTER_WITH_DISK
+                                   : FLASH_CLUSTER,
+        .node = c->id,
+        .has_last_ring = !c->has_data_dir || c->has_last_ring,
+        .map_folder = runtime != NULL ? runtime : "",
+    };
+
+    for (unsigned i = 0; i < config.files; i++) {
+        config.file[i].path = named[i].path;
+        config.file[i].bytes = named[i].bytes;
+    }
+    return flash_file_open(&config, &t->file, d);
+}
+
+static void
+opening_log(const struct flash_file *f)
+{
+    const struct flash_layout *l = &f->header.layout;
+
+    log_line(LOG_LEVEL_INFO, "flash: %s has %u regions of %llu KiB", f->path[0], l->regions,
+             (unsigned long long)l->region_bytes >> 10);
+    if (f->past == FLASH_FILE_DISCARDED) {
+        log_line(LOG_LEVEL_WARNING, "flash: %s starts empty because %s", f->path[0], f->why.text);
+    }
+    if (f->lacking_bytes > 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "flash: the disk lacks %llu MiB for the size in flash_path; using %llu MiB",
+                 MIB(f->lacking_bytes), MIB(l->regions * l->region_bytes));
+    }
+    if (!f->is_direct) {
+        log_line(LOG_LEVEL_WARNING, "flash: the file system has no direct I/O; the page cache will "
+                                    "take memory beyond memory_limit");
+    }
+    if (f->map.error != 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "flash: no shared memory for %s (%llu KiB): %s; values survive only a clean stop",
+                 f->map.path, (unsigned long long)f->map.bytes >> 10, strerror(f->map.error));
+    }
+}
+
+static bool
+thread_is_stopping(void *arg)
+{
+    return atomic_load(&((struct flash_thread *)arg)->thread.stop);
+}
+
+/* A cluster node must know what it has missed: by its data directory, or by the saved ring. */
+static struct flash_load
+load_plan(struct flash_thread *t)
+{
+    const struct flash_file *f = &t->file;
+    bool needs_ring = f->header.owner == FLASH_CLUSTER;
+    bool has_past = f->past == FLASH_FILE_CLOSED || f->past == FLASH_FILE_KILLED;
+    bool is_doubted = has_past && (atomic_load(&f->map.map->has_leftovers) != 0 ||
+                                   (needs_ring && f->last.saved.sequence == 0));
+
+    return (struct flash_load){
+        .trust = is_doubted ? FLASH_TRUST_CONFIRMED : FLASH_TRUST_ALL,
+        .saved = is_doubted ? (struct flash_saved){ 0 } : f->last.saved,
+        .needs_ring = needs_ring,
+        .is_stopping = thread_is_stopping,
+        .arg = t,
+    };
+}
+
+err_t
+flash_thread_open(const struct flash_thread_config *config, struct flash_thread **ret,
+                  struct err_detail *d)
+{
+    struct node *n = config->node;
+    struct flash_thread *t;
+
+    *ret = NULL;
+    if (!settings_has_flash(n->settings)) {
+        return ERR_OK;
+    }
+    *ret = t = calloc(1, sizeof *t);
+    if (t == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory for the flash file");
+    }
+    t->config = *config;
+    err_t e = files_open(t, d);
+    if (e) {
+        return e;
+    }
+    opening_log(&t->file);
+    t->load = load_plan(t);
+    t->phase = t->file.past >= FLASH_FILE_CLOSED ? PHASE_LOADS : PHASE_LOADED;
+    struct flash_device device = { device_read, device_write, device_now, t };
+    if (!flash_attach(n, t->file.map.map, t->file.read_align, t->load.trust, device_now(t)) ||
+        (t->writer = flash_writer_new(n, &device)) == NULL ||
+        (t->pool = read_pool_new(&t->file, (size_t)n->settings->flash.flash_threads)) == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory or threads for the flash file");
+    }
+    return ERR_OK;
+}
+
+struct read_pool *
+flash_thread_pool(struct flash_thread *t)
+{
+    return t != NULL ? t->pool : NULL;
+}
+
+/* -- the thread -------------------------------------------------------------------------------- */
+
+static void
+values_load(struct flash_thread *t)
+{
+    const struct flash_load *load = &t->load;
+    bool is_done = flash_load(t->writer, &t->load);
+
+    if (is_done) {
+        log_line(LOG_LEVEL_INFO, "flash: %llu values restored in %lld ms after %s%s",
+                 (unsigned long long)load->values,
+                 (long long)(metric_get(&t->config.node->flash_metrics, M_FLASH_LOAD_USEC) /
+                             USEC_PER_MSEC),
+                 t->file.past == FLASH_FILE_CLOSED ? "a clean stop" : "a crash",
+                 load->trust == FLASH_TRUST_ALL ? ""
+                                                : "; only those stay that other nodes confirm");
+    }
+    if (is_done && load->is_damaged) {
+        log_line(LOG_LEVEL_WARNING, "flash: %s is damaged; some values were not restored",
+                 t->file.path[0]);
+    }
+    atomic_store(&t->phase, is_done ? PHASE_LOADED : PHASE_LOAD_FAILED);
+    t->config.loaded(t->config.arg);
+}
+
+static void *
+thread_main(void *arg)
+{
+    struct flash_thread *t = arg;
+
+    (void)pthread_setname_np(pthread_self(), "mp-flash");
+    panic_thread_start();
+    if (atomic_load(&t->phase) == PHASE_LOADS) {
+        values_load(t);
+    }
+    pthread_mutex_lock(&t->thread.lock);
+    while (!t->thread.stop) {
+        usec_t sleep = USEC_PER_SEC;
+        uint64_t waiting = 0;
+
+        t->thread.woken = false;
+        pthread_mutex_unlock(&t->thread.lock);
+        if (atomic_load(&t->phase) == PHASE_SERVES) {
+            sleep = flash_writer_step(t->writer, &waiting);
+            t->config.wake(t->config.arg, waiting);
+        }
+        pthread_mutex_lock(&t->thread.lock);
+        if (!t->thread.stop && !t->thread.woken && sleep > 0) {
+            thread_cond_wait(&t->thread.changed, &t->thread.lock, sleep);
+        }
+    }
+    pthread_mutex_unlock(&t->thread.lock);
+    panic_thread_stop();
+    return NULL;
+}
+
+err_t
+flash_thread_start(struct flash_thread *t, struct err_detail *d)
+{
+    if (t == NULL) {
+        return ERR_OK;
+    }
+    t->runs = thread_worker_start(&t->thread, thread_main, t);
+    return t->runs ? ERR_OK : err_set(d, ERR_NOMEM, "cannot start the flash thread");
+}
+
+bool
+flash_thread_is_loading(const struct flash_thread *t)
+{
+    return t != NULL && atomic_load(&t->phase) == PHASE_LOADS;
+}
+
+struct flash_thread_found
+flash_thread_found(const struct flash_thread *t)
+{
+    if (t == NULL) {
+        return (struct flash_thread_found){ .is_whole = true };
+    }
+    return (struct flash_thread_found){
+        .has_failed = atomic_load(&t->phase) == PHASE_LOAD_FAILED,
+        .is_whole = t->file.past >= FLASH_FILE_CLOSED && t->load.trust == FLASH_TRUST_ALL &&
+                    !t->load.is_damaged,
+        .until = t->file.last.closed_at,
+        .ring = slice_of(t->load.ring.ptr, t->load.ring.len),
+    };
+}
+
+void
+flash_thread_serve(struct flash_thread *t)
+{
+    if (t != NULL) {
+        flash_thread_set_ring(t, slice_of(t->load.ring.ptr, t->load.ring.len));
+        atomic_store(&t->phase, PHASE_SERVES);
+        flash_thread_wake(t);
+    }
+}
+
+void
+flash_thread_wake(struct flash_thread *t)
+{
+    if (t != NULL && t->runs) {
+        thread_worker_wake(&t->thread);
+    }
+}
+
+/* -- closing ----------------------------------------------------------------------------------- */
+
+void
+flash_thread_set_ring(struct flash_thread *t, struct slice ring)
+{
+    if (t != NULL) {
+        t->ring.len = 0;
+        if (ring.len > 0 && !buf_add(&t->ring, ring.ptr, ring.len)) {
+            buf_free(&t->ring);
+        }
+    }
+}
+
+void
+flash_thread_extend_ring(struct flash_thread *t, struct slice more)
+{
+    if (t != NULL && t->ring.len > 0 && more.len > 0 && !buf_add(&t->ring, more.ptr, more.len)) {
+        buf_free(&t->ring);
+    }
+}
+
+void
+flash_thread_stop(struct flash_thread *t)
+{
+    if (t == NULL) {
+        return;
+    }
+    if (t->runs) {
+        thread_worker_stop(&t->thread);
+        t->runs = false;
+    }
+    read_pool_free(t->pool);
+    t->pool = NULL;
+}
+
+/* The data directory has what is in memory. */
+static struct flash_saved
+memory_save(struct flash_thread *t)
+{
+    usec_t began = clock_now();
+    struct flash_save save = { .until = device_now(t) + FLASH_THREAD_SAVE,
+                               .ring = slice_of(t->ring.ptr, t->ring.len),
+                               .in_cluster = t->config.id != 0 };
+
+    if (!t->config.has_data_dir) {
+        flash_save(t->writer, &save);
+        log_line(LOG_LEVEL_INFO, "flash: %llu values saved from memory in %lld ms, %llu not saved",
+                 (unsigned long long)save.written,
+                 (long long)((clock_now() - began) / USEC_PER_MSEC), (unsigned long long)save.lost);
+    }
+    return save.saved;
+}
+
+void
+flash_thread_save(struct flash_thread *t)
+{
+    if (t == NULL) {
+        return;
+    }
+    flash_thread_stop(t);
+    if (t->writer != NULL && atomic_load(&t->phase) >= PHASE_LOADED) {
+        int error = flash_file_save(&t->file, memory_save(t), clock_wall());
+
+        if (error != 0) {
+            log_line(LOG_LEVEL_ERROR,
+                     "flash: cannot close %s: %s; its values will not survive a "
+                     "reboot",
+                     t->file.path[0], strerror(error));
+        }
+    }
+    flash_writer_free(t->writer);
+    t->writer = NULL;
+}
+
+void
+flash_thread_free(struct flash_thread *t)
+{
+    if (t != NULL) {
+        flash_file_close(&t->file);
+        buf_free(&t->load.ring);
+        buf_free(&t->ring);
+        free(t);
+    }
+}

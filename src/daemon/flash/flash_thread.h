@@ -1,0 +1,63 @@
+/*
+ * flash_thread.h - runs the flash tier: opens its files, and loads, writes and saves in mp-flash.
+ *
+ * Main thread, unless noted.  All calls but the first allow NULL, which means no flash.
+ * Tested in t/system/flash.py.
+ */
+#pragma once
+#include "base/clock.h"
+#include "base/err.h"
+#include "base/slice.h"
+#include "types/cluster.h"
+
+struct flash_thread;
+struct node;
+struct read_pool;
+
+struct flash_thread_config {
+    struct node *node;
+    node_id id; /* of a cluster's node, else 0 */
+    bool has_data_dir;
+    bool has_last_ring; /* in that directory */
+    /* Both are called in the flash thread. */
+    void (*loaded)(void *arg);
+    void (*wake)(void *arg, uint64_t workers);
+    void *arg;
+};
+
+/* Opens the files and gives the node its flash tier.  Call it before workers exist.  *ret is NULL
+ * without flash_path.  The caller frees the result with flash_thread_free(), also on failure. */
+MUST_CHECK err_t flash_thread_open(const struct flash_thread_config *config,
+                                   struct flash_thread **ret, struct err_detail *d);
+/* Returns the threads that read for the workers. */
+struct read_pool *flash_thread_pool(struct flash_thread *t);
+
+/* Starts the thread, which first restores the last run's values if flash_thread_is_loading(). */
+MUST_CHECK err_t flash_thread_start(struct flash_thread *t, struct err_detail *d);
+bool flash_thread_is_loading(const struct flash_thread *t);
+
+/* What the load has found. */
+struct flash_thread_found {
+    bool has_failed;   /* for lack of memory; the node must not serve */
+    bool is_whole;     /* the node has all that it had on flash */
+    usec_t until;      /* with a ring: the time of day of the clean stop */
+    struct slice ring; /* of a cluster node without a data directory; may be empty */
+};
+struct flash_thread_found flash_thread_found(const struct flash_thread *t);
+/* Lets the thread write, once the store has all its data. */
+void flash_thread_serve(struct flash_thread *t);
+
+/* Any thread. */
+void flash_thread_wake(struct flash_thread *t);
+/* These replace and extend the ring that a clean stop saves. */
+void flash_thread_set_ring(struct flash_thread *t, struct slice ring);
+void flash_thread_extend_ring(struct flash_thread *t, struct slice more);
+
+/* Ends the threads.  Call it when the workers have ended, and before they are freed. */
+void flash_thread_stop(struct flash_thread *t);
+/* Writes what is in memory, for up to FLASH_THREAD_SAVE, and closes the file cleanly.  No other
+ * thread may use the store any more. */
+#define FLASH_THREAD_SAVE (10 * USEC_PER_SEC)
+void flash_thread_save(struct flash_thread *t);
+/* Call it after node_free(). */
+void flash_thread_free(struct flash_thread *t);

@@ -1,0 +1,116 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/flash/read_pool.h"
+#include "base/panic.h"
+#include "daemon/os/thread.h"
+#include "disk/flash_file.h"
+
+#include <stdlib.h>
+
+#define THREADS_MAX 64u
+
+struct read_pool {
+    const struct flash_file *file;
+    pthread_mutex_t lock; /* protects the queue and stop; never held during a read */
+    pthread_cond_t changed;
+    struct flash_io *first, *last;
+    bool stop;
+    size_t count;
+    pthread_t thread[THREADS_MAX];
+};
+
+/* Returns NULL at the stop. */
+static struct flash_io *
+pool_take(struct read_pool *p)
+{
+    struct flash_io *io;
+
+    pthread_mutex_lock(&p->lock);
+    while (p->first == NULL && !p->stop) {
+        pthread_cond_wait(&p->changed, &p->lock);
+    }
+    io = p->stop ? NULL : p->first;
+    if (io != NULL) {
+        p->first = io->next;
+        p->last = p->first != NULL ? p->last : NULL;
+    }
+    pthread_mutex_unlock(&p->lock);
+    return io;
+}
+
+static void *
+pool_main(void *arg)
+{
+    struct read_pool *p = arg;
+
+    (void)pthread_setname_np(pthread_self(), "mp-flash-read");
+    panic_thread_start();
+    for (struct flash_io *io; (io = pool_take(p)) != NULL;) {
+        struct read_pool_inbox *inbox = io->driver;
+
+        io->error = flash_file_read(p->file, io->room, io->bytes, io->offset);
+        flash_read_check(io);
+        io->next = atomic_load(&inbox->first);
+        while (!atomic_compare_exchange_weak(&inbox->first, &io->next, io)) {
+        }
+        loop_wake(inbox->loop);
+    }
+    panic_thread_stop();
+    return NULL;
+}
+
+struct read_pool *
+read_pool_new(const struct flash_file *file, size_t threads)
+{
+    struct read_pool *p = calloc(1, sizeof *p);
+
+    if (p == NULL) {
+        return NULL;
+    }
+    threads = threads < 1 ? 1 : threads < THREADS_MAX ? threads : THREADS_MAX;
+    p->file = file;
+    pthread_mutex_init(&p->lock, NULL);
+    thread_cond_init(&p->changed);
+    while (p->count < threads && thread_start(&p->thread[p->count], pool_main, p)) {
+        p->count++;
+    }
+    if (p->count < threads) {
+        read_pool_free(p);
+        return NULL;
+    }
+    return p;
+}
+
+void
+read_pool_free(struct read_pool *p)
+{
+    if (p == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&p->lock);
+    p->stop = true;
+    pthread_cond_broadcast(&p->changed);
+    pthread_mutex_unlock(&p->lock);
+    while (p->count > 0) {
+        pthread_join(p->thread[--p->count], NULL);
+    }
+    pthread_cond_destroy(&p->changed);
+    pthread_mutex_destroy(&p->lock);
+    free(p);
+}
+
+const struct flash_file *
+read_pool_file(const struct read_pool *p)
+{
+    return p->file;
+}
+
+void
+read_pool_add(struct read_pool *p, struct flash_io *io)
+{
+    io->next = NULL;
+    pthread_mutex_lock(&p->lock);
+    *(p->last != NULL ? &p->last->next : &p->first) = io;
+    p->last = io;
+    pthread_mutex_unlock(&p->lock);
+    pthread_cond_signal(&p->changed);
+}

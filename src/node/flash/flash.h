@@ -1,0 +1,77 @@
+/*
+ * flash.h - holds what the workers and the flash thread of a node share.
+ *
+ * The flash tier moves cold values from memory to a file, and leaves stubs (store/store_flash.h).
+ *
+ *   flash_writer.h   writes values and frees regions, in the flash thread
+ *   flash_load.h     restores the stubs at a start
+ *   flash_save.h     writes what is in memory at a clean stop
+ *   flash_read.h     queues a worker's reads for the driver
+ *   flash_reply.h    defers the reply to a get
+ *   flash_admit.h    blocks a command that needs memory, or a value that is on flash
+ *   flash_fetch.h    reads a value for replication
+ *
+ * None of them does I/O.  Any thread.  Tested in t/unit/node/flash/ and t/system/flash.py.
+ */
+#pragma once
+#include "base/clock.h"
+#include "node/core/node.h"
+#include "types/flash_state.h"
+#include "types/live_map.h"
+
+#define FLASH_WRITER_WAIT   (50 * USEC_PER_MSEC) /* for the next block, at most */
+#define FLASH_TROUBLE_LASTS (30 * USEC_PER_SEC)  /* after its last sign */
+
+enum flash_trouble {
+    FLASH_WRITE_FAILS,
+    FLASH_READ_FAILS,
+    FLASH_IS_DAMAGED,
+    FLASH_READ_IS_SLOW,
+    FLASH_WRITE_IS_SLOW,
+    FLASH_TROUBLES,
+};
+
+struct flash {
+    struct live_map *map; /* not owned */
+    uint32_t read_align;  /* bytes; of the offset, length and memory of a worker's read */
+
+    /* Writers wait for the flash thread only while this is set; otherwise they evict. */
+    _Atomic bool makes_room;
+    _Atomic bool is_asked;        /* a worker has seen little free memory */
+    _Atomic uint64_t progress;    /* counts the steps that have freed memory */
+    _Atomic uint64_t waiting;     /* the workers that want to be woken at the next, as bits */
+    _Atomic uint64_t demand;      /* bytes of the largest write that waits */
+    _Atomic bool drops_leftovers; /* the resync has confirmed all that it will */
+
+    _Atomic usec_t busy_since; /* start of the flash thread's read or write; 0: there is none */
+    _Atomic usec_t trouble_at[FLASH_TROUBLES]; /* last sign; 0: never; INT64_MAX: it lasts */
+    _Atomic int error[FLASH_TROUBLES];         /* its errno, or 0 */
+};
+
+/* What a start may do with the values that the live map marks. */
+enum flash_trust {
+    FLASH_TRUST_ALL,
+    FLASH_TRUST_CONFIRMED, /* they become leftovers (store/store_flash.h) */
+};
+
+/*
+ * Gives the node a flash tier, before it has workers; node_free() frees it.  Applies the map's
+ * flush_all if that is trusted.  Stores map; it must outlive the node.  Returns false if out of
+ * memory.
+ */
+MUST_CHECK bool flash_attach(struct node *n, struct live_map *map, uint32_t read_align,
+                             enum flash_trust trust, usec_t now);
+
+/* Notes a sign of trouble. */
+void flash_note_trouble(struct flash *f, enum flash_trouble what, int error, usec_t now);
+/* Returns the current troubles as bits. */
+unsigned flash_troubles(const struct flash *f, usec_t now);
+enum flash_state flash_state_of(unsigned troubles);
+
+struct flash_region_stats {
+    uint64_t sequence; /* 0: it is free */
+    uint64_t live_bytes;
+};
+/* Returns 0 without a flash tier. */
+unsigned flash_region_count(const struct node *n);
+struct flash_region_stats flash_region_stats(const struct node *n, unsigned i);

@@ -1,0 +1,37 @@
+/*
+ * flash_admit.h - blocks a command until the flash tier has made room for it, or has read its
+ * value.
+ *
+ * A write waits for the flash thread while free memory is nearly used up, so that nothing is
+ * evicted while the file has room.  After FLASH_WRITER_WAIT without a block, writes evict instead.
+ *
+ * A command that changes an item but keeps its value needs that value in memory.  Its client waits
+ * for the read, and the unchanged command then runs.  If the read fails, the key counts as evicted.
+ *
+ * All calls: the worker's thread, which has w->flash.  Tested in t/unit/node/flash/flash_reply.c.
+ */
+#pragma once
+#include "node/core/client.h"
+#include "node/flash/flash.h"
+
+#define FLASH_ADMIT_PIECE (64u << 10) /* bytes of a streamed value that one check covers */
+
+/* Blocks the client and returns true if it must wait with so many more bytes for the store. */
+bool flash_admit_waits_for_room(struct client *client, size_t bytes);
+/* True if a write would have to wait now. */
+bool flash_admit_is_short(struct worker *w, size_t bytes);
+/* Counts bytes that were stored without a wait. */
+void flash_admit_note_growth(struct worker *w, size_t bytes);
+
+/* True if the command has to wait for its key's value.  blocks: the client is then blocked;
+ * otherwise the caller asks again later.  c->hash must be set. */
+bool flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks);
+
+/* Ends the waits for room that are over.  Call it at the end of a loop iteration. */
+void flash_admit_poll(struct worker *w);
+/* Returns when that is due at the latest; INT64_MAX: never. */
+usec_t flash_admit_due(const struct worker *w);
+/* Lets the flash thread remove the leftovers (store/store_flash.h) that are still there. */
+void flash_admit_end_leftovers(struct worker *w);
+/* Returns true once if the driver must wake the flash thread. */
+bool flash_admit_take_ask(struct worker *w);

@@ -1,0 +1,251 @@
+#include "node/flash/flash_load.h"
+#include "node/wal/record_convert.h"
+#include "proto/block.h"
+#include "store/store_admin.h"
+#include "store/store_flash.h"
+
+#include <stdlib.h>
+
+#define COMPRESS_RECORDS 256u /* between two calls of the compressor */
+
+struct used_region {
+    uint64_t sequence;
+    uint32_t index;
+};
+
+struct loader {
+    struct flash_writer *writer;
+    struct flash_load *load;
+    struct live_map *map;
+    struct flash_walk walk;
+    uint64_t version;      /* the highest so far */
+    uint64_t saved_blocks; /* that were found */
+    usec_t now;
+};
+
+static int
+region_compare(const void *a, const void *b)
+{
+    uint64_t x = ((const struct used_region *)a)->sequence;
+    uint64_t y = ((const struct used_region *)b)->sequence;
+
+    return (x > y) - (x < y);
+}
+
+/* Fills used[] with the regions that are not free, oldest first.  Returns their number. */
+static uint32_t
+regions_list(struct live_map *map, struct used_region *used)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < map->shape.regions; i++) {
+        used[count] = (struct used_region){ atomic_load(live_map_sequence(map, i)), i };
+        count += used[count].sequence != 0;
+    }
+    qsort(used, count, sizeof *used, region_compare);
+    return count;
+}
+
+static uint64_t
+bits_count(struct live_map *map, uint32_t from, uint32_t regions)
+{
+    const _Atomic uint64_t *word = live_map_bits(map, from);
+    uint64_t count = 0;
+
+    for (size_t i = 0; i < (size_t)regions * (map->shape.records / 64); i++) {
+        count +=
+            (uint64_t)__builtin_popcountll(atomic_load_explicit(&word[i], memory_order_relaxed));
+    }
+    return count;
+}
+
+/* Clears the bits of a region's records from one number up to another.  Returns how many were set.
+ */
+static uint64_t
+bits_clear(struct live_map *map, uint32_t region, uint32_t from, uint32_t to)
+{
+    _Atomic uint64_t *word = live_map_bits(map, region);
+    uint64_t count = 0;
+
+    for (uint32_t n = from; n < to; n = (n / 64 + 1) * 64) {
+        uint64_t mask = UINT64_MAX << n % 64;
+
+        mask &= to / 64 == n / 64 ? ~(UINT64_MAX << to % 64) : UINT64_MAX;
+        count += (uint64_t)__builtin_popcountll(atomic_fetch_and(&word[n / 64], ~mask) & mask);
+    }
+    return count;
+}
+
+static struct store_record
+record_localize(struct loader *l, const struct record *r)
+{
+    struct store_record here = record_convert_to_store(l->writer->node->store, r, 0);
+
+    l->version = r->version > l->version ? r->version : l->version;
+    here.as_of = UINT64_MAX;
+    here.standing = STORE_MOVED;
+    here.is_bulk = true;
+    return here;
+}
+
+/* -- stubs ------------------------------------------------------------------------------------- */
+
+static void
+stub_load(struct loader *l, const struct record *r, uint64_t place)
+{
+    struct store_ctx *ctx = l->writer->ctx;
+    struct store_record here = record_localize(l, r);
+    bool is_trusted = l->load->trust == FLASH_TRUST_ALL;
+
+    here.place = place;
+    if (store_stub_load(ctx, &here, !is_trusted)) {
+        l->load->values++;
+        return;
+    }
+    live_map_set(l->map, place, false);
+    if (is_trusted) {
+        store_note_lost(ctx, &here);
+    }
+}
+
+static void
+region_load(struct loader *l, uint32_t region)
+{
+    struct flash_regions *g = &l->writer->regions;
+    bool has_values = bits_count(l->map, region, 1) > 0;
+    uint32_t next = 0; /* records before it are settled */
+    struct record r;
+
+    flash_walk_begin(&l->walk, region);
+    while (has_values && flash_walk_next(&l->walk, g) && l->walk.entries.number == next) {
+        for (uint64_t place;
+             (place = flash_entries_next(&l->walk.entries, l->map->shape.records, &r)) != 0;
+             next++) {
+            if (live_map_has(l->map, place)) {
+                stub_load(l, &r, place);
+            }
+        }
+    }
+    flash_regions_set_filled(g, region, l->walk.at);
+    if (bits_clear(l->map, region, next, l->map->shape.records) > 0) {
+        l->load->is_damaged = true;
+    }
+}
+
+/* -- what a clean stop has saved --------------------------------------------------------------- */
+
+static void
+ring_load(struct loader *l, uint32_t region)
+{
+    flash_walk_begin(&l->walk, region);
+    if (flash_walk_next(&l->walk, &l->writer->regions) && l->walk.head.kind == FLASH_RING &&
+        !buf_add(&l->load->ring, l->walk.payload.ptr, l->walk.payload.len)) {
+        buf_free(&l->load->ring);
+    }
+}
+
+static void
+record_load(struct loader *l, const struct record *r)
+{
+    struct store_ctx *ctx = l->writer->ctx;
+    struct store_record here = record_localize(l, r);
+
+    if (here.tombstone && here.expires <= store_seconds(ctx)) { /* an absent node still needs it */
+        here.expires = store_tombstone_over(ctx, here.key, here.version).expires;
+    }
+    if (here.version > store_version_limit(ctx)) {
+        store_resume(ctx, here.version);
+    }
+    if (store_merge(ctx, &here) == STORE_MERGED && !here.tombstone &&
+        ++l->load->values % COMPRESS_RECORDS == 0) {
+        store_compress_all(ctx);
+    }
+}
+
+static void
+saved_load(struct loader *l, uint32_t region)
+{
+    struct entry e;
+
+    flash_walk_begin(&l->walk, region);
+    while (flash_walk_next(&l->walk, &l->writer->regions)) {
+        struct slice rest = l->walk.payload;
+        bool has_entries =
+            l->walk.head.kind == FLASH_RECORDS || l->walk.head.kind == FLASH_REMOVALS;
+
+        while (has_entries && rest.len > 0 && entry_read(&rest, &e) == BLOCK_OK) {
+            if (e.is_note) {
+                store_resume_removal(l->writer->node->store, &e.removal, l->now);
+            } else {
+                record_load(l, &e.record);
+            }
+        }
+        l->saved_blocks += l->walk.head.kind == FLASH_RING || (has_entries && rest.len == 0);
+    }
+}
+
+/* -- all of it --------------------------------------------------------------------------------- */
+
+static bool
+is_stopped(const struct flash_load *load)
+{
+    return load->is_stopping != NULL && load->is_stopping(load->arg);
+}
+
+static bool
+regions_load(struct loader *l, const struct used_region *used, uint32_t count)
+{
+    struct flash_load *load = l->load;
+    uint32_t saved = count; /* the first region with saved blocks */
+
+    while (load->saved.sequence != 0 && saved > 0 &&
+           used[saved - 1].sequence >= load->saved.sequence) {
+        saved--;
+    }
+    if (load->needs_ring && saved < count) {
+        ring_load(l, used[saved].index);
+    }
+    if (load->needs_ring && load->ring.len == 0) {
+        load->trust = FLASH_TRUST_CONFIRMED;
+        atomic_store(&l->map->has_leftovers, 1);
+    }
+    for (uint32_t i = count; i-- > 0 && !is_stopped(load);) {
+        region_load(l, used[i].index);
+    }
+    for (uint32_t i = saved; i < count && load->trust == FLASH_TRUST_ALL && !is_stopped(load);
+         i++) {
+        saved_load(l, used[i].index);
+    }
+    load->is_damaged |= load->trust == FLASH_TRUST_ALL && l->saved_blocks != load->saved.blocks;
+    return !is_stopped(load);
+}
+
+bool
+flash_load(struct flash_writer *wr, struct flash_load *load)
+{
+    struct loader l = { .writer = wr, .load = load, .map = wr->regions.map };
+    struct used_region *used = calloc(l.map->shape.regions, sizeof *used);
+
+    if (used == NULL) {
+        return false;
+    }
+    l.now = flash_writer_turn(wr);
+    for (uint32_t i = 0; i < l.map->shape.regions; i++) {
+        if (wr->regions.region[i].state == FLASH_REGION_FREE) {
+            (void)bits_clear(l.map, i, 0, l.map->shape.records);
+        }
+    }
+    store_expect(wr->ctx, bits_count(l.map, 0, l.map->shape.regions));
+    bool is_whole = regions_load(&l, used, regions_list(l.map, used));
+    if (is_whole) {
+        if (load->trust == FLASH_TRUST_ALL) {
+            store_resume(wr->ctx, l.version);
+        }
+        flash_regions_free_empty(&wr->regions);
+        metric_set(&wr->node->flash_metrics, M_FLASH_RESTORED, (int64_t)load->values);
+        metric_set(&wr->node->flash_metrics, M_FLASH_LOAD_USEC, flash_writer_turn(wr) - l.now);
+    }
+    flash_walk_fini(&l.walk);
+    free(used);
+    return is_whole;
+}

@@ -1,0 +1,30 @@
+/*
+ * flash_load.h - restores the stubs of an earlier run, and what its clean stop has saved.
+ *
+ * It trusts only the live map: a record of a directory becomes a stub if its bit is set.  The
+ * newest regions come first, in case the memory has become smaller.  The bits of all other records
+ * are cleared, because a later delete would find no stub for them.
+ *
+ * The flash thread, before its first step.  No client may write meanwhile, and store_tick() must
+ * not run.  Tested in t/unit/node/flash/flash_restart.c.
+ */
+#pragma once
+#include "base/buf.h"
+#include "node/flash/flash_writer.h"
+
+struct flash_load {
+    /* Set by the caller; the rest starts zeroed. */
+    enum flash_trust trust;         /* as for flash_attach(); the load may lower it */
+    struct flash_saved saved;       /* from the header of a file that was closed */
+    bool needs_ring;                /* without a saved ring, the values become leftovers */
+    bool (*is_stopping)(void *arg); /* ends the load early; may be NULL */
+    void *arg;
+
+    struct buf ring; /* the caller frees it */
+    uint64_t values; /* that were restored */
+    bool is_damaged; /* some records are missing */
+};
+
+/* Returns false if it was stopped or is out of memory.  The node must then not serve, and the live
+ * map stays valid for the next start. */
+MUST_CHECK bool flash_load(struct flash_writer *wr, struct flash_load *load);

@@ -1,0 +1,424 @@
+#include "node/flash/flash_read.h"
+#include "node/flash/flash_reader.h"
+#include "proto/flash_codec.h"
+#include "store/store_flash.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define HEADROOM    512u       /* bytes before the I/O, at least: this struct and an item's head */
+#define SMALL_BYTES (2u << 20) /* of the buffers of small values at the device */
+#define SPARE_BYTES (3u << 20)
+#define SPARE_LIFE  USEC_PER_SEC
+#define SLOW_BYTES  32 /* in a microsecond; a large read gets that much more time */
+#define PROBE_EVERY USEC_PER_SEC
+#define STARVED_FOR (20 * USEC_PER_MSEC)
+
+enum { LANE_SMALL, LANE_LARGE };
+
+/* The start of the memory for one I/O. */
+struct flash_buffer {
+    struct flash_io io; /* first: the free list uses its first member */
+    struct store_loose loose;
+    struct worker *worker;
+    struct flash_buffer *next, **back; /* in reader.busy */
+    struct flash_read *read;           /* NULL: it has ended as late */
+    uint64_t hash, version;
+    char *value;
+    uint32_t len;
+    unsigned lane;
+    size_t cap; /* bytes of the whole */
+    usec_t began;
+    bool is_intact;
+    struct item *pinned; /* of flash_read_pin(), or NULL */
+};
+_Static_assert(sizeof(struct flash_buffer) + STORE_LOOSE_HEAD <= HEADROOM, "both fit");
+
+bool
+flash_reader_init(struct worker *w)
+{
+    w->flash = calloc(1, sizeof *w->flash);
+    if (w->flash != NULL) {
+        w->flash->due = INT64_MAX;
+    }
+    return w->flash != NULL;
+}
+
+/* -- buffers ----------------------------------------------------------------------------------- */
+
+/* Returns FLASH_BUFFER_CLASSES if there is none for so many bytes. */
+static unsigned
+buffer_class(size_t bytes)
+{
+    unsigned class = 0;
+
+    while (class < FLASH_BUFFER_CLASSES && (size_t)FLASH_BUFFER_MIN << class < bytes) {
+        class ++;
+    }
+    return class;
+}
+
+static void
+spares_free(struct flash_reader *r)
+{
+    for (unsigned i = 0; i < FLASH_BUFFER_CLASSES; i++) {
+        freelist_fini(&r->spare[i]);
+    }
+    r->spare_bytes = 0;
+}
+
+static void
+buffer_free(struct flash_buffer *b)
+{
+    struct flash_reader *r = b->worker->flash;
+    unsigned class = buffer_class(b->cap);
+
+    r->lane[b->lane].bytes -= b->io.bytes;
+    if (class == FLASH_BUFFER_CLASSES || r->spare_bytes + b->cap > SPARE_BYTES) {
+        free(b);
+        return;
+    }
+    r->spare_bytes += b->cap;
+    r->used_at = b->worker->now;
+    freelist_push(&r->spare[class], b);
+}
+
+static void
+buffer_on_unpinned(struct store_loose *loose)
+{
+    buffer_free(
+        (struct flash_buffer *)(void *)((char *)loose - offsetof(struct flash_buffer, loose)));
+}
+
+/* Returns NULL if out of memory. */
+static struct flash_buffer *
+buffer_new(struct worker *w, struct flash_read *read, unsigned lane)
+{
+    struct flash_reader *r = w->flash;
+    size_t align = w->node->flash->read_align, head = align > HEADROOM ? align : HEADROOM;
+    uint64_t at = live_map_offset(read->place), offset = at / align * align;
+    size_t bytes =
+        ((size_t)(at - offset) + FLASH_VALUE_HEAD + read->len + align - 1) / align * align;
+    unsigned class = buffer_class(head + bytes);
+    size_t cap = class < FLASH_BUFFER_CLASSES ? (size_t)FLASH_BUFFER_MIN << class : head + bytes;
+    bool is_spare = class < FLASH_BUFFER_CLASSES && r->spare[class].first != NULL;
+    struct flash_buffer *b = is_spare ? freelist_pop(&r->spare[class]) : aligned_alloc(head, cap);
+
+    if (b == NULL) {
+        return NULL;
+    }
+    r->spare_bytes -= is_spare ? cap : 0;
+    r->lane[lane].bytes += bytes;
+    *b = (struct flash_buffer){
+        .io = { .room = (char *)b + head, .bytes = bytes, .offset = offset },
+        .loose = { buffer_on_unpinned },
+        .worker = w,
+        .read = read,
+        .hash = read->hash,
+        .version = read->version,
+        .value = (char *)b + head + (at - offset) + FLASH_VALUE_HEAD,
+        .len = read->len,
+        .lane = lane,
+        .cap = cap,
+        .began = w->now,
+    };
+    return b;
+}
+
+static void
+busy_add(struct flash_reader *r, struct flash_buffer *b)
+{
+    b->next = r->busy;
+    b->back = &r->busy;
+    if (b->next != NULL) {
+        b->next->back = &b->next;
+    }
+    r->busy = b;
+    r->busy_count++;
+}
+
+static void
+busy_remove(struct flash_reader *r, struct flash_buffer *b)
+{
+    *b->back = b->next;
+    if (b->next != NULL) {
+        b->next->back = b->back;
+    }
+    r->busy_count--;
+    r->overdue -= b->read == NULL;
+}
+
+/* -- reads ------------------------------------------------------------------------------------- */
+
+static usec_t
+read_timeout(const struct worker *w, uint32_t len)
+{
+    usec_t half = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) / 2;
+
+    return (w->view != NULL && half < FLASH_READ_TIMEOUT ? half : FLASH_READ_TIMEOUT) +
+           len / SLOW_BYTES;
+}
+
+bool
+flash_read_may_start(struct worker *w)
+{
+    struct flash_reader *r = w->flash;
+
+    if (r->is_stalled) {
+        flash_note_trouble(w->node->flash, FLASH_READ_IS_SLOW, 0, w->now);
+        if (w->now < r->probe_at || r->busy_count == FLASH_READS_MAX) {
+            metric_add(&w->metrics, M_FLASH_READ_TIMEOUTS, 1);
+            return false;
+        }
+        r->probe_at = w->now + PROBE_EVERY;
+    }
+    return true;
+}
+
+void
+flash_read_start(struct worker *w, struct flash_read *read)
+{
+    struct flash_reader *r = w->flash;
+    struct flash_lane *lane = &r->lane[read->len > FLASH_READ_SMALL ? LANE_LARGE : LANE_SMALL];
+
+    read->next = NULL;
+    read->buffer = NULL;
+    read->deadline = w->now + read_timeout(w, read->len);
+    r->due = read->deadline < r->due ? read->deadline : r->due;
+    *(lane->last != NULL ? &lane->last->next : &lane->first) = read;
+    lane->last = read;
+    metric_add(&w->metrics, M_FLASH_READS_PENDING, 1);
+}
+
+static void
+read_finish(struct worker *w, struct flash_read *read, enum flash_read_end how, struct slice value)
+{
+    metric_add(&w->metrics, M_FLASH_READS_PENDING, -1);
+    read->done(w, read, how, value);
+}
+
+static struct flash_read *
+lane_take(struct flash_lane *lane)
+{
+    struct flash_read *read = lane->first;
+
+    lane->first = read->next;
+    lane->last = lane->first != NULL ? lane->last : NULL;
+    return read;
+}
+
+static bool
+lane_has_memory(const struct worker *w, unsigned lane)
+{
+    const struct settings *s = w->node->settings;
+
+    return w->flash->lane[lane].bytes <
+           (lane == LANE_SMALL ? SMALL_BYTES : settings_buffer_total(s) / (size_t)s->net.threads);
+}
+
+struct flash_io *
+flash_read_next(struct worker *w)
+{
+    struct flash_reader *r = w->flash;
+
+    for (unsigned i = LANE_LARGE + 1; i-- > 0;) { /* memory bounds the large ones first */
+        while (r->lane[i].first != NULL && r->busy_count < FLASH_READS_MAX &&
+               lane_has_memory(w, i)) {
+            struct flash_read *read = lane_take(&r->lane[i]);
+            bool is_wanted = read->owner == NULL || read->owner->client != NULL;
+
+            read->buffer = is_wanted ? buffer_new(w, read, i) : NULL;
+            if (read->buffer != NULL) {
+                busy_add(r, read->buffer);
+                return &read->buffer->io;
+            }
+            metric_add(&w->metrics, M_FLASH_NO_MEMORY, is_wanted);
+            read_finish(w, read, is_wanted ? FLASH_READ_LATE : FLASH_READ_CANCELLED,
+                        (struct slice){ 0 });
+        }
+    }
+    return NULL;
+}
+
+void
+flash_read_check(struct flash_io *io)
+{
+    struct flash_buffer *b = (struct flash_buffer *)io;
+    uint64_t sum;
+
+    if (io->error == 0) {
+        memcpy(&sum, b->value - FLASH_VALUE_HEAD, sizeof sum);
+        b->is_intact = sum == flash_value_sum(b->hash, b->version, slice_of(b->value, b->len));
+    }
+}
+
+struct item *
+flash_read_pin(struct flash_read *read)
+{
+    struct flash_buffer *b = read->buffer;
+
+    assert(b->pinned == NULL);
+    b->pinned = store_loose_item(b->value, b->len, &b->loose);
+    store_pin(b->worker->ctx, b->pinned); /* until done() has returned */
+    return b->pinned;
+}
+
+/* A wrong checksum is no fault if the stub has gone meanwhile, because the region may be in reuse.
+ */
+static void
+read_fail(struct worker *w, struct flash_read *read, int error)
+{
+    bool was_there = store_stub_drop(w->ctx, read->hash, read->place);
+
+    if (error != 0 || was_there) {
+        flash_note_trouble(w->node->flash, error != 0 ? FLASH_READ_FAILS : FLASH_IS_DAMAGED, error,
+                           w->now);
+        metric_add(&w->metrics, error != 0 ? M_FLASH_READ_ERRORS : M_FLASH_BAD_CHECKSUMS, 1);
+    }
+    read_finish(w, read, FLASH_READ_LOST, (struct slice){ 0 });
+}
+
+void
+flash_read_end(struct worker *w, struct flash_io *io)
+{
+    struct flash_buffer *b = (struct flash_buffer *)io;
+    struct flash_reader *r = w->flash;
+
+    busy_remove(r, b);
+    r->is_stalled = r->overdue > 0 && b->read == NULL;
+    latency_add(w, LATENCY_FLASH, w->now - b->began, 1);
+    if (b->read != NULL && b->is_intact) {
+        metric_add(&w->metrics, M_FLASH_OBJECTS_READ, 1);
+        metric_add(&w->metrics, M_FLASH_BYTES_READ, b->len);
+        read_finish(w, b->read, FLASH_READ_DONE, slice_of(b->value, b->len));
+    } else if (b->read != NULL) {
+        read_fail(w, b->read, io->error);
+    }
+    if (b->pinned == NULL) {
+        buffer_free(b);
+        return;
+    }
+    if (b->lane == LANE_SMALL) { /* that lane bounds only what is at the device */
+        r->lane[LANE_SMALL].bytes -= io->bytes;
+        r->lane[LANE_LARGE].bytes += io->bytes;
+        b->lane = LANE_LARGE;
+    }
+    store_unpin(w->ctx, b->pinned);
+}
+
+/* -- time -------------------------------------------------------------------------------------- */
+
+/* Ends the waiting reads with a deadline up to that time, and lowers r->due for the others. */
+static void
+lane_expire(struct worker *w, unsigned i, usec_t until, enum flash_read_end how)
+{
+    struct flash_reader *r = w->flash;
+    struct flash_lane *lane = &r->lane[i];
+    struct flash_read *read = lane->first, *next;
+    bool lacks_memory = r->busy_count < FLASH_READS_MAX && i == LANE_LARGE;
+
+    lane->first = lane->last = NULL;
+    for (; read != NULL; read = next) {
+        next = read->next;
+        if (read->deadline <= until) {
+            metric_add(&w->metrics, lacks_memory ? M_FLASH_NO_MEMORY : M_FLASH_READ_TIMEOUTS, 1);
+            read_finish(w, read, how, (struct slice){ 0 });
+            continue;
+        }
+        read->next = NULL;
+        *(lane->last != NULL ? &lane->last->next : &lane->first) = read;
+        lane->last = read;
+        r->due = read->deadline < r->due ? read->deadline : r->due;
+    }
+}
+
+static void
+busy_expire(struct worker *w, usec_t until, enum flash_read_end how)
+{
+    struct flash_reader *r = w->flash;
+
+    for (struct flash_buffer *b = r->busy; b != NULL; b = b->next) {
+        struct flash_read *read = b->read;
+
+        if (read != NULL && read->deadline > until) {
+            r->due = read->deadline < r->due ? read->deadline : r->due;
+        } else if (read != NULL) {
+            /* Otherwise it has spent most of its time in the queue. */
+            if (w->now - b->began >= read_timeout(w, b->len) / 2) {
+                r->probe_at = r->is_stalled ? r->probe_at : w->now + PROBE_EVERY;
+                r->is_stalled = true;
+                flash_note_trouble(w->node->flash, FLASH_READ_IS_SLOW, 0, w->now);
+            }
+            b->read = NULL;
+            r->overdue++;
+            metric_add(&w->metrics, M_FLASH_READ_TIMEOUTS, 1);
+            read_finish(w, read, how, (struct slice){ 0 });
+        }
+    }
+}
+
+static void
+reads_expire(struct worker *w, usec_t until, enum flash_read_end how)
+{
+    w->flash->due = INT64_MAX;
+    busy_expire(w, until, how);
+    lane_expire(w, LANE_SMALL, until, how);
+    lane_expire(w, LANE_LARGE, until, how);
+}
+
+void
+flash_read_poll(struct worker *w)
+{
+    struct flash_reader *r = w->flash;
+
+    if (w->now >= r->due) {
+        reads_expire(w, w->now, FLASH_READ_LATE);
+    }
+    if (r->spare_bytes > 0 && w->now - r->used_at >= SPARE_LIFE) {
+        spares_free(r);
+    }
+}
+
+usec_t
+flash_read_due(const struct worker *w)
+{
+    const struct flash_reader *r = w->flash;
+    usec_t due = r->spare_bytes > 0 ? r->used_at + SPARE_LIFE : INT64_MAX;
+
+    due = r->lane[LANE_LARGE].first != NULL ? w->now + STARVED_FOR : due;
+    return r->due < due ? r->due : due;
+}
+
+bool
+flash_read_is_starved(const struct worker *w)
+{
+    const struct flash_read *read = w->flash->lane[LANE_LARGE].first;
+
+    return read != NULL && !lane_has_memory(w, LANE_LARGE) &&
+           w->now - (read->deadline - read_timeout(w, read->len)) >= STARVED_FOR;
+}
+
+void
+flash_reader_cancel(struct worker *w)
+{
+    if (w->flash == NULL) {
+        return;
+    }
+    reads_expire(w, INT64_MAX, FLASH_READ_CANCELLED);
+    while (w->flash->busy != NULL) {
+        struct flash_buffer *b = w->flash->busy;
+
+        busy_remove(w->flash, b);
+        buffer_free(b);
+    }
+}
+
+void
+flash_reader_fini(struct worker *w)
+{
+    if (w->flash != NULL) {
+        spares_free(w->flash);
+        free(w->flash);
+        w->flash = NULL;
+    }
+}

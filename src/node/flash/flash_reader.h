@@ -1,0 +1,36 @@
+/*
+ * flash_reader.h - defines a worker's state behind flash_read.h and flash_admit.h.
+ */
+#pragma once
+#include "base/freelist.h"
+#include "node/flash/flash_read.h"
+
+#define FLASH_BUFFER_MIN     4096u /* bytes */
+#define FLASH_BUFFER_CLASSES 12u   /* that are recycled; each twice the one before */
+
+/* The reads of small values, or those of large ones. */
+struct flash_lane {
+    struct flash_read *first, *last; /* that have not begun */
+    size_t bytes;                    /* of the buffers in use */
+};
+
+struct flash_reader {
+    /* flash_read.c */
+    struct flash_lane lane[2];
+    struct flash_buffer *busy; /* list of those at the device */
+    unsigned busy_count;
+    unsigned overdue; /* of those, with a read that has ended as late */
+    bool is_stalled;  /* no I/O has ended since then */
+    usec_t probe_at;  /* of the next read while it is */
+    usec_t due;       /* not later than any deadline */
+    usec_t used_at;   /* of the last buffer */
+    struct freelist spare[FLASH_BUFFER_CLASSES];
+    size_t spare_bytes;
+
+    /* flash_admit.c */
+    int64_t credit; /* bytes that may be written before the next look at the free memory */
+    bool asks;      /* the driver must wake the flash thread */
+    usec_t asked_at;
+    uint64_t progress;  /* flash.progress when the first client blocked, */
+    usec_t waits_until; /* and the end of its wait */
+};

@@ -1,0 +1,269 @@
+#include "node/flash/flash_reclaim.h"
+#include "node/wal/record_convert.h"
+#include "store/store_flash.h"
+
+#define SCAN_BUCKETS  4096u /* of one step: some milliseconds */
+#define ORPHANS_SHARE 16u   /* of the regions; so many share one scan */
+
+static void
+stub_evict(struct flash_reclaim *r, struct slice key, uint64_t place, size_t len)
+{
+    struct metrics *m = &r->block->regions->node->flash_metrics;
+
+    if (store_stub_evict(r->block->ctx, key, place)) {
+        metric_add(m, M_FLASH_OBJECTS_EVICTED, 1);
+        metric_add(m, M_FLASH_BYTES_EVICTED, (int64_t)len);
+    }
+}
+
+/* -- the scan ---------------------------------------------------------------------------------- */
+
+static void
+orphan_evict(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    struct flash_reclaim *r = arg;
+    const struct flash_regions *g = r->block->regions;
+
+    (void)class_id;
+    if (record->place != 0 &&
+        g->region[live_map_region(g->map, record->place)].state == FLASH_REGION_ORPHAN) {
+        stub_evict(r, record->key, record->place, record->value.len);
+    }
+}
+
+static void
+leftover_drop(void *arg, const struct store_record *record, uint8_t class_id)
+{
+    struct flash_reclaim *r = arg;
+    struct store_txn t;
+
+    (void)class_id;
+    store_lock_fields(r->block->ctx, record->key, store_hash(record->key), &t);
+    store_unlock(&t);
+}
+
+/* Returns false if no scan is needed.  */
+static bool
+scan_step(struct flash_reclaim *r)
+{
+    struct flash_regions *g = r->block->regions;
+    bool has_orphans = g->count[FLASH_REGION_ORPHAN] > 0;
+
+    if (r->cursor == 0) {
+        r->drops_leftovers = !has_orphans && atomic_load(&g->node->flash->drops_leftovers) &&
+                             atomic_load(&g->map->has_leftovers) != 0;
+    }
+    if (r->drops_leftovers && store_leftover_version(g->node->store) == 0) {
+        atomic_store(&g->map->has_leftovers, 0);
+        r->drops_leftovers = false;
+        r->cursor = 0;
+    }
+    if (!has_orphans && !r->drops_leftovers) {
+        r->cursor = 0;
+        return false;
+    }
+    if (store_scan_kinds(r->block->ctx, &r->cursor, SCAN_BUCKETS,
+                         STORE_NO_VALUES | STORE_REMOVES_DEAD | STORE_LEFTOVERS |
+                             (r->drops_leftovers ? 0 : STORE_ANY),
+                         r->drops_leftovers ? leftover_drop : orphan_evict, r)) {
+        r->cursor = 0;
+        flash_regions_free_empty(g);
+    }
+    return true;
+}
+
+/* -- the victim -------------------------------------------------------------------------------- */
+
+/* Returns the share of the region's bytes or bits that is live, whichever is larger. */
+static double
+region_fullness(const struct flash_regions *g, uint32_t region)
+{
+    struct store_region_use use = store_region_use(g->node->store, region);
+    double bytes = (double)use.bytes / (double)g->map->shape.region_bytes;
+    double bits = (double)use.values / g->map->shape.records;
+
+    return bytes > bits ? bytes : bits;
+}
+
+/* Returns false if there is none. */
+static bool
+victim_begin(struct flash_reclaim *r, bool may_rewrite)
+{
+    struct flash_regions *g = r->block->regions;
+    uint32_t emptiest = FLASH_NO_REGION, oldest = FLASH_NO_REGION;
+    uint64_t first = UINT64_MAX;
+    double least = 0.5;
+
+    for (uint32_t i = 0; i < g->map->shape.regions; i++) {
+        if (g->region[i].state != FLASH_REGION_FULL) {
+            continue;
+        }
+        double fullness = region_fullness(g, i);
+        uint64_t sequence = atomic_load(live_map_sequence(g->map, i));
+
+        emptiest = fullness < least ? i : emptiest;
+        least = fullness < least ? fullness : least;
+        oldest = sequence < first ? i : oldest;
+        first = sequence < first ? sequence : first;
+    }
+    bool compacts = may_rewrite && emptiest != FLASH_NO_REGION;
+    if (!compacts && (oldest == FLASH_NO_REGION || !g->node->settings->store.evict)) {
+        return false;
+    }
+    r->state = compacts ? FLASH_RECLAIM_COMPACTS : FLASH_RECLAIM_EVICTS;
+    r->rewritable = g->map->shape.region_bytes / 2;
+    flash_walk_begin(&r->walk, compacts ? emptiest : oldest);
+    flash_regions_set(g, r->walk.region, FLASH_REGION_VICTIM);
+    metric_add(&g->node->flash_metrics, M_FLASH_REGION_EVICTIONS, !compacts);
+    return true;
+}
+
+static void
+victim_end(struct flash_reclaim *r)
+{
+    struct flash_regions *g = r->block->regions;
+    bool is_empty = store_region_use(g->node->store, r->walk.region).values == 0;
+
+    flash_regions_set(g, r->walk.region, is_empty ? FLASH_REGION_FREE : FLASH_REGION_ORPHAN);
+    r->state = FLASH_RECLAIM_IDLE;
+}
+
+/* -- one block of it --------------------------------------------------------------------------- */
+
+/* The part of the victim that has the values of the new block. */
+struct span {
+    struct flash_entries from; /* at the first of them */
+    uint64_t end;              /* offset after the last */
+};
+
+static bool
+value_is_rewritten(struct flash_reclaim *r, const struct record *entry, enum store_stub stub)
+{
+    uint64_t bytes = flash_value_bytes(entry->value.len);
+
+    if (r->state == FLASH_RECLAIM_COMPACTS) {
+        return true;
+    }
+    return stub == STORE_STUB_READ && bytes <= r->rewritable;
+}
+
+/* Evicts the block's values or adds them to the new block, until that is full.  can_write: the new
+ * block has begun. */
+static struct span
+entries_sort(struct flash_reclaim *r, bool can_write)
+{
+    struct flash_block *b = r->block;
+    struct live_map *map = b->regions->map;
+    struct flash_entries next = r->walk.entries;
+    struct span span = { .end = 0 };
+    struct record entry;
+
+    for (uint64_t place; (place = flash_entries_next(&next, map->shape.records, &entry)) != 0;
+         r->walk.entries = next) {
+        enum store_stub stub =
+            live_map_has(map, place) ? store_stub_find(b->ctx, entry.key, place) : STORE_STUB_GONE;
+        struct store_record here = record_convert_to_store(store_of(b->ctx), &entry, 0);
+
+        here.place = place;
+        if (stub == STORE_STUB_GONE) {
+            continue;
+        }
+        if (!can_write || !value_is_rewritten(r, &entry, stub)) {
+            stub_evict(r, entry.key, place, entry.value.len);
+            continue;
+        }
+        if (!flash_block_add(b, &here)) {
+            return span;
+        }
+        span.from = span.end == 0 ? r->walk.entries : span.from;
+        span.end = next.offset;
+        r->rewritable -= r->state == FLASH_RECLAIM_EVICTS ? flash_value_bytes(entry.value.len) : 0;
+    }
+    r->walk.entries = next;
+    return span;
+}
+
+/* Reads the span into the new block, and moves its values together.  Their checksums stay, so a
+ * damaged value is found when it is read.  Returns false on failure. */
+static bool
+span_copy(struct flash_block *b, struct span span)
+{
+    uint64_t start = span.from.offset / FLASH_ALIGN * FLASH_ALIGN, to, from;
+    size_t bytes = (size_t)(flash_align(span.end) - start);
+    char *values = flash_block_reserve(b, bytes);
+    uint32_t records = b->regions->map->shape.records;
+    struct record wanted, entry;
+
+    if (values == NULL || !flash_regions_read(b->regions, values, bytes, start)) {
+        return false;
+    }
+    for (struct flash_entries e = flash_block_preview(b);
+         (to = flash_entries_next(&e, records, &wanted)) != 0;) {
+        do {
+            from = flash_entries_next(&span.from, records, &entry);
+        } while (from != 0 &&
+                 (entry.version != wanted.version || !slice_eq(entry.key, wanted.key) ||
+                  entry.value.len != wanted.value.len));
+        memmove(values + (live_map_offset(to) - FLASH_ALIGN),
+                values + (live_map_offset(from) - start),
+                (size_t)flash_value_bytes(entry.value.len));
+    }
+    return true;
+}
+
+/* The stubs of values that cannot be rewritten stay, so that the victim becomes an orphan. */
+static enum flash_reclaim_result
+victim_step(struct flash_reclaim *r, bool may_rewrite)
+{
+    struct flash_block *b = r->block;
+    struct flash_regions *g = b->regions;
+
+    if (store_region_use(g->node->store, r->walk.region).values == 0 ||
+        (r->walk.entries.rest.len == 0 && !flash_walk_next(&r->walk, g))) {
+        victim_end(r);
+        return FLASH_RECLAIM_MORE;
+    }
+    bool can_write = may_rewrite && flash_block_begin(b, FLASH_VALUES, 0);
+    if (!can_write && !g->node->settings->store.evict) {
+        return FLASH_RECLAIM_DONE;
+    }
+    struct span span = entries_sort(r, can_write);
+    if (!can_write) {
+        return FLASH_RECLAIM_MORE;
+    }
+    if (span.end == 0 && !b->is_cut && r->walk.entries.rest.len > 0) {
+        return FLASH_RECLAIM_FAILED; /* no memory for a large value */
+    }
+    bool is_copied = span.end == 0 || span_copy(b, span);
+    if (is_copied && flash_block_write(b, true)) {
+        return FLASH_RECLAIM_MORE;
+    }
+    metric_add(&g->node->flash_metrics, M_FLASH_REWRITES_LOST, b->count);
+    return is_copied ? FLASH_RECLAIM_FAILED : FLASH_RECLAIM_MORE;
+}
+
+enum flash_reclaim_result
+flash_reclaim_step(struct flash_reclaim *r, uint32_t wanted, bool may_rewrite)
+{
+    struct flash_regions *g = r->block->regions;
+
+    if (r->state == FLASH_RECLAIM_IDLE && g->count[FLASH_REGION_FREE] < wanted) {
+        flash_regions_free_empty(g);
+        /* An orphan will be free after the scan, which takes as long for several. */
+        uint32_t orphans = g->count[FLASH_REGION_ORPHAN];
+        if (g->count[FLASH_REGION_FREE] < wanted &&
+            (orphans == 0 || orphans < g->map->shape.regions / ORPHANS_SHARE)) {
+            (void)victim_begin(r, may_rewrite);
+        }
+    }
+    enum flash_reclaim_result ret =
+        r->state != FLASH_RECLAIM_IDLE ? victim_step(r, may_rewrite) : FLASH_RECLAIM_DONE;
+
+    return scan_step(r) && ret == FLASH_RECLAIM_DONE ? FLASH_RECLAIM_MORE : ret;
+}
+
+void
+flash_reclaim_fini(struct flash_reclaim *r)
+{
+    flash_walk_fini(&r->walk);
+}

@@ -1,0 +1,245 @@
+#include "node/flash/flash_reply.h"
+#include "node/core/bulkq.h"
+#include "node/flash/flash_admit.h"
+#include "node/flash/flash_read.h"
+#include "store/store_flash.h"
+
+#define RECACHE_MAX (2u << 20) /* bytes; copying more would make the worker's turn long */
+
+struct flash_reply {
+    struct deferred deferred;
+    struct flash_read read;
+    struct flash_reply *next; /* among the held ones */
+    uint64_t pulled;          /* bytes that the other node has asked for; 0: it is not held */
+    bool is_hot;
+    uint16_t head_len, tail_len, miss_len;
+    char text[]; /* those three */
+};
+_Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 <= DEFERRED_POOLED_BYTES,
+               "the reply to a get needs no allocation");
+
+static void
+get_count(struct worker *w, enum flash_read_end how)
+{
+    bool is_hit = how == FLASH_READ_DONE || how == FLASH_READ_CANCELLED;
+
+    metric_add(&w->metrics, M_CMD_GET, 1);
+    metric_add(&w->metrics, is_hit ? M_GET_HITS : M_GET_MISSES, 1);
+    metric_add(&w->metrics, is_hit ? M_FLASH_HITS : M_FLASH_MISSES, 1);
+    metric_add(&w->metrics, M_FLASH_ABORTED, how == FLASH_READ_CANCELLED);
+}
+
+static void
+reply_send(struct flash_reply *reply, enum flash_read_end how, struct slice value)
+{
+    const char *tail = reply->text + reply->head_len;
+    struct deferred_text text = { .head = slice_of(tail + reply->tail_len, reply->miss_len) };
+
+    if (how == FLASH_READ_DONE) {
+        text.head = slice_of(reply->text, reply->head_len);
+        text.tail = slice_of(tail, reply->tail_len);
+        if (value.len > FLASH_READ_SMALL) {
+            text.pinned = flash_read_pin(&reply->read);
+        } else {
+            text.value = value;
+        }
+    }
+    deferred_send(reply->deferred.client, &reply->deferred.target, &text);
+}
+
+/* Tells the other node that a held value is gone. */
+static void
+held_refuse(struct client *peer, const struct deferred_target *target)
+{
+    struct peer_frame gone = { .type = PEER_PART,
+                               .flags = PEER_LAST | PEER_REFUSED,
+                               .id = target->frame,
+                               .first = target->index };
+    char header[PEER_HEADER];
+
+    peer_write_header(&gone, header);
+    peer->lost = (worker_session(peer->worker) && !reply_writer_flush(peer->worker, &peer->out)) ||
+                 !replyq_push_copy(&peer->out, &peer->worker->replyq, header, sizeof header) ||
+                 peer->lost;
+}
+
+static void
+held_send(struct worker *w, struct flash_reply *reply, enum flash_read_end how)
+{
+    struct client *peer = reply->deferred.client;
+    const struct deferred_target *to = &reply->deferred.target;
+    struct peer_frame pull = { .id = to->frame, .first = to->index, .ring = reply->pulled };
+
+    if (how == FLASH_READ_DONE &&
+        bulkq_hold(peer->bulk, w->ctx, to->frame, to->index, flash_read_pin(&reply->read))) {
+        (void)bulkq_pull(peer->bulk, w->ctx, &pull);
+    } else {
+        held_refuse(peer, to);
+    }
+    blocked_wake(peer);
+}
+
+static struct flash_reply **
+held_bucket(struct flash_held *held, uint64_t frame, uint16_t index)
+{
+    return &held->bucket[(frame + index) % FLASH_HELD_BUCKETS];
+}
+
+static void
+reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how,
+              struct slice value)
+{
+    struct flash_reply *reply =
+        (struct flash_reply *)(void *)((char *)read - offsetof(struct flash_reply, read));
+
+    /* Reads alone must not evict. */
+    if (how == FLASH_READ_DONE && reply->is_hot && value.len <= RECACHE_MAX &&
+        store_room(w->node->store, value.len) != STORE_ROOM_NONE &&
+        store_stub_restore(w->ctx, read->hash, read->version, value)) {
+        metric_add(&w->metrics, M_FLASH_RECACHED, 1);
+        flash_admit_note_growth(w, value.len);
+    }
+    get_count(w, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
+    if (reply->deferred.client != NULL && reply->pulled > 0) {
+        held_send(w, reply, how);
+    } else if (reply->deferred.client != NULL) {
+        reply_send(reply, how, value);
+    }
+    deferred_free(w, &reply->deferred);
+}
+
+static struct flash_read
+read_of(const struct command *c, const struct reply *r, const struct deferred *owner)
+{
+    return (struct flash_read){ .hash = c->hash,
+                                .version = r->version,
+                                .place = r->place,
+                                .len = r->value_len,
+                                .done = reply_on_read,
+                                .owner = owner };
+}
+
+static bool
+reply_miss(struct worker *w, struct reply *r)
+{
+    *r = (struct reply){ .code = RPL_MISS, .key_binary = r->key_binary };
+    get_count(w, FLASH_READ_LATE);
+    return false;
+}
+
+/* Lets the value count as the size of the client's deferred replies, which paces its commands. */
+static void
+client_expect(struct client *client, size_t len)
+{
+    size_t was = client->expect - client->expect / 8;
+
+    len = len < WORKER_OWES_MAX ? len : WORKER_OWES_MAX;
+    client->expect = (uint32_t)(len > was ? len : was);
+}
+
+bool
+flash_reply_defer(struct client *client, const struct deferred_target *target,
+                  const struct command *c, struct reply *r)
+{
+    struct worker *w = client->worker;
+    struct reply hit = *r, miss = { .code = RPL_MISS, .key_binary = r->key_binary };
+    char text[2 * PROTO_HEAD_MAX + PROTO_TAIL_MAX];
+
+    if (!flash_read_may_start(w)) {
+        return reply_miss(w, r);
+    }
+    hit.code = RPL_HIT;
+    hit.value = slice_of(NULL, r->value_len);
+    size_t head = reply_writer_head(c, &hit, text), tail = reply_writer_tail(c, &hit, text + head);
+    size_t len = head + tail + reply_writer_head(c, &miss, text + head + tail);
+    struct flash_reply *reply = deferred_new(client, DEFERRED_FLASH, target, sizeof *reply + len);
+    if (reply == NULL) {
+        metric_add(&w->metrics, M_FLASH_NO_MEMORY, 1);
+        return reply_miss(w, r);
+    }
+    reply->read = read_of(c, r, &reply->deferred);
+    reply->pulled = 0;
+    reply->is_hot = r->is_hot;
+    reply->head_len = (uint16_t)head;
+    reply->tail_len = (uint16_t)tail;
+    reply->miss_len = (uint16_t)(len - head - tail);
+    memcpy(reply->text, text, len);
+    client_expect(client, r->value_len + head);
+    flash_read_start(w, &reply->read);
+    return true;
+}
+
+/* -- held values ------------------------------------------------------------------------------- */
+
+/* Returns false if out of memory. */
+static bool
+held_add(struct client *peer, struct flash_held *held, const struct deferred_target *target,
+         const struct flash_read *read, bool is_hot)
+{
+    struct flash_reply *reply = deferred_new(peer, DEFERRED_FLASH, target, sizeof *reply);
+    struct flash_reply **bucket = held_bucket(held, target->frame, target->index);
+
+    if (reply != NULL) {
+        reply->read = *read;
+        reply->read.owner = &reply->deferred;
+        reply->is_hot = is_hot;
+        reply->pulled = 0;
+        reply->next = *bucket;
+        *bucket = reply;
+    }
+    return reply != NULL;
+}
+
+bool
+flash_reply_hold(struct client *peer, struct flash_held *held, const struct deferred_target *target,
+                 const struct command *c, struct reply *r)
+{
+    struct flash_read read = read_of(c, r, NULL);
+
+    return held_add(peer, held, target, &read, r->is_hot) || reply_miss(peer->worker, r);
+}
+
+bool
+flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer_frame *f)
+{
+    struct flash_reply **at = held_bucket(held, f->id, f->first), *reply;
+    struct worker *w = peer->worker;
+
+    while (*at != NULL &&
+           ((*at)->deferred.target.frame != f->id || (*at)->deferred.target.index != f->first)) {
+        at = &(*at)->next;
+    }
+    reply = *at;
+    if (reply == NULL || (f->ring == 0 && !(f->flags & PEER_DROP))) {
+        return reply != NULL;
+    }
+    if ((f->flags & (PEER_SHARE | PEER_DROP)) == PEER_SHARE) { /* a failure shows at its pull */
+        (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = f->ring },
+                       &reply->read, false);
+        return true;
+    }
+    *at = reply->next;
+    if (!(f->flags & PEER_DROP) && flash_read_may_start(w)) {
+        reply->pulled = f->ring;
+        flash_read_start(w, &reply->read);
+        return true;
+    }
+    if (!(f->flags & PEER_DROP)) {
+        held_refuse(peer, &reply->deferred.target);
+    }
+    get_count(w, f->flags & PEER_DROP ? FLASH_READ_CANCELLED : FLASH_READ_LATE);
+    deferred_free(w, &reply->deferred);
+    return true;
+}
+
+void
+flash_reply_drop_held(struct worker *w, struct flash_held *held)
+{
+    for (unsigned i = 0; i < FLASH_HELD_BUCKETS; i++) {
+        for (struct flash_reply *reply; (reply = held->bucket[i]) != NULL;) {
+            held->bucket[i] = reply->next;
+            get_count(w, FLASH_READ_CANCELLED);
+            deferred_free(w, &reply->deferred);
+        }
+    }
+}

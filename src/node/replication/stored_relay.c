@@ -1,0 +1,51 @@
+/*
+ * stored_relay.c - relays a record of the store to its replicas, after reading it if it is on
+ * flash.
+ *
+ * For the ring barrier, a record that is being read counts as in transit.
+ * Tested in t/unit/node/flash/flash_cluster.c.
+ */
+#include "node/flash/flash_fetch.h"
+#include "node/peer/peers.h"
+#include "node/replication/replicate.h"
+
+/* Without the value, the replicas must at least lose their older ones. */
+static void
+relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
+              enum flash_read_end how)
+{
+    if (how == FLASH_READ_DONE) {
+        replicate_relay(w, r, VIEW_NO_NODE);
+    } else if (how != FLASH_READ_CANCELLED && r->version > 2) {
+        struct store_record absence = store_tombstone_over(w->ctx, r->key, r->version - 2);
+
+        absence.only_over = true;
+        replicate_relay(w, &absence, VIEW_NO_NODE);
+    }
+    if (note->arg) {
+        peers_finish(w->peers);
+        peers_relay_read(w->peers, note->ring_number);
+    }
+}
+
+static void
+relay_shown(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct worker *w = arg;
+    struct flash_fetch_note note = { .arg = w, .ring_number = w->view->ring_number };
+
+    (void)class_id;
+    if (r->place == 0) {
+        replicate_relay(w, r, VIEW_NO_NODE);
+    } else if (flash_fetch(w, r, relay_on_read, note)) {
+        peers_relay_unread(w->peers);
+    } else {
+        relay_on_read(w, &(struct flash_fetch_note){ 0 }, r, FLASH_READ_LATE);
+    }
+}
+
+void
+replicate_relay_stored(struct worker *w, uint64_t hash)
+{
+    store_show(w->ctx, hash, STORE_VERIFIED, relay_shown, w);
+}

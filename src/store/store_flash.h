@@ -1,0 +1,120 @@
+/*
+ * store_flash.h - replaces values by stubs that point into the flash file, and brings them back.
+ *
+ * A stub keeps the key, version, cas, expiry and flags in memory, so only the bytes of the value
+ * need the device.  Moving a value is no change: nothing is logged or replicated.  The store does
+ * no I/O; node/flash/ does that.
+ *
+ * store_get() reports a stub as STORE_ON_FLASH, and scans set store_record.place.  A stub's record
+ * never changes.  store_lock() removes a stub, so a command that needs the value has to call
+ * store_stub_restore() first, and a path that forgets it causes a miss.
+ *
+ * A leftover is a stub from an earlier run that has missed an unknown number of writes.  It counts
+ * as absent, and locking its key removes it.  Only store_verify() can make it an item again.
+ *
+ * Tested in t/unit/store/stub.c and spill.c.
+ */
+#pragma once
+#include "store/store.h"
+#include "store/store_replication.h"
+#include "types/live_map.h"
+
+#define STORE_FLASH_VALUE_MIN 64u /* bytes; the least that store_flash_attach() takes */
+
+/*
+ * Gives the store a flash file, before other threads use it.  Values of value_min stored bytes and
+ * more may go there.  Stores map; it must outlive the store.  Returns false if out of memory.
+ */
+MUST_CHECK bool store_flash_attach(struct store *s, struct live_map *map, uint32_t value_min);
+
+/* What the stubs have in one region. */
+struct store_region_use {
+    uint64_t values, bytes;
+};
+/* Any thread. */
+struct store_region_use store_region_use(const struct store *s, uint32_t region);
+
+/* -- making room ------------------------------------------------------------------------------- */
+
+enum store_room {
+    STORE_ROOM_AMPLE,
+    STORE_ROOM_LOW,  /* values should go to flash */
+    STORE_ROOM_NONE, /* writers should wait for that, or they will soon evict */
+};
+/* Returns how much free memory would be left after so many bytes.  Any thread. */
+enum store_room store_room(struct store *s, size_t bytes);
+
+/* Copies the record.  Returns false if it has no room for it. */
+typedef bool store_spill_fn(void *arg, const struct store_record *record);
+
+struct store_spill {
+    size_t bytes;       /* of values that are wanted */
+    uint32_t value_max; /* bytes */
+    bool is_selective;  /* values without reads or expected hits are evicted instead */
+    store_spill_fn *take;
+    void *arg;
+};
+/*
+ * Offers the values of lowest rank to take(), each once.  Frees dead items first, and evicts small
+ * items instead if those are worth less.  Returns false if it has neither offered nor freed
+ * anything.  One thread at a time.
+ */
+bool store_spill(struct store_ctx *c, const struct store_spill *spill);
+/* True if a scan's record has a value that may go to flash. */
+bool store_may_spill(const struct store *s, const struct store_record *record);
+/* Notes that the record will be missing after a restart, as if it had been evicted. */
+void store_note_lost(struct store_ctx *c, const struct store_record *record);
+
+/* -- stubs ------------------------------------------------------------------------------------- */
+
+/*
+ * Replaces the key's item by a stub for record->place if it still equals the record, of which
+ * value.len suffices.  is_rewrite: only if it is a stub already.  Returns true if it has.
+ */
+bool store_stub_link(struct store_ctx *c, const struct store_record *record, bool is_rewrite);
+/* Adds the stub of an earlier run, if its key is absent and there is free memory for it. */
+bool store_stub_load(struct store_ctx *c, const struct store_record *record, bool is_leftover);
+
+enum store_stub {
+    STORE_STUB_GONE,
+    STORE_STUB_COLD,
+    STORE_STUB_READ, /* twice or more, and at least once since its value was written */
+};
+/* Looks up the stub for that place. */
+enum store_stub store_stub_find(struct store_ctx *c, struct slice key, uint64_t place);
+/* These remove the stub for that place, and return false if there is none.  Only the first counts
+ * as an eviction. */
+bool store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place);
+bool store_stub_drop(struct store_ctx *c, uint64_t hash, uint64_t place);
+/*
+ * For a command that is about to need the key's value.  Returns true, and fills *ret like a hit on
+ * flash, if the key has a live or unverified stub.  Otherwise its value does not become a stub
+ * until this ctx's next call, or store_stub_release_claims().
+ */
+bool store_stub_claim(struct store_ctx *c, uint64_t hash, struct store_hit *ret);
+void store_stub_release_claims(struct store *s);
+/* Replaces the stub of that version by its value.  Returns false if there is no such stub, or no
+ * memory. */
+bool store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct slice value);
+
+/* Turns the key's stub into a leftover.  Removes any other record of the key. */
+void store_leave_over(struct store_ctx *c, struct slice key);
+/* Returns the highest version of a leftover; 0: there is none.  Any thread. */
+uint64_t store_leftover_version(const struct store *s);
+
+/* -- values outside the store ------------------------------------------------------------------ */
+
+#define STORE_LOOSE_HEAD 32u /* bytes */
+
+/* The owner of a loose item's memory. */
+struct store_loose {
+    void (*release)(struct store_loose *loose);
+};
+/*
+ * Returns a pinned item for len > 0 bytes in the caller's memory, so that they can be sent like any
+ * large value.  value is a multiple of 8; the STORE_LOOSE_HEAD bytes before it are overwritten.
+ * The last store_unpin() calls owner->release().
+ */
+struct item *store_loose_item(char *value, uint32_t len, struct store_loose *owner);
+/* True for such an item. */
+bool store_is_loose(const struct item *item);
