@@ -115,7 +115,7 @@ flash_block_bytes(const struct flash_block_head *h)
     return flash_align(h->directory_bytes) + flash_align(h->value_bytes);
 }
 
-/* Fills the head of a directory whose entries are in place. */
+/* Fills the head of a directory, once its entries are in place. */
 void flash_block_seal(const struct flash_block_head *h, struct flash_block_site site,
                       char *directory);
 /* Reads a head, which is not yet verified.  Returns false if it is none. */

@@ -10,7 +10,7 @@
  * Tested in t/unit/store/compressed_item.c.
  */
 #pragma once
-#include "store/stub.h"
+#include "store/store_impl.h"
 
 #define COMPRESSED_PREFIX 6u
 /* Bytes of a buffer for compressed_item_encode(). */

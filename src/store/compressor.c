@@ -9,7 +9,6 @@
  */
 #include "store/compressor.h"
 #include "store/evict_rank.h"
-#include "store/stub.h"
 
 #define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
 #define RESERVE_MIN   (1 << 20) /* bytes: a first page for each class of compressed items */

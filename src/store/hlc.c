@@ -4,7 +4,7 @@
  * Seconds count steady time. Versions follow the time of day, but never go back. After a backward
  * step they have a lead, and advance at half speed until it is used up.
  */
-#include "store/stub.h"
+#include "store/store_impl.h"
 
 #include <assert.h>
 

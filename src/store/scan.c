@@ -135,7 +135,8 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
     }
     /* The node stays degraded until the last unverified record is gone, and the crawler may never
      * come for a few dead ones.  Locking a key removes its dead item. */
-    if (one->kind == 0 && ((kinds & STORE_ANY) == STORE_UNVERIFIED || (kinds & STORE_REMOVES_DEAD))) {
+    if (one->kind == 0 &&
+        ((kinds & STORE_ANY) == STORE_UNVERIFIED || (kinds & STORE_REMOVES_DEAD))) {
         store_lock_fields(c, r->key, store_hash(r->key), &t);
         store_unlock(&t);
     }

@@ -1,7 +1,6 @@
 #include "store/restart.h"
 
 #include "store/evict_rank.h"
-#include "store/stub.h"
 #include "types/limits.h"
 
 #include <assert.h>

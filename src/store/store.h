@@ -169,7 +169,7 @@ enum store_found {
     STORE_HIT,
     STORE_EXPIRED, /* a miss: the item has expired */
     STORE_FLUSHED, /* a miss: the item is older than a flush_all */
-    STORE_ON_FLASH, /* only of store_get(): a hit whose value has to be read (store_flash.h) */
+    STORE_ON_FLASH, /* only of store_get(): a hit with its value on flash (store_flash.h) */
 };
 
 struct store_hit {

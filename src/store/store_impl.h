@@ -18,6 +18,7 @@
 #include "store/slab/slab.h"
 #include "store/store.h"
 #include "store/store_admin.h"
+#include "store/stub_layout.h"
 #include "store/store_raise.h"
 #include "store/store_replication.h"
 #include "store/tiny_items.h"
@@ -504,3 +505,19 @@ bool reclaim_tick(struct store_ctx *c, unsigned budget);
 /* expire.c */
 /* A step of the crawler; returns the time until the next one is due, at most a second. */
 usec_t expire_tick(struct store_ctx *c, unsigned budget);
+
+/* stub.c */
+/* A stub enters (1) or leaves (-1) the table.  Bucket locked. */
+void stub_count(struct store_ctx *c, const struct item *it, int sign);
+/* The stub's chunk is about to be freed. */
+void stub_release(struct store *s, const struct item *it);
+/* The last pin of a loose item has ended. */
+void stub_release_loose(struct item *it);
+/* Copies the flush state into the live map, if there is one.  flush_lock is held. */
+void stub_save_flush_locked(struct store *s);
+/* NULL is allowed. */
+void stub_free_flash(struct store_flash *f);
+
+/* spill.c */
+/* Returns the free memory below which values go to flash, in bytes. */
+size_t spill_reserve_bytes(const struct store *s);

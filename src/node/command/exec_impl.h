@@ -114,7 +114,7 @@ exec_count_get(struct worker *w, enum store_found found, uint8_t class_id)
     exec_count_gone(w, found);
 }
 
-/* A retrieval that has found a stub, with its metadata in *r. node/flash/flash_reply.h counts it. */
+/* A retrieval that has found a stub, with its metadata in *r. flash_reply.h counts it. */
 static inline void
 exec_on_flash(struct exec_ctx *x, const struct command *c, const struct store_hit *h,
               struct reply *r)

@@ -28,7 +28,7 @@
 #define WORKER_OWES_MIN (8u << 10)
 #define WORKER_OWES_MAX (1u << 20)
 
-struct flash_reader;  /* node/flash/flash_reader.h */
+struct flash_reader;  /* node/flash/flash_read_impl.h */
 struct held_reply;
 struct client;        /* node/core/client.h */
 struct wal_wait;      /* node/wal/wal_wait.c */

@@ -1,6 +1,6 @@
 #include "node/flash/flash_admit.h"
 #include "node/core/deferred.h"
-#include "node/flash/flash_reader.h"
+#include "node/flash/flash_read_impl.h"
 #include "proto/resp.h"
 #include "store/store_flash.h"
 

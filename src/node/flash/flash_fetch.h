@@ -1,5 +1,5 @@
 /*
- * flash_fetch.h - completes a scan's record whose value is on flash, for replication.
+ * flash_fetch.h - completes a scan's record with its value from flash, for replication.
  *
  * The record is passed on as it was at the call.  To its receiver that is a short delay in transit.
  *

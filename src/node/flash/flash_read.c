@@ -1,5 +1,5 @@
 #include "node/flash/flash_read.h"
-#include "node/flash/flash_reader.h"
+#include "node/flash/flash_read_impl.h"
 #include "proto/flash_codec.h"
 #include "store/store_flash.h"
 

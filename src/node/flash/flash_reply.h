@@ -24,7 +24,7 @@ struct flash_held {
  * value cannot be read now. */
 bool flash_reply_defer(struct client *client, const struct deferred_target *target,
                        const struct command *c, struct reply *r);
-/* The same for a peer's reply whose text the caller sends as PEER_ANSWER_HELD. */
+/* The same for a peer's reply. The caller sends its text as PEER_ANSWER_HELD. */
 bool flash_reply_hold(struct client *peer, struct flash_held *held,
                       const struct deferred_target *target, const struct command *c,
                       struct reply *r);

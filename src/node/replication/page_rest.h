@@ -1,5 +1,5 @@
 /*
- * page_rest.h - sends the records of a page (page_server.h) whose values are on flash.
+ * page_rest.h - sends those records of a page (page_server.h) that have their values on flash.
  *
  * Each follows in a frame of its own once it is read, and the page's last frame comes after all of
  * them.  A value that cannot be read is left out, so the requester lacks that copy.

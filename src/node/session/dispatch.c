@@ -336,7 +336,7 @@ dispatch_refuse(struct client *client, const struct command *c, enum reply_code 
     client_reply(client, c, &(struct reply){ .code = error });
 }
 
-/* Runs a command on a standalone node with flash and without a log. Returns false if it must wait. */
+/* Runs a command on a standalone node with flash and no log. Returns false if it must wait. */
 static inline bool
 dispatch_with_flash(struct client *client, struct exec_ctx *x, const struct command *c,
                     const struct worker_mark *mark)

@@ -54,7 +54,7 @@ enum item_kind { ITEM_FREE, ITEM_LINKED, ITEM_PIECE, ITEM_PRIVATE };
 
 enum item_bits {
     ITEM_KEY_BINARY = 1 << 20,
-    ITEM_COMPRESSED = 1 << 21, /* compressed_item.h, or stub.h */
+    ITEM_COMPRESSED = 1 << 21, /* compressed_item.h, or stub_layout.h */
     ITEM_TEMP = 1 << 22,       /* evicted last: tuning.temporary_ttl; only with EXT */
     ITEM_IS_BIG = 1 << 23,
     ITEM_HAS_EXT = 1 << 24,
@@ -69,7 +69,7 @@ enum item_bits {
 #define ITEM_LAYOUT (ITEM_IS_BIG | ITEM_HAS_EXT | ITEM_HAS_FLAGS | ITEM_HAS_CAS)
 #define ITEM_MARKS  (ITEM_TOMBSTONE | ITEM_STALE | ITEM_WIN_SENT)
 #define ITEM_UNVERIFIED (ITEM_TOMBSTONE | ITEM_STALE) /* its value may be outdated: verify.c */
-#define ITEM_LEFTOVER   (ITEM_TOMBSTONE | ITEM_WIN_SENT) /* a stub of an earlier run: store_flash.h */
+#define ITEM_LEFTOVER   (ITEM_TOMBSTONE | ITEM_WIN_SENT) /* see store_flash.h */
 
 #define SHORT_HEADER      12u
 #define SHORT_KEY_MIN     4u

@@ -18,7 +18,9 @@ static bool
 fill_copy(struct replyq *q, struct replyq_pool *p, struct replyq_segment *slot, const char *bytes,
           size_t n)
 {
-    const struct slice parts[3] = { { bytes, n / 2 }, { 0 }, { n > 0 ? bytes + n / 2 : NULL, n - n / 2 } };
+    const struct slice parts[3] = {
+        { bytes, n / 2 }, { 0 }, { n > 0 ? bytes + n / 2 : NULL, n - n / 2 }
+    };
 
     return replyq_fill_copy(q, p, slot, parts, NULL);
 }

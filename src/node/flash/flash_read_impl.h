@@ -1,5 +1,5 @@
 /*
- * flash_reader.h - defines a worker's state behind flash_read.h and flash_admit.h.
+ * flash_read_impl.h - defines a worker's state behind flash_read.h and flash_admit.h.
  */
 #pragma once
 #include "base/freelist.h"

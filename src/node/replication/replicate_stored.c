@@ -1,5 +1,5 @@
 /*
- * stored_relay.c - relays a record of the store to its replicas, after reading it if it is on
+ * replicate_stored.c - relays a record of the store to its replicas, after reading it if it is on
  * flash.
  *
  * For the ring barrier, a record that is being read counts as in transit.
