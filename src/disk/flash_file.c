@@ -330,12 +330,11 @@ run_begin(struct flash_file *f, const struct flash_file_config *config, const st
     }
     head.run = f->header.run = f->past == FLASH_FILE_KILLED ? f->last.run : random[0];
     head.next_sequence = (random[1] >> 16) + 1;
-    /* If this start is killed too, the next must not trust what this one has not confirmed. */
-    head.has_leftovers =
-        last != NULL && config->owner != FLASH_STANDALONE &&
-        (f->last.owner != config->owner || f->last.node != config->node || !config->has_last_ring);
     f->header.owner = config->owner;
     f->header.node = config->node;
+    /* If this start is killed too, the next must not trust what this one has not confirmed. */
+    head.has_leftovers =
+        last != NULL && flash_header_is_foreign(&f->last, &f->header, config->has_last_ring);
     if (!sites_make(f) || !map_file_create(&f->map, &head, last)) {
         return err_set(d, ERR_NOMEM, "out of memory for the flash file's live map");
     }

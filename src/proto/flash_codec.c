@@ -153,6 +153,14 @@ flash_header_read(const char in[FLASH_ALIGN], struct flash_header *ret)
                : FLASH_HEADER_DAMAGED;
 }
 
+bool
+flash_header_is_foreign(const struct flash_header *last, const struct flash_header *next,
+                        bool has_last_ring)
+{
+    return next->owner != FLASH_STANDALONE &&
+           (last->owner != next->owner || last->node != next->node || !has_last_ring);
+}
+
 /* -- blocks ------------------------------------------------------------------------------------ */
 
 struct stored_head {

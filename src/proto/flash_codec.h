@@ -86,6 +86,10 @@ enum flash_header_result {
 };
 void flash_header_write(const struct flash_header *h, char out[FLASH_ALIGN]);
 enum flash_header_result flash_header_read(const char in[FLASH_ALIGN], struct flash_header *ret);
+/* True if the cluster node that opens the file cannot know what the last run has missed.
+ * has_last_ring is false if the node has a data directory without a ring. */
+bool flash_header_is_foreign(const struct flash_header *last, const struct flash_header *next,
+                             bool has_last_ring);
 
 /* -- blocks ------------------------------------------------------------------------------------ */
 

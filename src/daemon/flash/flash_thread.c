@@ -107,25 +107,6 @@ thread_is_stopping(void *arg)
     return atomic_load(&((struct flash_thread *)arg)->thread.stop);
 }
 
-/* A cluster node must know what it has missed: by its data directory, or by the saved ring. */
-static struct flash_load
-load_plan(struct flash_thread *t)
-{
-    const struct flash_file *f = &t->file;
-    bool needs_ring = f->header.owner == FLASH_CLUSTER;
-    bool has_past = f->past == FLASH_FILE_CLOSED || f->past == FLASH_FILE_KILLED;
-    bool is_doubted = has_past && (atomic_load(&f->map.map->has_leftovers) != 0 ||
-                                   (needs_ring && f->last.saved.sequence == 0));
-
-    return (struct flash_load){
-        .trust = is_doubted ? FLASH_TRUST_CONFIRMED : FLASH_TRUST_ALL,
-        .saved = is_doubted ? (struct flash_saved){ 0 } : f->last.saved,
-        .needs_ring = needs_ring,
-        .is_stopping = thread_is_stopping,
-        .arg = t,
-    };
-}
-
 err_t
 flash_thread_open(const struct flash_thread_config *config, struct flash_thread **ret,
                   struct err_detail *d)
@@ -147,8 +128,11 @@ flash_thread_open(const struct flash_thread_config *config, struct flash_thread 
         return e;
     }
     opening_log(&t->file);
-    t->load = load_plan(t);
-    t->phase = t->file.past >= FLASH_FILE_CLOSED ? PHASE_LOADS : PHASE_LOADED;
+    t->load = flash_load_plan(t->file.past >= FLASH_FILE_CLOSED ? &t->file.last : NULL,
+                              t->file.header.owner, t->file.map.map);
+    t->load.is_stopping = thread_is_stopping;
+    t->load.arg = t;
+    t->phase = t->load.has_past ? PHASE_LOADS : PHASE_LOADED;
     struct flash_device device = { device_read, device_write, device_now, t };
     if (!flash_attach(n, t->file.map.map, t->file.read_align, t->load.trust, device_now(t)) ||
         (t->writer = flash_writer_new(n, &device)) == NULL ||
@@ -244,8 +228,7 @@ flash_thread_found(const struct flash_thread *t)
     }
     return (struct flash_thread_found){
         .has_failed = atomic_load(&t->phase) == PHASE_LOAD_FAILED,
-        .is_whole = t->file.past >= FLASH_FILE_CLOSED && t->load.trust == FLASH_TRUST_ALL &&
-                    !t->load.is_damaged,
+        .is_whole = flash_load_is_whole(&t->load),
         .until = t->file.last.closed_at,
         .ring = slice_of(t->load.ring.ptr, t->load.ring.len),
     };

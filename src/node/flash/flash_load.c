@@ -186,6 +186,28 @@ saved_load(struct loader *l, uint32_t region)
 
 /* -- all of it --------------------------------------------------------------------------------- */
 
+/* A cluster node must know what it has missed: by its data directory, or by the saved ring. */
+struct flash_load
+flash_load_plan(const struct flash_header *last, enum flash_owner owner, const struct live_map *map)
+{
+    bool needs_ring = owner == FLASH_CLUSTER;
+    bool is_doubted = last != NULL && (atomic_load(&map->has_leftovers) != 0 ||
+                                       (needs_ring && last->saved.sequence == 0));
+
+    return (struct flash_load){
+        .has_past = last != NULL,
+        .trust = is_doubted ? FLASH_TRUST_CONFIRMED : FLASH_TRUST_ALL,
+        .saved = is_doubted || last == NULL ? (struct flash_saved){ 0 } : last->saved,
+        .needs_ring = needs_ring,
+    };
+}
+
+bool
+flash_load_is_whole(const struct flash_load *load)
+{
+    return load->has_past && load->trust == FLASH_TRUST_ALL && !load->is_damaged;
+}
+
 static bool
 is_stopped(const struct flash_load *load)
 {

@@ -14,6 +14,7 @@
 
 struct flash_load {
     /* Set by the caller; the rest starts zeroed. */
+    bool has_past;                  /* false: the file is empty, and needs no load */
     enum flash_trust trust;         /* as for flash_attach(); the load may lower it */
     struct flash_saved saved;       /* from the header of a file that was closed */
     bool needs_ring;                /* without a saved ring, the values become leftovers */
@@ -24,6 +25,13 @@ struct flash_load {
     uint64_t values; /* that were restored */
     bool is_damaged; /* some records are missing */
 };
+
+/* Decides what a start trusts.  last: the header of the run whose map this is; NULL: the map is
+ * new.  The caller may add is_stopping. */
+struct flash_load flash_load_plan(const struct flash_header *last, enum flash_owner owner,
+                                  const struct live_map *map);
+/* After the load: true if the node has all that it had on flash. */
+bool flash_load_is_whole(const struct flash_load *load);
 
 /* Returns false if it was stopped or is out of memory.  The node must then not serve, and the live
  * map stays valid for the next start. */
