@@ -153,6 +153,13 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
         (double)f->talked / 1e6);
     printf("nodes: %" PRIu64 " records left with a returning node, %" PRIu64 " doubts overruled\n",
            f->left, f->unchanged);
+    if (f->flash.written > 0) {
+        printf("nodes: flash: %" PRIu64 " values written, %" PRIu64 " rewritten, %" PRIu64
+               " regions freed; %" PRIu64 " hits, %" PRIu64 " misses; %" PRIu64
+               " values restored, %" PRIu64 " of them copied again\n",
+               f->flash.written, f->flash.rewritten, f->flash.regions, f->flash.hits,
+               f->flash.misses, f->flash.restored, f->flash.recopied);
+    }
 }
 
 /* Checks determinism: the same seed must give the same trace hash. */
@@ -186,6 +193,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             one.links = strstr(line, " --links") != NULL;
             one.slow = strstr(line, " --slow") != NULL;
             one.gateways = strstr(line, " --gateways") != NULL;
+            one.flash = strstr(line, " --flash") != NULL;
             one.basic = strstr(line, " --basic") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
@@ -297,11 +305,11 @@ option_flag(struct run_options *w, struct task *t, const char *name)
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
                                          "--failover", "--upgrade", "--basic", "--returns",
-                                         "--full", "--links", "--slow", "--gateways" };
+                                         "--full", "--links", "--slow", "--gateways", "--flash" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
                             &w->upgrade, &w->basic, &w->returns, &t->full, &w->links, &w->slow,
-                            &w->gateways };
+                            &w->gateways, &w->flash };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

@@ -34,22 +34,22 @@ line_on_ready(void *arg)
     }
 }
 
-/* Connects if necessary. Returns the node's view if it takes keys now, else NULL. */
-static const struct view *
+/* Connects if necessary. Returns true if the node takes keys now. */
+static bool
 line_open(struct background_line *l, struct host *h)
 {
     if (l->tcp && (!h->running || l->run != h->runs || tcp_is_reset(l->tcp))) {
         line_close(l);
     }
     if (!host_is_able(h) || l->out.len > BACKLOG_MAX) {
-        return NULL;
+        return false;
     }
     if (!l->tcp) {
         l->run = h->runs;
         l->tcp = tcp_connect(h->paths, h->paths->count - 1, h->index, HOST_PORT_CLIENT,
                              line_on_ready, l);
     }
-    return atomic_load(&h->node->view);
+    return atomic_load(&h->node->view) || !h->settings.cluster.join[0];
 }
 
 static void
@@ -72,7 +72,7 @@ line_add_set(struct background_line *l, struct slice key, unsigned ttl)
 
 /* Writes one new key through a node that takes itself for its primary, if there is one. */
 static void
-key_write(struct background *b, const struct view *const *view, bool expires)
+key_write(struct background *b, const bool *is_open, bool expires)
 {
     char text[32] = BACKGROUND_PREFIX;
     struct slice key = slice_of(text, 1 + num_print_u64(text + 1, b->written++));
@@ -80,8 +80,9 @@ key_write(struct background *b, const struct view *const *view, bool expires)
 
     for (unsigned n = 0; n < b->hosts; n++) {
         unsigned i = (unsigned)((random + n) % b->hosts);
+        const struct view *v = is_open[i] ? atomic_load(&b->host[i]->node->view) : NULL;
 
-        if (view[i] && view_primary(view[i], key, hash) == view[i]->self) {
+        if (is_open[i] && (!v || view_primary(v, key, hash) == v->self)) {
             line_add_set(&b->line[i], key, expires ? 1 + (unsigned)(random >> 32) % 3 : 0);
             return;
         }
@@ -92,16 +93,16 @@ static void
 batch_write(struct background *b, unsigned expiring, unsigned filling)
 {
     struct sim_clock *world = b->host[0]->world;
-    const struct view *view[SITES_MAX];
+    bool is_open[SITES_MAX];
 
     for (unsigned i = 0; i < b->hosts; i++) {
-        view[i] = line_open(&b->line[i], b->host[i]);
+        is_open[i] = line_open(&b->line[i], b->host[i]);
     }
     for (unsigned n = 0; n < expiring + filling; n++) {
-        key_write(b, view, n < expiring);
+        key_write(b, is_open, n < expiring);
     }
     for (unsigned i = 0; i < b->hosts; i++) {
-        if (view[i]) {
+        if (is_open[i]) {
             line_on_ready(&b->line[i]);
         }
     }

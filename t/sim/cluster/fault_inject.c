@@ -1,6 +1,7 @@
 /*
  * fault_inject.c - starts and ends the faults of a plan.
  */
+#include "host_flash.h"
 #include "run_impl.h"
 
 #define HEAL_TIME  (5 * USEC_PER_SEC) /* until blocked links are connected again */
@@ -47,6 +48,9 @@ run_apply_faults(struct run *r)
     r->paths.squeeze = 0;
     for (unsigned a = 0; a < r->host_count; a++) {
         r->host[a].slowness = r->host[a].slow_period = 0;
+        if (r->host[a].flash) {
+            r->host[a].flash->device.faults = 0;
+        }
         for (unsigned b = 0; b < r->host_count; b++) {
             r->paths.path[a][b] = (struct path){ .delay = 100, .jitter = 400 };
             if ((a == r->plan.far_host) != (b == r->plan.far_host)) {
@@ -70,6 +74,9 @@ run_apply_faults(struct run *r)
         } else if (t->kind == FAULT_SLOW) {
             r->host[t->a].slowness = (usec_t)t->amount;
             r->host[t->a].slow_period = t->period;
+        } else if (t->kind == FAULT_DEVICE) {
+            r->host[t->a].flash->device.faults |= t->mask;
+            r->host[t->a].flash->device.share = t->amount;
         }
     }
 }

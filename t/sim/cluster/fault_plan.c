@@ -14,7 +14,7 @@ static const char *const level_word[] = { [WRITE_LEVEL_ONE] = "one",
 const char *
 fault_word(enum fault_kind kind)
 {
-    return kind == FAULT_NO_TCP ? "no-tcp" : words[kind];
+    return kind == FAULT_NO_TCP ? "no-tcp" : kind == FAULT_DEVICE ? "device" : words[kind];
 }
 
 const char *
@@ -258,6 +258,9 @@ plan_print(const struct plan *p, FILE *out)
     }
     if (p->gateways > 0) {
         fprintf(out, "  %u gateways\n", p->gateways);
+    }
+    if (p->flash_bytes > 0) {
+        fprintf(out, "  flash files of %" PRIu64 " KiB\n", p->flash_bytes >> 10);
     }
     if (p->far_delay > 0) {
         fprintf(out, "  node %u is %lld us away\n", p->far_host, (long long)p->far_delay);

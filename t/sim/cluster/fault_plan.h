@@ -29,6 +29,7 @@ enum fault_kind {
     FAULT_JOIN,      /* an additional node joins and stays */
     FAULTS,          /* the number of kinds that plan_draw() uses */
     FAULT_NO_TCP,    /* between a and the nodes in mask; amount: for which streams */
+    FAULT_DEVICE,    /* the flash device of a has the faults in mask, for `amount` of its I/O */
 };
 enum { NO_TCP_IN = 1, NO_TCP_OUT = 2 }; /* those that a accepts; those that it opens */
 
@@ -39,6 +40,7 @@ struct fault {
     uint32_t mask;
     double amount;
     bool skip; /* omitted by the shrinker */
+    bool is_aimed; /* FAULT_CRASH: it comes a little earlier, right after a stub has left a store */
     usec_t period; /* FAULT_SLOW, unless 0: a stands still for `amount` of each such time */
 };
 
@@ -111,6 +113,10 @@ struct plan {
     enum plan_slow slow;
     unsigned far_host;
     usec_t far_delay; /* of its packets, each way and from the start */
+    /* Set by plan_add_flash(). */
+    uint64_t flash_bytes; /* of each node's file; 0: there is none */
+    bool has_bad_devices;
+    bool dies_twice; /* nodes may be killed while they save or load their files */
     struct fault fault[FAULTS_MAX];
     unsigned faults;
 };
@@ -130,6 +136,9 @@ void plan_add_returns(struct plan *p, uint64_t seed, bool others_follow);
 void plan_add_link_fault(struct plan *p, uint64_t seed);
 /* Last: makes nodes slow for long enough to be demoted (slow_plan.c). */
 void plan_add_slow(struct plan *p, uint64_t seed);
+/* After all others: gives each node a flash file (flash_plan.c). takes_faults: restarts may be
+ * added. */
+void plan_add_flash(struct plan *p, uint64_t seed, bool takes_faults);
 enum write_level plan_level(const struct plan *p, unsigned key);
 /* Returns for how long clients send requests. */
 usec_t plan_busy_time(const struct plan *p);

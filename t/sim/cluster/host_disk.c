@@ -25,6 +25,9 @@ write_record(void *arg, const struct store_record *r, uint8_t class_id)
     };
 
     (void)class_id;
+    if (r->place != 0) {
+        return; /* the flash file keeps that one */
+    }
     sim_need(buf_reserve(w->out, RECORD_CODEC_HEAD_MAX + r->value.len));
     w->out->len += record_codec_write(&out, w->out->ptr + w->out->len);
     if (r->pinned) {

@@ -178,7 +178,8 @@ plan_has_churn(const struct plan *p, unsigned more_than)
     unsigned count = 0;
 
     for (unsigned i = 0; i < p->faults; i++) {
-        count += !p->fault[i].skip && p->fault[i].kind >= FAULT_CRASH;
+        count += !p->fault[i].skip && p->fault[i].kind >= FAULT_CRASH &&
+                 p->fault[i].kind != FAULT_DEVICE;
     }
     return count > more_than;
 }
@@ -268,10 +269,15 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     struct holdings left = { .keys = keys }, had = { .keys = keys };
     bool is_apart = partition_log_are_apart(&r->history.sides);
 
+    if (run_current != r) {
+        return;
+    }
+    bool keeps_stubs = run_flash_on_end(r, h);
+
     /* A node that stops in time in an otherwise healthy cluster has handed its records over. */
-    if (run_current != r || (in_peace && !is_apart &&
-                             r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
-                             !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage))) {
+    if (r->plan.nodes == 1 || (in_peace && !is_apart && keeps_stubs &&
+                               r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
+                               !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage))) {
         return;
     }
     left.version = sim_alloc(keys * sizeof *left.version);
@@ -302,6 +308,7 @@ run_on_saved(void *arg, struct host *h)
 
     memcpy(r->saved + h->index * r->plan.keys, key_probe_applied(r, h->index, 0),
            r->plan.keys * sizeof *r->saved);
+    run_flash_on_saved(r, h);
 }
 
 void
@@ -311,6 +318,7 @@ run_on_started(void *arg, struct host *h)
 
     memcpy(key_probe_applied(r, h->index, 0), r->saved + h->index * r->plan.keys,
            r->plan.keys * sizeof *r->saved);
+    run_flash_on_started(h);
 }
 
 void

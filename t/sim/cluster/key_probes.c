@@ -13,6 +13,7 @@
 
 /* A command is being executed that may remove its key on purpose. */
 static bool is_deleting;
+static bool is_evicting;
 
 uint64_t *
 key_probe_applied(const struct run *r, unsigned host, unsigned key)
@@ -38,7 +39,7 @@ host_of_store(struct store_ctx *c, struct slice key)
     struct run *r = run_current;
 
     for (unsigned i = 0; r && key_number(key) < r->plan.keys && i < r->host_count; i++) {
-        if (r->host[i].node && r->host[i].node->store == store_of(c)) {
+        if (r->host[i].running && r->host[i].node && r->host[i].node->store == store_of(c)) {
             return &r->host[i];
         }
     }
@@ -61,6 +62,13 @@ owners_of(const struct run *r, const struct view *v, struct slice key)
 }
 
 /* -- commands ---------------------------------------------------------------------------------- */
+
+bool
+key_probe_has_changed(enum reply_code code)
+{
+    return code == RPL_STORED || code == RPL_DELETED || code == RPL_NUMBER || code == RPL_TOUCHED ||
+           code == RPL_DONE || code == RPL_OK;
+}
 
 static enum key_event_kind
 event_kind(const struct command *c, bool has_changed, const struct reply *reply)
@@ -109,6 +117,10 @@ key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item
     is_deleting = c->op == OP_DELETE || c->op == OP_META_DELETE;
     __real_execute(x, c, item, reply);
     is_deleting = false;
+    if (!x->worker->view && c->op != OP_TOUCH && !op_has(c->op, CMD_READ) &&
+        key_probe_has_changed(reply->code)) { /* a standalone node replicates nothing */
+        key_probe_apply(r, e.host, c->key, applied + 1);
+    }
     e.version = *key_probe_applied(r, e.host, key);
     e.kind = event_kind(c, e.version != applied, reply);
     key_log_add(&r->history.key[key].log, &e);
@@ -125,7 +137,7 @@ key_probe_evicted(struct store_ctx *c, struct slice key, uint64_t version)
     if (r && r->calm && key_number(key) >= r->plan.keys) {
         r->probed_key = key_number(key) == r->probed_key ? 0 : r->probed_key;
     }
-    if (h && r->plan.small_memory) {
+    if (h && (r->plan.small_memory || flash_probe_may_evict(h))) {
         key_log_add(
             &r->history.key[key_number(key)].log,
             &(struct key_event){
@@ -145,7 +157,9 @@ key_has_value(struct store_ctx *c, struct slice key)
 void
 key_probe_changed(struct store_ctx *c, struct slice key)
 {
-    if (!is_deleting && host_of_store(c, key) && run_current->plan.small_memory &&
+    const struct host *h = host_of_store(c, key);
+
+    if (!is_deleting && h && (run_current->plan.small_memory || flash_probe_may_evict(h)) &&
         !key_has_value(c, key)) {
         key_probe_evicted(c, key, UINT64_MAX);
     }
@@ -201,11 +215,8 @@ __wrap_replicate_miss(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
-__typeof__(item_lock_remove) __real_item_lock_remove, __wrap_item_lock_remove;
-
-struct item *
-__wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
-                        enum removal why)
+static void
+eviction_begin(struct store_ctx *c, const struct item_lock *g)
 {
     uint64_t room[KEY_NAME_MAX];
     uint32_t len = meta_key_len(g->meta);
@@ -214,7 +225,37 @@ __wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_l
         key_probe_evicted(c, slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len),
                           item_load_version(g->it));
     }
-    return __real_item_lock_remove(c, k, g, why);
+    is_evicting = true;
+}
+
+bool
+key_probe_is_evicting(void)
+{
+    return is_evicting;
+}
+
+__typeof__(item_lock_remove) __real_item_lock_remove, __wrap_item_lock_remove;
+
+struct item *
+__wrap_item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
+                        enum removal why)
+{
+    eviction_begin(c, g);
+    struct item *it = __real_item_lock_remove(c, k, g, why);
+
+    is_evicting = false;
+    return it;
+}
+
+__typeof__(item_lock_evict) __real_item_lock_evict, __wrap_item_lock_evict;
+
+void
+__wrap_item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
+                       enum removal why)
+{
+    eviction_begin(c, g);
+    __real_item_lock_evict(c, k, g, why);
+    is_evicting = false;
 }
 
 __typeof__(store_decline) __real_store_decline, __wrap_store_decline;

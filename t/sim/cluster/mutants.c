@@ -41,6 +41,8 @@ static const struct {
     [MUTANT_DROPPED] = { "dropped", "one side drops its records when a partition ends" },
     [MUTANT_LEASELESS] = { "leaseless", "quorum keys need no lease" },
     [MUTANT_FORSAKEN] = { "forsaken", "keys get new owners while all old ones are absent" },
+    [MUTANT_TARDY] = { "tardy", "a stub's bit in the live map is cleared after the unlock" },
+    [MUTANT_UNWRITTEN] = { "unwritten", "a stub is linked before its write to flash ends" },
 };
 
 const char *
@@ -58,7 +60,7 @@ mutant_text(enum mutant p)
 bool
 mutant_needs_cuts(enum mutant p)
 {
-    return p >= MUTANT_DROPPED;
+    return p >= MUTANT_DROPPED && p < MUTANT_TARDY;
 }
 
 /* -- commands and replies ---------------------------------------------------------------------- */
@@ -273,6 +275,9 @@ __wrap_store_merge(struct store_ctx *c, struct store_record *record)
 
     key_probe_merged(c, record, end);
     node_probe_merged(record, end);
+    if (end == STORE_MERGED) {
+        flash_probe_copied(c, record);
+    }
     if (record->tombstone && mutant_triggers(MUTANT_UNBURIED, 1)) {
         (void)store_drop_foreign(c, record->key, store_hash(record->key), record->version);
     }
@@ -305,6 +310,7 @@ __typeof__(tombstone_gc_note_item) __real_tombstone_gc_note_item, __wrap_tombsto
 void
 __wrap_tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
 {
+    flash_probe_removed(c, it);
     if (!run_current || run_current->mutant != MUTANT_FLOORLESS) {
         __real_tombstone_gc_note_item(c, it);
     }
@@ -318,7 +324,9 @@ __wrap_peer_write_resync(const struct peer_resync *p, char out[PEER_RESYNC_HEAD]
 {
     struct peer_resync all = *p;
 
-    all.since = p->since != 0 ? INT64_MAX : 0;
+    if (!run_current || run_current->plan.flash_bytes == 0 || run_current->plan.disks) {
+        all.since = p->since != 0 ? INT64_MAX : 0;
+    }
     __real_peer_write_resync(&all, out);
 }
 

@@ -42,6 +42,9 @@ enum mutant {
     /* ... changed by plan_make_exact(). */
     MUTANT_LEASELESS,  /* quorum keys need no lease */
     MUTANT_FORSAKEN,   /* keys get new owners while all old ones are absent */
+    /* Plans of plan_add_flash(). */
+    MUTANT_TARDY,     /* a bit of the live map is cleared after the unlock */
+    MUTANT_UNWRITTEN, /* a stub is linked before its write ends */
     MUTANTS
 };
 

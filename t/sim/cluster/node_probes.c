@@ -185,14 +185,6 @@ __wrap_request_dedup_add(struct request_dedup *q, const struct record *record)
 
 __typeof__(execute) __real_execute, __wrap_execute;
 
-/* True if the command changed something. Other commands may be executed again. */
-static bool
-reply_did(enum reply_code code)
-{
-    return code == RPL_STORED || code == RPL_DELETED || code == RPL_NUMBER || code == RPL_TOUCHED ||
-           code == RPL_DONE || code == RPL_OK;
-}
-
 /* Replaces execute() through the linker's --wrap. */
 void
 __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, struct reply *r)
@@ -222,7 +214,7 @@ __wrap_execute(struct exec_ctx *x, const struct command *c, struct item *item, s
                   host_of(run->hosts, run->host_count, w)->index, number,
                   r->code == RPL_HIT ? "hit" : r->code == RPL_MISS ? "miss" : "done");
     }
-    if (reply_did(r->code)) {
+    if (key_probe_has_changed(r->code)) {
         run_executed(run, w, c, number, known);
     }
     x->request = is_clients ? 0 : x->request;

@@ -1,4 +1,5 @@
 #include "history_check.h"
+#include "host_flash.h"
 #include "node/core/node.h"
 #include "run_impl.h"
 #include "store/store.h"
@@ -55,7 +56,7 @@ run_probe_pair(struct run *r, const struct host *a, const struct host *b, unsign
     run_wait_for(r, set);
     get = user_ask_through(&r->prober, b, REQ_GET, key);
     run_wait_for(r, get);
-    if (r->plan.small_memory &&
+    if ((r->plan.small_memory || (r->plan.has_bad_devices && r->plan.filling > 0)) &&
         (r->history.op[set].done != DONE_OK ||
          (r->probed_key == 0 && r->history.op[get].done == DONE_MISS))) {
         return false;
@@ -104,6 +105,16 @@ run_levels(struct run *r)
     return r->levels;
 }
 
+/* Filler that flash must take without an eviction needs a page of memory for each size class. */
+static const char *
+plan_memory(const struct plan *p)
+{
+    if (p->filling > 0) {
+        return p->small_memory ? "memory_limit=2m" : "memory_limit=6m";
+    }
+    return p->small_memory ? "memory_limit=1m" : "memory_limit=64m";
+}
+
 /* The settings of all nodes. */
 static void
 run_options(struct run *r)
@@ -120,9 +131,11 @@ run_options(struct run *r)
     if (p->nodes > 1) {
         r->options[n++] = "join=unused.invalid"; /* seeds are given as addresses */
     }
-    r->options[n++] = p->filling > 0    ? "memory_limit=2m"
-                      : p->small_memory ? "memory_limit=1m"
-                                        : "memory_limit=64m";
+    r->options[n++] = plan_memory(p);
+    if (p->flash_bytes > 0) {
+        r->options[n++] = "flash_path=flash:16m"; /* simulated by host_flash.h */
+        r->options[n++] = "flash_item_size=64";
+    }
     r->options[n++] = placement[p->placement];
     r->options[n++] = p->loud ? "peer_error=error" : "peer_error=miss";
     r->options[n++] = replicas[p->replicas - 1];
@@ -190,7 +203,8 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     run_options(r);
     r->ops = (struct host_ops){
         .arg = r, .ring = run_on_ring, .frame = run_on_frame, .end = run_on_end,
-        .saved = run_on_saved, .started = run_on_started
+        .saved = run_on_saved, .started = run_on_started, .loaded = run_flash_on_loaded,
+        .discarded = run_flash_on_discarded
     };
     for (unsigned i = 0; i < r->host_count; i++) {
         struct host *h = &r->host[i];
@@ -205,6 +219,10 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
         h->has_disk = p->disks;
         h->disk_is_busy = !plan_is_strict(p) && p->faults > 1;
         h->may_be_old = p->upgrades;
+        h->may_die_twice = p->dies_twice;
+        if (p->flash_bytes > 0) {
+            host_flash_new(h, p->flash_bytes);
+        }
         h->weight = p->weights ? 1 + i % 3 : 1;
         if (p->clocks) {
             h->offset_max = i % 2 ? 300000 : 5 * USEC_PER_SEC;
@@ -299,7 +317,8 @@ run_talk(struct run *r)
     }
     r->background = (struct background){ .host = r->hosts, .hosts = r->host_count,
                                          .expiring = r->plan.expiring, .filling = r->plan.filling };
-    background_start(&r->background, FILL_BYTES / r->plan.replicas);
+    background_start(&r->background, (r->plan.small_memory ? 1 : 2) * FILL_BYTES / r->plan.replicas);
+    run_flash_start(r);
     run_start_faults(r);
     timer_set(&r->world, &r->look, r->world.now);
     while (sim_clock_step(&r->world, r->talk_at + busy)) {
@@ -417,8 +436,16 @@ run_count(struct run *r, struct run_figures *f)
             f->evictions += (uint64_t)host_metric(&r->host[i], M_EVICTIONS);
             f->left += (uint64_t)host_metric(&r->host[i], M_OFFERS_LEFT);
             f->unchanged += (uint64_t)host_metric(&r->host[i], M_OFFERS_UNCHANGED);
+            run_flash_count(&r->host[i], &r->flash.figures);
         }
     }
+    f->flash.hits += r->flash.figures.hits;
+    f->flash.misses += r->flash.figures.misses;
+    f->flash.written += r->flash.figures.written;
+    f->flash.rewritten += r->flash.figures.rewritten;
+    f->flash.regions += r->flash.figures.regions;
+    f->flash.restored += r->flash.figures.restored;
+    f->flash.recopied += r->flash.figures.recopied;
     f->talked += r->plan.until;
     for (size_t i = 0; i < r->history.moved.count; i++) {
         f->disputed += r->history.moved.span[i].until - r->history.moved.span[i].from;
@@ -442,6 +469,7 @@ run_fini(struct run *r)
         host_fini(&r->host[i]);
     }
     sim_network_fini(&r->paths);
+    run_flash_fini(r);
     free(r->tombstones);
     free(r->applied);
     free(r->applied_at);

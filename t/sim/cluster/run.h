@@ -39,6 +39,23 @@ struct run_tombstone {
     usec_t at;
 };
 
+struct run_flash_figures {
+    uint64_t hits, misses, written, rewritten, regions, restored;
+    uint64_t recopied; /* values that a node had restored, and got from another node all the same */
+};
+
+/* See flash_probes.c. */
+struct run_flash {
+    struct run_flash_past {
+        struct buf records; /* that the host's last process had when it ended, by hash */
+        size_t count;
+        uint64_t floor; /* of its flush_all */
+    } past[SITES_MAX];
+    struct timer press;
+    struct rng rng;
+    struct run_flash_figures figures;
+};
+
 struct run {
     struct sim_clock world;
     struct sim_network paths;
@@ -47,7 +64,7 @@ struct run {
     struct host host[SITES_MAX];
     struct host *hosts[SITES_MAX];
     unsigned host_count;
-    const char *options[16];
+    const char *options[20];
     char times[3][40], levels[160]; /* storage for some of the options */
     struct host_ops ops;
     struct host *gateway; /* plan.gateways of them */
@@ -58,6 +75,7 @@ struct run {
     struct user user[USERS_MAX];
     struct user prober;
     struct background background;
+    struct run_flash flash;
     struct run_fault fault[FAULTS_MAX];
     struct timer outage;  /* ends all nodes, then restarts them one by one */
     unsigned outage_next; /* 1 + the next node to start; 0: not begun */
@@ -95,6 +113,7 @@ struct run_figures {
     uint64_t background, exempt, linearized;
     uint64_t executed, forwarded, frames, evictions, key_changes;
     uint64_t left, unchanged; /* M_OFFERS_LEFT and M_OFFERS_UNCHANGED */
+    struct run_flash_figures flash;
     usec_t settled_max, talked, disputed;
     /* Called before the clients start and before the faults are ended.  Both or none are set. */
     void (*on_begin)(struct run *r, void *arg);

@@ -34,6 +34,33 @@ void run_give_keys(struct run *r, struct host *h);
 /* True if nodes that reach each other have different keyrings. */
 bool run_keys_differ(const struct run *r);
 
+/* -- flash_probes.c ---------------------------------------------------------------------------- */
+
+/* Begins to move keys of the history to flash, if the plan has flash files. */
+void run_flash_start(struct run *r);
+void run_flash_fini(struct run *r);
+/* Adds the figures of a process, and checks them. */
+void run_flash_count(struct host *h, struct run_flash_figures *f);
+/* Notes the records of a process that ends. Returns false if its data directory counts on stubs
+ * that the next start may lack. */
+bool run_flash_on_end(struct run *r, struct host *h);
+/* These correct run.saved and run.applied: a snapshot lacks the stubs, and a start restores them. */
+void run_flash_on_saved(struct run *r, struct host *h);
+void run_flash_on_started(struct host *h);
+/* host_ops callbacks. */
+void run_flash_on_loaded(void *arg, struct host *h);
+void run_flash_on_discarded(void *arg, struct host *h);
+/* Returns the host whose flash thread is running, or NULL. */
+struct host *flash_probe_caller(void);
+/* True if the host may evict although the plan gives it room. */
+bool flash_probe_may_evict(const struct host *h);
+/* Reports that a store removes an item without a replacement. */
+void flash_probe_removed(struct store_ctx *c, const struct item *it);
+/* Reports that a stub leaves a store. */
+void flash_probe_unlinked(struct store_ctx *c);
+/* Reports that a store has merged a record with its value. */
+void flash_probe_copied(struct store_ctx *c, const struct store_record *record);
+
 /* -- gateway_run.c ----------------------------------------------------------------------------- */
 
 /* Starts the gateways of the plan, after the nodes. */
@@ -106,6 +133,10 @@ void key_probe_merged(struct store_ctx *c, const struct store_record *record,
                       enum store_merged end);
 /* Reports that a store has removed or declined a record for lack of memory. */
 void key_probe_evicted(struct store_ctx *c, struct slice key, uint64_t version);
+/* True while a store evicts an item, or removes a dead one in the same way. */
+bool key_probe_is_evicting(void);
+/* True if the command changed something. Other commands may be executed again. */
+bool key_probe_has_changed(enum reply_code code);
 /* Reports that a primary has changed a key. */
 void key_probe_changed(struct store_ctx *c, struct slice key);
 /* Logs the keys that have no serving owner in the host's view. */

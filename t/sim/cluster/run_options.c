@@ -10,9 +10,14 @@
 void
 run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
 {
+    bool is_plain = !w->cuts && !w->returns && !w->slow && !w->links && !w->fixed;
+
     *p = (struct plan){
         .nodes = w->nodes, .users = w->users, .keys = w->keys, .until = (usec_t)(w->until * 1e6)
     };
+    if (w->flash && is_plain && !w->quorum && !w->upgrade && !w->nodes && seed % 4 == 1) {
+        p->nodes = 1;
+    }
     if (w->cuts) {
         plan_draw_cuts(p, seed);
     } else {
@@ -37,6 +42,9 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     }
     if (w->links && !w->fixed && (!w->slow || p->slow == PLAN_SLOW_MIXED)) {
         plan_add_link_fault(p, seed);
+    }
+    if (w->flash) {
+        plan_add_flash(p, seed, is_plain);
     }
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
@@ -77,6 +85,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->links, " --links")
     WORD(w->slow, " --slow")
     WORD(w->gateways, " --gateways")
+    WORD(w->flash, " --flash")
     WORD(w->basic, " --basic")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {

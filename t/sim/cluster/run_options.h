@@ -20,6 +20,7 @@ struct run_options {
     bool links; /* plan_add_link_fault() */
     bool slow; /* plan_add_slow() */
     bool gateways; /* plan.gateways */
+    bool flash; /* plan_add_flash() */
     bool basic; /* without plan_add_load() */
 };
 

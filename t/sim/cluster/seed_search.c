@@ -32,7 +32,8 @@ mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
 {
     struct run_options w = {
         .large = UINT32_MAX, .mutant = p, .quiet = true, .cuts = mutant_needs_cuts(p),
-        .quorum = p >= MUTANT_LEASELESS, .basic = true
+        .quorum = p == MUTANT_LEASELESS || p == MUTANT_FORSAKEN, .flash = p >= MUTANT_TARDY,
+        .basic = true
     };
 
     for (uint64_t seed = first; seed < first + most; seed++) {
@@ -57,7 +58,7 @@ static const unsigned known[MUTANTS] = {
     [MUTANT_DEPOSED] = 58,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 4,
     [MUTANT_TRUSTING] = 52,  [MUTANT_CONTENT] = 5,   [MUTANT_DROPPED] = 1,
     [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11, [MUTANT_FLOORLESS] = 103,
-    [MUTANT_OUTDATED] = 3,
+    [MUTANT_OUTDATED] = 3,   [MUTANT_TARDY] = 1,     [MUTANT_UNWRITTEN] = 1,
 };
 
 unsigned

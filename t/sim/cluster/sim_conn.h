@@ -78,6 +78,8 @@ void sim_gateway_on_evidence(struct host *h, node_id id, enum member_evidence wh
 void host_adopt(struct host *h, struct view *v);
 /* Wakes the main loop by that local time. */
 void host_wake_at(struct host *h, usec_t at);
+/* The same for any loop. */
+void loop_wake_at(struct loop *l, usec_t at);
 /* The accept of struct site; arg is the host. */
 void host_accept(void *arg, struct tcp_end *end, int port);
 /* Schedules the next loop iteration. */

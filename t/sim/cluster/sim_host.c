@@ -3,6 +3,7 @@
 #include "cluster/swim.h"
 #include "cluster/view.h"
 #include "gateway/gateway.h"
+#include "host_flash.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
 #include "old_release.h"
@@ -71,9 +72,15 @@ host_when(const struct host *h, usec_t local)
 }
 
 void
+loop_wake_at(struct loop *l, usec_t at)
+{
+    timer_hasten(l->host->world, &l->wake, host_when(l->host, at));
+}
+
+void
 host_wake_at(struct host *h, usec_t at)
 {
-    timer_hasten(h->world, &h->loop[0].wake, host_when(h, at));
+    loop_wake_at(&h->loop[0], at);
 }
 
 bool
@@ -268,6 +275,7 @@ worker_loop_turn(struct loop *l)
     if (h->stalled == 0) {
         loop_work(l);
     }
+    host_flash_receive(l);
     if (l->worker->peers) {
         usec_t at;
 
@@ -284,6 +292,7 @@ worker_loop_turn(struct loop *l)
         at = host_when(h, peers_due(l->worker->peers));
         timer_hasten(h->world, &l->wake, at < h->world->now + 500 ? h->world->now + 500 : at);
     }
+    host_flash_submit(l);
     loop_sweep(l);
     if (gateway_inbox_has_state(&h->node->inbox)) {
         loop_hurry(&h->loop[0]);
@@ -332,6 +341,7 @@ main_loop_turn(struct loop *l)
     if (h->control) {
         struct membership_progress work;
 
+        host_flash_discard(h);
         membership_progress_get(h->node, &work);
         if (memcmp(&work, &h->work, sizeof work) != 0) {
             atomic_store(&h->node->gap, 0);
@@ -476,10 +486,10 @@ host_obey(struct host *h, const struct membership_out *out)
         }
     }
     /* A joining node has no ring entries yet, and keeps those of its last run. */
-    if (out->view && h->has_disk && out->view->ring_ops > 0 &&
-        membership_phase(h->control) != PHASE_JOINING) {
+    if (out->view && out->view->ring_ops > 0 && membership_phase(h->control) != PHASE_JOINING) {
         h->disk.facts.len = 0;
-        sim_need(membership_write_ring(h->control, &h->disk.facts));
+        sim_need(!h->has_disk || membership_write_ring(h->control, &h->disk.facts));
+        host_flash_note_ring(h);
     }
     if (out->view) {
         host_adopt(h, out->view);
@@ -744,6 +754,7 @@ host_start_control(struct host *h)
         membership_has_data(h->control, h->disk.until, slice_of(former->ptr, former->len),
                             host_now(h));
     }
+    host_flash_report(h);
     if (h->has_disk && !is_old) {
         membership_has_disk(h->control, slice_of(h->disk.votes.ptr, h->disk.votes.len),
                             host_now(h));
@@ -758,12 +769,33 @@ host_start_control(struct host *h)
     host_obey(h, &out);
 }
 
-void
-host_start(struct host *h)
+static void
+host_node_free(struct host *h)
+{
+    host_flash_stop(h);
+    node_free(h->node);
+    h->node = NULL;
+    host_flash_close(h);
+}
+
+static void
+host_node_new(struct host *h)
 {
     static const struct process_info facts = { .event_library = "none" };
     struct err_detail d = { "" };
 
+    while ((h->node = node_new(&h->settings, &facts, host_now(h), &d)) != NULL) {
+        if (host_flash_open(h)) {
+            return;
+        }
+        host_node_free(h);
+    }
+    sim_fail(h->world, "node %u: %s", h->index, d.text);
+}
+
+void
+host_start(struct host *h)
+{
     assert(!h->running);
     h->runs++;
     h->offset = (usec_t)rng_below(&h->rng, 2 * (uint64_t)h->offset_max + 1) - h->offset_max;
@@ -776,10 +808,7 @@ host_start(struct host *h)
     h->strays = (struct ownership_cursor){ 0 };
     h->ring_digest = 0;
     host_settings(h);
-    h->node = node_new(&h->settings, &facts, host_now(h), &d);
-    if (!h->node) {
-        sim_fail(h->world, "node %u: %s", h->index, d.text);
-    }
+    host_node_new(h);
     for (unsigned i = 0; i < h->worker_count; i++) {
         h->loop[1 + i].worker = node_add_worker(h->node);
         sim_need(h->loop[1 + i].worker);
@@ -788,6 +817,9 @@ host_start(struct host *h)
     h->upkeep_ctx = store_ctx_new(h->node->store, &h->node->maintenance);
     sim_need(h->upkeep_ctx);
     store_turn(h->upkeep_ctx, host_now(h));
+    if (h->flash) {
+        h->ops->loaded(h->ops->arg, h);
+    }
     disk_read(&h->disk, h->upkeep_ctx);
     h->ops->started(h->ops->arg, h);
     timer_set(h->world, &h->maintenance, h->world->now + UPKEEP_EVERY);
@@ -843,6 +875,7 @@ host_crash(struct host *h, bool silent)
         sim_need(!h->control || h->disk.facts.len == 0 ||
                  membership_write_clean_stop(h->control, &h->disk.facts));
     }
+    host_flash_end(h, h->has_left ? HOST_STOPS : silent ? HOST_LOSES_POWER : HOST_IS_KILLED);
     h->ops->end(h->ops->arg, h, h->has_left);
     h->running = false;
     if (!h->gateway) {
@@ -865,8 +898,7 @@ host_crash(struct host *h, bool silent)
     h->gateway = NULL;
     view = atomic_load(&h->node->view);
     store_ctx_free(h->upkeep_ctx);
-    node_free(h->node);
-    h->node = NULL;
+    host_node_free(h);
     view_free(view);
     while (h->old_views) {
         struct view_old *o = h->old_views;
@@ -882,6 +914,9 @@ host_leave(struct host *h, bool for_good)
 {
     struct membership_out out = { 0 };
 
+    if (h->running && !h->settings.cluster.join[0]) {
+        timer_hasten(h->world, &h->leave, h->world->now); /* a standalone node ends at once */
+    }
     if (!h->running || !h->control || h->leaving) {
         return;
     }
@@ -897,6 +932,7 @@ host_fini(struct host *h)
 {
     host_crash(h, false);
     disk_fini(&h->disk);
+    host_flash_free(h);
 }
 
 /* -- faults and statistics --------------------------------------------------------------------- */
@@ -980,7 +1016,7 @@ host_leftovers(struct host *h)
     if (host_metric(h, M_RESP_BUFS) != 0 || host_metric(h, M_READ_BUFS) != h->worker_count) {
         return "connection buffers";
     }
-    return NULL;
+    return host_flash_leak(h);
 }
 
 unsigned

@@ -30,6 +30,7 @@ struct gateway;
 struct membership;
 struct membership_out;
 struct host;
+struct host_flash;
 struct host_packet;
 struct link;
 struct store_ctx;
@@ -47,6 +48,10 @@ struct host_ops {
     void (*saved)(void *arg, struct host *h);
     /* This host's process has started, and has read its snapshot. */
     void (*started)(void *arg, struct host *h);
+    /* With flash: this host has loaded its file, before it reads its snapshot. */
+    void (*loaded)(void *arg, struct host *h);
+    /* With flash: this host has given up the records that its clean stop had saved. */
+    void (*discarded)(void *arg, struct host *h);
     /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
      * callback may change it in place, including the header. Returns how many times to send it. */
     unsigned (*frame)(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes,
@@ -89,6 +94,8 @@ struct host {
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
     struct disk disk;
+    struct host_flash *flash; /* NULL: it has no flash file */
+    bool may_die_twice;       /* it may be killed while it saves or loads that file */
     struct keyring keys; /* its keyring file; count 0: no encryption */
     usec_t disk_next;  /* time of the next snapshot */
     bool disk_is_whole; /* it also writes a snapshot when it ends */

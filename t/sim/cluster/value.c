@@ -2,6 +2,7 @@
 #include "run_impl.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 enum key_class
 key_class(unsigned key)
@@ -42,6 +43,16 @@ register_length(unsigned key, uint32_t wanted_len)
     return len < large ? len : large;
 }
 
+/* With flash, most values are long enough to go there. Spaces follow a counter or an element. */
+static uint32_t
+flash_padding(uint32_t wanted_len, uint32_t most)
+{
+    if (!run_current || run_current->plan.flash_bytes == 0 || wanted_len % 8 == 0) {
+        return 0;
+    }
+    return 64 + (wanted_len < most ? wanted_len : most);
+}
+
 /* A register's value: "v17:", and letters that depend on the number.  Of a list: "17,". */
 uint32_t
 value_length(const struct operation *op, uint32_t number, uint32_t wanted_len)
@@ -51,14 +62,16 @@ value_length(const struct operation *op, uint32_t number, uint32_t wanted_len)
 
     switch (key_class(op->key)) {
     case KEY_COUNTER:
-        return (uint32_t)snprintf(room, sizeof room, "%" PRIu64, op->delta);
+        return (uint32_t)snprintf(room, sizeof room, "%" PRIu64, op->delta) +
+               (op->kind == REQ_INCR ? 0 : flash_padding(wanted_len, 100));
     case KEY_LIST:
-        return (uint32_t)snprintf(room, sizeof room, "%u,", number);
+        return (uint32_t)snprintf(room, sizeof room, "%u,", number) +
+               flash_padding(wanted_len, 60000);
     case KEY_REGISTER:
         break;
     }
     n = snprintf(room, sizeof room, "v%u:", number);
-    wanted_len = register_length(op->key, wanted_len);
+    wanted_len = register_length(op->key, wanted_len + flash_padding(wanted_len, 0));
     return wanted_len > (uint32_t)n ? wanted_len : (uint32_t)n;
 }
 
@@ -73,11 +86,11 @@ value_write(const struct operation *op, uint32_t number, char *room)
 {
     size_t n;
 
-    if (key_class(op->key) == KEY_COUNTER) {
-        return (size_t)sprintf(room, "%" PRIu64, op->delta);
-    }
-    if (key_class(op->key) == KEY_LIST) {
-        return (size_t)sprintf(room, "%u,", number);
+    if (key_class(op->key) != KEY_REGISTER) {
+        n = (size_t)(key_class(op->key) == KEY_COUNTER ? sprintf(room, "%" PRIu64, op->delta)
+                                                       : sprintf(room, "%u,", number));
+        memset(room + n, ' ', op->length - n);
+        return op->length;
     }
     n = (size_t)sprintf(room, "v%u:", number);
     for (; n < op->length; n++) {
@@ -98,6 +111,9 @@ number_take(struct slice *at, char end)
     }
     if (i == 0 || i == at->len || at->ptr[i] != end) {
         return 0;
+    }
+    while (end == ',' && i + 1 < at->len && at->ptr[i + 1] == ' ') {
+        i++;
     }
     *at = slice_from(*at, i + 1);
     return n;
