@@ -9,6 +9,7 @@
 
 #define OVERHEAD_BYTES (100 * MIB) /* threads, buffers and code */
 #define PROCESS_BYTES  (16 * MIB)  /* threads and code */
+#define FLASH_BYTES    (8 * MIB)   /* blocks that are written or rewritten, and small reads */
 #define BUFFERS_BASE   (24 * MIB)  /* room for the longest command line */
 #define BUFFERS_MAX    (64 * MIB)
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
@@ -85,9 +86,10 @@ process_bytes(const struct settings *s)
 {
     size_t limit = SETTINGS_LIVE(s->store.memory_limit), buffers = settings_buffer_total(s);
     bool is_member = s->cluster.cluster || s->cluster.join[0] != '\0';
+    size_t flash = settings_has_flash(s) ? FLASH_BYTES + limit / 128 : 0; /* with the live map */
 
     /* The hash table takes up to 5 %, and so do the notes on removed keys. */
-    return limit + limit / (is_member ? 10 : 20) + PROCESS_BYTES + buffers +
+    return limit + limit / (is_member ? 10 : 20) + PROCESS_BYTES + buffers + flash +
            (s->disk.data_dir[0] != '\0' ? buffers / 2 : 0);
 }
 

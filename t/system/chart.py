@@ -234,6 +234,8 @@ def values_that_cannot_work_are_refused():
             ("gateway.enabled=true,image.tag=0.2.0", "newer than 0.2.0"),
             ("flash.enabled=true,image.tag=0.2.0", "newer than 0.2.0"),
             ("flash.enabled=true,flash.size=10Mi", "from 16Mi to 16Ti"),
+            ("flash.enabled=true,terminationGracePeriodSeconds=135,extraArgs={--drain-timeout=1m}",
+             "at least 155"),
             ("terminationGracePeriodSeconds=10", "killed while it stops"),
             ("terminationGracePeriodSeconds=99,extraArgs={--drain-timeout=1m}", "at least 135"),
             ("auth.enabled=true,metrics.serviceMonitor.enabled=true,"
@@ -273,6 +275,7 @@ def chart_and_magpied_need_the_same_memory():
                 (160, "155m", ""), (162, "100m", ""), (163, "100m", ""), (1179, "1000m", ""),
                 (1180, "1000m", ""), (40, "10m", ""), (40, "11m", ""), (160, "auto", ""),
                 (180, "100m", "persistence.enabled=true", "--data-dir", folder + "/data"),
+                (170, "100m", "flash.enabled=true", "--flash-path", folder + "/flash:64m"),
                 (200, "100m", "extraArgs={-I40m}", "-I40m")):
             values = "strict=false,resources.limits.memory=%dMi,memoryLimit=%s," % (limit, items)
             with Server("-m", items, "--cluster", "--cluster-port=-1", *args,

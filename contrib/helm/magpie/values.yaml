@@ -219,8 +219,8 @@ updateStrategy: {}
 minReadySeconds: 0
 revisionHistoryLimit: 10
 
-# 0: twice drain_timeout, which follows the memory of a pod, plus 15.  A lower value shortens
-# drain_timeout to fit.
+# 0: twice drain_timeout, which follows the memory of a pod, plus 15; with flash, plus 35.  A lower
+# value shortens drain_timeout to fit.
 terminationGracePeriodSeconds: 0
 # postStart and preStop of magpied.  preStop replaces a pause of 5 s.
 lifecycleHooks: {}

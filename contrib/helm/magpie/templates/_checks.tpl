@@ -118,7 +118,7 @@ An upgrade only warns, because the release may always have had it.
 Volumes of {{ $size }} overflow with {{ $items }}Mi of items: persistence.size must be at least {{ int $sizes.volume }}Mi.
 {{- end }}
 {{- end }}
-{{- $stop := mul 2 (int $sizes.drain) | add 15 }}
+{{- $stop := int $sizes.stop }}
 {{- if lt (int $sizes.grace) $stop }}
 A pod would be killed while it stops: terminationGracePeriodSeconds must be at least {{ $stop }}.
 {{- end }}

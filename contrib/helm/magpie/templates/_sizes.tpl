@@ -71,6 +71,7 @@ The sizes of a pod, as JSON:
   flash        MiB of the file on the volume for flash, or 0
   fullDrain    seconds of drain_timeout in which a full pod hands over all items
   drain, grace seconds of drain_timeout and of the grace period
+  stop         seconds that a stop may take
 */}}
 {{- define "magpie.sizes" -}}
 {{- $args := include "magpie.args" . | fromJsonArray -}}
@@ -85,6 +86,7 @@ The sizes of a pod, as JSON:
 {{- $value := list $args $env "item_size_max|max_item_size" | include "magpie.setting" | default "1m" -}}
 {{- $buffers := mul 10 $items | add 1920 | min 5120 | max (list $value "" | include "magpie.settingMebibytes" | mul 160) -}}
 {{- if .Values.persistence.enabled }}{{ $buffers = div (mul 3 $buffers) 2 }}{{ end }}
+{{- if $flash }}{{ $buffers = div (mul 5 $items | add 7) 8 | add $buffers 640 }}{{ end }}
 {{- $process := div (mul 88 $items | add 1280 $buffers 79) 80 -}}
 {{- if list $args $env "memory_limit" | include "magpie.setting" | default "auto" | eq "auto" }}{{ $process = 0 }}{{ end }}
 
@@ -94,14 +96,15 @@ The sizes of a pod, as JSON:
 {{- $rate = list $rate "" | include "magpie.settingMebibytes" | max 1 -}}
 {{- $fullDrain := divf (mul $density $items | add $flash | mul 2) $rate | ceil | max 60 | min 86400 -}}
 
-{{- /* A stop takes 5 s of preStop, twice drain_timeout, and 10 s. */ -}}
+{{- /* A stop takes 5 s of preStop, twice drain_timeout, and 10 s; closing flash takes 20 s. */ -}}
+{{- $rest := $flash | empty | ternary 15 35 -}}
 {{- $grace := int .Values.terminationGracePeriodSeconds -}}
 {{- $drain := $fullDrain -}}
-{{- if $grace }}{{ $drain = div (sub $grace 15) 2 | max 1 | min $fullDrain }}{{ end }}
+{{- if $grace }}{{ $drain = div (sub $grace $rest) 2 | max 1 | min $fullDrain }}{{ end }}
 {{- with list $args $env "drain_timeout" | include "magpie.setting" }}{{ $drain = include "magpie.seconds" . | int }}{{ end }}
-{{- $grace = $grace | default (mul 2 $drain | add 15) -}}
+{{- $grace = $grace | default (mul 2 $drain | add $rest) -}}
 
-{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "flash" $flash "fullDrain" $fullDrain "drain" $drain "grace" $grace | toJson -}}
+{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "flash" $flash "fullDrain" $fullDrain "drain" $drain "grace" $grace "stop" (mul 2 $drain | add $rest) | toJson -}}
 {{- end }}
 
 {{/* The spec of a volumeClaimTemplate of the existing StatefulSet, as JSON.  Takes the context and its name. */}}

@@ -33,7 +33,7 @@ spec:
       {{- include "magpie.metadata" (list $ .Values.podLabels (include "magpie.podAnnotations" . | fromJson)) | nindent 6 }}
     spec:
       {{- include "magpie.pod" . | nindent 6 }}
-      # Twice drain_timeout plus 10 s, and 5 s of preStop.
+      # Twice drain_timeout plus 10 s, and 5 s of preStop.{{ if $sizes.flash }}  Closing flash takes 20 s more.{{ end }}
       terminationGracePeriodSeconds: {{ int $sizes.grace }}
       {{- with include "magpie.affinity" . | fromJson }}
       affinity:
