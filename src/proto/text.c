@@ -329,7 +329,8 @@ text_operands(struct text_parser *p, struct slice rest, struct command *c)
         text_tune(rest, c, RPL_BAD_FORMAT);
     } else if (c->op == OP_CACHE_MEMLIMIT) {
         text_tune(rest, c, RPL_ERROR);
-    } else if (c->op == OP_LRU || (c->op == OP_SLABS && STARTS(rest, "automove "))) {
+    } else if (c->op == OP_LRU || c->op == OP_EXTSTORE ||
+               (c->op == OP_SLABS && STARTS(rest, "automove "))) {
         /* "slabs reassign" rejects noreply as an extra argument. */
         c->quiet = text_cut_noreply(&c->args);
     } else if (c->op == OP_WATCH) {

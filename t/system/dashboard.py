@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import browser  # noqa: E402
 import compressing  # noqa: E402
+import flashing  # noqa: E402
 import tap  # noqa: E402
 import values  # noqa: E402
 from browser import Browser  # noqa: E402
@@ -75,6 +76,7 @@ def shows_the_cluster(page, cluster, address):
     tap.ok(shows(page, "All is well", "#verdict"), "all is well", page.value(VERDICT))
     for node in cluster.running():
         tap.ok(shows(page, "127.0.0.1:%d" % node.port, "#members"), "node %d is there" % node.index)
+    tap.ok(page.value("document.querySelector('#flash-charts').hidden"), "no charts of flash")
     tap.ok(shows(page, "is unknown", "#survival"), "without hits, the cost of a death is unknown")
     tap.is_(page.value("document.querySelectorAll('#ring path').length"), 3, "each is in the ring")
     tap.is_(column(page, "Node"), ["node-2", "node-3", "node-10"], "by name, in natural order")
@@ -202,6 +204,26 @@ def shows_memory_without_compression(page):
                          "document.querySelector('[aria-label=Memory]').innerText)"),
                "the chart of memory shows the size without compression")
         tap.is_(figure(page, "Memory"), re.compile(r"1[345]\.\d MiB"), "and the size as stored")
+        page.go("about:blank")
+
+
+def shows_flash(page):
+    """A node with full memory and room on flash; then its device fails."""
+    with flashing.node("--http=127.0.0.1:0") as node, node.conn() as conn:
+        keys = flashing.fill(conn, 100)
+        open_page(page, "http://127.0.0.1:%d/" % port_of(node))
+        tap.ok(shows(page, "flash ", "#members"), "the table shows how full flash is")
+        tap.is_(figure(page, "Flash"), re.compile(r"[\d.]+ MiB"), "a chart shows their bytes")
+
+        def is_measured():
+            flashing.read(conn, keys[:10] + flashing.fill(conn, 10))
+            return all(figure(page, title) not in ("0", "0 B", "–") for title in (
+                "Latency", "Hits/s by tier", "Flash traffic", "Flash latency"))
+        tap.ok(wait_until(is_measured, browser.PATIENCE), "hits, traffic and latencies are shown")
+        flashing.fail_writes(node, conn)
+        tap.ok(shows(page, "Flash is failing", "#first"), "a failing device is the first line",
+               page.value(VERDICT))
+        tap.ok(shows(page, "failing flash device", "#events"), "and an event")
         page.go("about:blank")
 
 
@@ -504,6 +526,7 @@ def in_a_browser():
         tap.guarded(sees_its_own_node_die, page, cluster)
         tap.guarded(shows_a_full_node_alone, page, alone)
         tap.guarded(shows_memory_without_compression, page)
+        tap.guarded(shows_flash, page)
         tap.guarded(says_no_majority, page)
         tap.guarded(lists_a_superseded_node, page)
         tap.guarded(lists_gateways, page)

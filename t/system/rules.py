@@ -23,6 +23,7 @@ TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
 import datadirs  # noqa: E402
+import flashing  # noqa: E402
 import grafana  # noqa: E402
 import tap  # noqa: E402
 from certs import Authority  # noqa: E402
@@ -281,12 +282,17 @@ def disk():
         return [(before, {**scrape(s), **{name: scrape_when(s, name)[name] for name in both}})]
 
 
-def flash_slow():
-    """A node with flash, if its device were slow."""
-    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
-            Server(HTTP, "-o", f"ext_path={folder}/flash:64m") as s:
+def flash(fails=False):
+    """A node moves values to flash and reads 100 of them; its device may then take no more."""
+    with flashing.node(HTTP) as s, s.conn() as conn:
         before = scrape(s)
-    return [(before, {**before, "magpie_flash_state": before["magpie_flash_state"] + 1})]
+        flashing.read(conn, flashing.fill(conn, 100))
+        if not fails:
+            return [(before, scrape(s))]
+        before = scrape(s)
+        flashing.fail_writes(s, conn)
+        state = scrape_when(s, "magpie_flash_state")["magpie_flash_state"]
+        return [(before, {**before, "magpie_flash_state": state})]
 
 
 def forwarding():
@@ -439,7 +445,7 @@ CONDITIONS = [
     ("versions differ", versions, "VersionsDiffer"),
     ("files are set aside", aside, "DiskAside"),
     ("the disk is full", disk, "DiskFailed DiskBehind"),
-    ("flash is slow", flash_slow, "FlashDegraded"),
+    ("flash fails", lambda: flash(fails=True), "FlashDegraded"),
     ("a certificate ends", certificate, "CertificateEnds"),
     ("a primary hangs", forwarding, "ForwardingFails"),
     ("new items are evicted", evicts_early, "EvictsEarly"),
@@ -558,6 +564,18 @@ def panels_compute():
             tap.between(float(text.split()[-1]) / PANELS[line], 0.999, 1.001, " ".join(line))
 
 
+def flash_panels_compute():
+    """They have data for a node with flash, and none for other nodes."""
+    lines = grafana.lines("Flash")
+    questions = [(grafana.expand(text, STATIC), BEGIN + 6) for _, text in lines]
+    got = compute((series(flash()), questions), (series(BUSY), questions))
+    tap.is_([text == "nil" for text in got], [False] * len(lines) + [True] * len(lines),
+            "the lines of flash")
+    value = {line: float(text.split()[-1]) for (line, _), text in zip(lines, got)}
+    tap.between(value["Hits/s by tier", "flash"] + value["Hits/s by tier", "memory"],
+                99.9 / 60, 100.1 / 60, "each hit is in one tier")
+
+
 def panels_keep_clusters_apart():
     """A selected cluster looks as if it were alone.  Without a selection, no line is lost."""
     lines = grafana.lines()
@@ -614,8 +632,8 @@ def main():
     for row in rows:
         tap.guarded(alerts_fit, *row)
     for test in (targets_that_never_answered_are_nodes_by_their_labels,
-                 replicas_of_a_neighbour_do_not_count, panels_compute, panels_keep_clusters_apart,
-                 gateways_do_not_count_as_nodes):
+                 replicas_of_a_neighbour_do_not_count, panels_compute, flash_panels_compute,
+                 panels_keep_clusters_apart, gateways_do_not_count_as_nodes):
         tap.guarded(test)
     tap.done()
 

@@ -21,7 +21,7 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "NAME": '[^"]+', "VERSION": r"[\d.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
-          "sizes", "conns", "settings", "node", "history", "compression", "flash")
+          "sizes", "conns", "settings", "node", "history", "compression", "flash", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
@@ -60,7 +60,7 @@ def collect(node, shown):
             return conn.stats(b"hotkeys")
         if not shown["hotkeys"]:
             wait_until(has_hot_key)
-        for group in GROUPS:
+        for group in GROUPS[:-1]:
             shown[group] |= set(conn.stats(group.encode()))
 
 
@@ -81,7 +81,7 @@ def collect_flash(shown):
     with tempfile.TemporaryDirectory() as folder, \
             Server("-o", f"ext_path={folder}/flash:64m", "--http=127.0.0.1:0") as node, \
             node.conn() as conn:
-        for group in ("", "flash", "latency"):
+        for group in ("", "flash", "extstore", "latency"):
             shown[group] |= set(conn.stats(group.encode()))
         return web.ask(node, "GET", "/metrics")[2].decode()
 

@@ -46,24 +46,31 @@ function share({ member, color }) {
 }
 
 function memory({ lists, error, isFull }) {
-    const { bytes: used, limit_maxbytes: limit, curr_items: stored } = lists.general?.now ?? {};
+    const { bytes: used, limit_maxbytes: limit, curr_items: items } = lists.general?.now ?? {};
     const saved = lists.compression?.now.saved_bytes;
     return {
         text: bytes(used),
         title: saved > 0 ? `${bytes(used + saved)} without compression` : "",
-        note: typeof stored === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
+        note: typeof items === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
         bar: used / limit || 0,
         tone: error ? "old" : "",
         color: isFull ? "var(--line-2)" : null,
     };
 }
 
-function items(node) {
+// With flash, full memory is normal, and the files tell how full the node is.
+function storage(node) {
     const flash = flashOf(node);
+    if (!flash) {
+        return memory(node);
+    }
+    const share = flash.bytes / flash.limit_bytes;
     return {
-        text: count(node.lists.general?.now.curr_items),
-        note: flash ? `${count(flash.items)} on flash` : "",
-        title: flash ? `flash: ${bytes(flash.bytes)} of ${bytes(flash.limit_bytes)}` : "",
+        text: memory(node).text,
+        title: `on flash: ${count(flash.items)} items, ${bytes(flash.bytes)}`,
+        note: `flash ${percent(share)}`,
+        bar: share || 0,
+        color: flash.limited_by ? "var(--line-2)" : null,
     };
 }
 
@@ -129,8 +136,8 @@ const COLUMNS = [
     figure("Writes/s", count, ({ rates }) => rates.writes),
     figure("Hit ratio", percent, ({ rates }) => Math.min(1, rates.hits / rates.reads)),
     figure("p99", usec, ({ rates }) => rates.p99),
-    { name: "Items", end: true, cell: (node) => (node.error ? NOTHING : items(node)) },
-    { name: "Memory", cell: memory },
+    figure("Items", count, ({ lists }) => lists.general?.now.curr_items),
+    { name: "Memory", cell: storage },
     { name: "Replicas", cell: copies },
 ];
 

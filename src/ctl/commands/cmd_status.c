@@ -437,7 +437,8 @@ status_print_recovery(struct slice rows)
                (unsigned long long)stat_query_number(rows, "recovery_progress"),
                (double)bytes / MIB);
     } else if (rows.len > 0) {
-        puts("recovery     scanning the log; reads miss and writes fail meanwhile");
+        printf("recovery     scanning %s; reads miss and writes fail meanwhile\n",
+               slice_is(stat_rows_find(rows, "persist"), "no") ? "flash" : "the log");
     }
 }
 

@@ -27,9 +27,12 @@ flash_limit_sample(struct flash_limit *l, const struct metrics_sum *now, int64_t
     int64_t written = growth_take(&l->written, now->value[M_FLASH_BYTES_WRITTEN]);
     enum flash_limit_cause cause = FLASH_LIMIT_MEMORY, most = FLASH_LIMIT_FILE;
 
+    /* A low limit lets a block through only every few samples. */
+    l->mean_written = l->mean_written * DECAY + (double)written * (1 - DECAY);
+    written = written > (int64_t)l->mean_written ? written : (int64_t)l->mean_written;
     if (now->value[M_FLASH_STATE] != FLASH_OK) {
         cause = FLASH_LIMIT_DEVICE;
-    } else if (budget > 0 && written >= budget / 2) { /* whole blocks make the writes uneven */
+    } else if (budget > 0 && written >= budget / 2) {
         cause = FLASH_LIMIT_WRITE_RATE;
     }
     l->weight[FLASH_LIMIT_FILE] += (double)from_file;

@@ -22,6 +22,7 @@ enum flash_limit_cause {
 struct flash_limit {
     int64_t evictions, from_file, written; /* the counters at the last sample */
     double weight[FLASH_LIMIT_CAUSES];     /* evictions; older ones count less */
+    double mean_written;                   /* bytes per sample */
     unsigned lasts;                        /* samples until the cause is forgotten */
 };
 

@@ -467,6 +467,8 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
         stats_detail(x->client, c, &words, r);
     } else if (slice_is(words.word[0], "history") && !binary) {
         stats_history(w, c, &words, r);
+    } else if (slice_is(words.word[0], "extstore") && settings_has_flash(w->node->settings)) {
+        stats_list(w, c, stats_flash_emit_regions, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {
         stats_dump(x, &words, r);
     } else {

@@ -54,11 +54,13 @@ void stats_compression_emit(struct stats_sink *s);
 /* Returns why the node compresses no items, or NULL if it does.  Any thread. */
 const char *stats_compression_obstacle(const struct node *n);
 
-/* The rows of "stats persist"; only one without persistence. */
+/* The rows of "stats persist"; without persistence, at most those about recovery. */
 void stats_persist_emit(struct stats_sink *s);
 
 /* The rows of "stats flash"; only one without flash. */
 void stats_flash_emit(struct stats_sink *s);
+/* The rows of "stats extstore". */
+void stats_flash_emit_regions(struct stats_sink *s);
 /* Returns the bytes in used regions that hold no live value. */
 int64_t stats_flash_fragmented(const struct metrics_sum *counts);
 

@@ -1,8 +1,9 @@
 /*
- * stats_flash.c - answers "stats flash".
+ * stats_flash.c - answers "stats flash" and "stats extstore".
  *
- * Tested in t/unit/node/stats/stats.c.
+ * Tested in t/unit/node/stats/stats.c and t/system/flash_seen.py.
  */
+#include "node/flash/flash.h"
 #include "node/stats/history.h"
 #include "node/stats/stats.h"
 #include "types/flash_state.h"
@@ -29,4 +30,20 @@ stats_flash_emit(struct stats_sink *s)
     node_metrics(n, &counts); /* "stats reset" leaves this group alone */
 #define STATS_ROWS ROWS_OF_FLASH
 #include "node/stats/stats_rows.def"
+}
+
+void
+stats_flash_emit_regions(struct stats_sink *s)
+{
+    const struct node *n = s->worker->node;
+
+    for (unsigned i = 0; i < flash_region_count(n); i++) {
+        struct flash_region_stats region = flash_region_stats(n, i);
+        /* Sequence numbers start at random, and a row holds a signed number. */
+        uint64_t sequence = region.sequence & INT64_MAX, bytes = region.live_bytes;
+
+        stats_set_prefix(s, "%u", i);
+#define STATS_ROWS ROWS_OF_REGION
+#include "node/stats/stats_rows.def"
+    }
 }

@@ -36,6 +36,12 @@ stats_persist_emit(struct stats_sink *s)
 
     if (!n->wal) {
         stats_emit(s, "persist", "no");
+        /* Probes must also see a start that reads only flash.  A cluster is joined after that. */
+        if (settings_has_flash(n->settings) && !s->worker->view &&
+            atomic_load_explicit(&n->recovering, memory_order_relaxed)) {
+            stats_emit(s, "state", "recovering");
+            stats_emit(s, "recovery_progress", "0");
+        }
         return;
     }
     node_metrics(n, &counts); /* "stats reset" leaves this group alone */

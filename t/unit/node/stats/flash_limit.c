@@ -47,3 +47,11 @@ Test(flash_limit, eviction_of_a_region_outweighs_a_trickle_and_is_forgotten)
     cr_expect_str_eq(sample(0, 0, 0, 0), "-");
     cr_expect_str_eq(sample(100, 0, 0, 0), "memory");
 }
+
+Test(flash_limit, rare_blocks_still_reach_the_write_rate)
+{
+    (void)sample(0, 0, 2000, 1000); /* the burst that the limit allows */
+    for (int i = 0; i < 20; i++) {
+        cr_expect_str_eq(sample(100, 0, i % 3 == 0 ? 3000 : 0, 1000), "write_rate", "sample %d", i);
+    }
+}

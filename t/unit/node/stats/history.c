@@ -219,9 +219,9 @@ Test(history, node_with_flash_has_more_columns)
     cr_expect(eq(llong, value(5, "limit_bytes"), 4 << 20));
     cr_assert(eq(int, settings_set(&n.settings, "flash_path", "/f:64m", NULL), ERR_OK));
     metric_add(&n.worker->metrics, M_FLASH_HITS, 3);
-    metric_add(&n.node->flash, M_FLASH_BYTES_WRITTEN, 4096);
-    metric_set(&n.node->flash, M_FLASH_LIMIT, 64 << 20);
-    metric_set(&n.node->flash, M_FLASH_STATE, 1);
+    metric_add(&n.node->flash_metrics, M_FLASH_BYTES_WRITTEN, 4096);
+    metric_set(&n.node->flash_metrics, M_FLASH_LIMIT, 64 << 20);
+    metric_set(&n.node->flash_metrics, M_FLASH_STATE, 1);
     latency_add(n.worker, LATENCY_FLASH, 150, 1);
     pass(2);
     cr_expect(eq(llong, value(10, "flash_hits"), 3));

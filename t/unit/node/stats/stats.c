@@ -374,8 +374,8 @@ Test(stats, flash_rows_of_all_threads_are_summed)
     metric_add(&t.n.worker->metrics, M_FLASH_HITS, 3);
     metric_add(&t.n.worker->metrics, M_FLASH_BYTES, 700);
     expect_row(&t, "stats\r\n", "STAT extstore_bytes_fragmented 0\r\n");
-    metric_set(&t.n.node->flash, M_FLASH_BYTES_FILLED, 1000);
-    metric_set(&t.n.node->flash, M_FLASH_STATE, FLASH_SLOW);
+    metric_set(&t.n.node->flash_metrics, M_FLASH_BYTES_FILLED, 1000);
+    metric_set(&t.n.node->flash_metrics, M_FLASH_STATE, FLASH_SLOW);
     expect_row(&t, "stats\r\n", "STAT get_flushed 0\r\nSTAT get_extstore 3\r\n");
     expect_row(&t, "stats\r\n", "STAT extstore_bytes_fragmented 300\r\n");
     expect_row(&t, "stats flash\r\n", "STAT state slow\r\n");
@@ -401,6 +401,7 @@ Test(stats, extstore_command_changes_what_settings_show)
     } row[] = {
         { "extstore item_age 5\r\n", "OK\r\n", "ext_item_age 5\r\n" },
         { "extstore recache_rate 0\r\n", "OK\r\n", "ext_recache_rate 0\r\n" },
+        { "extstore low_ttl 7 noreply\r\n", "", "ext_low_ttl 7\r\n" },
         { "extstore max_frag 0.5\r\n", "OK\r\n", "ext_max_frag 0.50\r\n" },
         { "extstore drop_unread 2\r\n", "OK\r\n", "ext_drop_unread yes\r\n" },
         { "extstore item_size 900\r\n", "OK\r\n", "ext_item_size 128\r\n" },
@@ -419,5 +420,16 @@ Test(stats, extstore_command_changes_what_settings_show)
         cr_expect_str_eq(talk_ask(&t, row[i].line), row[i].reply, "%s", row[i].line);
         expect_row(&t, "stats settings\r\n", row[i].shown);
     }
+    talk_fini(&t);
+}
+
+Test(stats, node_that_reads_its_flash_is_recovering)
+{
+    struct talk t;
+
+    talk_init(&t, with_flash);
+    cr_expect_str_eq(talk_ask(&t, "stats persist\r\n"), "STAT persist no\r\nEND\r\n");
+    atomic_store(&t.n.node->recovering, true);
+    expect_row(&t, "stats persist\r\n", "STAT state recovering\r\n");
     talk_fini(&t);
 }
