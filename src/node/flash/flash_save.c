@@ -124,8 +124,11 @@ store_walk(struct saver *s, enum flash_block_kind kind, store_scan_fn *each)
     bool is_end = false;
 
     s->kind = kind;
-    for (uint64_t cursor = 0; !is_end && !(s->is_over && kind == FLASH_VALUES);) {
+    for (uint64_t cursor = 0; !is_end;) {
         s->is_over = s->is_over || flash_writer_turn(s->writer) >= s->save->until;
+        if (s->is_over && kind == FLASH_VALUES) {
+            break;
+        }
         is_end = store_scan_kinds(s->writer->ctx, &cursor, SCAN_BUCKETS,
                                   STORE_ANY | (s->is_over ? STORE_NO_VALUES : 0), each, s);
     }
