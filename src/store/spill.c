@@ -237,6 +237,9 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
         }
         *entry = (uint32_t)hash | 1;
         p->count++;
+        if (stub_is_claimed(p->ctx->store->flash, hash)) {
+            continue; /* it would get no stub, and be the first of the next block again */
+        }
         has_found = true;
         if (rank == EVICT_RANK_DEAD) {
             pass_remove(p, it, false);

@@ -149,9 +149,8 @@ stub_enter(struct store_ctx *c, struct item *it, uint32_t seen)
     reclaim_note(c->store, it, item_ext(it, meta).expires);
 }
 
-/* The key's bucket is locked, as it is for a claim. */
-static bool
-hash_is_claimed(const struct store_flash *f, uint64_t hash)
+bool
+stub_is_claimed(const struct store_flash *f, uint64_t hash)
 {
     for (unsigned i = atomic_load(&f->ctx_count); i-- > 0;) {
         if (atomic_load_explicit(&f->claimed[i].hash, memory_order_relaxed) == hash) {
@@ -173,7 +172,7 @@ raw_may_move(const struct store_txn *t, const struct store_record *r, bool is_re
            item_plain_size(&s->slab, t->raw, meta) == r->value.len &&
            (marks == 0 || marks == ITEM_UNVERIFIED || marks == ITEM_LEFTOVER) &&
            item_is_stub(&s->slab, t->raw, meta) == is_rewrite &&
-           (is_rewrite || !hash_is_claimed(s->flash, t->hash));
+           (is_rewrite || !stub_is_claimed(s->flash, t->hash));
 }
 
 bool

@@ -25,3 +25,6 @@ struct store_flash {
         _Alignas(64) _Atomic uint64_t hash;
     } claimed[STORE_CTX_MAX];
 };
+
+/* True if the value must stay in memory: store_stub_claim().  Exact with its bucket locked. */
+bool stub_is_claimed(const struct store_flash *f, uint64_t hash);
