@@ -96,7 +96,7 @@ block_spill(struct flash_writer *wr, bool is_selective)
 {
     struct store_spill spill = { .bytes = wr->block.target,
                                  .value_max = flash_block_value_max(&wr->block),
-                                 .is_selective = is_selective,
+                                 .is_selective = is_selective && wr->node->settings->store.evict,
                                  .take = value_take,
                                  .arg = &wr->block };
 
