@@ -125,8 +125,8 @@ region_load(struct loader *l, uint32_t region)
                 stub_load(l, &r, place);
             }
         }
+        flash_regions_count_block(g, region, &l->walk.head, next - l->walk.head.first);
     }
-    flash_regions_set_filled(g, region, l->walk.at);
     if (bits_clear(l->map, region, next, l->map->shape.records) > 0) {
         l->load->is_damaged = true;
     }

@@ -74,12 +74,15 @@ scan_step(struct flash_reclaim *r)
 
 /* -- the victim -------------------------------------------------------------------------------- */
 
-/* Returns the share of the region's bytes or bits that is live, whichever is larger. */
+/* Returns the share of a region's bytes or bits that a rewrite would take, whichever is larger.
+ * With long keys or tiny blocks, most of that is overhead. */
 static double
 region_fullness(const struct flash_regions *g, uint32_t region)
 {
     struct store_region_use use = store_region_use(g->node->store, region);
-    double bytes = (double)use.bytes / (double)g->map->shape.region_bytes;
+    const struct flash_region *r = &g->region[region];
+    double overhead = r->values > 0 ? (double)r->overhead * (double)use.values / r->values : 0;
+    double bytes = ((double)use.bytes + overhead) / (double)g->map->shape.region_bytes;
     double bits = (double)use.values / g->map->shape.records;
 
     return bytes > bits ? bytes : bits;

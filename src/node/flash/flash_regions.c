@@ -42,11 +42,15 @@ flash_regions_fini(struct flash_regions *g)
 }
 
 void
-flash_regions_set_filled(struct flash_regions *g, uint32_t region, uint64_t bytes)
+flash_regions_count_block(struct flash_regions *g, uint32_t region,
+                          const struct flash_block_head *h, uint32_t values)
 {
-    metric_add(&g->node->flash_metrics, M_FLASH_BYTES_FILLED,
-               (int64_t)bytes - (int64_t)g->region[region].filled);
-    g->region[region].filled = bytes;
+    struct flash_region *r = &g->region[region];
+
+    metric_add(&g->node->flash_metrics, M_FLASH_BYTES_FILLED, (int64_t)flash_block_bytes(h));
+    r->filled += flash_block_bytes(h);
+    r->overhead += flash_block_bytes(h) - h->value_bytes + (uint64_t)values * FLASH_VALUE_HEAD;
+    r->values += values;
 }
 
 void
@@ -58,7 +62,9 @@ flash_regions_set(struct flash_regions *g, uint32_t region, enum flash_region_st
     if (state == FLASH_REGION_FREE) {
         assert(store_region_use(g->node->store, region).values == 0);
         atomic_store(live_map_sequence(g->map, region), 0);
-        flash_regions_set_filled(g, region, 0);
+        metric_add(&g->node->flash_metrics, M_FLASH_BYTES_FILLED,
+                   -(int64_t)g->region[region].filled);
+        g->region[region] = (struct flash_region){ .state = FLASH_REGION_FREE };
         metric_add(&g->node->flash_metrics, M_FLASH_REGION_RECLAIMS, 1);
     }
     counts_show(g);
@@ -124,7 +130,10 @@ flash_regions_append(struct flash_regions *g, struct slice block, uint32_t value
 {
     struct flash *f = g->node->flash;
     struct metrics *m = &g->node->flash_metrics;
+    struct flash_block_head head;
+    bool is_block = flash_block_read_head(block.ptr, &head);
 
+    assert(is_block && block.len == flash_block_bytes(&head));
     assert(block.len <= flash_regions_room(g) && g->number + values <= g->map->shape.records);
     atomic_store(&f->busy_since, g->device.now(g->device.arg));
     int error = g->device.write(g->device.arg, block.ptr, block.len, flash_regions_site(g).offset);
@@ -138,7 +147,7 @@ flash_regions_append(struct flash_regions *g, struct slice block, uint32_t value
     if (atomic_load(&f->trouble_at[FLASH_WRITE_FAILS]) == INT64_MAX) {
         atomic_store(&f->trouble_at[FLASH_WRITE_FAILS], g->device.now(g->device.arg));
     }
-    flash_regions_set_filled(g, g->open, g->region[g->open].filled + block.len);
+    flash_regions_count_block(g, g->open, &head, values);
     g->number += values;
     g->budget -= (int64_t)block.len;
     metric_add(m, M_FLASH_BYTES_WRITTEN, (int64_t)block.len);

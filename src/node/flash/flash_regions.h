@@ -24,7 +24,9 @@ enum flash_region_state {
 
 struct flash_region {
     enum flash_region_state state;
-    uint64_t filled; /* bytes */
+    uint64_t filled;   /* bytes */
+    uint64_t overhead; /* of those, for directories, checksums and the padding of blocks */
+    uint32_t values;   /* that were written */
 };
 
 struct flash_regions {
@@ -46,7 +48,9 @@ MUST_CHECK bool flash_regions_init(struct flash_regions *g, struct node *n,
 void flash_regions_fini(struct flash_regions *g);
 
 void flash_regions_set(struct flash_regions *g, uint32_t region, enum flash_region_state state);
-void flash_regions_set_filled(struct flash_regions *g, uint32_t region, uint64_t bytes);
+/* Counts a block with so many values that is in the region. */
+void flash_regions_count_block(struct flash_regions *g, uint32_t region,
+                               const struct flash_block_head *h, uint32_t values);
 /* Frees the full regions and the orphans without stubs. */
 void flash_regions_free_empty(struct flash_regions *g);
 
