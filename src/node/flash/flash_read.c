@@ -285,7 +285,7 @@ flash_read_end(struct worker *w, struct flash_io *io)
     struct flash_reader *r = w->flash;
 
     busy_remove(r, b);
-    r->is_stalled = r->overdue > 0 && b->read == NULL;
+    r->is_stalled = r->is_stalled && r->overdue > 0 && b->read == NULL;
     latency_add(w, LATENCY_FLASH, w->now - b->began, 1);
     if (b->read != NULL && b->is_intact) {
         metric_add(&w->metrics, M_FLASH_OBJECTS_READ, 1);
