@@ -9,8 +9,9 @@
 struct flash_reply {
     struct deferred deferred;
     struct flash_read read;
-    struct flash_reply *next; /* among the held ones */
-    uint64_t pulled;          /* bytes that the other node has asked for; 0: it is not held */
+    struct flash_held *held;  /* has it until it is read or dropped; else NULL */
+    struct flash_reply *next; /* there */
+    uint64_t pulled;          /* bytes that the other node has asked for; then it is being read */
     bool is_hot;
     uint16_t head_len, tail_len, miss_len;
     char text[]; /* those three */
@@ -86,12 +87,28 @@ held_bucket(struct flash_held *held, uint64_t frame, uint16_t index)
 }
 
 static void
+held_remove(struct flash_reply *reply)
+{
+    const struct deferred_target *to = &reply->deferred.target;
+    struct flash_reply **at = held_bucket(reply->held, to->frame, to->index);
+
+    while (*at != reply) {
+        at = &(*at)->next;
+    }
+    *at = reply->next;
+    reply->held = NULL;
+}
+
+static void
 reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how,
               struct slice value)
 {
     struct flash_reply *reply =
         (struct flash_reply *)(void *)((char *)read - offsetof(struct flash_reply, read));
 
+    if (reply->held != NULL) {
+        held_remove(reply);
+    }
     /* Reads alone must not evict. */
     if (how == FLASH_READ_DONE && reply->is_hot && value.len <= RECACHE_MAX &&
         store_room(w->node->store, value.len) != STORE_ROOM_NONE &&
@@ -158,6 +175,7 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
         return reply_miss(w, r);
     }
     reply->read = read_of(c, r, &reply->deferred);
+    reply->held = NULL;
     reply->pulled = 0;
     reply->is_hot = r->is_hot;
     reply->head_len = (uint16_t)head;
@@ -184,6 +202,7 @@ held_add(struct client *peer, struct flash_held *held, const struct deferred_tar
         reply->read.owner = &reply->deferred;
         reply->is_hot = is_hot;
         reply->pulled = 0;
+        reply->held = held;
         reply->next = *bucket;
         *bucket = reply;
     }
@@ -199,36 +218,46 @@ flash_reply_hold(struct client *peer, struct flash_held *held, const struct defe
     return held_add(peer, held, target, &read, r->is_hot) || reply_miss(peer->worker, r);
 }
 
+/* Forgets a held value.  One that is being read is freed when that ends. */
+static void
+held_end(struct worker *w, struct flash_reply *reply, enum flash_read_end how)
+{
+    held_remove(reply);
+    if (reply->pulled > 0) {
+        deferred_detach(&reply->deferred);
+        return;
+    }
+    get_count(w, how);
+    deferred_free(w, &reply->deferred);
+}
+
 bool
 flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer_frame *f)
 {
-    struct flash_reply **at = held_bucket(held, f->id, f->first), *reply;
+    struct flash_reply *reply = *held_bucket(held, f->id, f->first);
     struct worker *w = peer->worker;
 
-    while (*at != NULL &&
-           ((*at)->deferred.target.frame != f->id || (*at)->deferred.target.index != f->first)) {
-        at = &(*at)->next;
+    while (reply != NULL &&
+           (reply->deferred.target.frame != f->id || reply->deferred.target.index != f->first)) {
+        reply = reply->next;
     }
-    reply = *at;
     if (reply == NULL || (f->ring == 0 && !(f->flags & PEER_DROP))) {
         return reply != NULL;
     }
-    if ((f->flags & (PEER_SHARE | PEER_DROP)) == PEER_SHARE) { /* a failure shows at its pull */
+    if (f->flags & PEER_DROP) {
+        held_end(w, reply, FLASH_READ_CANCELLED);
+    } else if (f->flags & PEER_SHARE) { /* a failure shows at its pull */
         (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = f->ring },
                        &reply->read, false);
-        return true;
-    }
-    *at = reply->next;
-    if (!(f->flags & PEER_DROP) && flash_read_may_start(w)) {
+    } else if (reply->pulled > 0) {
+        return false; /* as for a value that is being sent */
+    } else if (flash_read_may_start(w)) {
         reply->pulled = f->ring;
         flash_read_start(w, &reply->read);
-        return true;
-    }
-    if (!(f->flags & PEER_DROP)) {
+    } else {
         held_refuse(peer, &reply->deferred.target);
+        held_end(w, reply, FLASH_READ_LATE);
     }
-    get_count(w, f->flags & PEER_DROP ? FLASH_READ_CANCELLED : FLASH_READ_LATE);
-    deferred_free(w, &reply->deferred);
     return true;
 }
 
@@ -236,10 +265,8 @@ void
 flash_reply_drop_held(struct worker *w, struct flash_held *held)
 {
     for (unsigned i = 0; i < FLASH_HELD_BUCKETS; i++) {
-        for (struct flash_reply *reply; (reply = held->bucket[i]) != NULL;) {
-            held->bucket[i] = reply->next;
-            get_count(w, FLASH_READ_CANCELLED);
-            deferred_free(w, &reply->deferred);
+        while (held->bucket[i] != NULL) {
+            held_end(w, held->bucket[i], FLASH_READ_CANCELLED);
         }
     }
 }
