@@ -231,11 +231,16 @@ value_read(struct client *client, const struct command *c, const struct store_hi
 bool
 flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks)
 {
+    return command_needs_value(client->worker, c) && flash_admit_waits_for_key(client, c, blocks);
+}
+
+bool
+flash_admit_waits_for_key(struct client *client, const struct command *c, bool blocks)
+{
     struct worker *w = client->worker;
     struct store_hit h;
 
-    if ((w->observed & WORKER_RECOVERING) || !command_needs_value(w, c) ||
-        !store_stub_claim(w->ctx, c->hash, &h)) {
+    if ((w->observed & WORKER_RECOVERING) || !store_stub_claim(w->ctx, c->hash, &h)) {
         return false;
     }
     if (blocks && flash_admit_waits_for_room(client, h.value_len)) {

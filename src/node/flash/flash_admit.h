@@ -26,6 +26,8 @@ void flash_admit_note_growth(struct worker *w, size_t bytes);
 /* True if the command has to wait for its key's value.  blocks: the client is then blocked;
  * otherwise the caller asks again later.  c->hash must be set. */
 bool flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks);
+/* The same whatever the command is. */
+bool flash_admit_waits_for_key(struct client *client, const struct command *c, bool blocks);
 
 /* Ends the waits for room that are over.  Call it at the end of a loop iteration. */
 void flash_admit_poll(struct worker *w);

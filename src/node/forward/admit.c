@@ -1,6 +1,7 @@
 #include "node/forward/admit.h"
 #include "encoding/tokenize.h"
 #include "node/peer/link_gateway.h"
+#include "node/replication/request_dedup.h"
 #include "settings/write_level.h"
 
 #define RING_NEW_TIME USEC_PER_SEC /* that a ring barrier normally takes at most */
@@ -109,6 +110,20 @@ admit_waits_for_reports(struct client *client, const struct command *c)
     return true;
 }
 
+/* A retry that was executed replicates the key's value again: execute_repeated(). */
+static bool
+waits_for_value(struct client *client, const struct command *c, enum admit_origin origin)
+{
+    uint64_t version, number;
+    bool is_repeated =
+        (origin == ADMIT_PEER || origin == ADMIT_RETRY) && c->request != 0 &&
+        !op_has(c->op, CMD_READ) &&
+        request_dedup_find(client->worker->node->requests, c->request, &version, &number);
+
+    return is_repeated ? flash_admit_waits_for_key(client, c, origin != ADMIT_RETRY)
+                       : flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY);
+}
+
 bool
 admit_waits_for_flash(struct client *client, const struct command *c, enum admit_origin origin)
 {
@@ -119,6 +134,5 @@ admit_waits_for_flash(struct client *client, const struct command *c, enum admit
 
     return route_has_key(c) && (((checks & ADMIT_CHECK_MEMORY) && c->has_value &&
                                  flash_admit_waits_for_room(client, c->key.len + bytes)) ||
-                                ((checks & ADMIT_CHECK_VALUE) &&
-                                 flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY)));
+                                ((checks & ADMIT_CHECK_VALUE) && waits_for_value(client, c, origin)));
 }
