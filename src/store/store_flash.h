@@ -93,9 +93,15 @@ bool store_stub_drop(struct store_ctx *c, uint64_t hash, uint64_t place);
  */
 bool store_stub_claim(struct store_ctx *c, uint64_t hash, struct store_hit *ret);
 void store_stub_release_claims(struct store *s);
+/* Gets a value that has returned to memory, with its key still locked. */
+struct store_restored {
+    void (*note)(void *arg, const struct store_record *record);
+    void *arg;
+};
 /* Replaces the stub of that version by its value.  Returns false if there is no such stub, or no
- * memory. */
-bool store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct slice value);
+ * memory.  restored may be NULL. */
+bool store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct slice value,
+                        const struct store_restored *restored);
 
 /* Turns the key's stub into a leftover.  Removes any other record of the key. */
 void store_leave_over(struct store_ctx *c, struct slice key);

@@ -343,8 +343,23 @@ store_stub_release_claims(struct store *s)
     atomic_store(&s->flash->ctx_count, 0);
 }
 
+static void
+txn_note_restored(struct store_txn *t, const struct store_restored *restored)
+{
+    struct store_record record;
+
+    t->changed = true;
+    if (store_txn_record(t, &record)) {
+        restored->note(restored->arg, &record);
+        if (record.pinned != NULL) {
+            store_unpin(t->ctx, record.pinned);
+        }
+    }
+}
+
 bool
-store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct slice value)
+store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct slice value,
+                   const struct store_restored *restored)
 {
     uint64_t key[KEY_MAX / 8 + 3];
     struct store_txn t;
@@ -358,6 +373,9 @@ store_stub_restore(struct store_ctx *c, uint64_t hash, uint64_t version, struct 
         store_fill_hit(c, t.old, &t.hit);
         ret = t.hit.version == version && t.hit.value_len == value.len &&
               store_reshape(&t, value, item_meta(t.old) & ITEM_LAYOUT);
+    }
+    if (ret && restored != NULL && t.old != NULL) {
+        txn_note_restored(&t, restored);
     }
     store_unlock(&t);
     return ret;

@@ -190,10 +190,9 @@ value_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
     struct value_wait *wait =
         (struct value_wait *)(void *)((char *)read - offsetof(struct value_wait, read));
     struct client *client = wait->deferred.client;
+    bool is_restored = how == FLASH_READ_DONE && flash_read_restore(w, read, value);
 
-    if (how == FLASH_READ_DONE && store_stub_restore(w->ctx, read->hash, read->version, value)) {
-        metric_add(&w->metrics, M_FLASH_RECACHED, 1);
-    } else if (how != FLASH_READ_CANCELLED && client != NULL) {
+    if (!is_restored && how != FLASH_READ_CANCELLED && client != NULL) {
         metric_add(&w->metrics, M_FLASH_MISSES, how != FLASH_READ_DONE);
         (void)store_stub_drop(w->ctx, read->hash, read->place);
     }

@@ -1,5 +1,6 @@
 #include "node/flash/flash_read.h"
 #include "node/flash/flash_read_impl.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/flash_codec.h"
 #include "store/store_flash.h"
 
@@ -261,6 +262,25 @@ flash_read_pin(struct flash_read *read)
     b->pinned = store_loose_item(b->value, b->len, &b->loose);
     store_pin(b->worker->ctx, b->pinned); /* until done() has returned */
     return b->pinned;
+}
+
+static void
+value_log(void *arg, const struct store_record *record)
+{
+    struct worker *w = arg;
+
+    wal_buffer_put(w->node->wal, w->index, w->ctx, record);
+}
+
+bool
+flash_read_restore(struct worker *w, const struct flash_read *read, struct slice value)
+{
+    const struct store_restored log = { value_log, w };
+    bool ret = store_stub_restore(w->ctx, read->hash, read->version, value,
+                                  w->node->wal != NULL ? &log : NULL);
+
+    metric_add(&w->metrics, M_FLASH_RECACHED, ret);
+    return ret;
 }
 
 /* A wrong checksum is no fault if the stub has gone meanwhile, because the region may be in reuse.

@@ -67,6 +67,9 @@ MUST_CHECK bool flash_read_may_start(struct worker *w);
 void flash_read_start(struct worker *w, struct flash_read *read);
 /* Within done(): returns the value as a pinned item, which may outlive the read.  At most once. */
 struct item *flash_read_pin(struct flash_read *read);
+/* Within done(): replaces the stub by the value, as store_stub_restore() does.  A node with a
+ * write-ahead log logs it, because its snapshots may have skipped the stub. */
+bool flash_read_restore(struct worker *w, const struct flash_read *read, struct slice value);
 
 /* Takes the next I/O; NULL: there is none now.  Call it at the end of each loop iteration. */
 struct flash_io *flash_read_next(struct worker *w);

@@ -2,6 +2,7 @@
 #include "node/core/bulkq.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
+#include "node/wal/wal_buffer.h"
 #include "store/store_flash.h"
 
 #define RECACHE_MAX (2u << 20) /* bytes; copying more would make the worker's turn long */
@@ -112,8 +113,8 @@ reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
     /* Reads alone must not evict. */
     if (how == FLASH_READ_DONE && reply->is_hot && value.len <= RECACHE_MAX &&
         store_room(w->node->store, value.len) != STORE_ROOM_NONE &&
-        store_stub_restore(w->ctx, read->hash, read->version, value)) {
-        metric_add(&w->metrics, M_FLASH_RECACHED, 1);
+        (w->node->wal == NULL || wal_buffer_has_room(w->node->wal, w->index)) &&
+        flash_read_restore(w, read, value)) {
         flash_admit_note_growth(w, value.len);
     }
     get_count(w, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
