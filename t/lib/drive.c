@@ -21,12 +21,12 @@ drive_need(bool ok, const char *what)
 }
 
 static void
-node_make(struct drive_node *n, const char *const *options)
+node_make(struct drive_node *n, const char *const *options, usec_t now)
 {
     static const struct process_info facts = { .event_library = "none" };
     struct err_detail d = { "" };
 
-    n->now = DRIVE_START;
+    n->now = now;
     n->dictionary = 0;
     settings_defaults(&n->settings);
     for (; options && *options; options++) {
@@ -53,14 +53,23 @@ node_start(struct drive_node *n)
 void
 drive_node_init(struct drive_node *n, const char *const *options)
 {
-    node_make(n, options);
+    node_make(n, options, DRIVE_START);
+    node_start(n);
+}
+
+void
+drive_node_init_prepared(struct drive_node *n, const char *const *options, usec_t now,
+                         void (*prepare)(void *arg), void *arg)
+{
+    node_make(n, options, now);
+    prepare(arg);
     node_start(n);
 }
 
 void
 drive_node_init_log(struct drive_node *n, const char *const *options, bool always)
 {
-    node_make(n, options);
+    node_make(n, options, DRIVE_START);
     n->node->wal = wal_buffer_new(&(struct wal_buffer_config){
         .store = n->node->store, .queues = 2, .always = always });
     drive_need(n->node->wal, "no write-ahead log");
@@ -75,7 +84,7 @@ drive_node_init_auth(struct drive_node *n, const char *const *options, const cha
     struct err_detail d = { "" };
     unsigned count;
 
-    node_make(n, options);
+    node_make(n, options, DRIVE_START);
     n->node->auth = auth_new(secret, &test);
     drive_need(n->node->auth, "no logins");
     if (users) {

@@ -26,6 +26,9 @@ struct drive_node {
 
 /* options are "name=value" strings, terminated by NULL, on top of the defaults. Aborts on error. */
 void drive_node_init(struct drive_node *n, const char *const *options);
+/* Likewise at that time. Calls prepare() when the node has no worker yet. */
+void drive_node_init_prepared(struct drive_node *n, const char *const *options, usec_t now,
+                              void (*prepare)(void *arg), void *arg);
 /* Likewise with a write-ahead log; the test is its writer. */
 void drive_node_init_log(struct drive_node *n, const char *const *options, bool always);
 /* Likewise with authentication. users is a file as auth_load() reads it. NULL: the test answers the

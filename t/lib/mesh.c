@@ -159,8 +159,7 @@ mesh_sweep(struct mesh *m, unsigned i)
     return true;
 }
 
-/* They all see each other from now on. */
-static void
+void
 mesh_start(struct mesh *m)
 {
     static const bool all[MESH_MAX] = { true, true, true, true, true };

@@ -57,6 +57,8 @@ struct mesh {
 void mesh_init(struct mesh *m, unsigned count, const char *const *options);
 /* Likewise with a write-ahead log per node; the test is their writer, see mesh_sync(). */
 void mesh_init_log(struct mesh *m, unsigned count, const char *const *options, bool always);
+/* Likewise for m->count nodes that the caller has started in a zeroed mesh. */
+void mesh_start(struct mesh *m);
 void mesh_fini(struct mesh *m);
 /* Gives node i a new view. in[] is true for the nodes in the ring, by index. */
 void mesh_view(struct mesh *m, unsigned i, const bool in[MESH_MAX]);

@@ -132,7 +132,8 @@ admit_waits_for_flash(struct client *client, const struct command *c, enum admit
         c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE;
     unsigned checks = origin;
 
-    return route_has_key(c) && (((checks & ADMIT_CHECK_MEMORY) && c->has_value &&
-                                 flash_admit_waits_for_room(client, c->key.len + bytes)) ||
-                                ((checks & ADMIT_CHECK_VALUE) && waits_for_value(client, c, origin)));
+    return route_has_key(c) &&
+           (((checks & ADMIT_CHECK_MEMORY) && c->has_value &&
+             flash_admit_waits_for_room(client, c->key.len + bytes)) ||
+            ((checks & ADMIT_CHECK_VALUE) && waits_for_value(client, c, origin)));
 }

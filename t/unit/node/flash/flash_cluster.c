@@ -1,0 +1,501 @@
+/*
+ * flash_cluster.c - tests forwarded commands and replication for values that are on flash.
+ *
+ * Three nodes keep two copies.  Node 1 is the primary of the key, and node 0 has no copy.
+ */
+#include "flash_rig.h"
+#include "mesh.h"
+#include "node/flash/flash_read_impl.h"
+#include "node/replication/replicate.h"
+#include "store/store_flash.h"
+
+#include <criterion/criterion.h>
+#include <errno.h>
+#include <stdio.h>
+
+#define MSEC  USEC_PER_MSEC
+#define SEC   USEC_PER_SEC
+#define LONG  1500000u /* bytes; more than a client gets without a pull */
+#define SIZES 4
+
+enum { OTHER, PRIMARY, REPLICA, NODES };
+
+static const uint32_t sizes[SIZES] = { 200, 5000, 100000, LONG };
+static const bool all[MESH_MAX] = { true, true, true };
+static struct mesh m;
+static struct flash_rig rig[NODES];
+static struct drive d; /* a client of OTHER */
+static char name[64];
+static struct slice key;
+static const char *level = "write_level=one";
+
+static void
+begin(void)
+{
+    const char *const options[] = { "memory_limit=16m",
+                                    "item_size_max=2m",
+                                    "peer_timeout=250ms",
+                                    "tombstone_life=1m",
+                                    level,
+                                    NULL };
+    unsigned number = 0;
+
+    memset(&m, 0, sizeof m);
+    for (; m.count < NODES; m.count++) {
+        flash_rig_init(&rig[m.count], &m.node[m.count], 32 << 20, options);
+    }
+    m.replicas = 2;
+    mesh_start(&m);
+    mesh_settle_and_sweep(&m);
+    do {
+        mesh_key(&m, PRIMARY, "key", number++, name);
+        key = slice_of(name, strlen(name));
+    } while (view_holds(m.node[OTHER].worker->view, key, store_hash(key)));
+    mesh_client(&m, OTHER, &d);
+}
+
+static void
+end(void)
+{
+    drive_fini(&d);
+    for (unsigned i = 0; i < NODES; i++) {
+        flash_rig_audit(&rig[i]);
+        flash_rig_detach(&rig[i]);
+    }
+    mesh_fini(&m);
+    for (unsigned i = 0; i < NODES; i++) {
+        flash_rig_free(&rig[i]);
+    }
+}
+
+TestSuite(flash_cluster, .init = begin, .fini = end);
+
+static void
+pump(void)
+{
+    for (bool has_read = true; has_read;) {
+        mesh_wait(&m, 0);
+        has_read = false;
+        for (unsigned i = 0; i < NODES; i++) {
+            has_read = flash_rig_serve(&rig[i]) || has_read;
+        }
+    }
+    mesh_wait(&m, 0);
+}
+
+static void
+pass(usec_t time)
+{
+    for (; time > 0; time -= 5 * MSEC) {
+        mesh_wait(&m, 5 * MSEC);
+        pump();
+    }
+}
+
+/* Each %s stands for the key. */
+static void
+send_line(struct drive *client, const char *line)
+{
+    struct buf in = { 0 };
+
+    for (const char *at; (at = strstr(line, "%s")) != NULL; line = at + 2) {
+        cr_assert(buf_printf(&in, "%.*s%s", (int)(at - line), line, name));
+    }
+    cr_assert(buf_printf(&in, "%s", line));
+    client->got.len = 0;
+    (void)drive_turn(client, in.ptr, in.len, DRIVE_ALL, client == m.slow ? 0 : DRIVE_ALL);
+    buf_free(&in);
+}
+
+static const char *
+received(void)
+{
+    static char got[256];
+
+    snprintf(got, sizeof got, "%.*s", (int)d.got.len, d.got.len > 0 ? d.got.ptr : "");
+    return got;
+}
+
+static const char *
+say(const char *line)
+{
+    send_line(&d, line);
+    pump();
+    return received();
+}
+
+static struct slice
+value_of(uint32_t len)
+{
+    static char value[LONG];
+
+    for (uint32_t i = 0; i < len; i++) {
+        value[i] = (char)('a' + i % 23);
+    }
+    return slice_of(value, len);
+}
+
+/* Gives node i alone a value on flash, with the version of this moment. */
+static void
+put(unsigned i, struct slice k, uint32_t len)
+{
+    struct store_record r = { .key = k,
+                              .value = value_of(len),
+                              .version = store_version_at(m.node[i].node->store, m.node[i].now) };
+
+    cr_assert_eq(store_merge(m.node[i].worker->ctx, &r), STORE_MERGED);
+    flash_rig_move(&rig[i], k);
+}
+
+/* True if node i has that value in memory. */
+static bool
+holds(unsigned i, struct slice k, uint32_t len)
+{
+    static char copy[LONG];
+    struct store_hit h;
+
+    if (store_get(m.node[i].worker->ctx, k, store_hash(k), STORE_PEEK, &h) != STORE_HIT) {
+        return false;
+    }
+    if (h.pinned != NULL) {
+        store_read_value(m.node[i].node->store, h.pinned, copy);
+        store_unpin(m.node[i].worker->ctx, h.pinned);
+        h.value = slice_of(copy, h.value_len);
+    }
+    return slice_eq(h.value, value_of(len));
+}
+
+/* True if the client has received the reply to a get with so many values. */
+static bool
+has_values(const struct drive *client, unsigned count, uint32_t len)
+{
+    struct buf want = { 0 };
+
+    for (unsigned i = 0; i < count; i++) {
+        cr_assert(
+            buf_printf(&want, "VALUE %s 0 %u\r\n%.*s\r\n", name, len, (int)len, value_of(len).ptr));
+    }
+    cr_assert(buf_printf(&want, "END\r\n"));
+    bool ok = slice_eq(slice_of(client->got.ptr, client->got.len), slice_of(want.ptr, want.len));
+    buf_free(&want);
+    return ok;
+}
+
+static size_t
+read_buffer_bytes(unsigned i)
+{
+    return m.node[i].worker->flash->lane[0].bytes + m.node[i].worker->flash->lane[1].bytes;
+}
+
+/* -- forwarded commands ------------------------------------------------------------------------ */
+
+Test(flash_cluster, forwarded_get_has_its_values_in_order)
+{
+    for (size_t i = 0; i < SIZES; i++) {
+        pass(5 * MSEC);
+        put(PRIMARY, key, sizes[i]);
+        (void)say("get %s none %s %s\r\n");
+        cr_expect(has_values(&d, 3, sizes[i]), "%u bytes", sizes[i]);
+        cr_expect_eq(read_buffer_bytes(PRIMARY), 0);
+    }
+}
+
+Test(flash_cluster, forwarded_get_of_an_unreadable_value_is_a_miss)
+{
+    rig[PRIMARY].read_error = EIO;
+    for (size_t i = 0; i < SIZES; i++) {
+        pass(5 * MSEC);
+        put(PRIMARY, key, sizes[i]);
+        cr_expect_str_eq(say("get %s\r\nmn\r\n"), "END\r\nMN\r\n", "%u bytes", sizes[i]);
+    }
+}
+
+Test(flash_cluster, hanging_device_is_a_miss_before_the_link_times_out)
+{
+    put(PRIMARY, key, 200);
+    rig[PRIMARY].holds_reads = true;
+    cr_expect_str_eq(say("get %s\r\n"), "");
+    pass(150 * MSEC);
+    cr_expect_str_eq(received(), "END\r\n");
+    cr_expect_eq(drive_metric(&m.node[OTHER], M_FORWARD_TIMEOUTS), 0);
+}
+
+Test(flash_cluster, forwarded_change_reads_the_value_and_replicates_it)
+{
+    put(PRIMARY, key, 100000);
+    cr_expect_str_eq(say("touch %s 50\r\nmg %s t\r\n"), "TOUCHED\r\nHD t50\r\n");
+    cr_expect(holds(PRIMARY, key, 100000) && holds(REPLICA, key, 100000));
+}
+
+Test(flash_cluster, chunked_append_waits_for_the_old_value)
+{
+    struct buf in = { 0 };
+
+    put(PRIMARY, key, 100000);
+    cr_assert(buf_printf(&in, "append %s 0 0 200000\r\n%200000d\r\n", name, 7));
+    mesh_say(&m, &d, in.ptr, in.len, DRIVE_ALL);
+    rig[PRIMARY].holds_reads = true;
+    pump();
+    cr_expect_str_eq(received(), "");
+    flash_rig_end_read(&rig[PRIMARY]);
+    flash_rig_move(&rig[PRIMARY], key); /* before the command runs again */
+    rig[PRIMARY].holds_reads = false;
+    pump();
+    cr_expect_str_eq(received(), "STORED\r\n");
+    cr_expect_str_eq(say("mg %s s\r\n"), "HD s300000\r\n");
+    buf_free(&in);
+}
+
+/* -- held values ------------------------------------------------------------------------------- */
+
+static void
+slow_client_reads(void)
+{
+    m.slow = NULL;
+    (void)drive_turn(&d, "", 0, DRIVE_ALL, DRIVE_ALL);
+    pump();
+}
+
+Test(flash_cluster, held_value_is_read_when_it_is_pulled)
+{
+    struct drive second;
+
+    put(PRIMARY, key, LONG);
+    mesh_client(&m, OTHER, &second);
+    m.slow = &d;
+    send_line(&d, "get %s %s %s\r\n");
+    send_line(&second, "get %s\r\n");
+    pump();
+    cr_expect_eq(drive_metric(&m.node[OTHER], M_COALESCED), 1);
+    cr_expect(has_values(&second, 1, LONG), "it shares the value, and does not wait");
+    cr_expect_lt(read_buffer_bytes(PRIMARY), 2 * LONG);
+    slow_client_reads();
+    cr_expect(has_values(&d, 3, LONG));
+    cr_expect_eq(read_buffer_bytes(PRIMARY), 0);
+    drive_fini(&second);
+}
+
+Test(flash_cluster, closed_client_or_link_releases_the_held_values)
+{
+    put(PRIMARY, key, LONG);
+    for (int run = 0; run < 4; run++) {
+        mesh_wait(&m, SEC);
+        m.slow = &d;
+        rig[PRIMARY].holds_reads = run % 2; /* it closes during the read */
+        (void)say("get %s %s %s\r\n");
+        cr_assert_gt(read_buffer_bytes(PRIMARY), 0);
+        drive_fini(&d);
+        if (run >= 2) {
+            mesh_break(&m, OTHER, PRIMARY);
+        }
+        pump();
+        rig[PRIMARY].holds_reads = false;
+        pump();
+        cr_expect_eq(read_buffer_bytes(PRIMARY), 0, "run %d", run);
+        cr_expect_eq(drive_metric(&m.node[PRIMARY], M_CMD_GET), 3 * (run + 1));
+        mesh_client(&m, OTHER, &d);
+    }
+}
+
+/* -- retries ----------------------------------------------------------------------------------- */
+
+static void
+primary_dies(void)
+{
+    for (unsigned i = 0; i < NODES; i += 2) {
+        m.cut[i][PRIMARY] = m.cut[PRIMARY][i] = true;
+        m.held[i][PRIMARY] = m.mute[i][PRIMARY] = false;
+        mesh_break(&m, i, PRIMARY);
+        mesh_break(&m, PRIMARY, i);
+    }
+    m.place[PRIMARY] = RING_SYNCING;
+    mesh_settle(&m);
+    pass(40 * MSEC);
+}
+
+Test(flash_cluster, retry_reads_the_value_at_the_next_primary)
+{
+    for (unsigned run = 0; run < 8; run++) {
+        uint32_t len = sizes[run / 4 * 2];
+
+        drive_fini(&d);
+        mesh_client(&m, run % 2 ? REPLICA : OTHER, &d);
+        put(REPLICA, key, len);
+        m.held[OTHER][PRIMARY] = m.held[REPLICA][PRIMARY] = true;
+        cr_expect_str_eq(say(run / 2 % 2 ? "gat 50 %s\r\n" : "get %s\r\n"), "");
+        primary_dies();
+        cr_expect(has_values(&d, 1, len), "run %u", run);
+        end();
+        begin();
+    }
+}
+
+/* The primary replicates the key once more, because the first acknowledgements are lost. */
+Test(flash_cluster, retry_of_an_executed_set_keeps_its_value)
+{
+    static const uint32_t len[] = { 200, 100000 };
+
+    level = "write_level=all";
+    for (size_t i = 0; i < 2; i++) {
+        struct buf in = { 0 };
+
+        end();
+        begin();
+        m.mute[OTHER][PRIMARY] = true;
+        cr_assert(buf_printf(&in, "set %s 0 0 %u\r\n%.*s\r\n", name, len[i], (int)len[i],
+                             value_of(len[i]).ptr));
+        mesh_say(&m, &d, in.ptr, in.len, DRIVE_ALL);
+        flash_rig_move(&rig[PRIMARY], key);
+        m.mute[OTHER][PRIMARY] = false;
+        mesh_break(&m, OTHER, PRIMARY);
+        pass(200 * MSEC);
+        cr_expect_str_eq(received(), "STORED\r\n");
+        cr_expect(holds(REPLICA, key, len[i]), "%u bytes", len[i]);
+        (void)say("get %s\r\n");
+        cr_expect(has_values(&d, 1, len[i]), "%u bytes", len[i]);
+        buf_free(&in);
+    }
+}
+
+/* -- replication ------------------------------------------------------------------------------- */
+
+Test(flash_cluster, relay_reads_the_value_and_holds_the_ring_barrier)
+{
+    struct worker *w = m.node[PRIMARY].worker;
+
+    for (size_t i = 0; i < SIZES; i++) {
+        pass(5 * MSEC);
+        put(PRIMARY, key, sizes[i]);
+        rig[PRIMARY].holds_reads = true;
+        replicate_relay_stored(w, store_hash(key));
+        m.place[OTHER] = i % 2 ? RING_UP : RING_SYNCING;
+        mesh_settle(&m);
+        pump();
+        cr_expect_lt(atomic_load(&w->applied_view), w->view->number);
+        rig[PRIMARY].holds_reads = false;
+        pass(10 * MSEC);
+        cr_expect(holds(REPLICA, key, sizes[i]), "%u bytes", sizes[i]);
+        cr_expect_eq(atomic_load(&w->applied_view), w->view->number);
+        cr_expect_eq(read_buffer_bytes(PRIMARY), 0);
+    }
+}
+
+Test(flash_cluster, relay_of_an_unreadable_value_removes_older_copies_only)
+{
+    for (int is_older = 0; is_older < 2; is_older++) {
+        pass(5 * MSEC);
+        put(REPLICA, key, 200);
+        pass(is_older ? 5 * MSEC : 0);
+        put(PRIMARY, key, 200);
+        rig[PRIMARY].read_error = EIO;
+        replicate_relay_stored(m.node[PRIMARY].worker, store_hash(key));
+        pass(10 * MSEC);
+        cr_expect_eq(flash_rig_place(&rig[REPLICA], key) == 0, is_older);
+        cr_expect_eq(m.node[PRIMARY].worker->peers->copies_flight, 0);
+    }
+}
+
+static void
+offer(uint32_t len)
+{
+    pass(5 * MSEC);
+    put(OTHER, key, len);
+    cr_assert(store_mark_unverified(m.node[OTHER].worker->ctx, key, store_hash(key), UINT64_MAX));
+    mesh_view(&m, OTHER, all);
+    pass(SEC);
+    cr_expect_eq(store_unverified(m.node[OTHER].node->store), 0, "%u bytes", len);
+}
+
+Test(flash_cluster, handoff_sends_the_value_from_flash)
+{
+    for (size_t i = 0; i < SIZES; i++) {
+        offer(sizes[i]);
+        cr_expect(holds(PRIMARY, key, sizes[i]) && holds(REPLICA, key, sizes[i]), "%u", sizes[i]);
+        cr_expect_eq(read_buffer_bytes(OTHER), 0);
+    }
+}
+
+Test(flash_cluster, handoff_ends_although_the_device_fails_or_hangs)
+{
+    rig[OTHER].read_error = EIO;
+    offer(5000);
+    rig[OTHER].holds_reads = true;
+    offer(5000);
+    cr_expect_str_eq(say("mg %s\r\n"), "EN\r\n");
+}
+
+#define RESYNC_KEYS 40u
+
+/* The first call must come before the ring changes. */
+static struct slice
+resync_key(unsigned number)
+{
+    static char room[RESYNC_KEYS][64];
+
+    if (room[number][0] == '\0') {
+        mesh_key(&m, PRIMARY, "many", number, room[number]);
+    }
+    return slice_of(room[number], strlen(room[number]));
+}
+
+/* Lets the replica resync.  Returns how many of the primary's values it has in memory then. */
+static unsigned
+resync(unsigned *ret_wanted)
+{
+    struct worker *w = m.node[REPLICA].worker;
+    unsigned got = 0;
+
+    m.place[REPLICA] = RING_SYNCING;
+    m.copies++;
+    mesh_settle(&m);
+    for (int i = 0; atomic_load(&w->copied) != m.copies; i++) {
+        cr_assert_lt(i, 1000, "the resync ends");
+        pass(5 * MSEC);
+    }
+    *ret_wanted = 0;
+    for (unsigned i = 0; i < RESYNC_KEYS; i++) {
+        struct slice k = resync_key(i);
+
+        *ret_wanted += view_lacks(w->view, REPLICA, k, store_hash(k), true);
+        got += holds(REPLICA, k, sizes[i % 3]);
+    }
+    return got;
+}
+
+Test(flash_cluster, resync_copies_the_values_that_can_be_read)
+{
+    for (int error = 0; error <= EIO; error += EIO) {
+        unsigned wanted;
+
+        for (unsigned i = 0; i < RESYNC_KEYS; i++) {
+            put(PRIMARY, resync_key(i), sizes[i % 3]);
+        }
+        rig[PRIMARY].read_error = error;
+        unsigned got = resync(&wanted);
+        cr_expect_gt(wanted, 5);
+        cr_expect_eq(got, error == 0 ? wanted : 0, "%u of %u", got, wanted);
+        cr_expect_eq(read_buffer_bytes(PRIMARY), 0);
+        end();
+        begin();
+    }
+}
+
+Test(flash_cluster, resync_confirms_leftovers_without_a_read)
+{
+    unsigned wanted;
+
+    atomic_store(&m.node[REPLICA].node->flash->drops_leftovers, false); /* as at a start */
+    for (unsigned i = 0; i < RESYNC_KEYS; i++) {
+        put(PRIMARY, resync_key(i), 5000);
+        put(REPLICA, resync_key(i), 5000);
+        store_leave_over(m.node[REPLICA].worker->ctx, resync_key(i));
+    }
+    (void)resync(&wanted);
+    cr_expect_eq(drive_metric(&m.node[REPLICA], M_CONFIRMED), wanted);
+    cr_expect_eq(drive_metric(&m.node[PRIMARY], M_FLASH_OBJECTS_READ), 0);
+
+    m.place[REPLICA] = RING_UP;
+    mesh_settle(&m);
+    flash_rig_settle(&rig[REPLICA]);
+    cr_expect_eq(drive_metric(&m.node[REPLICA], M_FLASH_OBJECTS), wanted);
+}
