@@ -120,6 +120,10 @@ waits_for_value(struct client *client, const struct command *c, enum admit_origi
         !op_has(c->op, CMD_READ) &&
         request_dedup_find(client->worker->node->requests, c->request, &version, &number);
 
+    /* A retry must not overtake an earlier one that waits, because they may have the same key. */
+    if (origin == ADMIT_RETRY && client_find_deferred(client, DEFERRED_FLASH_VALUE) != NULL) {
+        return true;
+    }
     return is_repeated ? flash_admit_waits_for_key(client, c, origin != ADMIT_RETRY)
                        : flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY);
 }
