@@ -1,4 +1,5 @@
 #include "node/flash/flash_fetch.h"
+#include "store/store_flash.h"
 
 #include <stdlib.h>
 
@@ -11,6 +12,17 @@ struct fetch {
     flash_fetch_fn *done;
     char key[];
 };
+
+/* The stub may have moved to another place since the read began. */
+static void
+record_lose(struct worker *w, const struct store_record *r)
+{
+    uint64_t hash = store_hash(r->key);
+
+    if (!store_stub_drop(w->ctx, hash, r->place)) {
+        store_drop_outdated(w->ctx, r->key, hash, r->version);
+    }
+}
 
 static void
 fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how,
@@ -25,6 +37,8 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         } else {
             f->record.value = value;
         }
+    } else if (how != FLASH_READ_CANCELLED) {
+        record_lose(w, &f->record);
     }
     f->done(w, &f->note, &f->record, how);
     if (f->record.pinned != NULL) {
@@ -37,15 +51,17 @@ bool
 flash_fetch(struct worker *w, const struct store_record *record, flash_fetch_fn *done,
             struct flash_fetch_note note)
 {
-    struct fetch *f = flash_read_may_start(w) ? malloc(sizeof *f + record->key.len) : NULL;
+    struct fetch *f = flash_read_may_wait(w) ? malloc(sizeof *f + record->key.len) : NULL;
 
     if (f == NULL) {
+        record_lose(w, record);
         return false;
     }
     f->read = (struct flash_read){ .hash = store_hash(record->key),
                                    .version = record->version,
                                    .place = record->place,
                                    .len = (uint32_t)record->value.len,
+                                   .is_patient = true,
                                    .done = fetch_on_read };
     f->record = *record;
     f->record.key.ptr = memcpy(f->key, record->key.ptr, record->key.len);

@@ -1,7 +1,9 @@
 /*
  * flash_fetch.h - completes a scan's record with its value from flash, for replication.
  *
- * The record is passed on as it was at the call.  To its receiver that is a short delay in transit.
+ * The record is passed on as it was at the call.  To its receiver that is a delay in transit, of
+ * FLASH_READ_PATIENCE at most.  A value that cannot be read in that time counts as evicted.  The
+ * node would otherwise keep a record that its replicas lack, and a drain would never end.
  *
  * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_cluster.c.
  */

@@ -152,12 +152,12 @@ busy_remove(struct flash_reader *r, struct flash_buffer *b)
 /* -- reads ------------------------------------------------------------------------------------- */
 
 static usec_t
-read_timeout(const struct worker *w, uint32_t len)
+read_timeout(const struct worker *w, const struct flash_read *read)
 {
     usec_t half = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) / 2;
+    usec_t time = w->view != NULL && half < FLASH_READ_TIMEOUT ? half : FLASH_READ_TIMEOUT;
 
-    return (w->view != NULL && half < FLASH_READ_TIMEOUT ? half : FLASH_READ_TIMEOUT) +
-           len / SLOW_BYTES;
+    return (read->is_patient ? FLASH_READ_PATIENCE : time) + read->len / SLOW_BYTES;
 }
 
 bool
@@ -176,6 +176,12 @@ flash_read_may_start(struct worker *w)
     return true;
 }
 
+bool
+flash_read_may_wait(struct worker *w)
+{
+    return w->now - w->flash->stalled_at < FLASH_READ_PATIENCE || flash_read_may_start(w);
+}
+
 void
 flash_read_start(struct worker *w, struct flash_read *read)
 {
@@ -184,7 +190,7 @@ flash_read_start(struct worker *w, struct flash_read *read)
 
     read->next = NULL;
     read->buffer = NULL;
-    read->deadline = w->now + read_timeout(w, read->len);
+    read->deadline = w->now + read_timeout(w, read);
     r->due = read->deadline < r->due ? read->deadline : r->due;
     *(lane->last != NULL ? &lane->last->next : &lane->first) = read;
     lane->last = read;
@@ -364,8 +370,9 @@ busy_expire(struct worker *w, usec_t until, enum flash_read_end how)
             r->due = read->deadline < r->due ? read->deadline : r->due;
         } else if (read != NULL) {
             /* Otherwise it has spent most of its time in the queue. */
-            if (w->now - b->began >= read_timeout(w, b->len) / 2) {
+            if (w->now - b->began >= read_timeout(w, read) / 2) {
                 r->probe_at = r->is_stalled ? r->probe_at : w->now + PROBE_EVERY;
+                r->stalled_at = r->is_stalled ? r->stalled_at : b->began;
                 r->is_stalled = true;
                 flash_note_trouble(w->node->flash, FLASH_READ_IS_SLOW, 0, w->now);
             }
@@ -415,7 +422,7 @@ flash_read_is_starved(const struct worker *w)
     const struct flash_read *read = w->flash->lane[LANE_LARGE].first;
 
     return read != NULL && !lane_has_memory(w, LANE_LARGE) &&
-           w->now - (read->deadline - read_timeout(w, read->len)) >= STARVED_FOR;
+           w->now - (read->deadline - read_timeout(w, read)) >= STARVED_FOR;
 }
 
 void

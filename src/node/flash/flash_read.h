@@ -17,6 +17,7 @@
 #include "proto/peer.h"
 
 #define FLASH_READ_TIMEOUT (500 * USEC_PER_MSEC) /* in a cluster at most half of peer_timeout */
+#define FLASH_READ_PATIENCE (5 * USEC_PER_SEC) /* of a read that no client waits for */
 #define FLASH_READ_SMALL   PEER_INLINE_MAX       /* bytes of a value; a larger one is not copied */
 #define FLASH_READS_MAX    128u                  /* at the device, for one worker */
 
@@ -36,6 +37,7 @@ typedef void flash_read_fn(struct worker *w, struct flash_read *read, enum flash
 struct flash_read {
     uint64_t hash, version, place;
     uint32_t len;
+    bool is_patient; /* it has FLASH_READ_PATIENCE */
     flash_read_fn *done;
     const struct deferred *owner; /* cancels the read if its client closes early; may be NULL */
 
@@ -63,6 +65,8 @@ void flash_reader_fini(struct worker *w);
 
 /* Returns false, and counts a timeout, while the device does not answer. */
 MUST_CHECK bool flash_read_may_start(struct worker *w);
+/* The same for a patient read: only once the device has not answered for that long. */
+MUST_CHECK bool flash_read_may_wait(struct worker *w);
 /* Queues a read after that; done() is called later. */
 void flash_read_start(struct worker *w, struct flash_read *read);
 /* Within done(): returns the value as a pinned item, which may outlive the read.  At most once. */

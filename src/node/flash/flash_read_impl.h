@@ -21,6 +21,7 @@ struct flash_reader {
     unsigned busy_count;
     unsigned overdue; /* of those, with a read that has ended as late */
     bool is_stalled;  /* no I/O has ended since then */
+    usec_t stalled_at; /* start of the first such I/O */
     usec_t probe_at;  /* of the next read while it is */
     usec_t due;       /* not later than any deadline */
     usec_t used_at;   /* of the last buffer */

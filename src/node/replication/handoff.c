@@ -7,7 +7,7 @@
 #include "node/replication/request_dedup.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
-#include "store/store_flash.h"
+#include "store/store_replication.h"
 
 #define STEP_BUCKETS 512u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
@@ -147,7 +147,6 @@ handoff_lost(struct request *r)
 
 static void value_send(void *arg, const struct store_record *r, uint8_t class_id);
 
-/* A value that cannot be read counts as evicted, or a drain would never end. */
 static void
 value_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
               enum flash_read_end how)
@@ -160,9 +159,7 @@ value_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
         return;
     }
     struct link *l = peers_at(p, view_find(w->view, note->node));
-    if (how != FLASH_READ_DONE) {
-        (void)store_stub_drop(w->ctx, store_hash(r->key), r->place);
-    } else if (l && note->ring_number == w->view->ring_number) {
+    if (how == FLASH_READ_DONE && l && note->ring_number == w->view->ring_number) {
         value_send(l, r, 0);
         handoff_flush(l);
         return;

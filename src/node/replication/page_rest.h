@@ -2,7 +2,7 @@
  * page_rest.h - sends those records of a page (page_server.h) that have their values on flash.
  *
  * Each follows in a frame of its own once it is read, and the page's last frame comes after all of
- * them.  A value that cannot be read is left out, so the requester lacks that copy.
+ * them.  A value that cannot be read is left out, and counts as evicted.
  *
  * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_cluster.c.
  */

@@ -9,12 +9,23 @@
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
 
+/* Replicas take a relay as current, however long its read has taken. */
+static bool
+record_is_current(struct worker *w, const struct store_record *r)
+{
+    struct store_hit hit;
+
+    return store_get(w->ctx, r->key, store_hash(r->key), STORE_PEEK | STORE_NO_VALUE, &hit) ==
+               STORE_HIT &&
+           hit.version == r->version;
+}
+
 /* Without the value, the replicas must at least lose their older ones. */
 static void
 relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
               enum flash_read_end how)
 {
-    if (how == FLASH_READ_DONE) {
+    if (how == FLASH_READ_DONE && record_is_current(w, r)) {
         replicate_relay(w, r, VIEW_NO_NODE);
     } else if (how != FLASH_READ_CANCELLED && r->version > 2) {
         struct store_record absence = store_tombstone_over(w->ctx, r->key, r->version - 2);
