@@ -13,13 +13,14 @@
  * - A graceful stop ends within twice drain_timeout plus 10 s.
  * - A node says "in sync" only if the replicas have the acknowledged writes (sync_check.c).
  * - Only slow nodes are demoted, and service recovers while one stays slow (slow_check.c).
+ * - With flash, a start restores exactly what the node had there (flash_probes.c).
  * - The same seed gives the same run.
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
- *              [--returns] [--links] [--slow] [--gateways] [--plant WORD] [--plan] [--trace]
- *              [--watch KEY] [--crowd N]
- *              [--shrink | --hunt | --failover | --full | --planted [--page FILE]]
+ *              [--returns] [--links] [--slow] [--gateways] [--flash] [--plant WORD] [--plan]
+ *              [--trace] [--watch KEY] [--crowd N] [--shrink | --hunt [--mixed] | --seconds N |
+ *              --failover | --full | --planted [--page FILE]]
  *
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
  * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
@@ -27,6 +28,8 @@
  * --slow adds nodes that stay slow, or one that is far away (slow_plan.c).
  * --gateways adds a gateway to each machine (gateway_run.c). --crowd compares a failover beside N
  * gateways with one without (gateway_crowd.h); so does the default, with 40.
+ * --flash gives each node a flash file (flash_plan.c); the default ends with 5 s of such seeds.
+ * --seconds runs seeds for that long, in the modes that the default gives them; so does --mixed.
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
@@ -48,6 +51,7 @@
 #include <unistd.h>
 
 #define SECONDS_DEFAULT 10.
+#define FLASH_SECONDS   5.
 #define SEEDS_DEFAULT   600u
 
 /* Keeps the changed options if the run still fails. */
@@ -205,6 +209,35 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
     return count;
 }
 
+/* Runs up to so many seeds in mixed modes, for so many seconds. Returns their number. */
+static uint64_t
+run_mixed(const struct run_options *w, uint64_t first, double time, uint64_t most,
+          struct run_figures *figures)
+{
+    uint64_t seed = first;
+
+    for (double began = seconds(); seconds() - began < time && seed - first < most; seed++) {
+        struct run_options one = run_options_mix(w, seed);
+        uint64_t hash = run_options_run(&one, seed, figures);
+
+        if (seed % 50 == 1) {
+            check_repeat(&one, seed, hash);
+        }
+    }
+    return seed - first;
+}
+
+static int
+run_timed(const struct run_options *w, double time)
+{
+    struct run_figures figures = { 0 };
+    double began = seconds();
+    uint64_t count = run_mixed(w, w->seed, time, UINT64_MAX, &figures);
+
+    figures_print(&figures, count, seconds() - began);
+    return 0;
+}
+
 static int
 run_check(const struct run_options *w)
 {
@@ -212,6 +245,7 @@ run_check(const struct run_options *w)
     const char *top = getenv("top_srcdir");
     double most = limit ? atof(limit) : SECONDS_DEFAULT, began = seconds();
     struct run_figures figures = { 0 };
+    struct run_options flash = *w;
     uint64_t count, seed = getenv("SOAK_SECONDS") ? (uint64_t)getpid() << 16 : 1;
     char path[4096];
 
@@ -225,23 +259,11 @@ run_check(const struct run_options *w)
         return 1;
     }
 #endif
-    most += seconds() - began; /* else a slow machine would run no further seed */
-    for (; seconds() - began < most && (limit || count < SEEDS_DEFAULT); seed++, count++) {
-        struct run_options one = *w;
-        uint64_t hash;
-
-        one.cuts = seed % 3 == 0;
-        one.quorum = seed % 5 == 0;
-        one.upgrade = seed % 7 == 0;
-        one.returns = seed % 4 == 0;
-        one.links = seed % 11 == 0;
-        one.slow = seed % 13 == 0;
-        one.gateways = seed / 17 % 2 == 0;
-        hash = run_options_run(&one, seed, &figures);
-        if (seed % 50 == 1) {
-            check_repeat(&one, seed, hash);
-        }
-    }
+    count += run_mixed(w, seed, most,
+                       limit ? UINT64_MAX : SEEDS_DEFAULT - (count < SEEDS_DEFAULT ? count : SEEDS_DEFAULT),
+                       &figures);
+    flash.flash = true;
+    count += run_mixed(&flash, seed, FLASH_SECONDS, UINT64_MAX, &figures);
     figures_print(&figures, count, seconds() - began);
     return 0;
 }
@@ -297,6 +319,7 @@ struct task {
     bool shrink, hunt, planted, failover, full;
     const char *page;
     unsigned crowd;
+    double seconds;
 };
 
 static void
@@ -305,11 +328,12 @@ option_flag(struct run_options *w, struct task *t, const char *name)
     static const char *const names[] = { "--plan",   "--trace", "--fixed", "--cuts",
                                          "--quorum", "--shrink", "--hunt",  "--planted",
                                          "--failover", "--upgrade", "--basic", "--returns",
-                                         "--full", "--links", "--slow", "--gateways", "--flash" };
+                                         "--full", "--links", "--slow", "--gateways", "--flash",
+                                         "--mixed" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
                             &w->upgrade, &w->basic, &w->returns, &t->full, &w->links, &w->slow,
-                            &w->gateways, &w->flash };
+                            &w->gateways, &w->flash, &w->mixed };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {
@@ -365,6 +389,8 @@ main(int argc, char **argv)
             t.page = argv[++i];
         } else if (strcmp(argv[i], "--crowd") == 0 && argv[i + 1]) {
             t.crowd = (unsigned)atoi(argv[++i]);
+        } else if (strcmp(argv[i], "--seconds") == 0 && argv[i + 1]) {
+            t.seconds = atof(argv[++i]);
         } else if (option_value(&w, argv[i], argv[i + 1])) {
             i++;
         } else {
@@ -392,6 +418,9 @@ main(int argc, char **argv)
     if (t.full) {
         full_cache_check(w.seed, w.seeds, w.trace);
         return 0;
+    }
+    if (t.seconds > 0) {
+        return run_timed(&w, t.seconds);
     }
     if (t.hunt) {
         return seed_search_seeds(&w) != 0;

@@ -6,7 +6,7 @@
  *
  * A node may drop a stub only after a fault of its device. A start restores no record but those
  * that the last process had when it ended. With room and a healthy device it restores all stubs,
- * and after a clean stop all other values too.
+ * and after a clean stop all other values too. It then copies only what has changed.
  */
 #include "host_flash.h"
 #include "node/flash/flash_fetch.h"
@@ -19,6 +19,7 @@
 
 #define PRESS_EVERY  (60 * USEC_PER_MSEC) /* on average, for each node */
 #define PRESS_ONE_IN 4u                   /* keys */
+#define RECOPIED_SHARE 20u /* of the restored values; writes and offers cross a resync */
 #define AIM_TIME     (300 * USEC_PER_MSEC)
 
 /* A record of a process that has ended. */
@@ -382,14 +383,6 @@ run_flash_on_started(struct host *h)
 }
 
 void
-run_flash_on_discarded(void *arg, struct host *h)
-{
-    struct run *r = arg;
-
-    memset(key_probe_applied(r, h->index, 0), 0, r->plan.keys * sizeof *r->applied);
-}
-
-void
 flash_probe_copied(struct store_ctx *c, const struct store_record *record)
 {
     const struct host *h = host_of_ctx(c);
@@ -399,6 +392,22 @@ flash_probe_copied(struct store_ctx *c, const struct store_record *record)
     if (had && had->is_back && had->is_stub && had->version == record->version &&
         had->touches == record->touches && !record->tombstone) {
         run_current->flash.figures.recopied++;
+    }
+}
+
+void
+run_flash_check_copies(struct run *r)
+{
+    const struct run_flash_figures *f = &r->flash.figures;
+    const struct plan *p = &r->plan;
+    unsigned faults = p->halt + p->outage;
+
+    for (unsigned i = 0; i < p->faults; i++) {
+        faults += !p->fault[i].skip;
+    }
+    if (faults == 1 && !p->halt && !p->small_memory && f->recopied > f->restored / RECOPIED_SHARE) {
+        sim_fail(&r->world, "a node has restored %" PRIu64 " values, and copied %" PRIu64 " again",
+                 f->restored, f->recopied);
     }
 }
 

@@ -372,12 +372,12 @@ host_flash_discard(struct host *h)
     if (!h->flash || !membership_discards(h->control)) {
         return;
     }
+    h->ops->discards(h->ops->arg, h);
     h->flash->ring.len = 0;
     while (!store_scan_kinds(h->upkeep_ctx, &cursor, 1000, STORE_ANY | STORE_NO_VALUES,
                              record_discard, h->upkeep_ctx)) {
     }
     membership_has_discarded(h->control);
-    h->ops->discarded(h->ops->arg, h);
 }
 
 /* -- the end ----------------------------------------------------------------------------------- */

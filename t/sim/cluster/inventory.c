@@ -261,25 +261,14 @@ host_losses_add(struct run *r, const struct holdings *had, const struct host *h)
     free(saved.version);
 }
 
-void
-run_on_end(void *arg, struct host *h, bool in_peace)
+/* Records what is lost with the memory of h. */
+static void
+memory_lose(struct run *r, struct host *h, bool in_peace)
 {
-    struct run *r = arg;
     unsigned keys = r->plan.keys;
     struct holdings left = { .keys = keys }, had = { .keys = keys };
     bool is_apart = partition_log_are_apart(&r->history.sides);
 
-    if (run_current != r) {
-        return;
-    }
-    bool keeps_stubs = run_flash_on_end(r, h);
-
-    /* A node that stops in time in an otherwise healthy cluster has handed its records over. */
-    if (r->plan.nodes == 1 || (in_peace && !is_apart && keeps_stubs &&
-                               r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
-                               !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage))) {
-        return;
-    }
     left.version = sim_alloc(keys * sizeof *left.version);
     had.version = sim_alloc(keys * sizeof *had.version);
     add_memory(&had, h);
@@ -299,6 +288,34 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     gone_add(r, &left, &had, h, (struct gone){ .only_misses = in_peace && stop_was_heard(r, h) });
     free(left.version);
     free(had.version);
+}
+
+void
+run_on_end(void *arg, struct host *h, bool in_peace)
+{
+    struct run *r = arg;
+
+    if (run_current != r) {
+        return;
+    }
+    bool keeps_stubs = run_flash_on_end(r, h);
+    /* A node that stops in time in an otherwise healthy cluster has handed its records over. */
+    bool has_handed_over = in_peace && !partition_log_are_apart(&r->history.sides) &&
+                           r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
+                           !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage);
+
+    if (r->plan.nodes > 1 && !(has_handed_over && keeps_stubs)) {
+        memory_lose(r, h, in_peace);
+    }
+}
+
+void
+run_on_discard(void *arg, struct host *h)
+{
+    struct run *r = arg;
+
+    memory_lose(r, h, false);
+    memset(key_probe_applied(r, h->index, 0), 0, r->plan.keys * sizeof *r->applied);
 }
 
 void

@@ -204,7 +204,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     r->ops = (struct host_ops){
         .arg = r, .ring = run_on_ring, .frame = run_on_frame, .end = run_on_end,
         .saved = run_on_saved, .started = run_on_started, .loaded = run_flash_on_loaded,
-        .discarded = run_flash_on_discarded
+        .discards = run_on_discard
     };
     for (unsigned i = 0; i < r->host_count; i++) {
         struct host *h = &r->host[i];
@@ -515,6 +515,7 @@ run_plan(const struct plan *p, uint64_t seed, const char *repeat, bool trace, en
     history_check(&r->history, strict);
     run_compare(r); /* last: failures that clients can see are reported first */
     run_count(r, figures);
+    run_flash_check_copies(r);
     hash = r->world.hash;
     run_fini(r);
     return hash;

@@ -47,9 +47,10 @@ bool run_flash_on_end(struct run *r, struct host *h);
 /* These correct run.saved and run.applied: a snapshot lacks the stubs, and a start restores them. */
 void run_flash_on_saved(struct run *r, struct host *h);
 void run_flash_on_started(struct host *h);
-/* host_ops callbacks. */
+/* host_ops callback: checks what a start has restored. */
 void run_flash_on_loaded(void *arg, struct host *h);
-void run_flash_on_discarded(void *arg, struct host *h);
+/* After the last count: fails the run if a node that returned alone has copied what it had. */
+void run_flash_check_copies(struct run *r);
 /* Returns the host whose flash thread is running, or NULL. */
 struct host *flash_probe_caller(void);
 /* True if the host may evict although the plan gives it room. */
@@ -92,6 +93,8 @@ void run_compare(struct run *r);
 
 /* host_ops callback: a process is about to end. */
 void run_on_end(void *arg, struct host *h, bool in_peace);
+/* host_ops callback: a process is about to give up the records of its flash file. */
+void run_on_discard(void *arg, struct host *h);
 /* A drain that has timed out takes a node without a disk off the ring. */
 void run_on_removed(struct run *r, const struct host *h);
 /* host_ops callbacks: they keep run.applied and run.saved in step. */

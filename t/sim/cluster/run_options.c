@@ -59,6 +59,21 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     p->large = w->large < p->large ? w->large : p->large;
 }
 
+struct run_options
+run_options_mix(const struct run_options *w, uint64_t seed)
+{
+    struct run_options one = *w;
+
+    one.cuts = seed % 3 == 0;
+    one.quorum = seed % 5 == 0;
+    one.upgrade = seed % 7 == 0;
+    one.returns = seed % 4 == 0;
+    one.links = seed % 11 == 0;
+    one.slow = seed % 13 == 0;
+    one.gateways = seed / 17 % 2 == 0;
+    return one;
+}
+
 const char *
 run_options_text(const struct run_options *w, uint64_t seed)
 {

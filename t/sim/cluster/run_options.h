@@ -21,10 +21,13 @@ struct run_options {
     bool slow; /* plan_add_slow() */
     bool gateways; /* plan.gateways */
     bool flash; /* plan_add_flash() */
+    bool mixed; /* each seed of a hunt gets run_options_mix() */
     bool basic; /* without plan_add_load() */
 };
 
 void run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p);
+/* Returns the options with the modes that `make check` gives this seed. */
+struct run_options run_options_mix(const struct run_options *w, uint64_t seed);
 /* Returns the command line that repeats the run. Valid until the next call. */
 const char *run_options_text(const struct run_options *w, uint64_t seed);
 /* Executes the run. Returns the trace hash. */

@@ -10,12 +10,13 @@
 unsigned
 seed_search_seeds(const struct run_options *w)
 {
-    struct run_options one = *w;
     unsigned failed = 0;
     char why[RUN_WHY_MAX];
 
-    one.quiet = true;
     for (uint64_t seed = w->seed; seed < w->seed + w->seeds; seed++) {
+        struct run_options one = w->mixed ? run_options_mix(w, seed) : *w;
+
+        one.quiet = true;
         if (run_options_fails(&one, seed, why)) {
             printf("%s\n  %s\n", run_options_text(&one, seed), why);
             fflush(stdout);

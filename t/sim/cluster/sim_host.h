@@ -50,8 +50,8 @@ struct host_ops {
     void (*started)(void *arg, struct host *h);
     /* With flash: this host has loaded its file, before it reads its snapshot. */
     void (*loaded)(void *arg, struct host *h);
-    /* With flash: this host has given up the records that its clean stop had saved. */
-    void (*discarded)(void *arg, struct host *h);
+    /* With flash: this host is about to give up the records that its clean stop had saved. */
+    void (*discards)(void *arg, struct host *h);
     /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
      * callback may change it in place, including the header. Returns how many times to send it. */
     unsigned (*frame)(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes,

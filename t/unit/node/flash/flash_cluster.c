@@ -403,6 +403,10 @@ offer(uint32_t len)
     cr_assert(store_mark_unverified(m.node[OTHER].worker->ctx, key, store_hash(key), UINT64_MAX));
     mesh_view(&m, OTHER, all);
     pass(SEC);
+    if (rig[OTHER].holds_reads) {
+        cr_expect_eq(store_unverified(m.node[OTHER].node->store), 1, "a short stall loses nothing");
+        pass(FLASH_READ_PATIENCE);
+    }
     cr_expect_eq(store_unverified(m.node[OTHER].node->store), 0, "%u bytes", len);
 }
 
