@@ -7,7 +7,7 @@ the slow rows. Variables of the environment:
 
     BENCH_ONLY     selects the rows that contain it; the page is then left alone
     BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
-    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist
+    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist and flash
     BENCH_ARGS     options of compression.py; the page is then left alone
     MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER REDIS    the programs
 """
@@ -31,7 +31,9 @@ os.environ["OPENSSL_CONF"] = os.devnull
 
 import compression  # noqa: E402
 import conditional  # noqa: E402
+import extstore  # noqa: E402
 import failover  # noqa: E402
+import flash_large  # noqa: E402
 import full  # noqa: E402
 import gateway  # noqa: E402
 import harness  # noqa: E402
@@ -83,6 +85,8 @@ COMPARISONS = {
     "memcached": Comparison([speed.tables, memory.tables, hits.tables],
                             ["speed", "null", "reads", "memory", "hits"]),
     "compression": Comparison([compression.tables], ["compression"], rounds=5),
+    "flash": Comparison([extstore.tables, flash_large.tables], ["flash", "flash large"], rounds=1,
+                        seconds=0),
     "cluster": Comparison([three.proxy_tables], ["cluster"], beside_proxy),
     "gateway": Comparison([gateway.proxy_tables, gateway.idle_tables, gateway.many_tables],
                           ["gateway", "gateway idle", "gateway many"], beside_proxy),
