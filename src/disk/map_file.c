@@ -14,12 +14,14 @@
 #define NEW_SUFFIX    ".new"
 
 void
-map_file_init(struct map_file *m, const char *folder, int flash_fd)
+map_file_init(struct map_file *m, const char *folders, int flash_fd)
 {
+    char folder[sizeof m->path / 2];
     struct statfs fs;
     struct stat st = { 0 };
-    bool is_fit = folder[0] == '/' && strlen(folder) < sizeof m->path / 2 &&
-                  statfs(folder, &fs) == 0 && fs.f_type == TMPFS_MAGIC;
+    int len = snprintf(folder, sizeof folder, "%.*s", (int)strcspn(folders, ":"), folders);
+    bool is_fit = folder[0] == '/' && (size_t)len < sizeof folder && statfs(folder, &fs) == 0 &&
+                  fs.f_type == TMPFS_MAGIC;
 
     (void)fstat(flash_fd, &st);
     *m = (struct map_file){ .error = 0 };

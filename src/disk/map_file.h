@@ -19,8 +19,9 @@ struct map_file {
     int error; /* why the map is in private memory; 0: it is shared */
 };
 
-/* Chooses the name.  folder: "" or no tmpfs means /dev/shm. */
-void map_file_init(struct map_file *m, const char *folder, int flash_fd);
+/* Chooses the name.  Uses the first of the folders, which colons separate, if that is a tmpfs, and
+ * else /dev/shm. */
+void map_file_init(struct map_file *m, const char *folders, int flash_fd);
 /* Returns a copy of the map of that run, or NULL.  The caller frees it. */
 struct live_map *map_file_read(const struct map_file *m, const struct flash_layout *layout,
                                uint64_t run);

@@ -201,6 +201,15 @@ store_extend(struct store_ctx *c, struct value_cursor *v)
 }
 
 size_t
+store_extend_bytes(const struct store *s, const struct value_cursor *v, size_t n)
+{
+    size_t span, most = n + s->slab.table.item_max;
+
+    (void)value_cursor_span(v, s, &span);
+    return span >= n || span == v->left ? 0 : v->left < most ? v->left : most;
+}
+
+size_t
 store_classic_size(const struct store *s, const struct store_spec *spec)
 {
     /* memcached's item header and cas, the key's NUL, the flags, and the value's "\r\n". */

@@ -37,6 +37,7 @@ struct survey {
     unsigned count, found;       /* of lowest[], and of all samples */
     uint64_t classes;            /* in which they were */
     size_t bytes;                /* of all values that may go; an estimate */
+    size_t transient;            /* of uploads, and of removed values that are being sent */
 };
 
 /* One call of store_spill(). */
@@ -95,16 +96,21 @@ page_class(const struct store *s, uint32_t page)
     return k->chunk > sizeof(struct item) + s->flash->value_min || k->chunk > ITEM_BIG ? k : NULL;
 }
 
-/* Returns the item that has this chunk, if its value may go to flash.  Takes no lock, so the item
- * may be any bytes. */
+/* Returns the item that has this chunk, or NULL.  Takes no lock, so the item may be any bytes. */
 static struct item *
-chunk_candidate(const struct pass *p, const struct slab_class *k, uint32_t page, uint32_t index)
+chunk_owner(const struct store *s, const struct slab_class *k, uint32_t page, uint32_t index)
 {
-    const struct store *s = p->ctx->store;
     struct item *it =
         (struct item *)(void *)(slab_page_start(&s->slab, page) + (size_t)index * k->chunk);
 
-    it = item_kind(it) == ITEM_PIECE ? item_lock_owner(&s->slab, it) : it;
+    return item_kind(it) == ITEM_PIECE ? item_lock_owner(&s->slab, it) : it;
+}
+
+/* Returns that item if its value may go to flash, else NULL. */
+static struct item *
+owner_candidate(const struct pass *p, struct item *it)
+{
+    const struct store *s = p->ctx->store;
     uint32_t meta = it != NULL ? item_meta(it) : 0, marks = meta & ITEM_MARKS;
     if (meta_kind(meta) != ITEM_LINKED || (meta & ITEM_TEMP) ||
         (marks != 0 && marks != ITEM_UNVERIFIED) || meta_value_at(meta) > slab_room(&s->slab, it)) {
@@ -155,16 +161,18 @@ survey_take(const struct pass *p)
 {
     struct store_ctx *c = p->ctx;
     struct slab *slab = &c->store->slab;
-    uint32_t pages = slab_page_end(slab) - slab->first, draws = 0;
+    uint32_t pages = slab_page_end(slab) - slab->first, draws = 0, transient = 0;
     struct survey v = { .count = 0 };
 
     for (; pages > 0 && draws < DRAWS_MAX && v.found < SAMPLES; draws++) {
         uint32_t page = slab->first + (uint32_t)rng_below(&c->rng, pages);
         const struct slab_class *k = page_class(c->store, page);
-        struct item *it =
-            k ? chunk_candidate(p, k, page, (uint32_t)rng_below(&c->rng, k->per_page)) : NULL;
+        struct item *owner =
+            k ? chunk_owner(c->store, k, page, (uint32_t)rng_below(&c->rng, k->per_page)) : NULL;
+        struct item *it = owner_candidate(p, owner);
         uint64_t rank = it ? evict_rank_to_spill(c, it) : EVICT_RANK_NONE;
 
+        transient += owner != NULL && item_kind(owner) == ITEM_PRIVATE;
         if (rank != EVICT_RANK_NONE && *offered_find(p, candidate_hash(p, it)) == 0) {
             survey_add(&v, (struct sample){ rank, page });
             v.classes |= slab_class_bit(k);
@@ -172,7 +180,9 @@ survey_take(const struct pass *p)
         }
     }
     v.count = v.found < SAMPLES ? (v.found * PICKS + SAMPLES - 1) / SAMPLES : v.count;
-    v.bytes = draws > 0 ? ((size_t)pages << slab->page_shift) / draws * v.found : 0;
+    size_t drawn = draws > 0 ? ((size_t)pages << slab->page_shift) / draws : 0;
+    v.bytes = drawn * v.found;
+    v.transient = drawn * transient;
     return v;
 }
 
@@ -224,7 +234,7 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
     bool has_found = false;
 
     for (uint32_t i = 0; k != NULL && i < k->per_page && !pass_is_over(p); i++) {
-        struct item *it = chunk_candidate(p, k, page, i);
+        struct item *it = owner_candidate(p, chunk_owner(p->ctx->store, k, page, i));
         uint64_t rank = it != NULL ? evict_rank_to_spill(p->ctx, it) : EVICT_RANK_NONE;
 
         if (rank > cutoff) {
@@ -319,10 +329,11 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
     memset(s->flash->offered, 0, (p.mask + 1) * sizeof *s->flash->offered);
 
     struct survey v = survey_take(&p);
-    if (v.count == 0 || v.bytes < limit / LEAST_SHARE) {
+    size_t movable = v.bytes + v.transient;
+    if (v.count == 0 || movable < limit / LEAST_SHARE) {
         return false;
     }
-    if (v.bytes < limit / COMPETE_SHARE && s->config.evict && small_items_evict(c, &v)) {
+    if (movable < limit / COMPETE_SHARE && s->config.evict && small_items_evict(c, &v)) {
         return true;
     }
     for (unsigned i = 0; i < SURVEYS_MAX && v.count > 0; i++) {
@@ -333,4 +344,13 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
         v = survey_take(&p);
     }
     return p.bytes > 0;
+}
+
+bool
+store_spill_is_early(struct store_ctx *c)
+{
+    const struct pass p = { .ctx = c, .spill = &(struct store_spill){ .value_max = 0 } };
+
+    return survey_take(&p).transient >=
+           atomic_load_explicit(&c->store->slab.limit, memory_order_relaxed) / COMPETE_SHARE;
 }

@@ -262,6 +262,8 @@ struct item *store_begin(struct store_ctx *c, const struct store_spec *spec);
  * change, if out of memory.
  */
 bool store_extend(struct store_ctx *c, struct value_cursor *v);
+/* Returns about how much memory store_extend() takes for the next n bytes at the cursor. */
+size_t store_extend_bytes(const struct store *s, const struct value_cursor *v, size_t n);
 /* Frees an unpublished item. NULL is allowed. */
 void store_drop(struct store_ctx *c, struct item *item);
 /* Copies bytes into a private item's value at offset. */

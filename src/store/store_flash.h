@@ -60,6 +60,9 @@ struct store_spill {
  * anything.  One thread at a time.
  */
 bool store_spill(struct store_ctx *c, const struct store_spill *spill);
+/* True if much of the memory is held by uploads and replies, so that there will be more to offer or
+ * more room when they end. */
+bool store_spill_is_early(struct store_ctx *c);
 /* True if a scan's record has a value that may go to flash. */
 bool store_may_spill(const struct store *s, const struct store_record *record);
 /* Notes that the record will be missing after a restart, as if it had been evicted. */

@@ -38,6 +38,9 @@ credit_renew(struct worker *w)
 bool
 flash_admit_is_short(struct worker *w, size_t bytes)
 {
+    if (bytes == 0) {
+        return false;
+    }
     w->flash->credit -= (int64_t)(bytes + ITEM_BYTES);
     if (w->flash->credit >= 0) {
         return false;

@@ -14,11 +14,12 @@
 #include "node/core/client.h"
 #include "node/flash/flash.h"
 
-#define FLASH_ADMIT_PIECE (64u << 10) /* bytes of a streamed value that one check covers */
+#define FLASH_ADMIT_PIECE (512u << 10) /* bytes that a streamed value may take before it arrives   \
+                                        */
 
 /* Blocks the client and returns true if it must wait with so many more bytes for the store. */
 bool flash_admit_waits_for_room(struct client *client, size_t bytes);
-/* True if a write would have to wait now. */
+/* True if a write of so many bytes would have to wait now.  One of 0 bytes never does. */
 bool flash_admit_is_short(struct worker *w, size_t bytes);
 /* Counts bytes that were stored without a wait. */
 void flash_admit_note_growth(struct worker *w, size_t bytes);

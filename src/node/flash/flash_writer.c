@@ -10,6 +10,7 @@
 #define RETRY          USEC_PER_SEC
 #define IDLE           USEC_PER_SEC
 #define LIMITED        (20 * USEC_PER_MSEC) /* between two looks at an empty bucket */
+#define EARLY          USEC_PER_MSEC        /* and at memory that uploads hold */
 #define SLOW_BLOCKS    3u
 
 static size_t
@@ -143,6 +144,10 @@ room_make(struct flash_writer *wr, enum budget budget, usec_t now)
     if (result == SPILL_FREED) {
         progress_note(wr, now);
         return 0;
+    }
+    if (result == SPILL_NOTHING && budget != BUDGET_SPENT && atomic_load(&f->makes_room) &&
+        store_spill_is_early(wr->ctx)) {
+        return demand > 0 ? EARLY : IDLE; /* until a waiting writer gives up */
     }
     if (result == SPILL_FAILED) {
         wr->retry_at = flash_writer_turn(wr) + RETRY;

@@ -1,5 +1,6 @@
 #include "node/forward/admit.h"
 #include "encoding/tokenize.h"
+#include "node/core/upload.h"
 #include "node/peer/link_gateway.h"
 #include "node/replication/request_dedup.h"
 #include "settings/write_level.h"
@@ -128,16 +129,25 @@ waits_for_value(struct client *client, const struct command *c, enum admit_origi
                        : flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY);
 }
 
+/* Returns the memory that the command takes now.  A streamed value gets it piece by piece. */
+static size_t
+command_bytes(const struct client *client, const struct command *c, enum admit_origin origin)
+{
+    if (origin == ADMIT_UPLOAD_PART) {
+        return store_extend_bytes(client->worker->node->store, &client->pending->cursor,
+                                  client->in.rest.len);
+    }
+    return c->key.len +
+           (c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE);
+}
+
 bool
 admit_waits_for_flash(struct client *client, const struct command *c, enum admit_origin origin)
 {
-    /* A value that is not here yet gets its memory piece by piece. */
-    size_t bytes =
-        c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE;
     unsigned checks = origin;
 
     return route_has_key(c) &&
            (((checks & ADMIT_CHECK_MEMORY) && c->has_value &&
-             flash_admit_waits_for_room(client, c->key.len + bytes)) ||
+             flash_admit_waits_for_room(client, command_bytes(client, c, origin))) ||
             ((checks & ADMIT_CHECK_VALUE) && waits_for_value(client, c, origin)));
 }

@@ -362,7 +362,8 @@ session_item_space(struct session *s)
     size_t n, most = v->left - DIRECT_MIN / 2;
     void *room;
 
-    if ((w->flash && flash_admit_is_short(w, 0)) || !store_extend(w->ctx, v)) {
+    if ((w->flash && flash_admit_is_short(w, store_extend_bytes(w->node->store, v, 1))) ||
+        !store_extend(w->ctx, v)) {
         return (struct iovec){ 0 };
     }
     room = value_cursor_span(v, w->node->store, &n);
