@@ -14,8 +14,9 @@
 #include "node/core/client.h"
 #include "node/flash/flash.h"
 
-#define FLASH_ADMIT_PIECE (512u << 10) /* bytes that a streamed value may take before it arrives   \
-                                        */
+#define FLASH_ADMIT_PIECE                                                                          \
+    (512u << 10) /* bytes that a streamed value may take before it arrives                         \
+                  */
 
 /* Blocks the client and returns true if it must wait with so many more bytes for the store. */
 bool flash_admit_waits_for_room(struct client *client, size_t bytes);

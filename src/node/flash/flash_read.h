@@ -16,10 +16,10 @@
 #include "node/flash/flash.h"
 #include "proto/peer.h"
 
-#define FLASH_READ_TIMEOUT (500 * USEC_PER_MSEC) /* in a cluster at most half of peer_timeout */
-#define FLASH_READ_PATIENCE (5 * USEC_PER_SEC) /* of a read that no client waits for */
-#define FLASH_READ_SMALL   PEER_INLINE_MAX       /* bytes of a value; a larger one is not copied */
-#define FLASH_READS_MAX    128u                  /* at the device, for one worker */
+#define FLASH_READ_TIMEOUT  (500 * USEC_PER_MSEC) /* in a cluster at most half of peer_timeout */
+#define FLASH_READ_PATIENCE (5 * USEC_PER_SEC)    /* of a read that no client waits for */
+#define FLASH_READ_SMALL    PEER_INLINE_MAX       /* bytes of a value; a larger one is not copied */
+#define FLASH_READS_MAX     128u                  /* at the device, for one worker */
 
 enum flash_read_end {
     FLASH_READ_DONE,

@@ -19,12 +19,12 @@ struct flash_reader {
     struct flash_lane lane[2];
     struct flash_buffer *busy; /* list of those at the device */
     unsigned busy_count;
-    unsigned overdue; /* of those, with a read that has ended as late */
-    bool is_stalled;  /* no I/O has ended since then */
+    unsigned overdue;  /* of those, with a read that has ended as late */
+    bool is_stalled;   /* no I/O has ended since then */
     usec_t stalled_at; /* start of the first such I/O */
-    usec_t probe_at;  /* of the next read while it is */
-    usec_t due;       /* not later than any deadline */
-    usec_t used_at;   /* of the last buffer */
+    usec_t probe_at;   /* of the next read while it is */
+    usec_t due;        /* not later than any deadline */
+    usec_t used_at;    /* of the last buffer */
     struct freelist spare[FLASH_BUFFER_CLASSES];
     size_t spare_bytes;
 

@@ -17,10 +17,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define PRESS_EVERY  (60 * USEC_PER_MSEC) /* on average, for each node */
-#define PRESS_ONE_IN 4u                   /* keys */
+#define PRESS_EVERY    (60 * USEC_PER_MSEC) /* on average, for each node */
+#define PRESS_ONE_IN   4u                   /* keys */
 #define RECOPIED_SHARE 20u /* of the restored values; writes and offers cross a resync */
-#define AIM_TIME     (300 * USEC_PER_MSEC)
+#define AIM_TIME       (300 * USEC_PER_MSEC)
 
 /* A record of a process that has ended. */
 struct flash_record {
