@@ -119,6 +119,21 @@ flash_rig_init(struct flash_rig *r, struct drive_node *n, uint64_t file_bytes,
 }
 
 void
+flash_rig_adopt(struct flash_rig *r, struct drive_node *n, const struct flash_layout *layout,
+                const char *file)
+{
+    size_t bytes = layout->regions * layout->region_bytes;
+
+    *r = (struct flash_rig){
+        .n = n, .layout = *layout, .bytes = malloc(bytes), .map = malloc(layout->map_bytes)
+    };
+    rig_need(r->bytes != NULL && r->map != NULL, "out of memory");
+    memcpy(r->map, file + FLASH_ALIGN, layout->map_bytes);
+    memcpy(r->bytes, file + flash_layout_start(layout, 0), bytes);
+    n->now = DRIVE_START;
+}
+
+void
 flash_rig_detach(struct flash_rig *r)
 {
     r->held = NULL; /* the worker frees them */

@@ -40,6 +40,9 @@ struct flash_rig {
 /* Starts a node with a new file; options are as for drive_node_init(). */
 void flash_rig_init(struct flash_rig *r, struct drive_node *n, uint64_t file_bytes,
                     const char *const *options);
+/* Takes a copy of a closed file's bytes, and has no numbered keys.  flash_rig_start() follows. */
+void flash_rig_adopt(struct flash_rig *r, struct drive_node *n, const struct flash_layout *layout,
+                     const char *file);
 /* Ends the reads and the flash thread.  The caller frees the node, and then the rig. */
 void flash_rig_detach(struct flash_rig *r);
 void flash_rig_free(struct flash_rig *r);

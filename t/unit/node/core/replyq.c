@@ -323,6 +323,43 @@ Test(replyq, pieces_are_gathered)
 }
 
 /* An empty reply removes its reservation, and is released with the bytes before it. */
+Test(replyq, reserved_reply_is_filled_around_a_pinned_item)
+{
+    static char value[LARGE], got[2 * LARGE + 16];
+    struct drive_node n;
+    struct replyq q = { 0 };
+    struct iovec iov[32];
+    size_t len = 0;
+
+    drive_node_init(&n, NULL);
+    struct replyq_pool *pool = &n.worker->replyq;
+    struct item *item = item_pinned(n.worker, value);
+    struct replyq_segment *first = replyq_reserve(&q, pool), *last = replyq_reserve(&q, pool);
+    store_pin(n.worker->ctx, item);
+    store_pin(n.worker->ctx, item);
+    uint32_t pins = value_pins(item);
+
+    cr_assert(replyq_fill_copy(&q, pool, last, (struct slice[3]){ { 0 } }, item));
+    cr_assert(replyq_push_borrowed(&q, pool, "z", 1), "it follows the item of the last slot");
+    cr_expect(zero(int, replyq_iov(&q, pool, iov, 32)));
+    cr_assert(replyq_fill_copy(&q, pool, first,
+                               (struct slice[3]){ SLICE("a"), SLICE("b"), SLICE("cd") }, item));
+    cr_expect(eq(sz, q.bytes, 2 * LARGE + 5));
+    for (int i = 0, count = replyq_iov(&q, pool, iov, 32); i < count; len += iov[i++].iov_len) {
+        cr_assert(ne(sz, iov[i].iov_len, 0));
+        memcpy(got + len, iov[i].iov_base, iov[i].iov_len);
+    }
+    cr_assert(eq(sz, len, 2 * LARGE + 5));
+    cr_expect(memcmp(got, "ab", 2) == 0 && memcmp(got + 2, value, LARGE) == 0);
+    cr_expect(memcmp(got + LARGE + 2, "cd", 2) == 0 && got[len - 1] == 'z');
+    cr_expect(memcmp(got + LARGE + 4, value, LARGE) == 0);
+    replyq_sent(&q, pool, len);
+    cr_expect(value_pins(item) == pins - 2 && pool->pinned_bytes == 0 && q.heap_bytes == 0);
+    store_unpin(n.worker->ctx, item);
+    replyq_clear(&q, pool);
+    drive_node_fini(&n);
+}
+
 Test(replyq, reserved_reply_may_be_empty)
 {
     struct drive_node n;
