@@ -33,6 +33,7 @@ flash_block_reserve(struct flash_block *b, size_t bytes)
         }
         if (b->room != NULL) {
             memcpy(room, b->room, b->head.directory_bytes);
+            memcpy(room + FLASH_DIRECTORY_MAX, b->room + FLASH_DIRECTORY_MAX, b->head.value_bytes);
         }
         free(b->room);
         b->room = room;

@@ -40,8 +40,8 @@ bool flash_block_add(struct flash_block *b, const struct store_record *r);
 /* Adds both parts to the directory, in a block of another kind. */
 bool flash_block_add_bytes(struct flash_block *b, struct slice head, struct slice rest);
 
-/* Returns the memory of the block's values, with room for at least so many bytes.  It may forget
- * the values that were copied.  Returns NULL if out of memory. */
+/* Returns the memory of the block's values, with room for at least so many bytes.  Returns NULL if
+ * out of memory. */
 char *flash_block_reserve(struct flash_block *b, size_t bytes);
 /* Returns the entries so far.  Their offsets count from that memory, plus FLASH_ALIGN. */
 struct flash_entries flash_block_preview(const struct flash_block *b);

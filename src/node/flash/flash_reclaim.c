@@ -2,8 +2,10 @@
 #include "node/wal/record_convert.h"
 #include "store/store_flash.h"
 
-#define SCAN_BUCKETS  4096u /* of one step: some milliseconds */
-#define ORPHANS_SHARE 16u   /* of the regions; so many share one scan */
+#define SCAN_BUCKETS  4096u              /* of one step: some milliseconds */
+#define ORPHANS_SHARE 16u                /* of the regions; so many share one scan */
+#define JOIN_BYTES    (16 * FLASH_ALIGN) /* of values; a smaller block has too much padding */
+#define JOIN_BLOCKS   8u                 /* of the victim that one step reads at most */
 
 static void
 stub_evict(struct flash_reclaim *r, struct slice key, uint64_t place, size_t len)
@@ -137,6 +139,7 @@ victim_end(struct flash_reclaim *r)
 struct span {
     struct flash_entries from; /* at the first of them */
     uint64_t end;              /* offset after the last */
+    uint32_t kept;             /* bytes of values that the new block had before */
 };
 
 static bool
@@ -158,7 +161,7 @@ entries_sort(struct flash_reclaim *r, bool can_write)
     struct flash_block *b = r->block;
     struct live_map *map = b->regions->map;
     struct flash_entries next = r->walk.entries;
-    struct span span = { .end = 0 };
+    struct span span = { .kept = b->head.value_bytes };
     struct record entry;
 
     for (uint64_t place; (place = flash_entries_next(&next, map->shape.records, &entry)) != 0;
@@ -193,25 +196,49 @@ span_copy(struct flash_block *b, struct span span)
 {
     uint64_t start = span.from.offset / FLASH_ALIGN * FLASH_ALIGN, to, from;
     size_t bytes = (size_t)(flash_align(span.end) - start);
-    char *values = flash_block_reserve(b, bytes);
+    size_t behind = (size_t)flash_align(span.kept);
+    char *values = flash_block_reserve(b, behind + bytes);
     uint32_t records = b->regions->map->shape.records;
     struct record wanted, entry;
 
-    if (values == NULL || !flash_regions_read(b->regions, values, bytes, start)) {
+    if (values == NULL || !flash_regions_read(b->regions, values + behind, bytes, start)) {
         return false;
     }
     for (struct flash_entries e = flash_block_preview(b);
          (to = flash_entries_next(&e, records, &wanted)) != 0;) {
+        if (live_map_offset(to) - FLASH_ALIGN < span.kept) {
+            continue;
+        }
         do {
             from = flash_entries_next(&span.from, records, &entry);
         } while (from != 0 &&
                  (entry.version != wanted.version || !slice_eq(entry.key, wanted.key) ||
                   entry.value.len != wanted.value.len));
         memmove(values + (live_map_offset(to) - FLASH_ALIGN),
-                values + (live_map_offset(from) - start),
+                values + behind + (live_map_offset(from) - start),
                 (size_t)flash_value_bytes(entry.value.len));
     }
     return true;
+}
+
+/* Fills the new block from the victim's current block, and from the next ones while it is tiny.
+ * Returns false on failure. */
+static bool
+block_gather(struct flash_reclaim *r)
+{
+    struct flash_block *b = r->block;
+
+    for (unsigned blocks = 1;; blocks++) {
+        struct span span = entries_sort(r, true);
+
+        if (span.end != 0 && !span_copy(b, span)) {
+            return false;
+        }
+        if (b->count == 0 || b->head.value_bytes >= JOIN_BYTES || blocks == JOIN_BLOCKS ||
+            r->walk.entries.rest.len > 0 || !flash_walk_next(&r->walk, b->regions)) {
+            return true;
+        }
+    }
 }
 
 /* The stubs of values that cannot be rewritten stay, so that the victim becomes an orphan. */
@@ -230,14 +257,14 @@ victim_step(struct flash_reclaim *r, bool may_rewrite)
     if (!can_write && !g->node->settings->store.evict) {
         return FLASH_RECLAIM_DONE;
     }
-    struct span span = entries_sort(r, can_write);
     if (!can_write) {
+        (void)entries_sort(r, false);
         return FLASH_RECLAIM_MORE;
     }
-    if (span.end == 0 && !b->is_cut && r->walk.entries.rest.len > 0) {
+    bool is_copied = block_gather(r);
+    if (b->count == 0 && !b->is_cut && r->walk.entries.rest.len > 0) {
         return FLASH_RECLAIM_FAILED; /* no memory for a large value */
     }
-    bool is_copied = span.end == 0 || span_copy(b, span);
     if (is_copied && flash_block_write(b, true)) {
         return FLASH_RECLAIM_MORE;
     }

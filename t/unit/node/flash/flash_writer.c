@@ -264,7 +264,7 @@ Test(flash_writer, region_of_long_keys_is_not_compacted_without_end)
     cr_expect_eq(metric(M_FLASH_REWRITES), 0);
 }
 
-/* A rewrite does not join blocks, so it would need as much room as it frees. */
+/* Nothing in it is dead, and its values are a fortieth of it. */
 Test(flash_writer, region_of_tiny_blocks_is_not_compacted_without_end)
 {
     uint32_t count = 0;
@@ -277,6 +277,26 @@ Test(flash_writer, region_of_tiny_blocks_is_not_compacted_without_end)
     flash_rig_settle(&r);
     cr_expect_eq(metric(M_FLASH_REGIONS_FREE), 2);
     cr_expect_lt(metric(M_FLASH_REWRITES), count / 2);
+}
+
+/* Otherwise each value that outlives its block would keep two pages for ever. */
+Test(flash_writer, compaction_joins_the_few_survivors_of_many_blocks)
+{
+    uint32_t count = 0;
+
+    begin(16 * MB, NULL, NULL);
+    for (; metric(M_FLASH_REGIONS_FREE) > 1; count++) {
+        flash_rig_put(&r, count, 1, count % 2 ? 50000 : 200 + count);
+        flash_rig_move(&r, flash_rig_key(&r, count));
+        if (count % 2) {
+            flash_rig_delete(&r, count);
+        }
+    }
+    int64_t before = metric(M_FLASH_BYTES_WRITTEN);
+    flash_rig_settle(&r);
+    cr_assert_geq(metric(M_FLASH_REWRITES), 25);
+    cr_expect_lt(metric(M_FLASH_BYTES_WRITTEN) - before, metric(M_FLASH_REWRITES) * 3000);
+    cr_expect_eq(flash_rig_count(&r, 0, count), (count + 1) / 2);
 }
 
 Test(flash_writer, regions_of_flushed_or_expired_values_become_free)
