@@ -214,7 +214,7 @@ def other_user_keeps_its_values_in_the_sandbox():
     if os.geteuid() != 0:
         tap.skip("-u", "the test does not run as root")
         return
-    values, user = some(600), pwd.getpwnam("nobody")
+    values, user = some(600), pwd.getpwuid(65534)
     with Files() as files:
         for folder in (files.folder, files.shared):
             os.chown(folder, user.pw_uid, user.pw_gid)

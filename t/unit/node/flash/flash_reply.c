@@ -272,7 +272,7 @@ Test(flash_reply, streamed_append_waits_for_the_old_value)
 
 /* -- commands that wait for room --------------------------------------------------------------- */
 
-/* Sends sets to a node whose flash thread stands still, until one gets no reply. */
+/* Sends sets while the flash thread stands still, until one gets no reply. */
 static uint32_t
 set_until_blocked(void)
 {
