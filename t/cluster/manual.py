@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the console blocks of doc/cluster.md and doc/persistence.md and compares their output.
+"""Runs the console blocks of the pages on clusters, persistence and flash, and compares their output.
 
 Only the ports differ from the pages.  A command that only reads is repeated until its output
 matches, because a script types faster than gossip spreads.
@@ -91,6 +91,12 @@ def value_survives_kill_as_shown():
     follow("persistence.md")
 
 
+def value_survives_stop_as_shown():
+    """One node with a flash file."""
+    follow("flash.md")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([cluster_recipes_print_what_is_shown, value_survives_kill_as_shown])
+    tap.run([cluster_recipes_print_what_is_shown, value_survives_kill_as_shown,
+             value_survives_stop_as_shown])
