@@ -397,6 +397,24 @@ item_count_rare(struct store_ctx *c, struct class_tally *tally, const struct ite
     }
 }
 
+/* Counts a tombstone, an unverified record or a leftover. */
+static __attribute__((noinline)) void
+item_count_hidden(struct store_ctx *c, const struct item *it, int sign)
+{
+    struct store *s = c->store;
+    uint32_t meta = item_meta(it);
+
+    if (item_is_stub(&s->slab, it, meta)) {
+        stub_count(c, it, sign);
+    }
+    if (meta_is_unverified(meta)) {
+        atomic_fetch_add_explicit(&s->unverified, sign, memory_order_relaxed);
+        metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
+    } else if (!meta_is_leftover(meta)) {
+        tombstone_gc_count(c, it, sign);
+    }
+}
+
 void
 item_count(struct store_ctx *c, const struct item *it, int sign)
 {
@@ -404,15 +422,7 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
     uint32_t meta = item_meta(it);
 
     if (meta & ITEM_TOMBSTONE) {
-        if (item_is_stub(&s->slab, it, meta)) {
-            stub_count(c, it, sign);
-        }
-        if (meta_is_unverified(meta)) {
-            atomic_fetch_add_explicit(&s->unverified, sign, memory_order_relaxed);
-            metric_add(c->metrics, M_DOUBTFUL_ITEMS, sign);
-        } else if (!meta_is_leftover(meta)) {
-            tombstone_gc_count(c, it, sign);
-        }
+        item_count_hidden(c, it, sign);
         return;
     }
     struct class_tally *tally = &c->tallies[slab_shown_class(&s->slab, it, meta)];

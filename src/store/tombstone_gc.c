@@ -63,12 +63,9 @@ tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_
     }
 }
 
-void
-tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
+static __attribute__((noinline)) void
+item_note(struct store_ctx *c, const struct item *it)
 {
-    if (c->store->config.tombstone_life == 0 || meta_is_leftover(item_meta(it))) {
-        return;
-    }
     uint32_t meta = item_meta(it);
     enum store_found found = store_liveness(c->store, c->sec, it);
 
@@ -77,6 +74,14 @@ tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
     }
     store_note_removed(c, item_load_version(it));
     metric_add(c->metrics, M_TOMBSTONES_PURGED, found == STORE_MISS && meta_is_deletion(meta));
+}
+
+void
+tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
+{
+    if (c->store->config.tombstone_life != 0 && !meta_is_leftover(item_meta(it))) {
+        item_note(c, it);
+    }
 }
 
 /* -- verdicts ---------------------------------------------------------------------------------- */

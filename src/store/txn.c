@@ -9,7 +9,7 @@
 #include <assert.h>
 
 /* The slot and item of the key, tombstones included. */
-static void
+static inline __attribute__((always_inline)) void
 txn_find(struct store_txn *t)
 {
     const struct store *s = t->ctx->store;

@@ -28,7 +28,7 @@ get_describe(const struct worker *w, const struct store_hit *h, struct reply *r)
 }
 
 /* True if this client wins the right to recache the item (flag W). */
-static bool
+static inline __attribute__((always_inline)) bool
 get_wins(const struct worker *w, const struct command *c, const struct store_hit *h)
 {
     if (h->win_sent) {
