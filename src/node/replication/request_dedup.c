@@ -56,15 +56,16 @@ request_dedup_prefetch(const struct request_dedup *r, uint64_t id)
     __builtin_prefetch(&s->next, 1);
 }
 
-/* Parses a short value as a number, or returns 0. Negative ones (OP_COUNT) are two's complement. */
+/* Parses a counter, which any number of blanks may follow, or returns 0. Negative ones (OP_COUNT)
+ * are two's complement. */
 static uint64_t
 value_number(struct slice value)
 {
     bool negative = value.len > 1 && value.ptr[0] == '-';
     uint64_t n = 0;
 
-    for (size_t i = negative; i < value.len && value.len <= NUM_PRINT_MAX; i++) {
-        if (value.ptr[i] < '0' || value.ptr[i] > '9') {
+    for (size_t i = negative; i < value.len && i <= NUM_PRINT_MAX; i++) {
+        if (value.ptr[i] < '0' || value.ptr[i] > '9' || i == NUM_PRINT_MAX) {
             n = value.ptr[i] == ' ' ? n : 0;
             break;
         }

@@ -60,6 +60,7 @@ Test(request_dedup, executed_request_keeps_its_version_and_number)
         { { "42", 2 }, 42, "a counter" },
         { { "9  ", 3 }, 9, "one that became shorter" },
         { { "18446744073709551615", 20 }, UINT64_MAX, "the largest one" },
+        { { "42                            ", 30 }, 42, "a counter with long padding" },
         { { "4x", 2 }, 0, "no number" },
         { { "a long value that begins with no digit", 38 }, 0, "nor this" },
         { { NULL, 70000 }, 0, "a value that is elsewhere" },
