@@ -286,6 +286,10 @@ store_floor_note(unsigned part, uint64_t version)
 /* Reads the next notes, which may be none. *cursor starts at 0 and stays below 2^32. Returns false
  * after the last ones. All removals before the first call are covered. Any thread. */
 bool store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *ret);
+/* For a scan's record that a snapshot leaves to the flash file, which a power cut empties. Fills
+ * *ret as for its eviction. Returns false if no node that is away can have an older record. */
+bool store_removal_of(const struct store *s, const struct store_record *record,
+                      struct removal_note *ret);
 /* Returns a version that is not below any removed one in that part; 0: none. Any thread. */
 uint64_t store_newest_removal(const struct store *s, unsigned part);
 /* Takes a note of an earlier run. now is steady time. Any thread. */

@@ -146,6 +146,17 @@ store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *re
     return removals_read(&s->removals, cursor, ret);
 }
 
+bool
+store_removal_of(const struct store *s, const struct store_record *record, struct removal_note *ret)
+{
+    *ret = (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
+                                  .touches = (uint16_t)record->touches,
+                                  .hash = store_hash(record->key),
+                                  .version = record->version };
+    return s->config.tombstone_life != 0 &&
+           record->version >= atomic_load_explicit(&s->removals.horizon, memory_order_relaxed);
+}
+
 uint64_t
 store_newest_removal(const struct store *s, unsigned part)
 {

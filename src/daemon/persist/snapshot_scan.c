@@ -48,9 +48,13 @@ capture_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct snapshot_scan *c = arg;
     struct record out = record_convert_to_wire(store_of(c->ctx), r);
+    struct removal_note note;
     int spans = 0;
 
     (void)class_id;
+    if (!c->error && r->place != 0 && store_removal_of(store_of(c->ctx), r, &note)) {
+        c->error = snapshot_add_removal(c->out, &note, &c->detail);
+    }
     if (c->error || r->place != 0) { /* the flash file keeps that one */
         return;
     }

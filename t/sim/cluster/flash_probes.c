@@ -271,7 +271,7 @@ run_flash_count(struct host *h, struct run_flash_figures *f)
     }
 }
 
-bool
+void
 run_flash_on_end(struct run *r, struct host *h)
 {
     struct run_flash_past *past = &r->flash.past[h->index];
@@ -279,7 +279,7 @@ run_flash_on_end(struct run *r, struct host *h)
     uint32_t at;
 
     if (!h->flash) {
-        return true;
+        return;
     }
     run_flash_count(h, &r->flash.figures);
     past->records.len = past->count = 0;
@@ -289,11 +289,8 @@ run_flash_on_end(struct run *r, struct host *h)
     if (past->count > 0) {
         qsort(past->records.ptr, past->count, sizeof(struct flash_record), record_compare);
     }
-    if (!h->has_disk) {
-        return true;
-    }
-    if (!host_flash_will_trust(h) || plan_harms_device(&r->plan, h->index)) {
-        return false;
+    if (!h->has_disk || !host_flash_will_trust(h) || plan_harms_device(&r->plan, h->index)) {
+        return;
     }
     for (size_t i = 0; i < past->count; i++) {
         const struct flash_record *one = (struct flash_record *)(void *)past->records.ptr + i;
@@ -302,22 +299,24 @@ run_flash_on_end(struct run *r, struct host *h)
             r->saved[h->index * r->plan.keys + one->key] = one->version;
         }
     }
-    return true;
 }
 
 static void
-stub_unsave(void *arg, const struct store_record *record, uint8_t class_id)
+stub_version_take(void *arg, const struct store_record *record, uint8_t class_id)
 {
     (void)class_id;
-    *(uint64_t *)arg = record->place != 0 ? 0 : *(uint64_t *)arg;
+    *(uint64_t *)arg = record->place != 0 ? record->version : 0;
 }
 
 void
 run_flash_on_saved(struct run *r, struct host *h)
 {
     for (unsigned key = 0; h->flash && key < r->plan.keys; key++) {
+        uint64_t *version = &r->flash.skipped[h->index * r->plan.keys + key];
+
+        *version = 0;
         store_show(h->upkeep_ctx, r->history.key[key].hash, STORE_ANY | STORE_NO_VALUES,
-                   stub_unsave, &r->saved[h->index * r->plan.keys + key]);
+                   stub_version_take, version);
     }
 }
 
@@ -361,7 +360,7 @@ run_flash_on_loaded(void *arg, struct host *h)
                      h->index);
         }
         /* No other node makes up for the losses of a standalone one. */
-        if (r->plan.nodes == 1 || (f->device.has_failed && one->is_stub && h->has_disk)) {
+        if (r->plan.nodes == 1) {
             key_lose(r, h, one->key, one->version);
         }
     }
@@ -374,11 +373,29 @@ record_apply(void *arg, const struct store_record *r, uint8_t class_id)
     key_probe_apply(run_current, ((const struct host *)arg)->index, r->key, r->version);
 }
 
-void
-run_flash_on_started(struct host *h)
+static void
+version_take(void *arg, const struct store_record *record, uint8_t class_id)
 {
-    if (h->flash) {
-        store_visit(h->upkeep_ctx, STORE_ANY, record_apply, h);
+    (void)class_id;
+    *(uint64_t *)arg = record->version;
+}
+
+/* A value that the snapshot has left to the flash file, and that this lacks, counts as evicted. */
+void
+run_flash_on_started(struct run *r, struct host *h)
+{
+    if (!h->flash) {
+        return;
+    }
+    store_visit(h->upkeep_ctx, STORE_ANY, record_apply, h);
+    for (unsigned key = 0; key < r->plan.keys; key++) {
+        uint64_t skipped = r->flash.skipped[h->index * r->plan.keys + key], has = 0;
+
+        store_show(h->upkeep_ctx, r->history.key[key].hash, STORE_ANY | STORE_NO_VALUES,
+                   version_take, &has);
+        if (has < skipped) {
+            key_lose(r, h, key, skipped);
+        }
     }
 }
 

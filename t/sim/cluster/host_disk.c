@@ -8,7 +8,7 @@
 #include <string.h>
 
 struct writing {
-    struct buf *out;
+    struct buf *out, *notes;
     struct store *store;
 };
 
@@ -16,6 +16,7 @@ static void
 write_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     const struct writing *w = arg;
+    struct removal_note note;
     struct record out = {
         .key = r->key, .value = slice_of("", r->value.len), .client_flags = r->client_flags,
         .expires = r->expires == 0 ? 0 : store_epoch(w->store) + r->expires,
@@ -26,6 +27,7 @@ write_record(void *arg, const struct store_record *r, uint8_t class_id)
 
     (void)class_id;
     if (r->place != 0) {
+        sim_need(!store_removal_of(w->store, r, &note) || buf_add(w->notes, &note, sizeof note));
         return; /* the flash file keeps that one */
     }
     sim_need(buf_reserve(w->out, RECORD_CODEC_HEAD_MAX + r->value.len));
@@ -41,7 +43,7 @@ write_record(void *arg, const struct store_record *r, uint8_t class_id)
 void
 disk_write(struct disk *d, struct store_ctx *c, usec_t now)
 {
-    struct writing w = { .out = &d->records, .store = store_of(c) };
+    struct writing w = { .out = &d->records, .notes = &d->removals, .store = store_of(c) };
     uint64_t cursor = 0, later;
     struct store_removals some;
     uint32_t at;

@@ -298,13 +298,13 @@ run_on_end(void *arg, struct host *h, bool in_peace)
     if (run_current != r) {
         return;
     }
-    bool keeps_stubs = run_flash_on_end(r, h);
+    run_flash_on_end(r, h);
     /* A node that stops in time in an otherwise healthy cluster has handed its records over. */
     bool has_handed_over = in_peace && !partition_log_are_apart(&r->history.sides) &&
                            r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
                            !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage);
 
-    if (r->plan.nodes > 1 && !(has_handed_over && keeps_stubs)) {
+    if (r->plan.nodes > 1 && !has_handed_over) {
         memory_lose(r, h, in_peace);
     }
 }
@@ -335,7 +335,7 @@ run_on_started(void *arg, struct host *h)
 
     memcpy(key_probe_applied(r, h->index, 0), r->saved + h->index * r->plan.keys,
            r->plan.keys * sizeof *r->saved);
-    run_flash_on_started(h);
+    run_flash_on_started(r, h);
 }
 
 void

@@ -172,6 +172,7 @@ run_init_history(struct run *r)
     r->applied_at = sim_alloc(r->host_count * p->keys * sizeof *r->applied_at);
     r->saved = sim_alloc(r->host_count * p->keys * sizeof *r->saved);
     r->left_at_removal = sim_alloc(r->host_count * p->keys * sizeof *r->left_at_removal);
+    r->flash.skipped = sim_alloc(r->host_count * p->keys * sizeof *r->flash.skipped);
     r->history.copies = p->replicas;
     r->history.only_counts = p->counts;
     r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
@@ -362,6 +363,9 @@ run_calm(struct run *r)
         r->settled = r->world.now - began;
         run_gateways_settle(r, "after the last fault");
     }
+    until = began + 2 * USEC_PER_SEC; /* a read from flash that is overdue stalls others */
+    while (r->plan.has_bad_devices && r->plan.nodes == 1 && sim_clock_step(&r->world, until)) {
+    }
     until = r->world.now + 30 * USEC_PER_SEC;
     while (open > 0 && sim_clock_step(&r->world, until)) {
         open = 0;
@@ -474,6 +478,7 @@ run_fini(struct run *r)
     free(r->applied);
     free(r->applied_at);
     free(r->saved);
+    free(r->flash.skipped);
     free(r->left_at_removal);
     history_fini(&r->history);
     sim_clock_fini(&r->world);

@@ -51,6 +51,7 @@ struct run_flash {
         size_t count;
         uint64_t floor; /* of its flush_all */
     } past[SITES_MAX];
+    uint64_t *skipped; /* per node and key: the version of a stub at the last snapshot, or 0 */
     struct timer press;
     struct rng rng;
     struct run_flash_figures figures;

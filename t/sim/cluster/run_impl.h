@@ -41,12 +41,12 @@ void run_flash_start(struct run *r);
 void run_flash_fini(struct run *r);
 /* Adds the figures of a process, and checks them. */
 void run_flash_count(struct host *h, struct run_flash_figures *f);
-/* Notes the records of a process that ends. Returns false if its data directory counts on stubs
- * that the next start may lack. */
-bool run_flash_on_end(struct run *r, struct host *h);
-/* These correct run.saved and run.applied: a snapshot lacks the stubs, and a start restores them. */
+/* Notes the records of a process that ends, and adds the stubs that outlive it to run.saved. */
+void run_flash_on_end(struct run *r, struct host *h);
+/* Notes the stubs that a snapshot skips. */
 void run_flash_on_saved(struct run *r, struct host *h);
-void run_flash_on_started(struct host *h);
+/* Adds the restored records to run.applied. */
+void run_flash_on_started(struct run *r, struct host *h);
 /* host_ops callback: checks what a start has restored. */
 void run_flash_on_loaded(void *arg, struct host *h);
 /* After the last count: fails the run if a node that returned alone has copied what it had. */

@@ -31,6 +31,25 @@ history(const char *key, unsigned n, uint64_t base)
                                   .tombstone = n % 3 == 0 };
 }
 
+Test(tombstone_gc, stub_gets_a_note_only_while_a_node_may_lack_it)
+{
+    const struct store_config config = replica_config();
+    struct removal_note note;
+    struct engine e;
+
+    engine_init(&e, &config);
+    struct store_record r = history("key", 1, engine_set(&e, "first", "v"));
+
+    store_none_away_at(e.store, r.version);
+    cr_assert(store_removal_of(e.store, &r, &note));
+    cr_expect(note.hash == store_hash(r.key) && removal_note_outdates(&note, r.version - 1, 0));
+    cr_expect_not(removal_note_outdates(&note, r.version, 0), "its own copies stay valid");
+    store_none_away_at(e.store,
+                       store_version_of_time(store_time_of(r.version) + 3600 * USEC_PER_SEC));
+    cr_expect_not(store_removal_of(e.store, &r, &note));
+    engine_fini(&e);
+}
+
 /* Writes and deletes of many keys arrive in any order and more than once, where memory is short for
  * all of them: a client may miss a value, but never see one that was replaced or deleted. */
 Test(tombstone_gc, replaced_or_deleted_values_never_reappear)
