@@ -11,6 +11,7 @@
  * notes no removals.
  */
 #include "store/store_impl.h"
+#include "store/stub_layout.h"
 
 #include <assert.h>
 
@@ -164,10 +165,27 @@ store_newest_removal(const struct store *s, unsigned part)
     return removals_newest(&s->removals, part);
 }
 
+/* True if the note is one of store_removal_of(), and the flash file has kept that record. */
+static bool
+note_is_of_stub(struct store *s, const struct removal_note *note)
+{
+    struct bucket *b = hashtable_lock(&s->table, note->hash);
+    const struct item *it = store_find_hash(s, b, note->hash);
+    bool ret = it != NULL && item_is_stub(&s->slab, it, item_meta(it)) &&
+               !meta_is_leftover(item_meta(it)) && item_load_version(it) == note->version &&
+               item_ext(it, item_meta(it)).touches == note->touches;
+
+    bucket_unlock(b);
+    return ret;
+}
+
 void
 store_resume_removal(struct store *s, const struct removal_note *note, usec_t now)
 {
-    removals_add(&s->removals, note, store_version_at(s, now));
+    /* In a filter, such a note would cast doubt on the record itself. */
+    if (s->flash == NULL || note->kind != REMOVAL_NOTE_KEY || !note_is_of_stub(s, note)) {
+        removals_add(&s->removals, note, store_version_at(s, now));
+    }
 }
 
 void
