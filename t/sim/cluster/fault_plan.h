@@ -116,6 +116,7 @@ struct plan {
     /* Set by plan_add_flash(). */
     uint64_t flash_bytes; /* of each node's file; 0: there is none */
     bool has_bad_devices;
+    bool limits_wear; /* flash_write_rate is less than the load needs */
     bool dies_twice; /* nodes may be killed while they save or load their files */
     struct fault fault[FAULTS_MAX];
     unsigned faults;

@@ -7,6 +7,8 @@
 #include "sim_device.h"
 
 #define FILLER_KEYS 1000u /* in a run, after the memory is full */
+#define EXPIRING_KEYS 6000u /* in a run with an update */
+#define UPDATED_MAX 4u /* nodes */
 #define MIB         (UINT64_C(1) << 20)
 
 static unsigned
@@ -45,6 +47,29 @@ restarts_add(struct plan *p, struct rng *r)
     }
 }
 
+/* Restarts one node after the other, mostly without a data directory, beside few other faults. */
+static void
+update_add(struct plan *p, struct rng *r)
+{
+    usec_t at = 2 * USEC_PER_SEC;
+
+    p->faults = pick(r, 2) ? 0 : p->faults < 3 ? p->faults : 3;
+    p->disks = pick(r, 4) == 0;
+    p->halt = p->outage = false;
+    p->busy_until = 0;
+    for (unsigned i = 0; i < p->nodes && i < UPDATED_MAX; i++) {
+        usec_t span = 2 * USEC_PER_SEC + (usec_t)rng_below(r, USEC_PER_SEC);
+
+        p->fault[p->faults++] = (struct fault){
+            .kind = pick(r, 5) ? FAULT_LEAVE : FAULT_CRASH, .a = i, .at = at, .span = span
+        };
+        at += span + (usec_t)rng_below(r, 2 * USEC_PER_SEC);
+    }
+    p->expiring = p->expiring > 0 ? (unsigned)(EXPIRING_KEYS * USEC_PER_SEC / at) : 0;
+    p->filling = 0; /* the caller sets it for this time */
+    p->until = at;
+}
+
 static void
 device_faults_add(struct plan *p, struct rng *r)
 {
@@ -74,7 +99,6 @@ plan_has_stops(const struct plan *p)
 void
 plan_add_flash(struct plan *p, uint64_t seed, bool takes_faults)
 {
-    unsigned filling = FILLER_KEYS / ((unsigned)(plan_busy_time(p) / USEC_PER_SEC) + 1);
     struct rng r;
 
     rng_init(&r, seed ^ UINT64_C(0x666c617368));
@@ -85,9 +109,13 @@ plan_add_flash(struct plan *p, uint64_t seed, bool takes_faults)
         p->level = WRITE_LEVEL_ONE;
         p->mixes_levels = p->disks = false;
     }
-    if (takes_faults && restarts) {
+    if (takes_faults && p->nodes > 1 && seed % 9 >= 7) {
+        update_add(p, &r);
+    } else if (takes_faults && restarts) {
         restarts_add(p, &r);
     }
+    unsigned filling = FILLER_KEYS / ((unsigned)(plan_busy_time(p) / USEC_PER_SEC) + 1);
+
     if (has_bad_devices && !p->checks_links && p->slow != PLAN_SLOW_ONE) {
         device_faults_add(p, &r);
         p->has_bad_devices = true;
@@ -96,6 +124,7 @@ plan_add_flash(struct plan *p, uint64_t seed, bool takes_faults)
     p->small_memory |= style == 0;
     if (p->small_memory) {
         p->flash_bytes = (1 + pick(&r, 3)) * MIB;
+        p->limits_wear = seed % 8 == 2;
         p->filling = p->filling > 0 ? p->filling : filling;
     } else if (style == 1) {
         p->flash_bytes = 64 * MIB;

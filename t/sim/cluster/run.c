@@ -135,6 +135,7 @@ run_options(struct run *r)
     if (p->flash_bytes > 0) {
         r->options[n++] = "flash_path=flash:16m"; /* simulated by host_flash.h */
         r->options[n++] = "flash_item_size=64";
+        r->options[n++] = p->limits_wear ? "flash_write_rate=100k" : "flash_write_rate=0";
     }
     r->options[n++] = placement[p->placement];
     r->options[n++] = p->loud ? "peer_error=error" : "peer_error=miss";

@@ -187,6 +187,26 @@ static const char page_modes[] =
     "\n"
     "About two of five runs have large values. A quarter of their keys for get and set then "
     "always have one length above 1 KiB, so that nodes read them conditionally.\n"
+    "\n";
+
+static const char page_flash[] =
+    "`--flash` gives each node a flash file, and combines with the other modes. `make check` ends"
+    " with 5 s of such seeds, and `make sim-flash` runs them for a fixed time. A quarter of the "
+    "seeds without another mode have one standalone node. In about two of five runs, filler "
+    "overflows a memory of 2 MB and a file of 1 to 3 MB; in the others the file has room. The "
+    "flash thread runs as a coroutine, and the simulator also lets it move keys of the history by"
+    " chance. In two of five runs the devices delay, hang, fail reads and writes, tear writes or "
+    "change bits. A kill keeps the live map, a power cut drops it, and a clean stop saves the "
+    "memory. Some kills come right after a stub has left the store, or while a node saves or "
+    "loads its file.\n"
+    "\n"
+    "All invariants above hold with flash, and a value that a faulty device or a power cut takes "
+    "counts as evicted. A node with a healthy device drops no stub, and evicts no key of the "
+    "history while its file has room. A start restores only records that the last process had "
+    "when it ended. With room and a healthy device it restores all stubs, and after a clean stop "
+    "all values. If that restart is the only fault, the node copies at most 5 % of them again. No"
+    " read buffer, pin or unconfirmed stub stays. The file's header and the shared memory are "
+    "models, and loading and saving take no time.\n"
     "\n"
     "Mutants test the checks: the linker injects bugs between a node's modules. `make check` runs"
     " each with `--basic` and a seed known to detect it.\n"
@@ -222,8 +242,8 @@ page_write(const char *path, const char *rows)
     FILE *f = fopen(path, "w");
     bool ok = f && fwrite(before ? before : "", 1, len, f) == len;
 
-    ok = ok && fprintf(f, "%s%s%s%s", len > 0 && before[len - 2] != '\n' ? "\n" : "", page_text,
-                       page_modes, rows) > 0;
+    ok = ok && fprintf(f, "%s%s%s%s%s", len > 0 && before[len - 2] != '\n' ? "\n" : "", page_text,
+                       page_modes, page_flash, rows) > 0;
     ok = f && fclose(f) == 0 && ok;
     free(before);
     if (!ok) {
