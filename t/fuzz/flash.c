@@ -32,7 +32,8 @@ static void
 file_change(struct frames_in *in)
 {
     unsigned part = frames_u8(in) % (FORMAT1_BLOCKS + 2), at = frames_u16(in);
-    char *byte = part < FORMAT1_BLOCKS    ? regions + format1_sites[part].offset + at % 8192
+    size_t in_block = at % 256 + at / 0x8000 * FORMAT1_PAGE; /* its directory, or its values */
+    char *byte = part < FORMAT1_BLOCKS    ? regions + format1_sites[part].offset + in_block
                  : part == FORMAT1_BLOCKS ? file + at % FORMAT1_HEADER
                                           : file + FORMAT1_PAGE + at % FORMAT1_MAP;
 
