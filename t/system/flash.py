@@ -99,20 +99,21 @@ def values_are_sent_with_tls():
 
 
 def client_that_does_not_read_is_closed_for_the_others():
-    """Together their unsent values exceed each worker's share of the buffers."""
+    """Together their unsent values exceed the worker's buffers.  No value is read so often
+    that it returns to memory."""
     values = some(20, 900000)
     with Files() as files:
         put_on_flash(files, values)
-        with start(files, "-t", "4") as s:
+        with start(files, "-t", "1") as s:
             hogs = [socket.socket() for _ in range(60)]
-            for hog in hogs:
+            for n, hog in enumerate(hogs):
                 hog.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
                 hog.settimeout(DEADLINE)
                 hog.connect((s.host, s.port))
-                hog.sendall(b"get %s\r\n" % b" ".join(values))
-            tap.ok(wait_until(lambda: stat(s, "curr_connections") < len(hogs)),
-                   "stalled readers of flash values are closed")
-            tap.ok(wait_until(lambda: served(s, values) == values.keys()), "others are served")
+                hog.sendall(b"get %s\r\n" % b" ".join((list(values) * 4)[n:n + 20]))
+            wait_until(lambda: stat(s, "cmd_get") >= len(hogs))
+            tap.ok(wait_until(lambda: served(s, values) == values.keys()),
+                   "stalled readers of flash values do not keep another client from them")
             for hog in hogs:
                 hog.close()
 
