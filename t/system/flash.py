@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A standalone node with a flash file: commands, restarts, privileges and a bad device."""
 
+import contextlib
 import os
 import pwd
 import resource
@@ -99,23 +100,22 @@ def values_are_sent_with_tls():
 
 
 def client_that_does_not_read_is_closed_for_the_others():
-    """Together their unsent values exceed the worker's buffers.  No value is read so often
-    that it returns to memory."""
-    values = some(20, 900000)
-    with Files() as files:
-        put_on_flash(files, values)
-        with start(files, "-t", "1") as s:
-            hogs = [socket.socket() for _ in range(60)]
-            for n, hog in enumerate(hogs):
-                hog.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-                hog.settimeout(DEADLINE)
-                hog.connect((s.host, s.port))
-                hog.sendall(b"get %s\r\n" % b" ".join((list(values) * 4)[n:n + 20]))
-            wait_until(lambda: stat(s, "cmd_get") >= len(hogs))
-            tap.ok(wait_until(lambda: served(s, values) == values.keys()),
-                   "stalled readers of flash values do not keep another client from them")
-            for hog in hogs:
-                hog.close()
+    """Each value exceeds a socket's buffer, and together they exceed the worker's buffers."""
+    values, options = some(6, 3900000), ("-t", "1", "-m", "32", "-I", "4m")
+    with Files() as files, contextlib.ExitStack() as stack:
+        with start(files, *options) as s, s.conn() as c:
+            for key, data in values.items():
+                c.set(key, data)
+        s = stack.enter_context(start(files, *options))
+        for key in list(values) * 2:
+            hog = stack.enter_context(socket.socket())
+            hog.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            hog.settimeout(DEADLINE)
+            hog.connect((s.host, s.port))
+            hog.sendall(b"get %s\r\n" % key)
+        wait_until(lambda: stat(s, "cmd_get") >= 2 * len(values))
+        tap.ok(wait_until(lambda: served(s, values) == values.keys()),
+               "stalled readers of flash values do not keep another client from them")
 
 
 # -- restarts ----------------------------------------------------------------
