@@ -304,6 +304,9 @@ server_start(struct server *srv)
     if (e) {
         return startup_fail_to_open(e, &d);
     }
+    /* Workers answer queued datagrams at once, and the load would undo a delete. */
+    atomic_store(&srv->node->recovering,
+                 srv->persist != NULL || flash_thread_is_loading(srv->flash));
     config.read_pool = flash_thread_pool(srv->flash);
     if (worker_threads_start(&config, &srv->workers, &d) ||
         http_start(srv->http, srv->workers, &d)) {

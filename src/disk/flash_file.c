@@ -399,6 +399,20 @@ flash_file_save(struct flash_file *f, struct flash_saved saved, int64_t closed_a
     return error;
 }
 
+int
+flash_file_leave(struct flash_file *f)
+{
+    if (f->past != FLASH_FILE_CLOSED) {
+        return 0; /* the live map is still valid */
+    }
+    f->header = f->last;
+    int error = headers_write(f);
+    if (error == 0) {
+        map_file_remove(&f->map);
+    }
+    return error;
+}
+
 void
 flash_file_close(struct flash_file *f)
 {

@@ -68,5 +68,7 @@ int flash_file_write(const struct flash_file *f, const char *bytes, size_t len, 
  * memory. No stub may change any more.  closed_at: the time of day.  Returns 0 or an errno value.
  */
 int flash_file_save(struct flash_file *f, struct flash_saved saved, int64_t closed_at);
-/* Without flash_file_save(), the next start finds what it would find after a kill. */
+/* In place of that, if nothing has changed: lets the next start find what this one has found. */
+int flash_file_leave(struct flash_file *f);
+/* Without either, the next start finds what it would find after a kill. */
 void flash_file_close(struct flash_file *f);

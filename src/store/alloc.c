@@ -203,7 +203,7 @@ store_extend(struct store_ctx *c, struct value_cursor *v)
 size_t
 store_extend_bytes(const struct store *s, const struct value_cursor *v, size_t n)
 {
-    size_t span, most = n + s->slab.table.item_max;
+    size_t span, most = n + s->slab.table.chunk[s->slab.table.count];
 
     (void)value_cursor_span(v, s, &span);
     return span >= n || span == v->left ? 0 : v->left < most ? v->left : most;

@@ -118,7 +118,9 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
     if (meta & ITEM_COMPRESSED) {
         plain = item_plain_size(&s->slab, it, meta);
         if (item_is_stub(&s->slab, it, meta) && !(meta & ITEM_TOMBSTONE)) {
-            return worth_of_stub(s, (struct sizes){ meta_value_at(meta), stored, plain }, seen, age);
+            struct sizes size = { meta_value_at(meta), stored, plain };
+
+            return worth_of_stub(s, size, seen, age);
         }
     }
     if (seen_is_spare(seen)) {

@@ -100,6 +100,9 @@ excess_begin(struct store_ctx *c)
             return true;
         }
     }
+    if (spill_makes_room(s)) {
+        return false;
+    }
     alloc_survey_next(c);
     uint64_t excluded = 0;
     for (struct slab_class *k; (k = alloc_cheapest_class(s, excluded)) != NULL;) {

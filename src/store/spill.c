@@ -61,6 +61,18 @@ spill_reserve_bytes(const struct store *s)
     return bytes < limit / 4 ? bytes : limit / 4;
 }
 
+void
+store_flash_rely_on(struct store *s, const _Atomic bool *makes_room)
+{
+    s->flash->makes_room = makes_room;
+}
+
+bool
+spill_makes_room(const struct store *s)
+{
+    return s->flash != NULL && s->flash->makes_room != NULL && atomic_load(s->flash->makes_room);
+}
+
 enum store_room
 store_room(struct store *s, size_t bytes)
 {

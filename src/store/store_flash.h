@@ -26,6 +26,8 @@
  * more may go there.  Stores map; it must outlive the store.  Returns false if out of memory.
  */
 MUST_CHECK bool store_flash_attach(struct store *s, struct live_map *map, uint32_t value_min);
+/* While that flag is set, a lowered memory limit waits for store_spill() instead of evicting. */
+void store_flash_rely_on(struct store *s, const _Atomic bool *makes_room);
 
 /* What the stubs have in one region. */
 struct store_region_use {

@@ -15,7 +15,8 @@ struct stub_region {
 
 struct store_flash {
     struct live_map *map;
-    struct stub_region *regions; /* counts a stub from its allocation to its release */
+    struct stub_region *regions;    /* counts a stub from its allocation to its release */
+    const _Atomic bool *makes_room; /* or NULL */
     uint32_t value_min;
     _Atomic int64_t leftovers;
     _Atomic uint64_t leftover_version;

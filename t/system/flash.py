@@ -2,13 +2,16 @@
 """A standalone node with a flash file: commands, restarts, privileges and a bad device."""
 
 import contextlib
+import itertools
 import os
 import pwd
 import resource
 import shutil
 import signal
 import socket
+import struct
 import sys
+import threading
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -182,14 +185,46 @@ def stop_during_the_load_loses_no_value():
     """The signal comes as early as the test can send it."""
     values = dict.fromkeys((b"k%d" % n for n in range(60000)), value(b"all", 200))
     with Files() as files:
-        put_on_flash(files, values)
+        put_on_flash(files, {**values, b"small": b"x"})
         s = launch(files)
         code = s.stop(signal.SIGTERM)
         tap.note("it was stopped %s the load" % ("after" if "restored" in s.stderr() else "during"))
         crash(s)
         tap.is_(code, 0, "a start that is stopped ends with 0")
-        with start(files) as s:
+        tap.is_(files.maps(), [], "and needs no live map, which a reboot would remove")
+        with start(files) as s, s.conn() as c:
             tap.is_(stat(s, "extstore_objects_used"), len(values), "the next start has all values")
+            tap.is_(c.get(b"small"), b"x", "also those that were saved from memory")
+
+
+def delete_at_the_start_is_not_undone():
+    """Datagrams wait in the socket before the workers exist."""
+    values, absent = some(2000, 500), set()
+    with Files() as files, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as udp:
+        put_on_flash(files, values)
+        udp.bind(("127.0.0.1", 0))
+        port = udp.getsockname()[1]  # free on the server's address too
+        udp.setblocking(False)
+        has_started = threading.Event()
+
+        def delete():
+            for number in itertools.cycle(range(len(values))):
+                udp.sendto(struct.pack(">HHHH", number, 0, 1, 0) + b"delete k%d\r\n" % number,
+                           ("127.0.0.2", port))
+                with contextlib.suppress(BlockingIOError):
+                    while reply := udp.recv(100):
+                        if reply[8:] in (b"NOT_FOUND\r\n", b"DELETED\r\n"):
+                            absent.add(b"k%d" % struct.unpack(">H", reply[:2]))
+                if has_started.wait(0.0005) and absent:
+                    return
+
+        sender = threading.Thread(target=delete, daemon=True)
+        sender.start()
+        with start(files, "-U", port, host="127.0.0.2") as s:
+            has_started.set()
+            sender.join(DEADLINE)
+            tap.ok(absent, "deletes are answered")
+            tap.is_(served(s, values) & absent, set(), "none of those keys is served")
 
 
 # -- the process -------------------------------------------------------------
@@ -294,6 +329,7 @@ tap.run([
     kill_without_the_live_map_starts_empty,
     data_dir_and_flash_together_keep_everything,
     stop_during_the_load_loses_no_value,
+    delete_at_the_start_is_not_undone,
     file_in_use_is_refused,
     other_user_keeps_its_values_in_the_sandbox,
     sandbox_allows_the_reads_of_workers,

@@ -3,14 +3,17 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "daemon/flash/read_pool.h"
+#include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 #include "disk/flash_file.h"
 #include "node/flash/flash_load.h"
 #include "node/flash/flash_save.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#define TELL_EVERY (2 * USEC_PER_SEC)
 #define MIB(bytes) ((unsigned long long)(bytes) >> 20)
 
 _Static_assert(SETTINGS_FLASH_FILES_MAX == FLASH_FILES_MAX, "a header describes all files");
@@ -23,6 +26,7 @@ struct flash_thread {
     struct flash_writer *writer;
     struct read_pool *pool;
     struct flash_load load;
+    usec_t told_at;  /* of the load's progress */
     struct buf ring; /* to save */
     struct thread_worker thread;
     bool runs;
@@ -101,10 +105,22 @@ opening_log(const struct flash_file *f)
     }
 }
 
+/* Also logs the load's progress, and extends the service manager's start timeout. */
 static bool
 thread_is_stopping(void *arg)
 {
-    return atomic_load(&((struct flash_thread *)arg)->thread.stop);
+    struct flash_thread *t = arg;
+    unsigned long long values = t->load.values;
+    char text[128];
+
+    if (clock_now() - t->told_at >= TELL_EVERY) {
+        t->told_at = clock_now();
+        log_line(LOG_LEVEL_NOTICE, "flash: %llu values restored so far", values);
+        snprintf(text, sizeof text, "EXTEND_TIMEOUT_USEC=30000000\nSTATUS=%llu values restored",
+                 values);
+        systemd_notify(text);
+    }
+    return atomic_load(&t->thread.stop);
 }
 
 err_t
@@ -132,6 +148,7 @@ flash_thread_open(const struct flash_thread_config *config, struct flash_thread 
                               t->file.header.owner, t->file.map.map);
     t->load.is_stopping = thread_is_stopping;
     t->load.arg = t;
+    t->told_at = clock_now();
     t->phase = t->load.has_past ? PHASE_LOADS : PHASE_LOADED;
     struct flash_device device = { device_read, device_write, device_now, t };
     if (!flash_attach(n, t->file.map.map, t->file.read_align, t->load.trust, device_now(t)) ||
@@ -312,15 +329,14 @@ flash_thread_save(struct flash_thread *t)
         return;
     }
     flash_thread_stop(t);
-    if (t->writer != NULL && atomic_load(&t->phase) >= PHASE_LOADED) {
-        int error = flash_file_save(&t->file, memory_save(t), clock_wall());
-
-        if (error != 0) {
-            log_line(LOG_LEVEL_ERROR,
-                     "flash: cannot close %s: %s; its values will not survive a "
-                     "reboot",
-                     t->file.path[0], strerror(error));
-        }
+    int error = t->writer == NULL ? 0
+                : atomic_load(&t->phase) >= PHASE_LOADED
+                    ? flash_file_save(&t->file, memory_save(t), clock_wall())
+                    : flash_file_leave(&t->file);
+    if (error != 0) {
+        log_line(LOG_LEVEL_ERROR,
+                 "flash: cannot close %s: %s; its values will not survive a reboot",
+                 t->file.path[0], strerror(error));
     }
     flash_writer_free(t->writer);
     t->writer = NULL;

@@ -1,5 +1,6 @@
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
+#include "node/flash/flash_admit.h"
 #include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
@@ -27,6 +28,10 @@ owned_check(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
     }
     if (is_unsure && request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
         r->code = RPL_PEER_TIMEOUT; /* the record may include the first attempt */
+        return false;
+    }
+    if (w->flash && flash_admit_refuses(w, c)) {
+        r->code = RPL_NO_MEMORY;
         return false;
     }
     return !w->node->wal || !wal_wait_reject(w, c, r);

@@ -25,7 +25,8 @@ static void
 detail_count(const struct worker *w, const struct command *c, const struct reply *r)
 {
     char delimiter = w->node->settings->admin.detail_prefix[0];
-    bool hit = r->code == RPL_HIT || r->code == RPL_ON_FLASH || r->code == RPL_DONE || r->code == RPL_TOUCHED;
+    bool hit = r->code == RPL_HIT || r->code == RPL_ON_FLASH || r->code == RPL_DONE ||
+               r->code == RPL_TOUCHED;
 
     if (op_has(c->op, CMD_MULTIGET) || c->op == OP_META_GET ||
         (c->op == OP_TOUCH && c->protocol == PROTO_BINARY)) {

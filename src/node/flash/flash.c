@@ -49,10 +49,21 @@ flash_attach(struct node *n, struct live_map *map, uint32_t read_align, enum fla
     f->map = map;
     f->read_align = read_align;
     atomic_store(&f->makes_room, true);
+    store_flash_rely_on(n->store, &f->makes_room);
     metric_set(&n->flash_metrics, M_FLASH_LIMIT,
                (int64_t)(map->shape.regions * map->shape.region_bytes));
     n->flash = f;
     return true;
+}
+
+usec_t
+flash_patience(const struct flash *f)
+{
+    const uint64_t least = 2u << 20, most = 8 * least;
+    uint64_t bytes = atomic_load(&f->block_bytes);
+
+    bytes = bytes < least ? least : bytes < most ? bytes : most;
+    return (usec_t)(FLASH_WRITER_WAIT * bytes / least);
 }
 
 void

@@ -19,7 +19,7 @@
 #include "types/flash_state.h"
 #include "types/live_map.h"
 
-#define FLASH_WRITER_WAIT   (50 * USEC_PER_MSEC) /* for the next block, at most */
+#define FLASH_WRITER_WAIT   (50 * USEC_PER_MSEC) /* for the next block: flash_patience() */
 #define FLASH_TROUBLE_LASTS (30 * USEC_PER_SEC)  /* after its last sign */
 
 enum flash_trouble {
@@ -41,6 +41,7 @@ struct flash {
     _Atomic uint64_t progress;    /* counts the steps that have freed memory */
     _Atomic uint64_t waiting;     /* the workers that want to be woken at the next, as bits */
     _Atomic uint64_t demand;      /* bytes of the largest write that waits */
+    _Atomic uint64_t block_bytes; /* of the values in the block that makes room, or in the last */
     _Atomic bool drops_leftovers; /* the resync has confirmed all that it will */
 
     _Atomic usec_t busy_since; /* start of the flash thread's read or write; 0: there is none */
@@ -61,6 +62,10 @@ enum flash_trust {
  */
 MUST_CHECK bool flash_attach(struct node *n, struct live_map *map, uint32_t read_align,
                              enum flash_trust trust, usec_t now);
+
+/* Returns how long a writer waits for the next block: FLASH_WRITER_WAIT for up to 2 MiB, and up to
+ * eight times that for a single larger value. */
+usec_t flash_patience(const struct flash *f);
 
 /* Notes a sign of trouble. */
 void flash_note_trouble(struct flash *f, enum flash_trouble what, int error, usec_t now);

@@ -78,11 +78,17 @@ flash_admit_waits_for_room(struct client *client, size_t bytes)
     thread_ask(w); /* again, in case it has just looked at the demand */
     if (worker_first_blocked(w, BLOCKED_FLASH_ROOM) == NULL) {
         w->flash->progress = progress;
-        w->flash->waits_until = w->now + FLASH_WRITER_WAIT;
+        w->flash->waits_since = w->now;
     }
     metric_add(&w->metrics, M_FLASH_WRITER_WAITS, 1);
     blocked_begin(client, BLOCKED_FLASH_ROOM);
     return true;
+}
+
+static usec_t
+wait_end(const struct worker *w)
+{
+    return w->flash->waits_since + flash_patience(w->node->flash);
 }
 
 void
@@ -95,7 +101,7 @@ flash_admit_poll(struct worker *w)
     }
     atomic_fetch_or(&f->waiting, UINT64_C(1) << w->index); /* before it looks at the progress */
     if (atomic_load(&f->progress) == w->flash->progress && atomic_load(&f->makes_room)) {
-        if (w->now < w->flash->waits_until) {
+        if (w->now < wait_end(w)) {
             return;
         }
         atomic_store(&f->makes_room, false);
@@ -114,7 +120,7 @@ flash_admit_due(const struct worker *w)
     /* A client that has blocked after the poll has not asked to be woken yet. */
     return atomic_load(&f->waiting) >> w->index & 1 &&
                    atomic_load(&f->progress) == w->flash->progress
-               ? w->flash->waits_until
+               ? wait_end(w)
                : w->now;
 }
 
@@ -194,8 +200,10 @@ value_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         (struct value_wait *)(void *)((char *)read - offsetof(struct value_wait, read));
     struct client *client = wait->deferred.client;
     bool is_restored = how == FLASH_READ_DONE && flash_read_restore(w, read, value);
+    bool stays = how == FLASH_READ_CANCELLED || client == NULL ||
+                 (how == FLASH_READ_DONE && !w->node->settings->store.evict);
 
-    if (!is_restored && how != FLASH_READ_CANCELLED && client != NULL) {
+    if (!is_restored && !stays) {
         metric_add(&w->metrics, M_FLASH_MISSES, how != FLASH_READ_DONE);
         (void)store_stub_drop(w->ctx, read->hash, read->place);
     }
@@ -223,6 +231,7 @@ value_read(struct client *client, const struct command *c, const struct store_hi
                                           .version = h->version,
                                           .place = h->place,
                                           .len = h->value_len,
+                                          .is_copied = true,
                                           .done = value_on_read,
                                           .owner = &wait->deferred };
         flash_read_start(w, &wait->read);
@@ -248,6 +257,10 @@ flash_admit_waits_for_key(struct client *client, const struct command *c, bool b
     if (blocks && flash_admit_waits_for_room(client, h.value_len)) {
         return true;
     }
+    if (!w->node->settings->store.evict &&
+        store_room(w->node->store, h.value_len) == STORE_ROOM_NONE) {
+        return false; /* flash_admit_refuses() */
+    }
     if (client_find_deferred(client, DEFERRED_FLASH_VALUE) == NULL && !value_read(client, c, &h)) {
         return false; /* store_lock() removes the stub */
     }
@@ -255,4 +268,13 @@ flash_admit_waits_for_key(struct client *client, const struct command *c, bool b
         blocked_begin(client, BLOCKED_FLASH_VALUE);
     }
     return true;
+}
+
+bool
+flash_admit_refuses(struct worker *w, const struct command *c)
+{
+    struct store_hit h;
+
+    return !w->node->settings->store.evict && command_needs_value(w, c) &&
+           store_stub_claim(w->ctx, c->hash, &h);
 }

@@ -30,6 +30,9 @@ void flash_admit_note_growth(struct worker *w, size_t bytes);
 bool flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks);
 /* The same whatever the command is. */
 bool flash_admit_waits_for_key(struct client *client, const struct command *c, bool blocks);
+/* True if an admitted command has to fail for lack of memory: its value is still on flash, and -M
+ * forbids evicting it. */
+bool flash_admit_refuses(struct worker *w, const struct command *c);
 
 /* Ends the waits for room that are over.  Call it at the end of a loop iteration. */
 void flash_admit_poll(struct worker *w);

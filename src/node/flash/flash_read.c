@@ -186,7 +186,8 @@ void
 flash_read_start(struct worker *w, struct flash_read *read)
 {
     struct flash_reader *r = w->flash;
-    struct flash_lane *lane = &r->lane[read->len > FLASH_READ_SMALL ? LANE_LARGE : LANE_SMALL];
+    bool is_large = read->len > FLASH_READ_SMALL && !read->is_copied;
+    struct flash_lane *lane = &r->lane[is_large ? LANE_LARGE : LANE_SMALL];
 
     read->next = NULL;
     read->buffer = NULL;

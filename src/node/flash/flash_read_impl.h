@@ -33,5 +33,5 @@ struct flash_reader {
     bool asks;      /* the driver must wake the flash thread */
     usec_t asked_at;
     uint64_t progress;  /* flash.progress when the first client blocked, */
-    usec_t waits_until; /* and the end of its wait */
+    usec_t waits_since; /* and the time */
 };

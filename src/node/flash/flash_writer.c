@@ -110,6 +110,7 @@ block_spill(struct flash_writer *wr, bool is_selective)
     if (!store_spill(wr->ctx, &spill)) {
         return SPILL_NOTHING;
     }
+    atomic_store(&wr->node->flash->block_bytes, wr->block.head.value_bytes);
     return flash_block_write(&wr->block, false) ? SPILL_FREED : SPILL_FAILED;
 }
 
@@ -120,7 +121,7 @@ progress_note(struct flash_writer *wr, usec_t began)
     struct flash *f = wr->node->flash;
     usec_t now = flash_writer_turn(wr);
 
-    if (now - began < FLASH_WRITER_WAIT / 2) {
+    if (now - began < flash_patience(f) / 2) {
         wr->slow_blocks = 0;
         atomic_store(&f->makes_room, true);
     } else if (!atomic_load(&f->makes_room) && ++wr->slow_blocks >= SLOW_BLOCKS) {

@@ -5,6 +5,7 @@
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
 #include "node/core/upload.h"
+#include "node/flash/flash_admit.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/flush_all.h"
@@ -345,7 +346,11 @@ dispatch_with_flash(struct client *client, struct exec_ctx *x, const struct comm
         return false;
     }
     dispatch_watch(x, c, mark);
-    dispatch_local(client, x, c, true);
+    if (c->op != OP_GET && flash_admit_refuses(client->worker, c)) {
+        dispatch_refuse(client, c, RPL_NO_MEMORY);
+    } else {
+        dispatch_local(client, x, c, true);
+    }
     return true;
 }
 

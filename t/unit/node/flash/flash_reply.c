@@ -270,6 +270,39 @@ Test(flash_reply, streamed_append_waits_for_the_old_value)
     buf_free(&in);
 }
 
+Test(flash_reply, change_does_not_wait_for_the_buffers_of_slow_readers)
+{
+    struct drive slow[12];
+
+    put_on_flash(0, 1000000);
+    for (size_t i = 0; i < sizeof slow / sizeof slow[0]; i++) {
+        drive_init(&slow[i], &n, SESSION_AUTO);
+        (void)drive_turn(&slow[i], "get k0\r\n", 8, DRIVE_ALL, 0);
+        (void)flash_rig_serve(&r);
+        if (session_next_woken(n.worker) != NULL) {
+            (void)drive_turn(&slow[i], "", 0, DRIVE_ALL, 0);
+        }
+    }
+    cr_assert_gt(metric(M_FLASH_READS_PENDING), 0, "the buffers are used up");
+    cr_expect_str_eq(say("touch k0 0\r\n"), "TOUCHED\r\n");
+    for (size_t i = 0; i < sizeof slow / sizeof slow[0]; i++) {
+        drive_fini(&slow[i]);
+    }
+}
+
+Test(flash_reply, change_fails_if_memory_is_full_and_evictions_are_off)
+{
+    end();
+    flash_rig_init(&r, &n, 16 << 20, (const char *const[]){ options[0], "evict=no", NULL });
+    drive_init(&d, &n, SESSION_AUTO);
+    uint32_t stored = flash_rig_put(&r, 0, 4000, LEN);
+
+    cr_assert_neq(flash_rig_place(&r, SLICE("k0")), 0);
+    cr_expect_str_eq(say("touch k0 100\r\n"), "SERVER_ERROR out of memory storing object\r\n");
+    cr_expect_str_eq(say("md k0 I\r\n"), "SERVER_ERROR out of memory storing object\r\n");
+    cr_expect_eq(flash_rig_count(&r, 0, 4000), stored);
+}
+
 /* -- commands that wait for room --------------------------------------------------------------- */
 
 /* Sends sets while the flash thread stands still, until one gets no reply. */
@@ -319,6 +352,33 @@ Test(flash_reply, writers_evict_after_one_timeout_until_the_thread_is_back)
     int64_t evicted = metric(M_EVICTIONS);
     (void)set_until_blocked();
     cr_expect_eq(metric(M_EVICTIONS), evicted);
+}
+
+Test(flash_reply, upload_that_has_begun_waits_for_each_piece)
+{
+    enum { UPLOADS = 4, BYTES = 900000 };
+    static char value[BYTES];
+    struct drive up[UPLOADS];
+    size_t taken = 0;
+
+    flash_rig_put(&r, 0, 2000, LEN);
+    flash_rig_settle(&r);
+    r.holds_writer = true;
+    for (int i = 0; i < UPLOADS; i++) {
+        char line[40];
+        int len = snprintf(line, sizeof line, "set u%d 0 0 %d\r\n", i, BYTES);
+
+        drive_init(&up[i], &n, SESSION_AUTO);
+        (void)drive_turn(&up[i], line, (size_t)len, DRIVE_ALL, DRIVE_ALL);
+    }
+    for (int i = 0; i < UPLOADS; i++) {
+        taken += flash_rig_say(&r, &up[i], slice_of(value, BYTES));
+    }
+    cr_expect(taken > BYTES / 2 && taken < 2 * BYTES, "%zu", taken);
+    cr_expect_eq(metric(M_EVICTIONS), 0);
+    for (int i = 0; i < UPLOADS; i++) {
+        drive_fini(&up[i]);
+    }
 }
 
 Test(flash_reply, reads_and_deletes_do_not_wait_for_room)

@@ -3,6 +3,7 @@
  */
 #include "compress_now.h"
 #include "flash_rig.h"
+#include "store/store_admin.h"
 #include "store/store_flash.h"
 
 #include <criterion/criterion.h>
@@ -111,6 +112,20 @@ Test(flash_writer, nothing_is_evicted_when_the_size_of_values_changes)
 }
 
 /* The last command of a worker that has needed a value leaves its claim behind. */
+Test(flash_writer, lower_limit_moves_values_and_evicts_none)
+{
+    begin(32 * MB, "memory_limit=16m", NULL);
+    flash_rig_put(&r, 0, 2500, LEN);
+    cr_assert(store_set_limit(n.node->store, 6 * MB));
+    for (int i = 0; i < 20; i++) {
+        (void)store_tick(n.worker->ctx, 100000);
+        flash_rig_pass(&r, SEC);
+        flash_rig_settle(&r);
+    }
+    cr_expect_lt(metric(M_CURR_BYTES), 6 * MB);
+    cr_expect_eq(flash_rig_count(&r, 0, 2500), 2500);
+}
+
 Test(flash_writer, claimed_value_is_not_written_again_and_again)
 {
     struct store_hit h;
