@@ -260,7 +260,9 @@ run_check(const struct run_options *w)
     }
 #endif
     count += run_mixed(w, seed, most,
-                       limit ? UINT64_MAX : SEEDS_DEFAULT - (count < SEEDS_DEFAULT ? count : SEEDS_DEFAULT),
+                       limit                   ? UINT64_MAX
+                       : count < SEEDS_DEFAULT ? SEEDS_DEFAULT - count
+                                               : 0,
                        &figures);
     flash.flash = true;
     count += run_mixed(&flash, seed, FLASH_SECONDS, UINT64_MAX, &figures);

@@ -26,7 +26,7 @@ struct flash_load {
     bool is_damaged; /* some records are missing */
 };
 
-/* Decides what a start trusts.  last: the header of the run whose map this is; NULL: the map is
+/* Decides what a start trusts.  last: the header of this map's run; NULL: the map is
  * new.  The caller may add is_stopping. */
 struct flash_load flash_load_plan(const struct flash_header *last, enum flash_owner owner,
                                   const struct live_map *map);

@@ -6,10 +6,10 @@
 #include "fault_plan.h"
 #include "sim_device.h"
 
-#define FILLER_KEYS 1000u /* in a run, after the memory is full */
+#define FILLER_KEYS   1000u /* in a run, after the memory is full */
 #define EXPIRING_KEYS 6000u /* in a run with an update */
-#define UPDATED_MAX 4u /* nodes */
-#define MIB         (UINT64_C(1) << 20)
+#define UPDATED_MAX   4u    /* nodes */
+#define MIB           (UINT64_C(1) << 20)
 
 static unsigned
 pick(struct rng *r, unsigned limit)

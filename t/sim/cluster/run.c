@@ -319,7 +319,8 @@ run_talk(struct run *r)
     }
     r->background = (struct background){ .host = r->hosts, .hosts = r->host_count,
                                          .expiring = r->plan.expiring, .filling = r->plan.filling };
-    background_start(&r->background, (r->plan.small_memory ? 1 : 2) * FILL_BYTES / r->plan.replicas);
+    background_start(&r->background,
+                     (r->plan.small_memory ? 1 : 2) * FILL_BYTES / r->plan.replicas);
     run_flash_start(r);
     run_start_faults(r);
     timer_set(&r->world, &r->look, r->world.now);

@@ -51,7 +51,7 @@ void run_flash_on_started(struct run *r, struct host *h);
 void run_flash_on_loaded(void *arg, struct host *h);
 /* After the last count: fails the run if a node that returned alone has copied what it had. */
 void run_flash_check_copies(struct run *r);
-/* Returns the host whose flash thread is running, or NULL. */
+/* Returns the host that runs its flash thread now, or NULL. */
 struct host *flash_probe_caller(void);
 /* True if the host may evict although the plan gives it room. */
 bool flash_probe_may_evict(const struct host *h);
