@@ -33,8 +33,9 @@ def tables(run: harness.Settings) -> page.Tables:
         node.settle()
         with node.server.conn() as conn:
             conn.ask(b"stats reset\r\n")
-        report = harness.load(run, node.server.port, *keys, "--no-prefill", "--gets", "70", "--rate",
-                              RATE, "--depth", "8", "--seconds", "1" if run.is_short else "60")
+        report = harness.load(run, node.server.port, *keys, "--no-prefill", "--gets", "70",
+                              "--rate", RATE, "--depth", "8",
+                              "--seconds", "1" if run.is_short else "60")
         rows = [["values on flash", node.stats()["extstore_objects_used"]],
                 ["resident memory, MB", page.number(node.server.status("VmRSS") / 1024)],
                 ["a request, microseconds: p50 / p99",

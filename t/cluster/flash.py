@@ -8,11 +8,12 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-import flash_commands
-import tap
-from cluster import Cluster
-from flash_files import MB, MEMORY, Files, fill, served, shared_memory_exists, stat, value
-from server import Server, program_exists, wait_until
+import flash_commands  # noqa: E402
+import tap  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from flash_files import (  # noqa: E402
+    MB, MEMORY, Files, fill, served, shared_memory_exists, stat, value)
+from server import Server, program_exists, wait_until  # noqa: E402
 
 SIZES = (500, 16000, 70000)
 

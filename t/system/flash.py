@@ -16,13 +16,14 @@ import threading
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-import certs
-import flash_commands
-import tap
-import web
-from datadirs import crash
-from flash_files import MB, MEMORY, Files, fill, served, shared_memory_exists, stat, value
-from server import DEADLINE, Conn, Server, exits, program_exists, wait_until
+import certs  # noqa: E402
+import flash_commands  # noqa: E402
+import tap  # noqa: E402
+import web  # noqa: E402
+from datadirs import crash  # noqa: E402
+from flash_files import (  # noqa: E402
+    MB, MEMORY, Files, fill, served, shared_memory_exists, stat, value)
+from server import DEADLINE, Conn, Server, exits, program_exists, wait_until  # noqa: E402
 
 SIZE = 16000
 
