@@ -47,6 +47,30 @@ restarts_add(struct plan *p, struct rng *r)
     }
 }
 
+/* A node ends again before the others have confirmed what it has restored. */
+static void
+relapse_add(struct plan *p, struct rng *r)
+{
+    struct fault *first = fault_add(p, r, pick(r, 3) ? FAULT_CRASH : FAULT_LEAVE, 2);
+    struct fault *second = fault_add(p, r, pick(r, 2) ? FAULT_CRASH : FAULT_LEAVE, 2);
+
+    if (first && second) {
+        first->at /= 2;
+        first->span += 2 * USEC_PER_SEC; /* a stop gets that long anyway */
+        second->a = first->a;
+        second->at = first->at + first->span + 2 + (usec_t)rng_below(r, 30 * USEC_PER_MSEC);
+    }
+}
+
+/* Nodes then hold values for each other, and drop some of them. */
+static void
+large_reads_add(struct plan *p)
+{
+    p->large = 200000;
+    p->depth = 40;
+    p->slow_users = p->hanging_users = true;
+}
+
 /* Restarts one node after the other, mostly without a data directory, beside few other faults. */
 static void
 update_add(struct plan *p, struct rng *r)
@@ -113,6 +137,11 @@ plan_add_flash(struct plan *p, uint64_t seed, bool takes_faults)
         update_add(p, &r);
     } else if (takes_faults && restarts) {
         restarts_add(p, &r);
+    }
+    if (takes_faults && seed % 10 == 9) {
+        relapse_add(p, &r);
+    } else if (takes_faults && seed % 10 == 4 && p->faults > 0) {
+        large_reads_add(p);
     }
     unsigned filling = FILLER_KEYS / ((unsigned)(plan_busy_time(p) / USEC_PER_SEC) + 1);
 

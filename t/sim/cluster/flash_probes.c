@@ -272,13 +272,14 @@ run_flash_count(struct host *h, struct run_flash_figures *f)
 }
 
 void
-run_flash_on_end(struct run *r, struct host *h)
+run_flash_on_closed(void *arg, struct host *h)
 {
+    struct run *r = arg;
     struct run_flash_past *past = &r->flash.past[h->index];
     uint64_t later;
     uint32_t at;
 
-    if (!h->flash) {
+    if (run_current != r) {
         return;
     }
     run_flash_count(h, &r->flash.figures);

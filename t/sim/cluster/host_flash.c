@@ -34,10 +34,15 @@ map_copy(const struct live_map *map)
 /* The thread still runs to the end of its step, so that it frees its memory. It changes neither
  * the file nor the map that the next start finds. */
 static void
-process_kill(struct host_flash *f)
+process_end(struct host_flash *f, bool keeps_map)
 {
+    bool has_loaded = f->state != THREAD_LOADS;
+
     f->state = THREAD_IS_KILLED;
-    f->kept = map_copy(f->map);
+    f->kept = keeps_map ? map_copy(f->map) : NULL;
+    if (has_loaded) {
+        f->host->ops->closed(f->host->ops->arg, f->host);
+    }
 }
 
 static void
@@ -117,7 +122,7 @@ io_await(struct host_flash *f, size_t bytes)
     if (f->state == THREAD_WORKS) {
         thread_pause(f, latency);
     } else if (f->io_left > 0 && --f->io_left == 0) {
-        process_kill(f);
+        process_end(f, true);
     } else if (f->state == THREAD_ENDS) {
         f->lag += latency < USEC_PER_MSEC ? latency : USEC_PER_MSEC;
     }
@@ -317,7 +322,7 @@ host_flash_open(struct host *h)
     if (!f) {
         return true;
     }
-    f->state = THREAD_SLEEPS;
+    f->state = THREAD_LOADS;
     f->lag = 0;
     f->is_pressed = false;
     f->io_left = h->may_die_twice && rng_below(&f->device.rng, KILLED_ONE_IN) == 0
@@ -338,6 +343,7 @@ host_flash_open(struct host *h)
               (unsigned long long)f->load.values, (int)f->load.trust, f->load.is_damaged);
     sim_need(f->load.ring.len == 0 || buf_add(&f->ring, f->load.ring.ptr, f->load.ring.len));
     f->io_left = 0;
+    f->state = THREAD_SLEEPS;
     f->thread = coroutine_new(thread_main, f);
     host_flash_wake(h);
     return true;
@@ -435,17 +441,13 @@ host_flash_end(struct host *h, enum host_end how)
     }
     timer_stop(h->world, &f->resume);
     f->has_saved = false;
-    if (how != HOST_STOPS || sim_device_hangs(&f->device)) { /* then the stop's deadline ends it */
-        process_kill(f);
-    } else {
+    if (how == HOST_STOPS && !sim_device_hangs(&f->device)) { /* else its deadline kills it */
         f->state = THREAD_ENDS;
         thread_join(f);
         file_save(f);
-        f->kept = f->kept ? f->kept : map_copy(f->map);
     }
-    if (how == HOST_LOSES_POWER) {
-        free(f->kept);
-        f->kept = NULL;
+    if (f->state != THREAD_IS_KILLED) {
+        process_end(f, how != HOST_LOSES_POWER);
     }
 }
 

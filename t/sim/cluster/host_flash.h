@@ -33,7 +33,7 @@ struct host_flash {
     struct buf ring;  /* to save */
     struct coroutine *thread;
     struct timer resume;
-    enum { THREAD_SLEEPS, THREAD_WORKS, THREAD_ENDS, THREAD_IS_KILLED } state;
+    enum { THREAD_LOADS, THREAD_SLEEPS, THREAD_WORKS, THREAD_ENDS, THREAD_IS_KILLED } state;
     bool is_woken;
     bool is_pressed;         /* its next step moves some keys of the history; see flash_probes.c */
     usec_t lag;              /* that the save has taken */
@@ -54,7 +54,7 @@ void host_flash_end(struct host *h, enum host_end how);
 /* These free the process's memory: the first before node_free(), the second after it. */
 void host_flash_stop(struct host *h);
 void host_flash_close(struct host *h);
-/* After host_flash_end(): true if the next start will serve the stubs without a confirmation. */
+/* Once the file is left: true if the next start will serve the stubs without a confirmation. */
 bool host_flash_will_trust(const struct host *h);
 
 /* Keeps membership's ring for a clean stop. */

@@ -294,17 +294,12 @@ void
 run_on_end(void *arg, struct host *h, bool in_peace)
 {
     struct run *r = arg;
-
-    if (run_current != r) {
-        return;
-    }
-    run_flash_on_end(r, h);
     /* A node that stops in time in an otherwise healthy cluster has handed its records over. */
     bool has_handed_over = in_peace && !partition_log_are_apart(&r->history.sides) &&
                            r->world.now - h->leaving_at < plan_drain_timeout(&r->plan) &&
                            !plan_has_churn(&r->plan, !r->plan.halt && !r->plan.outage);
 
-    if (r->plan.nodes > 1 && !has_handed_over) {
+    if (run_current == r && r->plan.nodes > 1 && !has_handed_over) {
         memory_lose(r, h, in_peace);
     }
 }

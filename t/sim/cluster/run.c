@@ -206,7 +206,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
     r->ops = (struct host_ops){
         .arg = r, .ring = run_on_ring, .frame = run_on_frame, .end = run_on_end,
         .saved = run_on_saved, .started = run_on_started, .loaded = run_flash_on_loaded,
-        .discards = run_on_discard
+        .closed = run_flash_on_closed, .discards = run_on_discard
     };
     for (unsigned i = 0; i < r->host_count; i++) {
         struct host *h = &r->host[i];

@@ -41,8 +41,8 @@ void run_flash_start(struct run *r);
 void run_flash_fini(struct run *r);
 /* Adds the figures of a process, and checks them. */
 void run_flash_count(struct host *h, struct run_flash_figures *f);
-/* Notes the records of a process that ends, and adds the stubs that outlive it to run.saved. */
-void run_flash_on_end(struct run *r, struct host *h);
+/* host_ops callback: notes the process's records, and adds the stubs that stay to run.saved. */
+void run_flash_on_closed(void *arg, struct host *h);
 /* Notes the stubs that a snapshot skips. */
 void run_flash_on_saved(struct run *r, struct host *h);
 /* Adds the restored records to run.applied. */

@@ -50,6 +50,8 @@ struct host_ops {
     void (*started)(void *arg, struct host *h);
     /* With flash: this host has loaded its file, before it reads its snapshot. */
     void (*loaded)(void *arg, struct host *h);
+    /* With flash: this host's process changes its file no more. end() follows. */
+    void (*closed)(void *arg, struct host *h);
     /* With flash: this host is about to give up the records that its clean stop had saved. */
     void (*discards)(void *arg, struct host *h);
     /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
