@@ -42,6 +42,7 @@ class Settings(NamedTuple):
     rounds: int
     seconds: float  # of a round
     is_short: bool  # small caches and few of the slow rows: the figures mean nothing
+    peers: tuple[str, ...] = ()  # command lines of further servers
 
     @property
     def ours(self) -> str:

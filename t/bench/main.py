@@ -9,6 +9,7 @@ the slow rows. Variables of the environment:
     BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
     BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist and flash
     BENCH_ARGS     options of compression.py; the page is then left alone
+    BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port
     MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER REDIS    the programs
 """
 
@@ -88,6 +89,7 @@ COMPARISONS = {
     "flash": Comparison([extstore.tables, flash_large.tables], ["flash", "flash large"], rounds=1,
                         seconds=0),
     "cluster": Comparison([three.proxy_tables], ["cluster"], beside_proxy),
+    "sharded": Comparison([three.sharded_tables], []),
     "gateway": Comparison([gateway.proxy_tables, gateway.idle_tables, gateway.many_tables],
                           ["gateway", "gateway idle", "gateway many"], beside_proxy),
     "copies": Comparison([three.copies_tables], ["copies", "copies round trips"], alone),
@@ -154,8 +156,9 @@ def read_settings(comparison: Comparison, is_short: bool) -> Settings:
         rounds = seconds = 0
     if not (rounds > 0 and seconds > 0):
         raise harness.Failed("BENCH_ROUNDS and BENCH_SECONDS must be positive numbers")
+    peers = os.environ.get("BENCH_PEERS", "").split(";")
     return Settings(os.environ.get("BENCH_ONLY", ""), rounds, seconds if comparison.seconds else 0,
-                    is_short)
+                    is_short, tuple(filter(None, map(str.strip, peers))))
 
 
 def run(name: str, is_short: bool) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 import statistics
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Sequence
 
 import harness
 import page
@@ -66,7 +66,8 @@ NULLS = Group("-t 1 -m 1024", "--keys 100000 --value-size 32", [
 ])
 
 
-def compare(settings: Settings, group: Group, other: str) -> dict[str, Any]:
+def compare(settings: Settings, group: Group, other: str,
+            peers: Sequence[str] = ()) -> dict[str, Any]:
     """Returns the reports of "magpie-bench compare" on the group's selected loads, by name."""
     loads = harness.chosen(settings, group.loads)
     if not loads:
@@ -80,19 +81,21 @@ def compare(settings: Settings, group: Group, other: str) -> dict[str, Any]:
     user = "-u root" if os.geteuid() == 0 else ""
     for program in (settings.ours, other):
         command += ["--", "%s %s %s" % (program, user, group.server)]
+    for peer in peers:
+        command += ["--", peer]
     return {found["name"]: found for found in json.loads(harness.output(*command))["loads"]}
 
 
-def ratio(found: Any, figure: str) -> str:
-    """Returns a cell with the ratio of a figure."""
-    rounds = found["ratios"][0][figure]
+def ratio(found: Any, figure: str, other: int = 0) -> str:
+    """Returns a cell with the ratio of a figure, of magpied to one of the other servers."""
+    rounds = found["ratios"][other][figure]
     if rounds["median"] is None:
         return "-"
     return page.spread([rounds["min"], rounds["median"], rounds["max"]])
 
 
 def both(found: Any, figure: str) -> str:
-    """Returns a cell with the figure of both servers."""
+    """Returns a cell with the figure of each server."""
     return " / ".join(page.number(server[figure]["median"]) for server in found["servers"])
 
 
@@ -120,6 +123,23 @@ def null_table(reports: dict[str, Any]) -> list[str]:
         for name, found in reports.items()])
 
 
+def peers_table(settings: Settings) -> list[str]:
+    """Returns magpied beside memcached and the peers, under loads that need only get and set."""
+    reports = {}
+    for group in GROUPS if settings.peers else []:
+        plain = [row for row in group.loads if not {"--protocol", "--mix", "--idle"}
+                 & set(row.options.split())]
+        reports.update(compare(settings, group._replace(loads=plain), settings.theirs,
+                               settings.peers))
+    names = ["memcached", *(os.path.basename(peer.split()[0]) for peer in settings.peers)]
+    return page.table(
+        ["load", *("CPU, ratio to " + name for name in names), "CPU, us an operation", "p50, us",
+         "p99, us"],
+        [[name, *(ratio(found, CPU, other) for other in range(len(names))),
+          *(both(found, figure) for figure in (CPU, "p50_usec", "p99_usec"))]
+         for name, found in reports.items()])
+
+
 def reads_table(settings: Settings) -> list[str]:
     """Returns what a read costs a thread alone, and beside another that reads the same keys."""
     if settings.only not in READS:
@@ -137,5 +157,6 @@ def tables(settings: Settings) -> page.Tables:
     for group in GROUPS:
         reports.update(compare(settings, group, settings.theirs))
     return {"speed": speed_table(reports),
+            "peers": peers_table(settings),
             "null": null_table(compare(settings, NULLS, settings.ours)),
             "reads": reads_table(settings)}

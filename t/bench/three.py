@@ -1,4 +1,4 @@
-"""Compares clusters of three nodes: with a proxy, with copies, and with encryption.
+"""Compares clusters of three nodes: with a proxy, with sharding, with copies, and with encryption.
 
 A third of the clients connects to each node, so two of three commands are forwarded. CPU is that
 of all server processes together, the proxy included.
@@ -47,6 +47,8 @@ PROXY_LOADS = [load(*LONE_GET, 17)] + [load(*kind, connections) for kind in (GET
 PROXY_COLUMNS = {"CPU, ratio": ratio("cpu"), "CPU, us an operation": medians("cpu"),
                  "operations/s, ratio": ratio("rate"), "p50, us": medians("p50"),
                  "p99, us": medians("p99")}
+
+SHARDED_LOADS = [load(*LONE_GET, 17), load(*LONE_SET, 17)]
 
 COPIES_LOADS = [load(*SET, 4), load(*LONE_SET, 17), load(*GET, 4)]
 COPIES_COLUMNS = {"CPU, ratio at level one": ratio("cpu", 1, 0), "at level all": ratio("cpu", 2, 0),
@@ -117,14 +119,34 @@ class Proxied:
             return False
 
 
-Side = Union[Nodes, Proxied]
+class Sharded:
+    """Three memcached, each with its own clients and a third of the keys."""
+
+    keys = ("--keys", "33333")
+
+    def __init__(self, settings: Settings) -> None:
+        with contextlib.ExitStack() as stack:
+            servers = [stack.enter_context(server.Server(*OPTIONS, program=settings.theirs))
+                       for _ in range(NODES)]
+            self.close = stack.pop_all().close
+        self.ports = [one.port for one in servers]
+        self.pids = [one.pid for one in servers]
+
+
+Side = Union[Nodes, Proxied, Sharded]
+
+
+def keys_of(side: Side) -> tuple[str, ...]:
+    """Returns the options for the keys that the clients of one port use."""
+    return KEYS + Sharded.keys if isinstance(side, Sharded) else KEYS
 
 
 def measure(settings: Settings, row: Load, side: Side, _: int) -> Figures:
     """Runs one round of a load, with one process for each port."""
     before = harness.cpu_seconds(side.pids)
-    running = [harness.start_load(settings, port, *KEYS, "--seconds", str(settings.seconds),
-                                  "--no-prefill", "--seed", str(number + 1), *row.options.split())
+    running = [harness.start_load(settings, port, *keys_of(side), "--seconds",
+                                  str(settings.seconds), "--no-prefill", "--seed", str(number + 1),
+                                  *row.options.split())
                for number, port in enumerate(side.ports)]
     reports = [json.loads(harness.finish(process)) for process in running]
     used = harness.cpu_seconds(side.pids) - before
@@ -139,8 +161,9 @@ def measure(settings: Settings, row: Load, side: Side, _: int) -> Figures:
 def compare(settings: Settings, loads: list[Load], sides: list[Side]) -> dict[str, Rounds]:
     """Stores every key on each side, and returns the rounds of each load."""
     for side in sides:
-        harness.load(settings, side.ports[0], *KEYS, "--seconds", "0.1", "--connections", "8",
-                     "--gets", "100")
+        for port in side.ports if isinstance(side, Sharded) else side.ports[:1]:
+            harness.load(settings, port, *keys_of(side), "--seconds", "0.1", "--connections", "8",
+                         "--gets", "100")
     return {row.name: harness.in_turns(settings, row.name, sides,
                                        functools.partial(measure, settings, row)) for row in loads}
 
@@ -152,6 +175,15 @@ def proxy_tables(settings: Settings) -> page.Tables:
         return {}
     with harness.pinned([lambda: Nodes(settings, replicas=1), lambda: Proxied(settings)]) as sides:
         return {"cluster": harness.table("load", PROXY_COLUMNS, compare(settings, loads, sides))}
+
+
+def sharded_tables(settings: Settings) -> page.Tables:
+    """Compares a default cluster with three memcached that the clients shard."""
+    loads = harness.chosen(settings, SHARDED_LOADS)
+    if not loads:
+        return {}
+    with harness.pinned([lambda: Nodes(settings), lambda: Sharded(settings)]) as sides:
+        return {"sharded": harness.table("load", PROXY_COLUMNS, compare(settings, loads, sides))}
 
 
 def keys_tables(settings: Settings) -> page.Tables:

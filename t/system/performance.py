@@ -112,6 +112,15 @@ def word_selects_rows_and_leaves_the_page():
     tap.is_(bench("memcached", BENCH_ONLY="nonsense")[0], 2, "no such row")
 
 
+def peers_get_a_column_each():
+    if not shutil.which("memcached"):
+        tap.skip("peers", "there is no memcached")
+        return
+    peer = "%s -u root -l 127.0.0.1 -p {port}" % PROGRAM
+    code, out, _ = bench("memcached", BENCH_ONLY="get of 4 KiB", BENCH_PEERS=peer + "; " + peer)
+    tap.is_((code, out.count("| CPU, ratio to magpied")), (0, 2), "two peers", out)
+
+
 def failed_comparison_does_not_stop_the_next():
     def others(text):
         return page.replaced(page.replaced(text, "keys", []), "keys circumstances", [])
@@ -138,5 +147,5 @@ def bad_input_is_refused_before_the_run():
 if __name__ == "__main__":
     program_exists()
     tap.run((markers, each_marker_has_one_comparison, sides_take_turns,
-             word_selects_rows_and_leaves_the_page, failed_comparison_does_not_stop_the_next,
-             bad_input_is_refused_before_the_run))
+             word_selects_rows_and_leaves_the_page, peers_get_a_column_each,
+             failed_comparison_does_not_stop_the_next, bad_input_is_refused_before_the_run))
