@@ -120,7 +120,7 @@ AC_SUBST([HARDEN_LDFLAGS])
 
 # --- what it stands on ------------------------------------------------------
 
-have_probes=no have_sasl=no have_seccomp=no have_zstd=no
+have_probes=no have_sasl=no have_seccomp=no have_uring=no have_zstd=no
 
 AC_SEARCH_LIBS([pthread_create], [pthread], [],
     [AC_MSG_ERROR([no POSIX threads])])
@@ -192,6 +192,16 @@ AS_IF([test "$with_zstd" != no],
         [AS_IF([test "$with_zstd" = yes],
             [AC_MSG_ERROR([libzstd is missing (Debian: apt-get install libzstd-dev)])])])])
 
+# One system call for the reads, and one for the writes, of many connections.
+AC_ARG_WITH([uring],
+    [AS_HELP_STRING([--without-uring], [no batched system calls, which need liburing])],
+    [], [with_uring=auto])
+AS_IF([test "$with_uring" != no],
+    [PKG_CHECK_MODULES([URING], [liburing >= 2.3],
+        [AC_DEFINE([MAGPIE_URING], [1], [There is liburing.]) have_uring=yes],
+        [AS_IF([test "$with_uring" = yes],
+            [AC_MSG_ERROR([liburing is missing (Debian: apt-get install liburing-dev)])])])])
+
 # Marks for tracers.
 AC_ARG_ENABLE([probes],
     [AS_HELP_STRING([--disable-probes], [no marks for tracers (USDT), which need sys/sdt.h])],
@@ -250,6 +260,8 @@ MAGPIE_LEFT_OUT([test "$have_sasl" != yes], [Cyrus SASL users for -S],
     [libsasl2-dev], [$with_sasl], [--without-sasl])
 MAGPIE_LEFT_OUT([test "$have_zstd" != yes], [compression of items],
     [libzstd-dev], [$with_zstd], [--without-zstd])
+MAGPIE_LEFT_OUT([test "$have_uring" != yes], [batched system calls (io_uring)],
+    [liburing-dev], [$with_uring], [--without-uring])
 MAGPIE_LEFT_OUT([test "$have_probes" != yes], [USDT probes],
     [systemtap-sdt-dev], [$enable_probes], [--disable-probes])
 MAGPIE_LEFT_OUT([test $SCDOC = no], [man pages], [scdoc])

@@ -69,6 +69,7 @@ server_reserved_fds(const struct settings *s)
 {
     size_t reserved = PROCESS_RESERVED_FDS(s->net.threads);
 
+    reserved += s->net.io_uring ? (size_t)s->net.threads : 0;
     /* Two families are usual; the reserve has room for some more. */
     reserved += settings_has_udp(s) ? 2 * (size_t)s->net.threads : 0;
     /* The event loops of the handshake threads. */
@@ -287,6 +288,7 @@ server_start(struct server *srv)
         .peer_auth = srv->peer_auth,
         .count = (unsigned)srv->settings->net.threads,
         .tls = srv->certs != NULL,
+        .rings = &srv->rings,
         .udp = &srv->udp,
     };
     struct persist_config persist = {
@@ -344,6 +346,7 @@ server_stop(struct server *srv)
     maintenance_stop(srv->maintenance); /* it wakes workers */
     worker_threads_stop(srv->workers, srv->graceful);
     srv->workers = NULL;
+    worker_rings_close(&srv->rings);
     udp_close(&srv->udp);
     if (srv->loop.ev != NULL) {
         server_events_unwatch_signals(srv);
@@ -393,6 +396,7 @@ server_run(struct settings *settings)
     server_note_files(settings);
     code = startup_prepare(&srv.startup, server_reserved_fds(settings));
     if (code == 0) {
+        worker_rings_open(&srv.rings, settings);
         code = server_build(&srv);
     }
     if (code == 0) {

@@ -6,6 +6,7 @@
 #pragma once
 #include "daemon/client/acceptor.h"
 #include "daemon/client/udp.h"
+#include "daemon/client/worker_rings.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/gateway_io.h"
@@ -43,6 +44,7 @@ struct server {
     struct cluster_io     *gossip; /* NULL: standalone node, or a gateway */
     struct gateway_io     *gateway; /* NULL: it is none */
     struct http           *http;   /* NULL: HTTP is off */
+    struct worker_rings    rings;
     struct worker_threads *workers;
     struct cyrus          *cyrus;  /* NULL: Cyrus SASL is not used */
     struct maintenance    *maintenance;

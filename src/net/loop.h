@@ -23,8 +23,11 @@ struct loop_job {
     void (*run)(struct loop_job *job);
 };
 
+struct stream_batch;
+
 struct loop {
     struct ev_loop *ev;
+    struct stream_batch *batch; /* NULL: each stream makes its own system calls */
     usec_t          now; /* cached time of this iteration */
     /* Called before the first event, with clock_now().  Returns the time to cache.  May be NULL. */
     usec_t (*turn)(void *arg, usec_t now);

@@ -1,6 +1,8 @@
 #define _GNU_SOURCE /* struct tcp_info in musl */
 #include "net/stream.h"
 #include "net/listener.h"
+#include "net/stream_batch.h"
+#include "net/stream_impl.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -28,6 +30,9 @@ stream_close(struct stream *s, enum stream_end why)
 {
     struct tls *tls = s->tls;
 
+    if (s->loop->batch != NULL) {
+        stream_batch_remove(s->loop->batch, s);
+    }
     loop_cancel(&s->job);
     ev_io_stop(s->loop->ev, &s->io);
     if (tls != NULL) {
@@ -62,13 +67,12 @@ stream_refused(struct stream *s)
     if (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS) {
         return STREAM_LEFT;
     }
-    s->error = errno;
+    s->error = (int16_t)errno;
     return STREAM_BROKEN;
 }
 
-/* Shortens *count spans to at most max bytes; returns their bytes. */
-static size_t
-spans_trim(struct iovec *iov, int *count, size_t max)
+size_t
+stream_trim_spans(struct iovec *iov, int *count, size_t max)
 {
     size_t total = 0;
 
@@ -100,7 +104,7 @@ stream_send(struct stream *s)
 
             return gone < 0 ? stream_refused(s) : gone > 0 ? STREAM_EMPTY : STREAM_LEFT;
         }
-        total = spans_trim(iov, &count, budget);
+        total = stream_trim_spans(iov, &count, budget);
         n = channel_send(&c, iov, count);
         if (n < 0) {
             if (errno == EINTR) {
@@ -144,7 +148,7 @@ stream_must_read(const struct stream *s)
 {
     struct channel c = stream_channel(s);
 
-    return !s->eof && (s->draining || channel_has_more(&c));
+    return !s->eof && (s->draining || s->has_input || channel_has_more(&c));
 }
 
 /* After a flush: decides which events to wait for. */
@@ -184,7 +188,24 @@ stream_settle(struct stream *s, enum stream_flushed flushed)
 static void
 stream_turn_end(struct stream *s)
 {
-    stream_settle(s, stream_flush(s));
+    if (s->loop->batch == NULL || !stream_batch_add_sender(s->loop->batch, s)) {
+        stream_settle(s, stream_flush(s));
+    } else if (!s->ops->park(s->arg)) {
+        stream_close(s, STREAM_NOMEM);
+    }
+}
+
+void
+stream_turn_sent(struct stream *s, ssize_t result)
+{
+    if (result < 0 && result != -EINTR) {
+        errno = (int)-result;
+        if (stream_refused(s) == STREAM_BROKEN) {
+            stream_close(s, STREAM_RESET);
+            return;
+        }
+    }
+    stream_settle(s, result == 0 ? STREAM_EMPTY : stream_flush(s));
 }
 
 /* Reads once.  False if there was no input or the stream is closed; the caller must return. */
@@ -206,7 +227,8 @@ stream_read(struct stream *s)
         }
         return false;
     }
-    n = channel_recv(&c, space.iov_base, space.iov_len);
+    n = s->has_input ? stream_batch_take(s->loop->batch, s, space)
+                     : channel_recv(&c, space.iov_base, space.iov_len);
     if (n > 0) {
         s->ops->rx(s->arg, (size_t)n, s->loop->now);
         return true;
@@ -226,7 +248,7 @@ stream_read(struct stream *s)
         stream_turn_end(s);
         return false;
     }
-    s->error = errno;
+    s->error = (int16_t)errno;
     stream_close(s, STREAM_RESET);
     return false;
 }
@@ -250,7 +272,7 @@ stream_handshake(struct stream *s)
         return true;
     }
     if (result == 0 || errno != EAGAIN) {
-        s->error = result == 0 ? ECONNRESET : errno;
+        s->error = (int16_t)(result == 0 ? ECONNRESET : errno);
         stream_close(s, STREAM_RESET);
     } else if (s->draining) {
         stream_close(s, STREAM_DONE);
@@ -262,8 +284,7 @@ stream_handshake(struct stream *s)
     return false;
 }
 
-/* Does the stream's work for one loop iteration. */
-static void
+void
 stream_turn(struct stream *s, int events)
 {
     if (stream_is_shaking(s) && !stream_handshake(s)) {
@@ -291,10 +312,17 @@ static void
 stream_on_event(struct ev_loop *ev, struct ev_io *w, int events)
 {
     struct stream *s = w->data;
+    struct loop *loop = s->loop;
 
     (void)ev;
-    if (s->job.prev == NULL) { /* else it has yielded, and runs after the others */
+    if (s->job.prev != NULL) {
+        return; /* it has yielded, and runs after the others */
+    }
+    if (loop->batch == NULL) {
         stream_turn(s, events);
+    } else if (events != EV_READ || !stream_batch_add_reader(loop->batch, s)) {
+        stream_turn(s, events);
+        stream_batch_flush(loop); /* its owner may have pushed other streams */
     }
 }
 
@@ -348,7 +376,7 @@ stream_drain(struct stream *s)
 void
 stream_fail(struct stream *s, int error)
 {
-    s->error = error;
+    s->error = (int16_t)error;
     stream_close(s, STREAM_RESET);
 }
 

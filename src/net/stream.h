@@ -4,6 +4,7 @@
  * The stream owns the channel and schedules reads and writes; the owner's callbacks implement the
  * protocol.  A loop iteration usually costs one recv() and one send(): replies are written right
  * after the read, EV_WRITE is used only after a short write, and no read is made just for EAGAIN.
+ * Streams that are ready together share these system calls if the loop has a stream_batch.h.
  *
  * Backpressure: while output is pending, the stream reads only if wants_more().  A client can thus
  * write a long pipeline before reading, up to the owner's limit.
@@ -20,6 +21,7 @@
 #include "net/loop.h"
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/uio.h>
 
 /* Why a stream ended. */
@@ -58,6 +60,14 @@ struct stream_ops {
     /* True if unsent bytes hold scarce memory: the kernel then takes them beyond
      * LISTENER_UNSENT_MAX, as far as its send buffer allows.  May be NULL. */
     bool (*must_spill)(void *arg);
+    /* True if rx_space() would now offer STREAM_BATCH_BYTES (stream_batch.h).  May be NULL. */
+    bool (*may_batch_rx)(void *arg);
+    /* True if there is short output, which park() can keep at little cost.  May be NULL. */
+    bool (*may_batch_tx)(void *arg);
+    /* Shows batched input before the turns of other streams, so that the owner can prefetch
+     * memory.  A result other than 0 is passed to prefetch() a little later.  Both may be NULL. */
+    uint64_t (*preview)(void *arg, struct slice input);
+    void (*prefetch)(void *arg, uint64_t hint);
 };
 
 /* One per connection, so keep it small.  Zeroed: not started. */
@@ -68,7 +78,10 @@ struct stream {
     const struct stream_ops *ops;
     void *arg;
     struct loop_job job; /* queued while has_work() */
-    int error;           /* errno for STREAM_RESET, else 0; EPROTO: TLS error */
+    int16_t error;       /* errno for STREAM_RESET, else 0; EPROTO: TLS error */
+    uint8_t reader;      /* its place among the readers of the loop's batch, from 1; 0: none */
+    uint8_t sender;      /* ... among the senders */
+    bool has_input;      /* the batch has read bytes that rx() has not got yet */
     bool eof;            /* rx_end() was called */
     bool draining;       /* ends as soon as nothing is left to read or send */
     bool spilling;       /* the kernel's limit is lifted, see must_spill() */

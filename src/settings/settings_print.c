@@ -379,7 +379,7 @@ enum stat_form {
     AS_FIXED, /* a constant */
 };
 
-/* In memcached's order. */
+/* In memcached's order, followed by the one key that it lacks. */
 static const struct stat_row {
     const char     *key;
     enum setting_id id;
@@ -463,6 +463,7 @@ static const struct stat_row {
     { "num_napi_ids", SETTING_napi_ids, AS_TYPE, NULL },
     { "memory_file", SETTING_memory_file, AS_NIL, NULL },
     { "client_flags_size", SETTINGS, AS_FIXED, "4" },
+    { "io_uring", SETTING_io_uring, AS_TYPE, NULL },
 };
 
 /* Numbers without suffix: bytes are bytes, times are in the unit of memcached's option. */

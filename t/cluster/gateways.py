@@ -92,7 +92,8 @@ def copy_leaves_before_the_reply():
     if not shutil.which("strace") or subprocess.run([*trace, "true"], check=False).returncode:
         tap.skip("the order of copy and reply", "strace does not work here")
         return
-    with Cluster(2, "-t", "1", under=[trace, ()]) as c, c.gateway() as gateway:
+    # strace does not show the bytes that go through a ring.
+    with Cluster(2, "-t", "1", under=[trace, ()], io_uring="no") as c, c.gateway() as gateway:
         key, = c.keys_of(0, 1)
         tap.ok(forwards(gateway), "the gateway forwards")
         tap.is_(gateway.once(b"ms %s 8 Oreply\r\nthe-copy\r\n" % key), b"HD Oreply\r\n", "a write")

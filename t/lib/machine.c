@@ -105,6 +105,16 @@ connect(int fd, const struct sockaddr *to, socklen_t size)
     return address_is_blocked(to) ? -1 : libc_connect(fd, to, size);
 }
 
+/* A ring would bypass the functions below, so this machine has no io_uring. */
+int
+io_uring_queue_init(unsigned entries, void *ring, unsigned flags)
+{
+    (void)entries;
+    (void)ring;
+    (void)flags;
+    return -ENOSYS;
+}
+
 ssize_t
 recv(int fd, void *bytes, size_t len, int flags)
 {

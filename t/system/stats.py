@@ -72,7 +72,8 @@ def keys(s):
         tap.is_(list(got), want, "names and order of stats")
         tap.is_(len(got), 92 if REFERENCE else 93, "how many")
         tap.is_([k for k in c.stats(b"settings") if not k.startswith(BUILT_IN)],
-                SETTINGS[:-1] if REFERENCE else SETTINGS, "names and order of stats settings")
+                SETTINGS[:-1] if REFERENCE else [*SETTINGS, "io_uring"],
+                "names and order of stats settings")
         tap.is_(c.ask(b"stats items\r\n", b"END\r\n"), b"END\r\n", "stats items of an empty cache")
         tap.is_(list(c.stats(b"slabs")), ["active_slabs", "total_malloced"],
                 "stats slabs of an empty cache")

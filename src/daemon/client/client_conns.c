@@ -1,5 +1,6 @@
 #include "daemon/client/client_conns.h"
 #include "base/log.h"
+#include "daemon/client/client_batch.h"
 #include "daemon/client/client_conn.h"
 #include "daemon/client/client_memory.h"
 #include "daemon/peer/link_io.h"
@@ -242,6 +243,10 @@ static const struct stream_ops client_ops = {
     .closed = client_closed,
     .shaken = client_shaken,
     .must_spill = client_must_spill,
+    .may_batch_rx = client_batch_may_rx,
+    .may_batch_tx = client_batch_may_tx,
+    .preview = client_batch_preview,
+    .prefetch = client_batch_prefetch,
 };
 
 /* -- one client ---------------------------------------------------------------------------- */

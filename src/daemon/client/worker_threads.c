@@ -9,11 +9,13 @@
 #include "daemon/client/udp.h"
 #include "daemon/client/verbose.h"
 #include "daemon/client/wallclock.h"
+#include "daemon/client/worker_rings.h"
 #include "daemon/flash/flash_port.h"
 #include "daemon/os/thread.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/relay.h"
 #include "net/mailbox.h"
+#include "net/stream_batch.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
 #include "node/core/worker.h"
@@ -207,18 +209,6 @@ thread_relieve(struct thread *t)
     }
 }
 
-/* Resumes the sessions that have finished waiting. */
-static void
-thread_push_woken(struct thread *t)
-{
-    struct session *s;
-
-    session_poll(t->worker);
-    while ((s = session_next_woken(t->worker)) != NULL) {
-        thread_push(s);
-    }
-}
-
 static void
 thread_drive_flash(struct thread *t)
 {
@@ -243,7 +233,8 @@ thread_turn_end(void *arg)
     if (t->worker->flash != NULL) {
         flash_port_receive(&t->flash);
     }
-    thread_push_woken(t);
+    session_poll(t->worker);
+    link_io_push_woken(&t->links);
     if (t->worker->login_state != NULL) {
         thread_ask_users(t);
     }
@@ -350,7 +341,7 @@ thread_init_links(struct thread *t)
 }
 
 static err_t
-thread_init(struct thread *t, struct worker_threads *all)
+thread_init(struct thread *t, struct worker_threads *all, struct uring *ring)
 {
     err_t e;
 
@@ -366,6 +357,9 @@ thread_init(struct thread *t, struct worker_threads *all)
     t->loop.rest = thread_rest;
     t->loop.arg = t;
     e = loop_init(&t->loop);
+    if (!e && ring != NULL) {
+        e = stream_batch_start(&t->loop, ring);
+    }
     if (e) {
         return e;
     }
@@ -412,7 +406,7 @@ worker_threads_start(const struct worker_threads_config *config, struct worker_t
     memset(w, 0, size);
     w->config = *config;
     for (unsigned i = 0; i < config->count && !e; i++) {
-        e = thread_init(&w->thread[i], w);
+        e = thread_init(&w->thread[i], w, config->rings->of[i]);
     }
     for (unsigned i = 0; i < config->count && !e; i++) {
         w->thread[i].started = thread_start(&w->thread[i].id, thread_main, &w->thread[i]);
@@ -498,6 +492,7 @@ thread_fini(struct thread *t)
     if (t->clients.loop != NULL) {
         client_conns_fini(&t->clients); /* likewise */
     }
+    stream_batch_stop(&t->loop);
     loop_fini(&t->loop);
 }
 

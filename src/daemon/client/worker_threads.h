@@ -14,6 +14,7 @@ struct node;
 struct peer_auth;
 struct read_pool;
 struct udp;
+struct worker_rings;
 struct worker_threads;
 
 struct worker_threads_config {
@@ -21,6 +22,7 @@ struct worker_threads_config {
     struct peer_auth *peer_auth; /* not owned; NULL: other nodes need no keys */
     unsigned     count; /* 1..NODE_WORKERS_MAX */
     bool         tls;   /* clients may use TLS: each worker gets a handshake thread */
+    const struct worker_rings *rings; /* not owned */
     struct udp  *udp;   /* its sockets are taken */
     struct read_pool *read_pool; /* not owned; NULL without flash.  ended() must stop it */
     /* The flash thread has work.  Called in a worker's thread. */

@@ -35,6 +35,8 @@ static const char *const always[] = {
     "bind", "listen", "accept", "accept4", "connect", "getsockname", "getpeername", "getsockopt",
     "setsockopt", "send", "sendto", "sendmsg", "sendmmsg", "recv", "recvfrom", "recvmsg",
     "recvmmsg", "recvmmsg_time64", "shutdown",
+    /* existing rings, which only send and receive (net/uring.h) */
+    "io_uring_enter",
     /* waiting */
     "epoll_create", "epoll_create1", "epoll_ctl", "epoll_wait", "epoll_pwait", "epoll_pwait2",
     "eventfd", "eventfd2", "signalfd", "signalfd4", "timerfd_create", "timerfd_settime",

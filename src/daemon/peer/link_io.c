@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "daemon/peer/peer_dial.h"
 #include "net/stream.h"
+#include "net/stream_batch.h"
 #include "node/core/worker.h"
 #include "node/peer/peers.h"
 #include "node/session/session.h"
@@ -119,17 +120,34 @@ wire_abort(struct wire *w)
 
 /* -- stream callbacks -------------------------------------------------------------------------- */
 
+/* Resumes the woken sessions.  The output of several waits for stream_batch_flush(). */
 static unsigned
 links_push_answered(struct link_io *all)
 {
-    struct session *s;
+    struct worker *worker = all->config.worker;
+    struct session *s = session_next_woken(worker);
     unsigned count = 0;
+    bool collected;
 
-    while ((s = session_next_woken(all->config.worker)) != NULL) {
+    if (s == NULL) {
+        return 0;
+    }
+    collected = stream_batch_collect(all->config.loop, true);
+    (void)stream_batch_collect(all->config.loop, collected || worker->queues.woken.first != NULL);
+    for (; s != NULL; s = session_next_woken(worker)) {
         all->config.push(s);
         count++;
     }
+    (void)stream_batch_collect(all->config.loop, collected);
     return count;
+}
+
+void
+link_io_push_woken(struct link_io *all)
+{
+    if (links_push_answered(all) > 0) {
+        stream_batch_flush(all->config.loop);
+    }
 }
 
 static struct iovec
@@ -231,6 +249,15 @@ wire_closed(void *arg, enum stream_end why)
     wire_end(w);
 }
 
+static bool
+wire_may_batch_tx(void *arg)
+{
+    const struct wire *w = arg;
+    size_t bytes = w->link->out.unsent;
+
+    return !w->over && !w->link->is_dirty && bytes > 0 && bytes <= STREAM_BATCH_BYTES;
+}
+
 static const struct stream_ops wire_ops = {
     .rx_space = wire_rx_space,
     .wants_more = wire_wants_more,
@@ -243,6 +270,8 @@ static const struct stream_ops wire_ops = {
     .park = wire_park,
     .is_over = wire_is_over,
     .closed = wire_closed,
+    .may_batch_rx = wire_wants_more,
+    .may_batch_tx = wire_may_batch_tx,
 };
 
 /* -- connecting -------------------------------------------------------------------------------- */
@@ -447,11 +476,13 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
 
 /* Sends pending output.  Returns the number of links that had some. */
 static unsigned
-links_flush(struct peers *p)
+links_flush(struct loop *loop, struct peers *p)
 {
     struct link *link;
     unsigned count = 0;
 
+    stream_batch_flush(loop); /* while the links are dirty, which holds back replies to nodes */
+    (void)stream_batch_collect(loop, p->dirty != NULL && p->dirty->dirty_next != NULL);
     while ((link = peers_next_dirty(p)) != NULL) {
         struct wire *w = link_driver(link);
 
@@ -460,6 +491,8 @@ links_flush(struct peers *p)
             count++;
         }
     }
+    (void)stream_batch_collect(loop, false);
+    stream_batch_flush(loop);
     return count;
 }
 
@@ -472,10 +505,11 @@ links_exchange(struct link_io *all, struct peers *p)
 
         if (round == ROUNDS_MAX) {
             /* Still busy: poll other events without blocking, then continue. */
+            stream_batch_flush(all->config.loop);
             loop_wake(all->config.loop);
             return;
         }
-        count += links_flush(p);
+        count += links_flush(all->config.loop, p);
         if (count == 0) {
             return;
         }

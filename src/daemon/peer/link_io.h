@@ -47,6 +47,8 @@ struct link_io {
 };
 
 void link_io_init(struct link_io *all, const struct link_io_config *config);
+/* Resumes the sessions that have finished waiting, also on a standalone node. */
+void link_io_push_woken(struct link_io *all);
 /* Ends a loop iteration: connects to new nodes, sends output and resumes answered sessions.
  * Does nothing on a standalone node. */
 void link_io_turn_end(struct link_io *all);

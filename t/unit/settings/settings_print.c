@@ -27,7 +27,8 @@ static const char settings_of_memcached[] =
     "ssl_enabled no\nssl_chain_cert (null)\nssl_key (null)\nssl_verify_mode 0\nssl_keyformat 1\n"
     "ssl_ciphers NULL\nssl_ca_cert NULL\nssl_wbuf_size 16384\nssl_session_cache no\n"
     "ssl_kernel_tls no\nssl_min_version tlsv1.2\nnum_napi_ids 0\n"
-    "memory_file (null)\nclient_flags_size 4\n";
+    "memory_file (null)\nclient_flags_size 4\n"
+    "io_uring yes\n"; /* our own, behind all others */
 
 static void
 start(void)

@@ -16,6 +16,7 @@
 #include <sys/ptrace.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -76,6 +77,8 @@ check_refused(void)
     CHECK(fails(setpriority(PRIO_PROCESS, (id_t)getpid(), 19))); /* any but 0 */
     CHECK(fails(socket(AF_PACKET, SOCK_RAW, 0)));
     CHECK(fails(prctl(PR_SET_DUMPABLE, 1, 0, 0, 0)));
+    CHECK(fails(syscall(SYS_io_uring_setup, 1, NULL)));
+    CHECK(fails(syscall(SYS_io_uring_register, -1, 0, NULL, 0)));
     CHECK(page != MAP_FAILED);
     CHECK(fails(mprotect(page, 4096, PROT_READ | PROT_EXEC)));
     CHECK(mmap(NULL, 4096, PROT_READ | PROT_WRITE | PROT_EXEC, MAP_PRIVATE | MAP_ANONYMOUS, -1,

@@ -1,0 +1,49 @@
+#include "daemon/client/client_batch.h"
+#include "daemon/client/client_conn.h"
+#include "daemon/client/key_guess.h"
+#include "net/stream_batch.h"
+#include "node/core/worker.h"
+#include "store/store.h"
+
+/* The batch's memory is outside the buffer budget, so it is used only while that has room. */
+bool
+client_batch_may_rx(void *arg)
+{
+    const struct client_conn *c = arg;
+    const struct worker *w = c->owner->worker;
+
+    return w->buffers.level == BUFFER_AMPLE && w->read_max >= STREAM_BATCH_BYTES &&
+           session_wants_more(c->session) && (client_is_peer(c) || !session_is_busy(c->session));
+}
+
+bool
+client_batch_may_tx(void *arg)
+{
+    const struct client_conn *c = arg;
+    size_t bytes = session_tx_bytes(c->session);
+
+    return bytes > 0 && bytes <= STREAM_BATCH_BYTES &&
+           c->owner->worker->buffers.level == BUFFER_AMPLE && !c->has_held &&
+           !session_has_work(c->session);
+}
+
+uint64_t
+client_batch_preview(void *arg, struct slice input)
+{
+    const struct client_conn *c = arg;
+    struct slice key = client_is_peer(c) ? (struct slice){ 0 } : key_guess(input);
+    uint64_t hash;
+
+    if (key.len == 0) {
+        return 0;
+    }
+    hash = store_hash(key);
+    store_prefetch_bucket(c->owner->worker->node->store, hash);
+    return hash;
+}
+
+void
+client_batch_prefetch(void *arg, uint64_t hash)
+{
+    store_prefetch_item(((struct client_conn *)arg)->owner->worker->node->store, hash);
+}
