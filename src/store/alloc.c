@@ -307,7 +307,8 @@ item_make_head(struct store_ctx *c, const struct store_spec *spec, uint32_t layo
         meta |= spec->value_len << ITEM_SIZE_SHIFT;
     }
     uint32_t head = meta_key_at(meta) + (uint32_t)spec->key.len;
-    bool whole = (size_t)head + spec->value_len <= s->table.item_max;
+    bool whole =
+        !(meta & ITEM_IS_BIG) || !slab_class_prefers_pieces(&s->table, head + spec->value_len);
     uint8_t id = s->table.classic
                      ? place_classic(c->store, spec, head, &whole)
                      : slab_class_for(&s->table, whole ? head + spec->value_len : head);

@@ -26,10 +26,8 @@ front_bytes(const struct store *s)
 }
 
 static void
-shape_of(const struct store *s, struct restart_shape *ret)
+shape_of(const struct store *s, const struct slab_class_table *t, struct restart_shape *ret)
 {
-    const struct slab_class_table *t = &s->slab.table;
-
     *ret = (struct restart_shape){
         .format = RESTART_FORMAT,
         .first = s->slab.first,
@@ -62,10 +60,12 @@ keep_sum(const struct restart_header *k)
 static bool
 shape_is_same(const struct store *s, const struct restart_shape *had, struct err_detail *why)
 {
+    struct slab_class_table table = s->slab.table;
     struct restart_shape now;
     const char *what = NULL;
 
-    shape_of(s, &now);
+    (void)slab_class_table_adopt(&table, had->classes.chunk);
+    shape_of(s, &table, &now);
     if (had->memory_limit != now.memory_limit) {
         (void)err_set(why, ERR_INVALID, "the memory limit (-m) was %llu MiB and is %llu MiB",
                       (unsigned long long)had->memory_limit >> 20,
@@ -163,7 +163,7 @@ keep_begin(struct store *s, struct err_detail *d)
 
     k->magic = RESTART_MAGIC;
     k->sum = 0;
-    shape_of(s, &k->shape);
+    shape_of(s, &s->slab.table, &k->shape);
     return vm_sync_file(k, sizeof *k) ? ERR_OK : err_set(d, ERR_IO, "cannot write to the file");
 }
 
@@ -238,6 +238,10 @@ store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
     }
     if (!ret->warm && !arena_empty(a, front)) {
         return err_set(d, ERR_IO, "it cannot be emptied");
+    }
+    struct slab_class_table table = s->slab.table;
+    if (ret->warm && slab_class_table_adopt(&table, store_keep(s)->shape.classes.chunk)) {
+        slab_set_table(&s->slab, &table); /* older releases had other default classes */
     }
     uint32_t format = store_keep(s)->shape.format;
     e = keep_begin(s, d);

@@ -195,7 +195,9 @@ def full_file_system():
                 answers = {c.set(b"key-%d" % i, b"x" * 10000) for i in range(5000)}
                 tap.is_(answers, {b"STORED\r\n"}, "a tmpfs that is full: the oldest make room")
                 tap.is_(c.get(b"key-4999"), b"x" * 10000, "and the newest is there")
-                tap.ok(int(c.stats()["evictions"]) > 3000, "and the others were evicted")
+                kept = int(c.stats()["curr_items"])
+                tap.ok(kept < (20 << 20) // 10000 and int(c.stats()["evictions"]) == 5000 - kept,
+                       "and the others were evicted")
             with place.server("-m", "64") as s, s.conn() as c:
                 tap.is_(c.get(b"key-4999"), b"x" * 10000, "also after a restart")
             os.unlink(place.file)

@@ -6,12 +6,26 @@
 #include <stdlib.h>
 #include <string.h>
 
+void
+slab_set_table(struct slab *s, const struct slab_class_table *table)
+{
+    assert(s->fresh == s->first);
+    s->table = *table;
+    for (unsigned id = 1; id <= table->count; id++) {
+        struct slab_class *c = &s->classes[id];
+        c->id = (uint8_t)id;
+        c->chunk = table->chunk[id];
+        c->per_page = table->page_size / c->chunk;
+        c->partial = SLAB_NO_PAGE;
+        assert(c->per_page < UINT16_MAX);
+    }
+}
+
 err_t
 slab_init(struct slab *s, const struct slab_class_table *table, const struct slab_room *room,
           _Atomic size_t *table_bytes, struct err_detail *d)
 {
     memset(s, 0, sizeof *s);
-    s->table = *table;
     s->page_shift = (unsigned)__builtin_ctz(table->page_size);
     err_t e = arena_init(&s->arena, room->reserve, room->file, d);
     if (e) {
@@ -31,14 +45,7 @@ slab_init(struct slab *s, const struct slab_class_table *table, const struct sla
     s->spare = s->gone = SLAB_NO_PAGE;
     s->table_bytes = table_bytes;
     atomic_init(&s->limit, room->limit);
-    for (unsigned id = 1; id <= table->count; id++) {
-        struct slab_class *c = &s->classes[id];
-        c->id = (uint8_t)id;
-        c->chunk = table->chunk[id];
-        c->per_page = table->page_size / c->chunk;
-        c->partial = SLAB_NO_PAGE;
-        assert(c->per_page < UINT16_MAX);
-    }
+    slab_set_table(s, table);
     return ERR_OK;
 }
 

@@ -126,6 +126,8 @@ struct slab_room {
 MUST_CHECK err_t slab_init(struct slab *s, const struct slab_class_table *table,
                            const struct slab_room *room, _Atomic size_t *table_bytes,
                            struct err_detail *d);
+/* Replaces the table by one of the same page size, before any page is used. */
+void slab_set_table(struct slab *s, const struct slab_class_table *table);
 /* Restores the pages' classes at a warm restart, before any allocation. class_of has `pages`
  * ids, 0 for the pool. All chunks count as used until slab_give(). granted: as in struct slab. */
 MUST_CHECK err_t slab_take_up(struct slab *s, const uint8_t *class_of, uint32_t pages,

@@ -3,12 +3,15 @@
 #include <assert.h>
 #include <string.h>
 
-#define FINE_MIN    32u
-#define FINE_STEP   8u
-#define FINE_UNTIL  160u
-#define WIDE_STEP   16u
-#define WIDE_UNTIL  256u
-#define FINE_FACTOR 1.1125
+#define FINE_MIN   32u
+#define FINE_STEP  8u
+#define FINE_UNTIL 160u
+#define WIDE_STEP  16u
+#define WIDE_UNTIL 256u
+#define WHOLE_MAX  8192u /* from here on pages divide too coarsely: pieces fit better */
+
+#define PIECE_SLACK 32u  /* bytes that another piece would cost, with its rounding */
+#define PIECE_WASTE 128u /* the last piece may leave one part in so many empty, beyond that */
 
 #define CLASSIC_HEADER 48u /* of memcached's items */
 
@@ -18,43 +21,40 @@ size_align(uint32_t size)
     return (size + 7) & ~7u;
 }
 
-/* Returns the next larger chunk size, which divides a page into `factor` times fewer parts. */
-static uint32_t
-size_next(uint32_t page_size, uint32_t size, double factor)
+/*
+ * Chunks in 64 KiB, for the classes above WIDE_UNTIL.  Each line after the first ends with the
+ * class for the largest items of one class of memcached, whose chunk size is in the comment.  Two
+ * close numbers surround a class of memcached that no number matches.
+ */
+/* clang-format off */
+static const uint8_t parts_of_64k[] = {
+    234, 210, 190, 174, 157, 141, 128, 115,
+    103, 95, 88, /* 752 */
+    78, 70,      /* 944 */
+    61, 56,      /* 1184 */
+    50, 45,      /* 1480 */
+    40, 36, 35,  /* 1856 */
+    32, 29, 28,  /* 2320 */
+    25, 23, 22,  /* 2904 */
+    20, 18,      /* 3632 */
+    16, 15, 13, 12, 11, 10, 9, 8, 6, /* see slab_class_prefers_pieces() */
+};
+/* clang-format on */
+
+static void
+table_fill_fine(struct slab_class_table *t)
 {
-    uint32_t parts = page_size / size;
-    uint32_t fewer = (uint32_t)(parts / factor + 0.5);
-    uint32_t next;
-
-    fewer = fewer < parts ? fewer : parts - 1;
-    do {
-        next = (page_size / fewer--) & ~7u;
-    } while (next <= size);
-    return next;
-}
-
-/* False: that factor makes too many classes. */
-static bool
-table_fill_fine(struct slab_class_table *t, double factor)
-{
-    uint32_t size = FINE_MIN;
-
-    t->count = 0;
-    while (size <= t->page_size / 4) {
-        if (t->count == SLAB_CLASS_MAX - 3) {
-            return false;
-        }
+    for (uint32_t size = FINE_MIN; size <= WIDE_UNTIL;
+         size += size < FINE_UNTIL ? FINE_STEP : WIDE_STEP) {
         t->chunk[++t->count] = size;
-        /* From here on pages divide too coarsely: pieces fit better. */
-        t->item_max = size <= t->page_size / 8 ? size : t->item_max;
-        size = size < FINE_UNTIL   ? size + FINE_STEP
-               : size < WIDE_UNTIL ? size + WIDE_STEP
-                                   : size_next(t->page_size, size, factor);
     }
-    for (uint32_t parts = 3; parts >= 1; parts--) { /* for pieces of large values */
-        t->chunk[++t->count] = (t->page_size / parts) & ~7u;
+    for (size_t i = 0; i < sizeof parts_of_64k; i++) {
+        t->chunk[++t->count] = ((64u << 10) / parts_of_64k[i]) & ~7u;
     }
-    return true;
+    for (uint32_t parts = 4; parts >= 1; parts /= 2) { /* for pieces of large values */
+        t->chunk[++t->count] = t->page_size / parts;
+    }
+    t->item_max = WHOLE_MAX;
 }
 
 /* Computes sizes exactly as memcached does. A small factor yields duplicate sizes, which must
@@ -86,6 +86,19 @@ table_fill_classic(struct slab_class_table *t, const struct slab_class_shape *sh
     t->classic = true;
 }
 
+static void
+table_index(struct slab_class_table *t)
+{
+    unsigned id = 1;
+
+    for (unsigned i = 0; i < sizeof t->by_size; i++) {
+        while (id < t->count && t->chunk[id] < i * 8) {
+            id++;
+        }
+        t->by_size[i] = (uint8_t)id;
+    }
+}
+
 void
 slab_class_table_init(struct slab_class_table *t, const struct slab_class_shape *shape)
 {
@@ -95,19 +108,27 @@ slab_class_table_init(struct slab_class_table *t, const struct slab_class_shape 
     if (shape->factor > 1.0 || shape->sizes != NULL) {
         table_fill_classic(t, shape);
     } else {
-        /* Larger pages span more sizes, so the steps get wider. */
-        for (double f = FINE_FACTOR; !table_fill_fine(t, f); f *= 1.01) {
-        }
+        table_fill_fine(t);
     }
     assert(t->count >= 1 && t->count <= SLAB_CLASS_MAX);
+    table_index(t);
+}
 
-    unsigned id = 1;
-    for (unsigned i = 0; i < sizeof t->by_size; i++) {
-        while (id < t->count && t->chunk[id] < i * 8) {
-            id++;
+bool
+slab_class_table_adopt(struct slab_class_table *t, const uint32_t *chunk)
+{
+    for (unsigned id = 1; id <= t->count; id++) {
+        bool is_fixed = t->classic || t->chunk[id] <= WIDE_UNTIL || id == t->count;
+
+        if (is_fixed ? chunk[id] != t->chunk[id]
+                     : chunk[id] % 8 != 0 || chunk[id] <= chunk[id - 1] ||
+                           chunk[id] >= chunk[id + 1]) {
+            return false;
         }
-        t->by_size[i] = (uint8_t)id;
     }
+    memcpy(&t->chunk[1], &chunk[1], t->count * sizeof *chunk);
+    table_index(t);
+    return true;
 }
 
 uint8_t
@@ -132,6 +153,20 @@ slab_class_for(const struct slab_class_table *t, uint32_t size)
     return (uint8_t)lo;
 }
 
+bool
+slab_class_prefers_pieces(const struct slab_class_table *t, uint32_t size)
+{
+    /* From one of our classes to the next of memcached's. */
+    static const uint32_t ranges[][2] = { { 4368, 4544 }, { 5456, 5680 }, { 6552, 7104 } };
+
+    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++) {
+        if (size <= ranges[i][1]) {
+            return size > ranges[i][0];
+        }
+    }
+    return size > t->item_max;
+}
+
 uint8_t
 slab_class_for_piece(const struct slab_class_table *t, uint32_t left, uint32_t header)
 {
@@ -142,8 +177,7 @@ slab_class_for_piece(const struct slab_class_table *t, uint32_t left, uint32_t h
     if (id == 0) {
         return (uint8_t)t->count;
     }
-    /* Wasting an eighth is cheaper than another piece. */
-    if (id == 1 || t->chunk[id] - (left + header) <= t->chunk[id] / 8) {
+    if (id == 1 || t->chunk[id] - (left + header) <= PIECE_SLACK + t->chunk[id] / PIECE_WASTE) {
         return id;
     }
     return (uint8_t)(id - 1);

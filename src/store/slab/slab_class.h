@@ -1,9 +1,10 @@
 /*
  * slab_class.h - computes the chunk sizes of the slab classes and maps a size to its class.
  *
- * The default table has steps of 8 bytes up to 160, of 16 up to 256, then of about 11 %, adjusted
- * to fill a page. The classic table is memcached's (96, 120, 152 ... in 1 MiB pages), with its
- * class ids; it places items by their size in memcached, which is larger. Tables are immutable.
+ * The default table has steps of 8 bytes up to 160, of 16 up to 256, then of about 11 %. They fill
+ * a page, and follow memcached's, so that a cache of one size holds about as many items at worst.
+ * The classic table is memcached's (96, 120, 152 ... in 1 MiB pages), with its class ids; it
+ * places items by their size in memcached, which is larger. A table in use is immutable.
  */
 #pragma once
 #include <stdbool.h>
@@ -30,9 +31,15 @@ struct slab_class_shape {
     unsigned size_count;
 };
 void slab_class_table_init(struct slab_class_table *t, const struct slab_class_shape *shape);
+/* Takes over the chunk sizes of a memory file, by id. A default table accepts other sizes for its
+ * larger classes. Returns false, and changes nothing, if the sizes do not suit the table. */
+bool slab_class_table_adopt(struct slab_class_table *t, const uint32_t *chunk);
 
 /* The smallest class with chunks of at least size bytes; 0 if there is none. */
 uint8_t slab_class_for(const struct slab_class_table *t, uint32_t size);
+/* True if an item of this size goes into pieces: it exceeds item_max, or its chunk would be larger
+ * than in memcached. Only for the default table, and for values of ITEM_BIG bytes and more. */
+bool slab_class_prefers_pieces(const struct slab_class_table *t, uint32_t size);
 
 /*
  * The class for the next piece of a value of which `left` bytes are still to be placed (piece

@@ -1,5 +1,5 @@
 /*
- * old_files.c - opens memory files of formats 1 and 2.
+ * old_files.c - opens memory files of formats 1 and 2, which have the slab classes of their time.
  *
  * A file of today is rewritten as the older releases wrote it.  Their bits stand here as numbers.
  */
@@ -26,6 +26,23 @@ old_meta(uint32_t meta, uint32_t format)
         old |= meta & bits_from_22[i] ? 1u << (22 + i) : 0;
     }
     return old | 1u << 20 | (format == 1 && old % 2 == 0 ? 1u << 30 : 0); /* had another meaning */
+}
+
+/* Gives an empty store and its file the classes of releases 0.1.0 and 0.2.0. */
+static void
+classes_make_old(struct store *s)
+{
+    static const uint32_t from_24[] = { 280,  312,  344,  376,   416,   464,   512,   568,
+                                        632,  704,  776,  856,   960,   1072,  1184,  1336,
+                                        1488, 1632, 1816, 2048,  2256,  2520,  2848,  3120,
+                                        3448, 3848, 4368, 5040,  5456,  5952,  6552,  7280,
+                                        8192, 9360, 10920, 13104, 16384, 21840, 32768, 65536 };
+    struct restart_header *k = (void *)s->slab.arena.base;
+    struct slab_class_table table = s->slab.table;
+
+    memcpy(&k->shape.classes.chunk[24], from_24, sizeof from_24);
+    cr_assert(slab_class_table_adopt(&table, k->shape.classes.chunk));
+    slab_set_table(&s->slab, &table);
 }
 
 static void
@@ -125,6 +142,7 @@ full_file_opens_whole(uint32_t format)
     config.in_file = true;
     config.file = file_new();
     (void)file_open(&e, &config);
+    classes_make_old(e.store);
     for (uint32_t n = 0; n < KEYS; n++) {
         mixed_put(&e, n);
         engine_pass(&e, 0.0001);

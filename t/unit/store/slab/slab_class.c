@@ -1,6 +1,7 @@
 #include "store/slab/slab_class.h"
 
 #include <criterion/criterion.h>
+#include <string.h>
 
 static void
 fine(struct slab_class_table *t, uint32_t page_size)
@@ -76,6 +77,100 @@ Test(slab_class, other_shapes_are_memcacheds_too)
     }
 }
 
+/* Returns the memory of a chunk, with its share of the page's unused end. */
+static double
+chunk_cost(const struct slab_class_table *t, uint8_t id)
+{
+    uint32_t per_page = t->page_size / t->chunk[id];
+
+    return (double)t->page_size / per_page;
+}
+
+/* Returns the memory of an item with a key of 20 bytes and a time to live. */
+static double
+our_cost(const struct slab_class_table *t, uint32_t value)
+{
+    uint32_t head = (value < 4096 ? 24 : 56) + 20;
+
+    if (value < 4096 || !slab_class_prefers_pieces(t, head + value)) {
+        return chunk_cost(t, slab_class_for(t, head + value));
+    }
+    double cost = chunk_cost(t, slab_class_for(t, head));
+    for (uint32_t left = value; left > 0;) {
+        uint8_t id = slab_class_for_piece(t, left, 24);
+
+        cost += chunk_cost(t, id);
+        left -= left < t->chunk[id] - 24 ? left : t->chunk[id] - 24;
+    }
+    return cost;
+}
+
+static double
+memcached_cost(const struct slab_class_table *t, uint32_t value)
+{
+    if (59 + 20 + value <= t->item_max) {
+        return chunk_cost(t, slab_class_for(t, 59 + 20 + value));
+    }
+    double cost = chunk_cost(t, slab_class_for(t, 57 + 20 + CLASSIC_PIECE_HEADER));
+    uint32_t room = t->item_max - CLASSIC_PIECE_HEADER;
+
+    for (; value + 2 > room; value -= room) {
+        cost += t->item_max;
+    }
+    return cost + chunk_cost(t, slab_class_for_classic_piece(t, value));
+}
+
+/* Only the last few sizes of some classes of memcached cannot be matched in pages of 64 KiB. */
+Test(slab_class, every_size_holds_about_as_many_items_as_in_memcached)
+{
+    const struct slab_class_shape shape = { .page_size = 1 << 20, .factor = 1.25, .chunk_min = 48 };
+    struct slab_class_table ours, theirs;
+    unsigned behind = 0, far_behind = 0;
+    double lowest = 1;
+
+    fine(&ours, 64 << 10);
+    slab_class_table_init(&theirs, &shape);
+    for (uint32_t value = 1; value < 1000000; value++) {
+        double ratio = memcached_cost(&theirs, value) / our_cost(&ours, value);
+
+        behind += ratio < 0.999;
+        far_behind += ratio < 0.99;
+        lowest = ratio < lowest ? ratio : lowest;
+    }
+    cr_expect_geq(lowest, 0.975);
+    cr_expect_leq(far_behind, 21);
+    cr_expect_leq(behind, 232);
+    cr_expect_lt(our_cost(&ours, 4400), memcached_cost(&theirs, 4400));
+}
+
+Test(slab_class, only_sound_sizes_of_a_file_are_adopted)
+{
+    static const struct {
+        unsigned id;
+        uint32_t chunk;
+        bool is_sound;
+        const char *why;
+    } rows[] = {
+        { 24, 288, true, "another size between its neighbours" },
+        { 24, 284, false, "not aligned" },
+        { 24, 256, false, "not above the previous class" },
+        { 24, 400, false, "not below the next class" },
+        { 1, 24, false, "a small class" },
+        { 63, 1 << 20, false, "larger than a page" },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct slab_class_table t;
+        uint32_t chunk[SLAB_CLASS_MAX + 1];
+
+        fine(&t, 64 << 10);
+        memcpy(chunk, t.chunk, sizeof chunk);
+        chunk[rows[i].id] = rows[i].chunk;
+        cr_expect_eq(slab_class_table_adopt(&t, chunk), rows[i].is_sound, "%s", rows[i].why);
+        cr_expect_eq(slab_class_for(&t, 288), rows[i].is_sound ? 24 : 25, "%s", rows[i].why);
+    }
+}
+
 /* Pieces must end: each takes at least something, and little is lost in the last. */
 Test(slab_class, pieces_cover_any_size)
 {
@@ -91,7 +186,7 @@ Test(slab_class, pieces_cover_any_size)
             left -= left < room ? left : room;
             cr_assert(++n < 40, "size %u does not end", size);
         }
-        cr_assert(taken <= size + size / 7 + 24 * n + 16, "size %u takes %u", size, taken);
+        cr_assert(taken <= size + size / 100 + 24 * n + 32, "size %u takes %u", size, taken);
     }
 }
 
