@@ -64,14 +64,40 @@ evict_rank_note_access(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint3
     }
 }
 
+static inline bool
+evict_rank_has_ghosts(const struct store *s)
+{
+    return atomic_load_explicit(&s->has_lost, memory_order_relaxed) && s->ghosts.count > 0;
+}
+
 /* Notes that a read missed the key (read), or that its item was deleted or has expired. */
 static inline void
 evict_rank_note_absent(struct store_ctx *c, uint64_t hash, bool read)
 {
     c->misses += read;
+    if (read && evict_rank_has_ghosts(c->store)) {
+        evict_ghosts_note_miss(&c->store->ghosts, hash);
+    }
     if (reuse_distance_has(c->store->reuse, hash)) {
         reuse_distance_remove(c->store->reuse, hash, item_age_epoch(&c->store->age), read);
     }
+}
+
+/* Returns the reads with which the item of an absent key starts.  In a loop all keys return, and
+ * their reads would only spread them over categories that have no estimates yet. */
+static inline uint32_t
+evict_rank_recall(const struct store *s, uint64_t hash, const struct item *it)
+{
+    if (!evict_rank_has_ghosts(s)) {
+        return 0;
+    }
+    uint32_t reads = evict_ghosts_take(&s->ghosts, hash);
+
+    if (reads == 0 ||
+        reuse_distance_is_loop(s->reuse, reuse_distance_category(item_total_bytes(s, it), 0))) {
+        return 0;
+    }
+    return reads;
 }
 
 /* Notes that items take so many bytes more. */

@@ -79,6 +79,9 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
 
     if (why == REMOVE_EVICT) {
         k->victim_age = item_age_idle_seconds(seen, c->sec);
+        if (c->store->ghosts.count > 0) {
+            evict_ghosts_add(&c->store->ghosts, g->hash, seen);
+        }
         k->counts.evicted++;
         k->counts.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
         k->counts.evicted_unfetched += !fetched;

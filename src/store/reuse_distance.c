@@ -8,9 +8,11 @@
 #define TREND_READS    12.0f  /* weight of the previous bin's trend, as a number of reads */
 #define SURPLUS_WEIGHT 4.0f   /* more of it, for each key that is on its way beyond the usual */
 #define OVERDUE_MAX    16.0f  /* expected reads that fail to come before reads count as stopped */
-#define PRESUMED_HITS  0.2f   /* for each read so far, without data */
+#define PRESUMED_HITS  0.1f   /* for each read so far, while the age grows e-fold */
 #define LOOP_RETURNS   0.4f   /* share of new keys that are ghosts; the sample loses some */
 #define LOOP_GAIN      3.0f   /* of the density with age */
+#define LOOP_LATE      0.8f   /* share of the first reads that come after LOOP_YOUNG */
+#define LOOP_YOUNG     (ITEM_AGE_TURNOVER / 16)
 #define CHANCE_MIN     0.003f /* of a read while the age doubles; less is noise */
 
 static inline struct reuse_distance_cell *
@@ -199,35 +201,36 @@ category_density(const float *chance, float *ret_density)
 }
 
 /*
- * Assumes that items which were read will be read again, until enough of them have been watched for
- * half a turnover.  Otherwise the first reads would make unread items look better than read ones.
- * rival: the highest density of items with fewer reads.
+ * Adds what recency and frequency alone predict.  Real loads change faster than they are learned;
+ * this bounds the loss against a segmented LRU while the estimates are missing or outdated.  It
+ * counts as far as items of the category are read again at all.
  */
 static void
-category_presume(const struct reuse_distance_cell *cells, unsigned reads, float rival,
-                 float *density)
+category_presume(const struct reuse_distance_cell *cells, unsigned reads, float *density)
 {
-    float watched = cells[reuse_distance_bin(ITEM_AGE_TURNOVER / 2)].lasting.at_risk;
-    float hits = PRESUMED_HITS * (float)reads * larger(1 - watched / SMOOTH_KEYS, 0);
+    float again = category_reads(cells, 0);
+    float share = again / (larger(cells[0].lasting.at_risk, again) + SMOOTH_KEYS);
 
     for (unsigned bin = 0; bin < REUSE_DISTANCE_BINS; bin++) {
-        float presumed = hits / (bin_end(bin) + ITEM_AGE_TURNOVER / 8.0f);
-        density[bin] = larger(density[bin], presumed < 2 * rival ? presumed : 2 * rival);
+        density[bin] += PRESUMED_HITS * (float)reads * share / bin_end(bin);
     }
 }
 
 /*
- * Detects a loop that exceeds the memory: most new keys were evicted before, and unread items gain
- * with age.  Replacing an item by a newer one is then useless, whatever its own category has shown
- * so far.  Returns the least density of items that were read; 0 if there is no loop.
+ * Detects a loop that exceeds the memory: most new keys were evicted before, and unread items are
+ * read late and gain with age.  Replacing an item by a newer one is then useless, whatever its own
+ * category has shown so far.  Returns the least density of items that were read; 0 if there is no
+ * loop.  The arguments describe the unread items.
  */
 static float
-loop_density(const struct reuse_distance *r, const float *unread, float highest)
+loop_density(const struct reuse_distance *r, const struct reuse_distance_cell *cells,
+             const float *density, float highest)
 {
-    float young = unread[reuse_distance_bin(ITEM_AGE_TURNOVER / 16)];
+    unsigned bin = reuse_distance_bin(LOOP_YOUNG);
     bool returning = r->returns.reads > LOOP_RETURNS * r->returns.at_risk;
+    bool late = category_reads(cells, bin) >= LOOP_LATE * category_reads(cells, 0);
 
-    return returning && highest > LOOP_GAIN * young ? 2 * young : 0;
+    return returning && late && highest > LOOP_GAIN * density[bin] ? 2 * density[bin] : 0;
 }
 
 /* Returns true if keys have entered the category in the last few epochs. */
@@ -278,7 +281,7 @@ static void
 size_learn(struct reuse_distance *r, unsigned size, float epochs, bool misses)
 {
     struct reuse_distance_cell(*cells)[REUSE_DISTANCE_BINS] = &r->cell[size * REUSE_DISTANCE_KINDS];
-    float chance[REUSE_DISTANCE_BINS], density[REUSE_DISTANCE_BINS], rival = 0, least = 0;
+    float chance[REUSE_DISTANCE_BINS], density[REUSE_DISTANCE_BINS], least = 0;
     const struct reuse_distance_pause *p = &r->pause[size];
     bool overdue = size_count(r, size, epochs), stopped = overdue && p->epochs > 2 * p->longest;
     bool scan =
@@ -290,9 +293,10 @@ size_learn(struct reuse_distance *r, unsigned size, float epochs, bool misses)
 
         category_estimate(cells[reads], epochs, frozen ? 0 : 1, chance);
         float highest = category_density(chance, density);
-        least = reads == 0 ? loop_density(r, density, highest) : least;
-        category_presume(cells[reads], reads, rival, density);
-        rival = larger(rival, highest);
+        least = reads == 0 ? loop_density(r, cells[0], density, highest) : least;
+        if (least == 0) {
+            category_presume(cells[reads], reads, density);
+        }
         for (unsigned bin = 0; bin < REUSE_DISTANCE_BINS; bin++) {
             bool scanned = scan && reads == 0 && bin_end(bin) - bin_width(bin) / 2 <= p->epochs;
 

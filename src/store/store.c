@@ -115,6 +115,8 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->reuse = calloc(1, sizeof *s->reuse);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
+        /* A cluster node recalls reads from its sketch; both together count them twice. */
+        (config->tombstone_life == 0 && !evict_ghosts_init(&s->ghosts, config->memory_limit)) ||
         (config->tombstone_life != 0 && !removals_init(&s->removals, config->memory_limit)) ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file &&
@@ -144,6 +146,7 @@ store_free(struct store *s)
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);
+    evict_ghosts_fini(&s->ghosts);
     free(s->sizes);
     free(s);
 }

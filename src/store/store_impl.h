@@ -10,6 +10,7 @@
 #include "base/spin.h"
 #include "store/compressor.h"
 #include "store/dictionary.h"
+#include "store/evict_ghosts.h"
 #include "store/kept_values.h"
 #include "store/removals.h"
 #include "store/reuse_distance.h"
@@ -163,6 +164,7 @@ struct store {
     struct store_config config;
     struct tuning tuning;
     struct reuse_distance *reuse;
+    struct evict_ghosts ghosts;
     _Atomic uint64_t sample_rate; /* for reuse_distance_samples() */
     _Atomic uint32_t flush_bytes; /* that a thread writes before evict_rank_flush() */
     _Atomic uint32_t *sizes;      /* STORE_SIZES counts of items; NULL without track_sizes */

@@ -275,7 +275,8 @@ store_publish(struct store_txn *t, struct item **item)
     struct store_ctx *c = t->ctx;
     struct item *it = *item;
     uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
-    uint32_t freq = t->old != NULL ? item_reads(t->old) & SEEN_FREQ_MASK : 0;
+    uint32_t freq = t->old != NULL ? item_reads(t->old) & SEEN_FREQ_MASK
+                                   : evict_rank_recall(c->store, t->hash, it);
 
     *item = NULL;
     item_store_version(it, v);

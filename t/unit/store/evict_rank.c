@@ -3,6 +3,7 @@
  */
 #include "base/rng.h"
 #include "engine_load.h"
+#include "store/slab/item.h"
 
 static struct engine e;
 
@@ -78,6 +79,36 @@ Test(evict_rank, a_loop_larger_than_the_memory_is_mostly_hit)
         double hits = load_all(&e, keys, load_get);
         cr_expect_geq(hits, 65, "lap %d: %.1f %%", lap, hits);
     }
+}
+
+/* Returns the count of reads of a key's item; -1 if it is absent. */
+static int
+reads_of(const char *text)
+{
+    struct store_txn t;
+
+    engine_begin(&e, text, &t);
+    int reads = t.old != NULL ? (int)(item_reads(t.old) & SEEN_FREQ_MASK) : -1;
+    store_unlock(&t);
+    return reads;
+}
+
+Test(evict_rank, an_evicted_key_returns_with_its_misses_as_reads)
+{
+    struct load_keys missed = { 'm', 7000, 8, 0 }, unread = { 'u', 7000, 8, 0 };
+    int recalled = 0, wrong = 0;
+
+    load_set_all(&e, missed);
+    load_set_all(&e, unread);
+    load_set_all(&e, load_keys_of('f', 7000, 10));
+    cr_assert_eq(load_all(&e, missed, load_get), 0);
+    load_set_all(&e, unread);
+    for (int n = 0; n < missed.count; n++) {
+        recalled += reads_of(load_key(missed, n)) == 1;
+        wrong += reads_of(load_key(unread, n)) != 0;
+    }
+    cr_expect_geq(recalled, missed.count * 3 / 4, "%d keys", recalled);
+    cr_expect_eq(wrong, 0, "a key that is only written stays unread");
 }
 
 /* The stamp of an access in a busy second has room for three days only. */
