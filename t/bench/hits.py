@@ -2,10 +2,15 @@
 
 Traces of twenty minutes are replayed in one. Both servers use a clock that runs twenty times as
 fast (libfaketime), for TTLs and for their periodic work. Situations run in real time.
+
+BENCH_TRACES names a folder of recorded traces, which get a table of their own. Each file has one
+request a line: a key and, optionally, the size of its value. It may end in .gz or .xz.
 """
 
 import glob
+import gzip
 import json
+import lzma
 import os
 import subprocess
 import tempfile
@@ -22,6 +27,13 @@ SPEED = 20
 LATE = 1.05  # a server that is asked later has lost more by then
 SHORT_TRACE = ["--seconds", "1", "--requests", "50000"]
 SHORT_ROWS = ("zipf", "flushed")
+RECORDED_SIZE = 3500  # bytes of a value without a size; both servers hold as many of those
+RECORDED_SIZE_MAX = 1000000
+RECORDED_RATE = 50000  # requests a second, at most
+RECORDED_BYTES = 200e6  # of values a second, at most
+RECORDED_SHARES = (0.1, 0.3)  # memory, by the bytes of all keys
+RECORDED_MIB_MIN = 4
+POLICIES = ("LRU", "S3-FIFO", "W-TinyLFU", "GDSF")
 
 TRACES = [
     ("zipf", "popularity that stays"),
@@ -69,13 +81,9 @@ def measure(settings, kind, path):
         return [ratio(load, kind) for load in loads]
 
 
-def measure_situation(settings, situation, path):
-    """Hits of both in one situation, in per cent."""
+def measure_file(settings, path, args):
+    """Hits of both on a trace for replay.c, in per cent."""
     program = harness.program("REPLAY", "t/bench/replay")
-    with open(path, "w") as out:
-        situation.write(out)
-    args = ["-t", "1", "-m", str(situation.mib)]
-    args += ["-f", str(situation.factor)] if situation.factor else []
     with server.Server(*args, program=settings.ours, env=harness.UNCOMPRESSED) as ours, \
             server.Server(*args, program=settings.theirs) as theirs:
         loads = []
@@ -86,8 +94,58 @@ def measure_situation(settings, situation, path):
         return [float(harness.finish(load)) for load in loads]
 
 
+def measure_situation(settings, situation, path):
+    """Hits of both in one situation, in per cent."""
+    with open(path, "w") as out:
+        situation.write(out)
+    args = ["-t", "1", "-m", str(situation.mib)]
+    args += ["-f", str(situation.factor)] if situation.factor else []
+    return measure_file(settings, path, args)
+
+
+def convert_recorded(source, path):
+    """Writes a recorded trace for replay.c. Returns the bytes of all keys' values."""
+    reader = {".gz": gzip.open, ".xz": lzma.open}.get(os.path.splitext(source)[1], open)
+    known, now = {}, 0.0
+    with reader(source, "rb") as lines, open(path, "w") as out:
+        for number, line in enumerate(lines, 1):
+            words = line.split()
+            if len(words) > 2 or (len(words) == 2 and not words[1].isdigit()):
+                raise harness.Failed("%s, line %d: expected KEY or KEY SIZE" % (source, number))
+            if words:
+                size = min(int(words[1]), RECORDED_SIZE_MAX) if words[1:] else RECORDED_SIZE
+                key, size = known.setdefault(words[0], (len(known), size))
+                now += max(1 / RECORDED_RATE, size / RECORDED_BYTES)
+                out.write("%.5f,k%09d,%d,get,0\n" % (now, key, size))
+    return sum(size for _, size in known.values())
+
+
+def best_policy(path, mib):
+    """Returns the highest hit ratio of the simulated policies, and that policy's name."""
+    program = harness.program("POLICIES", "t/bench/policies")
+    with open(path) as trace:
+        run = subprocess.Popen([program, str(mib)], stdin=trace, stdout=subprocess.PIPE, text=True)
+    return max(zip(map(float, harness.finish(run).split()), POLICIES))
+
+
+def recorded_rows(settings, path):
+    """Yields the rows for the traces in BENCH_TRACES."""
+    folder = os.environ.get("BENCH_TRACES")
+    for name in sorted(os.listdir(folder)) if folder else []:
+        label = "recorded trace, " + name.split(".")[0]
+        if settings.only not in label:
+            continue
+        total = convert_recorded(os.path.join(folder, name), path)
+        for mib in sorted({max(int(total * one) >> 20, RECORDED_MIB_MIN) for one in RECORDED_SHARES}):
+            found = measure_file(settings, path, ["-t", "1", "-m", str(mib)])
+            row = [label, str(mib), *("%.1f" % one for one in found),
+                   "%.1f (%s)" % best_policy(path, mib)]
+            harness.progress(page.row(row))
+            yield row
+
+
 def tables(settings):
-    """The table of hit ratios."""
+    """The tables of hit ratios. That of recorded traces is only printed."""
     cases = [(kind, what, measure, kind) for kind, what in TRACES]
     cases += [(one.name, one.what, measure_situation, one) for one in situations.ALL]
     rows = []
@@ -99,4 +157,7 @@ def tables(settings):
                 found = run(settings, case, os.path.join(folder, "trace.csv"))
                 rows.append(["%s, %s: %s" % (NAME, name, what), *("%.1f" % one for one in found)])
                 harness.progress(page.row(rows[-1]))
-    return {"hits": page.table(["load", "magpied, %", "memcached, %"], rows)}
+        recorded = list(recorded_rows(settings, os.path.join(folder, "trace.csv")))
+    return {"hits": page.table(["load", "magpied, %", "memcached, %"], rows),
+            "recorded hits": page.table(["trace", "MiB", "magpied, %", "memcached, %",
+                                         "best policy, %"], recorded)}

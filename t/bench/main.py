@@ -8,6 +8,7 @@ the slow rows. Variables of the environment:
     BENCH_ONLY     selects the rows that contain it; the page is then left alone
     BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
     BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist and flash
+    BENCH_TRACES   a folder of recorded traces; see hits.py
     BENCH_ARGS     options of compression.py; the page is then left alone
     BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port
     MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER REDIS    the programs

@@ -171,6 +171,19 @@ remote_set(struct remote *m, const struct request *r)
     fputs("\r\n", m->out);
 }
 
+/* True if an earlier get of the batch has stored the key that this read missed. */
+static bool
+remote_has_stored(const struct remote *m, const bool *found, unsigned read)
+{
+    for (unsigned i = 0; i < read; i++) {
+        if (!found[i] && m->pending[i].op == GET &&
+            strcmp(m->pending[i].key, m->pending[read].key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Waits for the replies to all pending reads.  Skips the errors of refused writes. */
 static void
 remote_drain(struct remote *m)
@@ -191,7 +204,10 @@ remote_drain(struct remote *m)
     for (unsigned i = 0; i < m->count; i++) {
         reads++;
         hits += found[i];
-        if (!found[i] && m->pending[i].op == GET) {
+        if (!found[i] && remote_has_stored(m, found, i)) {
+            hits++; /* as for a client that waits for each reply */
+            fprintf(m->out, "mg %s\r\n", m->pending[i].key);
+        } else if (!found[i] && m->pending[i].op == GET) {
             remote_set(m, &m->pending[i]);
         }
     }
