@@ -23,7 +23,7 @@ size_align(uint32_t size)
 
 /*
  * Chunks in 64 KiB, for the classes above WIDE_UNTIL.  Each line after the first ends with the
- * class for the largest items of one class of memcached, whose chunk size is in the comment.  Two
+ * class for the largest items of one class of memcached; the comment has its chunk size.  Two
  * close numbers surround a class of memcached that no number matches.
  */
 /* clang-format off */
