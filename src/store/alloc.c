@@ -4,6 +4,7 @@
  * Tested in t/unit/store/memory.c and extend.c.
  */
 #include "store/compressed_item.h"
+#include "store/unfolding.h"
 
 #include <assert.h>
 
@@ -99,7 +100,7 @@ item_release_rare(struct store_ctx *c, struct item *it)
 {
     uint32_t meta = item_load_meta(it);
 
-    if (meta & ITEM_COMPRESSED) {
+    if (!(meta & ITEM_IS_BIG)) {
         if (item_is_stub(&c->store->slab, it, meta)) {
             stub_release(c->store, it);
         } else {
@@ -113,7 +114,7 @@ item_release_rare(struct store_ctx *c, struct item *it)
             return;
         }
         if (meta_key_len(meta) == 0) {
-            stub_release_loose(it);
+            meta & ITEM_UNFOLDS ? unfolding_end(c, it) : stub_release_loose(it);
             return;
         }
         pieces_free(c, atomic_load_explicit(&big->piece, memory_order_relaxed));
@@ -386,6 +387,9 @@ item_count_rare(struct store_ctx *c, struct class_tally *tally, const struct ite
     } else if (meta & ITEM_COMPRESSED) {
         int64_t saved = sign * ((int64_t)item_plain_size(&s->slab, it, meta) - size);
 
+        if (meta & ITEM_IS_BIG) {
+            atomic_fetch_add_explicit(&s->packed_items, sign, memory_order_relaxed);
+        }
         metric_add(c->metrics, M_COMPRESSED_ITEMS, sign);
         metric_add(c->metrics, M_COMPRESSION_SAVED, saved);
         tally_add(&tally->items_compressed, sign);
@@ -407,6 +411,8 @@ item_count_hidden(struct store_ctx *c, const struct item *it, int sign)
 
     if (item_is_stub(&s->slab, it, meta)) {
         stub_count(c, it, sign);
+    } else if (meta_is_packed(meta)) {
+        atomic_fetch_add_explicit(&s->packed_items, sign, memory_order_relaxed);
     }
     if (meta_is_unverified(meta)) {
         atomic_fetch_add_explicit(&s->unverified, sign, memory_order_relaxed);

@@ -26,6 +26,21 @@ prefix_dictionary(uint64_t prefix)
     return (unsigned)(prefix >> ID_SHIFT) % DICTIONARY_IDS;
 }
 
+uint32_t
+compressed_item_plain_size(const struct slab *s, const struct item *it, uint32_t meta)
+{
+    if (meta & ITEM_IS_BIG) {
+        return slab_room(s, it) >= PACKED_NOTE_AT + 8 ? packed_note(it) : 0;
+    }
+    if (item_is_stub(s, it, meta)) {
+        return stub_value_len(s, it, meta);
+    }
+    uint32_t at = meta_value_at(meta);
+    return at + COMPRESSED_PREFIX <= slab_room(s, it)
+               ? (item_load_byte(it, at) | item_load_byte(it, at + 1) << 8) & ITEM_SIZE_MASK
+               : 0;
+}
+
 struct dictionary *
 compressed_item_dictionary(struct store *s, const struct item *it)
 {

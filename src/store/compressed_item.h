@@ -1,8 +1,8 @@
 /*
- * compressed_item.h - reads and writes the value of an item with ITEM_COMPRESSED.
+ * compressed_item.h - reads and writes the value of a small item with ITEM_COMPRESSED.
  *
- * Such an item is never BIG.  In place of its value it has a prefix of 6 bytes, least significant
- * first, and a block of zstd_block.h:
+ * In place of its value it has a prefix of 6 bytes, least significant first, and a block of
+ * zstd_block.h:
  *
  *     length of the value 12 | dictionary id 6 | hash of the value 30
  *
@@ -28,20 +28,15 @@ item_load_byte(const struct item *it, uint32_t at)
 #endif
 }
 
+/* item_plain_size() of an item with ITEM_COMPRESSED. */
+uint32_t compressed_item_plain_size(const struct slab *s, const struct item *it, uint32_t meta);
+
 /* Returns the length of any item's value as clients see it.  The chunk may be in reuse. */
 static inline uint32_t
 item_plain_size(const struct slab *s, const struct item *it, uint32_t meta)
 {
-    if (__builtin_expect(!(meta & ITEM_COMPRESSED), 1)) {
-        return item_size(it, meta);
-    }
-    if (item_is_stub(s, it, meta)) {
-        return stub_value_len(s, it, meta);
-    }
-    uint32_t at = meta_value_at(meta);
-    return at + COMPRESSED_PREFIX <= slab_room(s, it)
-               ? (item_load_byte(it, at) | item_load_byte(it, at + 1) << 8) & ITEM_SIZE_MASK
-               : 0;
+    return __builtin_expect(meta & ITEM_COMPRESSED, 0) ? compressed_item_plain_size(s, it, meta)
+                                                       : item_size(it, meta);
 }
 
 /* Returns the item's dictionary; that may be a free entry if the item is corrupt. */

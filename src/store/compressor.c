@@ -6,12 +6,15 @@
  * is full.  It skips new and hot items.  The compressed items take their pages from the reserve
  * until a whole pass fails to refill it and a writer has had to evict.  From then on they replace
  * the items of lowest rank.
+ *
+ * BIG items have a pass of their own, which comes first: they free more memory for the same work.
  */
 #include "store/compressor.h"
 #include "store/evict_rank.h"
 
 #define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
 #define RESERVE_MIN   (1 << 20) /* bytes: a first page for each class of compressed items */
+#define ROOM_SHARE    3  /* of the memory limit, that the reserve may take for large values */
 #define TRAIN_SHARE   5  /* dictionaries are trained when less than this is free */
 #define NEW_EPOCHS    2u /* an item that is replaced or deleted soon is not worth the work */
 #define HOT_READS     2u
@@ -23,6 +26,10 @@
 #define ATTEMPT_WORK  32u /* a compression costs as much as looking at so many chunks */
 #define PASS_WORK     4096u /* chunks that a pass may look at without a longer rest */
 #define REST_MAX      16u   /* epochs */
+#define LARGE_WORK    1024u /* bytes of a large value that count as one small one */
+#define FAILURES_MAX  64u   /* of large values in a row; the pass then stops */
+#define TRIAL_VALUES  2u    /* that each call still tries, */
+#define TRIAL_PAGES   4096u /* within so many pages */
 
 enum store_compression
 store_compression(const struct store *s)
@@ -45,7 +52,7 @@ store_has_compressed(const struct store *s)
             return true;
         }
     }
-    return false;
+    return atomic_load_explicit(&s->packed_items, memory_order_relaxed) > 0;
 }
 
 bool
@@ -66,7 +73,12 @@ reserve_bytes(const struct store *s)
     int64_t share = share_of_limit(s, RESERVE_SHARE);
     /* Values are compressed before any go to flash. */
     int64_t least = s->flash != NULL ? (int64_t)spill_reserve_bytes(s) * 3 / 2 : RESERVE_MIN;
+    /* A single write must not use it up. */
+    const struct compressor_large *l = &s->compressor.large;
+    int64_t room = l->pays ? 2 * (int64_t)(l->largest > l->had ? l->largest : l->had) : 0;
 
+    room = room < share_of_limit(s, ROOM_SHARE) ? room : share_of_limit(s, ROOM_SHARE);
+    least = least > room ? least : room;
     return share > least ? share : least;
 }
 
@@ -102,8 +114,9 @@ hot_expand(struct store_ctx *c)
             continue;
         }
         atomic_store_explicit(&s->compressor.hot[i], 0, memory_order_relaxed);
-        if (slab_free_bytes(&s->slab) > reserve_bytes(s) / 4) {
-            compressor_expand(c, hash);
+        int64_t free_bytes = slab_free_bytes(&s->slab) - reserve_bytes(s) / 4;
+        if (free_bytes > 0) {
+            compressor_expand(c, hash, free_bytes);
         }
     }
 }
@@ -112,10 +125,10 @@ hot_expand(struct store_ctx *c)
 
 /* True if the item should stay plain for now. */
 static bool
-item_is_spared(struct store_ctx *c, const struct item *it, uint32_t chunk_bytes)
+item_is_spared(struct store_ctx *c, struct compressor_pass *pass, const struct item *it,
+               uint32_t chunk_bytes)
 {
     struct store *s = c->store;
-    struct compressor_pass *pass = &s->compressor.pass;
     uint32_t seen = item_age_seen(&s->age, it, item_meta(it));
     uint32_t age = item_age_of(&s->age, seen, c->sec);
 
@@ -173,7 +186,7 @@ page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind,
         if (!compressor_accepts(item_meta(it))) {
             continue;
         }
-        if (item_is_spared(c, it, k->chunk)) {
+        if (item_is_spared(c, &c->store->compressor.pass, it, k->chunk)) {
             again = true;
         } else {
             enum compressor_result r = item_try(c, kind, it, from);
@@ -266,6 +279,125 @@ reserve_fill(struct store_ctx *c, unsigned budget)
     return false;
 }
 
+/* -- the pass over BIG items ------------------------------------------------------------------- */
+
+/* Returns the next one that is due, within so many pages.  NULL: there is none; l->page is 0 if the
+ * pass has ended. */
+static struct item *
+large_seek(struct store_ctx *c, uint32_t pages)
+{
+    struct slab *s = &c->store->slab;
+    struct compressor_large *l = &c->store->compressor.large;
+    uint32_t end = slab_page_end(s);
+
+    l->began_in = l->page == 0 && l->chunk == 0 ? store_written_epochs(c->store) + 1 : l->began_in;
+    for (; l->page < end && pages > 0; l->page++, l->chunk = 0, pages--) {
+        _Atomic bool *has = &s->has_large[l->page];
+
+        if ((l->chunk == 0 && !atomic_load_explicit(has, memory_order_relaxed)) ||
+            atomic_load_explicit(&s->pages[l->page].state, memory_order_acquire) != PAGE_IN_CLASS) {
+            continue;
+        }
+        char *start = slab_page_start(s, l->page);
+        const struct slab_class *k = &s->classes[slab_class_of(s, start)];
+        if (l->chunk == 0) {
+            atomic_store_explicit(has, false, memory_order_relaxed);
+        }
+        while (l->chunk < k->per_page) {
+            struct item *it = (struct item *)(void *)(start + (size_t)l->chunk++ * k->chunk);
+
+            if (!compressor_accepts_large(s, it)) {
+                continue;
+            }
+            uint32_t len = item_size(it, ITEM_IS_BIG);
+            l->largest = len > l->largest ? len : l->largest;
+            if (!item_is_spared(c, &l->pass, it, len)) {
+                return it;
+            }
+            atomic_store_explicit(has, true, memory_order_relaxed);
+        }
+    }
+    if (l->page >= end) {
+        l->pays = l->pays && (l->largest > 0 || l->had > 0);
+        l->had = l->largest;
+        l->largest = 0;
+        l->page = l->chunk = 0;
+        l->pass = (struct compressor_pass){ 0 };
+    }
+    return NULL;
+}
+
+static enum compressor_result
+large_try(struct store_ctx *c, struct item *it, enum compressor_source from)
+{
+    struct compressor_large *l = &c->store->compressor.large;
+    enum compressor_result r = compressor_pack(c, it, from);
+
+    if (r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM) {
+        slab_note_plain(&c->store->slab, it, ITEM_IS_BIG);
+    }
+    l->failures = r == COMPRESSOR_NO_GAIN ? l->failures + 1 : 0;
+    l->pays = r != COMPRESSOR_NO_GAIN || (l->pays && l->failures < FAILURES_MAX);
+    return r;
+}
+
+/* Nothing gets colder within an epoch. */
+static bool
+large_rests(const struct store *s)
+{
+    const struct compressor_large *l = &s->compressor.large;
+
+    return l->page == 0 && l->chunk == 0 && l->began_in == store_written_epochs(s) + 1;
+}
+
+/* Finds out whether large values shrink, at next to no cost if they do not. */
+static void
+large_trial(struct store_ctx *c)
+{
+    struct compressor *z = &c->store->compressor;
+    struct item *it;
+
+    /* A single large write can take many epochs, which is no lag. */
+    if (!atomic_load_explicit(&z->active, memory_order_relaxed) ||
+        (z->large.pays && !store_compress_is_behind(c->store))) {
+        z->kept_up = item_age_epoch(&c->store->age);
+    }
+    for (unsigned i = 0; i < TRIAL_VALUES && !z->large.pays && !large_rests(c->store) &&
+                         (it = large_seek(c, TRIAL_PAGES)) != NULL;
+         i++) {
+        (void)large_try(c, it, source_for(z, false));
+    }
+}
+
+/* Returns true if the budget has ended the work. */
+static bool
+large_fill(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+    struct compressor *z = &s->compressor;
+    int64_t reserve = reserve_bytes(s), free_bytes;
+    struct item *it;
+
+    for (size_t spent = 0;
+         z->large.pays && !large_rests(s) && (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
+        if (spent >= budget) {
+            atomic_store_explicit(&z->behind, free_bytes < reserve / 2, memory_order_relaxed);
+            return true;
+        }
+        if ((it = large_seek(c, UINT32_MAX)) == NULL) {
+            spent++;
+            continue;
+        }
+        spent += item_size(it, ITEM_IS_BIG) / LARGE_WORK + 1;
+        if (large_try(c, it, source_for(z, free_bytes < reserve / 2)) == COMPRESSOR_NO_ROOM) {
+            return false;
+        }
+    }
+    return false;
+}
+
+/* -- both -------------------------------------------------------------------------------------- */
+
 static bool
 compress_locked(struct store_ctx *c, unsigned budget)
 {
@@ -273,7 +405,7 @@ compress_locked(struct store_ctx *c, unsigned budget)
     struct compressor *z = &s->compressor;
     bool on = store_compression(s) == STORE_COMPRESSION_ON, active = false;
     int64_t free_bytes = on ? slab_free_bytes(&s->slab) : INT64_MAX;
-    bool is_short = free_bytes < share_of_limit(s, TRAIN_SHARE);
+    bool is_short = free_bytes < share_of_limit(s, TRAIN_SHARE) || free_bytes < reserve_bytes(s);
     /* A dictionary must not cause the first eviction. */
     bool affordable = free_bytes > RESERVE_MIN / 2 || source_for(z, false) != COMPRESSOR_FROM_FREE;
     bool more = is_short && affordable && compressor_train(c);
@@ -285,9 +417,13 @@ compress_locked(struct store_ctx *c, unsigned budget)
         }
         active = active || (is_short && z->kinds[i].dictionary != 0);
     }
+    if (is_short) {
+        large_trial(c);
+        active = active || z->large.pays;
+    }
     atomic_store_explicit(&z->active, active, memory_order_relaxed);
     hot_expand(c);
-    more = (active && reserve_fill(c, budget)) || more;
+    more = (active && (large_fill(c, budget) || reserve_fill(c, budget))) || more;
     if (!more) {
         atomic_store_explicit(&z->behind, false, memory_order_relaxed);
     }

@@ -1,11 +1,12 @@
 /*
- * compressor.h - declares the state of store_compress(), which is split into three parts.
+ * compressor.h - declares the state of store_compress(), which is split into four parts.
  *
  *   compressor.c        decides when to compress, and which items
- *   compressor_item.c   replaces one item by its compressed or plain form
+ *   compressor_item.c   replaces one small item by its compressed or plain form
+ *   compressor_large.c  the same for a BIG item
  *   compressor_train.c  trains the dictionaries
  *
- * Values are grouped into kinds by the size of their plain chunk; each kind has its own dictionary.
+ * Small values form kinds by the size of their plain chunk; each kind has its own dictionary.
  * Private to store/.  Tested in t/unit/store/compressor.c and t/stress/compressor.c.
  */
 #pragma once
@@ -18,6 +19,8 @@ struct store_ctx;
 #define COMPRESSOR_KINDS     6u  /* chunks up to 128, 256 ... 2048 bytes, and larger ones */
 #define COMPRESSOR_VALUE_MIN 48u /* bytes */
 #define COMPRESSOR_HOT_SLOTS 256u
+#define COMPRESSOR_LOOK_EPOCHS 8u /* between two wake-ups by writers while it is not active */
+#define COMPRESSOR_GAIN_MIN  8u /* a value must shrink by one part in so many */
 
 struct compressor_kind {
     unsigned dictionary;    /* id of the current one; 0: values of this kind are left alone */
@@ -34,9 +37,19 @@ struct compressor_pass {
     size_t hot_bytes;    /* of hot items that were left plain */
 };
 
+/* The pass over the BIG items. */
+struct compressor_large {
+    bool pays;         /* lately one has shrunk; otherwise only a few are tried */
+    unsigned failures; /* in a row */
+    uint32_t page, chunk; /* the next */
+    uint32_t began_in; /* epoch + 1 */
+    uint32_t largest, had; /* bytes of a value in this pass, and in the last */
+    struct compressor_pass pass;
+};
+
 struct compressor {
     /* Read without the lock. */
-    _Atomic bool active; /* memory is short and there is a dictionary */
+    _Atomic bool active; /* memory is short, and there are values that shrink */
     _Atomic bool behind; /* see store_compress_is_behind() */
     _Atomic bool overflowed; /* a writer has found no free memory since the reserve was full */
     _Atomic uint64_t hot[COMPRESSOR_HOT_SLOTS]; /* key hashes of compressed items; 0: none */
@@ -49,6 +62,7 @@ struct compressor {
     bool exhausted;            /* a whole pass has not filled the reserve */
     bool untimed;              /* the clock stands still: store_compress_all() */
     struct compressor_pass pass;
+    struct compressor_large large;
 };
 
 /* An unlocked copy of a plain item's value; it may be torn. */
@@ -70,6 +84,8 @@ void compressor_note_read(struct store_ctx *c, uint64_t hash, uint32_t seen);
 unsigned compressor_page_kind(const struct slab *s, uint32_t page);
 /* True for a linked, plain item with a value of a suitable size. */
 bool compressor_accepts(uint32_t meta);
+/* Judges by up to 128 bytes from its middle. */
+bool compressor_looks_random(struct slice value);
 /* Copies the value of an accepted item.  Returns false if it looks like random bytes. */
 bool compressor_copy(const struct slab *s, struct item *it, uint32_t meta,
                      struct compressor_copy *ret);
@@ -87,8 +103,18 @@ enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_BUSY, C
 enum compressor_result compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
                                          const struct compressor_copy *copy,
                                          enum compressor_source from);
-/* Makes the compressed item with this key hash plain again, if there is a free chunk. */
-void compressor_expand(struct store_ctx *c, uint64_t hash);
+/* Makes the compressed item with this key hash plain again, if there is a free chunk.  A large one
+ * may take so many bytes. */
+void compressor_expand(struct store_ctx *c, uint64_t hash, int64_t free_bytes);
+
+/* compressor_large.c */
+/* True for a linked, plain BIG item that has not been tried.  The chunk may be in reuse. */
+bool compressor_accepts_large(const struct slab *s, const struct item *it);
+/* Replaces such an item by a packed one. */
+enum compressor_result compressor_pack(struct store_ctx *c, struct item *it,
+                                       enum compressor_source from);
+/* Makes a pinned packed item plain again, unless it needs more than so many bytes. */
+void compressor_unpack(struct store_ctx *c, struct item *it, int64_t free_bytes);
 
 /* compressor_train.c */
 /* Counts a value that was tried with the kind's dictionary. */

@@ -8,7 +8,6 @@
 #include "store/compressor.h"
 #include "store/item_lock.h"
 
-#define GAIN_MIN      8u   /* a value must shrink by one part in so many */
 #define PROBE_BYTES   128u /* of a value show whether it is random */
 #define TAKE_ROUNDS   16
 #define EXTRA_PAGES   16u /* beyond the limit, with -M */
@@ -43,8 +42,8 @@ compressor_accepts(uint32_t meta)
 }
 
 /* 128 random bytes have about 100 different values; text has fewer than 60. */
-static bool
-value_looks_random(struct slice value)
+bool
+compressor_looks_random(struct slice value)
 {
     size_t count = value.len < PROBE_BYTES ? value.len : PROBE_BYTES, different = 0;
     const char *middle = value.ptr + (value.len - count) / 2;
@@ -70,14 +69,15 @@ compressor_copy(const struct slab *s, struct item *it, uint32_t meta, struct com
     ret->it = it;
     ret->meta = meta;
     ret->value = slice_of(item_get_bytes(it, at, size, ret->room), size);
-    return !value_looks_random(ret->value);
+    return !compressor_looks_random(ret->value);
 }
 
 size_t
 compressor_stored_len(size_t plain_len, size_t compressed_len)
 {
-    return compressed_len > 0 && compressed_len <= plain_len - plain_len / GAIN_MIN ? compressed_len
-                                                                                    : plain_len;
+    return compressed_len > 0 && compressed_len <= plain_len - plain_len / COMPRESSOR_GAIN_MIN
+               ? compressed_len
+               : plain_len;
 }
 
 /* Moves the locked item to a free chunk, with other bytes as its value, and unlocks it. */
@@ -99,7 +99,7 @@ item_replace(struct store_ctx *c, struct item_lock *g, struct item *to, struct s
     if (meta & ITEM_COMPRESSED) {
         atomic_fetch_add(&compressed_item_dictionary(s, to)->items, 1);
     } else {
-        slab_note_plain(&s->slab, to);
+        slab_note_plain(&s->slab, to, meta);
     }
     slot_set_handle(g->slot, slab_handle(&s->slab, to));
     item_count(c, g->it, -1);
@@ -196,7 +196,7 @@ compressor_shrink(struct store_ctx *c, struct compressor_kind *k,
 }
 
 void
-compressor_expand(struct store_ctx *c, uint64_t hash)
+compressor_expand(struct store_ctx *c, uint64_t hash, int64_t free_bytes)
 {
     struct store *s = c->store;
     struct item_lock g = { .bucket = hashtable_lock(&s->table, hash), .hash = hash };
@@ -204,6 +204,13 @@ compressor_expand(struct store_ctx *c, uint64_t hash)
 
     g.it = store_find_hash(s, g.bucket, hash);
     g.meta = g.it != NULL ? item_meta(g.it) : 0;
+    if (meta_is_packed(g.meta)) {
+        store_pin(c, g.it);
+        item_unlock(&g);
+        compressor_unpack(c, g.it, free_bytes);
+        store_unpin(c, g.it);
+        return;
+    }
     if ((g.meta & ITEM_COMPRESSED) && !item_is_stub(&s->slab, g.it, g.meta) &&
         compressed_item_decode_locked(c, g.it, value)) {
         uint32_t len = item_plain_size(&s->slab, g.it, g.meta);

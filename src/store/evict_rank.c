@@ -224,12 +224,15 @@ evict_rank_flush(struct store_ctx *c)
 
     atomic_fetch_add_explicit(&s->reuse->inserts, c->inserts, memory_order_relaxed);
     atomic_fetch_add_explicit(&s->reuse->misses, c->misses, memory_order_relaxed);
+    uint32_t before = item_age_epoch(&s->age);
     bool ended = item_age_advance(&s->age, c->written > least ? c->written : least, limit, c->sec);
     c->written = c->inserts = c->misses = 0;
     if (ended) {
         atomic_store(&s->epoch_steps, atomic_load(&s->bulk_steps));
     }
-    bool compresses = atomic_load_explicit(&s->compressor.active, memory_order_relaxed);
+    bool compresses = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
+                      (TUNED(s, compress) && item_age_epoch(&s->age) / COMPRESSOR_LOOK_EPOCHS !=
+                                                 before / COMPRESSOR_LOOK_EPOCHS);
     if ((ended && (compresses || learning_is_due(c))) || slab_automove_wants_reserve(s)) {
         atomic_store_explicit(&s->asked, true, memory_order_release);
     }

@@ -2,6 +2,7 @@
  * merge.c - merges records into the store and resolves conflicts by version.
  */
 #include "store/compressed_item.h"
+#include "store/packed_value.h"
 
 #include <assert.h>
 
@@ -20,7 +21,10 @@ value_rank(struct store_ctx *c, struct item *it)
     size_t n;
     struct hash_stream h;
 
-    if (item_meta(it) & ITEM_COMPRESSED) { /* any record replaces a corrupt one */
+    if (meta_is_packed(item_meta(it))) { /* any record replaces a corrupt one */
+        return packed_value_is_intact(c->store, it) ? packed_value_hash(c->store, it) : 0;
+    }
+    if (item_meta(it) & ITEM_COMPRESSED) {
         c->decoded = NULL;
         n = item_plain_size(&c->store->slab, it, item_meta(it));
         return compressed_item_decode_locked(c, it, c->plain) ? hash_bytes(c->plain, n) : 0;

@@ -294,6 +294,7 @@ store_save(struct store *s, struct err_detail *d)
         dictionary_save(s, s->slab.arena.base + bytes + sizeof s->age.table);
         bytes += more;
     }
+    k->shape.format = atomic_load(&s->packed_items) > 0 ? RESTART_FORMAT : RESTART_FORMAT_WHOLE;
     /* Sync the data before the checksum, in case the power fails. */
     if (vm_sync_file(k, bytes)) {
         k->sum = keep_sum(k);

@@ -10,7 +10,8 @@
 #include "store/store_impl.h"
 
 /* Increase on any change of the file's layout, including slab/item.h.  Older formats are read. */
-#define RESTART_FORMAT       3u
+#define RESTART_FORMAT       4u
+#define RESTART_FORMAT_WHOLE 3u /* no packed items; still written if there are none */
 #define RESTART_FORMAT_LONG  2u /* no SHORT items and no table; other places for meta's bits */
 #define RESTART_FORMAT_PLAIN 1u /* no compressed items either */
 #define RESTART_MAGIC  UINT64_C(0x656c69662d70616d) /* "map-file" in little-endian */

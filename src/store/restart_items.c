@@ -9,6 +9,7 @@
 
 #include "base/vm.h"
 #include "store/compressed_item.h"
+#include "store/packed_value.h"
 
 #include <assert.h>
 
@@ -123,16 +124,22 @@ big_is_sound(const struct store *s, const struct item *it, uint32_t meta, uint32
 
 /* The value is checked when it is read, unless a failure then would be an assertion. */
 static bool
-compressed_is_sound(struct store_ctx *c, const struct item *it, uint32_t meta)
+compressed_is_sound(struct store_ctx *c, struct item *it, uint32_t meta)
 {
-    return !(meta & ITEM_IS_BIG) && item_size(it, meta) > COMPRESSED_PREFIX &&
+    if (meta & ITEM_IS_BIG) {
+        return zstd_block_is_available() && !c->store->slab.table.classic &&
+               item_size(it, meta) > PACKED_OVERHEAD && packed_note(it) >= ITEM_BIG &&
+               packed_note(it) <= c->store->config.item_size_max &&
+               (!c->store->config.assert_intact || packed_value_is_intact(c->store, it));
+    }
+    return item_size(it, meta) > COMPRESSED_PREFIX &&
            compressed_item_dictionary(c->store, it)->decoding != NULL &&
            (!c->store->config.assert_intact || compressed_item_decode(c, it, meta, c->plain));
 }
 
 /* True if this is a well-formed linked item. */
 static bool
-item_is_sound(const struct adoption *a, const struct item *it, uint32_t chunk)
+item_is_sound(const struct adoption *a, struct item *it, uint32_t chunk)
 {
     const struct store *s = a->ctx->store;
     uint32_t meta = item_meta(it), key_len = meta_key_len(meta);
@@ -195,7 +202,7 @@ item_account(struct store_ctx *c, const struct item *it, int sign)
 {
     item_count(c, it, sign);
     store_count_key(c, sign);
-    if (item_meta(it) & ITEM_COMPRESSED) {
+    if ((item_meta(it) & (ITEM_COMPRESSED | ITEM_IS_BIG)) == ITEM_COMPRESSED) {
         atomic_fetch_add(&compressed_item_dictionary(c->store, it)->items, sign);
     }
 }
@@ -237,6 +244,7 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
     bucket_untouch(b, 2); /* sequence 0 marks a discarded bucket */
     pieces_claim(a, it, true);
     item_account(c, it, 1);
+    slab_note_plain(&s->slab, it, meta);
     reclaim_note(s, it, item_ext(it, meta).expires);
     return true;
 }

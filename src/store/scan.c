@@ -5,6 +5,7 @@
  */
 #include "store/compressed_item.h"
 #include "store/item_lock.h"
+#include "store/unfolding.h"
 
 #include <limits.h>
 
@@ -25,10 +26,10 @@ shown_take_value(struct store_ctx *c, struct item *it, struct shown *ret)
 {
     uint32_t meta = item_meta(it);
 
-    if (meta & ITEM_COMPRESSED) {
-        if (ret->wanted & STORE_NO_DECOMPRESSION) {
-            return true;
-        }
+    if ((meta & ITEM_COMPRESSED) && (ret->wanted & STORE_NO_DECOMPRESSION)) {
+        return true;
+    }
+    if ((meta & ITEM_COMPRESSED) && !(meta & ITEM_IS_BIG)) {
         ret->record.value.ptr = (char *)ret->value;
         return compressed_item_decode_locked(c, it, (char *)ret->value);
     }
@@ -123,6 +124,22 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
     return number;
 }
 
+/* Replaces a pinned packed item by its value.  Drops it if that fails, as an eviction would. */
+static void
+shown_unfold(struct store_ctx *c, struct shown *one)
+{
+    struct store_record *r = &one->record;
+    struct item *packed = r->pinned;
+
+    r->pinned = unfolding_open(c, packed, UNFOLDING_WHOLE);
+    if (r->pinned == NULL) {
+        tombstone_gc_note_record(c, store_hash(r->key), r);
+        (void)store_drop_foreign(c, r->key, store_hash(r->key), r->version);
+        one->kind = 0;
+    }
+    store_unpin(c, packed);
+}
+
 /* Passes the item to each(), or drops it. Bucket not locked. */
 static void
 shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn *each, void *arg)
@@ -130,6 +147,9 @@ shown_end(struct store_ctx *c, struct shown *one, unsigned kinds, store_scan_fn 
     const struct store_record *r = &one->record;
     struct store_txn t;
 
+    if (r->pinned != NULL && meta_is_packed(item_meta(r->pinned))) {
+        shown_unfold(c, one);
+    }
     if (one->corrupt && store_drop_foreign(c, r->key, store_hash(r->key), r->version)) {
         metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
     }

@@ -84,7 +84,7 @@ item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, cons
     slot_set_handle(g->slot, slab_handle(&s->slab, to));
     reclaim_note(s, to, item_ext(to, g->meta).expires);
     if (!(g->meta & ITEM_COMPRESSED)) {
-        slab_note_plain(&s->slab, to);
+        slab_note_plain(&s->slab, to, g->meta);
     }
     chunk_leave(c, g->it);
     item_unlock(g);

@@ -196,7 +196,8 @@ enum {
     STORE_NO_VALUE = 2 /* only the fields: value empty, nothing pinned */
 };
 
-/* Looks a key up without a lock.  *ret is filled with STORE_HIT and STORE_ON_FLASH only. */
+/* Looks a key up without a lock.  *ret is filled with STORE_HIT and STORE_ON_FLASH only.  A pinned
+ * value is for this thread, and only its latest span or iovec is valid. */
 enum store_found store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options,
                            struct store_hit *ret);
 /* Counts a read on another node for eviction, so that this replica stays as long. Does not set
@@ -208,6 +209,9 @@ void store_pin(struct store_ctx *c, struct item *item);
 void store_unpin(struct store_ctx *c, struct item *item);
 /* Returns about how many pins an item has that the caller has pinned; at least 1. */
 uint32_t value_pins(const struct item *item);
+
+/* True if a pinned value is decompressed as it is read, which takes time. */
+bool value_is_compressed(const struct item *item);
 
 /* A position in a value, which consists of contiguous spans. */
 struct value_cursor {
@@ -222,10 +226,13 @@ void value_cursor_init(struct value_cursor *v, const struct store *s, struct ite
 void *value_cursor_span(const struct value_cursor *v, const struct store *s, size_t *len);
 /* n is at most the span's length. */
 void value_cursor_advance(struct value_cursor *v, const struct store *s, size_t n);
+/* The same for n <= left bytes. */
+void value_cursor_skip(struct value_cursor *v, const struct store *s, size_t n);
 /* Writes to an unpublished item, up to the end of its allocated part, and advances. Returns the
  * bytes written. Uses relaxed atomics: readers of the chunks' previous items may remain. */
 size_t value_cursor_write(struct value_cursor *v, const struct store *s, struct slice bytes);
-/* Up to max spans from here as an iovec, without moving; returns how many. */
+/* Up to max spans from here as an iovec, without moving; returns how many. They may end after
+ * 64 KiB, because a compressed value is decompressed as it is read. */
 int value_cursor_iov(const struct value_cursor *v, const struct store *s, struct iovec *iov,
                      int max);
 /* Copies the whole value of an item that is pinned or private to out. */

@@ -5,6 +5,7 @@
  * bucket locks. Tested in t/unit/store/.
  */
 #pragma once
+#include "base/freelist.h"
 #include "base/hash.h"
 #include "base/rng.h"
 #include "base/spin.h"
@@ -107,6 +108,7 @@ struct store_ctx {
     struct zstd_block_state zstd;
     _Atomic unsigned dictionary;  /* in use: dictionary_enter() */
     const struct item *decoded;   /* plain[] has the value of this compressed item */
+    struct item *opened;          /* pinned: the value of the locked key, if that is packed */
     _Alignas(64) uint64_t scratch[ITEM_BIG / 8 + 2];
     char plain[ITEM_BIG];
 };
@@ -157,6 +159,18 @@ struct tuning {
 };
 
 #define TUNED(store, field) atomic_load_explicit(&(store)->tuning.field, memory_order_relaxed)
+
+#define UNFOLDING_CLASSES       5u /* of buffers that are recycled; each twice the one before */
+
+/* The state of unfolding.c. */
+struct unfoldings {
+    struct spin lock; /* a leaf */
+    struct freelist spare[UNFOLDING_CLASSES];
+    size_t spare_bytes;
+    struct packed_decoder *decoders; /* list of the idle ones */
+    _Atomic bool has_decoder;        /* idle or not */
+    _Atomic size_t bytes;            /* of the buffers in use */
+};
 
 struct store {
     struct slab slab;
@@ -228,6 +242,8 @@ struct store {
     uint64_t tombstones_cursor;  /* of the walk that removes them */
     struct compressor compressor;
     struct dictionary dictionaries[DICTIONARY_IDS];
+    _Atomic int64_t packed_items;
+    struct unfoldings unfoldings;
     struct kept_values kept;
     struct store_flash *flash; /* stub.h; NULL: there is no flash file */
 };
@@ -525,3 +541,6 @@ void stub_free_flash(struct store_flash *f);
 size_t spill_reserve_bytes(const struct store *s);
 /* True while values go to flash whenever less than that is free. */
 bool spill_makes_room(const struct store *s);
+
+/* unfolding.c */
+void unfolding_free_all(struct unfoldings *all);

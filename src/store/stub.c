@@ -429,7 +429,7 @@ store_loose_item(char *value, uint32_t len, struct store_loose *owner)
 bool
 store_is_loose(const struct item *item)
 {
-    return meta_key_len(item_load_meta(item)) == 0;
+    return item_load_meta(item) == ITEM_IS_BIG; /* it has no key */
 }
 
 void

@@ -5,6 +5,7 @@
  */
 #include "store/compressed_item.h"
 #include "store/evict_rank.h"
+#include "store/unfolding.h"
 
 #include <assert.h>
 
@@ -108,11 +109,17 @@ txn_decompress(struct store_txn *t)
     struct store_ctx *c = t->ctx;
     bool is_stub = item_is_stub(&c->store->slab, t->old, item_meta(t->old));
 
-    if (!is_stub && compressed_item_decode_locked(c, t->old, c->plain)) {
+    if (item_meta(t->old) & ITEM_IS_BIG) {
+        assert(c->opened == NULL);
+        if ((c->opened = unfolding_open(c, t->old, UNFOLDING_WHOLE)) != NULL) {
+            return;
+        }
+    } else if (!is_stub && compressed_item_decode_locked(c, t->old, c->plain)) {
         c->decoded = t->old;
         return;
+    } else {
+        metric_add(c->metrics, is_stub ? M_FLASH_MISSES : M_COMPRESS_CORRUPT, 1);
     }
-    metric_add(c->metrics, is_stub ? M_FLASH_MISSES : M_COMPRESS_CORRUPT, 1);
     tombstone_gc_note_item(c, t->raw);
     store_forget(t);
 }
@@ -150,6 +157,10 @@ store_unlock(struct store_txn *t)
     assert(t->bucket != NULL);
     bucket_unlock(t->bucket);
     t->bucket = NULL;
+    if (__builtin_expect(t->ctx->opened != NULL, 0)) {
+        store_unpin(t->ctx, t->ctx->opened);
+        t->ctx->opened = NULL;
+    }
     struct hashtable *table = &t->ctx->store->table;
     /* Writers grow the table, a few buckets per batch of new keys. */
     for (int i = 0; i < 2 * KEYS_STEP && hashtable_wants_growth(table); i++) {
@@ -209,7 +220,7 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store
         item_count(c, raw, -1);
         uint32_t was = item_meta(raw);
         if (__builtin_expect(was & ITEM_COMPRESSED, 0)) {
-            had = item_chunk_bytes(raw, was);
+            had = meta_value_at(was) + item_size(raw, was);
         }
         item_change_bits(raw, ITEM_IS_LINKED, 0);
         item_release(c, raw);
@@ -229,7 +240,7 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store
     meta |= ITEM_IS_LINKED | (temporary ? ITEM_TEMP : 0);
     item_age_set_seen(&s->age, it, meta, seen);
     item_count(c, it, 1);
-    slab_note_plain(&s->slab, it);
+    slab_note_plain(&s->slab, it, meta);
     if (expires != 0) {
         reclaim_note(s, it, expires);
     }
@@ -320,14 +331,23 @@ store_copy_value(struct store_txn *t, void *room)
     return true;
 }
 
+/* Returns the item that has the plain bytes of a large old value; NULL if that is small. */
+static struct item *
+txn_large_value(const struct store_txn *t)
+{
+    uint32_t meta = item_meta(t->old);
+
+    assert(!meta_is_packed(meta) || t->ctx->opened != NULL); /* not after store_lock_fields() */
+    return !(meta & ITEM_IS_BIG) ? NULL : meta & ITEM_COMPRESSED ? t->ctx->opened : t->old;
+}
+
 void
 store_fetch(struct store_txn *t)
 {
-    struct item *it = t->old;
-    assert(t->bucket != NULL && it != NULL);
-    uint32_t meta = item_meta(it);
+    assert(t->bucket != NULL && t->old != NULL);
+    struct item *it = txn_large_value(t);
 
-    if (meta & ITEM_IS_BIG) {
+    if (it != NULL) {
         atomic_fetch_add_explicit(&item_big(it)->refs, 1, memory_order_relaxed);
         t->hit.pinned = it;
         return;
@@ -357,8 +377,7 @@ bool
 store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item *from)
 {
     struct store_ctx *c = t->ctx;
-    struct item *old = t->old;
-    assert(t->bucket != NULL && old != NULL);
+    assert(t->bucket != NULL && t->old != NULL);
     uint32_t had = t->hit.value_len;
     uint32_t more = from != NULL ? item_value_len(from) : (uint32_t)bytes.len;
     struct store_spec spec = { .key = t->key,
@@ -372,7 +391,7 @@ store_concat(struct store_txn *t, bool prepend, struct slice bytes, struct item 
     if (it == NULL) {
         return false;
     }
-    struct item *big = item_meta(old) & ITEM_IS_BIG ? old : NULL;
+    struct item *big = txn_large_value(t);
     struct slice small = big == NULL ? store_old_value(t) : bytes;
     struct value_cursor to;
     value_cursor_init(&to, c->store, it);

@@ -4,6 +4,7 @@
  * Tested in t/unit/store/extend.c and store.c.
  */
 #include "store/store_impl.h"
+#include "store/unfolding.h"
 
 #include <assert.h>
 
@@ -47,13 +48,23 @@ cursor_chunk_bytes(const struct value_cursor *v)
     return meta_grows(meta) ? 0 : item_size(v->item, meta);
 }
 
+/* Not for an unfolding item. */
+static inline void *
+cursor_span(const struct value_cursor *v, size_t *len)
+{
+    *len = v->left > 0 ? cursor_chunk_bytes(v) - v->at : 0;
+    assert(*len <= v->left);
+    return *len > 0 ? cursor_base(v) + v->at : NULL;
+}
+
 void *
 value_cursor_span(const struct value_cursor *v, const struct store *s, size_t *len)
 {
     (void)s;
-    *len = v->left > 0 ? cursor_chunk_bytes(v) - v->at : 0;
-    assert(*len <= v->left);
-    return *len > 0 ? cursor_base(v) + v->at : NULL;
+    if (meta_unfolds(item_load_meta(v->item)) && v->left > 0) {
+        return unfolding_span(v->item, v->at, len);
+    }
+    return cursor_span(v, len);
 }
 
 void
@@ -75,6 +86,17 @@ value_cursor_advance(struct value_cursor *v, const struct store *s, size_t n)
     assert(v->left == 0 || v->at < cursor_chunk_bytes(v));
 }
 
+void
+value_cursor_skip(struct value_cursor *v, const struct store *s, size_t n)
+{
+    for (size_t span; n > 0; n -= span) {
+        span = cursor_chunk_bytes(v) - v->at;
+        assert(span > 0);
+        span = span < n ? span : n;
+        value_cursor_advance(v, s, span);
+    }
+}
+
 size_t
 value_cursor_write(struct value_cursor *v, const struct store *s, struct slice bytes)
 {
@@ -82,7 +104,7 @@ value_cursor_write(struct value_cursor *v, const struct store *s, struct slice b
 
     while (done < bytes.len && v->left > 0) {
         size_t room, n = bytes.len - done;
-        char *to = value_cursor_span(v, s, &room);
+        char *to = cursor_span(v, &room);
 
         if (to == NULL) {
             break;
@@ -112,6 +134,12 @@ store_read_value(const struct store *s, struct item *item, char *out)
     }
 }
 
+bool
+value_is_compressed(const struct item *item)
+{
+    return meta_unfolds(item_load_meta(item));
+}
+
 uint32_t
 value_pins(const struct item *item)
 {
@@ -124,10 +152,13 @@ int
 value_cursor_iov(const struct value_cursor *v, const struct store *s, struct iovec *iov, int max)
 {
     struct value_cursor at = *v;
+    bool unfolds = meta_unfolds(item_load_meta(v->item));
     int n = 0;
 
+    max = unfolds && max > (int)UNFOLDING_WINDOW_BLOCKS ? (int)UNFOLDING_WINDOW_BLOCKS : max;
     while (n < max && at.left > 0) {
-        iov[n].iov_base = value_cursor_span(&at, s, &iov[n].iov_len);
+        iov[n].iov_base = unfolds ? unfolding_span(at.item, at.at, &iov[n].iov_len)
+                                  : cursor_span(&at, &iov[n].iov_len);
         value_cursor_advance(&at, s, iov[n].iov_len);
         n++;
     }

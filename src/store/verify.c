@@ -20,7 +20,7 @@ verify_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
     item_count(c, it, -1);
     item_change_bits(it, ITEM_MARKS, marks);
     item_count(c, it, 1);
-    slab_note_plain(&c->store->slab, it); /* the compressor skips unverified items */
+    slab_note_plain(&c->store->slab, it, item_meta(it)); /* the compressor skips unverified items */
 }
 
 bool

@@ -118,7 +118,7 @@ zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, cha
     static const uint8_t header[] = { 0x28, 0xb5, 0x2f, 0xfd, 0x00, 0x38 };
     char *frame = block - BLOCK_HEADER - sizeof header;
 
-    if (s->decoder == NULL && (s->decoder = ZSTD_createDCtx()) == NULL) {
+    if (!zstd_block_prepare_decoder(s)) {
         return false;
     }
     memcpy(frame, header, sizeof header);
@@ -126,6 +126,28 @@ zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, cha
     return ZSTD_decompress_usingDDict(s->decoder, out, out_len, frame,
                                       sizeof header + BLOCK_HEADER + block_len,
                                       (const void *)d) == out_len;
+}
+
+size_t
+zstd_block_encode_frame(struct zstd_block_state *s, struct slice bytes, char *out, size_t room)
+{
+    if (s->encoder == NULL && (s->encoder = ZSTD_createCCtx()) == NULL) {
+        return 0;
+    }
+    size_t n = ZSTD_compressCCtx(s->encoder, out, room, bytes.ptr, bytes.len, LEVEL);
+    return ZSTD_isError(n) ? 0 : n;
+}
+
+bool
+zstd_block_prepare_decoder(struct zstd_block_state *s)
+{
+    return s->decoder != NULL || (s->decoder = ZSTD_createDCtx()) != NULL;
+}
+
+bool
+zstd_block_decode_frame(struct zstd_block_state *s, struct slice frame, char *out, size_t out_len)
+{
+    return ZSTD_decompressDCtx(s->decoder, out, out_len, frame.ptr, frame.len) == out_len;
 }
 
 #else
@@ -187,6 +209,24 @@ zstd_block_encode(struct zstd_block_state *s, const struct zstd_encoding *e, str
 bool
 zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, char *block,
                   size_t block_len, char *out, size_t out_len)
+{
+    return false;
+}
+
+size_t
+zstd_block_encode_frame(struct zstd_block_state *s, struct slice bytes, char *out, size_t room)
+{
+    return 0;
+}
+
+bool
+zstd_block_prepare_decoder(struct zstd_block_state *s)
+{
+    return false;
+}
+
+bool
+zstd_block_decode_frame(struct zstd_block_state *s, struct slice frame, char *out, size_t out_len)
 {
     return false;
 }

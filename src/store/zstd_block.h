@@ -1,9 +1,10 @@
 /*
- * zstd_block.h - compresses one small value with a trained dictionary, using libzstd.
+ * zstd_block.h - compresses small values and the blocks of large ones, using libzstd.
  *
- * The result is the content of a single compressed block (RFC 8878, 3.1.1.3).  The headers of frame
- * and block are left out; they would add a fifth to a typical result.  In a build without libzstd
- * every function fails.  Private to store/.  Tested in t/unit/store/compressed_item.c.
+ * A small value needs a dictionary.  The result is the content of a single compressed block (RFC
+ * 8878, 3.1.1.3).  The headers of frame and block are left out; they would add a fifth to a typical
+ * result.  In a build without libzstd every function fails.  Private to store/.  Tested in
+ * t/unit/store/compressed_item.c.
  */
 #pragma once
 #include "base/slice.h"
@@ -45,3 +46,12 @@ struct slice zstd_block_encode(struct zstd_block_state *s, const struct zstd_enc
 /* Returns false unless the block yields exactly out_len bytes.  The block may be any bytes. */
 bool zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, char *block,
                        size_t block_len, char *out, size_t out_len);
+
+/* Writes a whole frame, without a dictionary.  Returns its bytes; 0 on failure. */
+size_t zstd_block_encode_frame(struct zstd_block_state *s, struct slice bytes, char *out,
+                               size_t room);
+/* Returns false if out of memory. */
+bool zstd_block_prepare_decoder(struct zstd_block_state *s);
+/* After that: returns false unless the frame yields exactly out_len bytes.  It may be any bytes. */
+bool zstd_block_decode_frame(struct zstd_block_state *s, struct slice frame, char *out,
+                             size_t out_len);

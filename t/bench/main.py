@@ -33,6 +33,7 @@ os.environ["OPENSSL_CONF"] = os.devnull
 
 import compression  # noqa: E402
 import conditional  # noqa: E402
+import documents  # noqa: E402
 import extstore  # noqa: E402
 import failover  # noqa: E402
 import flash_large  # noqa: E402
@@ -87,6 +88,7 @@ COMPARISONS = {
     "memcached": Comparison([speed.tables, memory.tables, hits.tables],
                             ["speed", "null", "reads", "memory", "hits"]),
     "compression": Comparison([compression.tables], ["compression"], rounds=5),
+    "documents": Comparison([documents.tables], ["documents", "documents noise"], seconds=0),
     "flash": Comparison([extstore.tables, flash_large.tables], ["flash", "flash large"], rounds=1,
                         seconds=0),
     "cluster": Comparison([three.proxy_tables], ["cluster"], beside_proxy),

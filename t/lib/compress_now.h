@@ -28,6 +28,9 @@ compress_now_chunk(struct store_ctx *c, unsigned dictionary, struct item *it)
     struct compressor_copy copy;
     uint32_t meta = item_meta(it);
 
+    if (compressor_accepts_large(&c->store->slab, it)) {
+        return compressor_pack(c, it, COMPRESSOR_FROM_ANY) == COMPRESSOR_DONE;
+    }
     return dictionary != 0 && compressor_accepts(meta) &&
            compressor_copy(&c->store->slab, it, meta, &copy) &&
            compressor_shrink(c, &kind, &copy, COMPRESSOR_FROM_ANY) == COMPRESSOR_DONE;
@@ -54,7 +57,8 @@ compress_now_all(struct store_ctx *c, unsigned dictionary)
         char *start = slab_page_start(s, page);
         const struct slab_class *k = &s->classes[slab_class_of(s, start)];
 
-        if (compressor_page_kind(s, page) == COMPRESSOR_KINDS) {
+        if (!atomic_exchange(&s->has_large[page], false) &&
+            compressor_page_kind(s, page) == COMPRESSOR_KINDS) {
             continue;
         }
         atomic_store(&s->has_plain[page], false);

@@ -40,3 +40,18 @@ text_value(enum text_shape shape, uint32_t number, char room[TEXT_VALUE_ROOM])
     }
     return slice_of(room, (size_t)n);
 }
+
+/* Fills room with len bytes of such values, which compress without a dictionary. */
+static inline struct slice
+text_document(enum text_shape shape, uint32_t number, char *room, size_t len)
+{
+    char one[TEXT_VALUE_ROOM];
+
+    for (size_t at = 0, n; at < len; at += n) {
+        struct slice part = text_value(shape, number * 7919 + (uint32_t)at, one);
+
+        n = part.len < len - at ? part.len : len - at;
+        memcpy(room + at, part.ptr, n);
+    }
+    return slice_of(room, len);
+}

@@ -215,6 +215,17 @@ def kind(name, seed=1):
                           for piece, size in zip(pieces, POOLS)))
 
 
+@functools.cache
+def _records():
+    return b",".join(kind("json").many(0, 20000))
+
+
+def document(number, size):
+    """A part of a list of "json" values, of up to 4 MB. It compresses without a dictionary."""
+    start = number * 2654435761 % (len(_records()) - size)
+    return _records()[start:start + size]
+
+
 def main():
     """Writes the files."""
     if len(sys.argv) != 4 or sys.argv[1] not in KINDS:

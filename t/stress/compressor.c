@@ -14,6 +14,8 @@
 #define READERS 2u
 #define THREADS (READERS + 2)
 #define WATCHED 64u  /* keys */
+#define LARGE_KEYS 16u
+#define LARGE_MAX 200000u /* bytes */
 #define ENOUGH  200 /* of each event, before the test may end */
 
 static struct store *store;
@@ -34,12 +36,34 @@ key_of(uint32_t n, char room[32])
     return slice_of(room, (size_t)snprintf(room, 32, "key:%u", n));
 }
 
+/* A few of the watched keys have large values. */
+static struct slice
+value_for(uint32_t number, bool is_large)
+{
+    static _Thread_local char room[LARGE_MAX];
+
+    return is_large ? text_document(TEXT_JSON, number, room, LARGE_MAX >> number / 64 % 6)
+                    : text_value(TEXT_JSON, number, room);
+}
+
+static bool
+value_is_right(uint32_t number, struct slice value, struct item *pinned)
+{
+    static _Thread_local char room[LARGE_MAX];
+
+    if (pinned != NULL) {
+        store_read_value(store, pinned, room);
+        value = slice_of(room, item_value_len(pinned));
+    }
+    return slice_eq(value, value_for(number, pinned != NULL));
+}
+
 /* The client flags say which value it must be. */
 static void
 key_put(struct store_ctx *c, uint32_t key, uint32_t number)
 {
-    char name[32], room[TEXT_VALUE_ROOM];
-    struct slice value = text_value(TEXT_JSON, number, room);
+    char name[32];
+    struct slice value = value_for(number, key < LARGE_KEYS && number % 64 < 8);
     struct store_spec spec = { .key = key_of(key, name),
                                .value_len = (uint32_t)value.len,
                                .client_flags = number };
@@ -94,11 +118,9 @@ writer(void *arg)
 static void
 record_check(void *arg, const struct store_record *r, uint8_t class_id)
 {
-    char room[TEXT_VALUE_ROOM];
-
     (void)arg;
     (void)class_id;
-    if (!slice_eq(r->value, text_value(TEXT_JSON, r->client_flags, room))) {
+    if (!value_is_right(r->client_flags, r->value, r->pinned)) {
         die("wrong value in a scan", r->client_flags);
     }
 }
@@ -107,7 +129,7 @@ static void *
 reader(void *arg)
 {
     struct store_ctx *c = store_ctx_new(store, arg);
-    char name[32], room[TEXT_VALUE_ROOM];
+    char name[32];
     uint64_t cursor = 0;
 
     for (uint32_t n = 0; !stop; n++) {
@@ -115,10 +137,14 @@ reader(void *arg)
         struct slice k = key_of(key, name);
         struct store_hit hit;
 
-        if (store_get(c, k, store_hash(k), 0, &hit) == STORE_HIT &&
-            (hit.client_flags < least ||
-             !slice_eq(hit.value, text_value(TEXT_JSON, hit.client_flags, room)))) {
-            die("wrong or outdated value", key);
+        if (store_get(c, k, store_hash(k), 0, &hit) == STORE_HIT) {
+            if (hit.client_flags < least ||
+                !value_is_right(hit.client_flags, hit.value, hit.pinned)) {
+                die("wrong or outdated value", key);
+            }
+            if (hit.pinned != NULL) {
+                store_unpin(c, hit.pinned);
+            }
         }
         if (key == 0) {
             store_turn(c, clock_now());
@@ -137,7 +163,7 @@ watched_recompress(struct store_ctx *c, uint32_t round)
     char name[32];
 
     for (uint32_t key = 0; key < WATCHED; key++) {
-        compressor_expand(c, store_hash(key_of(key, name)));
+        compressor_expand(c, store_hash(key_of(key, name)), LARGE_MAX);
         (void)compress_now_key(c, dictionary, key_of(key, name));
     }
     dictionary_retire(c, dictionary);

@@ -197,15 +197,7 @@ bulkq_done(struct bulkq *l, struct store_ctx *ctx, size_t n)
     l->bytes -= body;
     if (body > 0) {
         l->first->credit -= (uint32_t)body;
-    }
-    while (body > 0) {
-        size_t span, step;
-
-        value_cursor_span(&l->first->cursor, store_of(ctx), &span);
-        assert(span > 0);
-        step = span < body ? span : body;
-        value_cursor_advance(&l->first->cursor, store_of(ctx), step);
-        body -= step;
+        value_cursor_skip(&l->first->cursor, store_of(ctx), body);
     }
     if (ret > 0 && l->head_left == 0 && l->part_left == 0) {
         part_end(l, ctx);

@@ -78,6 +78,9 @@ answer_value(struct worker *w, struct replyq *q, const struct command *c, const 
             return false;
         }
     } else {
+        if (value_is_compressed(r->pinned)) {
+            time_slice_look(&w->time_slice);
+        }
         if (!reply_writer_flush(w, q)) {
             store_unpin(w->ctx, r->pinned);
             return false;

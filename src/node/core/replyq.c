@@ -5,6 +5,9 @@
 #include <stdint.h>
 #include <stdlib.h>
 
+/* Bytes. No turn sends more, and further values might have to be decompressed first. */
+#define IOV_VALUES_MAX (576u << 10)
+
 #define PIECE_MAX 1024u          /* bytes; longer pieces are not worth a copy */
 #define BLOCK_MAX (64u << 10)    /* bytes; only a single larger piece makes a larger block */
 
@@ -186,6 +189,7 @@ int
 replyq_iov(const struct replyq *q, const struct replyq_pool *p, struct iovec *iov, int max)
 {
     const struct replyq_segment *limit = replyq_limit(q);
+    size_t values = 0;
     int count = 0;
 
     assert(max > 0);
@@ -202,7 +206,8 @@ replyq_iov(const struct replyq *q, const struct replyq_pool *p, struct iovec *io
                 seen += iov[count + i].iov_len;
             }
             count += spans;
-            if (seen < s->left) {
+            values += seen;
+            if (seen < s->left || values >= IOV_VALUES_MAX) {
                 break; /* what follows may not overtake the rest of this value */
             }
         } else {
@@ -227,15 +232,7 @@ segment_advance(struct replyq *q, struct replyq_pool *p, struct replyq_segment *
         q->lent_bytes -= s->kind == SEG_BORROWED ? n : 0;
         return;
     }
-    while (n > 0) {
-        size_t span, step;
-
-        value_cursor_span(&s->u.item.cursor, store, &span);
-        assert(span > 0);
-        step = span < n ? span : n;
-        value_cursor_advance(&s->u.item.cursor, store, step);
-        n -= step;
-    }
+    value_cursor_skip(&s->u.item.cursor, store, n);
 }
 
 void

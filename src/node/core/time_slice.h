@@ -67,6 +67,13 @@ time_slice_admit(struct time_slice *q, enum op op)
 /* Call before an admitted command copies so many bytes that are not in the input. */
 void time_slice_copy(struct time_slice *q, enum op op, size_t bytes);
 
+/* Lets the next command read the clock, because this one may have been slow. */
+static inline void
+time_slice_look(struct time_slice *q)
+{
+    q->credit = 0;
+}
+
 /* True if no further batch is to be parsed. */
 static inline bool
 time_slice_is_spent(const struct time_slice *q)

@@ -121,6 +121,9 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
     size_t before;
     char *entry;
 
+    if (r->code == RPL_HIT && r->pinned && value_is_compressed(r->pinned)) {
+        time_slice_look(&w->time_slice);
+    }
     if (__builtin_expect(c->tag != 0, 0)) {
         answers_compare(w, c, r, &e);
     }

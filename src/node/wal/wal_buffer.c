@@ -434,9 +434,12 @@ read_value(struct reading *r, const struct long_value *v)
         return true;
     }
     value_cursor_init(&cursor, s, v->item);
-    n = value_cursor_iov(&cursor, s, r->iov + r->count, r->max - r->count);
-    for (int i = 0; i < n; i++) {
-        len += r->iov[r->count + i].iov_len;
+    for (n = 0; cursor.left > 0 && r->count + n < r->max; n++) {
+        struct iovec *span = &r->iov[r->count + n];
+
+        span->iov_base = value_cursor_span(&cursor, s, &span->iov_len);
+        value_cursor_advance(&cursor, s, span->iov_len);
+        len += span->iov_len;
     }
     if (len < v->len) {
         return false;

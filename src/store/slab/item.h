@@ -54,7 +54,7 @@ enum item_kind { ITEM_FREE, ITEM_LINKED, ITEM_PIECE, ITEM_PRIVATE };
 
 enum item_bits {
     ITEM_KEY_BINARY = 1 << 20,
-    ITEM_COMPRESSED = 1 << 21, /* compressed_item.h, or stub_layout.h */
+    ITEM_COMPRESSED = 1 << 21, /* compressed_item.h, packed_value.h or stub_layout.h */
     ITEM_TEMP = 1 << 22,       /* evicted last: tuning.temporary_ttl; only with EXT */
     ITEM_IS_BIG = 1 << 23,
     ITEM_HAS_EXT = 1 << 24,
@@ -99,6 +99,8 @@ struct item_big {
 /* Marks a private BIG item that still lacks pieces (store_extend()); never set on a linked item.
  * Uses the size field, which BIG items do not need. */
 #define ITEM_GROWS (1u << ITEM_SIZE_SHIFT)
+/* Likewise marks an item in the heap that gets its bytes as they are read (unfolding.h). */
+#define ITEM_UNFOLDS (2u << ITEM_SIZE_SHIFT)
 
 /* A piece of a large value. version: handle of the next piece, 0 at the end. */
 struct piece {
@@ -296,6 +298,31 @@ item_first_piece(const struct item *it, uint32_t meta)
 {
     return meta & ITEM_IS_BIG ? atomic_load_explicit(&item_big(it)->piece, memory_order_relaxed)
                               : 0;
+}
+
+/* See packed_value.h. */
+#define PACKED_NOTE_AT   40u /* the FLAGS32 word of a BIG item */
+#define PACKED_IN_VAIN   1u  /* the note of a plain item that does not compress */
+
+static inline bool
+meta_is_packed(uint32_t meta)
+{
+    return (meta & (ITEM_IS_BIG | ITEM_COMPRESSED)) == (ITEM_IS_BIG | ITEM_COMPRESSED);
+}
+
+/* Of a BIG item: its value's length if it is packed, else 0 or PACKED_IN_VAIN. */
+static inline uint32_t
+packed_note(const struct item *it)
+{
+    return (uint32_t)(item_load_word(it, PACKED_NOTE_AT) >> 32);
+}
+
+/* The item is private, or its bucket is locked. */
+static inline void
+packed_set_note(struct item *it, uint32_t note)
+{
+    item_store_word(it, PACKED_NOTE_AT,
+                    (uint32_t)item_load_word(it, PACKED_NOTE_AT) | (uint64_t)note << 32);
 }
 
 /* The EXT word in parts; all zero without one. */

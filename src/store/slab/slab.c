@@ -35,7 +35,8 @@ slab_init(struct slab *s, const struct slab_class_table *table, const struct sla
     s->pages = vm_reserve(s->page_max * sizeof *s->pages);
     s->group_due = calloc(s->page_max / SLAB_GROUP + 1, sizeof *s->group_due);
     s->has_plain = calloc(s->page_max, sizeof *s->has_plain);
-    if (s->pages == NULL || s->group_due == NULL || s->has_plain == NULL ||
+    s->has_large = calloc(s->page_max, sizeof *s->has_large);
+    if (s->pages == NULL || s->group_due == NULL || s->has_plain == NULL || s->has_large == NULL ||
         !vm_commit(s->pages, s->page_max * sizeof *s->pages)) {
         return err_set(d, ERR_NOMEM, "cannot reserve the page table of %u pages", s->page_max);
     }
@@ -73,6 +74,8 @@ slab_fini(struct slab *s)
     s->group_due = NULL;
     free(s->has_plain);
     s->has_plain = NULL;
+    free(s->has_large);
+    s->has_large = NULL;
     arena_fini(&s->arena);
 }
 

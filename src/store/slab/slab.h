@@ -97,6 +97,7 @@ struct slab {
     struct page *pages;
     _Atomic uint32_t *group_due; /* not later than `due` of any page of the group */
     _Atomic bool *has_plain;     /* by page: it may have items that the compressor has not seen */
+    _Atomic bool *has_large;     /* the same for BIG items */
     _Alignas(64) struct spin lock; /* the pool, and the arena's end */
     uint32_t first;                /* those before it are never in a class */
     uint32_t fresh;                /* pages from here on were never used */
@@ -171,9 +172,9 @@ slab_is_draining(const struct slab *s, const void *chunk)
 
 /* Notes that the chunk has become a plain item.  Writes only once, since threads share the line. */
 static inline void
-slab_note_plain(const struct slab *s, const void *chunk)
+slab_note_plain(const struct slab *s, const void *chunk, uint32_t meta)
 {
-    _Atomic bool *has = &s->has_plain[slab_page_of(s, chunk)];
+    _Atomic bool *has = &(meta & ITEM_IS_BIG ? s->has_large : s->has_plain)[slab_page_of(s, chunk)];
 
     if (!atomic_load_explicit(has, memory_order_relaxed)) {
         atomic_store_explicit(has, true, memory_order_relaxed);

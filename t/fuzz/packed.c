@@ -1,0 +1,92 @@
+/*
+ * packed.c - fuzzes the bytes of a packed item, as a memory file could hold them.  They get a right
+ * hash, so that they reach the decoder.  What is packed must read the same.
+ *
+ * parser: src/store/packed_value.c
+ */
+#include "store/packed_value.h"
+#include "store/store_impl.h"
+#include "store/unfolding.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define VALUE_BYTES (3 * PACKED_BLOCK + 100)
+
+int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
+
+static char value[VALUE_BYTES], again[VALUE_BYTES];
+
+static struct store_ctx *
+ctx_get(void)
+{
+    static const struct store_config config = { .memory_limit = STORE_COMPRESSION_LIMIT_MIN,
+                                                .memory_max = STORE_COMPRESSION_LIMIT_MIN,
+                                                .item_size_max = 1 << 20 };
+    static struct metrics row;
+    static struct store_ctx *c;
+    struct err_detail d;
+
+    if (c == NULL) {
+        struct store *s = store_new(&config, &d);
+
+        assert(s != NULL);
+        c = store_ctx_new(s, &row);
+    }
+    return c;
+}
+
+static struct item *
+item_with(struct store_ctx *c, struct slice bytes, struct slice more)
+{
+    const struct store_spec spec = { .key = SLICE("key"),
+                                     .value_len = (uint32_t)(bytes.len + more.len) };
+    struct item *it = item_make(c, &spec, ITEM_LAYOUT);
+
+    assert(it != NULL);
+    item_write(c, it, 0, bytes.ptr, bytes.len);
+    item_write(c, it, (uint32_t)bytes.len, more.ptr, more.len);
+    return it;
+}
+
+/* Reads the item as a packed one into again[], and frees it. */
+static bool
+packed_read(struct store_ctx *c, struct item *it)
+{
+    packed_set_note(it, VALUE_BYTES);
+    struct item *plain = unfolding_open(c, it, UNFOLDING_WINDOW);
+
+    if (plain != NULL) {
+        store_read_value(c->store, plain, again);
+        store_unpin(c, plain);
+    }
+    store_drop(c, it);
+    return plain != NULL;
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
+{
+    struct store_ctx *c = ctx_get();
+    struct slice all = slice_of(bytes, len < VALUE_BYTES ? len : VALUE_BYTES);
+    uint64_t sum = hash_bytes(all.ptr, all.len);
+
+    if (len == 0) {
+        return 0;
+    }
+    (void)packed_read(c, item_with(c, all, slice_of(&sum, sizeof sum)));
+    for (size_t at = 0; at < VALUE_BYTES; at += all.len) {
+        memcpy(value + at, all.ptr, all.len < VALUE_BYTES - at ? all.len : VALUE_BYTES - at);
+    }
+    struct item *plain = item_with(c, slice_of(value, VALUE_BYTES), SLICE(""));
+    struct slice packed = packed_value_encode(c->store, &c->zstd, plain, VALUE_BYTES / 2);
+    if (packed.len > 0) {
+        bool is_read = packed_read(c, item_with(c, packed, SLICE("")));
+
+        assert(is_read && memcmp(value, again, VALUE_BYTES) == 0);
+        (void)is_read;
+    }
+    free((void *)(uintptr_t)packed.ptr);
+    store_drop(c, plain);
+    return 0;
+}
