@@ -269,7 +269,7 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
 
 /* Pins a large value. Returns false if the bucket has changed or is locked. Locks it briefly,
  * because a writer drops the table's reference under the same lock. */
-static inline __attribute__((always_inline)) bool
+static bool
 probe_pin(const struct probe *p, struct store_hit *ret)
 {
     if (!bucket_touch(p->bucket, p->seq)) {
@@ -281,22 +281,21 @@ probe_pin(const struct probe *p, struct store_hit *ret)
     return true;
 }
 
-/* Opens a packed value.  Returns STORE_MISS if that fails, or the bucket has changed. */
-static enum store_found
-probe_unfold(struct store_ctx *c, const struct probe *p, struct store_hit *ret)
+/* Replaces a pinned packed item by its value.  Returns false if that fails. */
+static __attribute__((noinline)) bool
+hit_unfold(struct store_ctx *c, uint64_t hash, uint32_t seen, struct store_hit *ret)
 {
-    if (unfolding_is_crowded(c->store) || !probe_pin(p, ret)) {
-        return STORE_MISS;
-    }
-    ret->pinned = unfolding_open(c, p->item, UNFOLDING_WINDOW);
-    store_unpin(c, p->item);
-    if (ret->pinned == NULL) {
-        return STORE_MISS;
-    }
-    if (ret->value_len <= PACKED_BLOCK) { /* now, while the command's time is measured */
+    struct item *packed = ret->pinned;
+
+    ret->pinned =
+        unfolding_is_crowded(c->store) ? NULL : unfolding_open(c, packed, UNFOLDING_WINDOW);
+    store_unpin(c, packed);
+    compressor_note_read(c, hash, seen);
+    /* At once if it is short, because the time slice measures only commands. */
+    if (ret->pinned != NULL && ret->value_len <= PACKED_BLOCK) {
         (void)unfolding_span(ret->pinned, 0, &(size_t){ 0 });
     }
-    return STORE_HIT;
+    return ret->pinned != NULL;
 }
 
 /* Copies the value to the scratch buffer. */
@@ -308,9 +307,8 @@ probe_copy(struct store_ctx *c, const struct probe *p, struct store_hit *ret)
     ret->value = slice_of(item_get_bytes(p->item, at, ret->value_len, c->scratch), ret->value_len);
 }
 
-/* Decompresses a small value to the scratch buffer, opens a large one, or reads a stub.  Returns
- * STORE_MISS if that fails, or the bucket has changed.  get_locked() then finds out whether the
- * item is corrupt. */
+/* Decompresses the value to the scratch buffer, or reads a stub.  Returns STORE_MISS if that fails,
+ * or the bucket has changed.  get_locked() then finds out whether the item is corrupt. */
 static __attribute__((noinline)) enum store_found
 probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct store_hit *ret)
 {
@@ -318,10 +316,6 @@ probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct stor
         ret->place = stub_place(p.item, p.meta);
         ret->is_hot = compressor_read_is_hot(c, p.seen);
         return bucket_read_ok(p.bucket, p.seq) ? STORE_ON_FLASH : STORE_MISS;
-    }
-    if (p.meta & ITEM_IS_BIG) {
-        compressor_note_read(c, hash, p.seen);
-        return probe_unfold(c, &p, ret);
     }
     if (!compressed_item_decode(c, p.item, p.meta, (char *)c->scratch) ||
         !bucket_read_ok(p.bucket, p.seq)) {
@@ -370,8 +364,9 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
             return found;
         }
         if (with_value && !is_copied &&
-            ((p.meta & (ITEM_IS_BIG | ITEM_COMPRESSED)) == ITEM_IS_BIG
-                 ? !probe_pin(&p, ret)
+            (p.meta & ITEM_IS_BIG
+                 ? !probe_pin(&p, ret) ||
+                       ((p.meta & ITEM_COMPRESSED) && !hit_unfold(c, hash, p.seen, ret))
                  : (found = probe_decompress(c, p, hash, ret)) == STORE_MISS)) {
             continue;
         }
