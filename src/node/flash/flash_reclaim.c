@@ -117,7 +117,7 @@ victim_begin(struct flash_reclaim *r, bool may_rewrite)
     }
     r->state = compacts ? FLASH_RECLAIM_COMPACTS : FLASH_RECLAIM_EVICTS;
     r->rewritable = g->map->shape.region_bytes / 2;
-    flash_walk_begin(&r->walk, compacts ? emptiest : oldest);
+    flash_walk_begin(&r->walk, emptiest != FLASH_NO_REGION ? emptiest : oldest);
     flash_regions_set(g, r->walk.region, FLASH_REGION_VICTIM);
     metric_add(&g->node->flash_metrics, M_FLASH_REGION_EVICTIONS, !compacts);
     return true;

@@ -252,6 +252,20 @@ Test(flash_restart, stop_with_a_full_file_evicts_the_oldest_values)
     cr_expect_eq(flash_rig_count(&r, LARGE, SMALL), small);
 }
 
+Test(flash_restart, stop_with_a_full_file_takes_a_nearly_empty_region_first)
+{
+    flash_rig_put(&r, KEYS, 2300, LEN);
+    flash_rig_settle(&r);
+    uint32_t oldest = flash_rig_count(&r, 0, 300);
+    for (uint32_t i = KEYS; i < KEYS + 2300; i++) {
+        if (i % 20 != 0 && flash_rig_place(&r, flash_rig_key(&r, i)) != 0) {
+            flash_rig_delete(&r, i);
+        }
+    }
+    stop_and_start();
+    cr_expect(oldest > 0 && flash_rig_count(&r, 0, 300) == oldest);
+}
+
 Test(flash_restart, saved_records_are_loaded_only_once)
 {
     stop_and_start();
