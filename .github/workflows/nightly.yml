@@ -21,6 +21,7 @@ jobs:
           - fuzz FUZZ_SECONDS=240
           - sim-nodes SIM_SECONDS=3600
           - sim-disk SIM_SECONDS=3600
+          - sim-flash SIM_SECONDS=3600
           - model
           - analyze
     container:

@@ -11,9 +11,9 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-import tap
-from cluster import Cluster
-from server import PROGRAM, SANITIZED, Server, program_exists, wait_until
+import tap  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from server import PROGRAM, SANITIZED, Server, program_exists, wait_until  # noqa: E402
 
 CLIENTS = 100  # more than one batch
 SIZES = (1, 100, 4096, 8100, 8192, 20000, 70000)  # around the limit of a batched read and send
