@@ -116,7 +116,8 @@ stream_send(struct stream *s)
         if ((size_t)n < total) {
             return STREAM_LEFT;
         }
-        budget -= total;
+        total *= round > 0 ? 2 : 1; /* bytes that come in portions are being decompressed */
+        budget -= total < budget ? total : budget;
     }
     return STREAM_LEFT;
 }

@@ -231,8 +231,9 @@ evict_rank_flush(struct store_ctx *c)
         atomic_store(&s->epoch_steps, atomic_load(&s->bulk_steps));
     }
     bool compresses = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
-                      (TUNED(s, compress) && item_age_epoch(&s->age) / COMPRESSOR_LOOK_EPOCHS !=
-                                                 before / COMPRESSOR_LOOK_EPOCHS);
+                      (ended && TUNED(s, compress) && !atomic_load(&s->compressor.has_looked) &&
+                       item_age_epoch(&s->age) / COMPRESSOR_LOOK_EPOCHS !=
+                           before / COMPRESSOR_LOOK_EPOCHS);
     if ((ended && (compresses || learning_is_due(c))) || slab_automove_wants_reserve(s)) {
         atomic_store_explicit(&s->asked, true, memory_order_release);
     }
