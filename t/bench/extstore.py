@@ -39,7 +39,7 @@ def capacity(program: str, short: int) -> Figures:
         with FlashNode(program, 32, 512) as node:
             node.store(range(count), size, rate=min(50 * MB, 80000 * size))
             node.settle()
-            if size == 200:
+            if size == 1000:
                 figures["memory for each value on flash, bytes"] = memory_per_value(node)
             sample = random.Random(1).sample(range(count), count // 30)
             figures["values of %d bytes in `-m 32` and 512 MB" % size] = 30 * node.count(sample)
@@ -56,7 +56,7 @@ def burst(program: str, short: int) -> Figures:
             node.store(numbers, size)
             node.settle()
             figures["kept of a burst of 400 MB in values of %d KB, %%" % (size // 1000)] = percent(
-                node.count(numbers), len(numbers))
+                node.count_large(numbers), len(numbers))
     return figures
 
 
@@ -68,7 +68,7 @@ def chunks(program: str, short: int) -> Figures:
         for numbers, size in parts:
             node.store(numbers, size, rate=60 * MB)
         node.settle()
-        served = sum(node.count(numbers) for numbers, _ in parts)
+        served = sum(node.count_large(numbers) for numbers, _ in parts)
         return {"Loki's job with `-m 64`: values served, %":
                 percent(served, sum(len(numbers) for numbers, _ in parts)),
                 "Loki's job: memory with the page cache, MB":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import random
 import shutil
@@ -11,7 +12,7 @@ from typing import Sequence
 
 import harness
 import server
-from cache_aside import CacheAside, Zipf
+from cache_aside import BATCH, CacheAside, Zipf
 
 MB = 1 << 20
 KEY = b"flash:value:%08d"  # 20 bytes
@@ -76,6 +77,14 @@ class FlashNode:
         """Reads the keys. Returns the number of hits."""
         with CacheAside([self.server], Zipf(1, 1)) as client:
             return len(client.found(numbers, KEY))
+
+    def count_large(self, numbers: Sequence[int]) -> int:
+        """The same for gets that may exceed the memory. memcached can then break off its reply."""
+        hits = 0
+        for at in range(0, len(numbers), BATCH):
+            with contextlib.suppress(IndexError, ConnectionError):
+                hits += self.count(numbers[at:at + BATCH])
+        return hits
 
     def settle(self) -> None:
         """Waits until nothing has gone to flash for a second, 8 s at most."""
