@@ -184,6 +184,7 @@ def files_of_another_user():
 
 def full_file_system():
     """A tmpfs smaller than -m: the cache is as large as that, and nothing crashes."""
+    value = os.urandom(10000)  # it does not compress
     with Place() as place:
         if os.geteuid() != 0 or subprocess.run(
                 ["mount", "-t", "tmpfs", "-o", "size=20m", "none", place.dir],
@@ -192,14 +193,14 @@ def full_file_system():
             return
         try:
             with place.server("-m", "64") as s, s.conn() as c:
-                answers = {c.set(b"key-%d" % i, b"x" * 10000) for i in range(5000)}
+                answers = {c.set(b"key-%d" % i, value) for i in range(5000)}
                 tap.is_(answers, {b"STORED\r\n"}, "a tmpfs that is full: the oldest make room")
-                tap.is_(c.get(b"key-4999"), b"x" * 10000, "and the newest is there")
+                tap.is_(c.get(b"key-4999"), value, "and the newest is there")
                 kept = int(c.stats()["curr_items"])
                 tap.ok(kept < (20 << 20) // 10000 and int(c.stats()["evictions"]) == 5000 - kept,
                        "and the others were evicted")
             with place.server("-m", "64") as s, s.conn() as c:
-                tap.is_(c.get(b"key-4999"), b"x" * 10000, "also after a restart")
+                tap.is_(c.get(b"key-4999"), value, "also after a restart")
             os.unlink(place.file)
             with open(place.dir + "/ballast", "wb", buffering=0) as f:
                 f.write(bytes(30 << 20))  # as far as it goes

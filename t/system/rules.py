@@ -134,6 +134,11 @@ def compute(*tests, every="1m"):
     return [text.strip() for text in got]
 
 
+def numbers(text):
+    """The values of an answer.  The last digits of a sum depend on the order of its series."""
+    return sorted("%.6g" % float(number) for number in re.findall(r"\} ([^\s,]+)", text))
+
+
 FIRING = 'ALERTS{alertstate="firing"}'
 
 
@@ -586,9 +591,6 @@ def panels_keep_clusters_apart():
         minute = BEGIN + 6  # rates span five minutes; promtool computes all rules up to then
         return compute((rows, [(grafana.expand(text, selected), minute) for _, text in lines]))
 
-    def numbers(text):
-        return sorted("%.6g" % float(number) for number in re.findall(r"\} ([^\s,]+)", text))
-
     lone = {}
     for own in (STATIC, MONITOR, ANNOTATED):
         rows = series(nodes, target=own)
@@ -615,7 +617,7 @@ def gateways_do_not_count_as_nodes():
     nodes = gateway({"magpie_forwarded_total": 60, "magpie_items": 5, "magpie_connections": 5})
     got = compute((series(BUSY), questions), (series(nodes), questions))
     tap.is_({title for ((title, _), _), without, beside in zip(lines, got, got[len(lines):])
-             if without != beside}, {"Connections", "Commands through gateways/s"},
+             if numbers(without) != numbers(beside)}, {"Connections", "Commands through gateways/s"},
             "the panels that a gateway changes")
 
 
