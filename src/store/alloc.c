@@ -516,3 +516,13 @@ store_pin(struct store_ctx *c, struct item *item)
     assert(item_meta(item) & ITEM_IS_BIG);
     atomic_fetch_add_explicit(&item_big(item)->refs, 1, memory_order_relaxed);
 }
+
+struct item *
+store_share(struct store_ctx *c, struct item *item)
+{
+    if (meta_unfolds(item_load_meta(item))) {
+        return unfolding_share(c, item);
+    }
+    store_pin(c, item);
+    return item;
+}

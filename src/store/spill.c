@@ -104,8 +104,11 @@ page_class(const struct store *s, uint32_t page)
         return NULL;
     }
     const struct slab_class *k = &slab->classes[slab_class_of(slab, slab_page_start(slab, page))];
-    /* The pieces of a large value are smaller than the value. */
-    return k->chunk > sizeof(struct item) + s->flash->value_min || k->chunk > ITEM_BIG ? k : NULL;
+    /* The pieces of a large value are smaller than the value, and so is a packed one. */
+    return k->chunk > sizeof(struct item) + s->flash->value_min || k->chunk > ITEM_BIG ||
+                   atomic_load_explicit(&s->packed_items, memory_order_relaxed) > 0
+               ? k
+               : NULL;
 }
 
 /* Returns the item that has this chunk, or NULL.  Takes no lock, so the item may be any bytes. */
@@ -128,7 +131,7 @@ owner_candidate(const struct pass *p, struct item *it)
         (marks != 0 && marks != ITEM_UNVERIFIED) || meta_value_at(meta) > slab_room(&s->slab, it)) {
         return NULL;
     }
-    uint32_t size = item_size(it, meta);
+    uint32_t size = meta_is_packed(meta) ? packed_note(it) : item_size(it, meta);
     return size >= s->flash->value_min && size <= p->spill->value_max ? it : NULL;
 }
 

@@ -205,6 +205,8 @@ enum store_found store_get(struct store_ctx *c, struct slice key, uint64_t hash,
 bool store_count_access(struct store_ctx *c, uint64_t hash);
 /* Adds a pin to a pinned item. */
 void store_pin(struct store_ctx *c, struct item *item);
+/* Returns a pinned value as a pinned item for a second reader; NULL if out of memory. */
+struct item *store_share(struct store_ctx *c, struct item *item);
 /* Ends a pin; any ctx of the store may do it, once per pin. */
 void store_unpin(struct store_ctx *c, struct item *item);
 /* Returns about how many pins an item has that the caller has pinned; at least 1. */

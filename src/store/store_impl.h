@@ -169,7 +169,7 @@ struct unfoldings {
     size_t spare_bytes;
     struct packed_decoder *decoders; /* list of the idle ones */
     _Atomic bool has_decoder;        /* idle or not */
-    _Atomic size_t bytes;            /* of the buffers in use */
+    _Atomic size_t bytes;            /* of the sliding windows, as far as they are filled */
 };
 
 struct store {

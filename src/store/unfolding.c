@@ -16,6 +16,7 @@ struct unfolding {
     struct store *store;
     struct item *source;
     size_t cap;               /* of bytes[] */
+    size_t counted;           /* in unfoldings.bytes */
     uint32_t slots;           /* blocks that it keeps; each is at its number modulo that */
     _Atomic uint32_t decoded; /* the number of the next block */
     struct spin lock;         /* of `from`; before unfoldings.lock */
@@ -99,7 +100,6 @@ buffer_take(struct unfoldings *all, size_t bytes)
         return NULL;
     }
     *u = (struct unfolding){ .cap = cap };
-    atomic_fetch_add_explicit(&all->bytes, cap, memory_order_relaxed);
     return u;
 }
 
@@ -108,7 +108,7 @@ buffer_give(struct unfoldings *all, struct unfolding *u)
 {
     unsigned id = class_for(u->cap);
 
-    atomic_fetch_sub_explicit(&all->bytes, u->cap, memory_order_relaxed);
+    atomic_fetch_sub_explicit(&all->bytes, u->counted, memory_order_relaxed);
     spin_lock(&all->lock);
     bool is_kept = id < UNFOLDING_CLASSES && all->spare_bytes + u->cap <= SPARE_BYTES;
     if (is_kept) {
@@ -134,11 +134,11 @@ unfolding_free_all(struct unfoldings *all)
 }
 
 bool
-unfolding_is_crowded(const struct store *s)
+unfolding_is_crowded(const struct store *s, uint32_t len)
 {
     size_t bytes = atomic_load_explicit(&s->unfoldings.bytes, memory_order_relaxed);
 
-    return bytes > CROWD_MIN &&
+    return len > WINDOW_BYTES && bytes > CROWD_MIN &&
            bytes > atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / CROWD_SHARE;
 }
 
@@ -200,6 +200,10 @@ blocks_decode(struct unfolding *u, uint32_t last)
         char *out = block_bytes(u, next, &len);
 
         packed_value_next(&u->from, u->store, d, out, len);
+        if (u->slots == UNFOLDING_WINDOW_BLOCKS && u->counted < u->cap) {
+            u->counted += PACKED_BLOCK;
+            atomic_fetch_add(&u->store->unfoldings.bytes, PACKED_BLOCK);
+        }
     }
     atomic_store_explicit(&u->decoded, next, memory_order_release);
     spin_unlock(&u->lock);
@@ -219,6 +223,18 @@ unfolding_span(const struct item *it, uint32_t at, size_t *ret_len)
     }
     *ret_len -= at % PACKED_BLOCK;
     return block + at % PACKED_BLOCK;
+}
+
+struct item *
+unfolding_share(struct store_ctx *c, struct item *it)
+{
+    const struct unfolding *u = (const struct unfolding *)it;
+
+    if (u->slots == UNFOLDING_WINDOW_BLOCKS) {
+        return unfolding_open(c, u->source, UNFOLDING_WINDOW);
+    }
+    store_pin(c, it);
+    return it;
 }
 
 void

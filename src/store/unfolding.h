@@ -28,8 +28,11 @@ enum unfolding_mode {
 /* Returns the value of a packed item that is pinned or locked.  The result is pinned; it is NULL if
  * the item is corrupt, or memory is short. */
 struct item *unfolding_open(struct store_ctx *c, struct item *packed, enum unfolding_mode mode);
-/* True if the buffers in use take so much memory that a get should miss instead. */
-bool unfolding_is_crowded(const struct store *s);
+/* True if a get of so many bytes should miss, because it needs a sliding window and those take too
+ * much memory.  The limit on a client's unsent replies bounds shorter values. */
+bool unfolding_is_crowded(const struct store *s, uint32_t len);
+/* store_share() for such an item. */
+struct item *unfolding_share(struct store_ctx *c, struct item *it);
 /* Returns the bytes from that offset, which is within the value, to the end of its block. */
 void *unfolding_span(const struct item *it, uint32_t at, size_t *ret_len);
 /* The last pin has ended. */

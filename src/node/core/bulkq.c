@@ -274,8 +274,9 @@ bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_frame *f)
     } else if (f->flags & PEER_DROP) {
         queued_cancel(l, ctx, f->id, f->first);
     } else if (v && (f->flags & PEER_SHARE)) {
-        store_pin(ctx, v->item);
-        if (!bulkq_hold(l, ctx, f->ring, 0, v->item)) {
+        struct item *shared = store_share(ctx, v->item);
+
+        if (!shared || !bulkq_hold(l, ctx, f->ring, 0, shared)) {
             return true; /* its first pull reports that */
         }
     } else if (v && f->ring > 0) {

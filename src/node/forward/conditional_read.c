@@ -74,6 +74,9 @@ standby_replica(struct client *d, struct replyq_segment *slot, uint64_t hash,
     char *room;
 
     if (h->pinned) {
+        if (value_is_compressed(h->pinned)) {
+            time_slice_look(&w->time_slice);
+        }
         expect_at_least(d, h->value_len);
         return replyq_add_standby_item(&d->out, &w->replyq, slot, h->pinned) ? tag : 0;
     }

@@ -118,7 +118,7 @@ Test(packed_value, get_takes_a_window_that_a_second_cursor_can_rewind)
 
     put_packed(0, MOST);
     struct item *it = open_value(0);
-    cr_expect_eq(atomic_load(&e.store->unfoldings.bytes), 2 * PACKED_BLOCK);
+    cr_expect_eq(atomic_load(&e.store->unfoldings.bytes), 0);
     value_cursor_init(&v, e.store, it);
     value_cursor_skip(&v, e.store, 5 * PACKED_BLOCK + 7);
     cr_assert_eq(value_cursor_iov(&v, e.store, iov, 8), 2);
@@ -126,7 +126,11 @@ Test(packed_value, get_takes_a_window_that_a_second_cursor_can_rewind)
     cr_expect_arr_eq(iov[0].iov_base, expected + 5 * PACKED_BLOCK + 7, iov[0].iov_len);
     cr_expect_arr_eq(iov[1].iov_base, expected + 6 * PACKED_BLOCK, iov[1].iov_len);
     cr_expect(item_is_document(it, 0, MOST));
+    cr_expect_eq(atomic_load(&e.store->unfoldings.bytes), 2 * PACKED_BLOCK);
+    struct item *other = store_share(e.ctx, it);
     store_unpin(e.ctx, it);
+    cr_expect(other != it && item_is_document(other, 0, MOST), "a second reader has its own");
+    store_unpin(e.ctx, other);
 }
 
 Test(packed_value, reader_keeps_its_value_when_the_key_is_replaced)
@@ -147,9 +151,15 @@ Test(packed_value, gets_miss_while_unread_replies_take_too_much_memory)
     unsigned count = 0;
 
     put_packed(0, MOST);
+    put_packed(1, 2 * PACKED_BLOCK);
     while (count < 1000 && (open[count] = open_value(0)) != NULL) {
-        count++;
+        struct value_cursor v;
+        struct iovec iov[2];
+
+        value_cursor_init(&v, e.store, open[count++]);
+        (void)value_cursor_iov(&v, e.store, iov, 2);
     }
+    cr_expect(holds(1, 2 * PACKED_BLOCK));
     cr_expect_eq(count, (32u << 20) / (2 * PACKED_BLOCK) + 1);
     while (count > 0) {
         store_unpin(e.ctx, open[--count]);
