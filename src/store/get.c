@@ -243,7 +243,8 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
     struct store_txn t;
 
     store_lock_fields(c, key, hash, &t);
-    if (t.old != NULL && meta_is_packed(item_meta(t.old)) && unfolding_is_crowded(c->store, t.hit.value_len)) {
+    if (t.old != NULL && meta_is_packed(item_meta(t.old)) &&
+        unfolding_is_crowded(c->store, t.hit.value_len)) {
         store_unlock(&t);
         return STORE_MISS; /* too many clients do not read their replies */
     }
@@ -287,8 +288,9 @@ hit_unfold(struct store_ctx *c, uint64_t hash, uint32_t seen, struct store_hit *
 {
     struct item *packed = ret->pinned;
 
-    ret->pinned =
-        unfolding_is_crowded(c->store, ret->value_len) ? NULL : unfolding_open(c, packed, UNFOLDING_WINDOW);
+    ret->pinned = unfolding_is_crowded(c->store, ret->value_len)
+                      ? NULL
+                      : unfolding_open(c, packed, UNFOLDING_WINDOW);
     store_unpin(c, packed);
     compressor_note_read(c, hash, seen);
     /* At once if it is short, because the time slice measures only commands. */

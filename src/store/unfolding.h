@@ -15,10 +15,11 @@ struct store_ctx;
 
 #define UNFOLDING_WINDOW_BLOCKS 2u
 
+/* Takes the word as it is stored, in which a SHORT item uses those bits for its stamp. */
 static inline bool
 meta_unfolds(uint32_t meta)
 {
-    return (meta & (ITEM_IS_BIG | ITEM_UNFOLDS)) == (ITEM_IS_BIG | ITEM_UNFOLDS);
+    return (meta & (ITEM_SHORT | ITEM_IS_BIG | ITEM_UNFOLDS)) == (ITEM_IS_BIG | ITEM_UNFOLDS);
 }
 
 enum unfolding_mode {

@@ -223,6 +223,20 @@ Test(packed_value, equal_record_leaves_it_packed)
     cr_expect(is_compressed(&e, user_key(0)));
 }
 
+Test(packed_value, stamp_of_a_short_item_is_no_mark_of_an_unfolding_one)
+{
+    struct value_cursor v;
+    size_t len;
+
+    cr_assert(engine_set(&e, "short-key", "0123456789a"));
+    struct item *it = item_of_key(&e, "short-key");
+    cr_assert(item_meta(it) & ITEM_SHORT);
+    item_store_meta(it, item_load_meta(it) | SHORT_STAMP_MASK);
+    value_cursor_init(&v, e.store, it);
+    const char *span = value_cursor_span(&v, e.store, &len);
+    cr_expect(slice_is(slice_of(span, len), "0123456789a"));
+}
+
 Test(packed_value, changed_byte_is_a_miss_and_removes_the_item)
 {
     e.store->config.assert_intact = false;
