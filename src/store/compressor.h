@@ -19,7 +19,7 @@ struct store_ctx;
 #define COMPRESSOR_KINDS     6u  /* chunks up to 128, 256 ... 2048 bytes, and larger ones */
 #define COMPRESSOR_VALUE_MIN 48u /* bytes */
 #define COMPRESSOR_HOT_SLOTS 256u
-#define COMPRESSOR_LOOK_EPOCHS 8u /* between two wake-ups by writers, until it has looked */
+#define COMPRESSOR_LOOK_EPOCHS 8u /* between two wake-ups by writers, until has_looked is set */
 #define COMPRESSOR_GAIN_MIN  8u /* a value must shrink by one part in so many */
 
 struct compressor_kind {
@@ -42,8 +42,8 @@ struct compressor_large {
     bool pays;         /* lately one has shrunk; otherwise only a few are tried */
     unsigned failures; /* in a row */
     uint32_t page, chunk; /* the next */
-    uint32_t began_in; /* epoch + 1 */
-    uint32_t largest, had; /* bytes of a value in this pass, and in the last */
+    uint32_t began_in; /* the epoch in which this pass began, plus 1; 0: none has */
+    uint32_t largest, had; /* bytes of the largest value in this pass, and in the last */
     struct compressor_pass pass;
 };
 
