@@ -9,6 +9,7 @@
 #define SURPLUS_WEIGHT 4.0f   /* more of it, for each key that is on its way beyond the usual */
 #define OVERDUE_MAX    16.0f  /* expected reads that fail to come before reads count as stopped */
 #define PRESUMED_HITS  0.1f   /* for each read so far, while the age grows e-fold */
+#define INHERIT_KEYS   512.0f /* weight of the density with one read less, as a number of keys */
 #define LOOP_RETURNS   0.4f   /* share of new keys that are ghosts; the sample loses some */
 #define LOOP_GAIN      3.0f   /* of the density with age */
 #define LOOP_LATE      0.8f   /* share of the first reads that come after LOOP_YOUNG */
@@ -217,6 +218,21 @@ category_presume(const struct reuse_distance_cell *cells, unsigned reads, float 
 }
 
 /*
+ * Raises the density towards that of items with one read less, which is in `fewer`, and then stores
+ * it there.  A read lowers the worth of an item only if many keys have shown that it should.
+ */
+static void
+category_inherit(const struct reuse_distance_cell *cells, float *fewer, float *density)
+{
+    for (unsigned bin = 0; bin < REUSE_DISTANCE_BINS; bin++) {
+        float weight = INHERIT_KEYS / (INHERIT_KEYS + larger(cells[bin].lasting.at_risk, 0));
+
+        density[bin] = larger(density[bin], tiny_to_zero(fewer[bin] * weight));
+        fewer[bin] = density[bin];
+    }
+}
+
+/*
  * Detects a loop that exceeds the memory: most new keys were evicted before, and unread items are
  * read late and gain with age.  Replacing an item by a newer one is then useless, whatever its own
  * category has shown so far.  Returns the least density of items that were read; 0 if there is no
@@ -282,6 +298,7 @@ size_learn(struct reuse_distance *r, unsigned size, float epochs, bool misses)
 {
     struct reuse_distance_cell(*cells)[REUSE_DISTANCE_BINS] = &r->cell[size * REUSE_DISTANCE_KINDS];
     float chance[REUSE_DISTANCE_BINS], density[REUSE_DISTANCE_BINS], least = 0;
+    float fewer[REUSE_DISTANCE_BINS] = { 0 };
     const struct reuse_distance_pause *p = &r->pause[size];
     bool overdue = size_count(r, size, epochs), stopped = overdue && p->epochs > 2 * p->longest;
     bool scan =
@@ -297,6 +314,7 @@ size_learn(struct reuse_distance *r, unsigned size, float epochs, bool misses)
         if (least == 0) {
             category_presume(cells[reads], reads, density);
         }
+        category_inherit(cells[reads], fewer, density);
         for (unsigned bin = 0; bin < REUSE_DISTANCE_BINS; bin++) {
             bool scanned = scan && reads == 0 && bin_end(bin) - bin_width(bin) / 2 <= p->epochs;
 

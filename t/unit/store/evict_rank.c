@@ -69,6 +69,22 @@ Test(evict_rank, a_scan_does_not_flush_the_working_set)
     cr_expect_geq(load_all(&e, hot, load_read), 99);
 }
 
+/* Its first read teaches the model that unread items are read; of its own kind nothing is known. */
+Test(evict_rank, the_only_item_that_was_read_outlasts_unread_ones)
+{
+    for (int before = 10; before <= 90; before += 20) {
+        struct load_keys read = { 'r', 66000, 1, 0 };
+
+        teardown();
+        setup();
+        load_set_all(&e, read);
+        load_set_all(&e, (struct load_keys){ 'b', 66000, before, 0 });
+        cr_assert(load_read(&e, read, 0) && load_read(&e, read, 0));
+        load_set_all(&e, load_keys_of('a', 66000, 9));
+        cr_expect(load_read(&e, read, 0), "read after %d other items", before);
+    }
+}
+
 /* LRU has no hit at all; the optimum is 78 %. */
 Test(evict_rank, a_loop_larger_than_the_memory_is_mostly_hit)
 {
