@@ -183,6 +183,21 @@ meta_operands(struct slice rest, struct command *c)
     return code;
 }
 
+/* True if the key may exceed KEY_MAX as base64.  That Magpie extension needs "bL" as the first
+ * flag, and excludes the flag k.  Backups need it for long binary and Redis keys. */
+static __attribute__((cold, noinline)) bool
+meta_takes_long_key(struct slice flags, struct command *c)
+{
+    struct slice token = token_next(&flags);
+    bool good = c->key.len > 0 && c->key.len <= BASE64_TEXT_LEN(KEY_MAX) && slice_is(token, "bL");
+
+    while (good && (token = token_next(&flags)).len > 0) {
+        good = *token.ptr != 'k';
+    }
+    c->meta.key_sent.len = 0;
+    return good;
+}
+
 static enum reply_code
 meta_read(struct slice rest, struct command *c)
 {
@@ -202,13 +217,13 @@ meta_read(struct slice rest, struct command *c)
         c->has_value = true;
         c->value_len = value_len;
     }
-    if (c->key.len == 0 || c->key.len > KEY_MAX) {
+    if ((c->key.len == 0 || c->key.len > KEY_MAX) && !meta_takes_long_key(rest, c)) {
         return RPL_BAD_FORMAT;
     }
     if (c->op == OP_META_DEBUG) {
-        bool good = !slice_is(token_next(&rest), "b") || meta_decode_key(c) == RPL_OK;
+        bool is_coded = slice_is(token_next(&rest), "b") || c->key.len > KEY_MAX;
 
-        return good ? RPL_OK : RPL_BAD_FORMAT;
+        return !is_coded || meta_decode_key(c) == RPL_OK ? RPL_OK : RPL_BAD_FORMAT;
     }
     return meta_operands(rest, c);
 }

@@ -15,6 +15,14 @@
  */
 void meta_parse(struct slice rest, struct command *ret);
 
+/* True for "mg KEY MB", a Magpie extension for backups: the read changes nothing, not even the
+ * counts of hits.  memcached and older releases ignore the flag. */
+static inline bool
+meta_is_backup_read(const struct command *c)
+{
+    return c->op == OP_META_GET && c->meta.mode == 'B';
+}
+
 /* True if the key needs no base64 in a text line. */
 bool meta_key_plain(struct slice key);
 

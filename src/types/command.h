@@ -115,5 +115,5 @@ struct command {
     struct slice    args;         /* ADMIN: the line after the command name, including noreply;
                                      binary stat: the key; SASL: mechanism in key, data in value */
     struct meta_args meta;
-    char            key_room[192]; /* a decoded base64 key: at most 187 bytes */
+    char            key_room[KEY_MAX]; /* a decoded base64 key */
 };

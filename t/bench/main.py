@@ -7,7 +7,7 @@ the slow rows. Variables of the environment:
 
     BENCH_ONLY     selects the rows that contain it; the page is then left alone
     BENCH_ROUNDS   rounds on each server      BENCH_SECONDS  of a round
-    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist and flash
+    BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist, flash and backup
     BENCH_TRACES   a folder of recorded traces; see hits.py
     BENCH_ARGS     options of compression.py; the page is then left alone
     BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port
@@ -31,6 +31,7 @@ sys.dont_write_bytecode = True
 os.environ.setdefault("TEST_DEADLINE", "300")
 os.environ["OPENSSL_CONF"] = os.devnull
 
+import backup  # noqa: E402
 import compression  # noqa: E402
 import conditional  # noqa: E402
 import documents  # noqa: E402
@@ -103,6 +104,7 @@ COMPARISONS = {
     "full": Comparison([full.tables], ["full", "full hints"], rounds=1, seconds=0),
     "tls": Comparison([tls.tables], ["tls", "tls connections"]),
     "keys": Comparison([three.keys_tables], ["keys"], alone),
+    "backup": Comparison([backup.tables], ["backup"], alone, rounds=1, seconds=0),
     "persist": Comparison([persist.tables],
                           ["persist disk", "persist log", "persist redis", "persist append",
                            "persist snapshot", "persist restart"],

@@ -31,7 +31,12 @@ check_key(const struct command *c, struct slice line)
     size_t len;
 
     assert(inside(c->meta.key_sent, line));
-    assert(c->meta.key_sent.len > 0 && c->meta.key_sent.len <= KEY_MAX);
+    if (c->meta.key_sent.len == 0) { /* "bL"; no reply needs the text */
+        assert(c->key_binary && c->key.ptr == c->key_room && c->key.len <= KEY_MAX);
+        assert(BASE64_TEXT_LEN(c->key.len) > KEY_MAX && !(c->meta.has & META_BIT('k')));
+        return;
+    }
+    assert(c->meta.key_sent.len <= KEY_MAX);
     if (!c->key_binary) {
         assert(slice_eq(c->key, c->meta.key_sent));
         return;

@@ -1,14 +1,13 @@
 #include "ctl/cli/copy_check.h"
-#include "ctl/cli/keylist.h"
 #include "ctl/cli/server_request.h"
 
-#include <assert.h>
 #include <string.h>
 
 #define BATCH_BYTES   (16u << 10) /* of lookups; they fit any socket buffer */
 #define EXPIRY_SLACK  2           /* seconds; servers round TTLs */
 #define STORED_SHARE  100u        /* of the stored keys may be missing without a failure */
 #define REFUSED_SHARE 2u          /* of all keys, for refused ones: deleted keys stay deleted */
+#define TOO_LARGE     "SERVER_ERROR object too large for cache"
 
 enum outcome { OUTCOME_STORED, OUTCOME_REFUSED, OUTCOME_ERROR };
 
@@ -16,7 +15,7 @@ enum outcome { OUTCOME_STORED, OUTCOME_REFUSED, OUTCOME_ERROR };
 struct sent {
     uint32_t expires; /* seconds of the steady clock; 0: never */
     uint16_t len;
-    uint8_t is_base64;
+    uint8_t form; /* enum keylist_form */
     uint8_t outcome;
 };
 
@@ -51,25 +50,24 @@ copy_check_close(struct copy_check *k)
 /* -- replies ----------------------------------------------------------------------------------- */
 
 bool
-copy_check_add(struct copy_check *k, struct slice key, bool is_base64, int64_t ttl)
+copy_check_add(struct copy_check *k, const struct keylist_key *key, int64_t ttl)
 {
-    struct sent s = { .len = (uint16_t)key.len, .is_base64 = is_base64 };
+    struct sent s = { .len = key->len, .form = key->form };
 
-    assert(key.len <= KEY_MAX);
     if (ttl >= 0 && ttl <= INT32_MAX) {
         s.expires = (uint32_t)(seconds_now() + ttl);
     }
-    return buf_reserve(&k->batch, sizeof s + key.len) && buf_add(&k->batch, &s, sizeof s) &&
-           buf_add(&k->batch, key.ptr, key.len);
+    return buf_reserve(&k->batch, sizeof s + key->len) && buf_add(&k->batch, &s, sizeof s) &&
+           buf_add(&k->batch, key->text, key->len);
 }
 
 static enum outcome
 outcome_of(struct copy_check *k, const struct text_client *to, struct slice line)
 {
-    if (slice_is(line, "HD")) {
+    if (slice_is(line, "HD") || slice_is(line, "STORED")) {
         return OUTCOME_STORED;
     }
-    if (slice_is(line, "NS")) {
+    if (slice_is(line, "NS") || slice_is(line, "NOT_STORED")) {
         return OUTCOME_REFUSED;
     }
     if (k->complaint.text[0] == '\0') {
@@ -99,7 +97,10 @@ copy_check_settle(struct copy_check *k, struct text_client *to, struct copy_prog
         memcpy(k->batch.ptr + at, &s, sizeof s);
         more.copied += s.outcome == OUTCOME_STORED;
         more.present += s.outcome == OUTCOME_REFUSED;
-        more.failed += s.outcome == OUTCOME_ERROR;
+        if (s.outcome == OUTCOME_ERROR) {
+            more.failed++;
+            *(slice_is(line, TOO_LARGE) ? &more.too_large : &more.refused) += 1;
+        }
     }
     e = e ? e : text_client_line(to, &line, d);
     if (!e && !slice_is(line, "MN")) {
@@ -120,16 +121,18 @@ copy_check_settle(struct copy_check *k, struct text_client *to, struct copy_prog
 static err_t
 lookups_write(struct copy_check *k, struct buf *lookups, struct buf *asked, struct err_detail *d)
 {
-    char key[KEY_MAX];
+    struct keylist_key key;
     struct sent s;
 
     lookups->len = asked->len = 0;
     while (lookups->len < BATCH_BYTES && fread(&s, sizeof s, 1, k->file) == 1) {
-        if (s.len > sizeof key || fread(key, 1, s.len, k->file) != s.len) {
+        if (s.len > sizeof key.text || fread(key.text, 1, s.len, k->file) != s.len) {
             return keylist_file_error(d);
         }
+        key.len = s.len;
+        key.form = s.form;
         if (s.outcome != OUTCOME_ERROR &&
-            !(buf_printf(lookups, "me %.*s%s\r\n", (int)s.len, key, s.is_base64 ? " b" : "") &&
+            !(buf_printf(lookups, "me %.*s%s\r\n", (int)s.len, key.text, keylist_key_flag(&key)) &&
               buf_add(asked, &s, sizeof s))) {
             return err_set(d, ERR_NOMEM, "out of memory for requests");
         }
@@ -171,6 +174,8 @@ missing_judge(struct copy_check *k, const struct text_client *to, const struct m
 
     t->copied -= stored;
     t->present -= refused;
+    t->evicted += stored + (is_flushed ? 0 : refused);
+    t->refused += is_flushed ? refused : 0;
     *(is_evicted ? &t->failed : &t->gone) += stored;
     *(is_flushed ? &t->failed : &t->gone) += refused;
     if (is_evicted) {

@@ -8,6 +8,7 @@
 #pragma once
 #include "base/buf.h"
 #include "ctl/cli/copy_progress.h"
+#include "ctl/cli/keylist.h"
 #include "net/client/text_client.h"
 #include <stdio.h>
 
@@ -23,9 +24,9 @@ MUST_CHECK err_t copy_check_open(struct copy_check *k, const char *spare, struct
 /* A zeroed one is allowed. */
 void copy_check_close(struct copy_check *k);
 
-/* Adds a key to the batch; the caller sends an "ms" without the flag q, and "mn" after the batch.
+/* Adds a key to the batch; the caller sends a write that has a reply, and "mn" after the batch.
  * ttl: seconds; negative: no expiry. Returns false if out of memory. */
-MUST_CHECK bool copy_check_add(struct copy_check *k, struct slice key, bool is_base64, int64_t ttl);
+MUST_CHECK bool copy_check_add(struct copy_check *k, const struct keylist_key *key, int64_t ttl);
 /* Reads the replies to the batch, adds them to *tally and empties the batch. After an error, the
  * batch is empty and *tally is unchanged. */
 MUST_CHECK err_t copy_check_settle(struct copy_check *k, struct text_client *to,

@@ -1,6 +1,6 @@
 #include "ctl/cli/keylist.h"
-#include "encoding/base64.h"
 #include "encoding/uri.h"
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -70,10 +70,10 @@ keylist_temporary_file(const char *spare, FILE **ret, struct err_detail *d)
 }
 
 err_t
-keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d)
+keylist_open(struct keylist *k, struct slice prefix, const char *spare, struct err_detail *d)
 {
     *k = (struct keylist){ .prefix = prefix };
-    return keylist_temporary_file(NULL, &k->file, d);
+    return keylist_temporary_file(spare, &k->file, d);
 }
 
 void
@@ -91,28 +91,40 @@ slice_begins(struct slice s, struct slice with)
     return s.len >= with.len && slice_eq(slice_of(s.ptr, with.len), with);
 }
 
-/* Encodes a key for a meta command. Returns false if that is impossible. */
-static bool
-key_name(struct slice raw, bool is_plain, struct keylist_key *ret)
+void
+keylist_key_set(struct keylist_key *key, struct slice bytes, bool is_base64)
 {
-    size_t len = raw.len;
+    size_t len = bytes.len;
 
-    if (len == 0 || len > KEY_MAX) {
-        return false;
+    assert(len > 0 && len <= KEY_MAX);
+    for (size_t i = 0; !is_base64 && i < bytes.len; i++) {
+        char byte = bytes.ptr[i];
+
+        is_base64 = byte == ' ' || byte == '\r' || byte == '\n' || byte == '\0';
     }
-    ret->form = is_plain ? KEYLIST_PLAIN : KEYLIST_UNKNOWN;
-    for (size_t i = 0; i < raw.len; i++) {
-        if (memchr(" \r\n", raw.ptr[i], sizeof " \r\n")) { /* or NUL */
-            ret->form = KEYLIST_BASE64;
-        }
+    if (!is_base64 || !base64_encode(bytes, key->text, sizeof key->text, &len)) {
+        memcpy(key->text, bytes.ptr, len);
     }
-    if (ret->form != KEYLIST_BASE64) {
-        memcpy(ret->text, raw.ptr, len);
-    } else if (!base64_encode(raw, ret->text, sizeof ret->text, &len)) {
-        return false;
+    key->form = is_base64 ? KEYLIST_BASE64 : KEYLIST_PLAIN;
+    key->len = (uint16_t)len;
+}
+
+struct slice
+keylist_key_bytes(const struct keylist_key *key, char room[KEY_MAX])
+{
+    struct slice text = slice_of(key->text, key->len);
+    size_t len = 0;
+
+    if (key->form != KEYLIST_BASE64) {
+        return text;
     }
-    ret->len = (uint8_t)len;
-    return true;
+    return base64_decode(text, room, KEY_MAX, &len) ? slice_of(room, len) : SLICE("");
+}
+
+const char *
+keylist_key_flag(const struct keylist_key *key)
+{
+    return key->form != KEYLIST_BASE64 ? "" : key->len > KEY_MAX ? " bL" : " b";
 }
 
 /* Parses a line's key, decoding into room if needed. *ret_plain: true if it is stored verbatim. */
@@ -161,9 +173,15 @@ line_take(struct keylist *k, struct slice line, struct keylist_key *ret)
     if (!slice_begins(raw, k->prefix)) {
         return false;
     }
-    if (!key_name(raw, is_plain, ret)) {
+    if (raw.len > 0 && raw.len <= KEY_MAX) {
+        keylist_key_set(ret, raw, false);
+    }
+    if (raw.len == 0 || raw.len > KEY_MAX || (ret->len > KEY_MAX && !k->takes_long)) {
         k->odd++;
         return false;
+    }
+    if (!is_plain && ret->form == KEYLIST_PLAIN) {
+        ret->form = KEYLIST_UNKNOWN;
     }
     k->count++;
     return true;
@@ -263,6 +281,13 @@ keylist_receive(struct keylist *k, struct text_client *l, struct keylist_key *re
         e = line_read(k, l, &line, ret_some, d);
     } while (*ret_some && !line_take(k, line, ret));
     return e;
+}
+
+err_t
+keylist_add(struct keylist *k, const struct keylist_key *key, struct err_detail *d)
+{
+    k->count++;
+    return fwrite(key, HEAD_SIZE + key->len, 1, k->file) == 1 ? ERR_OK : keylist_file_error(d);
 }
 
 err_t

@@ -2,12 +2,13 @@
  * keylist.h - dumps all keys of a server into an unlinked temporary file.
  *
  * The dump is read at full speed: while it stalls, memcached cannot crawl, serve another dump or
- * grow its hash table. Memory use is constant. The file in $TMPDIR or /var/tmp has two bytes of
+ * grow its hash table. Memory use is constant. The file in $TMPDIR or /var/tmp has three bytes of
  * overhead per key. Tested in t/system/warm.py.
  */
 #pragma once
 #include "base/err.h"
 #include "base/slice.h"
+#include "encoding/base64.h"
 #include "net/client/text_client.h"
 #include "types/limits.h"
 #include <stdbool.h>
@@ -21,18 +22,28 @@ enum keylist_form {
     KEYLIST_UNKNOWN, /* text is plain, but the key may be stored as base64 */
 };
 
+#define KEYLIST_TEXT_MAX BASE64_TEXT_LEN(KEY_MAX)
+
 /* A key as written in a meta command. */
 struct keylist_key {
-    uint8_t len;
-    uint8_t form; /* enum keylist_form */
-    char    text[KEY_MAX];
+    uint16_t len;
+    uint8_t  form; /* enum keylist_form */
+    char     text[KEYLIST_TEXT_MAX];
 };
+
+/* Uses base64 if the key needs it, or if is_base64. bytes has a length of 1 to KEY_MAX. */
+void keylist_key_set(struct keylist_key *key, struct slice bytes, bool is_base64);
+/* Returns the bytes of the key, which may be in room; empty if its text is invalid. */
+struct slice keylist_key_bytes(const struct keylist_key *key, char room[KEY_MAX]);
+/* Returns the flag, after a blank, that must be the first of the key's meta commands; or "". */
+const char *keylist_key_flag(const struct keylist_key *key);
 
 struct keylist {
     FILE        *file;
     struct slice prefix; /* not owned */
     uint64_t     count;
     uint64_t     odd;    /* lines without a key that a meta command can address */
+    bool         takes_long; /* false: a key is odd if its base64 exceeds KEY_MAX */
     bool         open_end; /* true if the dump ended by timeout, without an end marker */
     const struct keylist_dump *dump; /* the dump command in use */
 };
@@ -43,8 +54,9 @@ MUST_CHECK err_t keylist_temporary_file(const char *spare, FILE **ret, struct er
 /* Describes errno as an error of such a file. */
 err_t keylist_file_error(struct err_detail *d);
 
-/* Creates an empty list that accepts only keys with this prefix. */
-MUST_CHECK err_t keylist_open(struct keylist *k, struct slice prefix, struct err_detail *d);
+/* Creates an empty list that accepts only keys with this prefix. spare: as above. */
+MUST_CHECK err_t keylist_open(struct keylist *k, struct slice prefix, const char *spare,
+                              struct err_detail *d);
 /* A zeroed or closed list is allowed. */
 void keylist_close(struct keylist *k);
 
@@ -60,6 +72,9 @@ MUST_CHECK err_t keylist_take(struct keylist *k, struct text_client *l, bool *re
 MUST_CHECK err_t keylist_receive(struct keylist *k, struct text_client *l, struct keylist_key *ret,
                                  bool *ret_some, struct err_detail *d);
 
+/* Appends a key, and counts it. */
+MUST_CHECK err_t keylist_add(struct keylist *k, const struct keylist_key *key,
+                             struct err_detail *d);
 /* Reads the next key. *ret_some is false at the end. */
 MUST_CHECK err_t keylist_next(struct keylist *k, struct keylist_key *ret, bool *ret_some,
                               struct err_detail *d);

@@ -80,6 +80,13 @@ run_alone(struct member_poll *p, struct err_detail *d)
     return r->error ? err_set(d, r->error, "%s", r->why.text) : ERR_OK;
 }
 
+bool
+member_poll_is_idle(const struct member_reply *r)
+{
+    return !slice_is(member_list_value(&r->member, "acts"), "yes") ||
+           member_list_is_down(&r->member);
+}
+
 err_t
 member_poll_run(struct member_poll *p, struct err_detail *d)
 {

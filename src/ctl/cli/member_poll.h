@@ -35,6 +35,8 @@ struct member_poll {
     size_t count;
 };
 
+/* For `skips`: true if the member does not serve, so that its keys may be outdated. */
+bool member_poll_is_idle(const struct member_reply *r);
 /* Returns when all members have replied or failed.  Fails if out of memory, and with the error of
  * ask() if there is no cluster.  The caller calls member_poll_fini() in any case. */
 MUST_CHECK err_t member_poll_run(struct member_poll *p, struct err_detail *d);

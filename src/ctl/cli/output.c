@@ -13,13 +13,19 @@ output_begin(struct output *s)
 err_t
 output_end(struct output *s, struct err_detail *d)
 {
+    return output_end_to(s, stdout, d);
+}
+
+err_t
+output_end_to(struct output *s, FILE *out, struct err_detail *d)
+{
     bool ok;
 
     json_close(&s->json, '}');
     ok = !s->json.failed;
     if (ok) {
-        fwrite(s->text.ptr, 1, s->text.len, stdout);
-        putchar('\n');
+        fwrite(s->text.ptr, 1, s->text.len, out);
+        fputc('\n', out);
     }
     buf_free(&s->text);
     return ok ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory for the JSON");

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/slice.h"
 #include "encoding/stat_json.h"
+#include <stdio.h>
 
 struct text_table;
 
@@ -19,6 +20,8 @@ struct output {
 void output_begin(struct output *s);
 /* Closes the object, prints it as one line and frees the memory. */
 MUST_CHECK err_t output_end(struct output *s, struct err_detail *d);
+/* The same for another stream. */
+MUST_CHECK err_t output_end_to(struct output *s, FILE *out, struct err_detail *d);
 
 /* Prints the text unchanged. */
 void output_plain(struct slice text);

@@ -1,12 +1,14 @@
 /*
- * cmd_inspect.c - lists, verifies and dumps the files of a data directory: `magpiectl inspect`.
+ * cmd_inspect.c - lists, verifies and dumps a data directory or a backup: `magpiectl inspect`.
  *
  * Read-only and takes no lock, so the node may be running. A write in progress does not count as
- * damage. Tested in t/system/persist.py.
+ * damage. Tested in t/system/persist.py and backup.py.
  */
 #include "base/buf.h"
 #include "ctl/cli/output.h"
+#include "ctl/commands/backup_stream.h"
 #include "ctl/commands/commands.h"
+#include "disk/backup_file.h"
 #include "disk/block_reader.h"
 #include "disk/damage.h"
 #include "disk/datadir.h"
@@ -17,6 +19,7 @@
 #include <time.h>
 
 #define CHUNK 4096u /* bytes of a value that are encoded at once */
+#define TIME_TEXT 32
 
 struct inspect {
     struct vfs *vfs;
@@ -190,18 +193,27 @@ losses_print(struct inspect *i, const struct damage_list *losses, bool is_log, c
     }
 }
 
+/* Formats Unix seconds; "?" if they are unknown. */
+static void
+time_format(int64_t seconds, char ret[TIME_TEXT])
+{
+    time_t time = (time_t)seconds;
+    struct tm tm;
+
+    if (seconds <= 0 || !gmtime_r(&time, &tm) ||
+        strftime(ret, TIME_TEXT, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0) {
+        memcpy(ret, "?", sizeof "?");
+    }
+}
+
 static err_t
 tally_print(const struct inspect *i, const struct file_list_file *f, const struct block_reader *w,
             const char *name, const struct tally *t, struct err_detail *d)
 {
-    time_t created = (time_t)(w->head.created / USEC_PER_SEC);
-    char when[32] = "?";
+    char when[TIME_TEXT];
     struct output s;
-    struct tm tm;
 
-    if (w->head.created > 0 && gmtime_r(&created, &tm)) {
-        strftime(when, sizeof when, "%Y-%m-%dT%H:%M:%SZ", &tm);
-    }
+    time_format(w->head.created / USEC_PER_SEC, when);
     if (!i->has_json) {
         printf("%-21s %-20s %11llu %6llu %9llu %8llu\n", name, when, (unsigned long long)f->bytes,
                (unsigned long long)t->blocks, (unsigned long long)t->records,
@@ -291,6 +303,98 @@ files_take(struct inspect *i, const struct file_list *files, struct err_detail *
     return ERR_OK;
 }
 
+/* -- a backup ---------------------------------------------------------------------------------- */
+
+/* Prints the item as a record without a version. */
+static err_t
+backup_item_dump(const struct inspect *i, struct backup_file *f,
+                 const struct backup_file_item *item, struct err_detail *d)
+{
+    struct entry entry = { .record = { .client_flags = item->flags, .expires = item->expires } };
+    struct buf bytes = { 0 };
+    struct slice part = item->key;
+    err_t e = ERR_OK;
+
+    while (!e && part.len > 0) {
+        e = buf_add(&bytes, part.ptr, part.len) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
+        part.len = 0;
+        e = e || !i->with_values ? e : backup_file_read_value(f, &part, d);
+    }
+    if (!e) {
+        entry.record.key = slice_of(bytes.ptr, item->key.len);
+        entry.record.value = slice_of(bytes.ptr + item->key.len, item->size);
+        if (!i->has_json) {
+            entry_print(&entry, i->with_values);
+        } else if (entry_say(&entry, i->with_values)) {
+            e = err_set(d, ERR_NOMEM, "out of memory for the JSON");
+        }
+    }
+    buf_free(&bytes);
+    return e;
+}
+
+static err_t
+backup_describe(const struct inspect *i, const struct backup_file *f,
+                const struct backup_file_info *info, uint64_t expired, struct err_detail *d)
+{
+    struct slice prefix = slice_of(info->prefix, info->prefix_len);
+    char when[TIME_TEXT];
+    struct output s;
+
+    time_format(info->created, when);
+    if (!i->has_json) {
+        printf("backup       format %u, written %s, undamaged\n", BACKUP_FILE_FORMAT, when);
+        if (prefix.len > 0) {
+            fputs("prefix       ", stdout);
+            text_print(prefix);
+            putchar('\n');
+        }
+        printf("keys         %llu, of which %llu have expired\nvalues       %llu bytes\n"
+               "file         %llu bytes\n", (unsigned long long)f->items,
+               (unsigned long long)expired, (unsigned long long)f->value_bytes,
+               (unsigned long long)f->offset);
+        return ERR_OK;
+    }
+    output_begin(&s);
+    json_put_int(&s.json, "format", BACKUP_FILE_FORMAT);
+    json_put_text(&s.json, "written", when);
+    stat_json_put_bytes(&s.json, "prefix", prefix);
+    json_put_int(&s.json, "keys", (int64_t)f->items);
+    json_put_int(&s.json, "expired", (int64_t)expired);
+    json_put_int(&s.json, "bytes", (int64_t)f->value_bytes);
+    json_put_int(&s.json, "file_bytes", (int64_t)f->offset);
+    return output_end(&s, d);
+}
+
+/* Always reads and verifies the whole file. */
+static err_t
+backup_take(struct inspect *i, const char *path, enum subcommand_exit *ret, struct err_detail *d)
+{
+    int64_t now = clock_wall() / USEC_PER_SEC;
+    struct backup_stream s = { .file = NULL };
+    struct backup_file f = { .items = 0 };
+    struct backup_file_info info;
+    struct backup_file_item item;
+    uint64_t expired = 0;
+    bool some = true;
+    err_t e = backup_stream_open(&s, path, d);
+
+    e = e ? e : backup_file_open(&f, s.file, s.name, &info, d);
+    while (!e && !(e = backup_file_read_item(&f, &item, &some, d)) && some) {
+        expired += item.expires != 0 && item.expires <= now;
+        e = i->dumps ? backup_item_dump(i, &f, &item, d) : ERR_OK;
+    }
+    e = e || i->dumps ? e : backup_describe(i, &f, &info, expired, d);
+    if (e && f.is_refused) {
+        inspect_complain(i, d->text);
+        *ret = SUBCOMMAND_NO;
+        e = ERR_OK;
+    }
+    backup_file_fini(&f);
+    backup_stream_close(&s);
+    return e;
+}
+
 err_t
 cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -301,6 +405,10 @@ cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
         .has_json = (c->given & SUBCOMMAND_JSON) != 0,
     };
     struct file_list files = { 0 };
+
+    if (backup_stream_exists(c->argv[0])) {
+        return backup_take(&i, c->argv[0], ret, d);
+    }
     err_t e = vfs_open(c->argv[0], false, &i.vfs, d);
 
     if (e) {

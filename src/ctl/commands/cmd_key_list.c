@@ -32,14 +32,6 @@ struct listing {
 
 /* -- asking ------------------------------------------------------------------------------------ */
 
-/* A member that does not serve may have outdated keys. */
-static bool
-member_is_idle(const struct member_reply *r)
-{
-    return !slice_is(member_list_value(&r->member, "acts"), "yes") ||
-           member_list_is_down(&r->member);
-}
-
 /* Collects the member's keys, each with a NUL. */
 static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
@@ -68,7 +60,7 @@ listing_ask(struct listing *s, struct subcommand_call *c, struct slice cluster,
 {
     struct member_poll poll = { .link = &c->link, .connector = &c->members,
                                 .timeout = c->link.timeout, .cluster = cluster,
-                                .skips = member_is_idle, .ask = member_ask, .arg = s };
+                                .skips = member_poll_is_idle, .ask = member_ask, .arg = s };
     err_t e = member_poll_run(&poll, d);
 
     for (size_t i = 0; !e && i < poll.count; i++) {

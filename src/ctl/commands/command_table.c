@@ -111,13 +111,18 @@ const struct subcommand command_table_rows[] = {
       "defaults, or with --all between nodes; check FILE validates a configuration file; convert "
       "FILE translates memcached's", cmd_config_run },
 
+    { "backup", "Disk", 1, 1, SUBCOMMAND_PREFIX | SUBCOMMAND_RATE, true, WORDS_FILE,
+      " FILE [OPTION]...", "save the items of all nodes; \"-\" writes standard output",
+      cmd_backup_run },
+    { "restore", "Disk", 1, 1, SUBCOMMAND_PREFIX | SUBCOMMAND_RATE | SUBCOMMAND_DRY_RUN, true,
+      WORDS_FILE, " FILE|DIR [OPTION]...",
+      "load a backup, a data directory or a folder set aside; \"-\" reads standard input",
+      cmd_restore_run },
     { "inspect", "Disk", 1, 1, SUBCOMMAND_VERIFY | SUBCOMMAND_DUMP | SUBCOMMAND_VALUES, true,
-      WORDS_FILE, " DIR [OPTION]...", "list or verify the files of a data directory",
+      WORDS_FILE, " FILE|DIR [OPTION]...", "describe or verify a backup or a data directory",
       cmd_inspect_run },
     { "aside", "Disk", 0, 1, 0, true, WORDS_FILE, " [DIR]",
       "list the folders set aside in a data directory", cmd_aside_list },
-    { "restore", "Disk", 1, 1, SUBCOMMAND_DRY_RUN, true, WORDS_FILE, " DIR [--dry-run]",
-      "load a data directory or a folder set aside", cmd_aside_restore },
 
     { "demo", "Demo", 0, INT_MAX, SUBCOMMAND_NODES | SUBCOMMAND_PORT | SUBCOMMAND_KEYS, true,
       WORDS_ANY, " [OPTION]... [-- ARG...]", "run a temporary local cluster; ARG goes to magpied",

@@ -5,6 +5,8 @@
 #include "base/json.h"
 #include "ctl/cli/subcommand.h"
 
+struct vfs;
+
 /* Ends with a row without a name. */
 extern const struct subcommand command_table_rows[];
 
@@ -12,9 +14,15 @@ extern const struct subcommand command_table_rows[];
 
 /* Lists the quarantine folders in argv[0] or in the server's data directory. */
 err_t cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-/* Sends the records of the data directory or quarantine folder argv[0] to the server, with their
- * versions. Newer records and tombstones win. Idempotent. */
-err_t cmd_aside_restore(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+/* Opens a directory and appends its path, with a NUL. A bare quarantine folder name is relative to
+ * the server's data directory; NULL is that directory. */
+MUST_CHECK err_t cmd_aside_open(struct subcommand_call *c, const char *name, struct buf *path,
+                                struct vfs **ret, struct err_detail *d);
+
+/* -- cmd_backup.c ------------------------------------------------------------------------------ */
+
+/* Writes each key of the server's cluster to the file argv[0]. Connects by itself. */
+err_t cmd_backup_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* -- cmd_cluster.c ----------------------------------------------------------------------------- */
 
@@ -99,6 +107,12 @@ err_t cmd_keys_delete(struct subcommand_call *c, enum subcommand_exit *ret, stru
 err_t cmd_keys_touch(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_keys_incr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_keys_decr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
+/* -- cmd_restore.c ----------------------------------------------------------------------------- */
+
+/* Sends the backup, data directory or quarantine folder argv[0] to the server. Newer values stay.
+ * Idempotent. Connects by itself. */
+err_t cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* -- cmd_shell.c ------------------------------------------------------------------------------- */
 

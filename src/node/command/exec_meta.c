@@ -174,6 +174,29 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     }
 }
 
+/* See meta_is_backup_read(). */
+static __attribute__((noinline)) void
+get_for_backup(struct worker *w, const struct command *c, struct reply *r)
+{
+    struct store_hit h;
+    int options = STORE_PEEK | (exec_has(c, 'v') ? 0 : STORE_NO_VALUE);
+    enum store_found found = store_get(w->ctx, c->key, c->hash, options, &h);
+
+    if (found != STORE_HIT && found != STORE_ON_FLASH) {
+        r->code = RPL_MISS;
+        return;
+    }
+    get_describe(w, &h, r);
+    if (found == STORE_ON_FLASH && get_shows_value(c, &h)) {
+        r->code = RPL_ON_FLASH;
+        r->version = h.version;
+        r->place = h.place;
+        r->is_hot = false;
+    } else {
+        get_value(w, c, &h, r);
+    }
+}
+
 void
 exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
@@ -183,9 +206,15 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
     enum store_found found;
 
     r->key_binary = c->key_binary;
-    if (exec_has(c, 'T')) {
-        get_locked(x, c, NULL, r);
-        return;
+    if (c->meta.has & (META_BIT('T') | META_BIT('M'))) { /* one test for most reads */
+        if (meta_is_backup_read(c)) {
+            get_for_backup(w, c, r);
+            return;
+        }
+        if (exec_has(c, 'T')) {
+            get_locked(x, c, NULL, r);
+            return;
+        }
     }
     /* Most reads change only the access time and need no lock. */
     found = store_get(w->ctx, c->key, c->hash, options, &h);

@@ -3,6 +3,7 @@
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
 #include "node/wal/wal_buffer.h"
+#include "proto/meta.h"
 #include "store/store_flash.h"
 
 #define RECACHE_MAX (2u << 20) /* bytes; copying more would make the worker's turn long */
@@ -14,6 +15,7 @@ struct flash_reply {
     struct flash_reply *next; /* there */
     uint64_t pulled;          /* bytes that the other node has asked for; then it is being read */
     bool is_hot;
+    bool is_counted; /* as a get; the reads of a backup are not */
     uint16_t head_len, tail_len, miss_len;
     char text[]; /* those three */
 };
@@ -21,10 +23,13 @@ _Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 <= DEFERRED_POOLED_BYTE
                "the reply to a get needs no allocation");
 
 static void
-get_count(struct worker *w, enum flash_read_end how)
+get_count(struct worker *w, bool is_counted, enum flash_read_end how)
 {
     bool is_hit = how == FLASH_READ_DONE || how == FLASH_READ_CANCELLED;
 
+    if (!is_counted) {
+        return;
+    }
     metric_add(&w->metrics, M_CMD_GET, 1);
     metric_add(&w->metrics, is_hit ? M_GET_HITS : M_GET_MISSES, 1);
     metric_add(&w->metrics, is_hit ? M_FLASH_HITS : M_FLASH_MISSES, 1);
@@ -117,7 +122,7 @@ reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         flash_read_restore(w, read, value)) {
         flash_admit_note_growth(w, value.len);
     }
-    get_count(w, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
+    get_count(w, reply->is_counted, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
     if (reply->deferred.client != NULL && reply->pulled > 0) {
         held_send(w, reply, how);
     } else if (reply->deferred.client != NULL) {
@@ -138,10 +143,10 @@ read_of(const struct command *c, const struct reply *r, const struct deferred *o
 }
 
 static bool
-reply_miss(struct worker *w, struct reply *r)
+reply_miss(struct worker *w, const struct command *c, struct reply *r)
 {
     *r = (struct reply){ .code = RPL_MISS, .key_binary = r->key_binary };
-    get_count(w, FLASH_READ_LATE);
+    get_count(w, !meta_is_backup_read(c), FLASH_READ_LATE);
     return false;
 }
 
@@ -164,7 +169,7 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
     char text[2 * PROTO_HEAD_MAX + PROTO_TAIL_MAX];
 
     if (!flash_read_may_start(w)) {
-        return reply_miss(w, r);
+        return reply_miss(w, c, r);
     }
     hit.code = RPL_HIT;
     hit.value = slice_of(NULL, r->value_len);
@@ -173,12 +178,13 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
     struct flash_reply *reply = deferred_new(client, DEFERRED_FLASH, target, sizeof *reply + len);
     if (reply == NULL) {
         metric_add(&w->metrics, M_FLASH_NO_MEMORY, 1);
-        return reply_miss(w, r);
+        return reply_miss(w, c, r);
     }
     reply->read = read_of(c, r, &reply->deferred);
     reply->held = NULL;
     reply->pulled = 0;
     reply->is_hot = r->is_hot;
+    reply->is_counted = !meta_is_backup_read(c);
     reply->head_len = (uint16_t)head;
     reply->tail_len = (uint16_t)tail;
     reply->miss_len = (uint16_t)(len - head - tail);
@@ -193,15 +199,16 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
 /* Returns false if out of memory. */
 static bool
 held_add(struct client *peer, struct flash_held *held, const struct deferred_target *target,
-         const struct flash_read *read, bool is_hot)
+         const struct flash_reply *like)
 {
     struct flash_reply *reply = deferred_new(peer, DEFERRED_FLASH, target, sizeof *reply);
     struct flash_reply **bucket = held_bucket(held, target->frame, target->index);
 
     if (reply != NULL) {
-        reply->read = *read;
+        reply->read = like->read;
         reply->read.owner = &reply->deferred;
-        reply->is_hot = is_hot;
+        reply->is_hot = like->is_hot;
+        reply->is_counted = like->is_counted;
         reply->pulled = 0;
         reply->held = held;
         reply->next = *bucket;
@@ -214,9 +221,11 @@ bool
 flash_reply_hold(struct client *peer, struct flash_held *held, const struct deferred_target *target,
                  const struct command *c, struct reply *r)
 {
-    struct flash_read read = read_of(c, r, NULL);
+    const struct flash_reply like = { .read = read_of(c, r, NULL),
+                                      .is_hot = r->is_hot,
+                                      .is_counted = !meta_is_backup_read(c) };
 
-    return held_add(peer, held, target, &read, r->is_hot) || reply_miss(peer->worker, r);
+    return held_add(peer, held, target, &like) || reply_miss(peer->worker, c, r);
 }
 
 /* Forgets a held value.  One that is being read is freed when that ends. */
@@ -228,7 +237,7 @@ held_end(struct worker *w, struct flash_reply *reply, enum flash_read_end how)
         deferred_detach(&reply->deferred);
         return;
     }
-    get_count(w, how);
+    get_count(w, reply->is_counted, how);
     deferred_free(w, &reply->deferred);
 }
 
@@ -249,7 +258,7 @@ flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer
         held_end(w, reply, FLASH_READ_CANCELLED);
     } else if (f->flags & PEER_SHARE) { /* a failure shows at its pull */
         (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = f->ring },
-                       &reply->read, false);
+                       &(struct flash_reply){ .read = reply->read, .is_counted = true });
     } else if (reply->pulled > 0) {
         return false; /* as for a value that is being sent */
     } else if (flash_read_may_start(w)) {

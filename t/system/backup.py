@@ -1,0 +1,243 @@
+#!/usr/bin/python3
+"""magpiectl backup, restore FILE and inspect FILE, on single nodes."""
+
+import contextlib
+import os
+import pathlib
+import pty
+import resource
+import signal
+import subprocess
+import sys
+import time
+
+sys.dont_write_bytecode = True
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "lib"))
+
+import backups  # noqa: E402
+import certs  # noqa: E402
+import compressing  # noqa: E402
+import flashing  # noqa: E402
+import tap  # noqa: E402
+from backups import DONE, FAILED, NO, USAGE, ctl, figures, store, wrong  # noqa: E402
+from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
+
+FLAGS = 0xfffffffe
+DAY = 86400
+
+
+def little_memory():
+    if not SANITIZED:
+        resource.setrlimit(resource.RLIMIT_DATA, (8 << 20, 8 << 20))
+
+
+def restore_undoes_a_flush_and_keeps_newer_values():
+    items = backups.all_kinds()
+    with Server() as s, s.conn() as c, backups.path() as name:
+        store(s, items, FLAGS)
+        store(s, {b"newer": b"old", b"brief": b"x", b"stale": b"x"}, ttl=1000)
+        store(s, {b"year": b"x"}, ttl=int(time.time()) + 365 * DAY)
+        c.ask(b"md stale I\r\n")
+        c.ask(b"ms Y29kZWQ= 1 b\r\nx\r\n")
+        tap.is_(figures(ctl(s, "backup", name), "saved", "gone", "complete"),
+                (DONE, len(items) + 4, 1, True), "all but the stale item are saved")
+        tap.is_((os.listdir(os.path.dirname(name)), os.stat(name).st_mode & 0o777),
+                (["backup"], 0o600), "in one private file")
+        tap.is_((c.stats()["cmd_get"], c.ask(b"mg newer h u\r\n"), c.ask(b"mg stale\r\n")),
+                ("0", b"HD h0\r\n", b"HD X W\r\n"), "no read is counted, and no item has changed")
+        c.ask(b"flush_all\r\n")
+        c.set(b"newer", b"new")
+        tap.is_((figures(ctl(s, "restore", name, "--dry-run"), "copied"), c.get(b"brief")),
+                ((DONE, len(items) + 4), None), "a dry run only counts")
+        tap.is_(figures(ctl(s, "restore", name), "copied", "present", "failed"),
+                (DONE, len(items) + 3, 1, 0), "the restore counts the newer value")
+        tap.is_((wrong(s, items, FLAGS), c.get(b"newer")), ([], b"new"), "and leaves it")
+        tap.is_(c.ask(b"mg coded k\r\n"), b"HD kY29kZWQ= b\r\n", "a key keeps its base64 form")
+        tap.is_(backups.item(c, b"a b")[2], -1, "an item without a TTL gets none")
+        tap.between(backups.item(c, b"brief")[2], 800, 1001, "a TTL goes on")
+        tap.between(backups.item(c, b"year")[2], 364 * DAY, 365 * DAY + 2, "also beyond 30 days")
+
+
+def restore_reports_what_it_does_not_keep():
+    with Server("-I", "4m") as s, Server("-m", 4) as small, backups.path() as name:
+        store(s, {b"large": bytes(2 << 20), **backups.noise(1500, 10000)})
+        store(s, {b"brief": b"x"}, ttl=1000)
+        ctl(s, "backup", name)
+        store(small, {b"large": b"newer"})
+        tap.is_(figures(ctl(small, "restore", name, "--prefix", "large"), "failed", "too_large"),
+                (FAILED, 1, 1), "a value beyond -I")
+        tap.is_(wrong(small, {b"large": b"newer"}), [], "does not remove the newer value")
+        code, said, errors = ctl(small, "restore", name, "--prefix", "n")
+        with small.conn() as c:
+            kept = sum(c.ask(b"me n%06d\r\n" % i) != b"EN\r\n" for i in range(1500))
+        tap.ok(code == FAILED and "too small" in errors, "a target that is too small", errors)
+        tap.ok(0 < kept <= said["copied"] < 500 and said["evicted"] == 1500 - said["copied"],
+               "its evictions are counted", (kept, said))
+
+
+def pipes_and_prefixes_work_in_little_memory():
+    items = {b"a:large": os.urandom(30 << 20), **backups.noise(60000, 1, b"a:" + b"x" * 200)}
+    options = ("-I", "32m", "-m", 256)
+    with Server(*options) as s, Server(*options) as target:
+        store(s, {b"b:other": b"x", **items})
+        with subprocess.Popen(backups.command(s, "backup", "-", "--prefix", "a:"),
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              preexec_fn=little_memory) as source:  # noqa: PLW1509
+            answer = ctl(target, "restore", "-", stdin=source.stdout, preexec_fn=little_memory)
+            source.stdout.close()
+            tap.ok(b"saved        60001\n" in source.stderr.read(), "the summary is on stderr")
+        tap.is_((source.returncode, figures(answer, "copied")), (DONE, (DONE, 60001)),
+                "43 MB pass through 8 MB", answer)
+        tap.is_(wrong(target, dict(list(items.items())[::1000])), [], "and arrive")
+
+
+def damaged_files_are_refused():
+    items = backups.noise(100, 10000)
+    with Server() as s, s.conn() as c, backups.path() as name:
+        store(s, items)
+        ctl(s, "backup", name)
+        good = pathlib.Path(name).read_bytes()
+        flipped = good[:700000] + bytes([good[700000] ^ 1]) + good[700001:]
+        c.ask(b"flush_all\r\n")
+        for bad, why in ((good[:-1], "is truncated"), (good[:-32], "is truncated"),
+                         (flipped, "is damaged at byte"), (good + good, "data follows the end"),
+                         (b"", "it is empty"), (b"key,value\n" * 9, "is not a backup"),
+                         (good.replace(b"\r\n", b"\n"), "copied as text")):
+            pathlib.Path(name).write_bytes(bad)
+            code, _, errors = ctl(s, "restore", name)
+            tap.ok(code == NO and why in errors and "nothing was restored" in errors, why, errors)
+            tap.is_((c.get(b"n000000"), ctl(s, "inspect", name)[0]), (None, NO),
+                    "nothing is loaded, and inspect agrees")
+        code, said, errors = ctl(s, "restore", "-", input=flipped)
+        tap.ok(code == NO and "only the items before" in errors, "damage in a pipe", errors)
+        found = {key: c.get(key) for key in items if c.get(key) is not None}
+        tap.ok(0 < len(found) == said["copied"] < 70 and found.items() <= items.items(),
+               "loads only the undamaged items before it", said)
+
+
+def failed_backup_leaves_the_earlier_file():
+    def check(code, errors, why):
+        tap.ok(code == FAILED and why in errors, why, errors)
+        tap.is_((os.listdir(os.path.dirname(name)), pathlib.Path(name).read_bytes()),
+                (["backup"], b"earlier"), "only the earlier file is there")
+
+    with Server() as s, Server("-X") as closed, backups.path() as name:
+        pathlib.Path(name).write_bytes(b"earlier")
+        store(s, backups.noise(300, 10000))
+        check(*ctl(closed, "backup", name)[::2], "does not list its keys")
+        check(*ctl(s, "backup", name, preexec_fn=lambda: resource.setrlimit(
+            resource.RLIMIT_FSIZE, (1 << 20, 1 << 20)))[::2], "cannot write")
+        with subprocess.Popen(backups.command(s, "backup", name, "--rate", "10k"), text=True,
+                              stderr=subprocess.PIPE) as run:
+            wait_until(lambda: len(os.listdir(os.path.dirname(name))) == 2)
+            run.send_signal(signal.SIGTERM)
+            check(run.wait(backups.PATIENCE), run.stderr.read(), "interrupted")
+
+
+def flush_during_a_backup_fails_it_but_a_delete_does_not():
+    with Server() as s, s.conn() as c, backups.path() as name:
+        store(s, backups.noise(3000, 10000))
+        with backups.stalled(s, name) as result:
+            c.ask(b"delete n002999\r\n")
+        tap.is_((result[0], figures(ctl(s, "inspect", name), "keys")), (DONE, (DONE, 2999)),
+                "a deleted key is gone", result)
+        with backups.stalled(s, name) as result:
+            c.ask(b"flush_all\r\n")
+        tap.ok(result[0] == FAILED and "flush_all" in result[1], "a flush is an error", result)
+        tap.is_(ctl(s, "inspect", name)[0], NO, "and the output has no end")
+
+
+def values_on_flash_are_saved():
+    with flashing.node() as s, s.conn() as c, Server() as target, backups.path() as name:
+        keys = flashing.fill(c, 100)
+        tap.is_(ctl(s, "backup", name)[0], DONE, "a backup of a node with flash")
+        tap.is_((c.stats()["cmd_get"], c.stats()["get_extstore"]), ("0", "0"), "counts no reads")
+        tap.is_(ctl(target, "restore", name)[0], DONE, "is restored")
+        had = {key: flashing.VALUE for key in keys if c.get(key)}
+        tap.is_((len(had) > 50, wrong(target, had)), (True, []), "with those values")
+
+
+def compressed_values_are_saved():
+    items = {b"c%d" % i: b'{"id":%d,"name":"a user","tags":["a","b"]}' % i * 20
+             for i in range(20000)}
+    with Server("-m", 16) as s, Server() as target, backups.path() as name:
+        if not compressing.is_built_in(s):
+            tap.skip("compressed values", "built without libzstd")
+            return
+        compressing.fill(s, list(items.items()))
+        tap.ok(compressing.figure(s, "compressed_items") > 1000, "items are compressed")
+        code, said, _ = ctl(s, "backup", name)
+        tap.ok(code == DONE and said["file_bytes"] < said["bytes"] / 10, "so is the file", said)
+        ctl(target, "restore", name)
+        tap.is_(wrong(target, dict(list(items.items())[::20])), [], "the values arrive")
+
+
+def tls_and_logins_work():
+    if not certs.program_exists():
+        tap.skip("TLS", "openssl is missing")
+        return
+    authority = certs.Authority()
+    shown = authority.issue("node.example")
+    with backups.path() as name:
+        pathlib.Path(name + ".users").write_text("ann:secret\n")
+        with Server("-Z", "-o", f"ssl_chain_cert={shown.cert},ssl_key={shown.key}",
+                    "-Y", name + ".users") as s:
+            tls = ("--tls", "--ca", authority.cert)
+
+            def run(*words):
+                return ctl(s, *tls, "--user", "ann", *words,
+                           env=dict(os.environ, CACHE_PASSWORD="secret"))
+            run("set", "a", "1")
+            tap.is_(figures(run("backup", name), "saved"), (DONE, 1), "a backup with a login")
+            run("flush")
+            for verb in ("backup", "restore"):
+                code, _, errors = ctl(s, *tls, verb, name)
+                tap.ok(code == FAILED and "--user" in errors, verb + " without one", errors)
+            tap.is_(figures(run("restore", name), "copied"), (DONE, 1), "a restore with one")
+
+
+def terminal_gets_progress_but_no_backup():
+    with Server() as s, backups.path() as name:
+        store(s, backups.noise(100, 100))
+        for words, code, text in ((("backup", name), DONE, b" of 100 keys"),
+                                  (("restore", name), DONE, b" keys found"),
+                                  (("backup", "-"), USAGE, b"is a terminal")):
+            ours, theirs = pty.openpty()
+            done = subprocess.run(backups.command(s, *words), stdout=theirs, stderr=theirs,
+                                  check=False, timeout=backups.PATIENCE)
+            os.close(theirs)
+            shown = b""
+            with contextlib.suppress(OSError):
+                while part := os.read(ours, 4096):
+                    shown += part
+            os.close(ours)
+            tap.ok(done.returncode == code and text in shown, words[0] + " at a terminal", shown)
+
+
+def sample_of_format_1_is_restored():
+    """Never write this file again: later releases must read it as it is."""
+    name = os.path.join(HERE, "..", "data", "format-1.backup")
+    with Server() as s, s.conn() as c:
+        if not compressing.is_built_in(s):
+            tap.ok("lacks libzstd" in ctl(s, "restore", name)[2], "the refusal names libzstd")
+            return
+        tap.is_(figures(ctl(s, "inspect", name), "format", "keys", "expired"), (DONE, 1, 21, 1),
+                "inspect describes it")
+        tap.is_(figures(ctl(s, "restore", name), "copied", "gone", "expired"), (DONE, 20, 1, 1),
+                "its expired item is skipped")
+        tap.is_(wrong(s, backups.all_kinds(), FLAGS), [], "the others arrive")
+        tap.ok(backups.item(c, b"lasting")[2] > 0, "one with its expiry")
+        dump = subprocess.run([backups.CTL, "inspect", name, "--values"], capture_output=True,
+                              check=False).stdout
+        tap.ok(b"key=a%20b " in dump and b" size=6 value=of%20a%20b\n" in dump, "--values prints")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([restore_undoes_a_flush_and_keeps_newer_values, restore_reports_what_it_does_not_keep,
+             pipes_and_prefixes_work_in_little_memory, damaged_files_are_refused,
+             failed_backup_leaves_the_earlier_file,
+             flush_during_a_backup_fails_it_but_a_delete_does_not, values_on_flash_are_saved,
+             compressed_values_are_saved, tls_and_logins_work, terminal_gets_progress_but_no_backup,
+             sample_of_format_1_is_restored])
