@@ -50,12 +50,9 @@ probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe
 
     p->item = NULL;
     for (const struct bucket *b = p->bucket; b != NULL; b = bucket_next(&s->table, b)) {
-#pragma GCC unroll 9
-        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
-            if (bucket_tag(b, i) != tag) {
-                continue;
-            }
-            uint64_t handle = bucket_handle(b, i);
+        for (uint64_t set = bucket_matches(b, tag); set != 0; set &= set - 1) {
+            uint64_t handle = bucket_handle(b, bucket_first(set));
+
             if (!bucket_read_ok(p->bucket, p->seq)) {
                 return false; /* the handle may be torn */
             }

@@ -279,35 +279,6 @@ store_hash_of_handle(const void *store, uint64_t handle)
     return store_hash_item(slab_item(&s->slab, handle));
 }
 
-void
-store_prefetch_bucket(const struct store *s, uint64_t hash)
-{
-    __builtin_prefetch(hashtable_bucket(&s->table, hash));
-}
-
-void
-store_prefetch_item(const struct store *s, uint64_t hash)
-{
-    uint8_t tag = slot_tag_of(hash);
-    const struct bucket *b = hashtable_bucket(&s->table, hash);
-
-    /* Few items are beyond the first overflow bucket. */
-    for (int links = 0; b != NULL && links < 2; b = bucket_next(&s->table, b), links++) {
-#pragma GCC unroll 9
-        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
-            if (bucket_tag(b, i) == tag) {
-                const char *it = (const char *)slab_item(&s->slab, bucket_handle(b, i));
-                /* Not every processor fetches the next line by itself, and small items lie across
-                 * two or three. */
-                __builtin_prefetch(it);
-                __builtin_prefetch(it + 64);
-                __builtin_prefetch(it + 128);
-                return;
-            }
-        }
-    }
-}
-
 enum store_found
 store_liveness(const struct store *s, uint32_t sec, const struct item *it)
 {

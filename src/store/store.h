@@ -160,9 +160,9 @@ uint32_t store_expiry(const struct store_ctx *c, int64_t exptime);
 /* -- lookups ----------------------------------------------------------------------------------- */
 
 uint64_t store_hash(struct slice key);
-/* Prefetch a bucket, then its item, into the CPU cache. */
+/* Prefetch the bucket of each key of a batch into the CPU cache, and then their items. */
 void store_prefetch_bucket(const struct store *s, uint64_t hash);
-void store_prefetch_item(const struct store *s, uint64_t hash);
+void store_prefetch_items(const struct store *s, const uint64_t *hashes, unsigned count);
 
 enum store_found {
     STORE_MISS,

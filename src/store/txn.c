@@ -17,11 +17,8 @@ txn_find(struct store_txn *t)
     uint8_t tag = slot_tag_of(t->hash);
 
     for (struct bucket *b = t->bucket; b != NULL; b = bucket_next(&s->table, b)) {
-#pragma GCC unroll 9
-        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
-            if (bucket_tag(b, i) != tag) {
-                continue;
-            }
+        for (uint64_t set = bucket_matches(b, tag); set != 0; set &= set - 1) {
+            unsigned i = bucket_first(set);
             struct item *it = slab_item(&s->slab, bucket_handle(b, i));
             uint32_t meta = item_meta(it);
             if (meta_key_len(meta) == t->key.len && item_key_is(it, meta_key_at(meta), t->key)) {

@@ -45,5 +45,5 @@ client_batch_preview(void *arg, struct slice input)
 void
 client_batch_prefetch(void *arg, uint64_t hash)
 {
-    store_prefetch_item(((struct client_conn *)arg)->owner->worker->node->store, hash);
+    store_prefetch_items(((struct client_conn *)arg)->owner->worker->node->store, &hash, 1);
 }

@@ -63,9 +63,7 @@ recovery_soon(void *arg, const uint64_t *hashes, unsigned count)
     for (unsigned i = 0; i < count; i++) {
         store_prefetch_bucket(s, hashes[i]);
     }
-    for (unsigned i = 0; i < count; i++) {
-        store_prefetch_item(s, hashes[i]);
-    }
+    store_prefetch_items(s, hashes, count);
 }
 
 static void

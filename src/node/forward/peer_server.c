@@ -197,6 +197,20 @@ serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
     return body.len == 0;
 }
 
+static void
+serve_prefetch(const struct worker *w, unsigned first, unsigned end)
+{
+    uint64_t hashes[BATCH_MAX];
+    unsigned count = 0;
+
+    for (unsigned i = first; i < end; i++) {
+        hashes[count++] = w->batch[i].hash;
+    }
+    if (count > 1) {
+        store_prefetch_items(w->node->store, hashes, count);
+    }
+}
+
 /* Executes a frame of commands, or what is left of it. */
 static enum serve_end
 serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
@@ -218,9 +232,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     if (s->executed == 0) {
         a.allowance = f->flags > 0 && f->flags < 32 ? (size_t)1 << f->flags : SIZE_MAX;
     }
-    for (unsigned i = s->executed; i < f->count; i++) {
-        store_prefetch_item(w->node->store, w->batch[i].hash);
-    }
+    serve_prefetch(w, s->executed, f->count);
     for (; s->executed < f->count; s->executed++) {
         struct command *c = &w->batch[s->executed];
         struct admission admission = admit_command(d, c, ADMIT_PEER, route);

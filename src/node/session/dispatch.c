@@ -239,12 +239,18 @@ batch_note(struct worker *w, unsigned n)
 static void
 batch_prefetch(const struct worker *w, unsigned n)
 {
+    uint64_t hashes[BATCH_MAX];
+    unsigned count = 0;
+
     for (unsigned i = 0; i < n; i++) {
         const struct command *c = &w->batch[i];
 
         if (route_has_key(c) && w->marks[i].target == ROUTE_HERE) {
-            store_prefetch_item(w->node->store, c->hash);
+            hashes[count++] = c->hash;
         }
+    }
+    if (count > 0) {
+        store_prefetch_items(w->node->store, hashes, count);
     }
 }
 

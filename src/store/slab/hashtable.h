@@ -113,6 +113,29 @@ bucket_tag(const struct bucket *b, unsigned i)
     return atomic_load_explicit(&b->tag[i], memory_order_relaxed);
 }
 
+/*
+ * Returns the set of slots that have this tag, without a branch; 0: none.  bucket_first() gives the
+ * first of them, and `set &= set - 1` removes it.  Slot i has bit 8 i, the last one bit 63.
+ */
+static inline uint64_t
+bucket_matches(const struct bucket *b, uint8_t tag)
+{
+    typedef uint64_t __attribute__((may_alias)) eight_tags;
+    const uint64_t ones = UINT64_MAX / 255, low = ones * 0x7f;
+    uint64_t x = __atomic_load_n((const eight_tags *)(const void *)b + 1, __ATOMIC_RELAXED);
+
+    static_assert(offsetof(struct bucket, tag) == 8 && HASHTABLE_SLOTS == 9, "a word and a byte");
+    x = (__BYTE_ORDER__ == __ORDER_BIG_ENDIAN__ ? __builtin_bswap64(x) : x) ^ ones * tag;
+    return ~(((x & low) + low) | x | low) >> 7 | (uint64_t)(bucket_tag(b, 8) == tag) << 63;
+}
+
+/* set is not empty. */
+static inline unsigned
+bucket_first(uint64_t set)
+{
+    return ((unsigned)__builtin_ctzll(set) + 1) / 8;
+}
+
 /* Returns the handle in slot i; 0: it is empty. */
 static inline uint64_t
 bucket_handle(const struct bucket *b, unsigned i)
