@@ -14,6 +14,19 @@ struct freelist {
     unsigned count;
 };
 
+/* For `count` lists of objects that double in size from `smallest` bytes on: returns the first with
+ * room for so many bytes; `count` if there is none. */
+static inline unsigned
+freelist_class(size_t bytes, size_t smallest, unsigned count)
+{
+    unsigned id = 0;
+
+    while (id < count && smallest << id < bytes) {
+        id++;
+    }
+    return id;
+}
+
 static inline void
 freelist_push(struct freelist *l, void *object)
 {

@@ -117,6 +117,9 @@ item_release_rare(struct store_ctx *c, struct item *it)
             meta & ITEM_UNFOLDS ? unfolding_end(c, it) : stub_release_loose(it);
             return;
         }
+        if (meta & ITEM_COMPRESSED) {
+            atomic_fetch_sub(&compressed_item_dictionary(c->store, it)->items, 1);
+        }
         pieces_free(c, atomic_load_explicit(&big->piece, memory_order_relaxed));
     }
     chunk_give(c, it);

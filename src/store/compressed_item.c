@@ -1,4 +1,5 @@
 #include "store/compressed_item.h"
+#include "store/packed_value.h"
 
 #include <assert.h>
 
@@ -42,9 +43,13 @@ compressed_item_plain_size(const struct slab *s, const struct item *it, uint32_t
 }
 
 struct dictionary *
-compressed_item_dictionary(struct store *s, const struct item *it)
+compressed_item_dictionary(struct store *s, struct item *it)
 {
     uint64_t room[2];
+
+    if (item_meta(it) & ITEM_IS_BIG) {
+        return &s->dictionaries[packed_value_dictionary(s, it)];
+    }
     const char *prefix = item_get_bytes(it, meta_value_at(item_meta(it)), COMPRESSED_PREFIX, room);
 
     return &s->dictionaries[prefix_dictionary(prefix_parse(prefix))];

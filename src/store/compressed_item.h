@@ -39,8 +39,9 @@ item_plain_size(const struct slab *s, const struct item *it, uint32_t meta)
                                                        : item_size(it, meta);
 }
 
-/* Returns the item's dictionary; that may be a free entry if the item is corrupt. */
-struct dictionary *compressed_item_dictionary(struct store *s, const struct item *it);
+/* Returns the dictionary that counts a compressed or packed item.  That is entry 0 for a packed one
+ * without a dictionary, and may be a free entry if the item is corrupt. */
+struct dictionary *compressed_item_dictionary(struct store *s, struct item *it);
 
 /* Returns prefix and block, which lie in room; they are empty if the value does not compress. */
 struct slice compressed_item_encode(struct store_ctx *c, unsigned dictionary, struct slice value,

@@ -52,7 +52,7 @@ store_has_compressed(const struct store *s)
             return true;
         }
     }
-    return atomic_load_explicit(&s->packed_items, memory_order_relaxed) > 0;
+    return false;
 }
 
 bool
@@ -332,7 +332,7 @@ static enum compressor_result
 large_try(struct store_ctx *c, struct item *it, enum compressor_source from)
 {
     struct compressor_large *l = &c->store->compressor.large;
-    enum compressor_result r = compressor_pack(c, it, from);
+    enum compressor_result r = compressor_pack(c, &l->kind, it, from);
 
     if (r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM) {
         slab_note_plain(&c->store->slab, it, ITEM_IS_BIG);
@@ -399,6 +399,13 @@ large_fill(struct store_ctx *c, unsigned budget)
 
 /* -- both -------------------------------------------------------------------------------------- */
 
+static void
+kind_reset(struct store_ctx *c, struct compressor_kind *k)
+{
+    dictionary_retire(c, k->dictionary);
+    *k = (struct compressor_kind){ 0 };
+}
+
 static bool
 compress_locked(struct store_ctx *c, unsigned budget)
 {
@@ -413,10 +420,12 @@ compress_locked(struct store_ctx *c, unsigned budget)
 
     for (unsigned i = 0; i < COMPRESSOR_KINDS; i++) {
         if (!on) {
-            dictionary_retire(c, z->kinds[i].dictionary);
-            z->kinds[i] = (struct compressor_kind){ 0 };
+            kind_reset(c, &z->kinds[i]);
         }
         active = active || (is_short && z->kinds[i].dictionary != 0);
+    }
+    if (!on) {
+        kind_reset(c, &z->large.kind);
     }
     if (is_short) {
         large_trial(c);

@@ -7,6 +7,7 @@
  *   compressor_train.c  trains the dictionaries
  *
  * Small values form kinds by the size of their plain chunk; each kind has its own dictionary.
+ * The BIG values of up to one block (packed_value.h) are a further kind.
  * Private to store/.  Tested in t/unit/store/compressor.c and t/stress/compressor.c.
  */
 #pragma once
@@ -39,6 +40,7 @@ struct compressor_pass {
 
 /* The pass over the BIG items. */
 struct compressor_large {
+    struct compressor_kind kind;
     bool pays;         /* lately one has shrunk; otherwise only a few are tried */
     unsigned failures; /* in a row */
     uint32_t page, chunk; /* the next */
@@ -111,9 +113,12 @@ void compressor_expand(struct store_ctx *c, uint64_t hash, int64_t free_bytes);
 /* compressor_large.c */
 /* True for a linked, plain BIG item that has not been tried.  The chunk may be in reuse. */
 bool compressor_accepts_large(const struct slab *s, const struct item *it);
+/* Copies up to `room` bytes from the start of such an item, if its value is of the kind and does
+ * not look random.  Returns their number, or 0. */
+size_t compressor_copy_large(struct store_ctx *c, struct item *it, char *to, size_t room);
 /* Replaces such an item by a packed one. */
-enum compressor_result compressor_pack(struct store_ctx *c, struct item *it,
-                                       enum compressor_source from);
+enum compressor_result compressor_pack(struct store_ctx *c, struct compressor_kind *k,
+                                       struct item *it, enum compressor_source from);
 /* Makes a pinned packed item plain again, unless it needs more than so many bytes. */
 void compressor_unpack(struct store_ctx *c, struct item *it, int64_t free_bytes);
 

@@ -3,6 +3,7 @@
  *
  * The item is pinned meanwhile, so its value neither changes nor moves, and no lock is held.
  */
+#include "store/compressed_item.h"
 #include "store/compressor.h"
 #include "store/item_lock.h"
 #include "store/packed_value.h"
@@ -95,7 +96,9 @@ twin_link(struct store_ctx *c, struct item *it, struct item *twin)
     slot_set_handle(g.slot, slab_handle(&s->slab, twin));
     item_count(c, it, -1);
     item_count(c, twin, 1);
-    if (!(meta & ITEM_COMPRESSED)) {
+    if (meta & ITEM_COMPRESSED) {
+        atomic_fetch_add(&compressed_item_dictionary(s, twin)->items, 1);
+    } else {
         slab_note_plain(&s->slab, twin, meta);
     }
     reclaim_note(s, twin, item_ext(twin, meta).expires);
@@ -120,16 +123,20 @@ room_evict(struct store_ctx *c, size_t bytes)
 }
 
 static enum compressor_result
-pinned_pack(struct store_ctx *c, struct item *it, enum compressor_source from)
+pinned_pack(struct store_ctx *c, struct compressor_kind *k, struct item *it,
+            enum compressor_source from)
 {
     struct store *s = c->store;
     size_t len = item_value_len(it);
     struct slice bytes =
         value_is_random(s, it)
             ? (struct slice){ NULL, 0 }
-            : packed_value_encode(s, &c->zstd, it, len - len / COMPRESSOR_GAIN_MIN);
+            : packed_value_encode(c, k->dictionary, it, len - len / COMPRESSOR_GAIN_MIN);
     struct item_lock g;
 
+    if (len <= PACKED_BLOCK && bytes.len > 0) {
+        compressor_train_note(k, len, bytes.len);
+    }
     if (bytes.len == 0) {
         if (pinned_lock(s, it, &g)) {
             packed_set_note(it, PACKED_IN_VAIN);
@@ -157,23 +164,53 @@ pinned_pack(struct store_ctx *c, struct item *it, enum compressor_source from)
     return is_linked ? COMPRESSOR_DONE : COMPRESSOR_BUSY;
 }
 
-enum compressor_result
-compressor_pack(struct store_ctx *c, struct item *it, enum compressor_source from)
+/* Returns false unless the chunk is a living item that compressor_accepts_large(). */
+static bool
+large_pin(struct store_ctx *c, struct item *it)
 {
     struct item_lock g;
 
     if (!item_lock_try(c->store, it, &g)) {
-        return COMPRESSOR_BUSY;
+        return false;
     }
     bool is_fit = compressor_accepts_large(&c->store->slab, it) && !item_is_dead(c, it);
     if (is_fit) {
         store_pin(c, it);
     }
     item_unlock(&g);
-    if (!is_fit) {
+    return is_fit;
+}
+
+size_t
+compressor_copy_large(struct store_ctx *c, struct item *it, char *to, size_t room)
+{
+    struct value_cursor v;
+    size_t done = 0, len;
+
+    if (!large_pin(c, it)) {
+        return 0;
+    }
+    value_cursor_init(&v, c->store, it);
+    for (bool fits = v.left <= PACKED_BLOCK && !value_is_random(c->store, it);
+         fits && v.left > 0 && done < room; done += len) {
+        const char *span = value_cursor_span(&v, c->store, &len);
+
+        len = len < room - done ? len : room - done;
+        memcpy(to + done, span, len);
+        value_cursor_advance(&v, c->store, len);
+    }
+    store_unpin(c, it);
+    return done;
+}
+
+enum compressor_result
+compressor_pack(struct store_ctx *c, struct compressor_kind *k, struct item *it,
+                enum compressor_source from)
+{
+    if (!large_pin(c, it)) {
         return COMPRESSOR_BUSY;
     }
-    enum compressor_result ret = pinned_pack(c, it, from);
+    enum compressor_result ret = pinned_pack(c, k, it, from);
     store_unpin(c, it);
     return ret;
 }

@@ -23,6 +23,8 @@
 #define PAYS             0.9f  /* ... and any dictionary this share of the plain size */
 #define RENEW_EPOCHS     (2 * ITEM_AGE_TURNOVER)
 #define PAUSE_MAX        128u /* seconds; a training takes up to 0.2 % of that */
+#define LARGE_KIND       (COMPRESSOR_KINDS + 1)
+#define LARGE_BYTES      (16u << 10) /* of a BIG value that enter a sample */
 #define UNTIMED_EPOCHS   2u   /* count as a second while the clock stands still */
 
 struct sample {
@@ -34,7 +36,7 @@ struct sample {
 
 struct training {
     struct sample train, holdout;
-    unsigned random_run;
+    unsigned kind, random_run;
 };
 
 void
@@ -77,15 +79,56 @@ sample_add(struct sample *s, struct slice value)
     }
 }
 
+static struct compressor_kind *
+kind_of(struct store *s, unsigned kind)
+{
+    return kind == LARGE_KIND ? &s->compressor.large.kind : &s->compressor.kinds[kind];
+}
+
+static bool
+page_has_kind(const struct slab *s, uint32_t page, unsigned kind)
+{
+    return kind != LARGE_KIND
+               ? compressor_page_kind(s, page) == kind
+               : atomic_load_explicit(&s->has_large[page], memory_order_relaxed) &&
+                     atomic_load_explicit(&s->pages[page].state, memory_order_acquire) ==
+                         PAGE_IN_CLASS;
+}
+
 static size_t
 kind_bytes(struct slab *s, unsigned kind)
 {
     size_t pages = 0;
 
     for (uint32_t page = 0, end = slab_page_end(s); page < end; page++) {
-        pages += compressor_page_kind(s, page) == kind;
+        pages += page_has_kind(s, page, kind);
     }
     return pages << s->page_shift;
+}
+
+/* Adds the chunk's value if it is of the kind. */
+static void
+chunk_sample(struct store_ctx *c, struct training *t, struct item *it)
+{
+    const struct slab *s = &c->store->slab;
+    uint32_t meta = item_meta(it);
+    struct compressor_copy copy;
+    char large[LARGE_BYTES];
+    struct slice value = { large, 0 };
+
+    if (t->kind == LARGE_KIND ? !compressor_accepts_large(s, it) : !compressor_accepts(meta)) {
+        return;
+    }
+    if (t->kind == LARGE_KIND) {
+        value.len = compressor_copy_large(c, it, large, sizeof large);
+    } else if (compressor_copy(s, it, meta, &copy)) {
+        value = copy.value;
+    }
+    t->random_run = value.len > 0 ? 0 : t->random_run + 1;
+    if (value.len > 0) {
+        sample_add((t->train.count + t->holdout.count) % HELD_BACK == 0 ? &t->holdout : &t->train,
+                   value);
+    }
 }
 
 /* Looks at every step-th chunk of a page from `at` on.  Returns where the next page starts. */
@@ -95,36 +138,23 @@ page_sample(struct store_ctx *c, struct training *t, uint32_t page, size_t at, s
     const struct slab *s = &c->store->slab;
     char *start = slab_page_start(s, page);
     const struct slab_class *k = &s->classes[slab_class_of(s, start)];
-    struct compressor_copy copy;
 
     for (; at < k->per_page; at += 1 + rng_next(&c->rng) % (2 * step - 1)) {
-        struct item *it = (struct item *)(void *)(start + at * k->chunk);
-        uint32_t meta = item_meta(it);
-
-        if (!compressor_accepts(meta)) {
-            continue;
-        }
-        if (!compressor_copy(s, it, meta, &copy)) {
-            t->random_run++;
-            continue;
-        }
-        t->random_run = 0;
-        sample_add((t->train.count + t->holdout.count) % HELD_BACK == 0 ? &t->holdout : &t->train,
-                   copy.value);
+        chunk_sample(c, t, (struct item *)(void *)(start + at * k->chunk));
     }
     return at - k->per_page;
 }
 
 /* Samples evenly over so many bytes of pages, from a random one on. */
 static void
-kind_sample(struct store_ctx *c, struct training *t, unsigned kind, size_t bytes)
+kind_sample(struct store_ctx *c, struct training *t, size_t bytes)
 {
     struct slab *s = &c->store->slab;
     uint32_t end = slab_page_end(s), from = (uint32_t)(rng_next(&c->rng) % end);
     size_t step = bytes / (2 * t->train.room) + 1, at = 0;
 
     for (uint32_t i = 0; i < end && t->random_run < RANDOM_RUN; i++) {
-        if (compressor_page_kind(s, (from + i) % end) == kind) {
+        if (page_has_kind(s, (from + i) % end, t->kind)) {
             at = page_sample(c, t, (from + i) % end, at, step);
         }
     }
@@ -132,21 +162,32 @@ kind_sample(struct store_ctx *c, struct training *t, unsigned kind, size_t bytes
 
 /* -- judging ----------------------------------------------------------------------------------- */
 
-/* Returns the stored size of the sample as a share of its plain size.  NULL: no dictionary. */
+/* Returns the compressed size of a value; 0 if there is none.  NULL: no dictionary. */
+static size_t
+value_compressed_len(struct store_ctx *c, const struct zstd_encoding *e, struct slice value)
+{
+    char room[LARGE_BYTES];
+
+    if (value.len >= ITEM_BIG) {
+        return zstd_block_encode_frame(&c->zstd, e, value, room, sizeof room);
+    }
+    size_t n = e != NULL ? zstd_block_encode(&c->zstd, e, value, room, COMPRESSED_ROOM).len : 0;
+    return n > 0 ? COMPRESSED_PREFIX + n : 0;
+}
+
+/* Returns the stored size of the sample as a share of its plain size. */
 static float
 sample_ratio(struct store_ctx *c, const struct sample *s, const struct zstd_encoding *e)
 {
-    char room[COMPRESSED_ROOM];
     size_t at = 0, stored = 0;
 
-    if (e == NULL || s->used == 0) {
+    if (s->used == 0) {
         return 1;
     }
     for (unsigned i = 0; i < s->count; at += s->sizes[i++]) {
         struct slice value = slice_of(s->bytes + at, s->sizes[i]);
-        size_t n = zstd_block_encode(&c->zstd, e, value, room, sizeof room).len;
 
-        stored += compressor_stored_len(value.len, n > 0 ? COMPRESSED_PREFIX + n : 0);
+        stored += compressor_stored_len(value.len, value_compressed_len(c, e, value));
     }
     return (float)stored / (float)s->used;
 }
@@ -205,13 +246,13 @@ kind_learn(struct store_ctx *c, struct compressor_kind *k, const struct training
 static void
 kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
 {
-    struct compressor_kind *k = &c->store->compressor.kinds[kind];
-    struct training t = { .random_run = 0 };
+    struct compressor_kind *k = kind_of(c->store, kind);
+    struct training t = { .kind = kind };
     bool trained = false, adopted = false;
 
     if (sample_init(&t.train, room * SAMPLE_TIMES) &&
         sample_init(&t.holdout, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
-        kind_sample(c, &t, kind, bytes);
+        kind_sample(c, &t, bytes);
         trained = t.train.used >= SAMPLE_BYTES_MIN;
         adopted = trained && kind_learn(c, k, &t, room);
     }
@@ -241,28 +282,37 @@ kind_is_due(const struct store_ctx *c, const struct compressor_kind *k)
            (epochs >= RENEW_EPOCHS && seconds > PAUSE_MAX);
 }
 
+/* Returns true if it has looked at the kind. */
+static bool
+kind_train_if_due(struct store_ctx *c, unsigned kind)
+{
+    struct store *s = c->store;
+    struct compressor_kind *k = kind_of(s, kind);
+    size_t room = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / DICTIONARY_SHARE;
+
+    if (!kind_is_due(c, k)) {
+        return false;
+    }
+    size_t bytes = kind_bytes(&s->slab, kind);
+    room = room < DICTIONARY_BYTES_MAX ? room : DICTIONARY_BYTES_MAX;
+    k->epoch = store_written_epochs(s);
+    /* For fewer values, a first dictionary would cost about what it saves. */
+    if (k->dictionary == 0 && bytes < room * SAMPLE_TIMES) {
+        return false;
+    }
+    k->second = c->sec;
+    atomic_store_explicit(&s->compressor.behind, true, memory_order_relaxed);
+    kind_train(c, kind, bytes, room);
+    return true;
+}
+
 bool
 compressor_train(struct store_ctx *c)
 {
-    struct store *s = c->store;
-    size_t room = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / DICTIONARY_SHARE;
-
-    room = room < DICTIONARY_BYTES_MAX ? room : DICTIONARY_BYTES_MAX;
     for (unsigned kind = 0; kind < COMPRESSOR_KINDS; kind++) {
-        struct compressor_kind *k = &s->compressor.kinds[kind];
-
-        if (!kind_is_due(c, k)) {
-            continue;
-        }
-        size_t bytes = kind_bytes(&s->slab, kind);
-        k->epoch = store_written_epochs(s);
-        /* For fewer values, a first dictionary would cost about what it saves. */
-        if (k->dictionary != 0 || bytes >= room * SAMPLE_TIMES) {
-            k->second = c->sec;
-            atomic_store_explicit(&s->compressor.behind, true, memory_order_relaxed);
-            kind_train(c, kind, bytes, room);
+        if (kind_train_if_due(c, kind)) {
             return true;
         }
     }
-    return false;
+    return c->store->compressor.large.pays && kind_train_if_due(c, LARGE_KIND);
 }

@@ -363,11 +363,13 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
             return found;
         }
         if (with_value && !is_copied &&
-            (p.meta & ITEM_IS_BIG
-                 ? !probe_pin(&p, ret) ||
-                       ((p.meta & ITEM_COMPRESSED) && !hit_unfold(c, hash, p.seen, ret))
-                 : (found = probe_decompress(c, p, hash, ret)) == STORE_MISS)) {
+            (p.meta & ITEM_IS_BIG ? !probe_pin(&p, ret)
+                                  : (found = probe_decompress(c, p, hash, ret)) == STORE_MISS)) {
             continue;
+        }
+        if (with_value && !is_copied && meta_is_packed(p.meta) &&
+            !hit_unfold(c, hash, p.seen, ret)) {
+            break; /* get_locked() finds out why */
         }
         if (!(options & STORE_PEEK)) {
             probe_bump(c, &p, hash, ret);

@@ -130,6 +130,8 @@ compressed_is_sound(struct store_ctx *c, struct item *it, uint32_t meta)
         return zstd_block_is_available() && !c->store->slab.table.classic &&
                item_size(it, meta) > PACKED_OVERHEAD && packed_note(it) >= ITEM_BIG &&
                packed_note(it) <= c->store->config.item_size_max &&
+               (packed_value_dictionary(c->store, it) == 0 ||
+                compressed_item_dictionary(c->store, it)->decoding != NULL) &&
                (!c->store->config.assert_intact || packed_value_is_intact(c->store, it));
     }
     return item_size(it, meta) > COMPRESSED_PREFIX &&
@@ -198,11 +200,11 @@ twin_find(const struct store *s, struct bucket *b, const struct item *it, uint64
 }
 
 static void
-item_account(struct store_ctx *c, const struct item *it, int sign)
+item_account(struct store_ctx *c, struct item *it, int sign)
 {
     item_count(c, it, sign);
     store_count_key(c, sign);
-    if ((item_meta(it) & (ITEM_COMPRESSED | ITEM_IS_BIG)) == ITEM_COMPRESSED) {
+    if (item_meta(it) & ITEM_COMPRESSED) {
         atomic_fetch_add(&compressed_item_dictionary(c->store, it)->items, sign);
     }
 }

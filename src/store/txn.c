@@ -5,6 +5,7 @@
  */
 #include "store/compressed_item.h"
 #include "store/evict_rank.h"
+#include "store/packed_value.h"
 #include "store/unfolding.h"
 
 #include <assert.h>
@@ -111,6 +112,7 @@ txn_decompress(struct store_txn *t)
         if ((c->opened = unfolding_open(c, t->old, UNFOLDING_WHOLE)) != NULL) {
             return;
         }
+        metric_add(c->metrics, M_COMPRESS_CORRUPT, !packed_value_is_intact(c->store, t->old));
     } else if (!is_stub && compressed_item_decode_locked(c, t->old, c->plain)) {
         c->decoded = t->old;
         return;

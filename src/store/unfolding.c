@@ -70,23 +70,11 @@ decoder_ensure(struct unfoldings *all)
 
 /* -- buffers ----------------------------------------------------------------------------------- */
 
-/* Returns UNFOLDING_CLASSES if there is none for so many bytes. */
-static unsigned
-class_for(size_t bytes)
-{
-    unsigned id = 0;
-
-    while (id < UNFOLDING_CLASSES && (size_t)CLASS_MIN << id < bytes) {
-        id++;
-    }
-    return id;
-}
-
 /* Returns NULL if out of memory. */
 static struct unfolding *
 buffer_take(struct unfoldings *all, size_t bytes)
 {
-    unsigned id = class_for(bytes);
+    unsigned id = freelist_class(bytes, CLASS_MIN, UNFOLDING_CLASSES);
     size_t cap = id < UNFOLDING_CLASSES ? (size_t)CLASS_MIN << id : bytes;
     struct unfolding *u = NULL;
 
@@ -106,7 +94,7 @@ buffer_take(struct unfoldings *all, size_t bytes)
 static void
 buffer_give(struct unfoldings *all, struct unfolding *u)
 {
-    unsigned id = class_for(u->cap);
+    unsigned id = freelist_class(u->cap, CLASS_MIN, UNFOLDING_CLASSES);
 
     atomic_fetch_sub_explicit(&all->bytes, u->counted, memory_order_relaxed);
     spin_lock(&all->lock);
@@ -153,7 +141,6 @@ unfolding_open(struct store_ctx *c, struct item *packed, enum unfolding_mode mod
 
     if (!packed_value_is_intact(s, packed)) {
         assert(!s->config.assert_intact);
-        metric_add(c->metrics, M_COMPRESS_CORRUPT, 1);
         return NULL;
     }
     struct unfolding *u = decoder_ensure(&s->unfoldings)

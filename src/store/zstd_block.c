@@ -129,12 +129,15 @@ zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, cha
 }
 
 size_t
-zstd_block_encode_frame(struct zstd_block_state *s, struct slice bytes, char *out, size_t room)
+zstd_block_encode_frame(struct zstd_block_state *s, const struct zstd_encoding *e,
+                        struct slice bytes, char *out, size_t room)
 {
     if (s->encoder == NULL && (s->encoder = ZSTD_createCCtx()) == NULL) {
         return 0;
     }
-    size_t n = ZSTD_compressCCtx(s->encoder, out, room, bytes.ptr, bytes.len, LEVEL);
+    size_t n = e == NULL ? ZSTD_compressCCtx(s->encoder, out, room, bytes.ptr, bytes.len, LEVEL)
+                         : ZSTD_compress_usingCDict(s->encoder, out, room, bytes.ptr, bytes.len,
+                                                    (const void *)e);
     return ZSTD_isError(n) ? 0 : n;
 }
 
@@ -145,9 +148,11 @@ zstd_block_prepare_decoder(struct zstd_block_state *s)
 }
 
 bool
-zstd_block_decode_frame(struct zstd_block_state *s, struct slice frame, char *out, size_t out_len)
+zstd_block_decode_frame(struct zstd_block_state *s, const struct zstd_decoding *d,
+                        struct slice frame, char *out, size_t out_len)
 {
-    return ZSTD_decompressDCtx(s->decoder, out, out_len, frame.ptr, frame.len) == out_len;
+    return ZSTD_decompress_usingDDict(s->decoder, out, out_len, frame.ptr, frame.len,
+                                      (const void *)d) == out_len;
 }
 
 #else
@@ -214,7 +219,8 @@ zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, cha
 }
 
 size_t
-zstd_block_encode_frame(struct zstd_block_state *s, struct slice bytes, char *out, size_t room)
+zstd_block_encode_frame(struct zstd_block_state *s, const struct zstd_encoding *e,
+                        struct slice bytes, char *out, size_t room)
 {
     return 0;
 }
@@ -226,7 +232,8 @@ zstd_block_prepare_decoder(struct zstd_block_state *s)
 }
 
 bool
-zstd_block_decode_frame(struct zstd_block_state *s, struct slice frame, char *out, size_t out_len)
+zstd_block_decode_frame(struct zstd_block_state *s, const struct zstd_decoding *d,
+                        struct slice frame, char *out, size_t out_len)
 {
     return false;
 }

@@ -47,11 +47,11 @@ struct slice zstd_block_encode(struct zstd_block_state *s, const struct zstd_enc
 bool zstd_block_decode(struct zstd_block_state *s, const struct zstd_decoding *d, char *block,
                        size_t block_len, char *out, size_t out_len);
 
-/* Writes a whole frame, without a dictionary.  Returns its bytes; 0 on failure. */
-size_t zstd_block_encode_frame(struct zstd_block_state *s, struct slice bytes, char *out,
-                               size_t room);
+/* Writes a whole frame; e may be NULL.  Returns its bytes; 0 on failure. */
+size_t zstd_block_encode_frame(struct zstd_block_state *s, const struct zstd_encoding *e,
+                               struct slice bytes, char *out, size_t room);
 /* Returns false if out of memory. */
 bool zstd_block_prepare_decoder(struct zstd_block_state *s);
 /* After that: returns false unless the frame yields exactly out_len bytes.  It may be any bytes. */
-bool zstd_block_decode_frame(struct zstd_block_state *s, struct slice frame, char *out,
-                             size_t out_len);
+bool zstd_block_decode_frame(struct zstd_block_state *s, const struct zstd_decoding *d,
+                             struct slice frame, char *out, size_t out_len);

@@ -6,31 +6,13 @@
  * parser: src/store/compressed_item.c
  * parser: src/store/zstd_block.c
  */
+#include "fuzz_store.h"
 #include "store/compressed_item.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
-
-static struct store_ctx *
-ctx_get(void)
-{
-    static const struct store_config config = { .memory_limit = STORE_COMPRESSION_LIMIT_MIN,
-                                                .memory_max = STORE_COMPRESSION_LIMIT_MIN,
-                                                .item_size_max = 1 << 20 };
-    static struct metrics row;
-    static struct store_ctx *c;
-    struct err_detail d;
-
-    if (c == NULL) {
-        struct store *s = store_new(&config, &d);
-
-        assert(s != NULL);
-        c = store_ctx_new(s, &row);
-    }
-    return c;
-}
 
 /* Reads bytes as the stored value of a compressed item.  Returns the value; NULL if corrupt. */
 static struct slice
@@ -51,7 +33,7 @@ stored_read(struct store_ctx *c, struct slice stored)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct store_ctx *c = ctx_get();
+    struct store_ctx *c = fuzz_store_ctx();
     struct slice all = slice_of(bytes, len), value = all;
     char room[COMPRESSED_ROOM];
 

@@ -4,6 +4,7 @@
  *
  * parser: src/store/packed_value.c
  */
+#include "fuzz_store.h"
 #include "store/packed_value.h"
 #include "store/store_impl.h"
 #include "store/unfolding.h"
@@ -16,25 +17,6 @@
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);
 
 static char value[VALUE_BYTES], again[VALUE_BYTES];
-
-static struct store_ctx *
-ctx_get(void)
-{
-    static const struct store_config config = { .memory_limit = STORE_COMPRESSION_LIMIT_MIN,
-                                                .memory_max = STORE_COMPRESSION_LIMIT_MIN,
-                                                .item_size_max = 1 << 20 };
-    static struct metrics row;
-    static struct store_ctx *c;
-    struct err_detail d;
-
-    if (c == NULL) {
-        struct store *s = store_new(&config, &d);
-
-        assert(s != NULL);
-        c = store_ctx_new(s, &row);
-    }
-    return c;
-}
 
 static struct item *
 item_with(struct store_ctx *c, struct slice bytes, struct slice more)
@@ -67,19 +49,22 @@ packed_read(struct store_ctx *c, struct item *it)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct store_ctx *c = ctx_get();
+    struct store_ctx *c = fuzz_store_ctx();
     struct slice all = slice_of(bytes, len < VALUE_BYTES ? len : VALUE_BYTES);
     uint64_t sum = hash_bytes(all.ptr, all.len);
 
     if (len == 0) {
         return 0;
     }
+    struct zstd_encoding *e = len % 2 == 1 ? zstd_block_encoding_new(all) : NULL;
+    unsigned id = e != NULL ? dictionary_add(c, all, e) : 0;
+
     (void)packed_read(c, item_with(c, all, slice_of(&sum, sizeof sum)));
     for (size_t at = 0; at < VALUE_BYTES; at += all.len) {
         memcpy(value + at, all.ptr, all.len < VALUE_BYTES - at ? all.len : VALUE_BYTES - at);
     }
     struct item *plain = item_with(c, slice_of(value, VALUE_BYTES), SLICE(""));
-    struct slice packed = packed_value_encode(c->store, &c->zstd, plain, VALUE_BYTES / 2);
+    struct slice packed = packed_value_encode(c, id, plain, VALUE_BYTES / 2);
     if (packed.len > 0) {
         bool is_read = packed_read(c, item_with(c, packed, SLICE("")));
 
@@ -88,5 +73,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     }
     free((void *)(uintptr_t)packed.ptr);
     store_drop(c, plain);
+    dictionary_retire(c, id);
+    dictionary_collect(c);
     return 0;
 }

@@ -29,7 +29,7 @@ compress_now_chunk(struct store_ctx *c, unsigned dictionary, struct item *it)
     uint32_t meta = item_meta(it);
 
     if (compressor_accepts_large(&c->store->slab, it)) {
-        return compressor_pack(c, it, COMPRESSOR_FROM_ANY) == COMPRESSOR_DONE;
+        return compressor_pack(c, &kind, it, COMPRESSOR_FROM_ANY) == COMPRESSOR_DONE;
     }
     return dictionary != 0 && compressor_accepts(meta) &&
            compressor_copy(&c->store->slab, it, meta, &copy) &&

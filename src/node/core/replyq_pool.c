@@ -70,22 +70,10 @@ replyq_pool_shrink(struct replyq_pool *p)
     p->is_used = false;
 }
 
-/* Returns the smallest class that holds n bytes, or REPLYQ_POOL_CLASSES if none does. */
-static unsigned
-block_class(size_t n)
-{
-    unsigned class = 0;
-
-    while (class < REPLYQ_POOL_CLASSES && (size_t)REPLYQ_POOL_BLOCK_MIN << class < n) {
-        class++;
-    }
-    return class;
-}
-
 struct replyq_block *
 replyq_pool_alloc(struct replyq_pool *p, size_t n)
 {
-    unsigned class = block_class(n);
+    unsigned class = freelist_class(n, REPLYQ_POOL_BLOCK_MIN, REPLYQ_POOL_CLASSES);
     size_t cap = class < REPLYQ_POOL_CLASSES ? (size_t)REPLYQ_POOL_BLOCK_MIN << class : n;
     size_t bytes = sizeof(struct replyq_block) + cap;
     struct replyq_block *b = class < REPLYQ_POOL_CLASSES ? freelist_alloc(&p->block[class], bytes)
@@ -101,7 +89,7 @@ replyq_pool_alloc(struct replyq_pool *p, size_t n)
 void
 replyq_pool_release(struct replyq_pool *p, struct replyq_block *b)
 {
-    unsigned class = block_class(b->cap);
+    unsigned class = freelist_class(b->cap, REPLYQ_POOL_BLOCK_MIN, REPLYQ_POOL_CLASSES);
 
     if (class == REPLYQ_POOL_CLASSES) {
         b->link = p->large;

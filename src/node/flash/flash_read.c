@@ -47,18 +47,6 @@ flash_reader_init(struct worker *w)
 
 /* -- buffers ----------------------------------------------------------------------------------- */
 
-/* Returns FLASH_BUFFER_CLASSES if there is none for so many bytes. */
-static unsigned
-buffer_class(size_t bytes)
-{
-    unsigned class = 0;
-
-    while (class < FLASH_BUFFER_CLASSES && (size_t)FLASH_BUFFER_MIN << class < bytes) {
-        class ++;
-    }
-    return class;
-}
-
 static void
 spares_free(struct flash_reader *r)
 {
@@ -72,7 +60,7 @@ static void
 buffer_free(struct flash_buffer *b)
 {
     struct flash_reader *r = b->worker->flash;
-    unsigned class = buffer_class(b->cap);
+    unsigned class = freelist_class(b->cap, FLASH_BUFFER_MIN, FLASH_BUFFER_CLASSES);
 
     r->lane[b->lane].bytes -= b->io.bytes;
     if (class == FLASH_BUFFER_CLASSES || r->spare_bytes + b->cap > SPARE_BYTES) {
@@ -100,7 +88,7 @@ buffer_new(struct worker *w, struct flash_read *read, unsigned lane)
     uint64_t at = live_map_offset(read->place), offset = at / align * align;
     size_t bytes =
         ((size_t)(at - offset) + FLASH_VALUE_HEAD + read->len + align - 1) / align * align;
-    unsigned class = buffer_class(head + bytes);
+    unsigned class = freelist_class(head + bytes, FLASH_BUFFER_MIN, FLASH_BUFFER_CLASSES);
     size_t cap = class < FLASH_BUFFER_CLASSES ? (size_t)FLASH_BUFFER_MIN << class : head + bytes;
     bool is_spare = class < FLASH_BUFFER_CLASSES && r->spare[class].first != NULL;
     struct flash_buffer *b = is_spare ? freelist_pop(&r->spare[class]) : aligned_alloc(head, cap);

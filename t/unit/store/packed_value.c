@@ -251,7 +251,7 @@ Test(packed_value, changed_byte_is_a_miss_and_removes_the_item)
         *(char *)value_cursor_span(&v, e.store, &len) ^= 1;
         cr_expect_not(holds(n, 300000));
     }
-    cr_expect(engine_metric(&e, M_CURR_ITEMS) == 0 && engine_metric(&e, M_COMPRESS_CORRUPT) > 0);
+    cr_expect(engine_metric(&e, M_CURR_ITEMS) == 0 && engine_metric(&e, M_COMPRESS_CORRUPT) == 3);
 }
 
 /* -- the compressor ---------------------------------------------------------------------------- */
@@ -270,6 +270,46 @@ Test(packed_value, full_store_holds_several_times_its_memory_at_every_size)
         cr_expect(holds(0, lens[i]) && holds(count - 1, lens[i]));
         cr_expect(is_compressed(&e, user_key(0)));
     }
+}
+
+/* Returns the bytes of an item after the compressor has worked on many of this size. */
+static int64_t
+bytes_of_one(uint32_t len)
+{
+    end();
+    begin();
+    (void)fill(len, TEXT_JSON, 3);
+    return (engine_metric(&e, M_CURR_BYTES) -
+            (int64_t)len *
+                (engine_metric(&e, M_CURR_ITEMS) - engine_metric(&e, M_COMPRESSED_ITEMS))) /
+           engine_metric(&e, M_COMPRESSED_ITEMS);
+}
+
+Test(packed_value, values_shrink_about_as_much_on_both_sides_of_the_limit_for_small_ones)
+{
+    int64_t small = bytes_of_one(ITEM_BIG - 1), large = bytes_of_one(ITEM_BIG);
+
+    cr_expect_lt(large, small * 5 / 4, "%lld and %lld bytes", (long long)small, (long long)large);
+}
+
+Test(packed_value, dictionary_lasts_as_long_as_its_items_and_their_readers)
+{
+    unsigned id = compress_now_dictionary(e.ctx, 0);
+
+    put(0, MOST, TEXT_JSON);
+    cr_assert(compress_now_key(e.ctx, id, engine_text(user_key(0))));
+    dictionary_retire(e.ctx, id);
+    file_close(&e, true);
+    (void)file_open(&e, &config);
+    struct item *reader = open_value(0);
+
+    put(0, 10, TEXT_JSON);
+    dictionary_collect(e.ctx);
+    cr_expect(reader != NULL && item_is_document(reader, 0, MOST));
+    cr_expect_eq(engine_metric(&e, M_DICTIONARIES), 1);
+    store_unpin(e.ctx, reader);
+    dictionary_collect(e.ctx);
+    cr_expect_eq(engine_metric(&e, M_DICTIONARIES), 0);
 }
 
 Test(packed_value, random_values_are_hardly_looked_at)
