@@ -13,7 +13,6 @@
 #define SEND_BYTES  (2 * STREAM_BATCH_BYTES)  /* likewise */
 #define ROOM_STRIDE (STREAM_BATCH_BYTES + 64) /* short reads then use different cache sets */
 #define HOLD_USEC   100 /* output waits about so long for the turns of other streams */
-#define CLOCK_EVERY 4   /* turns */
 
 /* Bytes that were read for a stream, and that its owner has not taken yet. */
 struct input {
@@ -299,8 +298,7 @@ readers_serve(struct stream_batch *b)
             s->reader = 0;
             reader_turn(b, s, spans[i], results[i]);
         }
-        if (b->sender_count == SENDERS_MAX ||
-            (i % CLOCK_EVERY == CLOCK_EVERY - 1 && clock_now() - since >= HOLD_USEC)) {
+        if (b->sender_count == SENDERS_MAX || clock_now() - since >= HOLD_USEC) {
             senders_flush(b);
             since = clock_now();
         }

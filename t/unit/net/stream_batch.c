@@ -283,14 +283,14 @@ take_long(struct echo *e)
     now += 200;
 }
 
-Test(stream_batch, output_does_not_wait_for_many_long_turns)
+Test(stream_batch, output_is_sent_after_each_long_turn)
 {
     start();
     on_rx = take_long;
     ask(16);
     turn();
     cr_expect_eq(count_answered(), 16);
-    cr_expect_eq(runs[URING_SEND], 4);
+    cr_expect_eq(runs[URING_SEND], 16);
 }
 
 Test(stream_batch, input_beyond_the_batch_arrives_in_the_same_read)
