@@ -11,7 +11,7 @@
 #define PRESUMED_HITS  0.1f   /* for each read so far, while the age grows e-fold */
 #define INHERIT_KEYS   512.0f /* weight of the density with one read less, as a number of keys */
 #define LOOP_RETURNS   0.4f   /* share of new keys that are ghosts; the sample loses some */
-#define LOOP_GAIN      3.0f   /* of the density with age */
+#define LOOP_GAIN      7.0f   /* of the density with age; less also fits keys read back and forth */
 #define LOOP_LATE      0.8f   /* share of the first reads that come after LOOP_YOUNG */
 #define LOOP_YOUNG     (ITEM_AGE_TURNOVER / 16)
 #define CHANCE_MIN     0.003f /* of a read while the age doubles; less is noise */

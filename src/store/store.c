@@ -116,7 +116,7 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
     if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
         /* A cluster node recalls reads from its sketch; both together count them twice. */
-        (config->tombstone_life == 0 && !evict_ghosts_init(&s->ghosts, config->memory_limit)) ||
+        (!config->saves_removals && !evict_ghosts_init(&s->ghosts, config->memory_limit)) ||
         (config->tombstone_life != 0 && !removals_init(&s->removals, config->memory_limit)) ||
         (config->track_sizes && s->sizes == NULL) || store_reserve(s, &table, d) ||
         (config->preallocate && !config->in_file &&
