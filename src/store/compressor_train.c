@@ -116,7 +116,9 @@ chunk_sample(struct store_ctx *c, struct training *t, struct item *it)
     char large[LARGE_BYTES];
     struct slice value = { large, 0 };
 
-    if (t->kind == LARGE_KIND ? !compressor_accepts_large(s, it) : !compressor_accepts(meta)) {
+    if (t->kind == LARGE_KIND
+            ? t->train.room - t->train.used < LARGE_BYTES || !compressor_accepts_large(s, it)
+            : !compressor_accepts(meta)) {
         return;
     }
     if (t->kind == LARGE_KIND) {
@@ -253,7 +255,7 @@ kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
     if (sample_init(&t.train, room * SAMPLE_TIMES) &&
         sample_init(&t.holdout, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
         kind_sample(c, &t, bytes);
-        trained = t.train.used >= SAMPLE_BYTES_MIN;
+        trained = t.train.used >= (kind == LARGE_KIND ? t.train.room / 2 : SAMPLE_BYTES_MIN);
         adopted = trained && kind_learn(c, k, &t, room);
     }
     sample_fini(&t.train);
@@ -293,11 +295,11 @@ kind_train_if_due(struct store_ctx *c, unsigned kind)
     if (!kind_is_due(c, k)) {
         return false;
     }
-    size_t bytes = kind_bytes(&s->slab, kind);
+    size_t bytes = kind_bytes(&s->slab, kind); /* without the pieces of BIG values */
     room = room < DICTIONARY_BYTES_MAX ? room : DICTIONARY_BYTES_MAX;
     k->epoch = store_written_epochs(s);
     /* For fewer values, a first dictionary would cost about what it saves. */
-    if (k->dictionary == 0 && bytes < room * SAMPLE_TIMES) {
+    if (k->dictionary == 0 && kind != LARGE_KIND && bytes < room * SAMPLE_TIMES) {
         return false;
     }
     k->second = c->sec;

@@ -285,11 +285,17 @@ bytes_of_one(uint32_t len)
            engine_metric(&e, M_COMPRESSED_ITEMS);
 }
 
-Test(packed_value, values_shrink_about_as_much_on_both_sides_of_the_limit_for_small_ones)
+Test(packed_value, values_above_the_limit_for_small_ones_shrink_about_as_much)
 {
-    int64_t small = bytes_of_one(ITEM_BIG - 1), large = bytes_of_one(ITEM_BIG);
+    const uint32_t lens[] = { ITEM_BIG, 7000, 10000 }; /* the last two are stored in pieces */
+    double small = (double)bytes_of_one(ITEM_BIG - 1) / (ITEM_BIG - 1);
 
-    cr_expect_lt(large, small * 5 / 4, "%lld and %lld bytes", (long long)small, (long long)large);
+    for (unsigned i = 0; i < sizeof lens / sizeof lens[0]; i++) {
+        double large = (double)bytes_of_one(lens[i]) / lens[i];
+
+        cr_expect_lt(large, small * 1.25, "%u bytes: %.3f against %.3f", lens[i], large, small);
+        cr_expect_gt(engine_metric(&e, M_DICTIONARIES), 0, "%u bytes", lens[i]);
+    }
 }
 
 Test(packed_value, dictionary_lasts_as_long_as_its_items_and_their_readers)
