@@ -150,7 +150,7 @@ admin_complain(struct call *c, struct slice answer)
     } known[] = {
         { RPL_TOO_LARGE, 413 },       { RPL_PEER_TIMEOUT, 504 },  { RPL_CLUSTER_REFUSED, 403 },
         { RPL_CLUSTER_UNKNOWN, 404 }, { RPL_CLUSTER_ALIVE, 409 }, { RPL_CLUSTER_LAST, 409 },
-        { RPL_ERROR, 501 },
+        { RPL_ERROR, 501 },           { RPL_PREFIX_REFUSED, 403 }, { RPL_WALK_REFUSED, 403 },
     };
     static const char client[] = "CLIENT_ERROR ", server[] = "SERVER_ERROR ";
     const char *end = answer.len > 0 ? memchr(answer.ptr, '\r', answer.len) : NULL;

@@ -186,6 +186,10 @@ maintenance_stop(struct maintenance *u)
         return;
     }
     thread_worker_stop(&u->thread);
+    /* A standalone node's memory or flash file keeps the items, but no deletions by prefix. */
+    while ((u->node->facts.in_file || u->node->flash) &&
+           store_sweep_prefixes(u->ctx, TICK_BUDGET)) {
+    }
     store_ctx_free(u->ctx);
     free(u);
 }

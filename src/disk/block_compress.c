@@ -61,7 +61,9 @@ notes_add(struct buf *to, struct slice entries)
         if (entry_read(&entries, &e) != BLOCK_OK) {
             return false;
         }
-        if (e.is_note) {
+        if (e.is_note && e.removal.kind == REMOVAL_NOTE_PREFIX) {
+            entry_write_removal(&e.removal, note);
+        } else if (e.is_note) {
             entry_write_note(e.hash, e.version, note);
         } else {
             entry_write_note(hash_bytes(r->key.ptr, r->key.len),

@@ -143,6 +143,10 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
 {
     const struct record *record = &e->record;
 
+    if (e->is_note && e->removal.kind == REMOVAL_NOTE_PREFIX) {
+        r->prefix_lengths[e->removal.scale / 64] |= UINT64_C(1) << e->removal.scale % 64;
+        return tombstone_index_add(&r->prefixes, e->hash, e->version, TOMBSTONE_INDEX_ALL_TOUCHES);
+    }
     if (e->is_note) {
         return tombstone_index_add(&r->tombstones, e->hash, e->version,
                                    TOMBSTONE_INDEX_ALL_TOUCHES);
@@ -517,6 +521,7 @@ recovery_scan_free(struct recovery_scan *r)
 {
     if (r) {
         tombstone_index_free(&r->tombstones);
+    tombstone_index_free(&r->prefixes);
         free(r->extents);
         file_list_free(&r->files);
         free(r);

@@ -22,6 +22,9 @@ struct recovery_scan {
     struct extent         *extents;
     size_t                 extent_count, extent_cap;
     struct tombstone_index tombstones;
+    /* The log's deletions by prefix. It may have more of them than a store remembers. */
+    struct tombstone_index prefixes;
+    uint64_t               prefix_lengths[4]; /* bit n: one of them has n bytes */
     /* Result of the first pass. `flushed` includes flushes that are due. */
     struct recovery_scan_sum sum;
     uint64_t looked, told_at; /* bytes read in the first pass: now, and at the last go_on() */

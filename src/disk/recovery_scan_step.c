@@ -33,6 +33,19 @@ record_is_gone(const struct recovery_scan *r, const struct record *record, uint6
            tombstone_index_covers(&r->tombstones, hash, version, touches);
 }
 
+static bool
+record_has_deleted_prefix(const struct recovery_scan *r, const struct record *record)
+{
+    for (size_t len = 1; record->version <= r->prefixes.newest && len <= record->key.len; len++) {
+        if ((r->prefix_lengths[len / 64] >> len % 64 & 1) != 0 &&
+            tombstone_index_covers(&r->prefixes, hash_bytes(record->key.ptr, len), record->version,
+                                   record->touches)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
 lookups_give(struct lookups *l, const struct recovery_scan *r, recovery_scan_fn *each, void *arg)
 {
@@ -90,7 +103,7 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
     while (payload.len > 0 && entry_read(&payload, &l.entries[l.count]) == BLOCK_OK) {
         const struct entry *e = &l.entries[l.count];
         const struct record *record = &e->record;
-        if (e->is_note && kind == FILE_SNAPSHOT) {
+        if (e->is_note && (kind == FILE_SNAPSHOT || e->removal.kind == REMOVAL_NOTE_PREFIX)) {
             removal_give(r, &e->removal);
             continue;
         }
@@ -99,7 +112,7 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
             continue;
         }
         newest = record->version > newest ? record->version : newest;
-        if (record->version <= r->sum.flushed) {
+        if (record->version <= r->sum.flushed || record_has_deleted_prefix(r, record)) {
             continue;
         }
         l.hashes[l.count] = hash_bytes(record->key.ptr, record->key.len);

@@ -12,9 +12,9 @@
  *             sums u64, of an index: count u64                                       (64 bytes)
  *     note:   0xffff u16 . kind u8 . scale u8 . index u32 . hash u64 . version u64   (24 bytes)
  *
- * In the log, kind, scale and index are 0.  In a snapshot, a note is a struct removal_note: the top
- * bit of kind is is_learned, and the index of a KEY holds its touches.  Release 0.2.0 ignores those
- * three fields, and reads each note of a snapshot as a FLOOR.
+ * In a snapshot, a note is a struct removal_note: the top bit of kind is is_learned, and the index
+ * of a KEY holds its touches.  In the log, kind, scale and index are 0, except for a PREFIX.
+ * Release 0.2.0 ignores those three fields, and reads each note of a snapshot as a FLOOR.
  *
  * Format 2 adds blocks with compressed entries (disk/block_compress.h).  A file without them
  * is written in format 1, which all releases read.

@@ -359,7 +359,7 @@ static bool
 command_is_good(const struct command *c, unsigned mask, unsigned protocol, enum peer_value value)
 {
     bool meta = op_kind(c->op) == KIND_META;
-    bool stores = op_has(c->op, CMD_VALUE);
+    bool stores = op_has(c->op, CMD_VALUE | CMD_PAYLOAD);
 
     if (((mask & HAS_OPCODE) != 0) != (protocol >= PROTO_BINARY) ||
         (op_has(c->op, CMD_RESP_ONLY) && protocol != PROTO_RESP) ||
@@ -370,8 +370,10 @@ command_is_good(const struct command *c, unsigned mask, unsigned protocol, enum 
     if (((mask & HAS_VALUE) != 0) != stores || stores != (value != PEER_VALUE_NONE)) {
         return false;
     }
-    return c->key.len <= KEY_MAX && (c->key.len > 0) == op_has(c->op, CMD_KEY) &&
-           c->value_len <= VALUE_MAX;
+    if (c->key.len == 0) { /* a payload is inline, because an item needs a key */
+        return !op_has(c->op, CMD_KEY) && value <= PEER_VALUE_HERE;
+    }
+    return c->key.len <= KEY_MAX && op_has(c->op, CMD_KEY) && c->value_len <= VALUE_MAX;
 }
 
 enum peer_result

@@ -50,6 +50,11 @@
  *             or an empty page is the reply.  Or, with RELAYED, for the node with the id in ring:
  *             another node passes it on, no reply
  *
+ * Only between nodes with CLUSTER_WALKS:
+ *
+ *   COMMANDS  may have the command WALK_STEP, with an inline value (walk_codec.h)
+ *   REMOVALS  with RELAYED and PREFIXES, and the receiver's id in ring: deletions by prefix
+ *
  * Only between nodes with CLUSTER_COPIES:
  *
  *   LOOKUP    count hashes of keys; ring is the sender's digest
@@ -169,6 +174,7 @@ enum {
     PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */
     PEER_DROP = 1,    /* of PULL */
     PEER_SHARE = 2,   /* of PULL */
+    PEER_PREFIXES = 1, /* of REMOVALS with RELAYED: the notes are deletions by prefix */
     PEER_REFUSED = 2, /* of MERGED, VERDICTS and PART */
     PEER_FETCH = 2,   /* of RESYNC */
     PEER_EACH = 2,    /* of LOOKUP and FOUND */

@@ -38,8 +38,7 @@ const struct resp_row *resp_row(enum redis_verb verb);
 /* Refused commands that would have changed the meaning of later ones.  Clients often send on
  * without reading the error, so the later commands are refused too. */
 enum resp_bar {
-    RESP_BAR_MULTI = 1,  /* until EXEC or DISCARD */
-    RESP_BAR_SELECT = 2, /* of a database other than 0, until SELECT 0 */
+    RESP_BAR_SELECT = 1, /* of a database other than 0, until SELECT 0 */
 };
 
 struct resp_parser {
@@ -80,6 +79,8 @@ enum resp_option {
     RESP_IF_TIMED = 8, /* only if it has one (XX) */
     RESP_IF_LATER = 16,
     RESP_IF_SOONER = 32,
+    RESP_ALL_KEYS = 64, /* OP_SCAN_KEYS: KEYS. The pattern is in args, the cursor in cas, and
+                           COUNT in delta */
 };
 
 /* command.opaque of OP_ERROR with RPL_REDIS_REFUSED: the message; %s stands for command.args. */
@@ -96,7 +97,13 @@ enum resp_refusal {
     RESP_BAD_KEY,
     RESP_TOO_LONG,
     RESP_UNAUTH,
-    RESP_NO_MULTI,
+    RESP_BAD_CURSOR,
+    RESP_LONG_PATTERN,
+    RESP_NO_WATCH,
+    RESP_MULTI_NESTED,
+    RESP_MULTI_LONG,
+    RESP_EXEC_ALONE,
+    RESP_DISCARD_ALONE,
     RESP_EXEC_ABORTED,
     RESP_OTHER_DATABASE,
     RESP_WRONG_COUNT, /* this and the following close the connection */

@@ -4,10 +4,12 @@
  * Tested in t/unit/proto/resp.c and t/system/resp.py.
  */
 #include "proto/resp.h"
+#include "base/num.h"
 #include <assert.h>
 #include <strings.h>
 
 #define NAME_MAX_BYTES 16 /* bytes; no command has a longer name */
+#define SCAN_COUNT     10 /* without COUNT */
 
 static const struct resp_row rows[] = {
 #define REDIS(id, name, arity, first, last, step, access, help) \
@@ -253,6 +255,50 @@ build_plain(struct command *c, enum op op, enum resp_shape shape)
     c->opcode = (uint8_t)shape;
 }
 
+static void
+build_list(struct command *c, struct slice pattern, uint32_t options)
+{
+    if (pattern.len > PATTERN_MAX) {
+        resp_refuse(c, RESP_LONG_PATTERN, SLICE(""));
+        return;
+    }
+    c->op = OP_SCAN_KEYS;
+    c->args = pattern;
+    c->opaque = options;
+}
+
+static void
+build_scan(const struct resp_words *w, struct command *c)
+{
+    struct slice pattern = SLICE("*");
+    bool is_valid = w->count <= RESP_WORDS_MAX && w->count % 2 == 0, wants_strings = true;
+    int64_t count = SCAN_COUNT;
+
+    if (!num_parse_u64(w->word[1], &c->cas)) {
+        resp_refuse(c, RESP_BAD_CURSOR, SLICE(""));
+        return;
+    }
+    for (uint32_t i = 2; is_valid && i < w->count; i += 2) {
+        if (resp_is(w->word[i], "match")) {
+            pattern = w->word[i + 1];
+        } else if (resp_is(w->word[i], "type")) {
+            wants_strings = resp_is(w->word[i + 1], "string");
+        } else if (!resp_is(w->word[i], "count")) {
+            is_valid = false;
+        } else if (!resp_integer(w->word[i + 1], &count)) {
+            resp_refuse(c, RESP_NOT_INTEGER, SLICE(""));
+            return;
+        }
+        is_valid = is_valid && count > 0;
+    }
+    if (!is_valid) {
+        resp_refuse(c, RESP_SYNTAX, SLICE(""));
+        return;
+    }
+    c->delta = (uint64_t)count;
+    build_list(c, wants_strings ? pattern : SLICE(""), 0); /* no key is empty */
+}
+
 /* False if the caller must handle the command. */
 static bool
 build_keyless(enum redis_verb verb, const struct resp_words *w, struct command *c)
@@ -279,6 +325,12 @@ build_keyless(enum redis_verb verb, const struct resp_words *w, struct command *
         } else {
             build_plain(c, OP_NOOP, RESP_STATUS);
         }
+        return true;
+    case REDIS_SCAN:
+        build_scan(w, c);
+        return true;
+    case REDIS_KEYS:
+        build_list(c, w->word[1], RESP_ALL_KEYS);
         return true;
     case REDIS_FLUSHALL:
     case REDIS_FLUSHDB:
@@ -378,9 +430,7 @@ resp_build(enum redis_verb verb, const struct resp_env *env, const struct resp_w
 enum resp_refusal
 resp_barred(const struct resp_parser *p)
 {
-    return p->barred & RESP_BAR_MULTI    ? RESP_NO_MULTI
-           : p->barred & RESP_BAR_SELECT ? RESP_OTHER_DATABASE
-                                         : RESP_REFUSALS;
+    return p->barred & RESP_BAR_SELECT ? RESP_OTHER_DATABASE : RESP_REFUSALS;
 }
 
 static void
@@ -391,27 +441,7 @@ select_track(struct resp_parser *p, const struct resp_words *w)
     if (w->count != 2 || !resp_integer(w->word[1], &number)) {
         return; /* Redis stays in its database, too */
     }
-    if (number != 0) {
-        p->barred |= RESP_BAR_SELECT;
-    } else if (!(p->barred & RESP_BAR_MULTI)) {
-        p->barred = 0;
-    }
-}
-
-/* Answers a command between MULTI and its end. */
-static void
-transaction_answer(struct resp_parser *p, struct slice name, struct command *c)
-{
-    if (resp_is(name, "discard")) {
-        p->barred &= (uint8_t)~RESP_BAR_MULTI;
-        build_plain(c, OP_NOOP, RESP_STATUS);
-    } else if (resp_is(name, "exec")) {
-        p->barred &= (uint8_t)~RESP_BAR_MULTI;
-        resp_refuse(c, RESP_EXEC_ABORTED, SLICE(""));
-    } else {
-        p->barred |= RESP_BAR_MULTI;
-        resp_refuse(c, RESP_NO_MULTI, SLICE(""));
-    }
+    p->barred = number != 0 ? RESP_BAR_SELECT : 0;
 }
 
 /* True for CLIENT REPLY OFF and SKIP.  The client would not read the error, and would take every
@@ -433,10 +463,6 @@ resp_intercept(struct resp_parser *p, enum redis_verb verb, const struct resp_wo
     if (command_mutes(verb, words)) {
         resp_refuse(ret, RESP_NO_REPLY_MODE, SLICE(""));
         ret->close_after = true;
-        return true;
-    }
-    if (p->barred & RESP_BAR_MULTI ? verb != REDIS_QUIT : resp_is(words->word[0], "multi")) {
-        transaction_answer(p, words->word[0], ret);
         return true;
     }
     if (p->barred & RESP_BAR_SELECT && verb != REDIS_VERBS &&

@@ -63,3 +63,11 @@ evicted_log_fini(struct store_ctx *c)
     free(c->gone.gone);
     c->gone = (struct gone_list){ 0 };
 }
+
+void
+evicted_log_flushed(struct store_ctx *c, const struct item *it)
+{
+    if (item_load_version(it) > atomic_load_explicit(&c->store->floor, memory_order_relaxed)) {
+        evicted_log_note(c, it);
+    }
+}

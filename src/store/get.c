@@ -355,7 +355,7 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
         if (!probe_ok(s, hash, &p)) {
             continue;
         }
-        enum store_found found = item_judge(s, c->sec, ret->version, ret->expires, p.meta);
+        enum store_found found = item_judge_hit(s, c->sec, key, ret, p.meta);
         if (found == STORE_EXPIRED || found == STORE_FLUSHED) {
             break; /* get_locked() removes it */
         }

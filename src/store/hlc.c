@@ -395,6 +395,7 @@ store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version)
         atomic_store_explicit(&s->flush_at, now ? 0 : at, memory_order_relaxed);
         if (now) {
             atomic_store_explicit(&s->floor, version, memory_order_relaxed);
+            prefix_rules_publish_locked(s);
         }
         stub_save_flush_locked(s);
     }
@@ -426,6 +427,7 @@ store_due_flush(struct store_ctx *c)
     uint32_t at = atomic_load_explicit(&s->flush_at, memory_order_relaxed);
     if (at != 0 && c->sec >= at) {
         store_raise(&s->floor, atomic_load_explicit(&s->flush_version, memory_order_relaxed));
+        prefix_rules_publish_locked(s);
         atomic_store_explicit(&s->flush_at, 0, memory_order_relaxed);
         stub_save_flush_locked(s);
     }

@@ -129,6 +129,9 @@ txn_judge_new(const struct store_txn *t, struct store_record *r)
 {
     struct store_ctx *c = t->ctx;
 
+    if (prefix_rules_kill(&c->store->prefixes, r->key, r->version)) {
+        return STORE_OLDER; /* as if the key had a tombstone */
+    }
     if (t->raw != NULL) {
         return item_load_version(t->raw) > r->version ? STORE_OLDER : STORE_MERGED;
     }

@@ -360,6 +360,7 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
     case REMOVAL_NOTE_OLD_WORD:
         word_add(r, note, now);
         break;
+    case REMOVAL_NOTE_PREFIX: /* prefix_rules.h has those */
     case REMOVAL_NOTE_KINDS:
         break;
     }

@@ -143,6 +143,7 @@ take_up_clocks(struct store *s, const struct restart_header *k)
 
     s->epoch = k->epoch < latest ? k->epoch : latest;
     atomic_store_explicit(&s->floor, k->floor, memory_order_relaxed);
+    prefix_rules_publish_locked(s); /* no other thread runs yet */
     atomic_store_explicit(&s->flush_version, k->flush_version, memory_order_relaxed);
     atomic_store_explicit(&s->flush_at, k->flush_at, memory_order_relaxed);
     atomic_store_explicit(&s->removed, k->version, memory_order_relaxed);

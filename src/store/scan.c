@@ -256,6 +256,16 @@ store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn
     return store_scan_kinds(c, cursor, budget, STORE_VERIFIED, each, arg);
 }
 
+_Static_assert(HASHTABLE_BUCKETS_MAX >> STORE_CURSOR_BUCKET_BITS == 1, "see the header");
+
+unsigned
+store_scan_percent(const struct store *s, uint64_t cursor)
+{
+    uint64_t count = atomic_load(&s->table.count), at = cursor % HASHTABLE_BUCKETS_MAX;
+
+    return at < count ? (unsigned)(at * 100 / count) : 100;
+}
+
 /* Takes the item in a chunk of a class; false if it holds no live one.  Class locked. */
 static bool
 chunk_show_locked(struct store_ctx *c, struct slab_class *k, uint64_t number, struct shown *ret)

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define SWEEP_PAUSE USEC_PER_MSEC /* between two steps of store_sweep_prefixes() */
 #define DEFAULT_PAGE     (64u << 10)
 #define IS_64_BIT        (SIZE_MAX > UINT32_MAX)
 #define RESERVE_MIN      ((size_t)1 << (IS_64_BIT ? 34 : 29)) /* room for cache_memlimit to grow */
@@ -279,12 +280,34 @@ store_hash_of_handle(const void *store, uint64_t handle)
     return store_hash_item(slab_item(&s->slab, handle));
 }
 
+__attribute__((cold, noinline)) bool
+store_is_flushed(const struct store *s, struct slice key, uint64_t version)
+{
+    return version <= atomic_load_explicit(&s->floor, memory_order_relaxed) ||
+           prefix_rules_kill(&s->prefixes, key, version);
+}
+
+/* Without the bucket lock, the chunk may be in reuse. Only a linked item surely has a key. */
+static __attribute__((cold, noinline)) enum store_found
+liveness_by_key(const struct store *s, uint32_t sec, const struct item *it, uint32_t meta)
+{
+    uint32_t len = meta_kind(meta) == ITEM_LINKED ? meta_key_len(meta) : 0;
+    uint64_t room[34];
+    const char *key = len > 0 ? item_get_bytes(it, meta_key_at(meta), len, room) : "";
+
+    return store_is_flushed(s, slice_of(key, len), item_load_version(it))
+               ? STORE_FLUSHED
+               : item_judge_unflushed(s, sec, item_ext(it, meta).expires, meta);
+}
+
 enum store_found
 store_liveness(const struct store *s, uint32_t sec, const struct item *it)
 {
     uint32_t meta = item_meta(it);
 
-    return item_judge(s, sec, item_load_version(it), item_ext(it, meta).expires, meta);
+    return item_may_be_flushed(s, item_load_version(it))
+               ? liveness_by_key(s, sec, it, meta)
+               : item_judge_unflushed(s, sec, item_ext(it, meta).expires, meta);
 }
 
 bool
@@ -400,5 +423,8 @@ store_tick(struct store_ctx *c, unsigned budget)
     bool shrinks = shrink_tick(c, budget), evicts = evict_count_tick(c, budget);
     bool reviews = item_age_review(&c->store->age, &c->store->slab, budget);
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
+    if (store_sweep_prefixes(c, budget / HASHTABLE_LOAD + 1) && walk > SWEEP_PAUSE) {
+        walk = SWEEP_PAUSE;
+    }
     return shrinks || evicts || reviews ? 0 : walk < move ? walk : move;
 }

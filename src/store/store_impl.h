@@ -13,6 +13,7 @@
 #include "store/dictionary.h"
 #include "store/evict_ghosts.h"
 #include "store/kept_values.h"
+#include "store/prefix_rules.h"
 #include "store/removals.h"
 #include "store/reuse_distance.h"
 #include "store/slab/hashtable.h"
@@ -185,6 +186,7 @@ struct store {
     _Atomic unsigned watched;          /* kinds of events that are kept */
     int64_t epoch;                  /* steady time of store second 0, in seconds */
     _Atomic uint64_t floor;         /* versions at or below are dead */
+    _Atomic uint64_t dead_until;    /* ... and up to this one may be: prefix_rules.h */
     _Atomic uint64_t removed;       /* highest version of keys removed soon after a write, and of
                                        freed ctxs */
     _Atomic uint32_t flush_at;      /* store second of a pending flush, 0: none */
@@ -246,15 +248,13 @@ struct store {
     struct unfoldings unfoldings;
     struct kept_values kept;
     struct store_flash *flash; /* stub.h; NULL: there is no flash file */
+    struct prefix_rules prefixes;
 };
 
-/* Returns STORE_HIT for a live item, else the kind of miss. A tombstone is not live. */
+/* Judges an item that is not flushed. */
 static inline enum store_found
-item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expires, uint32_t meta)
+item_judge_unflushed(const struct store *s, uint32_t sec, uint32_t expires, uint32_t meta)
 {
-    if (version <= atomic_load_explicit(&s->floor, memory_order_relaxed)) {
-        return STORE_FLUSHED;
-    }
     if (expires != 0 && expires <= sec) {
         uint32_t kept = atomic_load_explicit(&s->kept_since, memory_order_relaxed);
 
@@ -263,7 +263,38 @@ item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expir
     return meta & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
 }
 
-/* As above, from the item itself. */
+/* Returns STORE_HIT for a live item, else the kind of miss. A tombstone is not live. Ignores
+ * deletions by prefix, because it lacks the key. */
+static inline enum store_found
+item_judge(const struct store *s, uint32_t sec, uint64_t version, uint32_t expires, uint32_t meta)
+{
+    return version <= atomic_load_explicit(&s->floor, memory_order_relaxed)
+               ? STORE_FLUSHED
+               : item_judge_unflushed(s, sec, expires, meta);
+}
+
+/* True if an item in the table may be flushed, or deleted by prefix. */
+static inline bool
+item_may_be_flushed(const struct store *s, uint64_t version)
+{
+    return __builtin_expect(version <= atomic_load_explicit(&s->dead_until, memory_order_relaxed),
+                            0);
+}
+
+/* True if the record is flushed, or deleted by prefix. */
+bool store_is_flushed(const struct store *s, struct slice key, uint64_t version);
+
+/* As item_judge(), for a copy of the key's item, and with deletions by prefix. */
+static inline enum store_found
+item_judge_hit(const struct store *s, uint32_t sec, struct slice key, const struct store_hit *hit,
+               uint32_t meta)
+{
+    return item_may_be_flushed(s, hit->version) && store_is_flushed(s, key, hit->version)
+               ? STORE_FLUSHED
+               : item_judge_unflushed(s, sec, hit->expires, meta);
+}
+
+/* The same from the item itself. */
 enum store_found store_liveness(const struct store *s, uint32_t sec, const struct item *it);
 /* True if the item or tombstone has expired or was flushed. */
 bool item_is_dead(const struct store_ctx *c, const struct item *it);
@@ -473,6 +504,9 @@ void event_fini(struct store_ctx *c);
 /* evicted_log.c */
 void evicted_log_add(struct store_ctx *c, const struct item *it);
 void evicted_log_fini(struct store_ctx *c);
+/* Records a flushed item if it was deleted by prefix. Release 0.2.0 knows no such deletion, and
+ * would recover the item from the log. */
+void evicted_log_flushed(struct store_ctx *c, const struct item *it);
 /* Records a linked item that is removed and not replaced. */
 static inline void
 evicted_log_note(struct store_ctx *c, const struct item *it)

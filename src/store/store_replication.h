@@ -244,7 +244,10 @@ void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,
 typedef void store_scan_fn(void *arg, const struct store_record *record, uint8_t class_id);
 bool store_scan(struct store_ctx *c, uint64_t *cursor, unsigned budget, store_scan_fn *each,
                 void *arg);
-/* The same for records of these kinds; store_scan() shows the verified ones. */
+#define STORE_CURSOR_BUCKET_BITS 30 /* the low bits of a cursor, which count buckets */
+/* Returns how much of the table is behind the cursor, from 0 to 100. Any thread. */
+unsigned store_scan_percent(const struct store *s, uint64_t cursor);
+/* A scan for records of these kinds; store_scan() shows the verified ones. */
 enum store_scan_kind {
     STORE_VERIFIED = 1,
     STORE_UNVERIFIED = 2,
@@ -294,11 +297,36 @@ bool store_removal_of(const struct store *s, const struct store_record *record,
 uint64_t store_newest_removal(const struct store *s, unsigned part);
 /* Takes a note of an earlier run. now is steady time. Any thread. */
 void store_resume_removal(struct store *s, const struct removal_note *note, usec_t now);
-/* Takes a note of another node. */
+/* Takes a note of another node, unless its kind is PREFIX. */
 void store_learn_removal(struct store_ctx *c, const struct removal_note *note);
 /* Reports that all nodes were present at this version. The store then stops distinguishing keys
  * in removals of clearly lower versions. Any thread. */
 void store_none_away_at(struct store *s, uint64_t version);
+
+/* -- deletions by prefix: prefix_rules.h ------------------------------------------------------- */
+
+#define STORE_PREFIXES_NEEDED_MAX 1000u
+#define STORE_PREFIX_CURSOR_SHIFT 36
+
+/* Returns the note that deletes a prefix of 1 to KEY_MAX bytes, up to that version. */
+struct removal_note store_prefix_note(struct slice prefix, uint64_t version);
+/* Applies such a note at once; later writes get higher versions. Returns true if it was news. */
+bool store_delete_prefix(struct store_ctx *c, const struct removal_note *note);
+/* False if STORE_PREFIXES_NEEDED_MAX other deletions must be remembered, for their sweep or for a
+ * node that may be away. Any thread. */
+bool store_has_room_for_prefix(struct store *s, struct slice prefix);
+/* Returns how many notes have been news. Any thread. */
+uint64_t store_prefix_changes(const struct store *s);
+/* Reads the next notes that were news after so many changes. *cursor starts at 0. Returns true if
+ * more may follow. store_read_removals() includes them all. Any thread. */
+bool store_read_prefixes(struct store *s, uint64_t since, uint64_t *cursor,
+                         struct store_removals *ret);
+/* Removes the dead items of about `budget` buckets; the cursor is a scan's. Returns true at the
+ * end, or if no deletion by prefix has items left. */
+bool store_remove_dead(struct store_ctx *c, uint64_t *cursor, unsigned budget);
+/* The same with the store's own cursor. Returns true if there is more to do. store_tick() calls it,
+ * and only its thread may. */
+bool store_sweep_prefixes(struct store_ctx *c, unsigned budget);
 
 /* -- evictions for the write-ahead log --------------------------------------------------------- */
 

@@ -212,6 +212,7 @@ store_stub_load(struct store_ctx *c, const struct store_record *record, bool is_
     struct store_txn t;
 
     if (item_judge(s, c->sec, record->version, record->expires, 0) != STORE_HIT ||
+        prefix_rules_kill(&s->prefixes, record->key, record->version) ||
         store_room(s, 0) == STORE_ROOM_NONE) {
         return false;
     }

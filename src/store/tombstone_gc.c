@@ -19,6 +19,7 @@
 #define RELEASE_MIN       16 /* seconds; a walk of the table releases a quarter of them or more */
 /* how long before this node learns of an absence the other node may have missed a write */
 #define ABSENCE_NOTICE (60 * USEC_PER_SEC)
+#define PREFIX_CURSORS (UINT64_C(1) << (64 - STORE_PREFIX_CURSOR_SHIFT))
 
 static uint64_t
 versions_in(usec_t time)
@@ -144,7 +145,20 @@ store_knows_newer(struct store *s, uint64_t hash, const struct store_record *rec
 bool
 store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *ret)
 {
-    return removals_read(&s->removals, cursor, ret);
+    uint64_t at = *cursor;
+    bool has_notes;
+
+    /* The rules come first: a full table of them raises the floors. */
+    if (*cursor < PREFIX_CURSORS) {
+        *cursor = store_read_prefixes(s, 0, &at, ret) ? at : PREFIX_CURSORS;
+        if (ret->count > 0) {
+            return true;
+        }
+    }
+    at = *cursor - PREFIX_CURSORS;
+    has_notes = removals_read(&s->removals, &at, ret);
+    *cursor = PREFIX_CURSORS + at;
+    return has_notes;
 }
 
 bool
@@ -182,6 +196,10 @@ note_is_of_stub(struct store *s, const struct removal_note *note)
 void
 store_resume_removal(struct store *s, const struct removal_note *note, usec_t now)
 {
+    if (note->kind == REMOVAL_NOTE_PREFIX) {
+        (void)prefix_rules_add(s, note);
+        return;
+    }
     /* In a filter, such a note would cast doubt on the record itself. */
     if (s->flash == NULL || note->kind != REMOVAL_NOTE_KEY || !note_is_of_stub(s, note)) {
         removals_add(&s->removals, note, store_version_at(s, now));

@@ -75,6 +75,9 @@ txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn 
     if (t->found == STORE_HIT) {
         txn_set_old(t, t->raw);
     } else if (t->found != STORE_MISS) { /* a tombstone stays until it expires */
+        if (t->found == STORE_FLUSHED) {
+            evicted_log_flushed(c, t->raw);
+        }
         if (item_meta(t->raw) & ITEM_TOMBSTONE) {
             t->found = STORE_MISS;
         } else if (!seen_is_fetched(item_reads(t->raw)) && t->found == STORE_EXPIRED) {

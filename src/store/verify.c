@@ -200,6 +200,9 @@ txn_judge_offer(const struct store_txn *t, const struct store_record *r)
     if (t->raw != NULL) {
         return item_load_version(t->raw) >= r->version ? STORE_OLDER : STORE_MISSING;
     }
+    if (prefix_rules_kill(&c->store->prefixes, r->key, r->version)) {
+        return STORE_REFUSED;
+    }
     if (found == STORE_EXPIRED) { /* its sender drops it, and it still outdates older values */
         tombstone_gc_note_record(c, t->hash, r);
     }

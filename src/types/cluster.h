@@ -73,6 +73,7 @@ enum cluster_gap {
 #define CLUSTER_SLOW         0x40000u /* it is slow: about to hand over, or out of the ring */
 #define CLUSTER_GATEWAY      0x80000u /* it is a gateway, and no member: gateway/gateway.h */
 #define CLUSTER_VIEWS        0x100000u /* it sends PEER_VIEW to gateways */
+#define CLUSTER_WALKS        0x800000u /* it takes WALK_STEP, and notes of kind PREFIX */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 

@@ -30,13 +30,15 @@ enum command_flag {
     CMD_CHEAP = 32,     /* takes as little of a time slice as a get */
     CMD_RESP_ONLY = 64, /* other nodes may forward it only for Redis clients */
     CMD_MAY_MISS = 128, /* a miss is a valid reply if its primary cannot be asked */
+    CMD_PAYLOAD = 256,  /* only between nodes: it has no key, and its arguments are its value */
 };
 
 /* The columns of commands.def that need no higher layer. */
 struct op_row {
     const char       *word, *help;
     enum command_kind kind;
-    uint8_t           flags, wire;
+    uint16_t          flags;
+    uint8_t           wire;
 };
 
 extern const struct op_row op_rows[OPS];

@@ -6,6 +6,7 @@
 #pragma once
 
 #define KEY_MAX          250         /* bytes of a key; of its base64 form too */
+#define PATTERN_MAX      512         /* bytes of a pattern for keys; any key fits, escaped */
 #define LINE_MAX_BYTES   2048        /* a text line without "\n" this long ends the connection */
 #define GET_LINE_MAX     (16u << 20) /* the same for "get" and "gets" lines */
 #define META_FLAGS_MAX   20          /* flag tokens of one meta command */

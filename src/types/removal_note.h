@@ -13,6 +13,7 @@ enum removal_note_kind {
     REMOVAL_NOTE_KEY,      /* the key with this hash has had this version */
     REMOVAL_NOTE_WORD,     /* a word of a Bloom filter of keys with versions up to this */
     REMOVAL_NOTE_OLD_WORD, /* the same of a filter that may be overloaded */
+    REMOVAL_NOTE_PREFIX,   /* keys with the prefix of this hash are deleted up to this version */
     REMOVAL_NOTE_KINDS
 };
 
@@ -20,7 +21,7 @@ struct removal_note {
     enum removal_note_kind kind;
     bool is_learned;  /* another node has removed the records */
     uint16_t touches; /* KEY: of that version */
-    uint8_t scale;    /* words: the size of their table */
+    uint8_t scale;    /* words: the size of their table; PREFIX: its length in bytes */
     uint32_t index;   /* words: the position in it */
     uint64_t hash;    /* words: their bits */
     uint64_t version;

@@ -49,6 +49,7 @@ VALUES = [b"", b"x", b"value", b"0", b"1", b"-1", b"10", b"9223372036854775807",
           b"v" * 5000, b"w" * 70000]
 NUMBERS = [b"1", b"-1", b"0", b"5", b"100", b"-100", b"9223372036854775807", b"x", b"", b"1.0",
            b"-9223372036854775808", b"9223372036854775808", b"+3"]
+PATTERNS = [b"*", b"?", b"[a-c]*", b"[^a]", b"*e*", b"key\\ w*s", b"d*d*d", b"[c-a", b"", b"**?"]
 TIMES = [b"100", b"1000", b"5000000", b"0", b"-1", b"x", b"9223372036854775807", b"1e3"]
 
 
@@ -115,10 +116,23 @@ def command(rng):
     return made
 
 
+def batch(rng):
+    """MULTI, some commands and mostly EXEC. Left out are the replies that allowed() has to judge,
+    and the subcommands, which Redis checks earlier."""
+    inner = [words for words in (command(rng) for _ in range(rng.randrange(6)))
+             if words[0].upper() not in (b"TTL", b"PTTL", b"CLIENT", b"FLUSHALL", b"PING") and
+             (words[0].upper() != b"MSET" or len(words) % 2 == 1)]
+    inner += [[b"MULTI"]] * (rng.random() < .1)
+    rng.shuffle(inner)
+    return [[b"MULTI"], *inner, [rng.choice([b"EXEC"] * 5 + [b"DISCARD"])]]
+
+
 def allowed(words, theirs, ours):
     """True if the answers are the same, or differ as doc/protocol.md says."""
     if theirs == ours:
         return True
+    if words[0].upper() == b"KEYS":  # in any order
+        return sorted(theirs.split(b"\r\n")) == sorted(ours.split(b"\r\n"))
     if words[0].upper() in (b"TTL", b"PTTL"):  # whole seconds, and two clocks
         slack = 2 if words[0].upper() == b"TTL" else 2000
         return theirs[:1] == ours[:1] == b":" and int(theirs[1:]) > 0 and \
@@ -130,6 +144,7 @@ def compare(theirs, ours, rng, three, flushes):
     """One case: commands sent together in random pieces.  What differed, or None."""
     commands = [command(rng) for _ in range(rng.randrange(1, 25))]
     commands = [words for words in commands if flushes or words[0].upper() != b"FLUSHALL"]
+    commands += batch(rng) + [[b"KEYS", rng.choice(PATTERNS)], [rng.choice([b"EXEC", b"DISCARD"])]]
     data = b"".join(resp.encode(*words) for words in commands)
     pairs = []
     for port in (theirs, ours):
@@ -174,6 +189,7 @@ def test_same_as_redis_by_three():
         with redis_server.Redis("--databases", "1") as theirs, \
                 Cluster(3, PORT, write_level=level) as ours:
             ours.serves()
+            ours.node(0).once(b"flush_all\r\n")  # KEYS would list what serves() has stored
             compared(theirs.port, [port_of(n) for n in ours.running()],
                      "%d cases are answered by three nodes as one Redis does, write_level=%s" %
                      (CASES, level), flushes=level == "one")
@@ -236,14 +252,15 @@ def test_limits():
 
 WRITES = [["SET", "k", "new"], ["MSET", "k", "new", "j", "new"], ["DEL", "k", "j"], ["INCR", "j"],
           ["DEL"] + ["k"] * 100, ["EXPIRE", "k", "0"], ["FLUSHDB"], ["FLUSHALL"], ["GET", "k"],
-          ["MGET", "k", "j"], ["DBSIZE"]]
+          ["MGET", "k", "j"], ["DBSIZE"], ["KEYS", "*"], ["SCAN", "0"]]
 IGNORED_ERRORS = [  # what comes before the writes, what follows them, and the last reply
     (["MULTI"], ["DISCARD"], b"+OK"),
-    (["multi"], ["exec"], b"-EXECABORT"),
+    (["multi", "eval x 0"], ["exec"], b"-EXECABORT"),
     (["WATCH k", "MULTI", "MULTI", "SELECT 0"], ["EXEC"], b"-EXECABORT"),
     (["SELECT 1"], ["SELECT 0"], b"+OK"),
     (["SELECT 15", "SELECT x", "RESET", "HELLO 4", "MULTI", "SELECT 0", "DISCARD"], ["SELECT 0"],
      b"+OK"),
+    (["SELECT 1", "MULTI", "SELECT 0", "NOSUCH", "EXEC"], ["SELECT 0"], b"+OK"),
     (["MULTI", "SELECT 1", "EXEC"], ["SELECT 0"], b"+OK"),
 ]
 
@@ -258,8 +275,9 @@ def test_ignored_errors():
                     commands = [line.split() for line in before] + WRITES + [behind[0].split()]
                     c.send(b"".join(encode(*words) for words in commands))
                     got = [resp.answer(c) for _ in commands][len(before):]
-                    tap.ok(all(a.startswith(b"-ERR") for a in got[:-1]) and got[-1].startswith(last),
-                           "commands after %s are refused" % ", ".join(before), got)
+                    each = b"-ERR" if behind == ["SELECT 0"] else b"+QUEUED"
+                    tap.ok(all(a.startswith(each) for a in got[:-1]) and got[-1].startswith(last),
+                           "commands after %s do not run" % ", ".join(before), got)
                     tap.is_(resp.ask(c, "MGET", "k", "j"), b"*2\r\n$3\r\nold\r\n$-1\r\n",
                             "after %s, the connection works and nothing is changed" % behind[0])
         for mode in (b"OFF", b"skip"):
@@ -364,23 +382,35 @@ def test_redis_benchmark():
         benchmark(port_of(c.node(0)), "redis-benchmark of three nodes")
 
 
-def test_redis_py():
-    """A client library."""
-    with Server(PORT) as s:
-        report = []
-        scripts.run(report, "redis-py", "python3-redis", "/usr/bin/python3",
-                    os.path.join(HERE, "clients", "redis_session.py"), ["127.0.0.1", port_of(s)],
-                    dict(os.environ, PYTHONDONTWRITEBYTECODE="1"))
-    for passed, name, why in report:
-        if passed is None:
-            tap.skip(name, why)
-        else:
-            tap.ok(passed, name, why)
+LIBRARIES = [  # name, where it comes from, interpreter, script
+    ("redis-py", "python3-redis", "/usr/bin/python3", "redis_session.py"),
+    ("Django", "python3-django-redis", "/usr/bin/python3", "redis_django.py"),
+    ("Flask-Caching", "python3-flask-caching", "/usr/bin/python3", "redis_flask.py"),
+    ("Rails", "ruby-activesupport, ruby-redis", "ruby", "redis_rails.rb"),
+    ("Symfony", "php-symfony-cache, php-redis", "php", "redis_symfony.php"),
+    ("Keyv", "nodejs, and contrib/check node", "node", "node/keyv.js"),
+]
+
+
+def test_libraries():
+    """Client libraries, and the cache backends of frameworks."""
+    environment = dict(os.environ, PYTHONDONTWRITEBYTECODE="1")
+    environment.setdefault("NODE_PATH",
+                           os.path.join(HERE, "..", "..", "build-check", "node", "node_modules"))
+    with Server(PORT) as s, Cluster(3, PORT) as c:
+        c.serves()
+        for where, port in (("", port_of(s)), (" on three nodes", port_of(c.node(1)))):
+            for name, package, interpreter, script in LIBRARIES:
+                report = []
+                scripts.run(report, name + where, package, interpreter,
+                            os.path.join(HERE, "clients", script), ["127.0.0.1", port], environment)
+                scripts.show(report)
+                said(port, b"FLUSHALL\r\n")
 
 
 program_exists()
 TESTS = [test_lines, test_limits, test_ignored_errors, test_web_page, test_half_closed, test_shared,
-         test_expiry, test_redis_cli, test_redis_benchmark, test_redis_py]
+         test_expiry, test_redis_cli, test_redis_benchmark, test_libraries]
 if redis_server.PROGRAM is None:
     tap.skip("the same as Redis", "Debian package redis-server is missing")
     TESTS.remove(test_lines)

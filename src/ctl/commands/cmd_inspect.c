@@ -128,7 +128,7 @@ entries_take(struct inspect *i, struct slice payload, struct tally *t)
         t->notes += e.is_note;
         t->records += !e.is_note;
         if (e.is_note && e.removal.kind >= REMOVAL_NOTE_WORD) {
-            continue; /* part of a filter: it names no key */
+            continue; /* part of a filter, or a prefix: it names no key */
         }
         if (i->dumps && i->has_json) {
             if (entry_say(&e, i->with_values)) {

@@ -94,6 +94,12 @@ unsigned cmd_demo_nodes(const struct demo *d);
 
 err_t cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
+/* -- cmd_delete_prefix.c ----------------------------------------------------------------------- */
+
+/* Runs "delete" with --prefix, and cmd_keys_delete() with a key. */
+err_t cmd_delete_prefix_run(struct subcommand_call *c, enum subcommand_exit *ret,
+                            struct err_detail *d);
+
 /* -- cmd_key_list.c ---------------------------------------------------------------------------- */
 
 /* Lists keys by prefix, or passes the words of "cluster-keys" to cmd_cluster_keys_run(). */

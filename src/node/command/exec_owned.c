@@ -20,7 +20,7 @@ owned_check(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
         }
         return false;
     }
-    if (c->op != OP_FLUSH_ALL) {
+    if (c->key.len > 0) {
         ownership_check(w, c); /* a duplicate replicates the key's record again */
     }
     if (x->request != 0 && execute_repeated(x, c, r)) {

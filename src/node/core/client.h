@@ -17,6 +17,7 @@
 #include "types/metrics.h"
 
 struct metadump;
+struct key_walk; /* node/command/key_walk.h */
 struct bulkq;
 struct upload;
 struct redis_session; /* node/session/redis_session.h */
@@ -34,8 +35,13 @@ enum __attribute__((packed)) client_protocol {
     CLIENT_PEER,
 };
 
-/* Where the command at the front of the input resumes after its remote replies have arrived. */
-enum __attribute__((packed)) client_resume_point { BEGUN_NOTHING, BEGUN_FLUSH, BEGUN_LINE };
+/* Where the client's current command resumes after its remote replies have arrived. */
+enum __attribute__((packed)) client_resume_point {
+    BEGUN_NOTHING,
+    BEGUN_FLUSH, /* these two are still at the front of the input */
+    BEGUN_LINE,
+    BEGUN_WALK,
+};
 
 /* The parts of client.ring.  With either flag, admit.c looks at every command. */
 enum client_ring {
@@ -51,7 +57,10 @@ struct client {
     struct replyq            out;
     union parser             parser;
     struct upload           *pending; /* the upload in progress, or NULL */
-    struct metadump         *dump;    /* the key dump in progress, or NULL */
+    union {
+        struct metadump     *dump;    /* the key dump in progress, or NULL */
+        struct key_walk     *walk;    /* in its place with BEGUN_WALK */
+    };
     /* set after "watch", when input is ignored; else NULL */
     struct watcher          *watcher;
     uint64_t                 discard; /* bytes of input to discard next */

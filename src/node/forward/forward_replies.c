@@ -3,6 +3,7 @@
  */
 #include "base/num.h"
 #include "node/core/deferred.h"
+#include "node/forward/cluster_walk.h"
 #include "node/forward/conditional_read.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_pull.h"
@@ -158,7 +159,8 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
 
     if (r->kind == REQUEST_FLUSH) {
         if (d) {
-            answer_flush(d, e->kind == PEER_ANSWER ? bytes : slice_of("", 0));
+            (d->begun == BEGUN_WALK ? cluster_walk_on_reply : answer_flush)(
+                d, e->kind == PEER_ANSWER ? bytes : slice_of("", 0));
         }
         return true;
     }

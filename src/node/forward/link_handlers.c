@@ -8,6 +8,7 @@
 #include "node/replication/handoff.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/key_lookup.h"
+#include "node/replication/prefix_sync.h"
 #include "node/replication/replica_heat.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
@@ -36,6 +37,7 @@ on_disconnected(struct link *l)
 {
     resync_disconnected(l);
     copy_fetch_disconnected(l);
+    l->prefixes_sent = 0;
 }
 
 /* Gossip tells a member of a new ring. A gateway asks; its flush_all may have missed a node. */
@@ -141,6 +143,7 @@ on_peers_tick(struct peers *p, usec_t now)
     key_lookup_run(p, now);
     replica_wait_step(w);
     invalidation_step(p);
+    prefix_sync_step(p);
 }
 
 const struct link_ops link_handlers = {

@@ -49,7 +49,7 @@ struct replyq_segment;
 
 enum request_kind {
     REQUEST_COMMANDS,  /* forwarded commands of one client */
-    REQUEST_FLUSH,     /* flush_all; the reply only says whether it was done */
+    REQUEST_FLUSH,     /* flush_all, or a step of a walk; the reply is not for the client */
     REQUEST_COALESCED, /* a get that shares another request's reply; never sent, on no list */
     REQUEST_RECORDS,   /* records for a replica */
     REQUEST_OFFER,     /* unverified records for their primary: handoff.h */
@@ -187,6 +187,7 @@ struct link {
     struct invalidation   *invalidation; /* being collected; may be NULL: invalidation.h */
     struct copy_fetch     *fetch;      /* may be NULL: copy_fetch.h */
     struct key_lookup     *lookups;    /* to be sent; may be NULL: key_lookup.h */
+    uint64_t               prefixes_sent; /* store_prefix_changes() then: prefix_sync.h */
     struct link_stats_row *row;        /* of "stats peers" */
     struct link_route      route;
     struct link_pace       pace;

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "node/peer/peers.h"
 #include "node/replication/invalidation.h"
+#include "node/replication/prefix_sync.h"
 #include "node/replication/replicate.h"
 #include "node/replication/stand_in.h"
 #include "node/wal/record_convert.h"
@@ -80,6 +81,10 @@ value_judge(void *arg, const struct store_record *r, uint8_t class_id)
 static void
 note_apply(struct proof *p)
 {
+    if (p->note.kind == REMOVAL_NOTE_PREFIX) {
+        prefix_sync_learn(p->w, &p->note);
+        return;
+    }
     store_learn_removal(p->w->ctx, &p->note);
     if (p->note.kind == REMOVAL_NOTE_KEY) {
         store_show(p->w->ctx, p->note.hash, STORE_ANY | STORE_NO_VALUES, value_judge, p);
@@ -231,7 +236,7 @@ removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer
     } else if (is_repair) {
         stand_in_note_removals(w, f->origin);
         page_write_empty(w, f->id);
-    } else if (w->peers) {
+    } else if (w->peers && (f->flags & PEER_PREFIXES) == 0) {
         w->peers->invalidated_at = w->now;
         w->peers->due = w->now;
     }

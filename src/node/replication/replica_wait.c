@@ -39,7 +39,7 @@ replica_wait_begin(struct exec_ctx *x, const struct command *c)
         x->acks.level == WRITE_LEVEL_ONE) {
         x->acks.level = WRITE_LEVEL_ALL; /* the failover would undo what no replica has */
     }
-    return x->acks.level != WRITE_LEVEL_QUORUM || c->op == OP_FLUSH_ALL ||
+    return x->acks.level != WRITE_LEVEL_QUORUM || c->key.len == 0 ||
            quorum_check(x->worker, c) == QUORUM_SERVE;
 }
 

@@ -1,6 +1,7 @@
 #include "node/session/dispatch.h"
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
+#include "node/command/key_walk.h"
 #include "node/core/deferred.h"
 #include "node/core/reply_writer.h"
 #include "node/core/route.h"
@@ -8,6 +9,7 @@
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
+#include "node/forward/cluster_walk.h"
 #include "node/forward/flush_all.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_stall.h"
@@ -52,6 +54,7 @@ dispatch_release(struct client *d)
     }
     upload_free(w, d->pending);
     d->pending = NULL;
+    key_walk_cancel(d);
     metadump_free(d->dump);
     d->dump = NULL;
     replyq_clear(&d->out, &w->replyq);
@@ -78,7 +81,7 @@ dispatch_reset(struct client *d)
     d->expect = 0;
 }
 
-/* Continues a key dump. */
+/* Continues a key dump, or a walk over all keys. */
 static void
 dispatch_dump(struct client *d)
 {
@@ -88,7 +91,12 @@ dispatch_dump(struct client *d)
     bool done = false;
 
     d->active = w->now;
-    if (!time_slice_admit(&w->time_slice, metadump_op(d->dump))) {
+    if (!time_slice_admit(&w->time_slice,
+                          d->begun == BEGUN_WALK ? OP_WALK_STEP : metadump_op(d->dump))) {
+        return;
+    }
+    if (d->begun == BEGUN_WALK) {
+        cluster_walk_step(d);
         return;
     }
     if (!metadump_step(d->dump, w, &done)) {

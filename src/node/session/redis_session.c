@@ -1,6 +1,7 @@
 #include "node/session/redis_session.h"
 #include "node/core/deferred.h"
 #include "node/core/route.h"
+#include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/peer/peers.h"
 #include "node/session/login.h"
@@ -125,7 +126,7 @@ input_take(struct client *d, enum resp_result what, const struct command *c,
     d->in.rest = slice_from(d->in.rest, used);
     if (what == RESP_TOTAL) {
         sum_answer(d, (enum redis_verb)d->parser.resp.verb);
-    } else if (what == RESP_OWN) {
+    } else if (what == RESP_OWN && !redis_multi_command(d, (enum redis_verb)c->opcode)) {
         redis_server_command(d, c, words);
         return !d->closing && !login_defer(d, d->worker->marks[0].in, d->worker->marks[0].parser);
     } else if (what == RESP_SKIP) {
@@ -177,6 +178,36 @@ batch_add(struct client *d, const struct resp_env *env, unsigned n)
     return STEP_ADDED;
 }
 
+/* Reads on between MULTI and EXEC. */
+static enum step
+multi_read(struct client *d, const struct resp_env *env)
+{
+    size_t room = 0;
+    enum resp_result what = redis_multi_read(d, env, &room);
+
+    if (what == RESP_MORE) {
+        return STEP_MORE;
+    }
+    if (what == RESP_ROOM) {
+        (void)input_take(d, what, NULL, NULL, room, 0);
+    }
+    return what == RESP_SKIP || d->closing ? STEP_STOP : STEP_TAKEN;
+}
+
+/* Precedes batch_add() from MULTI to the end of its batch. *ret_parses: that is to be called. */
+static __attribute__((noinline)) enum step
+multi_add(struct client *d, const struct resp_env *env, unsigned n, bool *ret_parses)
+{
+    *ret_parses = false;
+    if (redis_multi_is_open(&d->redis->multi)) {
+        return multi_read(d, env);
+    }
+    /* The next command may have another primary, and must not overtake the earlier ones. */
+    *ret_parses =
+        !d->worker->view || d->parser.resp.in_keys || (n == 0 && !admit_waits_for_replies(d));
+    return STEP_STOP;
+}
+
 static bool
 item_fits(const void *store, size_t key_len, size_t value_len)
 {
@@ -208,8 +239,12 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
             .fits = item_fits,
             .arg = w->node->store,
         };
+        bool parses = true;
 
-        step = batch_add(d, &env, n);
+        if (__builtin_expect(r->multi.state != REDIS_MULTI_OFF, 0)) {
+            step = multi_add(d, &env, n, &parses);
+        }
+        step = parses ? batch_add(d, &env, n) : step;
         n += step == STEP_ADDED;
         if (step == STEP_TAKEN && n == 0 && !time_slice_admit(&w->time_slice, OP_REDIS)) {
             break;

@@ -251,15 +251,21 @@ wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_tx
 }
 
 void
-wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version)
+wal_buffer_put_removal(struct wal_buffer *j, unsigned queue, const struct removal_note *note)
 {
     struct wal_queue *l = &j->queue[queue];
     char *out = queue_begin(j, l, BLOCK_NOTE);
 
     if (out) {
-        entry_write_note(hash, version, out);
+        entry_write_removal(note, out);
         queue_end(j, l, BLOCK_NOTE, 0);
     }
+}
+
+void
+wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version)
+{
+    wal_buffer_put_removal(j, queue, &(struct removal_note){ .hash = hash, .version = version });
 }
 
 void

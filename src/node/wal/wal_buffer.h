@@ -48,6 +48,8 @@ void wal_buffer_put(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx,
 bool wal_buffer_put_plain(struct wal_buffer *j, unsigned queue, const struct store_txn *t);
 /* Logs the removal of the key with this hash, up to this version. */
 void wal_buffer_put_note(struct wal_buffer *j, unsigned queue, uint64_t hash, uint64_t version);
+/* Logs a deletion by prefix. */
+void wal_buffer_put_removal(struct wal_buffer *j, unsigned queue, const struct removal_note *note);
 /* Logs the records that ctx has evicted or moved out since the last call, as far as there is
  * room. An evicted record may safely reappear; deletes are logged by the other functions. */
 void wal_buffer_put_evicted(struct wal_buffer *j, unsigned queue, struct store_ctx *ctx);

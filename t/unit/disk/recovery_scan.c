@@ -88,6 +88,29 @@ read_it(bool strict)
     return ret;
 }
 
+Test(recovery_scan, deletion_by_prefix_in_the_log_removes_older_records_before_and_after_it)
+{
+    static const struct key_write writes[] = {
+        { .key = 1, .version = 5 },  { .key = 2, .version = 5 },  { .key = 21, .version = 5 },
+        { .key = 12, .version = 7 }, { .key = 13, .version = 8 },
+    };
+    struct removal_note note = {
+        .kind = REMOVAL_NOTE_PREFIX, .scale = 1, .hash = hash_bytes("1", 1), .version = 7
+    };
+    struct datafile f = datafile_begin(FILE_LOG, NODE, 2);
+
+    put_log(1, writes, 3);
+    datafile_open(&f);
+    entry_write_removal(&note, datafile_room(&f, BLOCK_NOTE));
+    datafile_end_block(&f, BLOCK_ENTRIES, 0);
+    put(&f);
+    put_log(3, writes + 3, 2);
+    struct recovery_check got = read_it(true);
+
+    cr_expect(got.keys[1].version == 0 && got.keys[12].version == 0);
+    cr_expect(got.keys[2].version == 5 && got.keys[21].version == 5 && got.keys[13].version == 8);
+}
+
 /* -- what is gone stays gone, in every order --------------------------------------------------- */
 
 #define DEEDS_MAX 5

@@ -1,0 +1,67 @@
+#include "base/hash_set.h"
+
+#include <stdbool.h>
+#include <stdlib.h>
+
+#define SLOTS_MIN 8u
+
+/* Returns the slot that has the hash, or the free one for it. */
+static uint64_t *
+table_find(const struct hash_set_table *t, uint64_t hash)
+{
+    /* The high half, because a scan of a hash table brings keys with equal low bits together. */
+    uint32_t at = (uint32_t)(hash >> 32) & (t->cap - 1);
+
+    while (t->slot[at] != 0 && t->slot[at] != hash) {
+        at = (at + 1) & (t->cap - 1);
+    }
+    return &t->slot[at];
+}
+
+static bool
+table_grow(struct hash_set *set, struct hash_set_table *t)
+{
+    struct hash_set_table grown = { .count = t->count, .cap = t->cap > 0 ? 2 * t->cap : SLOTS_MIN };
+
+    grown.slot = grown.cap > t->cap ? calloc(grown.cap, sizeof *grown.slot) : NULL;
+    if (grown.slot == NULL) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->cap; i++) {
+        if (t->slot[i] != 0) {
+            *table_find(&grown, t->slot[i]) = t->slot[i];
+        }
+    }
+    set->bytes += (grown.cap - t->cap) * sizeof *grown.slot;
+    free(t->slot);
+    *t = grown;
+    return true;
+}
+
+enum hash_set_result
+hash_set_add(struct hash_set *set, uint64_t hash)
+{
+    struct hash_set_table *t = &set->table[(hash >> 24) % HASH_SET_TABLES];
+    uint64_t *slot;
+
+    hash += hash == 0;
+    if (t->count >= t->cap / 4 * 3 && !table_grow(set, t)) {
+        return HASH_SET_NO_MEMORY;
+    }
+    slot = table_find(t, hash);
+    if (*slot == hash) {
+        return HASH_SET_PRESENT;
+    }
+    *slot = hash;
+    t->count++;
+    return HASH_SET_ADDED;
+}
+
+void
+hash_set_fini(struct hash_set *set)
+{
+    for (unsigned i = 0; i < HASH_SET_TABLES; i++) {
+        free(set->table[i].slot);
+    }
+    *set = (struct hash_set){ 0 };
+}

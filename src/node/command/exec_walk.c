@@ -1,0 +1,146 @@
+/*
+ * exec_walk.c - begins the commands that walk over all keys, and executes other nodes' steps.
+ *
+ * Tested in t/unit/node/forward/cluster_walk.c.
+ */
+#include "base/hash_set.h"
+#include "base/num.h"
+#include "encoding/base64.h"
+#include "encoding/tokenize.h"
+#include "node/command/exec_impl.h"
+#include "node/command/key_walk.h"
+#include "node/command/walk_step.h"
+
+#include <stdlib.h>
+
+#define PAGE_KEYS_MAX 10000u /* a higher count is lowered to this */
+
+/* Copies a word of a text command, or decodes it. Returns false if it exceeds max bytes. */
+static bool
+text_take(struct key_walk *walk, struct slice word, bool is_base64, size_t max)
+{
+    size_t len = word.len;
+
+    if (is_base64 ? !base64_decode(word, walk->text, max, &len) : len > max) {
+        return false;
+    }
+    if (!is_base64 && len > 0) {
+        memcpy(walk->text, word.ptr, len);
+    }
+    walk->text_len = (uint16_t)len;
+    return true;
+}
+
+/* Gives the client a copy of the walk. Returns the reply of the command. */
+static enum reply_code
+walk_begin(struct exec_ctx *x, const struct key_walk *asked)
+{
+    const struct settings *s = x->worker->node->settings;
+    struct client *d = x->client;
+    struct key_walk *walk;
+
+    if (d->is_datagram) {
+        return RPL_ERROR; /* as for a key dump */
+    }
+    if (asked->action != WALK_LIST && !s->admin.flush_enabled) {
+        return RPL_PREFIX_REFUSED;
+    }
+    if (asked->kind != KEY_WALK_DELETE && !s->admin.dump_enabled) {
+        return RPL_WALK_REFUSED;
+    }
+    if (x->worker->observed & WORKER_RECOVERING) {
+        return execute_early_reason(x->worker);
+    }
+    walk = malloc(sizeof *walk);
+    if (!walk) {
+        return RPL_WALK_TOO_LARGE;
+    }
+    *walk = *asked;
+    if (walk->kind == KEY_WALK_ALL && (walk->seen = calloc(1, sizeof *walk->seen)) == NULL) {
+        free(walk);
+        return RPL_WALK_TOO_LARGE;
+    }
+    walk->shown_at = x->worker->now;
+    d->walk = walk;
+    d->begun = BEGUN_WALK;
+    return RPL_NOTHING;
+}
+
+/* Parses "CURSOR COUNT [PATTERN [b]]". */
+static bool
+scan_parse(struct slice args, struct key_walk *ret)
+{
+    struct words words;
+
+    words_split(args, &words);
+    return num_token_u64(words.word[0], &ret->from) && num_token_u32(words.word[1], &ret->wanted) &&
+           ret->wanted > 0 && (words.count < 4 || slice_is(words.word[3], "b")) &&
+           words.count <= 4 &&
+           text_take(ret, words.count > 2 ? words.word[2] : SLICE("*"), words.count == 4,
+                     PATTERN_MAX);
+}
+
+void
+exec_scan_keys(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct key_walk walk = { .kind = KEY_WALK_PAGE, .protocol = c->protocol, .action = WALK_LIST };
+    bool is_valid;
+
+    if (c->protocol == PROTO_RESP) {
+        walk.kind = c->opaque & RESP_ALL_KEYS ? KEY_WALK_ALL : KEY_WALK_PAGE;
+        walk.from = c->cas;
+        walk.wanted = c->delta < PAGE_KEYS_MAX ? (uint32_t)c->delta : PAGE_KEYS_MAX;
+        is_valid = text_take(&walk, c->args, false, PATTERN_MAX);
+    } else {
+        is_valid = scan_parse(c->args, &walk);
+        walk.wanted = walk.wanted < PAGE_KEYS_MAX ? walk.wanted : PAGE_KEYS_MAX;
+    }
+    r->code = is_valid ? walk_begin(x, &walk) : RPL_SCAN_USAGE;
+}
+
+void
+exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct key_walk walk = { .kind = KEY_WALK_DELETE,
+                             .protocol = PROTO_TEXT,
+                             .action = WALK_COUNT };
+    struct slice rest = c->args, prefix = token_next(&rest);
+    bool is_base64 = false;
+
+    r->code = RPL_PREFIX_USAGE;
+    for (struct slice word; (word = token_next(&rest)).len > 0;) {
+        if (slice_is(word, "b")) {
+            is_base64 = true;
+        } else if (slice_is(word, "dry_run")) {
+            walk.kind = KEY_WALK_DRY_RUN;
+        } else if (slice_is(word, "progress")) {
+            walk.shows_progress = true;
+        } else {
+            return;
+        }
+    }
+    if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0) {
+        r->code = walk_begin(x, &walk);
+    }
+}
+
+void
+exec_walk_step(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct worker *w = x->worker;
+    struct walk_result result;
+    struct walk_step step;
+
+    if (!walk_codec_read_step(c->value, &step)) {
+        r->code = RPL_BAD_FORMAT;
+        return;
+    }
+    result = walk_step_run(w, &step);
+    if (w->blob.len == 0) {
+        r->code = RPL_NO_MEMORY;
+        return;
+    }
+    walk_codec_write_result(&result, w->blob.ptr);
+    r->code = RPL_BLOB;
+    r->value = slice_of(w->blob.ptr, w->blob.len);
+}

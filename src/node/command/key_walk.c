@@ -1,0 +1,158 @@
+#include "node/command/key_walk.h"
+#include "base/hash_set.h"
+#include "base/num.h"
+#include "encoding/base64.h"
+#include "encoding/uri.h"
+#include "node/core/client.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define REPLY_SMALL    (64u << 10) /* bytes that a reply may take while buffers are scarce */
+#define PROGRESS_EVERY (200 * USEC_PER_MSEC)
+
+static bool
+key_write(struct key_walk *walk, struct slice key)
+{
+    char coded[BASE64_TEXT_LEN(KEY_MAX)];
+    struct buf *out = &walk->keys;
+    size_t len = 0;
+
+    if (walk->protocol == PROTO_RESP) {
+        coded[0] = '$';
+        len = 1 + num_print_u64(coded + 1, key.len);
+        return buf_add(out, coded, len) && buf_add(out, "\r\n", 2) &&
+               buf_add(out, key.ptr, key.len) && buf_add(out, "\r\n", 2);
+    }
+    if (uri_is_word(key)) {
+        return buf_add(out, "KEY ", 4) && buf_add(out, key.ptr, key.len) && buf_add(out, "\r\n", 2);
+    }
+    return base64_encode(key, coded, sizeof coded, &len) && buf_add(out, "KEY ", 4) &&
+           buf_add(out, coded, len) && buf_add(out, " b\r\n", 4);
+}
+
+static void
+budget_follow(struct client *d, size_t bytes)
+{
+    worker_count_buffers(d->worker, BUFFER_CLIENTS,
+                         (int64_t)bytes - (int64_t)d->walk->counted_bytes);
+    d->walk->counted_bytes = bytes;
+}
+
+bool
+key_walk_add(struct client *d, struct slice keys)
+{
+    struct key_walk *walk = d->walk;
+    bool has_memory = true;
+    struct slice key;
+
+    while (has_memory && walk_codec_next_key(&keys, &key)) {
+        enum hash_set_result seen =
+            walk->seen ? hash_set_add(walk->seen, store_hash(key)) : HASH_SET_ADDED;
+
+        has_memory = seen == HASH_SET_PRESENT || (seen == HASH_SET_ADDED && key_write(walk, key));
+        walk->count += seen == HASH_SET_ADDED;
+    }
+    budget_follow(d, walk->keys.cap + (walk->seen ? walk->seen->bytes : 0));
+    return has_memory && walk->keys.len <= KEY_WALK_REPLY_MAX &&
+           (walk->keys.len <= REPLY_SMALL || d->worker->buffers.level < BUFFER_CRITICAL);
+}
+
+static void
+bytes_send(struct client *d, struct slice bytes)
+{
+    client_reply(d, &(struct command){ .protocol = PROTO_TEXT },
+                 &(struct reply){ .code = RPL_BLOB, .value = bytes });
+}
+
+void
+key_walk_show_progress(struct client *d)
+{
+    static const char *const stage[WALK_ACTIONS] = { [WALK_COUNT] = "counting",
+                                                     [WALK_STAMP] = "deleting",
+                                                     [WALK_APPLY] = "deleting",
+                                                     [WALK_SWEEP] = "freeing" };
+    struct key_walk *walk = d->walk;
+    char line[64];
+
+    if (!walk->shows_progress || d->worker->now - walk->shown_at < PROGRESS_EVERY) {
+        return;
+    }
+    unsigned percent = walk->nodes > 0 ? (walk->at.node * 100 + walk->percent) / walk->nodes : 0;
+    int len = snprintf(line, sizeof line, "STAT %s %u %" PRIu64 "\r\n", stage[walk->action],
+                       percent, walk->count);
+
+    walk->shown_at = d->worker->now;
+    bytes_send(d, slice_of(line, (size_t)len));
+}
+
+/* Sends the text and the keys. The worker's blob takes them, so that a long list is not copied. */
+static void
+keys_send(struct client *d, struct slice head)
+{
+    struct worker *w = d->worker;
+    struct buf keys = d->walk->keys;
+
+    d->walk->keys = (struct buf){ 0 };
+    key_walk_cancel(d);
+    bytes_send(d, head);
+    if (d->closing) {
+        buf_free(&keys);
+        return;
+    }
+    struct buf blob = w->blob;
+
+    w->blob = keys;
+    bytes_send(d, slice_of(keys.ptr, keys.len));
+    buf_free(&w->blob);
+    w->blob = blob;
+}
+
+void
+key_walk_succeed(struct client *d, uint64_t next)
+{
+    struct key_walk *walk = d->walk;
+    char cursor[NUM_PRINT_MAX], head[96];
+    int digits = (int)num_print_u64(cursor, next), len = 0;
+
+    if (walk->kind >= KEY_WALK_DRY_RUN) {
+        len = snprintf(head, sizeof head, "%s %" PRIu64 "\r\n",
+                       walk->kind == KEY_WALK_DELETE ? "DELETED" : "FOUND", walk->count);
+    } else if (walk->kind == KEY_WALK_ALL) {
+        len = snprintf(head, sizeof head, "*%" PRIu64 "\r\n", walk->count);
+    } else if (walk->protocol == PROTO_RESP) {
+        len = snprintf(head, sizeof head, "*2\r\n$%d\r\n%.*s\r\n*%" PRIu64 "\r\n", digits, digits,
+                       cursor, walk->count);
+    } else if (!buf_printf(&walk->keys, "END %.*s\r\n", digits, cursor)) {
+        key_walk_fail(d, RPL_WALK_TOO_LARGE);
+        return;
+    }
+    keys_send(d, slice_of(head, (size_t)len));
+}
+
+void
+key_walk_fail(struct client *d, enum reply_code why)
+{
+    struct command c = { .protocol = d->walk->protocol };
+
+    key_walk_cancel(d);
+    client_reply(d, &c, &(struct reply){ .code = why });
+}
+
+void
+key_walk_cancel(struct client *d)
+{
+    if (d->begun != BEGUN_WALK) {
+        return;
+    }
+    budget_follow(d, 0);
+    if (d->walk->seen) {
+        hash_set_fini(d->walk->seen);
+    }
+    free(d->walk->seen);
+    buf_free(&d->walk->keys);
+    free(d->walk);
+    d->walk = NULL;
+    d->begun = BEGUN_NOTHING;
+}

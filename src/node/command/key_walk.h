@@ -1,0 +1,67 @@
+/*
+ * key_walk.h - holds a client's command that walks over all keys, and writes its replies.
+ *
+ * The commands are scan_keys and delete_prefix, and SCAN and KEYS of Redis. Their handlers leave a
+ * struct key_walk in the client. node/forward/cluster_walk.h then takes its steps, and the client's
+ * later commands wait.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c.
+ */
+#pragma once
+#include "base/buf.h"
+#include "base/clock.h"
+#include "proto/walk_codec.h"
+#include "types/command.h"
+
+#define KEY_WALK_REPLY_MAX (64u << 20) /* bytes of a list of keys */
+
+struct client;
+struct hash_set;
+
+enum key_walk_kind {
+    KEY_WALK_PAGE, /* lists some keys, and returns a cursor */
+    KEY_WALK_ALL,  /* lists each key once */
+    KEY_WALK_DRY_RUN,
+    KEY_WALK_DELETE,
+};
+
+struct key_walk {
+    /* The command. */
+    enum key_walk_kind kind;
+    enum protocol protocol;
+    uint64_t from;   /* PAGE: the client's cursor */
+    uint32_t wanted; /* PAGE: so many keys are enough */
+    bool shows_progress;
+    uint16_t text_len;
+    char text[PATTERN_MAX]; /* the pattern, or the prefix */
+
+    /* Its course, for cluster_walk.c. */
+    enum walk_action action;
+    struct walk_position at;
+    uint32_t nodes;       /* to visit */
+    uint64_t layout;      /* for which `at` is valid; 0: the walk has not begun */
+    uint64_t view_number; /* for which nodes and layout are valid */
+    uint64_t version;     /* of the deletion */
+    uint32_t steps, restarts;
+    uint8_t percent; /* of the current node */
+    bool is_sent;    /* a step is with another node, or its result is in `status` */
+    enum walk_status status;
+    usec_t patient_until; /* it fails unless a step succeeds by then */
+    usec_t shown_at;      /* time of the last line of progress */
+
+    /* Its results. */
+    uint64_t count;
+    struct buf keys;       /* in the client's protocol */
+    struct hash_set *seen; /* ALL: these keys */
+    size_t counted_bytes;  /* in the buffer budget */
+};
+
+/* Adds the keys of a step to the reply. Returns false if that gets too large. */
+MUST_CHECK bool key_walk_add(struct client *d, struct slice keys);
+/* Sends a line of progress, if the client has asked for them and one is due. */
+void key_walk_show_progress(struct client *d);
+/* These send the reply and end the walk. next: the cursor for the client. */
+void key_walk_succeed(struct client *d, uint64_t next);
+void key_walk_fail(struct client *d, enum reply_code why);
+/* Ends the client's walk, if it has one, without a reply. */
+void key_walk_cancel(struct client *d);

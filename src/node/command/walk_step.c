@@ -1,0 +1,168 @@
+#include "node/command/walk_step.h"
+#include "encoding/glob.h"
+#include "node/core/worker.h"
+#include "node/replication/handoff.h"
+#include "node/replication/prefix_sync.h"
+#include "node/wal/wal_buffer.h"
+
+#include <assert.h>
+
+/* Work is counted in steps of glob_match(), which take about 2 ns. */
+#define STEP_WORK     100000u
+#define BUCKET_WORK   50u
+#define KEY_WORK      200u
+#define SWEEP_BUCKETS 32u
+
+static_assert(WALK_CODEC_BUCKET_BITS == STORE_CURSOR_BUCKET_BITS, "cursors are compacted by it");
+
+/* The state of a step that lists or counts. */
+struct listing {
+    struct worker *w;
+    const struct walk_step *step;
+    size_t work;
+    uint32_t count;
+    bool is_full; /* a key has found no room */
+};
+
+static bool
+key_matches(struct listing *l, struct slice key)
+{
+    struct slice text = l->step->text;
+
+    if (l->step->action == WALK_LIST) {
+        return glob_match(text, key, &l->work);
+    }
+    return key.len >= text.len && memcmp(key.ptr, text.ptr, text.len) == 0;
+}
+
+/* True if a get of the key would come to this node, and find the record. */
+static bool
+key_is_served(struct worker *w, struct slice key)
+{
+    uint64_t hash = store_hash(key);
+    struct store_hit hit;
+
+    if (w->view && view_primary(w->view, key, hash) != w->view->self) {
+        return false;
+    }
+    if (!w->unverified) {
+        return true;
+    }
+    handoff_revive(w, key, hash);
+    enum store_found found = store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit);
+
+    return found == STORE_HIT || found == STORE_ON_FLASH;
+}
+
+static void
+listing_add(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct listing *l = arg;
+    struct buf *out = &l->w->blob;
+
+    (void)class_id;
+    l->work += KEY_WORK;
+    if (r->tombstone || !key_matches(l, r->key) || !key_is_served(l->w, r->key)) {
+        return;
+    }
+    l->count++;
+    if (l->step->action != WALK_LIST) {
+        return;
+    }
+    if (out->len + 1 + r->key.len > WALK_CODEC_RESULT_HEAD + WALK_CODEC_KEYS_MAX) {
+        l->is_full = true;
+        return;
+    }
+    out->ptr[out->len] = (char)r->key.len;
+    memcpy(out->ptr + out->len + 1, r->key.ptr, r->key.len);
+    out->len += 1 + r->key.len;
+}
+
+/* Visits whole buckets. A bucket is left to the next step if its keys do not fit. */
+static enum walk_status
+step_list(struct worker *w, const struct walk_step *step, struct walk_result *ret)
+{
+    unsigned kinds = (w->unverified ? STORE_ANY : STORE_VERIFIED) | STORE_NO_VALUES;
+    struct listing l = { .w = w, .step = step };
+    bool is_done = false;
+
+    while (!is_done && l.work < STEP_WORK &&
+           (step->action != WALK_LIST || l.count < step->wanted)) {
+        uint64_t cursor = ret->cursor;
+        size_t len = w->blob.len;
+
+        is_done = store_scan_kinds(w->ctx, &cursor, 1, kinds, listing_add, &l);
+        if (l.is_full) {
+            w->blob.len = len;
+            return ret->count > 0 ? WALK_MORE : WALK_NO_MEMORY;
+        }
+        l.work += BUCKET_WORK;
+        ret->cursor = cursor;
+        ret->count = l.count;
+    }
+    return is_done ? WALK_DONE : WALK_MORE;
+}
+
+/* Returns why the node does not take the step, or WALK_MORE if it does. */
+static enum walk_status
+step_admit(const struct worker *w, const struct walk_step *step)
+{
+    const struct settings *s = w->node->settings;
+    bool reads = step->action <= WALK_COUNT;
+
+    if (step->action != WALK_LIST && !s->admin.flush_enabled) {
+        return WALK_NO_FLUSHES;
+    }
+    if ((step->action == WALK_LIST || step->is_dry_run) && !s->admin.dump_enabled) {
+        return WALK_NO_DUMPS;
+    }
+    if (!reads && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
+        return WALK_READ_ONLY;
+    }
+    /* Only a node that serves has to agree on the ring. That proves that the sender knows it. */
+    if (w->view && (reads || view_is_serving(w->view)) && step->ring != w->view->ring_digest) {
+        return WALK_LATER;
+    }
+    return reads && (worker_is_blocked(w) || (w->observed & WORKER_RECOVERING)) ? WALK_LATER
+                                                                                : WALK_MORE;
+}
+
+static enum walk_status
+step_execute(struct worker *w, const struct walk_step *step, struct walk_result *ret)
+{
+    if (step->action <= WALK_COUNT) {
+        return step_list(w, step, ret);
+    }
+    if (step->action == WALK_SWEEP) {
+        return store_remove_dead(w->ctx, &ret->cursor, SWEEP_BUCKETS) ? WALK_DONE : WALK_MORE;
+    }
+    if (step->version > store_version_limit(w->ctx)) {
+        return WALK_CLOCK;
+    }
+    if (step->action == WALK_STAMP) {
+        ret->version = store_flush_stamp(w->ctx, 0);
+        return store_has_room_for_prefix(w->node->store, step->text) ? WALK_DONE : WALK_NO_RULES;
+    }
+    struct removal_note note = store_prefix_note(step->text, step->version);
+
+    prefix_sync_apply(w, &note);
+    return WALK_DONE;
+}
+
+struct walk_result
+walk_step_run(struct worker *w, const struct walk_step *step)
+{
+    struct walk_result result = { .status = step_admit(w, step), .cursor = step->cursor };
+
+    w->blob.len = 0;
+    if (!buf_reserve(&w->blob, WALK_CODEC_RESULT_HEAD + WALK_CODEC_KEYS_MAX)) {
+        return (struct walk_result){ .status = WALK_NO_MEMORY };
+    }
+    w->blob.len = WALK_CODEC_RESULT_HEAD;
+    if (result.status == WALK_MORE) {
+        result.status = step_execute(w, step, &result);
+    }
+    result.percent = (uint8_t)store_scan_percent(w->node->store, result.cursor);
+    result.keys = slice_from(slice_of(w->blob.ptr, w->blob.len), WALK_CODEC_RESULT_HEAD);
+    return result;
+}

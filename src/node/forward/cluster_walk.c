@@ -1,0 +1,333 @@
+#include "node/forward/cluster_walk.h"
+#include "base/hash.h"
+#include "node/command/key_walk.h"
+#include "node/command/walk_step.h"
+#include "node/forward/admit.h"
+
+/* For which steps may fail, on top of peer_timeout. A failover takes up to 6 s. */
+#define PATIENCE      (7 * USEC_PER_SEC)
+#define RESTARTS_MAX  32u  /* of one command */
+#define PAGE_STEPS    16u  /* after which a page ends, even with few keys, */
+#define KEYS_PER_STEP 128u /* ... and one more step for so many wanted keys */
+
+static const enum reply_code status_errors[WALK_STATUSES] = {
+    [WALK_NO_DUMPS] = RPL_WALK_REFUSED, [WALK_NO_FLUSHES] = RPL_PREFIX_REFUSED,
+    [WALK_NO_RULES] = RPL_PREFIX_LIMIT, [WALK_CLOCK] = RPL_PREFIX_CLOCK,
+    [WALK_READ_ONLY] = RPL_READ_ONLY,   [WALK_NO_MEMORY] = RPL_WALK_TOO_LARGE,
+};
+
+/* -- the nodes --------------------------------------------------------------------------------- */
+
+/* True if the walk has a position for the node. That depends on the ring alone. */
+static bool
+node_is_visited(const struct view_node *n)
+{
+    return n->in_ring || n->in_next;
+}
+
+/* True if the node has no part in the action. */
+static bool
+node_is_skipped(const struct view_node *n, enum walk_action action)
+{
+    if (n->serving) {
+        return false;
+    }
+    /* As for flush_all: a dead node may return with its old data, unless it must resync. */
+    return action <= WALK_COUNT || n->state == MEMBER_LEFT ||
+           (n->state == MEMBER_DEAD &&
+            (!n->in_ring || n->place == RING_SYNCING || n->place == RING_REPLACED));
+}
+
+/* Returns the index in the view of the n-th node of the walk. */
+static uint16_t
+node_at(const struct view *v, uint32_t n)
+{
+    uint16_t i = 0;
+
+    while (!node_is_visited(&v->node[i]) || n-- > 0) {
+        i++;
+    }
+    return i;
+}
+
+/* True if a member is of a release without walks. An unknown dead member has no features. */
+static bool
+view_has_old_node(const struct view *v)
+{
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+        bool counts = n->state < MEMBER_DEAD || (node_is_visited(n) && n->info.features != 0);
+
+        if (view_is_member(v, i) && counts && (n->info.features & CLUSTER_WALKS) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the digest of the layout, which is not 0, and counts the nodes to visit. */
+static uint64_t
+layout_of(const struct worker *w, uint32_t *ret_nodes)
+{
+    const struct view *v = w->view;
+    uint64_t parts[2] = { v ? v->ring_digest : 0, v ? 0 : (uint64_t)w->node->facts.start };
+
+    *ret_nodes = v ? 0 : 1;
+    for (uint16_t i = 0; v && i < v->count; i++) {
+        *ret_nodes += node_is_visited(&v->node[i]);
+        parts[1] += v->node[i].serving ? v->node[i].info.nonce : 0;
+    }
+    return hash_bytes(parts, sizeof parts) | 1;
+}
+
+/* True if the ring gives the action a meaning. Otherwise keys would be left out silently. */
+static bool
+view_is_usable(const struct view *v, enum walk_action action)
+{
+    bool serves = false;
+
+    for (uint16_t i = 0; i < v->count && !serves; i++) {
+        serves = v->node[i].serving;
+    }
+    if (action == WALK_LIST) {
+        return serves && (!v->orphans || v->fallback);
+    }
+    return serves && !v->minority;
+}
+
+/* -- the course -------------------------------------------------------------------------------- */
+
+static void
+patience_renew(const struct client *d)
+{
+    const struct worker *w = d->worker;
+
+    d->walk->patient_until =
+        w->now + PATIENCE + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+}
+
+/* Begins the walk, or starts its action again after a change of the layout. Returns an error, or
+ * RPL_OK. */
+static enum reply_code
+layout_follow(struct client *d)
+{
+    const struct view *v = d->worker->view;
+    struct key_walk *walk = d->walk;
+    uint64_t before = walk->layout;
+
+    if (before != 0 && walk->view_number == (v ? v->number : 0)) {
+        return RPL_OK;
+    }
+    walk->view_number = v ? v->number : 0;
+    walk->layout = layout_of(d->worker, &walk->nodes);
+    if (before == 0) {
+        walk->at = walk_codec_read_cursor(walk->from, walk->nodes, walk->layout);
+        patience_renew(d);
+    } else if (walk->layout != before) {
+        walk->at = (struct walk_position){ 0 };
+        walk->percent = 0;
+        walk->count = walk->action == WALK_COUNT ? 0 : walk->count;
+        walk->restarts++;
+    }
+    if (v && view_has_old_node(v)) {
+        return RPL_WALK_OLD_NODE;
+    }
+    return walk->restarts > RESTARTS_MAX ? RPL_WALK_INCOMPLETE : RPL_OK;
+}
+
+static void
+node_leave(struct key_walk *walk)
+{
+    walk->at = (struct walk_position){ .node = walk->at.node + 1 };
+    walk->percent = 0;
+}
+
+/* Moves on after a step, and leaves its outcome in walk->status. */
+static void
+result_take(struct client *d, const struct walk_result *result)
+{
+    struct key_walk *walk = d->walk;
+
+    walk->status = result->status;
+    if (result->status > WALK_DONE) {
+        return;
+    }
+    if (walk->action == WALK_LIST && !key_walk_add(d, result->keys)) {
+        walk->status = WALK_NO_MEMORY;
+    } else if (walk->action == WALK_COUNT) {
+        walk->count += result->count;
+    } else if (walk->action == WALK_STAMP && result->version > walk->version) {
+        walk->version = result->version;
+    }
+    walk->steps++;
+    walk->at.cursor = result->cursor;
+    walk->percent = result->percent;
+    if (result->status == WALK_DONE) {
+        node_leave(walk);
+    }
+    patience_renew(d);
+}
+
+void
+cluster_walk_on_reply(struct client *d, struct slice reply)
+{
+    struct walk_result result;
+
+    if (walk_codec_read_result(reply, &result)) {
+        result_take(d, &result);
+    }
+}
+
+/* Ends the walk, or blocks the client for another attempt, unless the last step has succeeded. */
+static bool
+status_is_good(struct client *d)
+{
+    struct key_walk *walk = d->walk;
+
+    if (walk->status <= WALK_DONE) {
+        return true;
+    }
+    if (walk->status != WALK_LATER) {
+        key_walk_fail(d, status_errors[walk->status]);
+    } else if (!d->worker->peers || d->worker->now >= walk->patient_until) {
+        key_walk_fail(d, RPL_WALK_INCOMPLETE);
+    } else {
+        peers_hold(d->worker->peers, d);
+    }
+    return false;
+}
+
+/* Sends the reply if the command has all it needs, and returns true then. */
+static bool
+walk_may_end(struct client *d)
+{
+    struct key_walk *walk = d->walk;
+
+    if (walk->at.node == walk->nodes && walk->kind == KEY_WALK_DELETE &&
+        walk->action != WALK_SWEEP) {
+        walk->action++;
+        walk->at.node = 0;
+    }
+    if (walk->at.node == walk->nodes) {
+        key_walk_succeed(d, 0);
+        return true;
+    }
+    if (walk->kind == KEY_WALK_PAGE &&
+        (walk->count >= walk->wanted || walk->steps >= PAGE_STEPS + walk->wanted / KEYS_PER_STEP)) {
+        key_walk_succeed(d, walk_codec_write_cursor(walk->at, walk->nodes, walk->layout));
+        return true;
+    }
+    return false;
+}
+
+/* -- steps ------------------------------------------------------------------------------------- */
+
+static struct walk_step
+step_next(const struct client *d)
+{
+    const struct key_walk *walk = d->walk;
+
+    return (struct walk_step){
+        .action = walk->action,
+        .is_dry_run = walk->kind == KEY_WALK_DRY_RUN,
+        .wanted = walk->kind == KEY_WALK_PAGE ? walk->wanted - (uint32_t)walk->count : UINT32_MAX,
+        .ring = d->worker->view ? d->worker->view->ring_digest : 0,
+        .cursor = walk->at.cursor,
+        .version = walk->version,
+        .text = slice_of(walk->text, walk->text_len),
+    };
+}
+
+/* Returns false if the link cannot take the step now. */
+static bool
+step_send(struct client *d, struct link *l)
+{
+    struct walk_step step = step_next(d);
+    char value[WALK_CODEC_STEP_MAX];
+    struct command c = { .op = OP_WALK_STEP,
+                         .protocol = PROTO_TEXT,
+                         .has_value = true,
+                         .value_len = (uint32_t)walk_codec_write_step(&step, value) };
+    char *room;
+
+    if (!l || !link_allow(l, d->worker->now)) {
+        return false;
+    }
+    link_finish(l);
+    room = link_room(l, d, PEER_COMMAND_MAX + c.value_len, d->worker->now);
+    if (!room) {
+        return false;
+    }
+    size_t len = peer_write_command(&c, PEER_VALUE_HERE, room);
+
+    memcpy(room + len, value, c.value_len);
+    link_add(l, len + c.value_len, NULL)->kind = REQUEST_FLUSH;
+    memset(l->recent, 0, sizeof l->recent); /* later gets must not share an earlier reply */
+    link_finish(l);
+    return true;
+}
+
+static void
+step_run_here(struct client *d)
+{
+    struct walk_step step = step_next(d);
+
+    if (step.action == WALK_APPLY && d->worker->node->wal && !wal_wait_admit(d, NULL)) {
+        return; /* the log has no room yet */
+    }
+    struct walk_result result = walk_step_run(d->worker, &step);
+
+    result_take(d, &result);
+    (void)status_is_good(d);
+}
+
+static void
+step_take(struct client *d)
+{
+    const struct view *v = d->worker->view;
+    struct key_walk *walk = d->walk;
+    uint16_t target = v ? node_at(v, walk->at.node) : 0;
+
+    if (v && node_is_skipped(&v->node[target], walk->action)) {
+        node_leave(walk);
+    } else if (!v || target == v->self) {
+        step_run_here(d);
+    } else if (step_send(d, peers_at(d->worker->peers, target))) {
+        walk->is_sent = true;
+        blocked_begin(d, BLOCKED_REPLIES);
+    } else {
+        (void)status_is_good(d);
+    }
+}
+
+void
+cluster_walk_step(struct client *d)
+{
+    const struct view *v = d->worker->view;
+    struct key_walk *walk = d->walk;
+    bool was_sent = walk->is_sent;
+    enum reply_code error;
+
+    if (admit_waits_for_replies(d)) { /* the client's earlier commands come first */
+        return;
+    }
+    walk->is_sent = false;
+    if (was_sent && !status_is_good(d)) {
+        return;
+    }
+    error = layout_follow(d);
+    if (error != RPL_OK) {
+        key_walk_fail(d, error);
+        return;
+    }
+    key_walk_show_progress(d);
+    walk->status = WALK_LATER; /* until a result says otherwise */
+    if (d->closing) {
+        return;
+    }
+    if (v && !view_is_usable(v, walk->action)) {
+        (void)status_is_good(d);
+    } else if (!walk_may_end(d)) {
+        step_take(d);
+    }
+}

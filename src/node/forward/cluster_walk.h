@@ -1,0 +1,29 @@
+/*
+ * cluster_walk.h - takes a client's walk over all keys (node/command/key_walk.h) from node to node.
+ *
+ * The client's node sends one short step at a time (node/command/walk_step.h) to the nodes of the
+ * ring, in the order of their ids. Each lists the keys that it is the primary of, by the cursor of
+ * its hash table. So a position is a node and a cursor, and the other nodes keep nothing. A
+ * standalone node takes all steps itself.
+ *
+ * A position is valid for one layout: the ring, and the processes that serve in it. The walk starts
+ * again if that changes, because keys may have moved to a node that it has passed. A step that
+ * fails is repeated until a failover changes the ring. Without one, the command fails.
+ *
+ * A deletion walks four times. It counts the keys, collects a version above the writes of all
+ * nodes, gives each node the rule of that version (store/prefix_rules.h), and frees the memory.
+ * The version is fixed before any node applies it, so a late step deletes no later write. Only
+ * nodes that must resync before they serve are skipped.
+ *
+ * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c and in the
+ * simulator.
+ */
+#pragma once
+#include "base/slice.h"
+
+struct client;
+
+/* Takes the next step of the client's walk. That may block the client, or end the walk. */
+void cluster_walk_step(struct client *d);
+/* Takes another node's reply to a step; it is empty if the node has not executed the step. */
+void cluster_walk_on_reply(struct client *d, struct slice reply);

@@ -1,0 +1,122 @@
+#include "proto/walk_codec.h"
+#include "base/hash.h"
+#include "types/record.h"
+
+#include <assert.h>
+
+#define STEP_HEAD       (WALK_CODEC_STEP_MAX - PATTERN_MAX)
+#define CHECK_BITS      20
+#define GENERATION_BITS (WALK_CODEC_CURSOR_BITS - WALK_CODEC_BUCKET_BITS)
+#define MASK(bits)      ((UINT64_C(1) << (bits)) - 1)
+
+size_t
+walk_codec_write_step(const struct walk_step *step, char out[WALK_CODEC_STEP_MAX])
+{
+    assert(step->text.len <= PATTERN_MAX);
+    out[0] = (char)step->action;
+    out[1] = (char)step->is_dry_run;
+    memcpy(out + 2, &step->wanted, 4);
+    memcpy(out + 6, &step->ring, 8);
+    memcpy(out + 14, &step->cursor, 8);
+    memcpy(out + 22, &step->version, 8);
+    if (step->text.len > 0) {
+        memcpy(out + STEP_HEAD, step->text.ptr, step->text.len);
+    }
+    return STEP_HEAD + step->text.len;
+}
+
+bool
+walk_codec_read_step(struct slice in, struct walk_step *ret)
+{
+    if (in.len < STEP_HEAD || in.len > WALK_CODEC_STEP_MAX || (uint8_t)in.ptr[0] >= WALK_ACTIONS) {
+        return false;
+    }
+    ret->action = (enum walk_action)in.ptr[0];
+    ret->is_dry_run = in.ptr[1] != 0;
+    memcpy(&ret->wanted, in.ptr + 2, 4);
+    memcpy(&ret->ring, in.ptr + 6, 8);
+    memcpy(&ret->cursor, in.ptr + 14, 8);
+    memcpy(&ret->version, in.ptr + 22, 8);
+    ret->text = slice_from(in, STEP_HEAD);
+    return ret->cursor <= MASK(WALK_CODEC_CURSOR_BITS) && ret->version <= RECORD_VERSION_MAX &&
+           (ret->action == WALK_LIST || (ret->text.len > 0 && ret->text.len <= KEY_MAX));
+}
+
+void
+walk_codec_write_result(const struct walk_result *result, char out[WALK_CODEC_RESULT_HEAD])
+{
+    out[0] = (char)result->status;
+    out[1] = (char)result->percent;
+    memcpy(out + 2, &result->count, 4);
+    memcpy(out + 6, &result->cursor, 8);
+    memcpy(out + 14, &result->version, 8);
+}
+
+bool
+walk_codec_next_key(struct slice *keys, struct slice *ret)
+{
+    size_t len = keys->len > 0 ? (uint8_t)keys->ptr[0] : 0;
+
+    if (len == 0 || len > KEY_MAX || len >= keys->len) {
+        return false;
+    }
+    *ret = slice_of(keys->ptr + 1, len);
+    *keys = slice_from(*keys, 1 + len);
+    return true;
+}
+
+bool
+walk_codec_read_result(struct slice in, struct walk_result *ret)
+{
+    struct slice rest, key;
+
+    if (in.len < WALK_CODEC_RESULT_HEAD || (uint8_t)in.ptr[0] >= WALK_STATUSES) {
+        return false;
+    }
+    ret->status = (enum walk_status)in.ptr[0];
+    ret->percent = (uint8_t)in.ptr[1];
+    memcpy(&ret->count, in.ptr + 2, 4);
+    memcpy(&ret->cursor, in.ptr + 6, 8);
+    memcpy(&ret->version, in.ptr + 14, 8);
+    ret->keys = rest = slice_from(in, WALK_CODEC_RESULT_HEAD);
+    while (walk_codec_next_key(&rest, &key)) {
+    }
+    return rest.len == 0 && ret->percent <= 100 && ret->cursor <= MASK(WALK_CODEC_CURSOR_BITS) &&
+           ret->version <= RECORD_VERSION_MAX;
+}
+
+/* -- cursors for clients ----------------------------------------------------------------------- */
+
+/* Never 0, which ends a walk. */
+static uint64_t
+number_check(uint64_t number, uint64_t layout)
+{
+    uint64_t both[2] = { number, layout };
+
+    return hash_bytes(both, sizeof both) % MASK(CHECK_BITS) + 1;
+}
+
+uint64_t
+walk_codec_write_cursor(struct walk_position at, uint32_t nodes, uint64_t layout)
+{
+    /* The bucket is the highest digit, so that the cursor is only as long as the tables need. */
+    uint64_t place = (at.cursor & MASK(WALK_CODEC_BUCKET_BITS)) * nodes + at.node;
+    uint64_t number = place << GENERATION_BITS | at.cursor >> WALK_CODEC_BUCKET_BITS;
+
+    return number << CHECK_BITS | number_check(number, layout);
+}
+
+struct walk_position
+walk_codec_read_cursor(uint64_t cursor, uint32_t nodes, uint64_t layout)
+{
+    uint64_t number = cursor >> CHECK_BITS, place = number >> GENERATION_BITS;
+
+    if (nodes == 0 || (cursor & MASK(CHECK_BITS)) != number_check(number, layout) ||
+        place / nodes > MASK(WALK_CODEC_BUCKET_BITS)) {
+        return (struct walk_position){ 0 };
+    }
+    return (struct walk_position){
+        .node = (uint32_t)(place % nodes),
+        .cursor = (number & MASK(GENERATION_BITS)) << WALK_CODEC_BUCKET_BITS | place / nodes,
+    };
+}

@@ -1,0 +1,96 @@
+/*
+ * walk_codec.h - encodes and decodes a step of the walk over a cluster's keys, and its result.
+ *
+ * A step is the value of the command WALK_STEP between nodes, and the result is its reply
+ * (node/forward/cluster_walk.h). The cursor that clients of SCAN see is encoded here too. Numbers
+ * are little-endian:
+ *
+ *     step:    action u8 . is_dry_run u8 . wanted u32 . ring u64 . cursor u64 . version u64 . text
+ *     result:  status u8 . percent u8 . count u32 . cursor u64 . version u64 . keys
+ *     key:     length u8 . bytes
+ *
+ * No allocation; the parsers check lengths first. Tested in t/unit/proto/walk_codec.c and
+ * t/fuzz/walk.c.
+ */
+#pragma once
+#include "base/slice.h"
+#include "types/limits.h"
+#include <stdbool.h>
+#include <stdint.h>
+
+#define WALK_CODEC_STEP_MAX    (30u + PATTERN_MAX) /* bytes */
+#define WALK_CODEC_RESULT_HEAD 22u                 /* bytes before the keys */
+#define WALK_CODEC_KEYS_MAX    (19u << 10) /* bytes; they fit a frame behind any other replies */
+/* A store's cursor has the number of a bucket in its low bits, and a generation above them. */
+#define WALK_CODEC_BUCKET_BITS 30
+#define WALK_CODEC_CURSOR_BITS 34
+
+/* The numbers are part of the cluster protocol. A deletion takes the last four in order. */
+enum walk_action {
+    WALK_LIST,  /* return the keys that the node is the primary of, and that match the pattern */
+    WALK_COUNT, /* count those that have the prefix */
+    WALK_STAMP, /* return a version above all writes so far */
+    WALK_APPLY, /* delete the keys with the prefix up to the version */
+    WALK_SWEEP, /* free their memory */
+    WALK_ACTIONS
+};
+
+struct walk_step {
+    enum walk_action action;
+    bool is_dry_run;
+    uint32_t wanted; /* LIST: so many keys are enough */
+    uint64_t ring;   /* the sender's ring digest */
+    uint64_t cursor; /* in the node's store */
+    uint64_t version;
+    struct slice text; /* LIST: the pattern; else the prefix, 1 to KEY_MAX bytes */
+};
+
+/* Likewise. */
+enum walk_status {
+    WALK_MORE,  /* continue on this node */
+    WALK_DONE,  /* continue on the next node */
+    WALK_LATER, /* the node has another ring, or does not serve yet */
+    WALK_NO_DUMPS,
+    WALK_NO_FLUSHES,
+    WALK_NO_RULES,  /* it remembers too many deletions */
+    WALK_CLOCK,     /* the version is too far ahead of its clock */
+    WALK_READ_ONLY, /* its disk has failed */
+    WALK_NO_MEMORY,
+    WALK_STATUSES
+};
+
+struct walk_result {
+    enum walk_status status;
+    uint8_t percent; /* of the node's table that is behind the cursor */
+    uint32_t count;  /* of keys */
+    uint64_t cursor;
+    uint64_t version;
+    struct slice keys;
+};
+
+/* Returns the length. */
+size_t walk_codec_write_step(const struct walk_step *step, char out[WALK_CODEC_STEP_MAX]);
+/* Returns false if it is malformed. *ret points into in. */
+bool walk_codec_read_step(struct slice in, struct walk_step *ret);
+/* The keys are not written; they follow. */
+void walk_codec_write_result(const struct walk_result *result, char out[WALK_CODEC_RESULT_HEAD]);
+/* Returns false if it is malformed. *ret points into in. */
+bool walk_codec_read_result(struct slice in, struct walk_result *ret);
+/* Takes the first key off the keys of a result. Returns false at their end. */
+bool walk_codec_next_key(struct slice *keys, struct slice *ret);
+
+/* A position in the walk over so many nodes. */
+struct walk_position {
+    uint32_t node;
+    uint64_t cursor; /* in its store */
+};
+
+/*
+ * Returns the position as a cursor for a client, which is not 0. It has 20 bits that check it
+ * against the layout, a digest of all that gives the position its meaning. The cursor is below 2^53
+ * while nodes times buckets are below 2^29, which is about five billion keys. JavaScript can then
+ * hold it in a number.
+ */
+uint64_t walk_codec_write_cursor(struct walk_position at, uint32_t nodes, uint64_t layout);
+/* Returns the start of the walk if the cursor is 0, or not one of this layout. */
+struct walk_position walk_codec_read_cursor(uint64_t cursor, uint32_t nodes, uint64_t layout);

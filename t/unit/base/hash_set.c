@@ -1,0 +1,25 @@
+#include "base/hash_set.h"
+#include "base/hash.h"
+
+#include <criterion/criterion.h>
+
+#define COUNT 50000u
+
+Test(hash_set, each_hash_is_added_once_while_the_tables_grow)
+{
+    static struct hash_set set;
+
+    for (unsigned round = 0; round < 2; round++) {
+        enum hash_set_result want = round == 0 ? HASH_SET_ADDED : HASH_SET_PRESENT;
+        unsigned right = 0;
+
+        for (uint64_t i = 0; i < COUNT; i++) {
+            right += hash_set_add(&set, i == 0 ? 0 : hash_bytes(&i, sizeof i)) == want;
+        }
+        cr_expect_eq(right, COUNT, "round %u", round);
+    }
+    cr_expect(set.bytes >= COUNT * 8 && set.bytes <= COUNT * 22);
+    hash_set_fini(&set);
+    cr_expect_eq(hash_set_add(&set, 0), HASH_SET_ADDED);
+    hash_set_fini(&set);
+}
