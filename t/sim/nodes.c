@@ -18,9 +18,9 @@
  *
  * usage: nodes [--seed N] [--seeds N] [--nodes N] [--users N] [--keys N] [--until SECONDS]
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
- *              [--returns] [--links] [--slow] [--gateways] [--flash] [--plant WORD] [--plan]
- *              [--trace] [--watch KEY] [--crowd N] [--shrink | --hunt [--mixed] | --seconds N |
- *              --failover | --full | --planted [--page FILE]]
+ *              [--returns] [--links] [--slow] [--gateways] [--flash] [--prefixes] [--plant WORD]
+ *              [--plan] [--trace] [--watch KEY] [--crowd N] [--shrink | --hunt [--mixed] |
+ *              --seconds N | --failover | --full | --planted [--page FILE]]
  *
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
  * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
@@ -29,6 +29,7 @@
  * --gateways adds a gateway to each machine (gateway_run.c). --crowd compares a failover beside N
  * gateways with one without (gateway_crowd.h); so does the default, with 40.
  * --flash gives each node a flash file (flash_plan.c); the default ends with 5 s of such seeds.
+ * --prefixes lets clients delete by prefix, unless there is --quorum, --links, --slow or --flash.
  * --seconds runs seeds for that long, in the modes that the default gives them; so does --mixed.
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
@@ -198,6 +199,7 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
             one.slow = strstr(line, " --slow") != NULL;
             one.gateways = strstr(line, " --gateways") != NULL;
             one.flash = strstr(line, " --flash") != NULL;
+            one.prefixes = strstr(line, " --prefixes") != NULL;
             one.basic = strstr(line, " --basic") != NULL;
             (void)run_options_run(&one, strtoull(line, NULL, 10), figures);
             count++;
@@ -331,11 +333,11 @@ option_flag(struct run_options *w, struct task *t, const char *name)
                                          "--quorum", "--shrink", "--hunt",  "--planted",
                                          "--failover", "--upgrade", "--basic", "--returns",
                                          "--full", "--links", "--slow", "--gateways", "--flash",
-                                         "--mixed" };
+                                         "--mixed", "--prefixes" };
     bool *const flags[] = { &w->plan, &w->trace, &w->fixed, &w->cuts,
                             &w->quorum, &t->shrink, &t->hunt, &t->planted, &t->failover,
                             &w->upgrade, &w->basic, &w->returns, &t->full, &w->links, &w->slow,
-                            &w->gateways, &w->flash, &w->mixed };
+                            &w->gateways, &w->flash, &w->mixed, &w->prefixes };
 
     for (unsigned i = 0; i < sizeof flags / sizeof *flags; i++) {
         if (strcmp(name, names[i]) == 0) {

@@ -1,6 +1,7 @@
 /*
  * convergence.c - checks that nodes reply in time, agree on the ring and converge after faults.
  */
+#include "flush_floor.h"
 #include "cluster/view_quorum.h"
 #include "history_check.h"
 #include "membership/membership.h"
@@ -18,6 +19,7 @@
 #define SETTLE_MIN (2 * USEC_PER_SEC) /* after a partition, until the nodes have noticed */
 /* Longest reply time of a healthy host. A multiget can wait for peer_timeout several times. */
 #define ANSWER_MAX (4 * USEC_PER_SEC)
+#define WALK_PATIENCE (16 * USEC_PER_SEC) /* a delete_prefix may wait for two failovers */
 #define FLUSH_TRIPS 4 /* most rounds of a flush_all, each like a forwarded command */
 
 /* -- the ring ---------------------------------------------------------------------------------- */
@@ -369,6 +371,7 @@ run_on_look(void *arg)
         look_at_stop(r, &r->host[i]);
     }
     patience *= r->plan.flushes ? FLUSH_TRIPS : 1;
+    patience += r->plan.prefixes ? WALK_PATIENCE : 0;
     for (unsigned i = 0; r->talking && i < r->plan.users; i++) {
         usec_t since = user_waits_since(&r->user[i]);
 
@@ -576,11 +579,8 @@ copy_newest(struct run *r, struct slice name)
 static bool
 copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t version)
 {
-    uint64_t floor, later;
-    uint32_t at;
-
-    store_flush_state(r->host[host].node->store, &floor, &at, &later);
-    return version <= floor && history_check_may_be_flushed(&r->history, key);
+    return version <= flush_floor_of_store(r->host[host].node->store, key) &&
+           history_check_may_be_flushed(&r->history, key);
 }
 
 void

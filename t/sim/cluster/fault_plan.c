@@ -249,7 +249,8 @@ plan_print(const struct plan *p, FILE *out)
         p->replicas, level_word[p->level], p->disks ? ", disks" : "",
         p->outage ? ", an outage" : "", p->halt ? ", full restart" : "",
         p->weights ? ", weights" : "", p->loud ? ", loud" : "",
-        p->forgets ? ", dead nodes are removed" : "", p->flushes ? ", flush_all" : "",
+        p->forgets ? ", dead nodes are removed" : "",
+        p->prefixes ? ", delete_prefix" : p->flushes ? ", flush_all" : "",
         p->small_memory ? ", small memory" : "", p->clocks ? ", clocks" : "",
         p->slow_users ? ", slow clients" : "", p->hanging_users ? ", clients disconnect" : "",
         p->large, (double)p->until / 1e6);

@@ -78,6 +78,7 @@ struct plan {
     bool small_memory; /* values are evicted */
     bool clocks;       /* each node has its own clock offset and drift */
     bool flushes;      /* clients send flush_all occasionally */
+    bool prefixes;     /* ... or rather delete_prefix */
     bool slow_users, hanging_users;
     unsigned placement;     /* enum ring_placement */
     unsigned replicas;      /* replicas per key, at most */

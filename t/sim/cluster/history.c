@@ -27,6 +27,15 @@ history_fini(struct history *h)
     partition_check_fini(h);
 }
 
+bool
+history_flush_covers(const struct operation *f, unsigned key)
+{
+    while (key > f->prefix) {
+        key /= 10;
+    }
+    return key == f->prefix;
+}
+
 uint32_t
 history_begin(struct history *h, const struct operation *op)
 {

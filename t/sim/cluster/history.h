@@ -47,6 +47,7 @@ struct operation {
     enum req_kind kind;
     enum done done;
     unsigned key, user;
+    unsigned prefix; /* flush: 0 for flush_all, else delete_prefix of the name of this key */
     unsigned host; /* the node that the client is connected to */
     usec_t began, ended;
     usec_t failed_at;        /* of an error reply; 0: none */
@@ -141,6 +142,9 @@ uint32_t history_begin(struct history *h, const struct operation *op);
 void history_held(struct history *h, uint64_t request, uint64_t version, unsigned host,
                   uint8_t run);
 void history_end(struct history *h, uint32_t number, enum done done);
+
+/* True if the flush_all or delete_prefix f applies to the key. */
+bool history_flush_covers(const struct operation *f, unsigned key);
 
 /* Records that a node lost its data. */
 void history_lose(struct history *h, unsigned host);

@@ -20,7 +20,7 @@ history_check_print(const struct history *h, unsigned key)
     for (uint32_t i = 1; i < h->count; i++) {
         const struct operation *o = &h->op[i];
 
-        if (o->key == key || o->kind == REQ_FLUSH) {
+        if (o->key == key || (o->kind == REQ_FLUSH && history_flush_covers(o, key))) {
             fprintf(stderr, "  %6u %-8s %-10s by client %2u at node %u, %.6f to %.6f", i,
                     kind_word[o->kind], done_word[o->done], o->user, o->host,
                     (double)o->began / 1e6,
@@ -35,6 +35,9 @@ history_check_print(const struct history *h, unsigned key)
             }
             if (o->done == DONE_OK && o->got.exists) {
                 fprintf(stderr, ", got %" PRIu64 " (newest %u)", o->got.value, o->newest);
+            }
+            if (o->prefix > 0) {
+                fprintf(stderr, ", prefix k%u", o->prefix);
             }
             if (o->ttl > 0) {
                 fprintf(stderr, ", ttl %u", o->ttl);
@@ -61,7 +64,8 @@ history_check_may_be_flushed(const struct history *h, unsigned key)
     for (uint32_t i = 1; i < h->count; i++) {
         const struct operation *f = &h->op[i];
 
-        if (f->kind == REQ_FLUSH && f->ended > last->began - VERDICT_FLUSH_BLUR &&
+        if (f->kind == REQ_FLUSH && history_flush_covers(f, key) &&
+            f->ended > last->began - VERDICT_FLUSH_BLUR &&
             (f->done != DONE_OK || f->began - VERDICT_FLUSH_BLUR < last->ended)) {
             return true;
         }
@@ -84,7 +88,7 @@ read_is_flushed(const struct history *h, const struct operation *r)
 
         blur += partition_log_were_apart(&h->sides, w->began, f->ended) ? h->skew : 0;
         if (f->done == DONE_OK && w->ended < f->began - blur && f->ended < r->began &&
-            !partition_check_may_lack(h, r, f)) {
+            history_flush_covers(f, r->key) && !partition_check_may_lack(h, r, f)) {
             return i;
         }
     }
@@ -102,10 +106,10 @@ check_flush(struct history *h, uint32_t number)
     }
     f = &h->op[by];
     history_check_print(h, r->key);
-    sim_fail(
-        h->world,
-        "key %u: operation %u reads the value of %u, written before flush_all %u (%.6f to %.6f)",
-        r->key, number, r->newest, by, (double)f->began / 1e6, (double)f->ended / 1e6);
+    sim_fail(h->world,
+             "key %u: operation %u reads the value of %u, written before %s %u (%.6f to %.6f)",
+             r->key, number, r->newest, f->prefix > 0 ? "delete_prefix" : "flush_all", by,
+             (double)f->began / 1e6, (double)f->ended / 1e6);
 }
 
 /* -- all invariants ---------------------------------------------------------------------------- */

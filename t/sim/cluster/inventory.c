@@ -2,6 +2,7 @@
  * inventory.c - reads from the stores and disks of all nodes which version of each key they have:
  * before and after a process ends, and for the report of a failure.
  */
+#include "flush_floor.h"
 #include "partition_check.h"
 #include "proto/record_codec.h"
 #include "run_impl.h"
@@ -106,23 +107,14 @@ version_served(struct run *r, const struct host *but, unsigned key)
     return oldest == UINT64_MAX ? 0 : oldest;
 }
 
-static uint64_t
-flush_floor(const struct host *h)
-{
-    uint64_t floor, later;
-    uint32_t at;
-
-    store_flush_state(h->node->store, &floor, &at, &later);
-    return floor;
-}
-
 /* A flush_all counts as the node's copy of the records that it removed. */
 static void
 add_flush(const struct holdings *all, const struct host *h, bool from_disk)
 {
-    uint64_t floor = from_disk ? h->disk.flushed : flush_floor(h);
-
     for (unsigned key = 0; key < all->keys; key++) {
+        uint64_t floor = from_disk ? flush_floor_of_disk(&h->disk, key)
+                                   : flush_floor_of_store(h->node->store, key);
+
         all->version[key] = floor > all->version[key] ? floor : all->version[key];
     }
 }
@@ -142,9 +134,9 @@ loss_time(const struct run *r, const struct host *h)
 static bool
 gone_has_flush(const struct run *r, const struct host *h, const struct gone *g)
 {
-    uint64_t floor = flush_floor(h);
+    uint64_t floor = flush_floor_of_store(h->node->store, g->key);
 
-    if (!h->has_disk || floor <= h->disk.flushed) {
+    if (!h->has_disk || floor <= flush_floor_of_disk(&h->disk, g->key)) {
         return false;
     }
     return g->for_now ? g->left == 0 && *key_probe_applied(r, h->index, g->key) != 0

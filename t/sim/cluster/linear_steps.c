@@ -98,7 +98,7 @@ op_may_miss(const struct selection *s, const struct operation *r)
     for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
         const struct operation *f = &h->op[i];
 
-        if (f->began <= r->ended && !flush_is_whole(h, f) &&
+        if (f->began <= r->ended && history_flush_covers(f, s->key) && !flush_is_whole(h, f) &&
             partition_check_flush_end(h, f) >= set_at) {
             return true;
         }
@@ -191,8 +191,9 @@ linear_steps_new(const struct history *h, unsigned key, usec_t until, bool is_st
     }
     for (uint32_t i = h->flush_first; i; i = h->key_next[i]) {
         struct linear_step flush = { i, h->op[i].began, h->op[i].ended, false, false };
+        bool counts = history_flush_covers(&h->op[i], key) && flush_is_whole(h, &h->op[i]);
 
-        for (unsigned round = 0; round < FLUSH_ROUNDS && flush_is_whole(h, &h->op[i]); round++) {
+        for (unsigned round = 0; round < FLUSH_ROUNDS && counts; round++) {
             step_add(&s, &flush);
         }
     }

@@ -2,6 +2,7 @@
 #include "cluster/view.h"
 #include "membership/membership_impl.h"
 #include "node/forward/conditional_read.h"
+#include "node/replication/prefix_sync.h"
 #include "node/replication/replica_apply.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
@@ -38,6 +39,7 @@ static const struct {
     [MUTANT_TRUSTING] = { "trusting", "a returning node does not mark its records unverified" },
     [MUTANT_CONTENT] = { "content", "a resync does not fetch values that the node lacks" },
     [MUTANT_FLOORLESS] = { "floorless", "an eviction leaves no version floor" },
+    [MUTANT_UNRULED] = { "unruled", "a delete_prefix spares the keys of a node that is away" },
     [MUTANT_DROPPED] = { "dropped", "one side drops its records when a partition ends" },
     [MUTANT_LEASELESS] = { "leaseless", "quorum keys need no lease" },
     [MUTANT_FORSAKEN] = { "forsaken", "keys get new owners while all old ones are absent" },
@@ -314,6 +316,28 @@ __wrap_tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
     if (!run_current || run_current->mutant != MUTANT_FLOORLESS) {
         __real_tombstone_gc_note_item(c, it);
     }
+}
+
+__typeof__(prefix_sync_learn) __real_prefix_sync_learn, __wrap_prefix_sync_learn;
+
+void
+__wrap_prefix_sync_learn(struct worker *w, const struct removal_note *note)
+{
+    if (!run_current || run_current->mutant != MUTANT_UNRULED) {
+        __real_prefix_sync_learn(w, note);
+    }
+}
+
+__typeof__(prefix_rules_search) __real_prefix_rules_search, __wrap_prefix_rules_search;
+
+/* The rules end with their sweep. */
+bool
+__wrap_prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t version)
+{
+    bool is_over = run_current && run_current->mutant == MUTANT_UNRULED &&
+                   atomic_load(&rules->swept) == atomic_load(&rules->changes);
+
+    return !is_over && __real_prefix_rules_search(rules, key, version);
 }
 
 __typeof__(peer_write_resync) __real_peer_write_resync, __wrap_peer_write_resync;

@@ -37,6 +37,7 @@ enum mutant {
     MUTANT_TRUSTING,   /* a returning node does not mark its records unverified */
     MUTANT_CONTENT,    /* a resync does not fetch values that the node lacks */
     MUTANT_FLOORLESS,  /* an eviction leaves no version floor */
+    MUTANT_UNRULED,    /* a delete_prefix removes only the keys that running nodes have */
     /* Partitions: plans of plan_draw_cuts(). */
     MUTANT_DROPPED,    /* one side drops its records when a partition ends */
     /* ... changed by plan_make_exact(). */

@@ -250,7 +250,7 @@ op_may_remove(const struct history *h, const struct operation *o, const struct o
         if (o->done != DONE_OK || partition_log_were_apart(&h->sides, o->began, w->ended)) {
             ended = partition_check_flush_end(h, o);
         }
-        return ended >= w->began;
+        return ended >= w->began && history_flush_covers(o, w->key);
     }
     return (o->kind == REQ_DELETE || o->ttl > 0) && (ended > w->began || ops_are_apart(h, o, w));
 }

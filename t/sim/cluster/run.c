@@ -306,6 +306,7 @@ run_talk(struct run *r)
                       (r->plan.level == WRITE_LEVEL_ONE && !r->plan.mixes_levels)),
         .hangs_up = r->plan.hanging_users,
         .flushes = r->plan.flushes,
+        .prefixes = r->plan.prefixes,
         .deletes = !r->plan.keeps_all,
         .silence = r->plan.silence,
     };

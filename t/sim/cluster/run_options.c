@@ -46,6 +46,8 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (w->flash) {
         plan_add_flash(p, seed, is_plain);
     }
+    p->prefixes = w->prefixes && !w->quorum && !w->slow && !w->links && !w->flash;
+    p->flushes = p->flushes || p->prefixes;
     for (unsigned i = 0; i < p->faults; i++) {
         p->fault[i].skip =
             (w->skip >> i & 1) != 0 || (w->fixed && p->fault[i].kind >= FAULT_LEAVE);
@@ -71,6 +73,7 @@ run_options_mix(const struct run_options *w, uint64_t seed)
     one.links = seed % 11 == 0;
     one.slow = seed % 13 == 0;
     one.gateways = seed / 17 % 2 == 0;
+    one.prefixes = seed % 19 < 3;
     return one;
 }
 
@@ -101,6 +104,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->slow, " --slow")
     WORD(w->gateways, " --gateways")
     WORD(w->flash, " --flash")
+    WORD(w->prefixes, " --prefixes")
     WORD(w->basic, " --basic")
     WORD(w->mutant, " --plant %s", mutant_word(w->mutant))
     for (unsigned i = 0; i < FAULTS_MAX; i++) {

@@ -21,6 +21,7 @@ struct run_options {
     bool slow; /* plan_add_slow() */
     bool gateways; /* plan.gateways */
     bool flash; /* plan_add_flash() */
+    bool prefixes; /* plan.prefixes */
     bool mixed; /* each seed of a hunt gets run_options_mix() */
     bool basic; /* without plan_add_load() */
 };

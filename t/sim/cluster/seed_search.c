@@ -34,7 +34,8 @@ mutant_seed(enum mutant p, uint64_t first, unsigned most, char why[RUN_WHY_MAX])
     struct run_options w = {
         .large = UINT32_MAX, .mutant = p, .quiet = true, .cuts = mutant_needs_cuts(p),
         .quorum = p == MUTANT_LEASELESS || p == MUTANT_FORSAKEN, .flash = p >= MUTANT_TARDY,
-        .basic = true
+        .basic = p != MUTANT_UNRULED, .prefixes = p == MUTANT_UNRULED,
+        .returns = p == MUTANT_UNRULED
     };
 
     for (uint64_t seed = first; seed < first + most; seed++) {
@@ -60,6 +61,7 @@ static const unsigned known[MUTANTS] = {
     [MUTANT_TRUSTING] = 52,  [MUTANT_CONTENT] = 5,   [MUTANT_DROPPED] = 1,
     [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11, [MUTANT_FLOORLESS] = 103,
     [MUTANT_OUTDATED] = 3,   [MUTANT_TARDY] = 1,     [MUTANT_UNWRITTEN] = 13,
+    [MUTANT_UNRULED] = 13,
 };
 
 unsigned
@@ -111,6 +113,8 @@ static const char page_text[] = PAGE_HEADING
     "far away. If one node is slow and nothing else fails, it must be demoted once, and at most "
     "5 % of the requests may be late after 20 s, unless a quorum of two needs that node. No other "
     "node may be demoted.\n"
+    "\n"
+    "`--prefixes`, and some seeds, send `delete_prefix` instead of `flush_all`.\n"
     "\n"
     "`make sim-nodes` runs seeds for a fixed time. `t/sim/nodes --seed N --plan` repeats one, and"
     " `--shrink` minimizes a failure.\n"

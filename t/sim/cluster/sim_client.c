@@ -216,7 +216,10 @@ user_ask(struct user *u)
         user_ask_many(u);
         return;
     }
-    if (u->config.flushes && pick(u, 300) == 0) {
+    if (u->config.prefixes && u->speaks != USER_BINARY && pick(u, 200) == 0) {
+        number = op_begin(u, REQ_FLUSH, KEY_ALL);
+        u->history->op[number].prefix = 1 + pick(u, u->config.keys + u->config.quiet_keys);
+    } else if (u->config.flushes && !u->config.prefixes && pick(u, 300) == 0) {
         number = op_begin(u, REQ_FLUSH, KEY_ALL);
     } else {
         number = op_begin(u, kind_pick(u, key), key);

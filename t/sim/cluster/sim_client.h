@@ -46,6 +46,7 @@ struct user_config {
     bool is_strict; /* an error reply fails the run */
     bool is_slow;   /* reads a few bytes at a time */
     bool flushes;   /* sends flush_all occasionally */
+    bool prefixes;  /* ... or rather delete_prefix, unless it speaks binary */
     bool deletes;
     bool hangs_up;  /* disconnects occasionally with requests pending */
     struct silence silence; /* times are relative to its start */

@@ -26,6 +26,13 @@ write_value(const struct operation *o, uint32_t number, struct buf *out)
     out->len += value_write(o, number, out->ptr + out->len);
 }
 
+static bool
+write_flush(const struct operation *o, struct buf *out)
+{
+    return o->prefix > 0 ? buf_printf(out, "delete_prefix k%u\r\n", o->prefix)
+                         : buf_printf(out, "flush_all\r\n");
+}
+
 static void
 write_text(const struct operation *o, uint32_t number, struct buf *out, const char *tail)
 {
@@ -45,7 +52,7 @@ write_text(const struct operation *o, uint32_t number, struct buf *out, const ch
         ok = buf_printf(out, "touch k%u 0%s\r\n", o->key, tail);
         break;
     case REQ_FLUSH:
-        ok = buf_printf(out, "flush_all%s\r\n", tail);
+        ok = write_flush(o, out);
         break;
     case REQ_DELETE:
         ok = buf_printf(out, "delete k%u%s\r\n", o->key, tail);
@@ -85,7 +92,7 @@ write_meta(const struct operation *o, uint32_t number, struct buf *out, const ch
         ok = buf_printf(out, "mg k%u T0 O%u\r\n", o->key, number);
         break;
     case REQ_FLUSH:
-        ok = buf_printf(out, "flush_all\r\n");
+        ok = write_flush(o, out);
         break;
     case REQ_DELETE:
         ok = buf_printf(out, "md k%u O%u\r\n", o->key, number);
@@ -376,7 +383,7 @@ line_done(const struct operation *o, struct slice line, enum done *ret)
     }
     if (o->kind == REQ_FLUSH) {
         *ret = DONE_OK;
-        return slice_is(line, "OK");
+        return o->prefix > 0 ? slice_is(word, "DELETED") : slice_is(line, "OK");
     }
     for (size_t i = 0; i < sizeof table / sizeof *table; i++) {
         if (slice_is(word, table[i].word)) {

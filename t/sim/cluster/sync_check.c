@@ -5,6 +5,7 @@
  * ago, unless it has evicted that key. A write that the primary has lost is left to other checks.
  */
 #include "cluster/view.h"
+#include "flush_floor.h"
 #include "history_check.h"
 #include "node/peer/peers.h"
 #include "node/stats/sync_verdict.h"
@@ -79,10 +80,8 @@ write_may_have_expired(const struct history *h, const struct operation *w)
 static bool
 value_may_lack(struct run *r, struct host *replica, const struct operation *w)
 {
-    uint64_t floor, later;
-    uint32_t at;
+    uint64_t floor = flush_floor_of_store(replica->node->store, w->key);
 
-    store_flush_state(replica->node->store, &floor, &at, &later);
     return w->kind == REQ_DELETE || w->ttl > 0 || w->version <= floor ||
            *key_probe_applied(r, replica->index, w->key) > w->version || /* that has expired */
            write_may_have_expired(&r->history, w) ||
