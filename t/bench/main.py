@@ -10,7 +10,8 @@ the slow rows. Variables of the environment:
     BENCH_PAGE     the page; empty: none      BENCH_DIR      a folder on a disk, for persist, flash and backup
     BENCH_TRACES   a folder of recorded traces; see hits.py
     BENCH_ARGS     options of compression.py; the page is then left alone
-    BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port
+    BENCH_PEERS    command lines of other servers, separated by ";", with {port} for their port,
+                  or {resp_port} if they speak the Redis protocol
     MAGPIED MAGPIEBENCH MEMCACHED NUTCRACKER REDIS    the programs
 """
 
@@ -94,7 +95,7 @@ COMPARISONS = {
     "flash": Comparison([extstore.tables, flash_large.tables], ["flash", "flash large"], rounds=1,
                         seconds=0),
     "cluster": Comparison([three.proxy_tables], ["cluster"], beside_proxy),
-    "sharded": Comparison([three.sharded_tables], []),
+    "sharded": Comparison([three.sharded_tables], ["sharded"], rounds=21),
     "gateway": Comparison([gateway.proxy_tables, gateway.idle_tables, gateway.many_tables],
                           ["gateway", "gateway idle", "gateway many"], beside_proxy),
     "copies": Comparison([three.copies_tables], ["copies", "copies round trips"], alone),

@@ -57,6 +57,9 @@ GROUPS = [
     ]),
 ]
 
+PEER_LOADS = (LONE.name, "lone get, 20,000 a second", "lone set, 50 connections", "get, depth 32",
+              "set, depth 32", "multiget of 100", "get of 4 KiB")
+
 # The same program twice: these ratios show the noise of the measurement.
 NULLS = Group("-t 1 -m 1024", "--keys 100000 --value-size 32", [
     Load(NULL + "lone get, 50 connections", "--gets 100"),
@@ -123,21 +126,26 @@ def null_table(reports: dict[str, Any]) -> list[str]:
         for name, found in reports.items()])
 
 
+def peer_row(settings: Settings, group: Group, load: Load) -> list[str]:
+    """Returns the cells of one load. A peer that speaks the Redis protocol has no multiget."""
+    able = [peer for peer in settings.peers
+            if "{resp_port}" not in peer or "--multi" not in load.options]
+    found = compare(settings, group._replace(loads=[load]), settings.theirs, able)[load.name]
+    return [load.name, ratio(found, CPU),
+            *(ratio(found, CPU, able.index(peer) + 1) if peer in able else "-"
+              for peer in settings.peers),
+            *(both(found, figure) for figure in (CPU, "p50_usec", "p99_usec"))]
+
+
 def peers_table(settings: Settings) -> list[str]:
-    """Returns magpied beside memcached and the peers, under loads that need only get and set."""
-    reports = {}
-    for group in GROUPS if settings.peers else []:
-        plain = [row for row in group.loads if not {"--protocol", "--mix", "--idle"}
-                 & set(row.options.split())]
-        reports.update(compare(settings, group._replace(loads=plain), settings.theirs,
-                               settings.peers))
+    """Returns magpied beside memcached and the peers."""
     names = ["memcached", *(os.path.basename(peer.split()[0]) for peer in settings.peers)]
     return page.table(
         ["load", *("CPU, ratio to " + name for name in names), "CPU, us an operation", "p50, us",
          "p99, us"],
-        [[name, *(ratio(found, CPU, other) for other in range(len(names))),
-          *(both(found, figure) for figure in (CPU, "p50_usec", "p99_usec"))]
-         for name, found in reports.items()])
+        [peer_row(settings, group, load) for group in GROUPS
+         for load in harness.chosen(settings, group.loads)
+         if settings.peers and load.name in PEER_LOADS])
 
 
 def reads_table(settings: Settings) -> list[str]:

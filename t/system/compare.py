@@ -218,6 +218,15 @@ def places():
                "a server that reads its port from a file", (code, out, err))
 
 
+def redis_peer():
+    """A server with {resp_port} gets the Redis protocol, the other one does not."""
+    both = servers(SERVER, "%s -l 127.0.0.1 -p -1 --resp-port {resp_port}" % SERVER)
+    code, out, err = compare(*QUICK, *both)
+    tap.ok(code == 0 and re.search(r"^hits % +100\S* \S+ +100", out, re.M), "hits", (code, out, err))
+    code, _, err = compare("--multi", "2", *both)
+    tap.ok(code == 2 and "{resp_port} and --multi" in err, "it has no multiget", (code, err))
+
+
 def cores_of(pid):
     """What the kernel lets a process run on."""
     with open("/proc/%d/status" % pid) as lines:
@@ -316,4 +325,5 @@ def fills():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run((text, json_form, tables, rotation, places, pinned, interrupted, dying, not_starting, unwritten, fills))
+    tap.run((text, json_form, tables, rotation, places, redis_peer, pinned, interrupted, dying,
+             not_starting, unwritten, fills))

@@ -122,6 +122,7 @@ servers_start(struct compare *c)
 
 /* -- rounds ----------------------------------------------------------------------------------- */
 
+/* way: NULL if the server has no "stats". */
 static void
 server_read_memory(struct server *s, const struct connector_options *way, double *values)
 {
@@ -131,9 +132,22 @@ server_read_memory(struct server *s, const struct connector_options *way, double
         return;
     }
     values[FIGURE_RESIDENT] = (double)rss / (1 << 20);
-    if (item_count_items(way, s->process.place, &items) && items > 0) {
+    if (way && item_count_items(way, s->process.place, &items) && items > 0) {
         values[FIGURE_ITEM] = ((double)rss - (double)s->empty_rss) / (double)items;
     }
+}
+
+/* Returns the load as it is sent to one server. */
+static struct load_options
+server_plan(const struct compare *c, const struct load_options *base, unsigned i)
+{
+    struct load_options plan = *base;
+
+    plan.place = c->servers[i].process.place;
+    if (server_process_speaks_resp(c->suite->commands[i])) {
+        plan.dialect = CLIENT_PROTO_RESP;
+    }
+    return plan;
 }
 
 /* One round on one server. */
@@ -142,11 +156,10 @@ server_measure(struct compare *c, const struct load_options *base, const struct 
                unsigned i, double *values)
 {
     struct server *s = &c->servers[i];
-    struct load_options plan = *base;
+    struct load_options plan = server_plan(c, base, i);
     struct err_detail d = { .text = "" };
     struct report_results f;
 
-    plan.place = s->process.place;
     plan.pid = s->process.pid;
     if (load_run(&plan, k, c->result, &d)) {
         server_complain(c, i, d.text);
@@ -168,7 +181,8 @@ server_measure(struct compare *c, const struct load_options *base, const struct 
         values[FIGURE_HITS] = 100 * f.hit_ratio;
     }
     values[FIGURE_CLIENT] = f.client_load;
-    server_read_memory(s, &plan.way, values);
+    server_read_memory(s, server_process_speaks_resp(c->suite->commands[i]) ? NULL : &plan.way,
+                       values);
     return true;
 }
 
@@ -231,11 +245,11 @@ plan_fills_alike(const struct load_options *a, const struct load_options *b)
 static bool
 servers_fill(struct compare *c, const struct load_options *plan, const struct keyspace *k)
 {
-    struct load_options fill = *plan;
     struct err_detail d = { .text = "" };
 
     for (unsigned i = 0; i < c->suite->servers; i++) {
-        fill.place = c->servers[i].process.place;
+        struct load_options fill = server_plan(c, plan, i);
+
         if (load_prefill(&fill, k, &d)) {
             server_complain(c, i, d.text);
             return false;

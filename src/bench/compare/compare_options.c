@@ -205,6 +205,20 @@ loads_parse(int argc, char **argv, struct compare_options *s, struct words *w, s
     return load_parse(&s->loads[s->load_count - 1], w, d);
 }
 
+static err_t
+protocols_check(const struct compare_options *s, struct err_detail *d)
+{
+    for (unsigned i = 0; i < s->servers; i++) {
+        for (unsigned n = 0; n < s->load_count && server_process_speaks_resp(s->commands[i]); n++) {
+            if (s->loads[n].plan.multi > 1 || s->loads[n].plan.keys.flags) {
+                return err_set(d, ERR_INVALID, "{resp_port} and --%s cannot be combined",
+                               s->loads[n].plan.multi > 1 ? "multi" : "flags");
+            }
+        }
+    }
+    return ERR_OK;
+}
+
 err_t
 compare_options_parse(int argc, char **argv, struct compare_options *ret, struct err_detail *d)
 {
@@ -224,6 +238,7 @@ compare_options_parse(int argc, char **argv, struct compare_options *ret, struct
     }
     e = e ? e : loads_parse(options, argv, &s, &w, d);
     e = e ? e : servers_parse(argc - options, argv + options, &s, d);
+    e = e ? e : protocols_check(&s, d);
     free(w.at);
     if (e) {
         compare_options_free(&s);

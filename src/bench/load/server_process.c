@@ -23,6 +23,7 @@
 #define SAID_MAX      2000 /* bytes of server output shown */
 #define SAID_LINES    5
 #define PORT_MARK     "{port}"
+#define RESP_MARK     "{resp_port}"
 
 /* The running processes, for the signal handler. */
 static volatile sig_atomic_t running[SERVER_PROCESS_MAX];
@@ -197,20 +198,27 @@ port_find(void)
     return port;
 }
 
+bool
+server_process_speaks_resp(const char *command)
+{
+    return strstr(command, RESP_MARK) != NULL;
+}
+
 /* Writes the NUL-terminated shell command, with the port inserted. */
 static bool
 command_write(struct buf *line, const char *command, int port)
 {
-    const char *mark = strstr(command, PORT_MARK);
+    const char *word = server_process_speaks_resp(command) ? RESP_MARK : PORT_MARK;
+    const char *mark = strstr(command, word);
     bool ok = buf_printf(line, "exec ");
 
     if (!mark) {
         ok = ok && buf_printf(line, "%s -l 127.0.0.1 -p %d", command, port);
         command = "";
     }
-    for (; mark; mark = strstr(command, PORT_MARK)) {
+    for (; mark; mark = strstr(command, word)) {
         ok = ok && buf_printf(line, "%.*s%d", (int)(mark - command), command, port);
-        command = mark + strlen(PORT_MARK);
+        command = mark + strlen(word);
     }
     return ok && buf_printf(line, "%s", command) && buf_add(line, "", 1);
 }

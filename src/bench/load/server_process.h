@@ -35,6 +35,8 @@ struct server_process {
  */
 MUST_CHECK err_t server_process_start(struct server_process *p, const char *command,
                                       const struct cpu_affinity *cores, struct err_detail *d);
+/* True if the command has "{resp_port}" in place of "{port}". */
+bool server_process_speaks_resp(const char *command);
 /* Sends SIGTERM, then SIGKILL after five seconds. A process that is not running is allowed. */
 void server_process_stop(struct server_process *p);
 /* Makes SIGINT, SIGTERM and SIGHUP stop the servers before they terminate this process. */
