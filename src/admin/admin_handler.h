@@ -105,6 +105,7 @@ void admin_where(struct call *c);
 void admin_cluster(struct call *c);
 void admin_ring(struct call *c);
 void admin_stats(struct call *c);
+void admin_prefixes(struct call *c);
 void admin_health(struct call *c);
 void admin_live(struct call *c);
 void admin_drain(struct call *c);

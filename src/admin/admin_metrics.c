@@ -7,6 +7,7 @@
 #define _GNU_SOURCE /* memmem() */
 #include "admin/admin_handler.h"
 #include "base/num.h"
+#include "encoding/prefix_report.h"
 #include "types/stat_table.h"
 #include "types/sync_fault.h"
 
@@ -389,6 +390,52 @@ put_turns(struct prom *p, struct slice rows)
     }
 }
 
+/* -- prefixes ---------------------------------------------------------------------------------- */
+
+/* Writes one figure of each prefix. */
+static void
+put_prefix_family(struct prom *p, const struct prefix_report *report, const struct statistic *row)
+{
+    const char *name = row->key + strlen("N:");
+    enum prefix_measure m = prefix_report_measure(slice_of(name, strlen(name)));
+
+    assert(m < PREFIX_MEASURES);
+    family(p, row->metric);
+    for (unsigned i = 0; i < report->rows; i++) {
+        const struct prefix_tree_node *n = report->row[i];
+        char text[KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX)];
+
+        key_prefix_print(slice_of(n->text, n->len), text);
+        add_text(p, "magpie_");
+        add(p, stat_table_family_name(row->metric));
+        add_text(p, "{prefix=\"");
+        add_label_value(p, slice_of(text, strlen(text)));
+        p->failed =
+            p->failed || !buf_printf(p->out, "\"} %.*f\n", m < PREFIX_READS ? 0 : 3, n->own[m]);
+    }
+}
+
+/* Exports this node's part of "magpiectl prefixes". */
+static void
+put_prefixes(struct prom *p, struct call *c)
+{
+    struct prefix_report report = { .tree = NULL };
+    const struct statistic *row;
+    struct buf rows = { 0 };
+
+    admin_ask_optional(c, "stats prefixes", &rows);
+    if (rows.len > 0 && !prefix_report_add(&report, slice_of_buf(&rows))) {
+        p->failed = p->failed || !prefix_report_finish(&report);
+        family(p, "primary_keys");
+        sample(p, SLICE("primary_keys"), stat_rows_find(slice_of_buf(&rows), "keys"));
+    }
+    for (int i = 0; report.rows > 0 && (row = stat_table_find_export("stats prefixes", i)); i++) {
+        put_prefix_family(p, &report, row);
+    }
+    prefix_report_fini(&report);
+    buf_free(&rows);
+}
+
 /* -- the scrape -------------------------------------------------------------------------------- */
 
 /* Exports what "stats metrics" lacks about flash. latency: the rows of "stats latency". */
@@ -440,6 +487,7 @@ admin_metrics(struct call *c)
             put_turns(&p, slice_of_buf(&latency));
             put_flash(&p, c, slice_of_buf(&latency));
         }
+        put_prefixes(&p, c);
         if (p.open) {
             add_text(&p, "# EOF\n");
         }

@@ -94,11 +94,17 @@ const struct admin_route admin_routes[] = {
       .answer = JSON_TYPE,
       .help = "Returns the output of \"stats\".",
       .query = { { "of",
-                   "cluster, compression, conns, flash, gateways, history, hotkeys, items, "
-                   "latency, metrics, peers, persist, ring, settings, sizes or slabs; default: "
-                   "general statistics." },
+                   "clients, cluster, compression, conns, flash, gateways, history, hotkeys, "
+                   "items, latency, metrics, peers, persist, prefixes, ring, settings, sizes, "
+                   "slabs or slow; default: general statistics." },
                  { "node", "A node's name or ID, or all." },
                  { "since", "With of=history: omits what precedes this Unix time." } } },
+    { .method = "GET",
+      .path = "/prefixes",
+      .run = admin_prefixes,
+      .answer = JSON_TYPE,
+      .help = "Returns the cluster's keys, memory and traffic by key prefix, estimated from "
+              "samples. missing lists the nodes that the prefixes do not cover." },
     { .method = "GET",
       .path = "/health",
       .open = true,

@@ -13,10 +13,12 @@
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
 #include "node/session/request_limit.h"
+#include "node/stats/client_load.h"
 #include "node/stats/history.h"
 #include "node/stats/hit_meter.h"
-#include "node/stats/hotkeys.h"
+#include "node/stats/prefix_traffic.h"
 #include "node/stats/slow_commands.h"
+#include "node/stats/stats.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
@@ -52,7 +54,8 @@ worker_free(struct worker *w)
     free(w->login_state);
     free(w->keeper);
     free(w->slow);
-    hotkeys_free(w->hotkeys);
+    free(w->clients);
+    free(w->hotkeys);
     free(w->latency);
     free(w->rx);
     free(w->tx);
@@ -75,12 +78,13 @@ worker_new(struct node *n, unsigned index)
     w->tx = aligned_alloc(64, WORKER_TX_BYTES);
     w->ctx = store_ctx_new(n->store, &w->metrics);
     w->latency = calloc(1, sizeof *w->latency);
-    w->hotkeys = hotkeys_new(index);
+    w->hotkeys = heavy_hitters_new(KEY_MAX);
+    w->clients = heavy_hitters_new(CLIENT_LOAD_NAME_MAX);
     w->slow = calloc(1, sizeof *w->slow);
     w->keeper = calloc(1, sizeof *w->keeper);
     w->login_state = n->auth ? calloc(1, sizeof *w->login_state) : NULL;
-    if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->slow || !w->keeper ||
-        (n->auth && !w->login_state) || (n->flash && !flash_reader_init(w))) {
+    if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->clients || !w->slow ||
+        !w->keeper || (n->auth && !w->login_state) || (n->flash && !flash_reader_init(w))) {
         worker_free(w);
         return NULL;
     }
@@ -192,6 +196,18 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
     };
 }
 
+/* Returns false if out of memory. */
+static bool
+node_init_usage(struct node *n)
+{
+    bool shows_keys = n->settings->admin.dump_enabled;
+
+    n->stats_survey = stats_survey_new();
+    n->prefix_traffic = shows_keys ? prefix_traffic_new(n->store) : NULL;
+    n->slow_history = calloc(1, sizeof *n->slow_history);
+    return n->stats_survey && (n->prefix_traffic || !shows_keys) && n->slow_history;
+}
+
 struct node *
 node_new(struct settings *settings, const struct process_info *facts, usec_t now,
          struct err_detail *d)
@@ -234,7 +250,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->hit_meter = hit_meter_new(now);
     if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
         !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history || !n->hit_meter ||
-        !n->gateways) {
+        !n->gateways || !node_init_usage(n)) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -273,6 +289,9 @@ node_free(struct node *n)
     free(n->kept);
     key_filter_free(n->stand_in_keys);
     store_free(n->store);
+    stats_survey_free(n->stats_survey);
+    prefix_traffic_free(n->prefix_traffic);
+    free(n->slow_history);
     free(n->flash);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     free(n->config.relay);

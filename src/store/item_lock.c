@@ -96,6 +96,9 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         PROBE(eviction, k->chunk, k->victim_age);
         metric_add(c->metrics, M_EVICTED_UNFETCHED, !fetched);
         metric_add(c->metrics, M_EVICTED_ACTIVE, (seen & SEEN_FREQ_MASK) != 0);
+        if (sampler_is_due(&c->evictions)) {
+            census_note_eviction(c, g->it);
+        }
         if (event_is_watched(c->store, STORE_EVENT_EVICTED)) {
             event_evicted(c, g, slab_shown_class(&c->store->slab, g->it, g->meta));
         }

@@ -8,6 +8,7 @@
 #include "base/freelist.h"
 #include "base/hash.h"
 #include "base/rng.h"
+#include "base/sampler.h"
 #include "base/spin.h"
 #include "store/compressor.h"
 #include "store/dictionary.h"
@@ -21,6 +22,7 @@
 #include "store/slab/slab.h"
 #include "store/store.h"
 #include "store/store_admin.h"
+#include "store/store_census.h"
 #include "store/stub_layout.h"
 #include "store/store_raise.h"
 #include "store/store_replication.h"
@@ -101,6 +103,7 @@ struct store_ctx {
     bool has_kept;          /* it has kept a victim; evict_one() resets this */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
+    struct sampler evictions; /* census.c */
     _Atomic int64_t (*counts)[STORE_COUNTS]; /* by class */
     struct class_tally *tallies;             /* by class */
     struct stock *stocks;                    /* by class */
@@ -247,6 +250,8 @@ struct store {
     _Atomic int64_t packed_items;
     struct unfoldings unfoldings;
     struct kept_values kept;
+    store_eviction_fn *on_eviction; /* may be NULL */
+    void *on_eviction_arg;
     struct store_flash *flash; /* stub.h; NULL: there is no flash file */
     struct prefix_rules prefixes;
 };
@@ -500,6 +505,10 @@ void event_moved(struct store_ctx *c, uint8_t from, uint8_t to, bool ok);
 void event_crawled(struct store_ctx *c, uint8_t class_id, uint64_t examined, uint64_t reclaimed,
                    uint32_t elapsed);
 void event_fini(struct store_ctx *c);
+
+/* census.c */
+/* Takes the sample of c->evictions that is due.  Bucket locked. */
+void census_note_eviction(struct store_ctx *c, const struct item *it);
 
 /* evicted_log.c */
 void evicted_log_add(struct store_ctx *c, const struct item *it);

@@ -589,6 +589,21 @@ play(struct drive_node *n, struct session *session, const struct script *s, unsi
     buf_free(&got);
 }
 
+/* A sampler needs some thousand events to adapt to a load, and a workload of large values has 30.
+ * Without this, they would count the first millisecond of a load. */
+static void
+samplers_warm_up(struct worker *w)
+{
+    struct sampler *all[] = { &w->samplers.large_commands, &w->samplers.large_transfers,
+                              &w->samplers.requests };
+
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        while (all[i]->skipped + 1 < SAMPLER_EVERY_MAX) {
+            (void)sampler_take(all[i], w->now);
+        }
+    }
+}
+
 static void
 run(const struct workload *w)
 {
@@ -614,6 +629,7 @@ run(const struct workload *w)
     need(session, "no session");
     warm = script.turns / ROUNDS * WARM;
     play(&n, session, &script, 0, warm);
+    samplers_warm_up(n.worker);
     CALLGRIND_START_INSTRUMENTATION;
     play(&n, session, &script, warm, script.turns);
     CALLGRIND_STOP_INSTRUMENTATION;

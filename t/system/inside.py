@@ -73,7 +73,7 @@ def hotkeys():
         rows = c.stats(b"hotkeys")
     tap.is_([rows["0:key"], rows["1:key"]], ["hot", "warm"], "the hottest come first")
     tap.between(int(rows["0:rate"]) / (rate * 0.3), 0.7, 1.3, "about as often as it was sent")
-    tap.ok(len(rows) <= 40, "of twenty at most")
+    tap.ok(len(rows) <= 3 * 40, "of twenty by commands and twenty by bytes at most")
 
 
 def listings(s):
@@ -93,8 +93,8 @@ def listings(s):
         shown = {"watch": b""}
         while b"type=deleted" not in shown["watch"]:
             shown["watch"] += watcher.line()
-        for command in (b"stats hotkeys", b"stats detail dump", b"lru_crawler metadump all",
-                        b"lru_crawler mgdump all",
+        for command in (b"stats hotkeys", b"stats prefixes", b"stats detail dump",
+                        b"lru_crawler metadump all", b"lru_crawler mgdump all",
                         *(b"stats cachedump %d 0" % n for n in range(1, 12))):
             name = command.decode().rstrip(" 0123456789")
             shown[name] = shown.get(name, b"") + s.once(command + b"\r\n")

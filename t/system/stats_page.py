@@ -21,7 +21,8 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "NAME": '[^"]+', "VERSION": r"[\d.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
-          "sizes", "conns", "settings", "node", "history", "compression", "flash", "extstore")
+          "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
+          "clients", "slow", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
@@ -60,6 +61,12 @@ def collect(node, shown):
             return conn.stats(b"hotkeys")
         if not shown["hotkeys"]:
             wait_until(has_hot_key)
+
+        def has_slow_command():
+            conn.set(b"large", bytes(900000))
+            return "0:us" in conn.stats(b"slow") and conn.stats(b"clients")
+        conn.ask(b"config set slow_log=100us\r\n")
+        wait_until(has_slow_command)
         for group in GROUPS[:-1]:
             shown[group] |= set(conn.stats(group.encode()))
 

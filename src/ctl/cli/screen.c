@@ -35,19 +35,24 @@ screen_end(struct screen *l)
     l->lines = 0;
 }
 
+unsigned
+screen_room(const struct screen *l)
+{
+    struct winsize size = { .ws_row = 0 };
+    bool is_known = l->draws && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 1;
+
+    return is_known ? size.ws_row - 1u : 1000;
+}
+
 void
 screen_show(struct screen *l, struct slice text)
 {
-    struct winsize size = { .ws_row = 0 };
-    unsigned room = 1000;
+    unsigned room = screen_room(l);
 
     if (!l->draws) {
         output_plain(text);
         fflush(stdout);
         return;
-    }
-    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 1) {
-        room = size.ws_row - 1u;
     }
     if (l->lines > 0) {
         printf("\033[%uA\r", l->lines);

@@ -19,6 +19,8 @@ struct screen {
 /* Disables line buffering and echo until screen_end(). */
 void screen_begin(struct screen *l);
 void screen_end(struct screen *l);
+/* Returns the number of lines that screen_show() can draw; at least 1. */
+unsigned screen_room(const struct screen *l);
 /* Replaces the previous lines. Clips the text to the screen. */
 void screen_show(struct screen *l, struct slice text);
 

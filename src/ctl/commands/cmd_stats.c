@@ -152,6 +152,7 @@ err_t
 cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     const char *about = c->argc > 0 ? c->argv[0] : "";
+    const char *more = c->argc > 1 ? c->argv[1] : "";
     char line[256];
     struct member_poll all = { .link = &c->link, .connector = &c->members,
                                .timeout = c->link.timeout, .skips = one_is_replaced,
@@ -159,10 +160,14 @@ cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     struct buf cluster = { 0 };
     err_t e;
 
-    if (strpbrk(about, "\r\n") || strlen(about) > sizeof line - sizeof "stats ") {
+    if (snprintf(line, sizeof line, "stats%s%s%s%s", *about ? " " : "", about, *more ? " " : "",
+                 more) >= (int)sizeof line ||
+        strpbrk(line, "\r\n")) {
         return err_set(d, ERR_INVALID, "unknown statistics group");
     }
-    snprintf(line, sizeof line, "stats%s%s", *about ? " " : "", about);
+    if (strcmp(line, "stats detail dump") == 0) {
+        return cmd_stats_detail_dump(c, ret, d);
+    }
     if ((c->given & SUBCOMMAND_ALL) == 0) {
         return stats_of_one(c, line, d);
     }

@@ -5,6 +5,7 @@
 #include "ctl/cli/copies_text.h"
 #include "ctl/cli/flash_text.h"
 #include "ctl/cli/output.h"
+#include "ctl/cli/prefix_poll.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
@@ -369,13 +370,13 @@ status_print_survival(struct slice rows)
 }
 
 static void
-status_print_cluster(struct slice rows)
+status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
     uint64_t alive = stat_query_number(rows, "alive");
     bool is_in_sync = slice_is(stat_rows_find(rows, "in_sync"), "all");
     enum copies_text_keys keys = copies_text_parse(stat_rows_find(rows, "partial_copies"));
-    char copies[COPIES_TEXT_MAX];
+    char copies[COPIES_TEXT_MAX], text[PREFIX_POLL_TEXT_MAX];
 
     if (slice_is(phase, "joining")) { /* the node may know only itself */
         printf("cluster      %.*s: not joined yet\nphase        joining\n", (int)name.len,
@@ -389,6 +390,7 @@ status_print_cluster(struct slice rows)
            copies_text_keys(is_in_sync ? keys : COPIES_TEXT_UNKNOWN,
                             stat_query_number(rows, "replicas"), alive, copies),
            is_in_sync ? "in sync" : "not in sync", (int)phase.len, phase.ptr);
+    printf("keys         %s\n", prefix_poll_keys_text(count, text));
     status_print_survival(rows);
     status_print_releases(rows);
     if (stat_query_number(rows, "gateways") > 0) {
@@ -446,6 +448,7 @@ status_print_recovery(struct slice rows)
 struct status {
     struct buf rows, self, cluster, recovery, compression;
     struct buf flash, latency; /* empty without flash */
+    struct prefix_poll_keys keys; /* of a cluster */
 };
 
 static err_t
@@ -524,6 +527,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
                       has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
     }
     if (cluster.len > 0) {
+        prefix_poll_keys_json(&st->keys, &s.json);
         status_say_releases(&s, cluster);
         status_say_dead(&s, cluster, false);
         status_say_dead(&s, cluster, true);
@@ -547,6 +551,9 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     e = e ? e : status_ask_recovery(&c->link, &st.recovery, d);
     e = e ? e : status_ask_optional(&c->link, "stats compression", &st.compression, d);
     e = e ? e : status_ask_flash(&c->link, &st, d);
+    if (!e && st.cluster.len > 0) {
+        st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
+    }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(c, &st, d);
     } else if (!e) {
@@ -559,7 +566,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
         }
         status_print_recovery(stat_query_of(&st.recovery));
         if (st.cluster.len > 0) {
-            status_print_cluster(stat_query_of(&st.cluster));
+            status_print_cluster(stat_query_of(&st.cluster), &st.keys);
         }
     }
     buf_free(&st.rows);

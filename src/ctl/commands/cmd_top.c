@@ -1,22 +1,25 @@
 /*
- * cmd_top.c - shows the live load of each node: `magpiectl top`.
+ * cmd_top.c - shows the live load of each node, and what causes it: `magpiectl top`.
  *
  * Tested in t/system/ctl.py and t/system/shell.py.
  */
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
+#include "ctl/cli/prefix_poll.h"
 #include "ctl/cli/screen.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/stat_sample.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
+#include "ctl/commands/top_load.h"
 #include "types/cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
 
 #define TIMEOUT  (2 * USEC_PER_SEC) /* timeout per node */
 #define EVERY_MAX 3600               /* seconds */
+#define KEYS_EVERY (5 * USEC_PER_SEC) /* counting distinct keys costs each node a survey */
 
 /* A node, identified by its client address. */
 struct place {
@@ -31,6 +34,10 @@ struct top {
     struct place           *place;
     size_t                  places;
     char                    asked[CLUSTER_NAME_MAX]; /* fallback source of the member list */
+    struct top_load         load;
+    struct prefix_poll_keys keys;
+    usec_t                  keys_at; /* when they were counted; 0: never */
+    bool                    is_cluster;
 };
 
 static const struct text_table_column columns[] = {
@@ -84,7 +91,10 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
 
     (void)p;
     /* An error reply to "stats latency" only leaves the latency column empty. */
-    return e || stat_query_ask(l, "stats latency", &r->second, &r->why) != ERR_IO ? e : ERR_IO;
+    if (e || stat_query_ask(l, "stats latency", &r->second, &r->why) == ERR_IO) {
+        return e ? e : ERR_IO;
+    }
+    return top_load_ask(l, &r->first, &r->why); /* the names of its rows differ */
 }
 
 static void
@@ -121,6 +131,42 @@ top_ask(struct top *t, struct buf *ret, struct err_detail *d)
     return e;
 }
 
+/* Adds up the lists of the nodes that have answered, and those of the gateway that was asked. */
+static void
+top_take_load(struct top *t, const struct member_poll *poll)
+{
+    struct err_detail ignored;
+    struct buf own = { 0 };
+
+    top_load_fini(&t->load);
+    for (size_t i = 0; i < poll->count; i++) {
+        const struct member_reply *r = &poll->reply[i];
+        struct slice rows = stat_query_of(&r->first);
+
+        if (!r->error && !r->is_skipped) {
+            top_load_add(&t->load, r->name, rows);
+        }
+    }
+    t->load.gateways = (unsigned)stat_query_number(poll->cluster, "gateways");
+    if (slice_is(stat_rows_find(poll->cluster, "gateway"), "yes") &&
+        !top_load_ask(poll->link, &own, &ignored)) {
+        top_load_add(&t->load, poll->link->address, stat_query_of(&own));
+        t->load.gateways -= t->load.gateways > 0;
+    }
+    buf_free(&own);
+}
+
+/* Counts the distinct keys again if that is due. */
+static void
+top_count_keys(struct top *t, const struct member_poll *poll)
+{
+    t->is_cluster = poll->cluster.len > 0;
+    if (t->keys_at == 0 || clock_now() - t->keys_at >= KEYS_EVERY) {
+        t->keys = prefix_poll_count(t->call, poll->cluster);
+        t->keys_at = clock_now();
+    }
+}
+
 static err_t
 top_look(struct top *t, struct err_detail *d)
 {
@@ -145,6 +191,10 @@ top_look(struct top *t, struct err_detail *d)
         } else {
             e = err_set(d, ERR_NOMEM, "out of memory for the nodes");
         }
+    }
+    if (!e) {
+        top_take_load(t, &poll);
+        top_count_keys(t, &poll);
     }
     member_poll_fini(&poll);
     buf_free(&cluster);
@@ -196,6 +246,7 @@ top_sum(const struct top *t, struct buf *out)
 {
     double commands = 0, gets = 0, hits = 0;
     unsigned count = 0, listed = 0;
+    char keys[PREFIX_POLL_TEXT_MAX];
 
     for (size_t i = 0; i < t->places; i++) {
         const struct stat_sample *a = &t->place[i].before, *b = &t->place[i].now;
@@ -209,7 +260,8 @@ top_sum(const struct top *t, struct buf *out)
         }
     }
     return buf_printf(out, "%u of %u nodes answer: %.0f commands a second, %.1f %% of reads hit\n",
-                      count, listed, commands, gets > 0 ? 100 * hits / gets : 0);
+                      count, listed, commands, gets > 0 ? 100 * hits / gets : 0) &&
+           (!t->is_cluster || buf_printf(out, "%s\n", prefix_poll_keys_text(&t->keys, keys)));
 }
 
 static err_t
@@ -229,11 +281,14 @@ top_show(struct top *t, struct screen *live, struct err_detail *d)
     if ((t->call->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
         text_table_json(&s.json, "nodes", &table);
+        prefix_poll_keys_json(&t->keys, &s.json);
+        top_load_json(&t->load, &s.json);
         e = output_end(&s, d);
         fflush(stdout);
     } else {
         e = top_sum(t, &text) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
         e = e ? e : text_table_print(&table, &text, d);
+        e = e ? e : top_load_print(&t->load, screen_room(live) - live->has_keys, &text, d);
         if (!e && live->has_keys && !buf_printf(&text, "q ends\n")) {
             e = err_set(d, ERR_NOMEM, "out of memory");
         }
@@ -270,6 +325,7 @@ cmd_top_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_det
         shown += count < UINT32_MAX;
     }
     screen_end(&live);
+    top_load_fini(&t.load);
     free(t.place);
     return e;
 }

@@ -114,6 +114,10 @@ err_t cmd_keys_touch(struct subcommand_call *c, enum subcommand_exit *ret, struc
 err_t cmd_keys_incr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_keys_decr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
+/* -- cmd_prefixes.c ---------------------------------------------------------------------------- */
+
+err_t cmd_prefixes_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
 /* -- cmd_restore.c ----------------------------------------------------------------------------- */
 
 /* Sends the backup, data directory or quarantine folder argv[0] to the server. Newer values stay.
@@ -131,6 +135,11 @@ enum subcommand_exit cmd_shell_loop(struct subcommand_session *s);
 /* -- cmd_stats.c ------------------------------------------------------------------------------- */
 
 err_t cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
+/* -- cmd_stats_detail.c ------------------------------------------------------------------------ */
+
+err_t cmd_stats_detail_dump(struct subcommand_call *c, enum subcommand_exit *ret,
+                            struct err_detail *d);
 
 /* -- cmd_status.c ------------------------------------------------------------------------------ */
 

@@ -47,7 +47,8 @@ slowlog_turn(struct log_limit *l, struct worker *w, usec_t took)
     struct slow_commands *s = w->slow;
 
     slow_commands_turn(w, took);
-    if (s->count == 0) {
+    if (s->count == 0 || SETTINGS_LIVE(w->node->settings->log.slow_log) == 0) {
+        s->count = s->missed = 0;
         return;
     }
     for (unsigned i = 0; i < s->count; i++) {

@@ -4,6 +4,7 @@
 #include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
+#include "node/stats/hotkeys.h"
 #include "node/wal/wal_wait.h"
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
@@ -90,6 +91,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
             execute_refused(&x, c, r);
         } else {
             execute(&x, c, item, r);
+            hotkeys_command(x.worker, c, r, c->value_len | r->value_len);
         }
         if (__builtin_expect(from->tried_at != 0, 0) && !from->item) {
             retry_check_reply(&x, c, r);

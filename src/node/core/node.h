@@ -34,7 +34,10 @@ struct key_filter;
 struct wal_buffer;
 struct latency;
 struct link_stats;
+struct prefix_traffic;
+struct slow_commands_history;
 struct stats_prefix;
+struct stats_survey;
 struct request_dedup;
 struct watches;
 struct view;
@@ -97,6 +100,9 @@ struct node {
     struct auth          *auth;       /* NULL: no login required. Owned and set like journal */
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
+    struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
+    struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h; NULL: keys are hidden */
+    struct slow_commands_history *slow_history; /* node/stats/slow_commands.h: "stats slow" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct history       *history;    /* node/stats/history.h: "stats history" */
     struct hit_meter     *hit_meter;  /* node/stats/hit_meter.h */

@@ -8,6 +8,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/clock.h"
+#include "base/sampler.h"
 #include "cluster/view.h"
 #include "node/core/blocked_reason.h"
 #include "node/core/latency.h"
@@ -32,7 +33,7 @@ struct flash_reader;  /* node/flash/flash_read_impl.h */
 struct held_reply;
 struct client;        /* node/core/client.h */
 struct wal_wait;      /* node/wal/wal_wait.c */
-struct hotkeys;       /* node/stats/hotkeys.h */
+struct heavy_hitters; /* node/stats/heavy_hitters.h */
 struct login_state; /* node/auth/login_check.h */
 struct peers;         /* node/peer/peers.h */
 struct session;       /* node/session/session.h */
@@ -62,6 +63,13 @@ struct worker_wal_waits {
     struct wal_wait *first, *last; /* fsync waits, in order */
 };
 
+#define WORKER_SAMPLE_LARGE (16u << 10) /* bytes of a value or a transfer */
+
+struct worker_samplers {
+    struct sampler commands, large_commands;             /* node/stats/hotkeys.h */
+    struct sampler requests, transfers, large_transfers; /* node/stats/client_load.h */
+};
+
 /* Bits of observed beside those of enum watch_stream. */
 #define WORKER_DETAIL     0x80000000u
 #define WORKER_RECOVERING 0x40000000u /* keys are unavailable: node.recovering */
@@ -83,10 +91,10 @@ struct worker {
     uint32_t              hint_in;
     _Atomic uint32_t      lookup_interval; /* the least that this worker needs: replica_heat.c */
     struct copy_keeper   *keeper;     /* node/replication/copy_keep.h */
-    uint32_t              hot_in;     /* commands until the next sample: hotkeys.h */
+    struct worker_samplers samplers;
     uint32_t              done[LATENCY_TURN_KINDS]; /* commands of this loop iteration, by kind */
     struct latency       *latency;
-    struct hotkeys       *hotkeys;
+    struct heavy_hitters *hotkeys, *clients;
     struct slow_commands *slow;       /* the daemon drains it after each loop iteration */
     struct login_state   *login_state; /* NULL: no login required */
     bool                  names;      /* slow_log is set: a command of each batch is remembered */

@@ -17,7 +17,6 @@
 #include "node/replication/removal_sync.h"
 #include "node/replication/replica_apply.h"
 #include "node/replication/request_dedup.h"
-#include "node/stats/hotkeys.h"
 #include "node/stats/hit_meter.h"
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
@@ -162,7 +161,6 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
     is_ready = exec_owned(&from, c, &r);
     if (from.admitted) {
         metric_add(&w->metrics, M_SERVED, 1);
-        hotkeys_command(w, c);
     }
     if (exec_owned_is_failed_get(c, &r)) {
         peer_answers_refuse(a, i, PEER_EXPIRED, 0);

@@ -19,6 +19,7 @@
 #include "node/session/redis_session.h"
 #include "node/session/request_limit.h"
 #include "node/session/upload_value.h"
+#include "node/stats/client_load.h"
 #include "node/stats/hotkeys.h"
 #include "node/stats/metadump.h"
 #include "node/stats/slow_commands.h"
@@ -233,11 +234,11 @@ batch_parse_redis(struct client *d, unsigned most, enum batch_end *ret_end)
     return n;
 }
 
-/* Samples the batch for hot keys and the slow log. */
+/* Samples the batch for the load by client and the slow log. */
 static inline void
-batch_note(struct worker *w, unsigned n)
+batch_note(const struct client *d, struct worker *w, unsigned n)
 {
-    hotkeys_batch(w, n);
+    client_load_batch(d, w, n);
     if (__builtin_expect(w->names, 0)) {
         slow_commands_name(w, &w->batch[n - 1]);
     }
@@ -291,6 +292,7 @@ dispatch_local(struct client *client, struct exec_ctx *x, const struct command *
         execute_bad_chunk(client->worker, c, &r);
     } else {
         execute(x, c, NULL, &r);
+        hotkeys_command(x->worker, c, &r, r.value_len);
     }
     if (has_flash) {
         flash_reply_send(client, c, &r);
@@ -529,7 +531,7 @@ batch_run(struct client *d, unsigned *done)
     executed = batch_execute(d, n, end);
     if (executed > 0 && !d->broken) { /* a failed client has freed the input, with the keys */
         d->active = w->now;
-        batch_note(w, executed);
+        batch_note(d, w, executed);
         *done += w->limits_requests ? request_limit_count(w, executed) : executed;
     }
     return executed < n || end != BATCH_MORE || d->dump ? BATCH_GO : BATCH_MORE;

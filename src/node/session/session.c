@@ -11,6 +11,7 @@
 #include "node/session/redis_session.h"
 #include "node/session/session_impl.h"
 #include "node/session/worker_turn.h"
+#include "node/stats/client_load.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_wait.h"
 #include <assert.h>
@@ -495,6 +496,7 @@ session_tx_done(struct session *s, size_t n)
     }
     s->tx_waits = false;
     metric_add(&w->metrics, M_BYTES_WRITTEN, (int64_t)n);
+    client_load_bytes(&s->client_state, w, n);
     if (out->lent_bytes == 0 && worker_session(w) == s) {
         reply_writer_reset(w);
     }

@@ -5,6 +5,7 @@
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/remote.h"
+#include "node/stats/client_load.h"
 
 #include <assert.h>
 
@@ -71,6 +72,7 @@ upload_value_begin(struct client *d, const struct command *c, const struct admis
         exec_ctx_init(&x, d);
         item = execute_reserve(&x, c, &r);
     }
+    client_load_bytes(d, w, c->value_len);
     upload_keep(d, c, item, item ? RPL_NOTHING : r.code);
 }
 

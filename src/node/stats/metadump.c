@@ -14,7 +14,8 @@
 struct metadump {
     enum metadump_kind kind;
     uint64_t           classes;
-    uint64_t           cursor; /* of store_scan() or store_walk_class() */
+    uint64_t           cursor; /* of store_scan() or store_walk_class(), or the state of step() */
+    metadump_step_fn  *step;   /* METADUMP_STEPS only */
     uint8_t            class_id; /* this and the rest: METADUMP_CLASS only */
     uint32_t           items_left;
     size_t             bytes;    /* written so far */
@@ -134,6 +135,9 @@ dump_append(struct metadump *d, struct worker *w, bool *ret_done)
     };
     bool done;
 
+    if (d->kind == METADUMP_STEPS) {
+        return d->step(w, &d->cursor, ret_done);
+    }
     if (d->kind == METADUMP_CLASS) {
         done = store_walk_class(w->ctx, d->class_id, &d->cursor, dump_class_record, &lines) ||
                d->items_left == 0;
@@ -159,19 +163,17 @@ metadump_step(struct metadump *d, struct worker *w, bool *ret_done)
     return dump_append(d, w, ret_done);
 }
 
-void
-metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r)
+/* Does the first step of a "stats" command.  Takes d; NULL: out of memory. */
+static void
+dump_begin(struct exec_ctx *x, struct metadump *d, struct reply *r)
 {
     struct worker *w = x->worker;
-    struct metadump *d = metadump_new(METADUMP_CLASS, 0);
     bool ok, done = false;
 
     r->code = RPL_NO_MEMORY_STATS;
     if (!d) {
         return;
     }
-    d->class_id = class_id;
-    d->items_left = limit > 0 ? limit : UINT32_MAX;
     w->blob.len = 0;
     do {
         ok = dump_append(d, w, &done);
@@ -187,8 +189,31 @@ metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct repl
     }
 }
 
+void
+metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r)
+{
+    struct metadump *d = metadump_new(METADUMP_CLASS, 0);
+
+    if (d) {
+        d->class_id = class_id;
+        d->items_left = limit > 0 ? limit : UINT32_MAX;
+    }
+    dump_begin(x, d, r);
+}
+
+void
+metadump_steps(struct exec_ctx *x, metadump_step_fn *step, struct reply *r)
+{
+    struct metadump *d = metadump_new(METADUMP_STEPS, 0);
+
+    if (d) {
+        d->step = step;
+    }
+    dump_begin(x, d, r);
+}
+
 enum op
 metadump_op(const struct metadump *d)
 {
-    return d->kind == METADUMP_CLASS ? OP_STATS : OP_LRU_CRAWLER;
+    return d->kind == METADUMP_CLASS || d->kind == METADUMP_STEPS ? OP_STATS : OP_LRU_CRAWLER;
 }

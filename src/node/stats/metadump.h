@@ -18,6 +18,7 @@ enum metadump_kind {
     METADUMP_META, /* "key=... exp=... la=... cas=... fetch=... cls=... size=... flags=... " */
     METADUMP_MG,   /* "mg KEY", as a client can send it back */
     METADUMP_CLASS, /* "ITEM KEY [N b; T s]": a sample of one class, see metadump_class() */
+    METADUMP_STEPS, /* what a function writes, see metadump_steps() */
 };
 
 struct metadump;
@@ -30,6 +31,10 @@ struct metadump *metadump_new(enum metadump_kind kind, uint64_t classes);
  * lines; x->client->dump is set if more follow.  A datagram gets all lines at once.
  */
 void metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r);
+/* Appends to w->blob, which is empty.  *state starts at 0.  Returns false if out of memory. */
+typedef bool metadump_step_fn(struct worker *w, uint64_t *state, bool *ret_done);
+/* Answers another "stats" command in the same way, by calling step() until it is done. */
+void metadump_steps(struct exec_ctx *x, metadump_step_fn *step, struct reply *r);
 /* Returns the command that the dump answers. */
 enum op metadump_op(const struct metadump *d);
 /* NULL is allowed. */

@@ -34,6 +34,41 @@ slow_commands_name(struct worker *w, const struct command *c)
     w->slow->named = w->now;
 }
 
+/* Commands that were forwarded together share an entry.  Drops the entry if another thread uses the
+ * history. */
+static void
+history_add(const struct worker *w, const struct slow_commands_note *n)
+{
+    struct slow_commands_history *h = w->node->slow_history;
+
+    /* With a low slow_log, the program that reads the history would displace all else. */
+    if ((n->op == OP_STATS && n->took <= SLOW_COMMANDS_USUAL) || !spin_try(&h->lock)) {
+        return;
+    }
+    struct slow_commands_note *last = &h->note[(h->count - 1) % SLOW_COMMANDS_KEPT];
+
+    if (n->node != 0 && last->node == n->node && last->ended == n->ended && last->took == n->took) {
+        last->commands++;
+    } else {
+        h->note[h->count++ % SLOW_COMMANDS_KEPT] = *n;
+    }
+    spin_unlock(&h->lock);
+}
+
+unsigned
+slow_commands_list(const struct node *n, struct slow_commands_note ret[SLOW_COMMANDS_KEPT])
+{
+    struct slow_commands_history *h = n->slow_history;
+    unsigned count = 0;
+
+    spin_lock(&h->lock);
+    for (; count < SLOW_COMMANDS_KEPT && count < h->count; count++) {
+        ret[count] = h->note[(h->count - 1 - count) % SLOW_COMMANDS_KEPT];
+    }
+    spin_unlock(&h->lock);
+    return count;
+}
+
 void
 slow_commands_turn(struct worker *w, usec_t took)
 {
@@ -45,10 +80,13 @@ slow_commands_turn(struct worker *w, usec_t took)
     }
     if (commands > 0 && slow_commands_is(w, took) && slow_commands_has_room(w)) {
         struct slow_commands_note *n = &s->note[s->count++];
+        enum op op = w->time_slice.longest_nsec > 0 ? w->time_slice.longest_op : w->batch[0].op;
 
-        *n = s->named == w->now ? s->last : (struct slow_commands_note){ .op = OP_ERROR };
+        *n = s->named == w->now ? s->last : (struct slow_commands_note){ .op = op };
+        n->ended = w->now + took;
         n->took = took;
         n->commands = commands;
+        history_add(w, n);
     }
 }
 
@@ -58,6 +96,7 @@ slow_commands_forwarded(struct worker *w, const struct command *c, node_id node,
     struct slow_commands_note *n = &w->slow->note[w->slow->count++];
 
     assert(w->slow->count <= SLOW_COMMANDS_NOTES);
-    *n = (struct slow_commands_note){ .took = took, .commands = 1, .node = node };
+    *n = (struct slow_commands_note){ .ended = w->now, .took = took, .commands = 1, .node = node };
     note_name(w, n, c);
+    history_add(w, n);
 }

@@ -1,8 +1,9 @@
 /*
- * slow_commands.h - records commands that took longer than slow_log, for the daemon to log.
+ * slow_commands.h - records commands that took longer than slow_log, for the log and "stats slow".
  *
  * Forwarded commands are timed individually.  Local ones are timed per loop iteration (latency.h),
- * so the entry names the iteration's last command, often its only one.
+ * so the entry names the iteration's last command, often its only one.  Remembering that costs
+ * time, so without slow_log a local entry has no key.
  *
  * All calls: the worker's thread.  Tested in t/system/inside.py.
  */
@@ -11,8 +12,11 @@
 #include "types/cluster.h"
 
 #define SLOW_COMMANDS_NOTES 16 /* per loop iteration; more are only counted */
+#define SLOW_COMMANDS_KEPT  16u
+#define SLOW_COMMANDS_USUAL (10 * USEC_PER_MSEC) /* the limit without slow_log */
 
 struct slow_commands_note {
+    usec_t   ended; /* steady time */
     usec_t   took;
     unsigned commands; /* in the loop iteration; 1 if forwarded */
     node_id  node;     /* forwarding target; 0: local */
@@ -29,6 +33,17 @@ struct slow_commands {
     struct slow_commands_note note[SLOW_COMMANDS_NOTES];
 };
 
+/* The node's last entries.  Starts zeroed. */
+struct slow_commands_history {
+    struct spin               lock;
+    uint64_t                  count; /* ever */
+    struct slow_commands_note note[SLOW_COMMANDS_KEPT];
+};
+
+/* Copies them, the newest first.  Returns their number.  Any thread. */
+unsigned slow_commands_list(const struct node *n,
+                            struct slow_commands_note ret[SLOW_COMMANDS_KEPT]);
+
 /* Remembers c as the latest command of this loop iteration. */
 void slow_commands_name(struct worker *w, const struct command *c);
 /* Reports the duration of a loop iteration.  Call before latency_turn(). */
@@ -39,11 +54,17 @@ void slow_commands_forwarded(struct worker *w, const struct command *c, node_id 
 /* True if there is room for one more; else it is counted. */
 bool slow_commands_has_room(struct worker *w);
 
-/* True if took exceeds slow_log. */
-static inline bool
-slow_commands_is(const struct worker *w, usec_t took)
+/* Returns the duration above which a command is slow. */
+static inline usec_t
+slow_commands_limit(const struct worker *w)
 {
     usec_t limit = SETTINGS_LIVE(w->node->settings->log.slow_log);
 
-    return limit != 0 && took > limit;
+    return limit != 0 ? limit : SLOW_COMMANDS_USUAL;
+}
+
+static inline bool
+slow_commands_is(const struct worker *w, usec_t took)
+{
+    return took > slow_commands_limit(w);
 }

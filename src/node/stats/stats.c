@@ -6,6 +6,7 @@
 #include "node/core/latency.h"
 #include "node/stats/history.h"
 #include "node/stats/metadump.h"
+#include "node/stats/prefix_traffic.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/sync_verdict.h"
 #include "node/stats/watch.h"
@@ -179,6 +180,9 @@ stats_reset(struct node *n)
     latency_reset(n);
     store_reset_stats(n->store);
     stats_prefix_clear(n->prefixes);
+    if (n->prefix_traffic) {
+        prefix_traffic_clear(n->prefix_traffic);
+    }
 }
 
 /* -- classes ----------------------------------------------------------------------------------- */
@@ -428,6 +432,7 @@ static const struct {
     { "peers", stats_peers_emit, true },     { "persist", stats_persist_emit, true },
     { "latency", stats_latency_emit, true }, { "hotkeys", stats_hotkeys_emit, true },
     { "node", stats_node_emit, true },       { "compression", stats_compression_emit, true },
+    { "clients", stats_clients_emit, true }, { "slow", stats_slow_emit, true },
     { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },
 };
 
@@ -469,6 +474,8 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
         stats_history(w, c, &words, r);
     } else if (slice_is(words.word[0], "extstore") && settings_has_flash(w->node->settings)) {
         stats_list(w, c, stats_flash_emit_regions, r);
+    } else if (slice_is(words.word[0], "prefixes") && !binary) {
+        metadump_steps(x, stats_survey_step, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {
         stats_dump(x, &words, r);
     } else {

@@ -45,9 +45,18 @@ const char *stats_seconds_since(struct stats_sink *s, usec_t then);
 /* Gets the node's metrics; counters count from the last "stats reset". */
 void stats_counts(struct node *n, struct metrics_sum *ret);
 
-/* The rows of "stats latency" and "stats hotkeys". */
+/* The rows of "stats latency", "stats hotkeys", "stats clients" and "stats slow". */
 void stats_latency_emit(struct stats_sink *s);
 void stats_hotkeys_emit(struct stats_sink *s);
+void stats_clients_emit(struct stats_sink *s);
+void stats_slow_emit(struct stats_sink *s);
+
+/* The node's state for "stats prefixes".  Returns NULL if out of memory. */
+struct stats_survey *stats_survey_new(void);
+/* NULL is allowed. */
+void stats_survey_free(struct stats_survey *p);
+/* A metadump_step_fn: its last step appends the whole reply. */
+MUST_CHECK bool stats_survey_step(struct worker *w, uint64_t *ticket, bool *ret_done);
 
 /* The rows of "stats compression". */
 void stats_compression_emit(struct stats_sink *s);

@@ -15,7 +15,8 @@
 static struct drive_node   n;
 static struct drive        d;
 static struct rng          r;
-static struct hotkeys_row  row[HOTKEYS_SHOWN];
+static struct heavy_hitters_list hot;
+static const struct heavy_hitters_row *const row = hot.row;
 
 static void
 begin(void)
@@ -63,7 +64,8 @@ load(unsigned turns, unsigned depth, usec_t turn)
 static int
 list(void)
 {
-    return hotkeys_list(n.node, n.now, row);
+    cr_assert(hotkeys_list(n.node, n.now, &hot));
+    return (int)hot.count;
 }
 
 Test(hotkeys, the_hottest_of_a_zipf_load)
@@ -73,18 +75,39 @@ Test(hotkeys, the_hottest_of_a_zipf_load)
 
     begin();
     load(40000, 32, turn); /* 8 s, with 160,000 gets in each */
-    cr_assert(eq(int, list(), HOTKEYS_SHOWN));
+    cr_assert(ge(int, list(), HEAVY_HITTERS_SHOWN));
     for (unsigned i = 0; i < 5; i++) {
         /* exp() of an even number: the share of k is that of its logarithms. */
         double share = (log(i + 2) - log(i + 1)) / log(KEYS);
         char name[20];
 
         snprintf(name, sizeof name, "key:%u", i + 1);
-        cr_expect(slice_is(slice_of(row[i].key, row[i].len), name), "%u-th is %.*s", i, row[i].len,
-                  row[i].key);
+        cr_expect(slice_is(slice_of(row[i].name, row[i].len), name), "%u-th is %.*s", i, row[i].len,
+                  row[i].name);
         cr_expect(fabs(row[i].rate / (total * share) - 1) < 0.25, "%s: %.0f, not %.0f a second",
                   name, row[i].rate, total * share);
     }
+    end();
+}
+
+Test(hotkeys, rare_large_value_among_many_small_ones_is_found_by_its_bytes)
+{
+    static char set[100100] = "set video 0 0 100000\r\n";
+    const struct heavy_hitters_row *most = row;
+
+    begin();
+    memset(set + strlen(set), 'x', 100000);
+    memcpy(set + strlen(set), "\r\n", 3);
+    say(set);
+    for (unsigned i = 0; i < 40; i++) { /* 4 s */
+        load(100, 32, 1000);
+        say("get video\r\n");
+    }
+    for (int i = list() - 1; i > 0; i--) {
+        most = row[i].byte_rate > most->byte_rate ? &row[i] : most;
+    }
+    cr_expect(slice_is(slice_of(most->name, most->len), "video"));
+    cr_expect(fabs(most->byte_rate / 1e6 - 1) < 0.1, "%.0f", most->byte_rate);
     end();
 }
 
@@ -110,9 +133,9 @@ Test(hotkeys, few_commands_are_all_counted)
         n.now += 25 * USEC_PER_MSEC;
     }
     cr_assert(eq(int, list(), 2));
-    cr_expect(slice_is(slice_of(row[0].key, row[0].len), "written"));
+    cr_expect(slice_is(slice_of(row[0].name, row[0].len), "written"));
     cr_expect(eq(dbl, row[0].rate, 20.));
-    cr_expect(slice_is(slice_of(row[1].key, row[1].len), "absent"));
+    cr_expect(slice_is(slice_of(row[1].name, row[1].len), "absent"));
     cr_expect(eq(dbl, row[1].rate, 10.));
     end();
 }
@@ -129,7 +152,7 @@ Test(hotkeys, old_accesses_decay)
     cr_expect(eq(int, list(), 0), "that may be chance");
     say_often("get new\r\n", 1);
     cr_assert(eq(int, list(), 1));
-    cr_expect(slice_is(slice_of(row[0].key, row[0].len), "new"));
+    cr_expect(slice_is(slice_of(row[0].name, row[0].len), "new"));
     end();
 }
 
@@ -140,6 +163,7 @@ Test(hotkeys, any_byte_in_a_key)
     say_often("mg DQogJQ== b v\r\n", 3); /* "\r\n %" */
     say("stats hotkeys\r\n");
     cr_assert(buf_add(&d.got, "", 1));
-    cr_expect(eq(str, d.got.ptr, "STAT 0:key %0D%0A%20%25\r\nSTAT 0:rate 3\r\nEND\r\n"));
+    cr_expect(eq(str, d.got.ptr, "STAT 0:key %0D%0A%20%25\r\nSTAT 0:rate 3\r\n"
+                                 "STAT 0:byte_rate 12\r\nEND\r\n"));
     end();
 }

@@ -1,0 +1,108 @@
+#include "ctl/cli/prefix_poll.h"
+#include "ctl/cli/member_poll.h"
+#include "ctl/cli/stat_query.h"
+
+#include <math.h>
+#include <stdio.h>
+
+#define COUNT_TIMEOUT (2 * USEC_PER_SEC)
+
+static bool
+member_is_down(const struct member_reply *r)
+{
+    return !r->is_self && member_list_is_down(&r->member);
+}
+
+static err_t
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
+{
+    err_t e = stat_query_ask(l, "stats prefixes", &r->first, &r->why);
+
+    (void)p;
+    if (e == ERR_UNKNOWN || (!e && r->first.len == 0)) { /* memcached's list is empty */
+        return err_set(&r->why, ERR_DENIED, "%s runs a release without \"stats prefixes\"",
+                       l->address);
+    }
+    return e;
+}
+
+/* Returns false if out of memory. */
+static bool
+poll_add(struct prefix_poll *p, const struct member_reply *r)
+{
+    err_t e = r->error ? r->error : prefix_report_add(&p->report, stat_query_of(&r->first));
+
+    p->asked++;
+    return !e || (e != ERR_NOMEM && buf_printf(&p->missing, "%s: %s\n", r->name,
+                                               r->error ? r->why.text : "its reply is malformed"));
+}
+
+err_t
+prefix_poll_run(struct prefix_poll *p, struct subcommand_call *c, struct slice cluster,
+                usec_t timeout, struct err_detail *d)
+{
+    struct member_poll poll = { .link = &c->link,
+                                .connector = &c->members,
+                                .timeout = timeout,
+                                .cluster = cluster,
+                                .skips = member_is_down,
+                                .ask = member_ask };
+    err_t e = member_poll_run(&poll, d);
+    bool ok = true;
+
+    for (size_t i = 0; !e && ok && i < poll.count; i++) {
+        ok = poll.reply[i].is_skipped || poll_add(p, &poll.reply[i]);
+    }
+    member_poll_fini(&poll);
+    if (!e && (!ok || !prefix_report_finish(&p->report))) {
+        return err_set(d, ERR_NOMEM, "out of memory for the prefixes");
+    }
+    return e;
+}
+
+void
+prefix_poll_fini(struct prefix_poll *p)
+{
+    prefix_report_fini(&p->report);
+    buf_free(&p->missing);
+}
+
+struct prefix_poll_keys
+prefix_poll_count(struct subcommand_call *c, struct slice cluster)
+{
+    usec_t timeout = c->link.timeout < COUNT_TIMEOUT ? c->link.timeout : COUNT_TIMEOUT;
+    struct prefix_poll p = { .asked = 0 };
+    struct prefix_poll_keys k = { .asked = 0 };
+    struct err_detail ignored;
+
+    if (!prefix_poll_run(&p, c, cluster, timeout, &ignored)) {
+        k = (struct prefix_poll_keys){ p.report.keys, p.report.items, p.asked, p.report.nodes };
+    }
+    prefix_poll_fini(&p);
+    return k;
+}
+
+const char *
+prefix_poll_keys_text(const struct prefix_poll_keys *k, char out[PREFIX_POLL_TEXT_MAX])
+{
+    if (k->answered == 0) {
+        snprintf(out, PREFIX_POLL_TEXT_MAX, "distinct keys unknown: no node reports them");
+    } else if (k->answered < k->asked) {
+        snprintf(out, PREFIX_POLL_TEXT_MAX,
+                 "at least %.0f distinct keys: only %u of %u nodes report them", k->keys,
+                 k->answered, k->asked);
+    } else {
+        snprintf(out, PREFIX_POLL_TEXT_MAX, "%.0f distinct keys, %.0f with their copies", k->keys,
+                 k->items);
+    }
+    return out;
+}
+
+void
+prefix_poll_keys_json(const struct prefix_poll_keys *k, struct json *j)
+{
+    bool is_known = k->answered > 0 && k->answered == k->asked;
+
+    json_put_real(j, "distinct_keys", is_known ? k->keys : (double)NAN, 0);
+    json_put_real(j, "keys_with_copies", is_known ? k->items : (double)NAN, 0);
+}

@@ -1,0 +1,30 @@
+/*
+ * top_load.h - collects what causes the load of a cluster, for the lower part of `magpiectl top`:
+ * the busiest clients, the hot keys and the last slow commands.  Tested in t/cluster/usage.py.
+ */
+#pragma once
+#include "base/json.h"
+#include "ctl/cli/stat_query.h"
+
+/* Starts zeroed. */
+struct top_load {
+    struct buf clients, keys, slow; /* arrays of private structs */
+    unsigned servers;               /* that were added */
+    unsigned older;                 /* those of them that report no clients */
+    unsigned gateways;              /* with clients that are not included; set by the caller */
+    bool names_slow_keys;           /* slow_log is set on some server */
+    bool failed;                    /* out of memory */
+};
+
+/* Appends a server's lists to *ret.  Fails only if the connection does.  Any thread. */
+MUST_CHECK err_t top_load_ask(struct text_client *l, struct buf *ret, struct err_detail *d);
+/* Adds what top_load_ask() has got of the server with this name. */
+void top_load_add(struct top_load *t, const char *name, struct slice rows);
+
+/* Appends the three tables, with fewer rows if *ret would have more than so many lines. */
+MUST_CHECK err_t top_load_print(struct top_load *t, size_t lines, struct buf *ret,
+                                struct err_detail *d);
+/* Writes the members clients, hot_keys and slow_commands. */
+void top_load_json(struct top_load *t, struct json *j);
+/* Frees the memory and leaves an empty struct. */
+void top_load_fini(struct top_load *t);
