@@ -325,6 +325,19 @@ probe_decompress(struct store_ctx *c, struct probe p, uint64_t hash, struct stor
     return STORE_HIT;
 }
 
+/* An option: the key's item was not flushed a moment ago, so no later item of it is. */
+#define GET_NOT_FLUSHED 0x100
+
+/* For an item that may be flushed or deleted by prefix. *ret has its version. */
+static __attribute__((cold, noinline)) enum store_found
+get_flushed(struct store_ctx *c, struct slice key, uint64_t hash, int options,
+            struct store_hit *ret)
+{
+    return store_is_flushed(c->store, key, ret->version)
+               ? get_locked(c, key, hash, options, ret)
+               : store_get(c, key, hash, options | GET_NOT_FLUSHED, ret);
+}
+
 enum store_found
 store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, struct store_hit *ret)
 {
@@ -355,8 +368,11 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
         if (!probe_ok(s, hash, &p)) {
             continue;
         }
-        enum store_found found = item_judge_hit(s, c->sec, key, ret, p.meta);
-        if (found == STORE_EXPIRED || found == STORE_FLUSHED) {
+        if (item_may_be_flushed(s, ret->version) && !(options & GET_NOT_FLUSHED)) {
+            return get_flushed(c, key, hash, options, ret);
+        }
+        enum store_found found = item_judge_unflushed(s, c->sec, ret->expires, p.meta);
+        if (found == STORE_EXPIRED) {
             break; /* get_locked() removes it */
         }
         if (found == STORE_MISS) {

@@ -289,17 +289,7 @@ item_may_be_flushed(const struct store *s, uint64_t version)
 /* True if the record is flushed, or deleted by prefix. */
 bool store_is_flushed(const struct store *s, struct slice key, uint64_t version);
 
-/* As item_judge(), for a copy of the key's item, and with deletions by prefix. */
-static inline enum store_found
-item_judge_hit(const struct store *s, uint32_t sec, struct slice key, const struct store_hit *hit,
-               uint32_t meta)
-{
-    return item_may_be_flushed(s, hit->version) && store_is_flushed(s, key, hit->version)
-               ? STORE_FLUSHED
-               : item_judge_unflushed(s, sec, hit->expires, meta);
-}
-
-/* The same from the item itself. */
+/* As item_judge(), from the item itself, and with deletions by prefix. */
 enum store_found store_liveness(const struct store *s, uint32_t sec, const struct item *it);
 /* True if the item or tombstone has expired or was flushed. */
 bool item_is_dead(const struct store_ctx *c, const struct item *it);
