@@ -21,20 +21,22 @@ table_find(const struct hash_set_table *t, uint64_t hash)
 static bool
 table_grow(struct hash_set *set, struct hash_set_table *t)
 {
-    struct hash_set_table grown = { .count = t->count, .cap = t->cap > 0 ? 2 * t->cap : SLOTS_MIN };
+    struct hash_set_table old = *t;
+    uint32_t cap = old.cap > 0 ? 2 * old.cap : SLOTS_MIN;
 
-    grown.slot = grown.cap > t->cap ? calloc(grown.cap, sizeof *grown.slot) : NULL;
-    if (grown.slot == NULL) {
+    t->slot = cap > old.cap ? calloc(cap, sizeof *t->slot) : NULL;
+    if (t->slot == NULL) {
+        *t = old;
         return false;
     }
-    for (uint32_t i = 0; i < t->cap; i++) {
-        if (t->slot[i] != 0) {
-            *table_find(&grown, t->slot[i]) = t->slot[i];
+    t->cap = cap;
+    for (uint32_t i = 0; i < old.cap; i++) {
+        if (old.slot[i] != 0) {
+            *table_find(t, old.slot[i]) = old.slot[i];
         }
     }
-    set->bytes += (grown.cap - t->cap) * sizeof *grown.slot;
-    free(t->slot);
-    *t = grown;
+    set->bytes += (cap - old.cap) * sizeof *t->slot;
+    free(old.slot);
     return true;
 }
 
