@@ -98,12 +98,13 @@ def absent_node_has_a_data_directory() -> None:
         c.expect({**dict.fromkeys(values), **KEPT}, "they stay gone after a crash of all nodes")
 
 
-def absent_node_has_a_memory_file() -> None:
+def absent_node_has_a_memory_or_flash_file() -> None:
     """The node stops cleanly."""
-    with tempfile.TemporaryDirectory() as folder, \
-            Machines(3, memory_file=os.path.join(folder, "items-%d"), write_level="all",
-                     rereplicate_after="9m") as c:
-        away_and_back(c, GONE, lambda: c.leave(AWAY), lambda: c.restart(AWAY))
+    for setting, name in ("memory_file", "items-%d"), ("flash_path", "flash-%d:64m"):
+        with tempfile.TemporaryDirectory() as folder, \
+                Machines(3, write_level="all", rereplicate_after="9m",
+                         **{setting: os.path.join(folder, name)}) as c:
+            away_and_back(c, GONE, lambda: c.leave(AWAY), lambda: c.restart(AWAY))
 
 
 def standalone_node_crashes() -> None:
@@ -127,4 +128,4 @@ def standalone_node_crashes() -> None:
 
 if __name__ == "__main__":
     run([tools, only_the_absent_node_has_the_keys, absent_node_has_a_data_directory,
-         absent_node_has_a_memory_file, standalone_node_crashes], sys.argv[1:])
+         absent_node_has_a_memory_or_flash_file, standalone_node_crashes], sys.argv[1:])
