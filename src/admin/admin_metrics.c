@@ -458,7 +458,7 @@ admin_metrics(struct call *c)
     struct slice accept = c->request->header[ADMIN_ACCEPT];
     struct prom p = { .out = &c->response->body };
     struct buf counted = { 0 }, general = { 0 }, latency = { 0 }, node = { 0 }, cluster = { 0 };
-    struct buf slabs = { 0 }, items = { 0 }, compression = { 0 };
+    struct buf slabs = { 0 }, items = { 0 }, compression = { 0 }, sizing = { 0 };
 
     c->response->varies = true;
     p.open = accept.len >= sizeof word - 1 &&
@@ -468,6 +468,7 @@ admin_metrics(struct call *c)
         admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
         admin_ask_rows(c, NULL, "stats items", &items)) {
         admin_ask_optional(c, "stats compression", &compression);
+        admin_ask_optional(c, "stats sizing", &sizing);
         admin_ask_optional(c, "stats latency", &latency);
         admin_ask_optional(c, "stats node", &node);
         admin_ask_optional(c, "stats cluster", &cluster);
@@ -482,6 +483,7 @@ admin_metrics(struct call *c)
         put_exports(&p, "stats slabs", slice_of_buf(&slabs));
         put_exports(&p, "stats items", slice_of_buf(&items));
         put_exports(&p, "stats compression", slice_of_buf(&compression));
+        put_exports(&p, "stats sizing", slice_of_buf(&sizing));
         if (latency.len > 0) {
             put_latencies(&p, slice_of_buf(&latency));
             put_turns(&p, slice_of_buf(&latency));
@@ -502,6 +504,7 @@ admin_metrics(struct call *c)
     buf_free(&slabs);
     buf_free(&items);
     buf_free(&compression);
+    buf_free(&sizing);
     buf_free(&latency);
     buf_free(&node);
     buf_free(&cluster);

@@ -96,7 +96,7 @@ const struct admin_route admin_routes[] = {
       .query = { { "of",
                    "clients, cluster, compression, conns, flash, gateways, history, hotkeys, "
                    "items, latency, metrics, peers, persist, prefixes, ring, settings, sizes, "
-                   "slabs or slow; default: general statistics." },
+                   "sizing, slabs or slow; default: general statistics." },
                  { "node", "A node's name or ID, or all." },
                  { "since", "With of=history: omits what precedes this Unix time." } } },
     { .method = "GET",

@@ -196,6 +196,33 @@ peer_read_hits(struct slice body, struct hit_report *ret)
     return PEER_OK;
 }
 
+void
+peer_write_sizes(const struct size_report *r, char out[PEER_SIZES])
+{
+    _Static_assert(4 + sizeof r->ratio == PEER_SIZES, "the format is fixed");
+    memcpy(out, &r->rate, 4);
+    memcpy(out + 4, r->ratio, sizeof r->ratio);
+}
+
+enum peer_result
+peer_read_sizes(struct slice body, struct size_report *ret)
+{
+    struct size_report r;
+
+    if (body.len < PEER_HITS + PEER_SIZES) {
+        return PEER_MALFORMED;
+    }
+    memcpy(&r.rate, body.ptr + PEER_HITS, 4);
+    memcpy(r.ratio, body.ptr + PEER_HITS + 4, sizeof r.ratio);
+    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+        if (r.ratio[i] > SIZE_REPORT_ALL && r.ratio[i] != SIZE_REPORT_UNKNOWN) {
+            return PEER_MALFORMED;
+        }
+    }
+    *ret = r;
+    return PEER_OK;
+}
+
 /* -- commands ---------------------------------------------------------------------------------- */
 
 /* Byte 1, with the opcode: a request id follows byte 4. */

@@ -17,7 +17,8 @@
  *   PING      answered by PONG with the same id.  Unless count is 0, the PONG is a report: count
  *             is the sender's enum sync_fault, ring the node that it concerns, origin the low half
  *             of its ring digest, deadline_ms the age of its oldest unacknowledged write.
- *             Its body is empty, or reports hits if the PING has WITH_HITS (peer_write_hits).
+ *             Its body is empty, or reports hits if the PING has WITH_HITS (peer_write_hits),
+ *             and then hit ratios (peer_write_sizes).
  *             A PING may name its sender in ring, with its load (cluster/slow_judge.h): cpu in
  *             origin, traffic in deadline_ms.  first of the PONG, unless 0, then calls the sender
  *             slow, and is its round trip in ms.  Releases up to 0.2.0 leave all these 0
@@ -90,6 +91,7 @@
 #include "types/cluster.h"
 #include "types/command.h"
 #include "types/hit_report.h"
+#include "types/size_report.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -222,6 +224,11 @@ enum peer_result peer_read_frame(struct slice in, struct peer_frame *ret);
 void peer_write_hits(const struct hit_report *r, char out[PEER_HITS]);
 /* Ignores further bytes, which a later release may add. */
 enum peer_result peer_read_hits(struct slice body, struct hit_report *ret);
+
+#define PEER_SIZES 14u /* bytes that follow those: rate u32 . five ratios u16 */
+void peer_write_sizes(const struct size_report *r, char out[PEER_SIZES]);
+/* body: the whole body of the PONG. PEER_MALFORMED also if an older release has sent it. */
+enum peer_result peer_read_sizes(struct slice body, struct size_report *ret);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 

@@ -57,7 +57,8 @@ struct sizes {
 
 /* Worth of an ordinary item. If compressed, it brings the hits of its plain size for less. */
 static inline __attribute__((always_inline)) float
-worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t age)
+worth_by_model(const struct store *s, struct evict_rank_model m, struct sizes size, uint32_t seen,
+               uint32_t age)
 {
     unsigned percent = TUNED(s, new_percent);
     unsigned category = reuse_distance_category(size.head + size.plain, seen);
@@ -65,23 +66,36 @@ worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t
     if (TUNED(s, flat)) {
         return worth_unused(0, age);
     }
-    bool is_loop = reuse_distance_is_loop(s->reuse, category);
+    bool is_loop = reuse_distance_is_loop(m.reuse, category);
 
     if (percent == 0) {
         percent = is_loop ? NEW_PERCENT_LOOP : NEW_PERCENT;
     }
     if ((!(seen & SEEN_FETCHED) && age * 100 <= percent * ITEM_AGE_TURNOVER) ||
-        (tiny_items_protects(&s->tiny, size.plain, seen, age) &&
+        (tiny_items_protects(m.tiny, size.plain, seen, age) &&
          (!is_loop || size.plain <= TINY_ITEMS_VALUE_MAX))) {
         return WORTH_NEW / (float)(age + 1);
     }
-    float density = reuse_distance_density(s->reuse, category, age);
+    float density = reuse_distance_density(m.reuse, category, age);
     if (density == 0) {
         return worth_unused(seen, age);
     }
     /* Per bytes^(3/4), not per byte: a hit on a large value usually saves more work. */
     float root = sqrtf((float)(size.head + size.stored));
     return density / (root * sqrtf(root)) + worth_unused(seen, age);
+}
+
+static inline __attribute__((always_inline)) float
+worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t age)
+{
+    return worth_by_model(s, (struct evict_rank_model){ s->reuse, &s->tiny }, size, seen, age);
+}
+
+float
+evict_rank_worth_in(const struct store *s, struct evict_rank_model m, struct evict_rank_item it)
+{
+    return worth_by_model(s, m, (struct sizes){ it.head, it.value_len, it.value_len }, it.seen,
+                          it.age);
 }
 
 /* A SHORT item cannot be given the age of a bulk record.  It gains that age while a bulk transfer
@@ -237,6 +251,54 @@ evict_rank_flush(struct store_ctx *c)
     if ((ended && (compresses || learning_is_due(c))) || slab_automove_wants_reserve(s)) {
         atomic_store_explicit(&s->asked, true, memory_order_release);
     }
+}
+
+static inline __attribute__((always_inline)) void
+feed_put(struct store_ctx *c, uint64_t hash, uint32_t bytes, enum sizing_feed_kind kind)
+{
+    struct store *s = c->store;
+
+    if (sizing_feed_put(s->feed, (struct sizing_feed_event){ hash, bytes, c->sec, kind })) {
+        atomic_store_explicit(&s->asked, true, memory_order_release);
+    }
+}
+
+void
+evict_rank_feed_repeat(struct store_ctx *c, uint64_t hash, uint32_t bytes)
+{
+    if (!sizing_feed_is_recent(c->store->feed, hash)) {
+        feed_put(c, hash, bytes, SIZING_FEED_HIT);
+    }
+}
+
+void
+evict_rank_feed_copy(struct store_ctx *c, uint64_t hash, uint32_t bytes)
+{
+    feed_put(c, hash, bytes, SIZING_FEED_COPY);
+}
+
+void
+evict_rank_feed_known(struct store_ctx *c, uint64_t hash, bool read)
+{
+    if (sizing_feed_has(c->store->feed, hash)) {
+        feed_put(c, hash, 0, read ? SIZING_FEED_MISS : SIZING_FEED_REMOVAL);
+    }
+}
+
+void
+evict_rank_note_sampled(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint32_t seen,
+                        enum sizing_feed_kind kind)
+{
+    struct store *s = c->store;
+
+    if (evict_rank_feeds(s, hash, bytes) && kind != SIZING_FEED_RECALL) {
+        if (kind == SIZING_FEED_WRITE) {
+            sizing_feed_enter(s->feed, hash);
+        }
+        feed_put(c, hash, bytes, kind);
+    }
+    reuse_distance_access(s->reuse, hash, item_age_epoch(&s->age),
+                          reuse_distance_category(bytes, seen), kind < SIZING_FEED_WRITE);
 }
 
 void

@@ -33,6 +33,21 @@ float evict_rank_worth_of_new(const struct store_ctx *c, const struct store_reco
 /* Returns true if a worth stems from expected hits, and not from age alone. */
 bool evict_rank_is_estimate(float worth);
 
+/* What a store, or a simulated one (mini_cache.h), has learned. */
+struct evict_rank_model {
+    const struct reuse_distance *reuse;
+    const struct tiny_items *tiny;
+};
+
+struct evict_rank_item {
+    uint32_t head, value_len; /* bytes; the head includes the key */
+    uint32_t seen, age;
+};
+
+/* Returns the worth of an ordinary plain item by another model than the store's. */
+float evict_rank_worth_in(const struct store *s, struct evict_rank_model m,
+                          struct evict_rank_item it);
+
 #define EVICT_RANK_BULK_STEP 16u /* epochs, for each read that a record has less than the most */
 
 /* Returns the age that a record of a bulk transfer gets for its reads. */
@@ -51,16 +66,47 @@ void evict_rank_set_limit(struct store *s, size_t bytes);
 /* Updates the model, for store_tick(). */
 void evict_rank_tick(struct store_ctx *c);
 
+/* The slow paths of the next functions. */
+void evict_rank_note_sampled(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint32_t seen,
+                             enum sizing_feed_kind kind);
+void evict_rank_feed_repeat(struct store_ctx *c, uint64_t hash, uint32_t bytes);
+void evict_rank_feed_copy(struct store_ctx *c, uint64_t hash, uint32_t bytes);
+void evict_rank_feed_known(struct store_ctx *c, uint64_t hash, bool read);
+
+/* True if sizing.h wants the accesses to this item. */
+static inline bool
+evict_rank_feeds(const struct store *s, uint64_t hash, uint32_t bytes)
+{
+    return reuse_distance_samples(atomic_load_explicit(&s->feed_rate, memory_order_relaxed), hash,
+                                  bytes);
+}
+
 /* Notes a read or write of an item of so many bytes, which has this `seen` word afterwards. */
 static inline void
-evict_rank_note_access(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint32_t seen, bool read)
+evict_rank_note_access(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint32_t seen,
+                       enum sizing_feed_kind kind)
 {
-    struct store *s = c->store;
+    if (reuse_distance_samples(atomic_load_explicit(&c->store->sample_rate, memory_order_relaxed),
+                               hash, bytes)) {
+        evict_rank_note_sampled(c, hash, bytes, seen, kind);
+    }
+}
 
-    if (reuse_distance_samples(atomic_load_explicit(&s->sample_rate, memory_order_relaxed), hash,
-                               bytes)) {
-        reuse_distance_access(s->reuse, hash, item_age_epoch(&s->age),
-                              reuse_distance_category(bytes, seen), read);
+/* Notes a hit that leaves the `seen` word as it is. A smaller store may have missed the key. */
+static inline void
+evict_rank_note_repeat(struct store_ctx *c, uint64_t hash, uint32_t bytes)
+{
+    if (evict_rank_feeds(c->store, hash, bytes)) {
+        evict_rank_feed_repeat(c, hash, bytes);
+    }
+}
+
+/* Tells only sizing.h of a miss (read) or a removal. */
+static inline void
+evict_rank_feed_absent(struct store_ctx *c, uint64_t hash, bool read)
+{
+    if (sizing_feed_may_have(c->store->feed, hash)) {
+        evict_rank_feed_known(c, hash, read);
     }
 }
 
@@ -70,9 +116,9 @@ evict_rank_has_ghosts(const struct store *s)
     return atomic_load_explicit(&s->has_lost, memory_order_relaxed) && s->ghosts.count > 0;
 }
 
-/* Notes that a read missed the key (read), or that its item was deleted or has expired. */
+/* As the next function, without sizing.h. That needs no word of an expiry. */
 static inline void
-evict_rank_note_absent(struct store_ctx *c, uint64_t hash, bool read)
+evict_rank_note_model(struct store_ctx *c, uint64_t hash, bool read)
 {
     c->misses += read;
     if (read && evict_rank_has_ghosts(c->store)) {
@@ -81,6 +127,14 @@ evict_rank_note_absent(struct store_ctx *c, uint64_t hash, bool read)
     if (reuse_distance_has(c->store->reuse, hash)) {
         reuse_distance_remove(c->store->reuse, hash, item_age_epoch(&c->store->age), read);
     }
+}
+
+/* Notes that a read missed the key (read), or that its item was deleted or has expired. */
+static inline void
+evict_rank_note_absent(struct store_ctx *c, uint64_t hash, bool read)
+{
+    evict_rank_note_model(c, hash, read);
+    evict_rank_feed_absent(c, hash, read);
 }
 
 /* Returns the reads with which the item of an absent key starts.  In a loop all keys return, and

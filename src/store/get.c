@@ -162,12 +162,13 @@ probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const stru
 
     hit_count(c, hit->class_id, p->meta, seen);
     if (seen == now) {
+        evict_rank_note_repeat(c, hash, hit->size);
         return;
     }
     if (bucket_touch(p->bucket, p->seq)) {
         item_age_set_seen(&c->store->age, p->item, p->meta, now);
         bucket_untouch(p->bucket, p->seq);
-        evict_rank_note_access(c, hash, hit->size, now, true);
+        evict_rank_note_access(c, hash, hit->size, now, SIZING_FEED_HIT);
     } else {
         metric_add(c->metrics, M_BUMPS_DROPPED, 1);
     }
@@ -182,7 +183,9 @@ item_use(struct store_ctx *c, struct item *it, uint64_t hash, uint32_t bytes, bo
     now &= fetched ? ~0u : seen | ~SEEN_FETCHED;
     if (now != seen) {
         item_age_set_seen(&c->store->age, it, meta, now);
-        evict_rank_note_access(c, hash, bytes, now, true);
+        evict_rank_note_access(c, hash, bytes, now, fetched ? SIZING_FEED_HIT : SIZING_FEED_USE);
+    } else if (fetched) {
+        evict_rank_note_repeat(c, hash, bytes);
     }
 }
 
@@ -260,6 +263,8 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
         if (!(options & STORE_PEEK)) {
             store_bump(&t);
         }
+    } else if (!(options & STORE_PEEK)) {
+        evict_rank_feed_absent(c, hash, true);
     }
     store_unlock(&t);
     return t.found;

@@ -178,7 +178,7 @@ store_recall_reads(struct store_txn *t, unsigned frequency)
 {
     if (frequency > 0 && t->old != NULL && item_reads(t->old) == 0) {
         item_age_set_reads(t->old, item_meta(t->old), frequency & SEEN_FREQ_MASK);
-        evict_rank_note_access(t->ctx, t->hash, t->hit.size, frequency, false);
+        evict_rank_note_access(t->ctx, t->hash, t->hit.size, frequency, SIZING_FEED_RECALL);
     }
 }
 

@@ -126,6 +126,11 @@ store_new(const struct store_config *config, struct err_detail *d)
         return NULL;
     }
     store_tune(s, &config->tuning);
+    if (!sizing_init(s)) {
+        (void)err_set(d, ERR_NOMEM, "no memory for the store");
+        store_free(s);
+        return NULL;
+    }
     return s;
 }
 
@@ -148,6 +153,7 @@ store_free(struct store *s)
     free(s->reset_base);
     free(s->gone);
     free(s->reuse);
+    sizing_fini(s);
     evict_ghosts_fini(&s->ghosts);
     free(s->sizes);
     free(s);
@@ -422,9 +428,10 @@ store_tick(struct store_ctx *c, unsigned budget)
     kept_values_tick(c);
     bool shrinks = shrink_tick(c, budget), evicts = evict_count_tick(c, budget);
     bool reviews = item_age_review(&c->store->age, &c->store->slab, budget);
+    bool simulates = sizing_tick(c, budget);
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
     if (store_sweep_prefixes(c, budget / HASHTABLE_LOAD + 1) && walk > SWEEP_PAUSE) {
         walk = SWEEP_PAUSE;
     }
-    return shrinks || evicts || reviews ? 0 : walk < move ? walk : move;
+    return shrinks || evicts || reviews || simulates ? 0 : walk < move ? walk : move;
 }

@@ -17,6 +17,7 @@
 #include "store/prefix_rules.h"
 #include "store/removals.h"
 #include "store/reuse_distance.h"
+#include "store/sizing.h"
 #include "store/slab/hashtable.h"
 #include "store/slab/item.h"
 #include "store/slab/slab.h"
@@ -182,8 +183,10 @@ struct store {
     struct store_config config;
     struct tuning tuning;
     struct reuse_distance *reuse;
+    struct sizing_feed *feed; /* a part of sizing */
     struct evict_ghosts ghosts;
     _Atomic uint64_t sample_rate; /* for reuse_distance_samples() */
+    _Atomic uint64_t feed_rate;   /* the same for the feed, and no higher; sizing.c sets it */
     _Atomic uint32_t flush_bytes; /* that a thread writes before evict_rank_flush() */
     _Atomic uint32_t *sizes;      /* STORE_SIZES counts of items; NULL without track_sizes */
     _Atomic unsigned watched;          /* kinds of events that are kept */
@@ -252,6 +255,7 @@ struct store {
     struct kept_values kept;
     store_eviction_fn *on_eviction; /* may be NULL */
     void *on_eviction_arg;
+    struct sizing *sizing;
     struct store_flash *flash; /* stub.h; NULL: there is no flash file */
     struct prefix_rules prefixes;
 };

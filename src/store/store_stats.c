@@ -248,4 +248,5 @@ store_reset_stats(struct store *s)
         s->reset_base[id] = now;
         spin_unlock(&s->ctx_lock);
     }
+    sizing_reset(s);
 }

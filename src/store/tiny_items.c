@@ -11,19 +11,20 @@
 #define RECENT_SHARE  2u         /* ... and unread items for one turnover, as LRU would */
 #define LASTING_MIN   (1u << 20) /* bytes; memcached's first page of a class */
 
-/* Estimated bytes of the items of one band. */
-struct band {
-    uint64_t total, bytes[REUSE_DISTANCE_BINS]; /* by age */
-};
+void
+tiny_items_count(struct tiny_items_census *n, uint32_t value_len, uint32_t seen, uint32_t age,
+                 uint64_t bytes)
+{
+    struct tiny_items_band *b = &n->band[(seen & SEEN_FREQ_MASK) != 0][tiny_items_band(value_len)];
 
-/* The unread items, and the others. */
-struct census {
-    struct band band[2][TINY_ITEMS_BANDS];
-};
+    b->bytes[reuse_distance_bin(age)] += bytes;
+    b->total += bytes;
+}
 
 /* Counts a chunk that stands for so many bytes. */
 static void
-census_add(struct census *n, const struct store_ctx *c, const struct item *it, uint64_t bytes)
+census_add(struct tiny_items_census *n, const struct store_ctx *c, const struct item *it,
+           uint64_t bytes)
 {
     const struct store *s = c->store;
     uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta);
@@ -35,16 +36,13 @@ census_add(struct census *n, const struct store_ctx *c, const struct item *it, u
     uint32_t len = item_plain_size(&s->slab, it, meta);
 
     if (len <= TINY_ITEMS_BANDS_MAX && !item_is_dead(c, it)) {
-        struct band *b = &n->band[(seen & SEEN_FREQ_MASK) != 0][tiny_items_band(len)];
-
-        b->bytes[reuse_distance_bin(item_age_of(&s->age, seen, c->sec))] += bytes;
-        b->total += bytes;
+        tiny_items_count(n, len, seen, item_age_of(&s->age, seen, c->sec), bytes);
     }
 }
 
 /* Looks at a random chunk in each equal part of the class; parts have at most `step` bytes. */
 static void
-class_sample(struct census *n, struct store_ctx *c, struct slab_class *k, uint64_t step)
+class_sample(struct tiny_items_census *n, struct store_ctx *c, struct slab_class *k, uint64_t step)
 {
     spin_lock(&k->lock);
     uint64_t chunks = slab_chunks_locked(k), count = (chunks * k->chunk + step - 1) / step;
@@ -82,7 +80,7 @@ holds_for_tiny(const _Atomic bool *by_size)
 
 /* Returns the most that one of the bands may keep, if smaller ones keep everything. */
 static uint64_t
-fair_share(const struct band *bands, unsigned count, uint64_t budget)
+fair_share(const struct tiny_items_band *bands, unsigned count, uint64_t budget)
 {
     uint64_t share = 0;
 
@@ -102,11 +100,12 @@ fair_share(const struct band *bands, unsigned count, uint64_t budget)
 
 /* Returns the age below which all unread tiny items stay, as they would under LRU. */
 static uint32_t
-recent_age_end(const struct store *s, const struct band *unread, uint64_t limit)
+recent_age_end(const struct reuse_distance *reuse, const struct tiny_items_band *unread,
+               uint64_t limit)
 {
     uint64_t bytes[REUSE_DISTANCE_BINS] = { 0 };
 
-    if (holds_for_tiny(s->reuse->scans) || holds_for_tiny(s->reuse->loops)) {
+    if (holds_for_tiny(reuse->scans) || holds_for_tiny(reuse->loops)) {
         return 0;
     }
     for (unsigned i = 0; i < TINY_BANDS; i++) {
@@ -119,14 +118,15 @@ recent_age_end(const struct store *s, const struct band *unread, uint64_t limit)
 }
 
 static void
-ages_set(struct store *s, const struct census *n, bool is_read, uint64_t limit)
+ages_set(struct tiny_items *t, const struct reuse_distance *reuse,
+         const struct tiny_items_census *n, bool is_read, uint64_t limit)
 {
-    const struct band *bands = n->band[is_read];
+    const struct tiny_items_band *bands = n->band[is_read];
     uint64_t least = limit / 8 < LASTING_MIN ? limit / 8 : LASTING_MIN;
     uint64_t lasting = limit / LASTING_SHARE > least ? limit / LASTING_SHARE : least;
     uint64_t tiny = fair_share(bands, TINY_BANDS, lasting);
     uint64_t longer = fair_share(bands + TINY_BANDS, TINY_ITEMS_BANDS - TINY_BANDS, lasting);
-    uint32_t recent = is_read ? 0 : recent_age_end(s, bands, limit);
+    uint32_t recent = is_read ? 0 : recent_age_end(reuse, bands, limit);
 
     for (unsigned i = 0; i < TINY_ITEMS_BANDS; i++) {
         uint64_t share = i < TINY_BANDS ? tiny : longer;
@@ -135,14 +135,22 @@ ages_set(struct store *s, const struct census *n, bool is_read, uint64_t limit)
 
         if (i >= TINY_BANDS) {
             end = is_read && end <= ITEM_AGE_MAX ? 0 : end; /* many are left to their hits */
-        } else if (!is_read && holds_for_tiny(s->reuse->loops) &&
+        } else if (!is_read && holds_for_tiny(reuse->loops) &&
                    bands[i].total + n->band[1][i].total > tiny) {
             end = 0; /* the newest items are needed last */
         } else if (end < recent) {
             end = recent;
         }
-        atomic_store_explicit(&s->tiny.age_end[is_read][i], (uint16_t)end, memory_order_relaxed);
+        atomic_store_explicit(&t->age_end[is_read][i], (uint16_t)end, memory_order_relaxed);
     }
+}
+
+void
+tiny_items_decide(struct tiny_items *t, const struct reuse_distance *reuse,
+                  const struct tiny_items_census *n, uint64_t limit)
+{
+    ages_set(t, reuse, n, false, limit);
+    ages_set(t, reuse, n, true, limit);
 }
 
 void
@@ -162,7 +170,7 @@ tiny_items_survey(struct store_ctx *c)
     if (!atomic_compare_exchange_strong(&s->tiny.until, &until, now + epochs)) {
         return;
     }
-    struct census n = { 0 };
+    struct tiny_items_census n = { 0 };
 
     for (unsigned id = 1; id <= s->slab.table.count; id++) {
         struct slab_class *k = &s->slab.classes[id];
@@ -172,6 +180,5 @@ tiny_items_survey(struct store_ctx *c)
             break;
         }
     }
-    ages_set(s, &n, false, limit);
-    ages_set(s, &n, true, limit);
+    tiny_items_decide(&s->tiny, s->reuse, &n, limit);
 }

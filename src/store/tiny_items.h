@@ -11,7 +11,7 @@
  * Private to store/. Any thread. Tested in t/unit/store/tiny_items.c.
  */
 #pragma once
-#include "store/slab/item.h"
+#include "store/reuse_distance.h"
 
 #define TINY_ITEMS_VALUE_MAX 128u  /* bytes; enough for a token with its holder's name */
 #define TINY_ITEMS_BANDS_MAX 1024u /* bytes; the longest value in any band */
@@ -46,5 +46,18 @@ tiny_items_protects(const struct tiny_items *t, uint32_t value_len, uint32_t see
                      memory_order_relaxed);
 }
 
+/* Estimated bytes of the items: the unread ones, and the others. */
+struct tiny_items_census {
+    struct tiny_items_band {
+        uint64_t total, bytes[REUSE_DISTANCE_BINS]; /* by age */
+    } band[2][TINY_ITEMS_BANDS];
+};
+
+/* Counts an item that stands for so many bytes. value_len is at most TINY_ITEMS_BANDS_MAX. */
+void tiny_items_count(struct tiny_items_census *n, uint32_t value_len, uint32_t seen, uint32_t age,
+                      uint64_t bytes);
+/* Sets the ages for a memory of `limit` bytes. */
+void tiny_items_decide(struct tiny_items *t, const struct reuse_distance *reuse,
+                       const struct tiny_items_census *n, uint64_t limit);
 /* Renews the ages if they are some epochs old. The caller holds no class lock. */
 void tiny_items_survey(struct store_ctx *c);

@@ -48,7 +48,10 @@ txn_unlink_raw(struct store_txn *t)
 
     assert(it != NULL && t->slot != NULL);
     evict_unlink(t->ctx, it, t->bucket, t->slot);
-    evict_rank_note_absent(t->ctx, t->hash, false);
+    evict_rank_note_model(t->ctx, t->hash, false);
+    if (t->found != STORE_EXPIRED) {
+        evict_rank_feed_absent(t->ctx, t->hash, false);
+    }
     item_release(t->ctx, it);
     t->raw = NULL;
     t->slot = NULL;
@@ -197,7 +200,10 @@ txn_note_link(struct store_txn *t, uint32_t seen, uint32_t had, const struct sto
     }
     /* The model would learn from a replica's unread copies that new items are not read. */
     if (from == NULL || (from->standing != STORE_SPARE && from->standing != STORE_KEPT)) {
-        evict_rank_note_access(t->ctx, t->hash, t->hit.size, seen, false);
+        evict_rank_note_access(t->ctx, t->hash, t->hit.size, seen, SIZING_FEED_WRITE);
+    } else if (from->standing == STORE_KEPT &&
+               evict_rank_feeds(t->ctx->store, t->hash, t->hit.size)) {
+        evict_rank_feed_copy(t->ctx, t->hash, t->hit.size);
     }
     if (growth > 0) {
         evict_rank_note_growth(t->ctx, growth);

@@ -47,6 +47,7 @@ import memory  # noqa: E402
 import page  # noqa: E402
 import persist  # noqa: E402
 import server  # noqa: E402
+import sizing  # noqa: E402
 import speed  # noqa: E402
 import start  # noqa: E402
 import three  # noqa: E402
@@ -89,6 +90,7 @@ class Comparison(NamedTuple):
 COMPARISONS = {
     "memcached": Comparison([speed.tables, memory.tables, hits.tables],
                             ["speed", "null", "reads", "memory", "hits"]),
+    "sizing": Comparison([sizing.tables], ["sizing"], alone, rounds=1, seconds=0),
     "compression": Comparison([compression.tables], ["compression"], rounds=5),
     "documents": Comparison([documents.tables], ["documents", "documents noise"], rounds=21,
                             seconds=0),

@@ -270,8 +270,13 @@ static void
 hits_check(struct slice body)
 {
     struct hit_report hits;
-    char out[PEER_HITS];
+    struct size_report sizes;
+    char out[PEER_SIZES];
 
+    if (peer_read_sizes(body, &sizes) == PEER_OK) {
+        peer_write_sizes(&sizes, out);
+        assert(memcmp(body.ptr + PEER_HITS, out, PEER_SIZES) == 0);
+    }
     if (peer_read_hits(body, &hits) == PEER_OK) {
         assert(hits.copied <= HIT_REPORT_ALL || hits.copied == HIT_REPORT_UNKNOWN);
         peer_write_hits(&hits, out);

@@ -22,7 +22,7 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
           "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
-          "clients", "slow", "extstore")
+          "clients", "slow", "sizing", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
@@ -98,7 +98,8 @@ def collect_survival() -> str:
     def measured() -> str:
         conn.ask(b"get" + b" key" * 1000 + b"\r\n", b"END\r\n")
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
-        return metrics if "\nmagpie_cluster_worst_node" in metrics else ""
+        names = ("cluster_worst_node", 'cluster_sizing_hit_ratio{memory="0.25"}')
+        return metrics if all("\nmagpie_" + name in metrics for name in names) else ""
 
     with Cluster(1, http="127.0.0.1:0", replicas=1) as cluster, cluster.conn() as conn:
         conn.set(b"key", b"value")

@@ -13,7 +13,8 @@ cmd_completion_words(enum subcommand_words kind)
     switch (kind) {
     case WORDS_STATS:
         return "settings items slabs sizes conns detail reset cluster ring peers hints persist "
-               "latency hotkeys node compression gateways flash extstore prefixes clients slow";
+               "latency hotkeys node compression gateways flash extstore prefixes clients slow "
+               "sizing";
     case WORDS_LOGS:
         return "sysevents connevents fetchers mutations evictions deletions rawcmds";
     case WORDS_SHELLS:

@@ -7,6 +7,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/prefix_poll.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/sizing_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
@@ -446,7 +447,7 @@ status_print_recovery(struct slice rows)
 
 /* The answers of a node. */
 struct status {
-    struct buf rows, self, cluster, recovery, compression;
+    struct buf rows, self, cluster, recovery, compression, sizing;
     struct buf flash, latency; /* empty without flash */
     struct prefix_poll_keys keys; /* of a cluster */
 };
@@ -518,6 +519,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     if (st->flash.len > 0) {
         status_say_flash(&s, st);
     }
+    sizing_text_say(&s.json, stat_query_of(&st->sizing));
     json_put_bool(&s.json, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         stat_json_put(&s.json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
@@ -550,6 +552,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     e = e ? e : cmd_cluster_self(&c->link, &st.self, d);
     e = e ? e : status_ask_recovery(&c->link, &st.recovery, d);
     e = e ? e : status_ask_optional(&c->link, "stats compression", &st.compression, d);
+    e = e ? e : status_ask_optional(&c->link, "stats sizing", &st.sizing, d);
     e = e ? e : status_ask_flash(&c->link, &st, d);
     if (!e && st.cluster.len > 0) {
         st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
@@ -559,6 +562,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     } else if (!e) {
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
         status_print(stat_query_of(&st.rows), stat_query_of(&st.cluster));
+        sizing_text_print(stdout, stat_query_of(&st.sizing), st.cluster.len > 0);
         status_print_compression(stat_query_of(&st.compression));
         if (st.flash.len > 0) {
             flash_text_print(stdout, stat_query_of(&st.rows), stat_query_of(&st.flash),
@@ -574,6 +578,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     buf_free(&st.cluster);
     buf_free(&st.recovery);
     buf_free(&st.compression);
+    buf_free(&st.sizing);
     buf_free(&st.flash);
     buf_free(&st.latency);
     return e;

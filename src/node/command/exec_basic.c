@@ -66,6 +66,7 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
         }
         store_bump(&t);
     } else {
+        store_note_absent(&t, true);
         r->code = RPL_MISS;
     }
     replicate_unlock(x, &t);

@@ -18,6 +18,7 @@ typedef void exec_fn(struct exec_ctx *x, const struct command *c, struct reply *
 /* NOLINTNEXTLINE(readability-redundant-declaration): commands share handlers */
 #define COMMAND(id, word, kind, handler, ...) exec_fn handler;
 #include "types/commands.def"
+#include "store/store_sizing.h"
 
 /* exec_store.c */
 struct item *exec_store_reserve(struct exec_ctx *x, const struct command *c, struct reply *r);
@@ -198,6 +199,7 @@ exec_unlock_used(struct exec_ctx *x, const struct command *c, struct store_txn *
 static inline void
 exec_unlock_absent(struct exec_ctx *x, struct store_txn *t)
 {
+    store_note_absent(t, false);
     if (__builtin_expect(x->worker->replicates, 0)) {
         replicate_delete(x, t);
     } else {

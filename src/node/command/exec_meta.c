@@ -153,6 +153,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     if (t.old) {
         get_change(w, c, &t, before, r);
     } else if (!exec_has(c, 'N')) {
+        store_note_absent(&t, true);
         r->code = RPL_MISS;
     } else if (get_vivify(w, c, &t)) {
         created = true;

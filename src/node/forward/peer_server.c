@@ -21,6 +21,7 @@
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer.h"
+#include "store/store_sizing.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -414,9 +415,12 @@ serve_ping(struct client *d, const struct peer_frame *f, struct slice body)
     link_pace_answer(w, f, &pong);
     if (f->flags & PEER_WITH_HITS) {
         struct hit_report hits = hit_meter_read(w->node, w->now);
+        struct size_report sizes;
 
+        (void)store_size_report(w->node->store, &sizes);
+        peer_write_sizes(&sizes, w->tx + w->tx_used + PEER_HEADER + PEER_HITS);
         peer_write_hits(&hits, w->tx + w->tx_used + PEER_HEADER);
-        pong.body_len = PEER_HITS;
+        pong.body_len = PEER_HITS + PEER_SIZES;
     }
     peer_write_header(&pong, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER + pong.body_len;

@@ -127,6 +127,7 @@ link_ping_connected(struct link *l, usec_t now)
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, 0);
     link_stats_set(l->row, PEER_ROW_REPORT, 0);
     link_stats_set(l->row, PEER_ROW_HITS, 0);
+    link_stats_set(l->row, PEER_ROW_SIZES, 0);
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, works_until(l, now));
     if (l->breaker.state == BREAKER_OPEN) {
         breaker_half_open(&l->breaker, now);
@@ -153,6 +154,33 @@ link_ping_hits(const struct link_stats_row *row, usec_t now, struct hit_report *
     }
     *ret = (struct hit_report){ .rate = (uint32_t)packed, .copied = (uint16_t)(packed >> 32) };
     return true;
+}
+
+/* One word has the rate, the first ratio and a mark; the other has the remaining four. */
+static void
+sizes_keep(struct link *l, struct slice body)
+{
+    struct size_report r;
+    int64_t more;
+
+    if (peer_read_sizes(body, &r) != PEER_OK) {
+        link_stats_set(l->row, PEER_ROW_SIZES, 0);
+        return;
+    }
+    memcpy(&more, &r.ratio[1], sizeof more);
+    link_stats_set(l->row, PEER_ROW_SIZES_MORE, more);
+    link_stats_set(l->row, PEER_ROW_SIZES, INT64_C(1) << 48 | (int64_t)r.ratio[0] << 32 | r.rate);
+}
+
+bool
+link_ping_sizes(const struct link_stats_row *row, usec_t now, struct size_report *ret)
+{
+    int64_t first = link_stats_get(row, PEER_ROW_SIZES);
+    int64_t more = link_stats_get(row, PEER_ROW_SIZES_MORE);
+
+    *ret = (struct size_report){ .rate = (uint32_t)first, .ratio = { (uint16_t)(first >> 32) } };
+    memcpy(&ret->ratio[1], &more, sizeof more);
+    return first != 0 && now <= link_stats_get(row, PEER_ROW_WORKS_UNTIL);
 }
 
 void
@@ -184,6 +212,7 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice b
     link_stats_set(l->row, PEER_ROW_REPORT, pong->count);
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong->deadline_ms * USEC_PER_MSEC);
     link_stats_set(l->row, PEER_ROW_HITS, hits_pack(body));
+    sizes_keep(l, body);
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, until);
     link_show(l, now);
 }

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/slice.h"
 #include "types/hit_report.h"
+#include "types/size_report.h"
 #include <stdbool.h>
 
 struct link;
@@ -46,3 +47,5 @@ void link_ping_answered(struct link *l, const struct peer_frame *pong, struct sl
 /* Gets the peer's hit report from a row of LINK_PING_REPORTER. Returns false if the peer has sent
  * none, or if the link is silent. Any thread. */
 bool link_ping_hits(const struct link_stats_row *row, usec_t now, struct hit_report *ret);
+/* The same for its hit ratios. They may come from two successive reports. */
+bool link_ping_sizes(const struct link_stats_row *row, usec_t now, struct size_report *ret);

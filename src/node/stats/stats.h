@@ -58,6 +58,9 @@ void stats_survey_free(struct stats_survey *p);
 /* A metadump_step_fn: its last step appends the whole reply. */
 MUST_CHECK bool stats_survey_step(struct worker *w, uint64_t *ticket, bool *ret_done);
 
+/* The rows of "stats sizing". */
+void stats_sizing_emit(struct stats_sink *s);
+
 /* The rows of "stats compression". */
 void stats_compression_emit(struct stats_sink *s);
 /* Returns why the node compresses no items, or NULL if it does.  Any thread. */

@@ -1,0 +1,19 @@
+/*
+ * store_sizing.h - reports the hit ratios that a store would reach with other memory limits.
+ *
+ * store_tick() computes them (store/sizing.h) from the threads' counts of hits and misses of gets
+ * and touches, which the callers of the store keep. Tested in t/unit/store/sizing.c.
+ */
+#pragma once
+#include "types/size_report.h"
+#include <stdbool.h>
+
+struct store;
+struct store_txn;
+
+/* Returns false if the store makes no estimate, because it has flash, refuses to evict or limits
+ * the number of items. *ret then has only the measured figures. Any thread. */
+bool store_size_report(struct store *s, struct size_report *ret);
+/* Notes that a read (is_read) or a delete has found no item under the lock. A larger store might
+ * have had one. store_get() does this by itself. */
+void store_note_absent(const struct store_txn *t, bool is_read);

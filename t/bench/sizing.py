@@ -1,0 +1,89 @@
+"""The hit ratios that a store predicts for other limits, beside those of stores of that size.
+
+All stores run in virtual time (replay.c), so a busy machine changes nothing. The traces are those
+of hits.py.
+"""
+
+import os
+import subprocess
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+
+import harness
+import hits
+import page
+import situations
+
+NAME = "sizing"
+FACTORS = (0.25, 0.5, 1, 2, 4)
+WARM_UP = 0.3  # of a trace
+# The others count a moment after a change, for which there is no estimate.
+SITUATIONS = ("short-ttl", "read-later", "large", "long-loop", "loop", "working-set", "daily",
+              "twice", "hot-class", "counters", "recent")
+HEAD = ["load", "MiB", "a quarter, %", "a half, %", "measured, %", "twice, %", "four times, %",
+        "largest error"]
+
+
+def warm_up_exclude(path):
+    """Rewrites a trace, so that replay.c does not count its first part."""
+    with open(path) as lines, open(path + ".new", "w") as out:
+        out.writelines(lines.readlines(int(os.path.getsize(path) * WARM_UP)))
+        line = lines.readline()
+        out.write(line.split(",")[0] + ",-,0,start,0\n" + line)
+        out.writelines(lines)
+    os.replace(path + ".new", path)
+
+
+def row_of(name, path, mib):
+    """Replays the trace at each size."""
+    def replay(factor):
+        with open(path) as trace:
+            return harness.finish(subprocess.Popen(
+                [harness.program("REPLAY", "t/bench/replay"), "sizing", str(int(mib * factor))],
+                stdin=trace, stdout=subprocess.PIPE, text=True)).split()
+
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        runs = list(pool.map(replay, FACTORS))
+    pairs = [(None if said == "-" else float(said), float(run[-1]))
+             for said, run in zip(runs[FACTORS.index(1)], runs)]
+    cells = [f"{real:.1f}" if factor == 1 else
+             f"{'unknown' if said is None else format(said, '.1f')} ({real:.1f})"
+             for factor, (said, real) in zip(FACTORS, pairs)]
+    errors = [abs(said - real) for said, real in pairs if said is not None]
+    row = [name, str(mib), *cells, f"{max(errors):.1f}" if errors else ""]
+    harness.progress(page.row(row))
+    return row
+
+
+def generated_rows(settings, path):
+    for kind, _ in hits.TRACES[:1] if settings.is_short else hits.TRACES:
+        if settings.only in f"{NAME}, {kind}":
+            with open(path, "w") as out:
+                subprocess.run([harness.program("TRACES", "t/bench/traces"), kind,
+                                *(hits.SHORT_TRACE if settings.is_short else [])],
+                               stdout=out, check=True)
+            warm_up_exclude(path)
+            yield row_of(kind, path, hits.MIB)
+    for one in [] if settings.is_short else situations.ALL:
+        if one.name in SITUATIONS and settings.only in f"{NAME}, {one.name}":
+            with open(path, "w") as out:
+                one.write(out)
+            yield row_of(one.name, path, one.mib)
+
+
+def recorded_rows(settings, path):
+    folder = os.environ.get("BENCH_TRACES")
+    for name in sorted(os.listdir(folder)) if folder else []:
+        label = "recorded trace, " + name.split(".")[0]
+        if settings.only in label:
+            total = hits.convert_recorded(os.path.join(folder, name), path)
+            warm_up_exclude(path)
+            yield row_of(label, path, max(int(total * hits.RECORDED_SHARES[0]) >> 22, 1) * 4)
+
+
+def tables(settings):
+    """The table of recorded traces is only printed."""
+    with tempfile.TemporaryDirectory(prefix="magpie-bench-") as folder:
+        path = os.path.join(folder, "trace.csv")
+        return {"sizing": page.table(HEAD, list(generated_rows(settings, path))),
+                "recorded sizing": page.table(HEAD, list(recorded_rows(settings, path)))}
