@@ -69,18 +69,3 @@ glob_match(struct slice pattern, struct slice text, size_t *work)
     }
     return at == pattern.len;
 }
-
-size_t
-glob_of_prefix(struct slice prefix, char *out)
-{
-    size_t len = 0;
-
-    for (size_t i = 0; i < prefix.len; i++) {
-        if (memchr("*?[\\", prefix.ptr[i], 4) != NULL) {
-            out[len++] = '\\';
-        }
-        out[len++] = prefix.ptr[i];
-    }
-    out[len++] = '*';
-    return len;
-}

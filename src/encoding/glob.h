@@ -14,6 +14,3 @@
 
 /* Adds the steps that it has taken to *work. */
 bool glob_match(struct slice pattern, struct slice text, size_t *work);
-/* Writes the pattern for all texts that start with prefix, and returns its length. out has room for
- * 2 * prefix.len + 1 bytes. */
-size_t glob_of_prefix(struct slice prefix, char *out);

@@ -57,13 +57,10 @@ pattern_check(struct slice in)
 {
     size_t key_len = (uint8_t)in.ptr[0] < in.len ? (uint8_t)in.ptr[0] : in.len - 1, work = 0;
     struct slice key = slice_of(in.ptr + 1, key_len), pattern = slice_from(in, 1 + key_len);
-    char own[2 * UINT8_MAX + 1];
 
     pattern.len = pattern.len < PATTERN_MAX ? pattern.len : PATTERN_MAX;
     (void)glob_match(pattern, key, &work);
     assert(work <= (key.len + 1) * pattern.len);
-    assert(
-        glob_match(slice_of(own, glob_of_prefix(slice_of(key.ptr, key.len / 2), own)), key, &work));
 }
 
 int

@@ -48,6 +48,8 @@ class Mocks(contextlib.ExitStack):
 
     def reply(self, index, line):
         """The reply of a member."""
+        if line.startswith("lru_crawler mgdump"):
+            return "mg k%d\r\nEN\r\n" % index
         rows = ["memory_limit %d" % index, "curr_items %d" % index]
         if line == "stats cluster":
             rows = ["cluster yes", "self %x" % index, "in_sync all", "ready yes", "replicas 1"]
@@ -68,6 +70,7 @@ def members_that_wait_for_each_other_all_answer():
     for words, wanted in ((["stats", "--all", "--json"], '"name":"n3","stats":{"memory_limit":3'),
                           (["config", "get", "memory_limit", "--all"], "n3"),
                           (["sync-status"], "in sync: 4 nodes"),
+                          (["keys"], "k0\nk1\nk2\nk3\n"),
                           (["top", "--count", "1"], "4 of 4 nodes answer")):
         with Mocks(4, 3) as cluster:
             code, out = cluster.ctl(*words)

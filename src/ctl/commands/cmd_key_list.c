@@ -1,27 +1,23 @@
 /*
  * cmd_key_list.c - lists the keys with a prefix, from all nodes: `magpiectl keys`.
  *
- * The server walks over the cluster (scan_keys). Tested in t/system/ctl_habits.py.
+ * Each node's dump is abandoned once it has given more keys than the limit. Tested in
+ * t/system/ctl_habits.py.
  */
-#include "base/hash.h"
-#include "base/hash_set.h"
 #include "base/nearest.h"
-#include "base/num.h"
+#include "ctl/cli/keylist.h"
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
-#include "encoding/base64.h"
-#include "encoding/glob.h"
 #include "encoding/sanitize.h"
-#include "types/limits.h"
-#include <inttypes.h>
 #include <stdio.h>
 #include <unistd.h>
 
-#define LIMIT     100
-#define PAGE_KEYS 1000
-#define CODED     " (base64)" /* follows a key that is not a word; other keys have no blank */
+#define LIMIT  100
+#define CODED " (base64)" /* follows a key that is not a word; other keys have no blank */
 
 /* These words after "keys" manage the encryption keys. */
 static const char *const reserved[] = { "list", "new", "install", "use", "remove", "rotate" };
@@ -31,65 +27,57 @@ static const struct text_table_column columns[] = { { .name = "key" } };
 struct listing {
     struct slice      prefix;
     uint64_t          limit;
-    struct text_table keys;
-    struct hash_set   seen; /* a walk may list a key twice */
+    struct text_table keys; /* a key appears once for each of its replicas */
 };
 
 /* -- asking ------------------------------------------------------------------------------------ */
 
-/* Takes the lines of a page after its first one, and the cursor at its end. */
+/* Collects the member's keys, each with a NUL. */
 static err_t
-page_read(struct listing *s, struct text_client *l, struct slice line, uint64_t *ret_cursor,
-          struct err_detail *d)
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
-    err_t e = ERR_OK;
+    const struct listing *s = p->arg;
+    struct keylist list = { .prefix = s->prefix };
+    struct keylist_key key;
+    bool some = true;
+    err_t e = keylist_ask(&list, l, &r->why);
 
-    while (!e && slice_is(server_request_word(line, 0), "KEY")) {
-        struct slice key = server_request_word(line, 1);
-        char cell[BASE64_TEXT_LEN(KEY_MAX) + sizeof CODED];
-        enum hash_set_result seen;
-
-        snprintf(cell, sizeof cell, "%.*s%s", (int)key.len, key.ptr,
-                 slice_is(server_request_word(line, 2), "b") ? CODED : "");
-        seen = hash_set_add(&s->seen, hash_bytes(cell, strlen(cell)));
-        if (seen == HASH_SET_ADDED) {
-            text_table_add(&s->keys, slice_of(cell, strlen(cell)));
+    while (!e && some && list.count <= s->limit) {
+        e = keylist_receive(&list, l, &key, &some, &r->why);
+        if (!e && some &&
+            !buf_printf(&r->first, "%.*s%s%c", key.len, key.text,
+                        key.form == KEYLIST_BASE64 ? CODED : "", '\0')) {
+            e = err_set(&r->why, ERR_NOMEM, "out of memory for the keys");
         }
-        e = seen == HASH_SET_NO_MEMORY || s->keys.failed
-                ? err_set(d, ERR_NOMEM, "out of memory for the keys")
-                : text_client_line(l, &line, d);
-    }
-    if (!e && (!slice_is(server_request_word(line, 0), "END") ||
-               !num_parse_u64(server_request_word(line, 1), ret_cursor))) {
-        return server_request_refuse(l, line, d);
     }
     return e;
 }
 
-/* Asks for pages until there are more keys than the limit. */
+/* Reports each member that fails. */
 static err_t
-listing_ask(struct listing *s, struct text_client *l, struct err_detail *d)
+listing_ask(struct listing *s, struct subcommand_call *c, struct slice cluster,
+            enum subcommand_exit *ret, struct err_detail *d)
 {
-    char pattern[PATTERN_MAX], coded[BASE64_TEXT_LEN(PATTERN_MAX)], request[sizeof coded + 64];
-    uint64_t cursor = 0;
-    size_t len = 0;
-    err_t e;
+    struct member_poll poll = { .link = &c->link, .connector = &c->members,
+                                .timeout = c->link.timeout, .cluster = cluster,
+                                .skips = member_poll_is_idle, .ask = member_ask, .arg = s };
+    err_t e = member_poll_run(&poll, d);
 
-    if (s->prefix.len > KEY_MAX ||
-        !base64_encode(slice_of(pattern, glob_of_prefix(s->prefix, pattern)), coded, sizeof coded,
-                       &len)) {
-        return err_set(d, ERR_INVALID, "a key has at most %d bytes", KEY_MAX);
+    for (size_t i = 0; !e && i < poll.count; i++) {
+        struct member_reply *r = &poll.reply[i];
+
+        for (size_t at = 0, len; at < r->first.len; at += len + 1) {
+            len = strlen(r->first.ptr + at);
+            text_table_add(&s->keys, slice_of(r->first.ptr + at, len));
+        }
+        buf_free(&r->first);
+        if (r->error) {
+            fprintf(stderr, "magpiectl: %s; keys may be missing\n", r->why.text);
+            *ret = SUBCOMMAND_FAILED;
+        }
     }
-    do {
-        int n = snprintf(request, sizeof request, "scan_keys %" PRIu64 " %d %.*s b\r\n", cursor,
-                         PAGE_KEYS, (int)len, coded);
-        struct slice line;
-
-        e = text_client_send(l, slice_of(request, (size_t)n), d);
-        e = e ? e : text_client_line(l, &line, d);
-        e = e ? e : page_read(s, l, line, &cursor, d);
-    } while (!e && cursor != 0 && s->keys.cells <= s->limit);
-    return e;
+    member_poll_fini(&poll);
+    return e || !s->keys.failed ? e : err_set(d, ERR_NOMEM, "out of memory for the keys");
 }
 
 /* -- printing ---------------------------------------------------------------------------------- */
@@ -108,17 +96,20 @@ key_say(struct output *o, const char *cell)
     json_close(&o->json, '}');
 }
 
-/* Prints the sorted keys; as JSON unless o is NULL. True if the limit cut the list. */
+/* Prints the sorted keys, each once; as JSON unless o is NULL. True if the limit cut the list. */
 static bool
 listing_print(struct listing *s, struct output *o)
 {
-    const char *cell = s->keys.text.ptr;
+    const char *cell = s->keys.text.ptr, *last = "";
     bool is_terminal = isatty(STDOUT_FILENO);
     uint64_t count = 0;
 
-    for (size_t i = 0; i < s->keys.cells; i++, cell += strlen(cell) + 1) {
-        char text[BASE64_TEXT_LEN(KEY_MAX) + sizeof CODED];
+    for (size_t i = 0; i < s->keys.cells; i++, last = cell, cell += strlen(cell) + 1) {
+        char text[KEY_MAX + sizeof CODED];
 
+        if (strcmp(cell, last) == 0) {
+            continue;
+        }
         if (count++ == s->limit) {
             return true;
         }
@@ -173,13 +164,15 @@ keys_list(struct subcommand_call *c, const char *word, enum subcommand_exit *ret
           struct err_detail *d)
 {
     struct listing s = { .prefix = slice_of(word, strlen(word)), .keys = TABLE(columns) };
+    struct buf cluster = { 0 };
     uint32_t limit = 0;
     err_t e = server_request_number(c->limit, "limit", 0, UINT32_MAX, LIMIT, &limit, d);
 
     s.limit = limit > 0 ? limit : UINT64_MAX;
     s.prefix.len -= s.prefix.len > 0 && word[s.prefix.len - 1] == '*';
     e = e ? e : text_client_reopen(&c->link, d);
-    e = e ? e : listing_ask(&s, &c->link, d);
+    e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
+    e = e ? e : listing_ask(&s, c, stat_query_of(&cluster), ret, d);
     text_table_sort(&s.keys);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = listing_say(&s, d);
@@ -187,12 +180,12 @@ keys_list(struct subcommand_call *c, const char *word, enum subcommand_exit *ret
         fflush(stdout);
         fprintf(stderr, "magpiectl: there are more than %u keys; --limit 0 lists all\n", limit);
     }
-    if (!e && s.keys.cells == 0) {
+    if (!e && s.keys.cells == 0 && *ret == SUBCOMMAND_OK) {
         listing_complain(word, s.prefix);
         *ret = SUBCOMMAND_NO;
     }
     text_table_free(&s.keys);
-    hash_set_fini(&s.seen);
+    buf_free(&cluster);
     return e;
 }
 

@@ -54,12 +54,3 @@ Test(glob, many_stars_take_no_more_than_the_product_of_the_lengths)
     cr_expect(!glob_match(slice_of(pattern, sizeof pattern), slice_of(text, sizeof text), &work));
     cr_expect(work > 0 && work <= sizeof pattern * sizeof text);
 }
-
-Test(glob, pattern_of_a_prefix_takes_its_special_bytes_literally)
-{
-    char pattern[32] = "";
-
-    (void)glob_of_prefix(SLICE("a*?[b]\\"), pattern);
-    cr_expect(matches(pattern, "a*?[b]\\rest"));
-    cr_expect(!matches(pattern, "axyb\\rest"));
-}
