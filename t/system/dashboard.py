@@ -106,7 +106,8 @@ def updates(page, cluster):
             return "% of hits would survive" in page.value(
                 "document.querySelector('#survival').innerText")
         tap.ok(wait_until(is_measured, browser.PATIENCE), "the surviving share of hits is shown")
-    tap.ok(shows(page, "KiB", "#slabs"), "memory is shown by class")
+    tap.ok(shows(page, "busy-", "#prefixes"), "memory is shown by prefix")
+    tap.ok(shows(page, "200 distinct keys, 400 with", "#prefixes-note"), "beside the distinct keys")
 
 
 def finds_keys(page, cluster):
@@ -129,6 +130,14 @@ def finds_keys(page, cluster):
                 c.get(HOSTILE)
             return page.value("document.querySelector('#hot').innerText").find("<img/src") >= 0
         tap.ok(any(read() for _ in range(200)), "a hot key is text")
+
+        def lists(text, where):
+            read()
+            return text in page.value("document.querySelector('%s').innerText" % where)
+        tap.ok(wait_until(lambda: lists("127.0.0.1", "#clients"), browser.PATIENCE),
+               "its client is listed")
+        tap.ok(wait_until(lambda: lists("<img/src=x/", "#prefixes"), browser.PATIENCE),
+               "its prefix is text")
     tap.is_(page.value("document.querySelectorAll('main img').length + document.title"), "0Magpie",
             "and nothing else")
 
@@ -288,6 +297,9 @@ def can_be_read(page):
         tap.ok(page.wait("document.documentElement.scrollWidth <= innerWidth", 5),
                "%d pixels are wide enough" % width,
                page.value("document.documentElement.scrollWidth"))
+        tap.is_(page.value("document.querySelector('.cluster').offsetTop < "
+                           "document.querySelector('#charts').offsetTop"), width < 620,
+                "only a phone has the nodes before the charts")
     for scheme, is_light in (("light", True), ("dark", False)):
         page.prefer(prefers_color_scheme=scheme)
         back = page.value("getComputedStyle(document.body).backgroundColor.match(/\\d+/)[0]")
@@ -408,7 +420,14 @@ FINDINGS = [
     ("view.cluster.surviving_hits = null", "good", "good"),
 ]
 
-# The same, and what the first finding then says of copies or of flash.
+# A full node; its largest prefix with its hit ratio; the hit ratio now and with more memory.
+FULL = "nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 540 }; "
+IMAGES = ("view.usage = { missing: [], prefixes: [{ prefix: 'img:', memory_share: 0.9, "
+          "hit_ratio: %s, reads_per_second: 9 }] }; ")
+SIZING = ("view.sizing = { cluster_hit_ratio: 0.84, cluster_hit_ratio_double: %s, "
+          "cluster_hit_ratio_quadruple: %s }")
+
+# The same as FINDINGS, and what the first finding then says of copies, memory or flash.
 OLDER = "delete nodes[1].member.partial_copies; nodes[1].lists.general.now.evictions = %d"
 COPIES = [
     ("", "3 nodes, each key on 2."),
@@ -420,6 +439,14 @@ COPIES = [
     ("nodes[1].member.state = 'dead'", "replicas of its keys."),
     ("nodes[1].member.state = 'dead'; nodes[0].member.partial_copies = true",
      "replicas of its hot keys."),
+    (FULL, "too low, raise memory_limit."),
+    (FULL + IMAGES % 0.06, "“img:” take 90 % of the memory and hit 6 %. Cache fewer of them."),
+    (FULL + IMAGES % 0.8, "and hit 80 %. This is normal"),
+    (FULL + IMAGES % 0.06 + "view.usage.missing = [{}]", "evicted. This is normal"),
+    (FULL + SIZING % (0.91, 0.95), "Twice the memory: 91 % hits instead of 84 %. Raise"),
+    (FULL + SIZING % (0.85, 0.95), "Four times the memory: 95 % hits instead of 84 %."),
+    (FULL + SIZING % (0.84, 0.85), "More memory would not raise the hit ratio of 84 %."),
+    (FULL + SIZING % ("null", "null"), "too low, raise memory_limit."),
     (FLASH % ("ok", "'file'"), "too low, enlarge flash_path."),
     (FLASH % ("ok", "'file'") + "; view.cluster.surviving_hits = 0.8", "Enlarge flash_path or add"),
     (FLASH % ("ok", "'memory'"), "not flash, limits the values on n1: flash is 25.0 % full."),

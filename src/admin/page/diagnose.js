@@ -8,6 +8,7 @@
 //   note  nothing fails, but the operator should know
 //   good
 
+import { largestPrefix, memoryAdvice } from "./advice.js";
 import { DEVICES, flashOf, LIMITS } from "./flash.js";
 import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
 import { combine } from "./history.js";
@@ -124,7 +125,7 @@ function* disagreeing({ nodes }) {
     }
 }
 
-// Who is away has other keys until it is back, and is named already.
+// A node that is away has other keys until it is back, and is named already.
 function* keys({ nodes }) {
     const odd = nodes.filter((node) => !node.error && node.lists.cluster?.now.keys_behind > 0);
     if (odd.length > 0 && !nodes.some(({ member }) => isGone(member) && member.place)) {
@@ -308,35 +309,41 @@ function* evictions(key, filled, nodes, limitOf) {
     const early = filled.filter((node) => (figures(node).idle ?? Infinity) < EARLY);
     const named = early.length > 0 ? early : filled;
     const age = combine(named.map(figures)).idle;
-    const { what, remedy } = limitOf(named);
+    const { what, remedy, advise = (usual) => usual } = limitOf(named);
     yield {
         level: early.length > 0 ? "warn" : "note",
         key,
         what:
             what(named.length === nodes.length ? "" : ` on ${names(named)}`, named) +
             (age !== null ? ` Items last used ${roughly(age)} ago are evicted.` : ""),
-        todo:
+        todo: advise(
             early.length > 0
                 ? "Clients miss items that they used a moment ago. " +
-                  `${capital(remedy)} or add a node.`
+                      `${capital(remedy)} or add a node.`
                 : age === null && key === "full"
                   ? "New items displace old ones; with evict=no they are refused."
                   : `This is normal for a cache. If the hit ratio is too low, ${remedy}.`,
+        ),
     };
 }
 
-function limitWithoutFlash(named) {
+function limitWithoutFlash(view, named) {
     const hasRoom = named.every(
         ({ lists, rates }) => lists.slabs?.now.total_malloced < rates.limit / 2,
     );
     return hasRoom
         ? { what: (where) => `max_items is reached${where}.`, remedy: "raise max_items" }
-        : { what: (where) => `Memory is full${where}.`, remedy: "raise memory_limit" };
+        : {
+              what: (where) => `Memory is full${where}.`,
+              remedy: "raise memory_limit",
+              advise: (usual) => memoryAdvice(view, usual),
+          };
 }
 
-function* evicting({ nodes }) {
+function* evicting(view) {
+    const { nodes } = view;
     const filled = nodes.filter((node) => node.isFull && !flashOf(node));
-    yield* evictions("full", filled, nodes, limitWithoutFlash);
+    yield* evictions("full", filled, nodes, (named) => limitWithoutFlash(view, named));
     for (const [cause, limit] of Object.entries(LIMITS)) {
         const limited = nodes.filter((node) => flashOf(node)?.limited_by === cause);
         yield* evictions(`flash ${cause}`, limited, nodes, () => limit);
@@ -486,12 +493,14 @@ function* fragile(view) {
     if ((share ?? 1) < FRAGILE && replicas > 1 && view.nodes.length > 1 && inSync !== false) {
         const limits = view.nodes.map((node) => LIMITS[flashOf(node)?.limited_by]);
         const remedy = limits.find(Boolean)?.remedy ?? "raise memory_limit";
+        const prefix = largestPrefix(view);
+        const first = prefix?.isWasted ? `${prefix.text} Cache fewer of them, ${remedy}` : remedy;
         yield {
             level: "warn",
             key: "fragile",
             patience: 60000,
             what: `Only ${survivalText(view)}`,
-            todo: `${capital(remedy)} or add a node, so that more keys have replicas.`,
+            todo: `${capital(first)} or add a node, so that more keys have replicas.`,
         };
     }
 }

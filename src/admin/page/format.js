@@ -47,6 +47,16 @@ export function percent(share) {
     return `${isWhole ? value : Math.min(value, 99.9).toFixed(1)} %`;
 }
 
+// For estimates.  Never 0 % or 100 % unless it is so.
+export function wholePercent(share) {
+    if (!known(share)) {
+        return NOTHING;
+    }
+    return share > 0 && share < 0.005
+        ? "< 1 %"
+        : `${Math.min(Math.round(share * 100), share < 1 ? 99 : 100)} %`;
+}
+
 export const usec = (value) =>
     known(value) ? scaled(Math.round(value), 1000, [" µs", " ms", " s"]) : NOTHING;
 

@@ -1,12 +1,10 @@
-// lists.js - the two small tables: hot keys, and memory by slab class.
+// lists.js - what causes the load: the busiest clients, hot keys, and the last slow commands.
 
 import { byId, say } from "./dom.js";
-import { bytes, count, percent, printable, word } from "./format.js";
+import { bytes, clock, count, NOTHING, printable, usec, word } from "./format.js";
 import { Table } from "./table.js";
 
-const ROWS = 8;
-
-// -- hot keys -------------------------------------------------------------------------------------
+const ROWS = 6;
 
 function decoded(text) {
     try {
@@ -16,93 +14,85 @@ function decoded(text) {
     }
 }
 
-function hotKeys(nodes) {
-    const keys = new Map();
-    for (const { lists, error } of nodes) {
-        for (const { key, rate } of Object.values(error ? {} : (lists.hot?.now ?? {}))) {
-            keys.set(word(key), (keys.get(word(key)) ?? 0) + rate);
-        }
+// The entries of a list, which also has single values.
+const entriesOf = (stats) => Object.values(stats ?? {}).filter((one) => one instanceof Object);
+const listsOf = (nodes, name) => nodes.map(({ error, lists }) => (error ? {} : lists[name]?.now));
+
+// Adds up the entries with one name.  Those with the highest share of requests or bytes are first.
+function busiest(lists, member) {
+    const sums = new Map();
+    for (const entry of lists.flatMap(entriesOf)) {
+        const name = word(entry[member]);
+        const sum = sums.get(name) ?? { name, rate: 0, traffic: null };
+        sum.rate += entry.rate;
+        sum.traffic = entry.byte_rate === undefined ? sum.traffic : sum.traffic + entry.byte_rate;
+        sums.set(name, sum);
     }
-    return [...keys]
-        .map(([key, rate]) => ({ key, rate }))
-        .sort((a, b) => b.rate - a.rate)
+    const all = [...sums.values()];
+    const [rate, traffic] = ["rate", "traffic"].map((of) =>
+        Math.max(1, ...all.map((one) => one[of])),
+    );
+    return all
+        .map((one) => ({ ...one, byRate: one.rate / rate, byTraffic: one.traffic / traffic }))
+        .sort((a, b) => Math.max(b.byRate, b.byTraffic) - Math.max(a.byRate, a.byTraffic))
+        .slice(0, ROWS)
+        .sort((a, b) => b.rate - a.rate);
+}
+
+function ranking(id, caption, first, empty) {
+    const columns = [
+        {
+            name: first,
+            cell: ({ name }) => ({ text: printable(decoded(name)), title: printable(decoded(name)) }),
+        },
+        {
+            name: "Requests/s",
+            end: true,
+            cell: ({ rate, byRate }) => ({ text: count(rate), bar: byRate }),
+        },
+        {
+            name: "Traffic/s",
+            end: true,
+            cell: ({ traffic, byTraffic }) => ({ text: bytes(traffic), bar: byTraffic }),
+        },
+    ];
+    return new Table(byId(id), caption, columns, empty);
+}
+
+function slowCommands(nodes) {
+    return listsOf(nodes, "slow")
+        .flatMap((list, i) => entriesOf(list).map((one) => ({ ...one, node: nodes[i].name })))
+        .sort((a, b) => a.age_ms - b.age_ms)
         .slice(0, ROWS);
 }
 
-// -- memory ---------------------------------------------------------------------------------------
-
-// The classes of all nodes by the size of their chunks, the largest first.
-function slabClasses(nodes) {
-    const classes = new Map();
-    for (const { lists } of nodes.filter(({ error }) => !error)) {
-        for (const one of Object.values(lists.slabs?.now ?? {})) {
-            if (one?.chunk_size) {
-                const sum = classes.get(one.chunk_size) ?? {
-                    size: one.chunk_size,
-                    all: 0,
-                    used: 0,
-                    items: 0,
-                };
-                sum.all += one.total_chunks * one.chunk_size;
-                sum.used += one.used_chunks * one.chunk_size;
-                sum.items += one.used_chunks;
-                classes.set(one.chunk_size, sum);
-            }
-        }
-    }
-    return [...classes.values()].sort((a, b) => b.all - a.all);
+function slowCommand({ command, key, node, primary, commands }) {
+    const text = printable(`${command ?? NOTHING} ${decoded(key ?? "")}`);
+    const where = primary ? `${node}, forwarded to ${printable(primary)}` : node;
+    const batch = commands > 1 ? `, with ${commands - 1} other commands` : "";
+    return { text, note: key ? "" : node, title: `${text} on ${where}${batch}` };
 }
 
 export class Lists {
-    #hot = new Table(
-        byId("hot"),
-        "Hot keys",
+    #clients = ranking("clients", "Busiest clients", "Address", "No busy clients.");
+    #hot = ranking("hot", "Hot keys", "Key", "No hot keys.");
+    #slow = new Table(
+        byId("slow"),
+        "Slow commands",
         [
-            {
-                name: "Key",
-                cell: ({ key, rate, most }) => ({
-                    text: printable(decoded(key)),
-                    title: key,
-                    bar: rate / most,
-                }),
-            },
-            { name: "Rate", end: true, cell: ({ rate }) => count(rate) },
+            { name: "Command", cell: slowCommand },
+            { name: "Took", end: true, cell: ({ us }) => usec(us) },
+            { name: "At", end: true, cell: (one) => clock(new Date(one.time_ms)) },
         ],
-        "No hot keys.",
+        "No slow commands.",
     );
 
-    #slabs = new Table(
-        byId("slabs"),
-        "Memory by slab class",
-        [
-            { name: "Items up to", cell: ({ size }) => bytes(size) },
-            {
-                name: "Memory",
-                cell: ({ all, used, most }) => ({
-                    text: bytes(all),
-                    note: `${percent(used / all)} used`,
-                    bar: all / most,
-                }),
-            },
-            { name: "Items", end: true, cell: ({ items }) => count(items) },
-        ],
-        "Nothing is stored.",
-    );
-
-    show({ nodes }) {
-        const hot = hotKeys(nodes),
-            slabs = slabClasses(nodes);
-        this.#hot.show(
-            hot.map((one) => ({ ...one, most: hot[0].rate })),
-            ({ key }) => key,
-        );
-        this.#slabs.show(
-            slabs.slice(0, ROWS).map((one) => ({ ...one, most: slabs[0].all })),
-            ({ size }) => size,
-        );
-        say(
-            byId("memory-note"),
-            slabs.length > ROWS ? `the largest ${ROWS} of ${slabs.length}` : "",
-        );
+    show({ nodes, gatewayClients }) {
+        const clients = [...listsOf(nodes, "clients"), gatewayClients];
+        const limits = listsOf(nodes, "slow").flatMap((list) => list?.limit_us ?? []);
+        this.#clients.show(busiest(clients, "address"), ({ name }) => name);
+        this.#hot.show(busiest(listsOf(nodes, "hot"), "key"), ({ name }) => name);
+        this.#slow.show(slowCommands(nodes), (_, at) => at);
+        say(byId("slow-note"), limits.length > 0 ? `above ${usec(Math.min(...limits))}` : "");
     }
 }

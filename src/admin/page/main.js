@@ -14,6 +14,7 @@ import { Members } from "./members.js";
 import { ratesOf, sum } from "./rates.js";
 import { Ring } from "./ring.js";
 import { Sampler } from "./sample.js";
+import { Usage } from "./usage.js";
 import { tell } from "./verdict.js";
 
 const PACE = 1000; // ms
@@ -24,6 +25,7 @@ const charts = new Charts(byId("charts"));
 const members = new Members(byId("members"));
 const ring = new Ring(byId("ring"));
 const gateways = new Gateways();
+const usage = new Usage();
 const lists = new Lists();
 const events = new Events();
 
@@ -61,6 +63,7 @@ function show(view) {
     ring.show(view);
     say(byId("ring-note"), view.ring?.changing ? "changing" : "");
     gateways.show(view);
+    usage.show(view);
     lists.show(view);
     events.show(view);
 }

@@ -16,10 +16,13 @@ const SLOW = [
     ["slabs", "slabs"],
     ["compression", "compression"],
     ["hotkeys", "hot"],
+    ["clients", "clients"],
+    ["slow", "slow"],
     ["persist", "persist"],
     ["flash", "flash"],
 ];
 const SLOW_EVERY = 3;
+const USAGE_EVERY = 5000; // ms at least; each node surveys its items for the answer
 
 export class Sampler {
     #turn = 0;
@@ -28,6 +31,10 @@ export class Sampler {
     #ring = null;
     #ringView = null;
     #gateways = {}; // by id
+    #gatewayClients = null; // if the page is that of a gateway
+    #sizing = null;
+    #usage = null;
+    #usageDue = 0;
 
     // Looks at the whole cluster once.  Throws if the node that serves the page does not answer.
     async look() {
@@ -45,13 +52,23 @@ export class Sampler {
             this.#history.take(await this.#list(`history&since=${since}`), since);
         }
         if (isSlow) {
-            await this.#lookAtGateways();
+            [this.#sizing, this.#gatewayClients] = await Promise.all([
+                this.#own("sizing"),
+                cluster.gateway ? this.#own("clients") : null,
+                this.#lookAtGateways(),
+            ]);
+        }
+        if (performance.now() >= this.#usageDue) {
+            this.#lookAtUsage();
         }
         return {
             at: Date.now(),
             cluster,
             ring: this.#ring,
             gateways: this.#gateways,
+            gatewayClients: this.#gatewayClients,
+            sizing: this.#sizing,
+            usage: this.#usage,
             history: this.#history,
             nodes: [...this.#nodes.values()],
             superseded: cluster.members.filter((member) => member.superseded),
@@ -68,6 +85,19 @@ export class Sampler {
             }
             throw error;
         }
+    }
+
+    // A list of the page's own node, or null.
+    async #own(of) {
+        return (await ask(`stats?of=${of}`).catch(() => null))?.stats ?? null;
+    }
+
+    // No look waits for this.  It is rarer where it takes long, in a large cluster.
+    async #lookAtUsage() {
+        const start = performance.now();
+        this.#usageDue = Infinity;
+        this.#usage = await ask("prefixes").catch(() => null);
+        this.#usageDue = start + Math.max(USAGE_EVERY, 10 * (performance.now() - start));
     }
 
     #members(cluster) {

@@ -36,7 +36,7 @@ export class Table {
         const before = this.#rows;
         this.#rows = new Map();
         items.forEach((item, at) => {
-            const key = keyOf(item);
+            const key = keyOf(item, at);
             const row = before.get(key) ?? this.#newRow();
             before.delete(key);
             this.#rows.set(key, row);
