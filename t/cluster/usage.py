@@ -11,8 +11,11 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import compressing  # noqa: E402
+import flashing  # noqa: E402
 import releases  # noqa: E402
 import tap  # noqa: E402
+import values  # noqa: E402
 import web  # noqa: E402
 from cluster import AGREE, CTL, Cluster  # noqa: E402
 from server import Conn, Server, program_exists, wait_until  # noqa: E402
@@ -156,6 +159,33 @@ def standalone_node_and_stats_detail():
         tap.is_([(r["prefix"], r["set"]) for r in rows[:2]], [("app", 3000), ("", 800)], "as JSON")
 
 
+def compressed_values_count_with_both_sizes():
+    """19 MiB of items are in 16."""
+    with Server("-m", "16") as node:
+        if not compressing.is_built_in(node):
+            tap.skip("compressed values", "built without libzstd")
+            return
+        users = values.kind("json").many(0, 78000)
+        items = [(b"user:%d" % i, value) for i, value in enumerate(users)]
+        compressing.fill(node, items)
+        (row,) = prefixes(node)
+        plain = sum(len(key) + len(value) for key, value in items) / len(items)
+        tap.between(row["bytes"] / row["keys"] / plain, 0.97, 1.03, "bytes are uncompressed")
+        tap.ok(row["memory_bytes"] < min(row["bytes"], 16 << 20), "memory is as stored", row)
+
+
+def values_on_flash_take_little_memory():
+    """They still count as bytes of their prefix."""
+    with flashing.node() as node, node.conn() as conn:
+        flashing.fill(conn, 100)
+        rows = prefixes(node)
+        plain, memory, flash = (
+            sum(row[name] for row in rows) for name in ("bytes", "memory_bytes", "flash_bytes")
+        )
+        tap.ok(flash > 0 and memory < plain, "some values are on flash", rows)
+        tap.between((memory + flash) / plain, 0.9, 1.1, "both tiers add up")
+
+
 def x_hides_prefixes():
     """Only the number of keys is left."""
     with Server("-X", "--http=127.0.0.1:0") as node:
@@ -199,6 +229,8 @@ tap.run(
     [
         in_a_cluster,
         standalone_node_and_stats_detail,
+        compressed_values_count_with_both_sizes,
+        values_on_flash_take_little_memory,
         x_hides_prefixes,
         older_node_makes_the_answer_partial,
     ]

@@ -143,7 +143,6 @@ top_load_add(struct top_load *t, const char *name, struct slice rows)
 
     t->servers++;
     t->older += logged.len == 0;
-    t->names_slow_keys = t->names_slow_keys || slice_is(logged, "yes");
     while (member_list_next(&rows, &entry)) {
         if (member_list_value(&entry, "address").len > 0) {
             source_add(t, &t->clients, &entry, member_list_value(&entry, "address"));
@@ -151,6 +150,8 @@ top_load_add(struct top_load *t, const char *name, struct slice rows)
             source_add(t, &t->keys, &entry, member_list_value(&entry, "key"));
         } else if (member_list_value(&entry, "us").len > 0) {
             slow_add(t, name, &entry);
+            t->lacks_slow_keys |=
+                slice_is(logged, "no") && slice_is(member_list_value(&entry, "primary"), "-");
         }
     }
 }
@@ -278,7 +279,7 @@ tables_fill(struct top_load *t, struct text_table table[TABLES], size_t most)
 static bool
 notes_print(const struct top_load *t, struct buf *ret)
 {
-    return (t->slow.len == 0 || t->names_slow_keys ||
+    return (!t->lacks_slow_keys ||
             buf_printf(ret, "set slow_log to see the keys of all slow commands\n")) &&
            (t->older == 0 ||
             buf_printf(ret, "%u of %u servers are too old to report clients and slow commands\n",

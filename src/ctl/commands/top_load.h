@@ -12,7 +12,7 @@ struct top_load {
     unsigned servers;               /* that were added */
     unsigned older;                 /* those of them that report no clients */
     unsigned gateways;              /* with clients that are not included; set by the caller */
-    bool names_slow_keys;           /* slow_log is set on some server */
+    bool lacks_slow_keys;           /* because a server has no slow_log */
     bool failed;                    /* out of memory */
 };
 
