@@ -78,6 +78,10 @@ def shows_the_cluster(page, cluster, address):
         tap.ok(shows(page, "127.0.0.1:%d" % node.port, "#members"), "node %d is there" % node.index)
     tap.ok(page.value("document.querySelector('#flash-charts').hidden"), "no charts of flash")
     tap.ok(shows(page, "is unknown", "#survival"), "without hits, the cost of a death is unknown")
+    tap.ok(shows(page, "Not known yet", "#sizes-text"), "and so is what more memory would buy")
+    wanted = page.value("import('/page/advice.js').then(({ SIZES }) => SIZES.map((s) => s.key))")
+    with cluster.conn() as c:
+        tap.is_(set(wanted) - set(c.stats(b"sizing")), set(), "the nodes have the keys for that")
     tap.is_(page.value("document.querySelectorAll('#ring path').length"), 3, "each is in the ring")
     tap.is_(column(page, "Node"), ["node-2", "node-3", "node-10"], "by name, in natural order")
     version = cluster.node(0).ctl("--version")[1].split()[1]
@@ -443,8 +447,8 @@ COPIES = [
     (FULL + IMAGES % 0.06, "“img:” take 90 % of the memory and hit 6 %. Cache fewer of them."),
     (FULL + IMAGES % 0.8, "and hit 80 %. This is normal"),
     (FULL + IMAGES % 0.06 + "view.usage.missing = [{}]", "evicted. This is normal"),
-    (FULL + SIZING % (0.91, 0.95), "Twice the memory: 91 % hits instead of 84 %. Raise"),
-    (FULL + SIZING % (0.85, 0.95), "Four times the memory: 95 % hits instead of 84 %."),
+    (FULL + SIZING % (0.91, 0.95), "Twice the memory: 91 % instead of 84 % hits. Raise"),
+    (FULL + SIZING % (0.85, 0.95), "Four times the memory: 95 % instead of 84 % hits."),
     (FULL + SIZING % (0.84, 0.85), "More memory would not raise the hit ratio of 84 %."),
     (FULL + SIZING % ("null", "null"), "too low, raise memory_limit."),
     (FLASH % ("ok", "'file'"), "too low, enlarge flash_path."),

@@ -18,7 +18,7 @@ export const SIZES = [
 ];
 const [, , NOW, TWICE, FOUR_TIMES] = SIZES;
 
-// "Twice the memory: 91 % hits instead of 84 %." and whether that is worth it; null if unknown.
+// "Twice the memory: 91 % instead of 84 % hits." and whether that is worth it; null if unknown.
 export function moreMemory({ sizing }) {
     const [now, twice, most] = [NOW, TWICE, FOUR_TIMES].map(({ key }) => sizing?.[key]);
     if ([now, twice, most].some((ratio) => typeof ratio !== "number")) {
@@ -27,11 +27,12 @@ export function moreMemory({ sizing }) {
     const [size, ratio] =
         twice - now < WORTH && most - now >= WORTH ? [FOUR_TIMES, most] : [TWICE, twice];
     const helps = ratio - now >= WORTH;
+    const [before, then] = [now, ratio].map(wholePercent);
     return {
         helps,
         text: helps
-            ? `${size.name} the memory: ${wholePercent(ratio)} hits instead of ${wholePercent(now)}.`
-            : `More memory would not raise the hit ratio of ${wholePercent(now)}.`,
+            ? `${size.name} the memory: ${then} instead of ${before} hits.`
+            : `More memory would not raise the hit ratio of ${before}.`,
     };
 }
 

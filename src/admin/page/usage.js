@@ -2,7 +2,7 @@
 
 import { moreMemory, OTHER, SIZES } from "./advice.js";
 import { byId, say } from "./dom.js";
-import { bytes, count, NOTHING, percent, printable, wholePercent } from "./format.js";
+import { bytes, count, NOTHING, printable, wholePercent } from "./format.js";
 import { Table } from "./table.js";
 
 const ROWS = 8;
@@ -75,7 +75,7 @@ export class Usage {
         "Hit ratio by memory",
         [
             { name: "Memory", cell: ({ name, ratio }) => ({ text: name, bar: ratio }) },
-            { name: "Hits", end: true, cell: ({ ratio }) => percent(ratio) },
+            { name: "Hits", end: true, cell: ({ ratio }) => wholePercent(ratio) },
         ],
         "",
     );
