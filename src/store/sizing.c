@@ -324,7 +324,11 @@ event_apply(struct store_ctx *c, struct sizing *z, const struct sizing_feed_even
         z->copy_writes++;
         return;
     }
-    if (is_new && e->kind < SIZING_FEED_MISS &&
+    /* The use of an unknown key is a primary's hint for a copy. A kept copy has its room already.
+     */
+    bool is_kept = e->kind == SIZING_FEED_USE && z->copy_writes > z->own_writes / 4;
+
+    if (is_new && !is_kept && e->kind < SIZING_FEED_MISS &&
         reuse_distance_samples(z->world.rate, e->hash, e->bytes)) {
         k = key_add(z, e);
     }

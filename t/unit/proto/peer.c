@@ -157,6 +157,21 @@ Test(peer, hit_report_is_written_little_endian)
     cr_expect(memcmp(out, "\1\2\3\4\x10\x27", PEER_HITS) == 0);
 }
 
+Test(peer, size_report_follows_the_hit_report)
+{
+    const struct size_report sent = { 0x04030201, { 0, 1, 2, 10000, SIZE_REPORT_UNKNOWN } };
+    char body[PEER_HITS + PEER_SIZES] = "";
+    struct size_report got;
+
+    peer_write_sizes(&sent, body + PEER_HITS);
+    cr_expect(memcmp(body + PEER_HITS, "\1\2\3\4\0\0\1\0\2\0\x10\x27\xff\xff", PEER_SIZES) == 0);
+    cr_assert_eq(peer_read_sizes(slice_of(body, sizeof body), &got), PEER_OK);
+    cr_expect(got.rate == sent.rate && memcmp(got.ratio, sent.ratio, sizeof got.ratio) == 0);
+    cr_expect_eq(peer_read_sizes(slice_of(body, sizeof body - 1), &got), PEER_MALFORMED, "cut");
+    body[PEER_HITS + 10]++;
+    cr_expect_eq(peer_read_sizes(slice_of(body, sizeof body), &got), PEER_MALFORMED, "over 100 %%");
+}
+
 Test(peer, hit_report_is_validated)
 {
     static const struct {

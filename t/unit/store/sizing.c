@@ -240,6 +240,7 @@ Test(sizing, kept_copies_take_their_share_of_each_size)
         (void)get(n);
         put(n, STORE_WRITTEN, false);
         put(1000000 + n, STORE_KEPT, false);
+        (void)store_count_access(e.ctx, store_hash(key_of(1000000 + n))); /* a hint */
     }
     EXPECT(OWN, 100);
     EXPECT(QUARTER, 50);
