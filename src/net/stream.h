@@ -65,9 +65,10 @@ struct stream_ops {
     /* True if there is short output, which park() can keep at little cost.  May be NULL. */
     bool (*may_batch_tx)(void *arg);
     /* Shows batched input before the turns of other streams, so that the owner can prefetch
-     * memory.  A result other than 0 is passed to prefetch() a little later.  Both may be NULL. */
-    uint64_t (*preview)(void *arg, struct slice input);
-    void (*prefetch)(void *arg, uint64_t hint);
+     * memory.  After all previews, prefetch() is called for the last stream that has returned true.
+     * Both may be NULL. */
+    bool (*preview)(void *arg, struct slice input);
+    void (*prefetch)(void *arg);
 };
 
 /* One per connection, so keep it small.  Zeroed: not started. */

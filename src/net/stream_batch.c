@@ -262,20 +262,18 @@ reader_turn(struct stream_batch *b, struct stream *s, const struct iovec *span, 
 static void
 readers_prefetch(struct stream_batch *b, struct iovec *const *spans, const ssize_t *results)
 {
-    uint64_t hints[READERS_MAX];
-    unsigned count = b->reader_count;
+    const struct stream *last = NULL;
 
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0; i < b->reader_count; i++) {
         const struct stream *s = b->readers[i];
 
-        hints[i] = results[i] > 0 && s->ops->preview != NULL
-                       ? s->ops->preview(s->arg, slice_of(spans[i]->iov_base, (size_t)results[i]))
-                       : 0;
-    }
-    for (unsigned i = 0; i < count; i++) {
-        if (hints[i] != 0) {
-            b->readers[i]->ops->prefetch(b->readers[i]->arg, hints[i]);
+        if (results[i] > 0 && s->ops->preview != NULL &&
+            s->ops->preview(s->arg, slice_of(spans[i]->iov_base, (size_t)results[i]))) {
+            last = s;
         }
+    }
+    if (last != NULL) {
+        last->ops->prefetch(last->arg);
     }
 }
 

@@ -6,59 +6,57 @@
  */
 #include "store/store_impl.h"
 
-#define PREFETCH_KEYS 64u /* at once */
-
 void
 store_prefetch_bucket(const struct store *s, uint64_t hash)
 {
     __builtin_prefetch(hashtable_bucket(&s->table, hash));
 }
 
-/* Not every processor fetches the next line by itself, and small items lie across two or three. */
-static inline void
-prefetch_item(const struct store *s, const struct bucket *b, uint64_t matches)
+void
+store_prefetch_add(const struct store *s, struct store_prefetch *p, uint64_t hash)
 {
-    const char *it = (const char *)slab_item(&s->slab, bucket_handle(b, bucket_first(matches)));
+    const struct bucket *b = hashtable_bucket(&s->table, hash);
 
-    __builtin_prefetch(it);
-    __builtin_prefetch(it + 64);
-    __builtin_prefetch(it + 128);
+    __builtin_prefetch(b);
+    p->key[p->count++ % STORE_PREFETCH_MAX] = (struct store_prefetch_key){ b, hash };
+}
+
+/* Returns false if the bucket has no item with the key's tag. */
+static inline bool
+prefetch_item(const struct store *s, struct store_prefetch_key k)
+{
+    uint64_t matches = bucket_matches(k.bucket, slot_tag_of(k.hash));
+
+    if (matches != 0) {
+        const char *it =
+            (const char *)slab_item(&s->slab, bucket_handle(k.bucket, bucket_first(matches)));
+
+        /* Not every processor fetches the next line by itself, and small items lie across two or
+         * three. */
+        __builtin_prefetch(it);
+        __builtin_prefetch(it + 64);
+        __builtin_prefetch(it + 128);
+    }
+    return matches != 0;
 }
 
 /* Looks at two buckets of each chain; few items are beyond them. */
-static void
-prefetch_some(const struct store *s, const uint64_t *hashes, unsigned count)
-{
-    const struct bucket *overflow[PREFETCH_KEYS];
-    uint8_t tags[PREFETCH_KEYS];
-    unsigned later = 0;
-
-    for (unsigned i = 0; i < count; i++) {
-        const struct bucket *b = hashtable_bucket(&s->table, hashes[i]);
-        uint8_t tag = slot_tag_of(hashes[i]);
-        uint64_t matches = bucket_matches(b, tag);
-
-        if (matches != 0) {
-            prefetch_item(s, b, matches);
-        } else if ((overflow[later] = bucket_next(&s->table, b)) != NULL) {
-            __builtin_prefetch(overflow[later]);
-            tags[later++] = tag;
-        }
-    }
-    for (unsigned i = 0; i < later; i++) {
-        uint64_t matches = bucket_matches(overflow[i], tags[i]);
-
-        if (matches != 0) {
-            prefetch_item(s, overflow[i], matches);
-        }
-    }
-}
-
 void
-store_prefetch_items(const struct store *s, const uint64_t *hashes, unsigned count)
+store_prefetch_items(const struct store *s, struct store_prefetch *p)
 {
-    for (unsigned done = 0; done < count; done += PREFETCH_KEYS) {
-        prefetch_some(s, hashes + done,
-                      count - done < PREFETCH_KEYS ? count - done : PREFETCH_KEYS);
+    struct store_prefetch_key *later = p->key;
+    unsigned count = p->count < STORE_PREFETCH_MAX ? p->count : STORE_PREFETCH_MAX;
+
+    for (const struct store_prefetch_key *at = p->key; at != p->key + count; at++) {
+        struct store_prefetch_key k = *at;
+
+        if (!prefetch_item(s, k) && (k.bucket = bucket_next(&s->table, k.bucket)) != NULL) {
+            __builtin_prefetch(k.bucket);
+            *later++ = k;
+        }
     }
+    for (const struct store_prefetch_key *at = p->key; at != later; at++) {
+        (void)prefetch_item(s, *at);
+    }
+    p->count = 0;
 }

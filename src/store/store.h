@@ -28,6 +28,7 @@
 #include <stdint.h>
 #include <sys/uio.h>
 
+struct bucket;
 struct store;
 struct store_ctx;
 struct item; /* opaque outside store/ */
@@ -160,9 +161,23 @@ uint32_t store_expiry(const struct store_ctx *c, int64_t exptime);
 /* -- lookups ----------------------------------------------------------------------------------- */
 
 uint64_t store_hash(struct slice key);
-/* Prefetch the bucket of each key of a batch into the CPU cache, and then their items. */
+/* Loads a key's bucket into the CPU cache. */
 void store_prefetch_bucket(const struct store *s, uint64_t hash);
-void store_prefetch_items(const struct store *s, const uint64_t *hashes, unsigned count);
+
+#define STORE_PREFETCH_MAX 64u /* keys; further ones replace the first */
+
+/* The keys of a batch.  It is empty if count is 0. */
+struct store_prefetch {
+    unsigned count;
+    struct store_prefetch_key {
+        const struct bucket *bucket;
+        uint64_t hash;
+    } key[STORE_PREFETCH_MAX];
+};
+/* Adds a key, and prefetches its bucket. */
+void store_prefetch_add(const struct store *s, struct store_prefetch *p, uint64_t hash);
+/* Prefetches the items of these keys a little later, and empties p. */
+void store_prefetch_items(const struct store *s, struct store_prefetch *p);
 
 enum store_found {
     STORE_MISS,

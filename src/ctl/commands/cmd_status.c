@@ -6,6 +6,7 @@
 #include "ctl/cli/flash_text.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/prefix_poll.h"
+#include "ctl/cli/release_text.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/sizing_text.h"
 #include "ctl/cli/slow_text.h"
@@ -17,9 +18,7 @@
 #include "encoding/stat_json.h"
 #include <stdio.h>
 
-#define MIB          (1024.0 * 1024.0)
-#define RELEASES_MAX 8  /* lines of versions */
-#define NAMES_WIDTH  64 /* columns; leaves room for " and 999 more" */
+#define MIB (1024.0 * 1024.0)
 
 static double
 percent(uint64_t part, uint64_t whole)
@@ -277,83 +276,6 @@ status_say_slow(struct output *s, struct slice rows)
     json_close(&s->json, ']');
 }
 
-/* Takes the name and version of the next member with a known version. */
-static bool
-release_next(struct slice *rest, struct slice *ret_name, struct slice *ret_release)
-{
-    struct listed_member m;
-
-    while (member_list_next(rest, &m)) {
-        *ret_release = member_list_value(&m, "magpie_version");
-        if (ret_release->len > 0 && !slice_is(*ret_release, "-") &&
-            !member_list_is_superseded(&m)) {
-            *ret_name = m.name;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Prints one line with as many of the members that run this version as fit. */
-static void
-release_print(struct slice rows, struct slice wanted)
-{
-    struct slice name, release;
-    size_t width = 13 + wanted.len, shown = 0, more = 0;
-
-    printf("nodes        %.*s", (int)wanted.len, wanted.ptr);
-    while (release_next(&rows, &name, &release)) {
-        if (!slice_eq(release, wanted)) {
-            continue;
-        }
-        width += name.len + 2;
-        if (shown > 0 && width > NAMES_WIDTH) {
-            more++;
-        } else {
-            printf("%s%.*s", shown++ > 0 ? ", " : " on ", (int)name.len, name.ptr);
-        }
-    }
-    if (more > 0) {
-        printf(" and %zu more", more);
-    }
-    putchar('\n');
-}
-
-/* Prints a line for each version in the cluster. */
-static void
-status_print_releases(struct slice rows)
-{
-    struct slice rest = rows, name, release, seen[RELEASES_MAX];
-    size_t count = 0;
-
-    while (count < RELEASES_MAX && release_next(&rest, &name, &release)) {
-        size_t i = 0;
-
-        while (i < count && !slice_eq(seen[i], release)) {
-            i++;
-        }
-        if (i == count) {
-            seen[count++] = release;
-            release_print(rows, release);
-        }
-    }
-}
-
-static void
-status_say_releases(struct output *s, struct slice rows)
-{
-    struct slice name, release;
-
-    json_open(&s->json, "versions", '[');
-    while (release_next(&rows, &name, &release)) {
-        json_open(&s->json, NULL, '{');
-        json_put_string(&s->json, "name", name);
-        json_put_string(&s->json, "magpie_version", release);
-        json_close(&s->json, '}');
-    }
-    json_close(&s->json, ']');
-}
-
 static void
 status_print_survival(struct slice rows)
 {
@@ -393,7 +315,7 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
            is_in_sync ? "in sync" : "not in sync", (int)phase.len, phase.ptr);
     printf("keys         %s\n", prefix_poll_keys_text(count, text));
     status_print_survival(rows);
-    status_print_releases(rows);
+    release_text_print(rows);
     if (stat_query_number(rows, "gateways") > 0) {
         printf("gateways     %llu connected\n",
                (unsigned long long)stat_query_number(rows, "gateways"));
@@ -530,7 +452,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     }
     if (cluster.len > 0) {
         prefix_poll_keys_json(&st->keys, &s.json);
-        status_say_releases(&s, cluster);
+        release_text_say(&s, cluster);
         status_say_dead(&s, cluster, false);
         status_say_dead(&s, cluster, true);
         status_say_slow(&s, cluster);

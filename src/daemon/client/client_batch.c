@@ -27,23 +27,23 @@ client_batch_may_tx(void *arg)
            !session_has_work(c->session);
 }
 
-uint64_t
+bool
 client_batch_preview(void *arg, struct slice input)
 {
     const struct client_conn *c = arg;
+    struct worker *w = c->owner->worker;
     struct slice key = client_is_peer(c) ? (struct slice){ 0 } : key_guess(input);
-    uint64_t hash;
 
-    if (key.len == 0) {
-        return 0;
+    if (key.len > 0) {
+        store_prefetch_add(w->node->store, &w->prefetch, store_hash(key));
     }
-    hash = store_hash(key);
-    store_prefetch_bucket(c->owner->worker->node->store, hash);
-    return hash;
+    return key.len > 0;
 }
 
 void
-client_batch_prefetch(void *arg, uint64_t hash)
+client_batch_prefetch(void *arg)
 {
-    store_prefetch_items(((struct client_conn *)arg)->owner->worker->node->store, &hash, 1);
+    struct worker *w = ((struct client_conn *)arg)->owner->worker;
+
+    store_prefetch_items(w->node->store, &w->prefetch);
 }

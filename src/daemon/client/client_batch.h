@@ -11,7 +11,7 @@
 
 bool client_batch_may_rx(void *arg);
 bool client_batch_may_tx(void *arg);
-/* Prefetches the bucket of the first key. Returns its hash, or 0 if there is none. */
-uint64_t client_batch_preview(void *arg, struct slice input);
-/* Prefetches the item. */
-void client_batch_prefetch(void *arg, uint64_t hash);
+/* Prefetches the bucket of the first key. Returns false if there is none. */
+bool client_batch_preview(void *arg, struct slice input);
+/* Prefetches the items of all those keys. */
+void client_batch_prefetch(void *arg);

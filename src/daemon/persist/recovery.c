@@ -59,11 +59,13 @@ recovery_soon(void *arg, const uint64_t *hashes, unsigned count)
 {
     const struct recovery *all = arg;
     const struct store *s = all->config.node->store;
+    struct store_prefetch p;
 
+    p.count = 0;
     for (unsigned i = 0; i < count; i++) {
-        store_prefetch_bucket(s, hashes[i]);
+        store_prefetch_add(s, &p, hashes[i]);
     }
-    store_prefetch_items(s, hashes, count);
+    store_prefetch_items(s, &p);
 }
 
 static void

@@ -117,6 +117,7 @@ struct worker {
     _Atomic(struct session *) session; /* see worker_session() */
     struct command        batch[BATCH_MAX];
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
+    struct store_prefetch prefetch;      /* keys that are about to be used */
     struct buf            blob;       /* RPL_BLOB replies are built here; the sender takes it */
     struct replyq_pool    replyq;     /* spare segments of reply queues */
     struct freelist       upload_spare;

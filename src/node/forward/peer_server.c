@@ -188,26 +188,12 @@ serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
             return false;
         }
         c->hash = store_hash(c->key);
-        store_prefetch_bucket(w->node->store, c->hash);
+        store_prefetch_add(w->node->store, &w->prefetch, c->hash);
         if (!op_has(c->op, CMD_READ)) {
             request_dedup_prefetch(w->node->requests, serve_request_id(f, i, c));
         }
     }
     return body.len == 0;
-}
-
-static void
-serve_prefetch(const struct worker *w, unsigned first, unsigned end)
-{
-    uint64_t hashes[BATCH_MAX];
-    unsigned count = 0;
-
-    for (unsigned i = first; i < end; i++) {
-        hashes[count++] = w->batch[i].hash;
-    }
-    if (count > 1) {
-        store_prefetch_items(w->node->store, hashes, count);
-    }
 }
 
 /* Executes a frame of commands, or what is left of it. */
@@ -231,7 +217,10 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     if (s->executed == 0) {
         a.allowance = f->flags > 0 && f->flags < 32 ? (size_t)1 << f->flags : SIZE_MAX;
     }
-    serve_prefetch(w, s->executed, f->count);
+    if (f->count > 1) {
+        store_prefetch_items(w->node->store, &w->prefetch);
+    }
+    w->prefetch.count = 0;
     for (; s->executed < f->count; s->executed++) {
         struct command *c = &w->batch[s->executed];
         struct admission admission = admit_command(d, c, ADMIT_PEER, route);

@@ -15,6 +15,7 @@
 #include "node/forward/forward_stall.h"
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
+#include "node/session/batch.h"
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
 #include "node/session/request_limit.h"
@@ -27,20 +28,6 @@
 #include "node/wal/wal_wait.h"
 #include "proto/binary.h"
 #include <assert.h>
-
-/* Bytes: an incomplete value up to this size is buffered; a larger one streams into its item. */
-#define WAIT_MAX 2048u
-/* The same for forwarded commands. A larger value is sent with no other request in flight. */
-#define WAIT_MAX_FORWARD 32768u
-
-/* Why parsing stopped. */
-enum batch_end {
-    BATCH_GO,     /* it did not */
-    BATCH_MORE,   /* the input ends within a command */
-    BATCH_STREAM, /* the value of the last command is to be streamed, or discarded */
-    BATCH_CLOSE,  /* unrecoverable protocol error */
-    BATCH_LOGIN,  /* an authenticated client logs in again */
-};
 
 void
 dispatch_release(struct client *d)
@@ -112,127 +99,7 @@ dispatch_dump(struct client *d)
     client_reply(d, &line, &r);
 }
 
-/* -- values ----------------------------------------------------------------------------------- */
-
-/* Attaches the value to a command if it has fully arrived. A text value that does not end in
- * "\r\n" leaves c->value.ptr NULL. */
-static enum batch_end
-value_take(struct client *d, struct command *c, const struct worker_mark *mark)
-{
-    uint64_t trail = upload_value_bytes(c);
-
-    assert(!d->pending && d->discard == 0);
-    if (trail <= d->in.rest.len) {
-        const char *end = d->in.rest.ptr + c->value_len;
-
-        c->value = slice_of(d->in.rest.ptr, c->value_len);
-        if (c->protocol != PROTO_BINARY && (end[0] != '\r' || end[1] != '\n')) {
-            c->value = (struct slice){ 0 };
-        }
-        d->in.rest = slice_from(d->in.rest, (size_t)trail);
-        return BATCH_GO;
-    }
-    c->value = (struct slice){ 0 };
-    if (d->is_datagram ||
-        (c->op != OP_ERROR &&
-         trail <= (mark->target == ROUTE_HERE ? WAIT_MAX : WAIT_MAX_FORWARD))) {
-        d->in.rest = mark->in;
-        d->parser = mark->parser;
-        d->waiting = true;
-        return BATCH_MORE;
-    }
-    if (!op_has(c->op, CMD_VALUE) && c->op != OP_ERROR) { /* no login is that long */
-        c->op = OP_ERROR;
-        c->error = RPL_LOGIN_WRONG;
-    }
-    return BATCH_STREAM;
-}
-
 /* -- batches ---------------------------------------------------------------------------------- */
-
-/* Reads one command off the front of the input. */
-static inline enum batch_end
-dispatch_parse(struct client *d, struct command *c)
-{
-    size_t used = 0;
-
-    if (d->protocol == CLIENT_TEXT) {
-        switch (text_parse(&d->parser.text, d->in.rest, c, &used)) {
-        case TEXT_CMD:
-            break;
-        case TEXT_MORE:
-            return BATCH_MORE;
-        case TEXT_CLOSE:
-            if (!text_parse_http(d->in.rest, c)) {
-                return BATCH_CLOSE;
-            }
-            used = d->in.rest.len;
-            break;
-        }
-    } else {
-        switch (binary_parse(d->in.rest, c, &used)) {
-        case BINARY_CMD:
-            if (__builtin_expect(login_is_sasl(c), 0) && d->worker->login_state) {
-                return BATCH_LOGIN;
-            }
-            break;
-        case BINARY_MORE:
-            return BATCH_MORE;
-        case BINARY_CLOSE:
-            return BATCH_CLOSE;
-        }
-    }
-    assert(used <= d->in.rest.len);
-    d->in.rest = slice_from(d->in.rest, used);
-    return BATCH_GO;
-}
-
-/* First pass: parses commands into the batch and prefetches their buckets. Returns the count. */
-static unsigned
-batch_parse(struct client *d, unsigned most, enum batch_end *ret_end)
-{
-    struct worker *w = d->worker;
-    enum batch_end end = BATCH_GO;
-    unsigned n = 0;
-
-    d->waiting = false;
-    while (n < most && d->in.rest.len > 0 && end == BATCH_GO) {
-        struct command *c = &w->batch[n];
-
-        w->marks[n] = (struct worker_mark){ .in = d->in.rest, .parser = d->parser,
-                                            .target = ROUTE_HERE };
-        end = dispatch_parse(d, c);
-        if (end != BATCH_GO) {
-            break;
-        }
-        if (route_has_key(c)) {
-            c->hash = store_hash(c->key);
-            w->marks[n].target = route_command(w, c);
-            if (w->marks[n].target == ROUTE_HERE) {
-                store_prefetch_bucket(w->node->store, c->hash);
-            }
-        }
-        if (c->has_value) {
-            end = value_take(d, c, &w->marks[n]);
-            if (end == BATCH_MORE) {
-                break;
-            }
-        }
-        n++;
-    }
-    *ret_end = end;
-    return n;
-}
-
-static unsigned
-batch_parse_redis(struct client *d, unsigned most, enum batch_end *ret_end)
-{
-    bool more;
-    unsigned n = redis_session_batch(d, most, &more);
-
-    *ret_end = more ? BATCH_MORE : BATCH_GO;
-    return n;
-}
 
 /* Samples the batch for the load by client and the slow log. */
 static inline void
@@ -241,25 +108,6 @@ batch_note(const struct client *d, struct worker *w, unsigned n)
     client_load_batch(d, w, n);
     if (__builtin_expect(w->names, 0)) {
         slow_commands_name(w, &w->batch[n - 1]);
-    }
-}
-
-/* Second pass: prefetches the items, now that the buckets should be cached. */
-static void
-batch_prefetch(const struct worker *w, unsigned n)
-{
-    uint64_t hashes[BATCH_MAX];
-    unsigned count = 0;
-
-    for (unsigned i = 0; i < n; i++) {
-        const struct command *c = &w->batch[i];
-
-        if (route_has_key(c) && w->marks[i].target == ROUTE_HERE) {
-            hashes[count++] = c->hash;
-        }
-    }
-    if (count > 0) {
-        store_prefetch_items(w->node->store, hashes, count);
     }
 }
 
@@ -424,7 +272,7 @@ dispatch_upload(struct exec_ctx *x, const struct command *c, const struct worker
     return true;
 }
 
-/* Third pass: executes in order and returns the count. The rest goes back to the input. */
+/* Executes in order and returns the count. The rest goes back to the input. */
 static unsigned
 batch_execute(struct client *client, unsigned n, enum batch_end end)
 {
@@ -513,7 +361,7 @@ batch_run(struct client *d, unsigned *done)
     if (__builtin_expect(w->limits_requests, 0) && most > w->time_slice.requests_max - *done) {
         most = w->time_slice.requests_max - *done;
     }
-    n = d->protocol == CLIENT_RESP ? batch_parse_redis(d, most, &end) : batch_parse(d, most, &end);
+    n = batch_parse(d, most, &end);
     if (n == 0 && end == BATCH_LOGIN) {
         return end;
     }
@@ -524,9 +372,6 @@ batch_run(struct client *d, unsigned *done)
         if (n == 0) {
             request_limit_refuse(d);
         }
-    }
-    if (n > 1) {
-        batch_prefetch(w, n);
     }
     executed = batch_execute(d, n, end);
     if (executed > 0 && !d->broken) { /* a failed client has freed the input, with the keys */

@@ -99,7 +99,7 @@ command_place(struct worker *w, struct command *c, struct worker_mark *mark)
         c->hash = store_hash(c->key);
         mark->target = route_command(w, c);
         if (mark->target == ROUTE_HERE) {
-            store_prefetch_bucket(w->node->store, c->hash);
+            store_prefetch_add(w->node->store, &w->prefetch, c->hash);
         }
     }
 }

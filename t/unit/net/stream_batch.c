@@ -29,7 +29,8 @@ static struct uring *ring;
 static struct echo echoes[STREAMS];
 static char shared[ROOM];
 static void (*on_rx)(struct echo *e);
-static unsigned runs[2], operations[2], hints; /* by enum uring_direction */
+static unsigned runs[2], operations[2]; /* by enum uring_direction */
+static unsigned previewed, hints;       /* bytes */
 
 void __real_uring_run(struct uring *r, enum uring_direction d, struct uring_op *ops, unsigned n);
 void __wrap_uring_run(struct uring *r, enum uring_direction d, struct uring_op *ops, unsigned n);
@@ -138,18 +139,19 @@ echo_closed(void *arg, enum stream_end why)
     e->why = why;
 }
 
-static uint64_t
+static bool
 echo_preview(void *arg, struct slice input)
 {
     (void)arg;
-    return input.len;
+    previewed += (unsigned)input.len;
+    return true;
 }
 
 static void
-echo_prefetch(void *arg, uint64_t hint)
+echo_prefetch(void *arg)
 {
     (void)arg;
-    hints += (unsigned)hint;
+    hints += previewed;
 }
 
 static const struct stream_ops echo_ops = {
