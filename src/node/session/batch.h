@@ -117,7 +117,7 @@ batch_parse_memcached(struct client *d, unsigned most, enum batch_end *ret_end)
         if (route_has_key(c)) {
             c->hash = store_hash(c->key);
             w->marks[n].target = route_command(w, c);
-            if (w->marks[n].target == ROUTE_HERE) {
+            if (w->marks[n].target == ROUTE_HERE && n + d->in.rest.len > 0) { /* not if alone */
                 store_prefetch_add(w->node->store, &w->prefetch, c->hash);
             }
         }
