@@ -25,6 +25,7 @@
 #define PAUSE_MAX        128u /* seconds; a training takes up to 0.2 % of that */
 #define LARGE_KIND       (COMPRESSOR_KINDS + 1)
 #define LARGE_BYTES      (16u << 10) /* of a BIG value that enter a sample */
+#define LARGE_SAMPLE     (40 * LARGE_BYTES)
 #define UNTIMED_EPOCHS   2u   /* count as a second while the clock stands still */
 
 struct sample {
@@ -226,7 +227,8 @@ kind_learn(struct store_ctx *c, struct compressor_kind *k, const struct training
     atomic_store_explicit(&c->store->compressor.behind, true, memory_order_relaxed);
     metric_add(c->metrics, M_DICTIONARY_TRAININGS, 1);
     room = room < s->used / SAMPLE_TIMES_MIN ? room : s->used / SAMPLE_TIMES_MIN;
-    size_t len = zstd_block_train(content, room, s->bytes, s->sizes, s->count);
+    size_t len = (t->kind == LARGE_KIND ? zstd_block_excerpt : zstd_block_train)(
+        content, room, s->bytes, s->sizes, s->count);
     struct zstd_encoding *e = len > 0 ? zstd_block_encoding_new(slice_of(content, len)) : NULL;
     float ratio = sample_ratio(c, &t->holdout, e);
 
@@ -251,9 +253,9 @@ kind_train(struct store_ctx *c, unsigned kind, size_t bytes, size_t room)
     struct compressor_kind *k = kind_of(c->store, kind);
     struct training t = { .kind = kind };
     bool trained = false, adopted = false;
+    size_t most = kind == LARGE_KIND ? LARGE_SAMPLE : room * SAMPLE_TIMES;
 
-    if (sample_init(&t.train, room * SAMPLE_TIMES) &&
-        sample_init(&t.holdout, room * SAMPLE_TIMES / (HELD_BACK - 1))) {
+    if (sample_init(&t.train, most) && sample_init(&t.holdout, most / (HELD_BACK - 1))) {
         kind_sample(c, &t, bytes);
         trained = t.train.used >= (kind == LARGE_KIND ? t.train.room / 2 : SAMPLE_BYTES_MIN);
         adopted = trained && kind_learn(c, k, &t, room);

@@ -12,6 +12,7 @@
 #define LEVEL        1
 #define MAGIC_BYTES  4u
 #define BLOCK_HEADER 3u
+#define EXCERPT_PARTS 4u /* at least */
 
 bool
 zstd_block_is_available(void)
@@ -25,6 +26,26 @@ zstd_block_train(char *out, size_t room, const char *values, const size_t *sizes
     size_t n = ZDICT_trainFromBuffer(out, room, values, sizes, count);
 
     return ZDICT_isError(n) ? 0 : n;
+}
+
+size_t
+zstd_block_excerpt(char *out, size_t room, const char *values, const size_t *sizes, unsigned count)
+{
+    const ZDICT_params_t params = { .compressionLevel = LEVEL };
+    size_t len = 0, at = 0;
+    unsigned first = 0;
+
+    /* The starts of the first values; the others give the statistics. */
+    for (; first < count && len < room; at += sizes[first++]) {
+        size_t n = sizes[first] < room / EXCERPT_PARTS ? sizes[first] : room / EXCERPT_PARTS;
+
+        n = n < room - len ? n : room - len;
+        memcpy(out + len, values + at, n);
+        len += n;
+    }
+    len = ZDICT_finalizeDictionary(out, room, out, len, values + at, sizes + first, count - first,
+                                   params);
+    return ZDICT_isError(len) ? 0 : len;
 }
 
 struct zstd_encoding *
@@ -167,6 +188,12 @@ zstd_block_is_available(void)
 
 size_t
 zstd_block_train(char *out, size_t room, const char *values, const size_t *sizes, unsigned count)
+{
+    return 0;
+}
+
+size_t
+zstd_block_excerpt(char *out, size_t room, const char *values, const size_t *sizes, unsigned count)
 {
     return 0;
 }

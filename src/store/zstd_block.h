@@ -22,6 +22,11 @@ bool zstd_block_is_available(void);
 size_t zstd_block_train(char *out, size_t room, const char *values, const size_t *sizes,
                         unsigned count);
 
+/* The same with a part of these values as the content, unchanged.  That suits long values, and takes
+ * a tenth of the time and memory. */
+size_t zstd_block_excerpt(char *out, size_t room, const char *values, const size_t *sizes,
+                          unsigned count);
+
 /* A dictionary prepared for one direction; immutable, for any thread.  The constructors copy the
  * content.  They return NULL if it is malformed or memory is short. */
 struct zstd_encoding;
