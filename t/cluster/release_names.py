@@ -137,6 +137,8 @@ def names_of(folder, root):
                 conn.set(b"key%d" % number, b"value")
                 conn.get(b"key%d" % number)
         wait_until(lambda: web.status(node, "GET", "/health") == 200, AGREE)
+        if folder == os.path.dirname(PROGRAM):  # a release may have had time for its first sample
+            wait_until(lambda: b"samples:" in node.once(b"stats history\r\n"), AGREE)
         return {"JSON members of magpiectl": ctl_members(node, folder),
                 "JSON members of HTTP": http_members(node),
                 "options and subcommands": options(folder),
