@@ -11,6 +11,7 @@
 #include <stdint.h>
 
 #define SAMPLER_EVERY_MAX 256u
+#define SAMPLER_REVIEW    USEC_PER_SEC
 
 struct sampler {
     int32_t left;     /* events before the next sample */
@@ -24,6 +25,17 @@ static inline bool
 sampler_is_due(struct sampler *s)
 {
     return __builtin_expect(--s->left < 0, 0);
+}
+
+/* Call at least every SAMPLER_REVIEW, before the events of that moment.  After a burst, the next
+ * sample would otherwise be minutes away, and then stand for hundreds of events. */
+static inline void
+sampler_review(struct sampler *s, usec_t now)
+{
+    if (now - s->last > SAMPLER_REVIEW) {
+        s->left = 0;
+        s->skipped = 0;
+    }
 }
 
 /* Schedules the next sample.  Returns the number of events that this one stands for. */

@@ -237,3 +237,9 @@ store_flush_mark(const struct store *s)
 {
     return atomic_load_explicit(&s->floor, memory_order_relaxed);
 }
+
+void
+store_review_sampler(struct store_ctx *c)
+{
+    sampler_review(&c->evictions, c->now);
+}

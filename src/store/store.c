@@ -430,6 +430,7 @@ store_tick(struct store_ctx *c, unsigned budget)
     bool reviews = item_age_review(&c->store->age, &c->store->slab, budget);
     bool simulates = sizing_tick(c, budget);
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
+    store_review_sampler(c);
     if (store_sweep_prefixes(c, budget / HASHTABLE_LOAD + 1) && walk > SWEEP_PAUSE) {
         walk = SWEEP_PAUSE;
     }

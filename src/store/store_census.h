@@ -54,3 +54,5 @@ void store_sample_evictions(struct store *s, store_eviction_fn *each, void *arg)
 
 /* Returns a number that changes when a flush_all takes effect.  A relaxed load.  Any thread. */
 uint64_t store_flush_mark(const struct store *s);
+/* Calls sampler_review() for the sample of the thread's evictions. */
+void store_review_sampler(struct store_ctx *c);

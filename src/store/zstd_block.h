@@ -22,8 +22,8 @@ bool zstd_block_is_available(void);
 size_t zstd_block_train(char *out, size_t room, const char *values, const size_t *sizes,
                         unsigned count);
 
-/* The same with a part of these values as the content, unchanged.  That suits long values, and takes
- * a tenth of the time and memory. */
+/* The same with a part of these values as the content, unchanged.  That suits long values, and
+ * takes far less time and memory. */
 size_t zstd_block_excerpt(char *out, size_t room, const char *values, const size_t *sizes,
                           unsigned count);
 

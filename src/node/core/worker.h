@@ -68,6 +68,7 @@ struct worker_wal_waits {
 struct worker_samplers {
     struct sampler commands, large_commands;             /* node/stats/hotkeys.h */
     struct sampler requests, transfers, large_transfers; /* node/stats/client_load.h */
+    usec_t review_at;
 };
 
 /* Bits of observed beside those of enum watch_stream. */

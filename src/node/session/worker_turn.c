@@ -5,6 +5,7 @@
 #include "node/forward/link_handlers.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_keep.h"
+#include "store/store_census.h"
 #include "store/store_replication.h"
 #include "types/tracepoints.h"
 
@@ -71,6 +72,20 @@ worker_notice_stall(struct worker *w, usec_t now)
     w->paused = paused;
 }
 
+static __attribute__((cold, noinline)) void
+worker_review_samplers(struct worker *w)
+{
+    struct worker_samplers *s = &w->samplers;
+
+    sampler_review(&s->commands, w->now);
+    sampler_review(&s->large_commands, w->now);
+    sampler_review(&s->requests, w->now);
+    sampler_review(&s->transfers, w->now);
+    sampler_review(&s->large_transfers, w->now);
+    store_review_sampler(w->ctx);
+    s->review_at = w->now + SAMPLER_REVIEW / 2;
+}
+
 void
 worker_turn(struct worker *w, usec_t now)
 {
@@ -79,6 +94,9 @@ worker_turn(struct worker *w, usec_t now)
     }
     w->now = now;
     store_turn(w->ctx, now);
+    if (__builtin_expect(now >= w->samplers.review_at, 0)) {
+        worker_review_samplers(w);
+    }
     worker_adopt(w);
     if (w->buffers.seen != atomic_load_explicit(&w->node->buffers.changes, memory_order_relaxed)) {
         buffer_budget_update(w);

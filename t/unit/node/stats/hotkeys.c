@@ -68,6 +68,21 @@ list(void)
     return (int)hot.count;
 }
 
+Test(hotkeys, slow_load_after_a_burst_is_sampled_at_once)
+{
+    begin();
+    load(2000, 32, 200);
+    n.now += 120 * USEC_PER_SEC;
+    for (int i = 0; i < 40; i++) {
+        say("get rare\r\n");
+        n.now += USEC_PER_SEC / 2;
+    }
+    cr_assert_geq(list(), 1);
+    cr_expect(slice_is(slice_of(row[0].name, row[0].len), "rare"));
+    cr_expect(row[0].rate > 1 && row[0].rate < 3, "%f a second", row[0].rate);
+    end();
+}
+
 Test(hotkeys, the_hottest_of_a_zipf_load)
 {
     const usec_t turn = 200;
