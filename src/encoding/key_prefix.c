@@ -140,6 +140,16 @@ key_prefix_split(struct slice key, struct key_prefix_end ret[KEY_PREFIX_DEPTH])
     return count;
 }
 
+/* True for the three bytes of a character that is invisible, or changes the direction of text. */
+static bool
+is_format_character(const unsigned char *p)
+{
+    unsigned code = (p[0] & 0xfu) << 12 | (p[1] & 0x3fu) << 6 | (p[2] & 0x3fu);
+
+    return (code >= 0x200b && code <= 0x200f) || (code >= 0x2028 && code <= 0x202e) ||
+           (code >= 0x2066 && code <= 0x2069);
+}
+
 /* Returns the length of the first character, or 0 if its first byte is to be encoded. */
 static size_t
 printable_len(struct slice bytes)
@@ -147,7 +157,8 @@ printable_len(struct slice bytes)
     unsigned char first = (unsigned char)bytes.ptr[0];
     size_t len = json_character_len(bytes);
 
-    if (first < ' ' || first == '%' || first == 0x7f) {
+    if (first < ' ' || first == '%' || first == 0x7f ||
+        (len == 3 && is_format_character((const unsigned char *)bytes.ptr))) {
         return 0;
     }
     return len == 2 && first == 0xc2 && (unsigned char)bytes.ptr[1] < 0xa0 ? 0 : len;

@@ -159,6 +159,15 @@ def standalone_node_and_stats_detail():
         tap.is_([(r["prefix"], r["set"]) for r in rows[:2]], [("app", 3000), ("", 800)], "as JSON")
 
 
+def http_requests_count_as_a_client():
+    with Server("--http", "127.0.0.1:0") as node:
+        def is_listed():
+            web.ask(node, "GET", "/get/key")
+            return b":address http\r\n" in node.once(b"stats clients\r\n")
+
+        tap.ok(wait_until(is_listed), "HTTP is among the clients")
+
+
 def compressed_values_count_with_both_sizes():
     """19 MiB of items are in 16."""
     with Server("-m", "16") as node:
@@ -229,6 +238,7 @@ tap.run(
     [
         in_a_cluster,
         standalone_node_and_stats_detail,
+        http_requests_count_as_a_client,
         compressed_values_count_with_both_sizes,
         values_on_flash_take_little_memory,
         x_hides_prefixes,

@@ -96,7 +96,9 @@ export class Usage {
             more?.text ??
                 (hasFlash
                     ? "There is no estimate for nodes with flash."
-                    : "Not known yet: too few reads, or a node does not report."),
+                    : sizing?.state === "off" && !view.gatewayClients
+                      ? "There is no estimate with -M or an item limit."
+                      : "Not known yet: too few reads, or a node does not report."),
         );
     }
 }

@@ -31,10 +31,12 @@ static bool
 poll_add(struct prefix_poll *p, const struct member_reply *r)
 {
     err_t e = r->error ? r->error : prefix_report_add(&p->report, stat_query_of(&r->first));
+    const char *why = r->error ? r->why.text : "its reply is malformed";
+    size_t len = strlen(r->name);
 
     p->asked++;
-    return !e || (e != ERR_NOMEM && buf_printf(&p->missing, "%s: %s\n", r->name,
-                                               r->error ? r->why.text : "its reply is malformed"));
+    why += strncmp(why, r->name, len) == 0 && strncmp(why + len, ": ", 2) == 0 ? len + 2 : 0;
+    return !e || (e != ERR_NOMEM && buf_printf(&p->missing, "%s: %s\n", r->name, why));
 }
 
 err_t

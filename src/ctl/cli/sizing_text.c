@@ -55,7 +55,10 @@ sizing_text_print(FILE *out, struct slice rows, bool is_cluster)
     if (rows.len == 0 || (slice_is(stat_rows_find(rows, "state"), "off") && !all.has_twice)) {
         return;
     }
-    if (all.has_twice) {
+    if (all.has_twice && strcmp(all.twice, all.own) == 0 && strcmp(all.four, all.own) == 0) {
+        fprintf(out, "more memory  %stwice the memory: still %s; four times gains nothing either\n",
+                scope, all.own);
+    } else if (all.has_twice) {
         fprintf(out, "more memory  %stwice the memory: %s instead of %s; four times: %s\n", scope,
                 all.twice, all.own, all.four);
     } else {

@@ -69,6 +69,11 @@ result_print(const struct subcommand_call *c, uint64_t count, struct err_detail 
     if (count == 0 && c->prefix[len - 1] == '*') {
         fputs("magpiectl: a prefix is no pattern; its * stands for itself\n", stderr);
     }
+    if (count == 0 && strchr(c->prefix, '%') != NULL) {
+        fputs("magpiectl: \"prefixes\" shows % as %25 and unprintable bytes as %XX; "
+              "--prefix takes the bytes themselves\n",
+              stderr);
+    }
     if ((c->given & SUBCOMMAND_JSON) == 0) {
         printf("%s %" PRIu64 " key%s\n", is_dry_run ? "would delete" : "deleted", count,
                count == 1 ? "" : "s");

@@ -1,6 +1,8 @@
 #include "node/stats/client_load.h"
 #include "base/hash.h"
 
+#define KIND_HTTP UINT8_MAX /* the HTTP API's connections within this process */
+
 /* The name is the IP address, or one byte with the kind of a socket that has none. */
 static void
 load_count(const struct client *d, struct heavy_hitters_load load)
@@ -9,10 +11,12 @@ load_count(const struct client *d, struct heavy_hitters_load load)
     uint8_t kind = from ? (uint8_t)from->kind : CONN_NONE;
     struct slice name = slice_of(&kind, 1);
 
-    if (d->accepts == SESSION_PEER || d->accepts == SESSION_TRUSTED) {
+    if (d->accepts == SESSION_PEER || (d->accepts == SESSION_TRUSTED && kind != CONN_UNIX)) {
         return;
     }
-    if (d->is_datagram) {
+    if (d->accepts == SESSION_TRUSTED) {
+        kind = KIND_HTTP;
+    } else if (d->is_datagram) {
         kind = CONN_UDP;
     } else if (kind == CONN_TCP || kind == CONN_TCP6) {
         name = slice_of(from->addr.ip, CLIENT_LOAD_NAME_MAX);
@@ -64,6 +68,9 @@ client_load_print(const struct heavy_hitters_row *row, char out[ADDR_TEXT_MAX])
     if (row->len == CLIENT_LOAD_NAME_MAX) {
         memcpy(address.ip, row->name, sizeof address.ip);
         return addr_print_ip(&address, out);
+    }
+    if ((uint8_t)row->name[0] == KIND_HTTP) {
+        return "http";
     }
     if (row->name[0] == CONN_UDP) {
         return "udp";

@@ -181,6 +181,8 @@ Test(prefix_tree, printed_prefixes_are_text_and_distinct)
 
     key_prefix_print(SLICE("(\033[2J\n%\xff\xc2\x9b\xc3\xa4\0 \"(:"), text);
     cr_expect(eq(str, text, "%28%1B[2J%0A%25%FF%C2%9B\xc3\xa4%00 \"(:"));
+    key_prefix_print(SLICE("\xe2\x80\xae\xe2\x82\xac"), text);
+    cr_expect(eq(str, text, "%E2%80%AE\xe2\x82\xac"), "a change of direction, and a euro sign");
 }
 
 Test(prefix_tree, replies_of_two_nodes_add_up)

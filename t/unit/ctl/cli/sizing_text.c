@@ -23,6 +23,8 @@ Test(sizing_text, lines_tell_what_is_known)
         { "STAT state off\r\n" ROWS("cluster_", "-", "-", "0.5", "-", "-"), false, "" },
         { ROWS("cluster_", "-", "-", "0.5", "-", "-"), false,
           "more memory  its effect on the hit ratio is not known yet: too few reads\n" },
+        { ROWS("cluster_", "-", "-", "0.997", "0.997", "0.997"), false,
+          "more memory  twice the memory: still 99.7 %; four times gains nothing either\n" },
         { ALL, false,
           "more memory  twice the memory: 91 % instead of 84 %; four times: 99.3 %\n"
           "less memory  half the memory: 76 %; a quarter: 70 %\n" },
