@@ -12,7 +12,7 @@
 #define MARK_KEY_BINARY 1u
 #define EXPIRES_MAX     (INT64_C(1) << 40)
 
-enum kind { KIND_INFO = 1, KIND_ITEMS = 2, KIND_COMPRESSED = 3, KIND_END = 4 };
+enum kind { KIND_INFO = 1, KIND_ITEMS = 2, KIND_COMPRESSED = 3, KIND_END = 4, KIND_PARTIAL = 5 };
 
 /* Later formats must keep this, or they read as damaged. */
 struct file_head {
@@ -166,14 +166,14 @@ backup_file_write_value(struct backup_file *f, struct slice part, struct err_det
 }
 
 err_t
-backup_file_finish(struct backup_file *f, struct err_detail *d)
+backup_file_finish(struct backup_file *f, bool is_partial, struct err_detail *d)
 {
     const struct totals t = { f->items, f->value_bytes };
     err_t e = block_write(f, KIND_ITEMS, d);
 
     assert(f->value_left == 0);
     payload_add(f, &t, sizeof t);
-    e = e ? e : block_write(f, KIND_END, d);
+    e = e ? e : block_write(f, is_partial ? KIND_PARTIAL : KIND_END, d);
     return e || fflush(f->stream) == 0 ? e : write_error(f, d);
 }
 
@@ -333,7 +333,7 @@ backup_file_read_value(struct backup_file *f, struct slice *ret, struct err_deta
     return ERR_OK;
 }
 
-/* f->rest is the payload of the block KIND_END. */
+/* f->rest is the payload of the block KIND_END or KIND_PARTIAL. */
 static err_t
 end_check(struct backup_file *f, struct err_detail *d)
 {
@@ -382,7 +382,8 @@ backup_file_read_item(struct backup_file *f, struct backup_file_item *ret, bool 
         e = backup_file_read_value(f, &skipped, d);
     }
     e = e || f->rest.len > 0 ? e : block_read(f, &kind, d);
-    if (e || kind == KIND_END) {
+    if (e || kind == KIND_END || kind == KIND_PARTIAL) {
+        f->is_partial = kind == KIND_PARTIAL;
         return e ? e : end_check(f, d);
     }
     e = kind == KIND_ITEMS ? item_take(f, ret, d) : damage_report(f, "a block is misplaced", d);

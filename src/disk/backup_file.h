@@ -5,7 +5,7 @@
  *     block:  kind u32 . len u32 . check u64 . payload
  *     INFO:   created i64 . prefix
  *     item:   key_len u8 . marks u8 . flags u32 . size u32 . expires i64 . key . value
- *     END:    items u64 . bytes of their values u64
+ *     END:    items u64 . bytes of their values u64; its kind tells whether keys are missing
  *
  * doc/persistence.md describes the fields. Each check depends on the one before, so a block that is
  * lost, repeated or moved is noticed. A block is checked before any of it is returned. Only a value
@@ -42,6 +42,7 @@ struct backup_file_item {
 struct backup_file {
     uint64_t items, value_bytes; /* so far */
     uint64_t offset;             /* bytes of the file so far */
+    bool is_partial;             /* the backup lacks keys; known once its end is read */
     bool is_refused;             /* the last error is about the file's content */
     FILE *stream;
     const char *name;
@@ -67,7 +68,7 @@ MUST_CHECK err_t backup_file_write_item(struct backup_file *f, const struct back
 MUST_CHECK err_t backup_file_write_value(struct backup_file *f, struct slice part,
                                          struct err_detail *d);
 /* Writes the end and flushes the stream. Readers refuse a file without it. */
-MUST_CHECK err_t backup_file_finish(struct backup_file *f, struct err_detail *d);
+MUST_CHECK err_t backup_file_finish(struct backup_file *f, bool is_partial, struct err_detail *d);
 
 /* -- reading ----------------------------------------------------------------------------------- */
 

@@ -521,7 +521,7 @@ recovery_scan_free(struct recovery_scan *r)
 {
     if (r) {
         tombstone_index_free(&r->tombstones);
-    tombstone_index_free(&r->prefixes);
+        tombstone_index_free(&r->prefixes);
         free(r->extents);
         file_list_free(&r->files);
         free(r);

@@ -65,7 +65,7 @@ file_read(char *bytes, size_t len, char **ret, size_t *ret_len)
     while (!e && !(e = backup_file_read_item(&in, &item, &some, NULL)) && some) {
         e = to ? item_copy(&in, &out, &item) : ERR_OK;
     }
-    e = e || !to ? e : backup_file_finish(&out, NULL);
+    e = e || !to ? e : backup_file_finish(&out, in.is_partial, NULL);
     assert(in.is_refused == (e != ERR_OK));
     assert(e || (in.offset == len && !backup_file_is_drained(&in)));
     backup_file_fini(&in);

@@ -148,6 +148,63 @@ def flush_during_a_backup_fails_it_but_a_delete_does_not():
         tap.is_(ctl(s, "inspect", name)[0], NO, "and the output has no end")
 
 
+def delayed_flush_during_a_backup_fails_it():
+    with Server() as s, s.conn() as c, backups.path() as name:
+        for delay in (2, 10, 60):  # a slow machine may not list the keys in time
+            store(s, backups.noise(3000, 10000))
+            c.ask(b"flush_all %d\r\n" % delay)
+            with backups.stalled(s, name) as result:
+                was_in_time = c.get(b"n000000") is not None
+                wait_until(lambda: c.get(b"n000000") is None, backups.PATIENCE)
+            if was_in_time:
+                break
+        tap.ok(result[0] == FAILED and "flush_all" in result[1], "it is an error", result)
+
+
+def empty_backup_leaves_the_earlier_file():
+    with Server() as s, backups.path() as name:
+        tap.is_(ctl(s, "backup", name)[0], DONE, "an empty backup under a new name")
+        store(s, {b"a": b"1"})
+        tap.is_(figures(ctl(s, "backup", name), "kept_earlier"), (DONE, False), "is replaced")
+        s.once(b"flush_all\r\n")
+        answer = ctl(s, "backup", name)
+        tap.ok(figures(answer, "kept_earlier") == (NO, True) and "backup.partial" in answer[2],
+               "after a flush, it gets another name", answer)
+        tap.is_([figures(ctl(s, "inspect", n), "keys", "complete")
+                 for n in (name, name + ".partial")], [(DONE, 1, True), (DONE, 0, True)],
+                "both files are there")
+
+
+def refused_items_leave_newer_values():
+    newer = {b"big key": b"fresh"}
+    with Server() as s, Server("-I", "64k") as small, small.conn() as c, backups.path() as name:
+        fits = 65536 - 59 - len(b"fits")
+        store(s, {b"big key": bytes(100000), b"fits": bytes(fits), b"over": bytes(fits + 1)})
+        store(small, newer)
+        ctl(s, "backup", name)
+        tap.is_(figures(ctl(small, "restore", name), "copied", "too_large"), (FAILED, 1, 2),
+                "a restore knows the limit to the byte")
+        tap.is_(figures(ctl(small, "warm-from", f"127.0.0.1:{s.port}"), "too_large"), (FAILED, 2),
+                "and so does warm-from")
+        tap.is_((wrong(small, newer), c.stats()["store_too_large"]), ([], "0"), "nothing is sent")
+        for mode in (b"ME", b"MV E5"):
+            store(small, newer)
+            reply = c.ask(b"ms YmlnIGtleQ== 100000 b %s\r\n%s\r\n" % (mode, bytes(100000)))
+            tap.is_((b"too large" in reply, wrong(small, newer)), (True, []),
+                    f"the server keeps the value if it refuses {mode.decode()}")
+
+
+def mistakes_are_explained():
+    with Server() as s, backups.path() as name:
+        for verb in ("restore", "inspect"):
+            tap.is_(ctl(s, verb, name)[::2],
+                    (FAILED, f"magpiectl: cannot open {name}: No such file or directory\n"), verb)
+        store(s, {b"k:1": b"x"})
+        ctl(s, "backup", name)
+        for words in (("restore", name), ("backup", name + "2")):
+            tap.ok("no pattern" in ctl(s, *words, "--prefix", "k:*")[2], words[0] + " of k:*")
+
+
 def values_on_flash_are_saved():
     with flashing.node() as s, s.conn() as c, Server() as target, backups.path() as name:
         keys = flashing.fill(c, 100)
@@ -239,5 +296,7 @@ if __name__ == "__main__":
              pipes_and_prefixes_work_in_little_memory, damaged_files_are_refused,
              failed_backup_leaves_the_earlier_file,
              flush_during_a_backup_fails_it_but_a_delete_does_not, values_on_flash_are_saved,
+             delayed_flush_during_a_backup_fails_it, empty_backup_leaves_the_earlier_file,
+             refused_items_leave_newer_values, mistakes_are_explained,
              compressed_values_are_saved, tls_and_logins_work, terminal_gets_progress_but_no_backup,
              sample_of_format_1_is_restored])

@@ -81,14 +81,19 @@ err_t
 copy_check_settle(struct copy_check *k, struct text_client *to, struct copy_progress *tally,
                   struct err_detail *d)
 {
-    struct copy_progress more = { 0 };
+    struct copy_progress more = { .failed = k->too_large, .too_large = k->too_large };
     size_t len = k->batch.len;
     struct slice line;
     struct sent s;
     err_t e = ERR_OK;
 
-    k->batch.len = 0;
+    if (k->too_large > 0 && k->complaint.text[0] == '\0') {
+        (void)err_set(&k->complaint, ERR_DENIED, "an item is too large for the item_size_max of %s",
+                      to->address);
+    }
+    k->batch.len = k->too_large = 0;
     if (len == 0) {
+        copy_progress_add(tally, &more);
         return ERR_OK;
     }
     for (size_t at = 0; at < len && !(e = text_client_line(to, &line, d)); at += sizeof s + s.len) {

@@ -1,5 +1,8 @@
 #include "ctl/cli/copy_target.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/stat_query.h"
+
+#define ITEM_OVERHEAD 51u /* bytes that memcached adds to key and value, without cas and flags */
 
 void
 copy_target_close(struct copy_target *t)
@@ -25,6 +28,32 @@ copy_target_greet(struct text_client *l, struct err_detail *d)
                          l->address, (int)(line.len < 150 ? line.len : 150), line.ptr);
 }
 
+err_t
+copy_target_connect(struct copy_target *t, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    err_t e = copy_target_greet(t->link, d);
+
+    if (e) {
+        return e;
+    }
+    e = stat_query_ask(t->link, "stats settings", &rows, d);
+    t->size_max = stat_query_number(stat_query_of(&rows), "item_size_max");
+    t->has_cas = slice_is(stat_rows_find(stat_query_of(&rows), "cas_enabled"), "yes");
+    buf_free(&rows);
+    return e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e; /* a proxy may not tell */
+}
+
+static bool
+item_is_too_large(const struct copy_target *t, const struct copy_item *item)
+{
+    char room[KEY_MAX];
+    uint64_t size = ITEM_OVERHEAD + keylist_key_bytes(&item->key, room).len + item->size +
+                    (t->has_cas ? sizeof(uint64_t) : 0) + (item->flags != 0 ? sizeof(uint32_t) : 0);
+
+    return t->size_max != 0 && size > t->size_max;
+}
+
 static err_t
 out_send(struct copy_target *t, struct err_detail *d)
 {
@@ -44,7 +73,7 @@ copy_target_write(struct copy_target *t, struct slice part, struct err_detail *d
     size_t chunk = copy_pace_chunk(&t->pace);
     err_t e = ERR_OK;
 
-    while (!e && part.len > 0) {
+    while (!e && !t->is_skipping && part.len > 0) {
         size_t n = part.len < chunk ? part.len : chunk;
 
         if (!buf_add(&t->out, part.ptr, n)) {
@@ -56,7 +85,7 @@ copy_target_write(struct copy_target *t, struct slice part, struct err_detail *d
     return e;
 }
 
-/* Uses "add" where it can: an "ms" that is too large removes the key's value, even in add mode. */
+/* Uses "add" where it can: in memcached, a refused "ms" removes the value, even in add mode. */
 static bool
 command_write(struct buf *out, const struct copy_item *item)
 {
@@ -79,6 +108,11 @@ command_write(struct buf *out, const struct copy_item *item)
 err_t
 copy_target_begin_item(struct copy_target *t, const struct copy_item *item, struct err_detail *d)
 {
+    t->is_skipping = item_is_too_large(t, item);
+    if (t->is_skipping) {
+        t->check.too_large++;
+        return ERR_OK;
+    }
     t->count++;
     return command_write(&t->out, item) && copy_check_add(&t->check, &item->key, item->ttl)
                ? ERR_OK
@@ -88,7 +122,10 @@ copy_target_begin_item(struct copy_target *t, const struct copy_item *item, stru
 err_t
 copy_target_end_item(struct copy_target *t, struct err_detail *d)
 {
-    return copy_target_write(t, SLICE("\r\n"), d);
+    err_t e = copy_target_write(t, SLICE("\r\n"), d);
+
+    t->is_skipping = false;
+    return e;
 }
 
 err_t
@@ -104,5 +141,6 @@ void
 copy_target_reset(struct copy_target *t)
 {
     t->out.len = t->check.batch.len = 0;
-    t->count = 0;
+    t->count = t->check.too_large = 0;
+    t->is_skipping = false;
 }

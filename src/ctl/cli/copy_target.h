@@ -14,8 +14,11 @@ struct copy_target {
     struct text_client *link;
     struct copy_pace pace;
     struct copy_check check;
-    unsigned count; /* items in the batch */
-    struct buf out; /* not sent yet */
+    unsigned count;    /* items in the batch */
+    uint64_t size_max; /* the server's item_size_max; 0: unknown */
+    bool has_cas;      /* its items have a cas value */
+    bool is_skipping;  /* the current item is too large, and is not sent */
+    struct buf out;    /* not sent yet */
 };
 
 /* Leaves the link open. */
@@ -23,6 +26,9 @@ void copy_target_close(struct copy_target *t);
 
 /* Reconnects and probes for meta commands. A server without them would run values as commands. */
 MUST_CHECK err_t copy_target_greet(struct text_client *l, struct err_detail *d);
+/* Greets t->link, and asks for the size limit. Items beyond it then count as too large without
+ * being sent, because memcached and older releases remove the key's value when they refuse one. */
+MUST_CHECK err_t copy_target_connect(struct copy_target *t, struct err_detail *d);
 
 /* Adds an item to the batch. The caller then passes item->size bytes to copy_target_write(), and
  * calls copy_target_end_item(). */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #define TEMPORARY_SUFFIX ".part-XXXXXX"
+#define PARTIAL_SUFFIX   ".partial"
 
 static err_t
 errno_report(const char *verb, const char *name, struct err_detail *d)
@@ -21,6 +22,14 @@ backup_stream_exists(const char *path)
     struct stat st;
 
     return strcmp(path, "-") == 0 || (stat(path, &st) == 0 && !S_ISDIR(st.st_mode));
+}
+
+bool
+backup_stream_is_missing(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) != 0 && errno == ENOENT;
 }
 
 err_t
@@ -96,6 +105,19 @@ backup_stream_create(struct backup_stream *s, const char *path, struct err_detai
     return isatty(fileno(s->file))
                ? err_set(d, ERR_INVALID, "%.150s is a terminal; name a file or use a pipe", s->name)
                : ERR_OK;
+}
+
+void
+backup_stream_divert(struct backup_stream *s)
+{
+    size_t len = strlen(s->path);
+    struct stat st;
+
+    /* It fits, because the temporary name is longer. */
+    if (s->temporary[0] != '\0' && stat(s->path, &st) == 0 && st.st_size > 0) {
+        snprintf(s->path + len, sizeof s->path - len, PARTIAL_SUFFIX);
+        s->is_diverted = true;
+    }
 }
 
 err_t

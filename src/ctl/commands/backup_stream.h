@@ -15,6 +15,7 @@ struct backup_stream {
     const char *name;         /* for messages */
     bool is_standard;         /* it is standard input or output, under any name */
     bool is_regular;          /* it can be read twice */
+    bool is_diverted;         /* see backup_stream_divert() */
     char path[PATH_MAX];      /* this and the rest: of a regular file that is being written */
     char folder[PATH_MAX];    /* that contains it */
     char temporary[PATH_MAX]; /* its name until backup_stream_commit(); else empty */
@@ -22,6 +23,8 @@ struct backup_stream {
 
 /* True if the path is "-", or exists and is no directory. */
 bool backup_stream_exists(const char *path);
+/* True if no file or directory has that path. */
+bool backup_stream_is_missing(const char *path);
 /* Opens a backup for reading. Stores the pointer. */
 MUST_CHECK err_t backup_stream_open(struct backup_stream *s, const char *path,
                                     struct err_detail *d);
@@ -29,6 +32,9 @@ MUST_CHECK err_t backup_stream_open(struct backup_stream *s, const char *path,
  * file of that name stays until backup_stream_commit(). */
 MUST_CHECK err_t backup_stream_create(struct backup_stream *s, const char *path,
                                       struct err_detail *d);
+/* Appends ".partial" to s->path if a file with content has that name, so that it is not replaced.
+ */
+void backup_stream_divert(struct backup_stream *s);
 /* Syncs a regular file and gives it its name. The caller has flushed s->file. */
 MUST_CHECK err_t backup_stream_commit(struct backup_stream *s, struct err_detail *d);
 /* Removes a file that was not committed. */

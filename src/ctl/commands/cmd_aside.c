@@ -35,12 +35,17 @@ dir_ask(struct subcommand_call *c, struct buf *path, struct err_detail *d)
     return e;
 }
 
+bool
+cmd_aside_is_listed(const char *name)
+{
+    return strncmp(name, VFS_FOLDER, strlen(VFS_FOLDER)) == 0 && strchr(name, '/') == NULL;
+}
+
 err_t
 cmd_aside_open(struct subcommand_call *c, const char *name, struct buf *path, struct vfs **ret,
                struct err_detail *d)
 {
-    bool is_listed = !name || (strncmp(name, VFS_FOLDER, strlen(VFS_FOLDER)) == 0 &&
-                               strchr(name, '/') == NULL);
+    bool is_listed = !name || cmd_aside_is_listed(name);
     err_t e = is_listed ? dir_ask(c, path, d) : ERR_OK;
 
     if (!e && !(buf_printf(path, "%s%s", is_listed && name ? "/" : "", name ? name : "") &&

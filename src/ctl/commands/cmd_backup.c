@@ -165,6 +165,12 @@ batch_save(struct backup *b, struct err_detail *d)
 
 /* -- the whole backup -------------------------------------------------------------------------- */
 
+static bool
+backup_is_partial(const struct backup *b)
+{
+    return b->tally.failed > 0 || b->census.is_partial;
+}
+
 static err_t
 backup_write(struct backup *b, struct subcommand_call *c, struct err_detail *d)
 {
@@ -185,7 +191,10 @@ backup_write(struct backup *b, struct subcommand_call *c, struct err_detail *d)
     }
     /* Clients delete keys, and keys expire. But a failure must not pass for that. */
     e = e || b->missing == 0 ? e : key_census_confirm(&b->census, c, d);
-    e = e ? e : backup_file_finish(&b->file, d);
+    e = e ? e : backup_file_finish(&b->file, backup_is_partial(b), d);
+    if (backup_is_partial(b) || b->tally.copied == 0) {
+        backup_stream_divert(&b->stream);
+    }
     return e ? e : backup_stream_commit(&b->stream, d);
 }
 
@@ -227,7 +236,8 @@ summary_say(const struct backup *b, FILE *out, struct err_detail *d)
     json_put_int(&s.json, "bytes", (int64_t)b->tally.bytes);
     json_put_int(&s.json, "file_bytes", (int64_t)b->file.offset);
     json_put_int(&s.json, "absent_nodes", b->census.absent);
-    json_put_bool(&s.json, "complete", b->tally.failed == 0 && !b->census.is_partial);
+    json_put_bool(&s.json, "complete", !backup_is_partial(b));
+    json_put_bool(&s.json, "kept_earlier", b->stream.is_diverted);
     return output_end_to(&s, out, d);
 }
 
@@ -247,9 +257,13 @@ backup_report(const struct backup *b, bool is_json, enum subcommand_exit *ret, s
                 "because they are too long for base64\n",
                 (unsigned long long)b->tally.failed);
     }
-    *ret = b->tally.failed > 0    ? SUBCOMMAND_FAILED
-           : b->census.is_partial ? SUBCOMMAND_NO
-                                  : SUBCOMMAND_OK;
+    if (b->stream.is_diverted) {
+        fprintf(stderr, "magpiectl: the backup is %s, so %s stays as it was; the new file is %s\n",
+                backup_is_partial(b) ? "incomplete" : "empty", b->stream.name, b->stream.path);
+    }
+    *ret = b->tally.failed > 0                             ? SUBCOMMAND_FAILED
+           : b->census.is_partial || b->stream.is_diverted ? SUBCOMMAND_NO
+                                                           : SUBCOMMAND_OK;
     if (is_json) {
         return summary_say(b, out, d);
     }
@@ -279,6 +293,9 @@ cmd_backup_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
 
             e = err_set(d, e, "%.200s; the backup has failed", why.text);
         }
+    }
+    if (!e && b.census.list.count == 0) {
+        cmd_delete_prefix_hint(c->prefix);
     }
     e = e ? e : backup_report(&b, (c->given & SUBCOMMAND_JSON) != 0, ret, d);
     backup_stream_close(&b.stream);

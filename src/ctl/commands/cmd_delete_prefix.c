@@ -59,20 +59,29 @@ prefix_encode(const struct subcommand_call *c, char *out, size_t *ret_len, struc
     return ERR_OK;
 }
 
+void
+cmd_delete_prefix_hint(const char *prefix)
+{
+    size_t len = prefix ? strlen(prefix) : 0;
+
+    if (len > 0 && prefix[len - 1] == '*') {
+        fputs("magpiectl: a prefix is no pattern; its * stands for itself\n", stderr);
+    }
+    if (len > 0 && strchr(prefix, '%') != NULL) {
+        fputs("magpiectl: \"prefixes\" shows % as %25 and unprintable bytes as %XX; "
+              "--prefix takes the bytes themselves\n",
+              stderr);
+    }
+}
+
 static err_t
 result_print(const struct subcommand_call *c, uint64_t count, struct err_detail *d)
 {
     bool is_dry_run = (c->given & SUBCOMMAND_DRY_RUN) != 0;
-    size_t len = strlen(c->prefix);
     struct output o;
 
-    if (count == 0 && c->prefix[len - 1] == '*') {
-        fputs("magpiectl: a prefix is no pattern; its * stands for itself\n", stderr);
-    }
-    if (count == 0 && strchr(c->prefix, '%') != NULL) {
-        fputs("magpiectl: \"prefixes\" shows % as %25 and unprintable bytes as %XX; "
-              "--prefix takes the bytes themselves\n",
-              stderr);
+    if (count == 0) {
+        cmd_delete_prefix_hint(c->prefix);
     }
     if ((c->given & SUBCOMMAND_JSON) == 0) {
         printf("%s %" PRIu64 " key%s\n", is_dry_run ? "would delete" : "deleted", count,

@@ -344,6 +344,9 @@ backup_describe(const struct inspect *i, const struct backup_file *f,
     time_format(info->created, when);
     if (!i->has_json) {
         printf("backup       format %u, written %s, undamaged\n", BACKUP_FILE_FORMAT, when);
+        if (f->is_partial) {
+            puts("incomplete   it lacks keys that could not be read");
+        }
         if (prefix.len > 0) {
             fputs("prefix       ", stdout);
             text_print(prefix);
@@ -363,6 +366,7 @@ backup_describe(const struct inspect *i, const struct backup_file *f,
     json_put_int(&s.json, "expired", (int64_t)expired);
     json_put_int(&s.json, "bytes", (int64_t)f->value_bytes);
     json_put_int(&s.json, "file_bytes", (int64_t)f->offset);
+    json_put_bool(&s.json, "complete", !f->is_partial);
     return output_end(&s, d);
 }
 
@@ -406,7 +410,7 @@ cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     };
     struct file_list files = { 0 };
 
-    if (backup_stream_exists(c->argv[0])) {
+    if (backup_stream_exists(c->argv[0]) || backup_stream_is_missing(c->argv[0])) {
         return backup_take(&i, c->argv[0], ret, d);
     }
     err_t e = vfs_open(c->argv[0], false, &i.vfs, d);

@@ -38,7 +38,7 @@ struct restoring {
 static err_t
 target_open(struct restoring *r, const char *spare, struct err_detail *d)
 {
-    err_t e = r->is_dry ? ERR_OK : copy_target_greet(r->target.link, d);
+    err_t e = r->is_dry ? ERR_OK : copy_target_connect(&r->target, d);
 
     e = e || r->is_dry ? e : copy_check_open(&r->target.check, spare, d);
     r->has_begun = !e;
@@ -256,6 +256,11 @@ file_restore(struct restoring *r, const char *path, struct err_detail *d)
 
     e = e || !s.is_regular ? e : file_verify(r, &s, &f, d);
     e = e ? e : file_send(r, &s, &f, d);
+    if (!e && f.is_partial) {
+        copy_progress_line_clear(&r->line);
+        fprintf(stderr, "magpiectl: %s is incomplete: it lacks keys that could not be read\n",
+                s.name);
+    }
     if (e && f.is_refused) {
         copy_progress_line_clear(&r->line);
         fprintf(stderr, "magpiectl: %s; %s\n", d->text,
@@ -276,7 +281,8 @@ cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     struct restoring r = { .target = { .link = &c->link },
                            .is_dry = (c->given & SUBCOMMAND_DRY_RUN) != 0,
                            .prefix = slice_of(prefix, strlen(prefix)) };
-    bool is_file = backup_stream_exists(c->argv[0]);
+    bool is_file = backup_stream_exists(c->argv[0]) ||
+                   (backup_stream_is_missing(c->argv[0]) && !cmd_aside_is_listed(c->argv[0]));
     err_t e = copy_pace_parse(c->rate, &r.target.pace, d);
 
     copy_progress_line_begin(&r.line, is_file);
@@ -286,6 +292,9 @@ cmd_restore_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
         copy_progress_print(&r.tally, clock_nsec() - r.line.begin, r.is_dry);
     } else if (r.has_begun && !e) {
         e = copy_progress_say(&r.tally, r.is_dry, d);
+    }
+    if (!e && r.tally.copied + r.tally.present + r.tally.gone + r.tally.failed == 0) {
+        cmd_delete_prefix_hint(c->prefix);
     }
     if (r.target.check.complaint.text[0] != '\0') {
         fprintf(stderr, "magpiectl: %s\n", r.target.check.complaint.text);

@@ -143,7 +143,7 @@ warm_return(struct warm *w, struct err_detail *d)
     err_t e = copy_target_greet(&w->from, d);
 
     copy_target_reset(&w->target);
-    e = e || w->dry ? e : copy_target_greet(w->target.link, d);
+    e = e || w->dry ? e : copy_target_connect(&w->target, d);
     e = e ? e : keylist_go(&w->list, w->sent.count > 0 ? w->sent.place : w->read.place, d);
     if (!e) {
         w->read = w->sent = (struct batch){ .place = keylist_position(&w->list) };

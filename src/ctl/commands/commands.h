@@ -12,6 +12,8 @@ extern const struct subcommand command_table_rows[];
 
 /* -- cmd_aside.c ------------------------------------------------------------------------------- */
 
+/* True if the name is one that `aside` lists, and not a path. */
+bool cmd_aside_is_listed(const char *name);
 /* Lists the quarantine folders in argv[0] or in the server's data directory. */
 err_t cmd_aside_list(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 /* Opens a directory and appends its path, with a NUL. A bare quarantine folder name is relative to
@@ -96,6 +98,8 @@ err_t cmd_inspect_run(struct subcommand_call *c, enum subcommand_exit *ret, stru
 
 /* -- cmd_delete_prefix.c ----------------------------------------------------------------------- */
 
+/* Prints the likely reason why a --prefix has matched no key, if there is one. NULL is allowed. */
+void cmd_delete_prefix_hint(const char *prefix);
 /* Runs "delete" with --prefix, and cmd_keys_delete() with a key. */
 err_t cmd_delete_prefix_run(struct subcommand_call *c, enum subcommand_exit *ret,
                             struct err_detail *d);

@@ -1,4 +1,5 @@
 #include "ctl/commands/key_census.h"
+#include "ctl/cli/copy_pace.h"
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/stat_query.h"
@@ -6,7 +7,10 @@
 
 #include <stdatomic.h>
 
-#define PROGRESS_KEYS 4096u
+#define PROGRESS_KEYS  4096u
+#define WAIT_STEP      (NSEC_PER_SEC / 4)
+#define WAIT_DOWN      (2 * NSEC_PER_SEC)  /* until a node that has just started is known */
+#define WAIT_RETURNING (60 * NSEC_PER_SEC) /* until such a node serves */
 
 /* Shared by the threads of a poll. */
 struct dumps {
@@ -43,10 +47,12 @@ static err_t
 mark_ask(struct text_client *l, struct member_reply *r)
 {
     static const char *const general[] = { "pid", "cmd_flush", NULL };
+    static const char *const node[] = { "flush_version", NULL };
     static const char *const ring[] = { "ring_digest", NULL };
     static const char *const persist[] = { "recovery_progress", NULL };
     err_t e = mark_add(l, "stats", general, r);
 
+    e = e ? e : mark_add(l, "stats node", node, r);
     e = e ? e : mark_add(l, "stats ring", ring, r);
     e = e ? e : mark_add(l, "stats persist", persist, r);
     struct slice progress = stat_rows_find(stat_query_of(&r->first), "recovery_progress");
@@ -107,6 +113,7 @@ absent_count(struct key_census *k, const struct member_poll *p)
         if (r->is_skipped && slice_is(member_list_value(&r->member, "in_ring"), "yes")) {
             snprintf(k->absent_names + len, sizeof k->absent_names - len, "%s%.*s",
                      k->absent++ > 0 ? ", " : "", KEY_CENSUS_NAMES_MAX - 3, r->name);
+            k->is_returning |= !member_list_is_down(&r->member);
         }
     }
     k->is_partial =
@@ -149,6 +156,33 @@ members_ask(struct key_census *k, struct subcommand_call *c, struct dumps *all,
     return e;
 }
 
+/* Gives absent members time to serve again, if keys would be missing without them. */
+static err_t
+members_await(struct subcommand_call *c, struct err_detail *d)
+{
+    int64_t begin = clock_nsec();
+
+    for (bool has_waited = false;; has_waited = true) {
+        struct key_census now = { .absent = 0 };
+        err_t e = members_ask(&now, c, NULL, d);
+        bool is_returning = e == ERR_INUSE || (now.is_partial && now.is_returning);
+        int64_t limit = is_returning ? WAIT_RETURNING : !e && now.is_partial ? WAIT_DOWN : 0;
+
+        key_census_fini(&now);
+        if (clock_nsec() - begin >= limit) {
+            copy_pace_sleep(has_waited ? WAIT_STEP : 0); /* the other members learn of it too */
+            return e;
+        }
+        if (!has_waited) {
+            fputs("magpiectl: waiting for a node that does not serve its keys\n", stderr);
+        }
+        copy_pace_sleep(WAIT_STEP);
+        if (interrupt_came()) {
+            return err_set(d, ERR_IO, "interrupted");
+        }
+    }
+}
+
 err_t
 key_census_take(struct key_census *k, struct subcommand_call *c, const char *spare,
                 struct copy_progress_line *line, struct err_detail *d)
@@ -160,6 +194,7 @@ key_census_take(struct key_census *k, struct subcommand_call *c, const char *spa
     err_t e = key_sort_new(spare, &all.sort, d);
 
     e = e ? e : keylist_open(&k->list, all.prefix, spare, d);
+    e = e ? e : members_await(c, d);
     e = e ? e : members_ask(k, c, &all, d);
     e = e ? e : key_census_confirm(k, c, d);
     e = e ? e : key_sort_finish(all.sort, &k->list, d);

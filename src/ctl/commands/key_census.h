@@ -4,6 +4,7 @@
  * All members that serve dump their keys at the same time. The list has every key that was there
  * throughout, provided that no member has failed or restarted, and that neither the ring has
  * changed nor a flush has come. The census keeps a mark of all that, and compares it afterwards.
+ * It first waits for a member that is returning with keys that no other member has.
  * Tested in t/system/backup.py and t/cluster/backup.py.
  */
 #pragma once
@@ -18,7 +19,8 @@ struct key_census {
     struct keylist list; /* sorted and rewound; its `odd` counts keys that cannot be read */
     unsigned absent;     /* members of the ring that do not serve */
     char absent_names[KEY_CENSUS_NAMES_MAX];
-    bool is_partial; /* they may have keys that no other member has */
+    bool is_partial;   /* they may have keys that no other member has */
+    bool is_returning; /* one of them runs, and will serve again */
     struct buf mark;
 };
 

@@ -73,7 +73,8 @@ put_read_meta(const struct command *c, struct put *p)
     default:
         return false;
     }
-    p->clears = true;
+    /* A refused copy must leave a newer value. "add" does, but it takes no key in base64. */
+    p->clears = p->mode != PUT_MERGE && !(p->mode == PUT_ADD && c->key_binary);
     p->create = put_joins(p) && exec_has(c, 'N');
     /* As in memcached, C0 compares nothing for append and prepend. */
     p->compare = exec_has(c, 'C') && p->mode != PUT_ADD && (c->cas != 0 || !put_joins(p));

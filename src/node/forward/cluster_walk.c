@@ -281,6 +281,14 @@ step_run_here(struct client *d)
     (void)status_is_good(d);
 }
 
+/* True if the node is dead, and no failover will take it out of the way. */
+static bool
+node_is_lost(const struct client *d, const struct view_node *n)
+{
+    return n->state == MEMBER_DEAD && !n->serving &&
+           (d->worker->view->replicas == 1 || d->worker->now >= d->walk->patient_until);
+}
+
 static void
 step_take(struct client *d)
 {
@@ -292,6 +300,8 @@ step_take(struct client *d)
         node_leave(walk);
     } else if (!v || target == v->self) {
         step_run_here(d);
+    } else if (node_is_lost(d, &v->node[target])) {
+        key_walk_fail(d, RPL_WALK_DEAD_NODE);
     } else if (step_send(d, peers_at(d->worker->peers, target))) {
         walk->is_sent = true;
         blocked_begin(d, BLOCKED_REPLIES);

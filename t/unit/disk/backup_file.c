@@ -53,7 +53,7 @@ file_write(const uint32_t *sizes, size_t count, bool is_random)
         cr_assert(!backup_file_write_value(&f, slice_of(value, half), &detail));
         cr_assert(!backup_file_write_value(&f, slice_of(value + half, sizes[i] - half), &detail));
     }
-    cr_assert(!backup_file_finish(&f, &detail));
+    cr_assert(!backup_file_finish(&f, false, &detail));
     cr_assert_eq(f.offset, len);
     backup_file_fini(&f);
     fclose(stream);
