@@ -2,6 +2,7 @@
  * fuzz_store.h - gives a fuzz target one small store for all its inputs.
  */
 #pragma once
+#include "store/store.h"
 #include "store/store_admin.h"
 
 #include <assert.h>
