@@ -163,13 +163,19 @@ hosts_are_apart(const struct history *h, unsigned a, unsigned b, usec_t b_starte
     return partition_log_kept_apart(&h->sides, a, b, time.from, time.until);
 }
 
+static usec_t
+op_end(const struct operation *o)
+{
+    return o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
+}
+
 /* True if the node of the later operation need not have known the earlier one: they ran on
  * different sides, and the cluster had not settled in between; or no running node had it. */
 static bool
 ops_are_apart(const struct history *h, const struct operation *earlier,
               const struct operation *later)
 {
-    usec_t from = earlier->ended + TELL_TIME;
+    usec_t from = op_end(earlier) + TELL_TIME;
     struct span time = { from < later->began ? from : later->began, later->began };
 
     return op_is_gone(h, earlier, later) ||
@@ -225,12 +231,6 @@ read_is_stale(const struct history *h, const struct operation *r)
         }
     }
     return 0;
-}
-
-static usec_t
-op_end(const struct operation *o)
-{
-    return o->ended == HISTORY_NEVER ? o->began + LATE_MAX : o->ended;
 }
 
 usec_t
