@@ -167,6 +167,17 @@ def primary_killed():
         c.restart(0)
 
 
+def killed_with_two_replicas():
+    """Requests wait until a third node has become the replica."""
+    with counting(3, replicas=2) as (c, clients):
+        c.kill(0)
+        await_service(c, clients[1:])
+        tap.is_([r for k in clients[1:] for r in k.requests
+                 if r.number is None and (not r.is_incr or b"too few" in r.reply)][:5], [],
+                "no read fails, and no write is refused")
+        c.restart(0)
+
+
 def voters_killed_in_a_cut():
     """With data directories, the majority is killed and goes on with its votes."""
     with Machines(5, disks=True, fsync="always", **QUORUM) as c:
@@ -306,6 +317,6 @@ def shown_with_orphans():
 
 if __name__ == "__main__":
     run([cut_with_three_replicas, cut_with_two_replicas, primary_paused, primary_killed,
-         voters_killed_in_a_cut, level_switched, rolling_restart, join, shown_with_two_nodes,
-         shown_with_too_few_nodes, shown_with_orphans],
+         killed_with_two_replicas, voters_killed_in_a_cut, level_switched, rolling_restart, join,
+         shown_with_two_nodes, shown_with_too_few_nodes, shown_with_orphans],
         [] if sys.argv[1:] == ["all"] else sys.argv[1:] or QUICK)

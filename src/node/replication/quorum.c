@@ -7,6 +7,8 @@
  * most peer_timeout and this time before that replica's lease ended. */
 #define ACK_DELAY (3 * USEC_PER_SEC)
 
+#define REPLACEMENT_WAIT USEC_PER_SEC /* after the loss of a replica */
+
 static usec_t
 lease_until(const struct worker *w)
 {
@@ -49,13 +51,36 @@ replicas_suffice(const struct worker *w, const struct command *c)
     return 2 * reached > w->view->replicas && !is_unlinked;
 }
 
+/* True if the key has just lost a replica, and enough nodes live for another to take its place. */
+static bool
+replacement_is_near(const struct worker *w, const struct command *c)
+{
+    const struct view *v = w->view;
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned count = view_replicas(v, c->key, c->hash, target), live = 0;
+    bool is_recent = false;
+
+    for (unsigned i = 0; i < count; i++) {
+        const struct view_node *n = &v->node[target[i]];
+        const struct link *l = target[i] != v->self ? peers_at(w->peers, target[i]) : NULL;
+        usec_t lost = n->state == MEMBER_DEAD ? n->since : l && l->state != LINK_UP ? l->lost : 0;
+
+        is_recent |= lost != 0 && w->now - lost < REPLACEMENT_WAIT;
+    }
+    for (unsigned i = 0; is_recent && i < v->count; i++) {
+        live += v->node[i].serving && v->node[i].state < MEMBER_DEAD;
+    }
+    return 2 * live > v->replicas;
+}
+
 enum quorum_verdict
 quorum_check(const struct worker *w, const struct command *c)
 {
     const struct view_quorum *q = &w->view->quorum;
+    bool has_replicas = replicas_suffice(w, c);
     unsigned group;
 
-    if (!replicas_suffice(w, c)) {
+    if (!has_replicas && (!q->has_leases || !replacement_is_near(w, c))) {
         return QUORUM_REFUSE;
     }
     if (!q->has_leases) {
@@ -71,7 +96,7 @@ quorum_check(const struct worker *w, const struct command *c)
     if (!view_quorum_has(q->agreed, group)) {
         return q->is_overdue ? QUORUM_REFUSE : QUORUM_WAIT;
     }
-    return QUORUM_SERVE;
+    return has_replicas ? QUORUM_SERVE : QUORUM_WAIT;
 }
 
 bool

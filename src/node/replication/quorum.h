@@ -12,7 +12,7 @@
 
 enum quorum_verdict {
     QUORUM_SERVE,
-    QUORUM_WAIT, /* a lease, or the end of another one, is expected within a second */
+    QUORUM_WAIT, /* a lease, the end of another one, or a replica is expected within a second */
     QUORUM_REFUSE,
 };
 

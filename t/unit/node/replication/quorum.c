@@ -112,6 +112,46 @@ Test(quorum, command_waits_for_the_epoch_until_it_is_overdue)
     cr_expect(gets(TOO_FEW));
 }
 
+/* Leaves the key with two replicas, and breaks the link to the second. Returns that node. */
+static unsigned
+second_of_two_replicas_crashes(void)
+{
+    struct slice k = slice_of(key, strlen(key));
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    m.replicas = 2;
+    agree(true);
+    lease_set(10 * USEC_PER_SEC);
+    say("set", key, " 0 0 1\r\n1");
+    cr_assert(gets("STORED\r\n"));
+    cr_assert_eq(view_replicas(m.node[0].worker->view, k, store_hash(k), replica), 2);
+    unsigned lost = m.node[0].worker->view->node[replica[1]].info.id == mesh_id(1) ? 1 : 2;
+    m.cut[0][lost] = true;
+    mesh_break(&m, 0, lost);
+    return lost;
+}
+
+Test(quorum, command_waits_for_the_replacement_of_one_of_two_replicas)
+{
+    unsigned lost = second_of_two_replicas_crashes();
+
+    say("incr", key, " 1");
+    cr_expect(gets(""));
+    m.dead[lost] = true;
+    m.place[lost] = RING_REPLACED;
+    agree(true);
+    cr_expect(gets("2\r\n"), "%.*s", (int)client.got.len, client.got.ptr);
+}
+
+Test(quorum, command_is_refused_if_no_replacement_comes)
+{
+    (void)second_of_two_replicas_crashes();
+    say("incr", key, " 1");
+    cr_expect(gets(""));
+    mesh_wait(&m, 900 * USEC_PER_MSEC);
+    cr_expect(gets(TOO_FEW));
+}
+
 Test(quorum, orphaned_key_is_refused)
 {
     memset(m.quorum.orphaned, 0xff, sizeof m.quorum.orphaned);
