@@ -144,6 +144,24 @@ store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_tx
     store_lock_value(t);
 }
 
+bool
+store_lock_to_expire(struct store_ctx *c, struct slice key, uint64_t hash, uint32_t expires,
+                     struct store_txn *t)
+{
+    store_lock_fields(c, key, hash, t);
+    if (t->old == NULL || !(item_meta(t->old) & ITEM_COMPRESSED)) {
+        return true;
+    }
+    if (item_is_stub(&c->store->slab, t->old, item_meta(t->old)) &&
+        (expires == 0 || (t->hit.expires != 0 && expires >= t->hit.expires))) {
+        metric_add(c->metrics, M_FLASH_MISSES, 1);
+        store_unlock(t);
+        return false;
+    }
+    txn_decompress(t);
+    return true;
+}
+
 struct slice
 store_old_value(const struct store_txn *t)
 {

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A standalone node with a flash file: commands, restarts, privileges and a bad device."""
 
+import concurrent.futures
 import contextlib
 import itertools
 import os
@@ -23,7 +24,8 @@ import web  # noqa: E402
 from datadirs import crash  # noqa: E402
 from flash_files import (  # noqa: E402
     MB, MEMORY, Files, fill, served, shared_memory_exists, stat, value)
-from server import DEADLINE, Conn, Server, exits, program_exists, wait_until  # noqa: E402
+from server import (  # noqa: E402
+    DEADLINE, SANITIZED, Conn, Server, exits, program_exists, wait_until)
 
 SIZE = 16000
 
@@ -120,6 +122,34 @@ def client_that_does_not_read_is_closed_for_the_others():
         wait_until(lambda: stat(s, "cmd_get") >= 2 * len(values))
         tap.ok(wait_until(lambda: served(s, values) == values.keys()),
                "stalled readers of flash values do not keep another client from them")
+
+
+def greedy_readers_take_bounded_memory():
+    """Their replies free the buffers in no fixed order, which must not fragment the heap."""
+    if SANITIZED:
+        tap.skip("the memory of greedy readers", "a sanitizer keeps freed memory")
+        return
+    values, options = some(24, 900000), ("-t", "1", "-m", "32")
+    with Files() as files, contextlib.ExitStack() as stack:
+        with start(files, *options) as s, s.conn() as c:
+            for key, data in values.items():
+                c.set(key, data[:len(data) - 3000 * int(key[1:])])
+        s = stack.enter_context(start(files, *options))
+
+        def read(_):
+            with socket.create_connection((s.host, s.port), DEADLINE) as hog:
+                hog.sendall(b"get %s\r\n" % b" ".join(list(values) * 4) + b"quit\r\n")
+                room = bytearray(MB)
+                while hog.recv_into(room):
+                    pass
+
+        before = s.status("VmRSS")
+        with concurrent.futures.ThreadPoolExecutor(24) as pool:
+            list(pool.map(read, range(24)))
+        grown = (s.status("VmHWM") - before) / 1024 - stat(s, "bytes") / MB
+        tap.ok(stat(s, "get_extstore") > 500 and grown < 40, "greedy readers take bounded memory",
+               "%.0f MB beside the items" % grown)
+        tap.note("%.0f MB beside the items" % grown)
 
 
 # -- restarts ----------------------------------------------------------------
@@ -326,6 +356,7 @@ tap.run([
     every_command_works_on_flash,
     values_are_sent_with_tls,
     client_that_does_not_read_is_closed_for_the_others,
+    greedy_readers_take_bounded_memory,
     stop_keeps_everything_and_a_kill_what_is_on_flash,
     kill_without_the_live_map_starts_empty,
     data_dir_and_flash_together_keep_everything,

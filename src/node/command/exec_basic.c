@@ -49,14 +49,19 @@ void
 exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
+    uint32_t expires = exec_expiry(w, c->exptime);
     struct store_txn t;
     uint8_t class_id = 0;
 
-    store_lock(w->ctx, c->key, c->hash, &t);
+    if (!store_lock_to_expire(w->ctx, c->key, c->hash, expires, &t)) {
+        r->code = c->op == OP_TOUCH ? RPL_NOT_FOUND : RPL_MISS;
+        exec_count_touch(w, STORE_MISS, 0);
+        return;
+    }
     exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
-        if (!store_set_expiry(&t, exec_expiry(w, c->exptime))) {
+        if (!store_set_expiry(&t, expires)) {
             r->code = RPL_NO_MEMORY;
         } else {
             if (c->op != OP_TOUCH) {

@@ -147,7 +147,14 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     uint8_t class_id;
     bool created = false;
 
-    store_lock(w->ctx, c->key, c->hash, &t);
+    if (exec_has(c, 'N')) {
+        store_lock(w->ctx, c->key, c->hash, &t);
+    } else if (!store_lock_to_expire(w->ctx, c->key, c->hash,
+                                     exec_has(c, 'T') ? exec_expiry(w, c->meta.ttl) : 0, &t)) {
+        r->code = RPL_MISS;
+        exec_count_get(w, STORE_MISS, 0);
+        return;
+    }
     found = t.found;
     exec_saw(x, found, &t.hit);
     if (t.old) {

@@ -50,9 +50,12 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
     struct store_txn t;
     uint8_t class_id = 0;
 
-    store_lock(w->ctx, c->key, c->hash, &t);
-    exec_saw(x, t.found, &t.hit);
     r->code = RPL_NOT_FOUND;
+    if (!store_lock_to_expire(w->ctx, c->key, c->hash, expires, &t)) {
+        exec_count_touch(w, STORE_MISS, 0);
+        return;
+    }
+    exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
         if (expire_may(c->opaque, t.hit.expires, expires)) {

@@ -19,8 +19,9 @@
 #include "types/flash_state.h"
 #include "types/live_map.h"
 
-#define FLASH_WRITER_WAIT   (50 * USEC_PER_MSEC) /* for the next block: flash_patience() */
-#define FLASH_TROUBLE_LASTS (30 * USEC_PER_SEC)  /* after its last sign */
+#define FLASH_WRITER_WAIT   (50 * USEC_PER_MSEC)  /* for the next block: flash_patience() */
+#define FLASH_WRITER_GRACE  (250 * USEC_PER_MSEC) /* the same, if the device is seldom late */
+#define FLASH_TROUBLE_LASTS (30 * USEC_PER_SEC)   /* after its last sign */
 
 enum flash_trouble {
     FLASH_WRITE_FAILS,
@@ -42,6 +43,7 @@ struct flash {
     _Atomic uint64_t waiting;     /* the workers that want to be woken at the next, as bits */
     _Atomic uint64_t demand;      /* bytes of the largest write that waits */
     _Atomic uint64_t block_bytes; /* of the values in the block that makes room, or in the last */
+    _Atomic usec_t grace_at;      /* from then on a wait may last FLASH_WRITER_GRACE */
     _Atomic bool drops_leftovers; /* the resync has confirmed all that it will */
 
     _Atomic usec_t busy_since; /* start of the flash thread's read or write; 0: there is none */

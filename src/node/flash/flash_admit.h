@@ -4,9 +4,11 @@
  *
  * A write waits for the flash thread while free memory is nearly used up, so that nothing is
  * evicted while the file has room.  After FLASH_WRITER_WAIT without a block, writes evict instead.
+ * Good devices pause now and then too, so one wait in ten seconds may last FLASH_WRITER_GRACE.
  *
  * A command that changes an item but keeps its value needs that value in memory.  Its client waits
- * for the read, and the unchanged command then runs.  If the read fails, the key counts as evicted.
+ * for the read, and the unchanged command then runs.  If the value does not come, the command
+ * misses, and removes the key unless it would only have prolonged its life.
  *
  * All calls: the worker's thread, which has w->flash.  Tested in t/unit/node/flash/flash_reply.c.
  */
@@ -30,6 +32,9 @@ void flash_admit_note_growth(struct worker *w, size_t bytes);
 bool flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks);
 /* The same whatever the command is. */
 bool flash_admit_waits_for_key(struct client *client, const struct command *c, bool blocks);
+/* Reads the value for a later command of a client that has just become BLOCKED_FLASH_VALUE, so that
+ * a pipeline waits for the device only once.  Returns false if it takes no more commands. */
+bool flash_admit_read_ahead(struct client *client, const struct command *c);
 /* True if an admitted command has to fail for lack of memory: its value is still on flash, and -M
  * forbids evicting it. */
 bool flash_admit_refuses(struct worker *w, const struct command *c);

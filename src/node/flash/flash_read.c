@@ -7,13 +7,16 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define HEADROOM    512u       /* bytes before the I/O, at least: this struct and an item's head */
+#define HEADROOM    256u       /* bytes before the I/O, at least: this struct and an item's head */
 #define SMALL_BYTES (2u << 20) /* of the buffers of small values at the device */
 #define SPARE_BYTES (3u << 20)
 #define SPARE_LIFE  USEC_PER_SEC
 #define SLOW_BYTES  32 /* in a microsecond; a large read gets that much more time */
 #define PROBE_EVERY USEC_PER_SEC
 #define STARVED_FOR (20 * USEC_PER_MSEC)
+#define DEPTH_MIN   8.0
+#define DEPTH_STEP  0.25 /* for each read that ends in time */
+#define BULK_SHARE  0.75 /* of the memory for large values; the rest is for urgent reads */
 
 enum { LANE_SMALL, LANE_LARGE };
 
@@ -28,7 +31,8 @@ struct flash_buffer {
     char *value;
     uint32_t len;
     unsigned lane;
-    size_t cap; /* bytes of the whole */
+    unsigned depth; /* reads at the device when it began */
+    size_t cap;     /* bytes of the whole */
     usec_t began;
     bool is_intact;
     struct item *pinned; /* of flash_read_pin(), or NULL */
@@ -41,6 +45,7 @@ flash_reader_init(struct worker *w)
     w->flash = calloc(1, sizeof *w->flash);
     if (w->flash != NULL) {
         w->flash->due = INT64_MAX;
+        w->flash->depth = FLASH_READS_MAX;
     }
     return w->flash != NULL;
 }
@@ -75,39 +80,45 @@ buffer_free(struct flash_buffer *b)
 static void
 buffer_on_unpinned(struct store_loose *loose)
 {
-    buffer_free(
-        (struct flash_buffer *)(void *)((char *)loose - offsetof(struct flash_buffer, loose)));
+    struct flash_buffer *b =
+        (struct flash_buffer *)(void *)((char *)loose - offsetof(struct flash_buffer, loose));
+
+    b->worker->flash->unsent -= b->io.bytes;
+    buffer_free(b);
 }
 
-/* Returns NULL if out of memory. */
+/* Returns NULL if out of memory.  It aligns the memory itself, because glibc seldom reuses a freed
+ * block for aligned_alloc(), and its heap then grows to several times the buffers. */
 static struct flash_buffer *
 buffer_new(struct worker *w, struct flash_read *read, unsigned lane)
 {
     struct flash_reader *r = w->flash;
-    size_t align = w->node->flash->read_align, head = align > HEADROOM ? align : HEADROOM;
+    size_t align = w->node->flash->read_align, head = HEADROOM + align;
     uint64_t at = live_map_offset(read->place), offset = at / align * align;
     size_t bytes =
         ((size_t)(at - offset) + FLASH_VALUE_HEAD + read->len + align - 1) / align * align;
     unsigned class = freelist_class(head + bytes, FLASH_BUFFER_MIN, FLASH_BUFFER_CLASSES);
     size_t cap = class < FLASH_BUFFER_CLASSES ? (size_t)FLASH_BUFFER_MIN << class : head + bytes;
     bool is_spare = class < FLASH_BUFFER_CLASSES && r->spare[class].first != NULL;
-    struct flash_buffer *b = is_spare ? freelist_pop(&r->spare[class]) : aligned_alloc(head, cap);
+    struct flash_buffer *b = is_spare ? freelist_pop(&r->spare[class]) : malloc(cap);
 
     if (b == NULL) {
         return NULL;
     }
+    char *room = (char *)b + head - ((uintptr_t)b + head) % align;
     r->spare_bytes -= is_spare ? cap : 0;
     r->lane[lane].bytes += bytes;
     *b = (struct flash_buffer){
-        .io = { .room = (char *)b + head, .bytes = bytes, .offset = offset },
+        .io = { .room = room, .bytes = bytes, .offset = offset },
         .loose = { buffer_on_unpinned },
         .worker = w,
         .read = read,
         .hash = read->hash,
         .version = read->version,
-        .value = (char *)b + head + (at - offset) + FLASH_VALUE_HEAD,
+        .value = room + (at - offset) + FLASH_VALUE_HEAD,
         .len = read->len,
         .lane = lane,
+        .depth = r->busy_count + 1,
         .cap = cap,
         .began = w->now,
     };
@@ -140,12 +151,26 @@ busy_remove(struct flash_reader *r, struct flash_buffer *b)
 /* -- reads ------------------------------------------------------------------------------------- */
 
 static usec_t
-read_timeout(const struct worker *w, const struct flash_read *read)
+client_timeout(const struct worker *w)
 {
     usec_t half = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) / 2;
-    usec_t time = w->view != NULL && half < FLASH_READ_TIMEOUT ? half : FLASH_READ_TIMEOUT;
 
-    return (read->is_patient ? FLASH_READ_PATIENCE : time) + read->len / SLOW_BYTES;
+    return w->view != NULL && half < FLASH_READ_TIMEOUT ? half : FLASH_READ_TIMEOUT;
+}
+
+static usec_t
+read_timeout(const struct worker *w, const struct flash_read *read)
+{
+    return (read->is_patient ? FLASH_READ_PATIENCE : client_timeout(w)) + read->len / SLOW_BYTES;
+}
+
+static void
+timeout_note(struct worker *w, enum flash_read_end how)
+{
+    if (how == FLASH_READ_LATE) {
+        flash_note_trouble(w->node->flash, FLASH_READ_IS_SLOW, 0, w->now);
+        metric_add(&w->metrics, M_FLASH_READ_TIMEOUTS, 1);
+    }
 }
 
 bool
@@ -170,6 +195,15 @@ flash_read_may_wait(struct worker *w)
     return w->now - w->flash->stalled_at < FLASH_READ_PATIENCE || flash_read_may_start(w);
 }
 
+static void
+queue_add(struct flash_reader *r, struct flash_queue *q, struct flash_read *read)
+{
+    read->next = NULL;
+    *(q->last != NULL ? &q->last->next : &q->first) = read;
+    q->last = read;
+    r->due = read->deadline < r->due ? read->deadline : r->due;
+}
+
 void
 flash_read_start(struct worker *w, struct flash_read *read)
 {
@@ -177,12 +211,9 @@ flash_read_start(struct worker *w, struct flash_read *read)
     bool is_large = read->len > FLASH_READ_SMALL && !read->is_copied;
     struct flash_lane *lane = &r->lane[is_large ? LANE_LARGE : LANE_SMALL];
 
-    read->next = NULL;
     read->buffer = NULL;
     read->deadline = w->now + read_timeout(w, read);
-    r->due = read->deadline < r->due ? read->deadline : r->due;
-    *(lane->last != NULL ? &lane->last->next : &lane->first) = read;
-    lane->last = read;
+    queue_add(r, &lane->queue[read->is_urgent], read);
     metric_add(&w->metrics, M_FLASH_READS_PENDING, 1);
 }
 
@@ -193,44 +224,76 @@ read_finish(struct worker *w, struct flash_read *read, enum flash_read_end how, 
     read->done(w, read, how, value);
 }
 
-static struct flash_read *
-lane_take(struct flash_lane *lane)
+/* Ends a read that has not begun.  The device is to blame, unless replies hold the memory. */
+static void
+read_give_up(struct worker *w, struct flash_read *read, unsigned lane, enum flash_read_end how)
 {
-    struct flash_read *read = lane->first;
+    const struct flash_reader *r = w->flash;
 
-    lane->first = read->next;
-    lane->last = lane->first != NULL ? lane->last : NULL;
-    return read;
+    if (lane == LANE_LARGE && r->unsent > r->lane[lane].bytes / 2) {
+        metric_add(&w->metrics, M_FLASH_NO_MEMORY, 1);
+    } else {
+        timeout_note(w, how);
+    }
+    read_finish(w, read, how, (struct slice){ 0 });
 }
 
 static bool
-lane_has_memory(const struct worker *w, unsigned lane)
+lane_has_memory(const struct worker *w, unsigned lane, bool is_urgent)
 {
     const struct settings *s = w->node->settings;
+    size_t most =
+        lane == LANE_SMALL ? SMALL_BYTES : settings_buffer_total(s) / (size_t)s->net.threads;
 
-    return w->flash->lane[lane].bytes <
-           (lane == LANE_SMALL ? SMALL_BYTES : settings_buffer_total(s) / (size_t)s->net.threads);
+    return (double)w->flash->lane[lane].bytes < (double)most * (is_urgent ? 1 : BULK_SHARE);
+}
+
+/* Returns NULL if no read of the lane may begin. */
+static struct flash_read *
+lane_take(struct worker *w, unsigned i)
+{
+    struct flash_lane *lane = &w->flash->lane[i];
+
+    for (unsigned tries = 0; tries < 2 && w->flash->busy_count < w->flash->depth; tries++) {
+        bool is_urgent = lane->was_urgent == (tries == 1);
+        struct flash_queue *q = &lane->queue[is_urgent];
+        struct flash_read *read = q->first;
+
+        if (read != NULL && lane_has_memory(w, i, is_urgent)) {
+            q->first = read->next;
+            q->last = q->first != NULL ? q->last : NULL;
+            lane->was_urgent = is_urgent;
+            return read;
+        }
+    }
+    return NULL;
+}
+
+/* True if the device would probably not end the read in time. */
+static bool
+read_is_hopeless(const struct worker *w, const struct flash_read *read)
+{
+    usec_t left = read->deadline - w->now;
+
+    return left < 2 * w->flash->latency && left < client_timeout(w) / 2;
 }
 
 struct flash_io *
 flash_read_next(struct worker *w)
 {
-    struct flash_reader *r = w->flash;
-
     for (unsigned i = LANE_LARGE + 1; i-- > 0;) { /* memory bounds the large ones first */
-        while (r->lane[i].first != NULL && r->busy_count < FLASH_READS_MAX &&
-               lane_has_memory(w, i)) {
-            struct flash_read *read = lane_take(&r->lane[i]);
-            bool is_wanted = read->owner == NULL || read->owner->client != NULL;
-
-            read->buffer = is_wanted ? buffer_new(w, read, i) : NULL;
-            if (read->buffer != NULL) {
-                busy_add(r, read->buffer);
+        for (struct flash_read *read; (read = lane_take(w, i)) != NULL;) {
+            if (read->owner != NULL && read->owner->client == NULL) {
+                read_finish(w, read, FLASH_READ_CANCELLED, (struct slice){ 0 });
+            } else if (read_is_hopeless(w, read)) {
+                read_give_up(w, read, i, FLASH_READ_LATE);
+            } else if ((read->buffer = buffer_new(w, read, i)) == NULL) {
+                metric_add(&w->metrics, M_FLASH_NO_MEMORY, 1);
+                read_finish(w, read, FLASH_READ_LATE, (struct slice){ 0 });
+            } else {
+                busy_add(w->flash, read->buffer);
                 return &read->buffer->io;
             }
-            metric_add(&w->metrics, M_FLASH_NO_MEMORY, is_wanted);
-            read_finish(w, read, is_wanted ? FLASH_READ_LATE : FLASH_READ_CANCELLED,
-                        (struct slice){ 0 });
         }
     }
     return NULL;
@@ -268,6 +331,13 @@ value_log(void *arg, const struct store_record *record)
 }
 
 bool
+flash_read_may_restore(struct worker *w, size_t len)
+{
+    return store_room(w->node->store, len) != STORE_ROOM_NONE &&
+           (w->node->wal == NULL || wal_buffer_has_room(w->node->wal, w->index));
+}
+
+bool
 flash_read_restore(struct worker *w, const struct flash_read *read, struct slice value)
 {
     const struct store_restored log = { value_log, w };
@@ -293,6 +363,23 @@ read_fail(struct worker *w, struct flash_read *read, int error)
     read_finish(w, read, FLASH_READ_LOST, (struct slice){ 0 });
 }
 
+/* By Little's law, the latency of a saturated device is proportional to the depth. */
+static void
+depth_adjust(struct worker *w, const struct flash_buffer *b)
+{
+    struct flash_reader *r = w->flash;
+    usec_t took = w->now - b->began, target = client_timeout(w) / 4 + b->len / SLOW_BYTES;
+    double depth = r->depth + DEPTH_STEP;
+
+    r->latency += (took - r->latency) / 8;
+    if (took > target) {
+        double fits = (double)b->depth * (double)target / (double)took;
+
+        depth = fits < r->depth ? fits : r->depth;
+    }
+    r->depth = depth < DEPTH_MIN ? DEPTH_MIN : depth < FLASH_READS_MAX ? depth : FLASH_READS_MAX;
+}
+
 void
 flash_read_end(struct worker *w, struct flash_io *io)
 {
@@ -302,6 +389,7 @@ flash_read_end(struct worker *w, struct flash_io *io)
     busy_remove(r, b);
     r->is_stalled = r->is_stalled && r->overdue > 0 && b->read == NULL;
     latency_add(w, LATENCY_FLASH, w->now - b->began, 1);
+    depth_adjust(w, b);
     if (b->read != NULL && b->is_intact) {
         metric_add(&w->metrics, M_FLASH_OBJECTS_READ, 1);
         metric_add(&w->metrics, M_FLASH_BYTES_READ, b->len);
@@ -318,6 +406,7 @@ flash_read_end(struct worker *w, struct flash_io *io)
         r->lane[LANE_LARGE].bytes += io->bytes;
         b->lane = LANE_LARGE;
     }
+    r->unsent += io->bytes;
     store_unpin(w->ctx, b->pinned);
 }
 
@@ -325,25 +414,19 @@ flash_read_end(struct worker *w, struct flash_io *io)
 
 /* Ends the waiting reads with a deadline up to that time, and lowers r->due for the others. */
 static void
-lane_expire(struct worker *w, unsigned i, usec_t until, enum flash_read_end how)
+queue_expire(struct worker *w, unsigned lane, bool is_urgent, usec_t until, enum flash_read_end how)
 {
-    struct flash_reader *r = w->flash;
-    struct flash_lane *lane = &r->lane[i];
-    struct flash_read *read = lane->first, *next;
-    bool lacks_memory = r->busy_count < FLASH_READS_MAX && i == LANE_LARGE;
+    struct flash_queue *q = &w->flash->lane[lane].queue[is_urgent];
+    struct flash_read *read = q->first, *next;
 
-    lane->first = lane->last = NULL;
+    q->first = q->last = NULL;
     for (; read != NULL; read = next) {
         next = read->next;
         if (read->deadline <= until) {
-            metric_add(&w->metrics, lacks_memory ? M_FLASH_NO_MEMORY : M_FLASH_READ_TIMEOUTS, 1);
-            read_finish(w, read, how, (struct slice){ 0 });
-            continue;
+            read_give_up(w, read, lane, how);
+        } else {
+            queue_add(w->flash, q, read);
         }
-        read->next = NULL;
-        *(lane->last != NULL ? &lane->last->next : &lane->first) = read;
-        lane->last = read;
-        r->due = read->deadline < r->due ? read->deadline : r->due;
     }
 }
 
@@ -363,11 +446,10 @@ busy_expire(struct worker *w, usec_t until, enum flash_read_end how)
                 r->probe_at = r->is_stalled ? r->probe_at : w->now + PROBE_EVERY;
                 r->stalled_at = r->is_stalled ? r->stalled_at : b->began;
                 r->is_stalled = true;
-                flash_note_trouble(w->node->flash, FLASH_READ_IS_SLOW, 0, w->now);
             }
             b->read = NULL;
             r->overdue++;
-            metric_add(&w->metrics, M_FLASH_READ_TIMEOUTS, 1);
+            timeout_note(w, how);
             read_finish(w, read, how, (struct slice){ 0 });
         }
     }
@@ -378,8 +460,10 @@ reads_expire(struct worker *w, usec_t until, enum flash_read_end how)
 {
     w->flash->due = INT64_MAX;
     busy_expire(w, until, how);
-    lane_expire(w, LANE_SMALL, until, how);
-    lane_expire(w, LANE_LARGE, until, how);
+    for (unsigned i = 0; i < 2; i++) {
+        queue_expire(w, LANE_SMALL, i, until, how);
+        queue_expire(w, LANE_LARGE, i, until, how);
+    }
 }
 
 void
@@ -401,17 +485,24 @@ flash_read_due(const struct worker *w)
     const struct flash_reader *r = w->flash;
     usec_t due = r->spare_bytes > 0 ? r->used_at + SPARE_LIFE : INT64_MAX;
 
-    due = r->lane[LANE_LARGE].first != NULL ? w->now + STARVED_FOR : due;
+    if (r->lane[LANE_LARGE].queue[false].first || r->lane[LANE_LARGE].queue[true].first) {
+        due = w->now + STARVED_FOR;
+    }
     return r->due < due ? r->due : due;
 }
 
 bool
 flash_read_is_starved(const struct worker *w)
 {
-    const struct flash_read *read = w->flash->lane[LANE_LARGE].first;
+    for (unsigned i = 0; i < 2; i++) {
+        const struct flash_read *read = w->flash->lane[LANE_LARGE].queue[i].first;
 
-    return read != NULL && !lane_has_memory(w, LANE_LARGE) &&
-           w->now - (read->deadline - read_timeout(w, read)) >= STARVED_FOR;
+        if (read != NULL && !lane_has_memory(w, LANE_LARGE, i) &&
+            w->now - (read->deadline - read_timeout(w, read)) >= STARVED_FOR) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void

@@ -8,6 +8,10 @@
  * memory, small and large ones separately, so that no number of clients can take more than the
  * worker's share of the buffers.
  *
+ * An overloaded device keeps its throughput: it gets only as many reads as it ends in a quarter of
+ * the timeout, and none that has too little time left.  Urgent reads take turns with the others, so
+ * a single get does not wait for the backlog of multigets.
+ *
  * All calls: the worker's thread, unless noted.  Tested in t/unit/node/flash/flash_read.c.
  */
 #pragma once
@@ -38,6 +42,7 @@ struct flash_read {
     uint64_t hash, version, place;
     uint32_t len;
     bool is_copied;  /* done() does not pin it, so it does not wait for slow clients' buffers */
+    bool is_urgent;  /* it is its client's only read, or the client is blocked */
     bool is_patient; /* it has FLASH_READ_PATIENCE */
     flash_read_fn *done;
     const struct deferred *owner; /* cancels the read if its client closes early; may be NULL */
@@ -72,6 +77,8 @@ MUST_CHECK bool flash_read_may_wait(struct worker *w);
 void flash_read_start(struct worker *w, struct flash_read *read);
 /* Within done(): returns the value as a pinned item, which may outlive the read.  At most once. */
 struct item *flash_read_pin(struct flash_read *read);
+/* True if a value that no command waits for may return to memory: that would evict nothing. */
+bool flash_read_may_restore(struct worker *w, size_t len);
 /* Within done(): replaces the stub by the value, as store_stub_restore() does.  A node with a
  * write-ahead log logs it, because its snapshots may have skipped the stub. */
 bool flash_read_restore(struct worker *w, const struct flash_read *read, struct slice value);

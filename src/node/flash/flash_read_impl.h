@@ -8,10 +8,16 @@
 #define FLASH_BUFFER_MIN     4096u /* bytes */
 #define FLASH_BUFFER_CLASSES 12u   /* that are recycled; each twice the one before */
 
+/* Reads that have not begun. */
+struct flash_queue {
+    struct flash_read *first, *last;
+};
+
 /* The reads of small values, or those of large ones. */
 struct flash_lane {
-    struct flash_read *first, *last; /* that have not begun */
-    size_t bytes;                    /* of the buffers in use */
+    struct flash_queue queue[2]; /* by flash_read.is_urgent */
+    bool was_urgent;             /* the last that has begun */
+    size_t bytes;                /* of the buffers in use */
 };
 
 struct flash_reader {
@@ -19,6 +25,9 @@ struct flash_reader {
     struct flash_lane lane[2];
     struct flash_buffer *busy; /* list of those at the device */
     unsigned busy_count;
+    double depth;      /* the limit of that number */
+    usec_t latency;    /* of the device; a moving average */
+    size_t unsent;     /* bytes of the buffers that only replies hold */
     unsigned overdue;  /* of those, with a read that has ended as late */
     bool is_stalled;   /* no I/O has ended since then */
     usec_t stalled_at; /* start of the first such I/O */
@@ -33,5 +42,10 @@ struct flash_reader {
     bool asks;      /* the driver must wake the flash thread */
     usec_t asked_at;
     uint64_t progress;  /* flash.progress when the first client blocked, */
-    usec_t waits_since; /* and the time */
+    usec_t waits_since; /* and the time; */
+    bool is_patient;    /* that wait may last FLASH_WRITER_GRACE */
+
+    /* flash_admit_value.c */
+    usec_t late_until; /* commands do not wait for values before this time */
+    size_t ahead;      /* reads that the client which has just blocked may add */
 };

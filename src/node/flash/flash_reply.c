@@ -2,7 +2,6 @@
 #include "node/core/bulkq.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
-#include "node/wal/wal_buffer.h"
 #include "proto/meta.h"
 #include "store/store_flash.h"
 
@@ -115,11 +114,8 @@ reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
     if (reply->held != NULL) {
         held_remove(reply);
     }
-    /* Reads alone must not evict. */
     if (how == FLASH_READ_DONE && reply->is_hot && value.len <= RECACHE_MAX &&
-        store_room(w->node->store, value.len) != STORE_ROOM_NONE &&
-        (w->node->wal == NULL || wal_buffer_has_room(w->node->wal, w->index)) &&
-        flash_read_restore(w, read, value)) {
+        flash_read_may_restore(w, value.len) && flash_read_restore(w, read, value)) {
         flash_admit_note_growth(w, value.len);
     }
     get_count(w, reply->is_counted, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
@@ -171,6 +167,10 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
     if (!flash_read_may_start(w)) {
         return reply_miss(w, c, r);
     }
+    /* A link has the commands of many clients, each in frames of its own. */
+    bool is_only = target != NULL && target->is_peer
+                       ? target->index == 0
+                       : client->deferred == NULL && client->out.bytes == 0;
     hit.code = RPL_HIT;
     hit.value = slice_of(NULL, r->value_len);
     size_t head = reply_writer_head(c, &hit, text), tail = reply_writer_tail(c, &hit, text + head);
@@ -181,6 +181,7 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
         return reply_miss(w, c, r);
     }
     reply->read = read_of(c, r, &reply->deferred);
+    reply->read.is_urgent = is_only;
     reply->held = NULL;
     reply->pulled = 0;
     reply->is_hot = r->is_hot;

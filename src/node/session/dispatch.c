@@ -272,6 +272,19 @@ dispatch_upload(struct exec_ctx *x, const struct command *c, const struct worker
     return true;
 }
 
+/* Reads the values of the batch's commands from that one on. */
+static __attribute__((cold, noinline)) void
+batch_read_ahead(struct client *client, unsigned from, unsigned n)
+{
+    const struct worker *w = client->worker;
+
+    for (unsigned i = from; i < n; i++) {
+        if (w->marks[i].target == ROUTE_HERE && !flash_admit_read_ahead(client, &w->batch[i])) {
+            return;
+        }
+    }
+}
+
 /* Executes in order and returns the count. The rest goes back to the input. */
 static unsigned
 batch_execute(struct client *client, unsigned n, enum batch_end end)
@@ -289,6 +302,9 @@ batch_execute(struct client *client, unsigned n, enum batch_end end)
             !time_slice_admit(&w->time_slice, c->op) ||
             !(i == streamed ? dispatch_upload(&x, c, &w->marks[i])
                             : dispatch_command(client, &x, c, &w->marks[i]))) {
+            if (client->blocked == BLOCKED_FLASH_VALUE) {
+                batch_read_ahead(client, i + 1, n);
+            }
             batch_put_back(client, i);
             return i;
         }

@@ -227,6 +227,27 @@ Test(flash_cluster, forwarded_change_reads_the_value_and_replicates_it)
     cr_expect(holds(PRIMARY, key, 100000) && holds(REPLICA, key, 100000));
 }
 
+Test(flash_cluster, link_reads_the_values_of_several_clients_together)
+{
+    struct drive other[3];
+
+    rig[PRIMARY].holds_reads = true;
+    for (unsigned i = 0; i < 3; i++) {
+        mesh_key(&m, PRIMARY, "session", i, name);
+        put(PRIMARY, slice_of(name, strlen(name)), 200);
+        mesh_client(&m, OTHER, &other[i]);
+        send_line(&other[i], "touch %s 50\r\n");
+    }
+    pump();
+    cr_expect_eq(drive_metric(&m.node[PRIMARY], M_FLASH_READS_PENDING), 3);
+    rig[PRIMARY].holds_reads = false;
+    pump();
+    for (unsigned i = 0; i < 3; i++) {
+        cr_expect(slice_is(slice_of(other[i].got.ptr, other[i].got.len), "TOUCHED\r\n"));
+        drive_fini(&other[i]);
+    }
+}
+
 Test(flash_cluster, chunked_append_waits_for_the_old_value)
 {
     struct buf in = { 0 };

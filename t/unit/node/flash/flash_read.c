@@ -15,6 +15,7 @@
 
 static struct drive_node n;
 static struct flash_rig r;
+static bool is_urgent; /* the next read */
 static struct attempt {
     struct flash_read read;
     uint32_t number;
@@ -68,6 +69,7 @@ read_start(unsigned i, uint32_t number)
                                              .version = h.version,
                                              .place = h.place,
                                              .len = h.value_len,
+                                             .is_urgent = is_urgent,
                                              .done = on_read },
                                    .number = number,
                                    .end = PENDING };
@@ -190,7 +192,81 @@ Test(flash_read, reads_that_were_late_in_the_queue_stall_nothing)
     cr_assert(attempt[0].end == FLASH_READ_LATE && at_device() == 2);
     flash_rig_end_read(&r);
     cr_expect(flash_read_may_start(n.worker) && flash_read_may_start(n.worker));
-    cr_expect_eq(troubles(), 0);
+    cr_expect_eq(troubles(), 1u << FLASH_READ_IS_SLOW);
+}
+
+/* Lets the device end its oldest read. */
+static void
+device_step(usec_t time)
+{
+    struct flash_io **at = &r.held, *oldest;
+
+    wait_for(time);
+    if (r.held == NULL) {
+        return;
+    }
+    while ((*at)->next != NULL) {
+        at = &(*at)->next;
+    }
+    oldest = *at;
+    *at = NULL;
+    oldest->next = r.held;
+    r.held = oldest;
+    flash_rig_end_read(&r);
+}
+
+/* Keeps all but the first attempt waiting for a device of 250 reads a second.  Returns the hits. */
+static unsigned
+overload(unsigned steps)
+{
+    unsigned hits = 0;
+
+    r.holds_reads = true;
+    while (steps-- > 0) {
+        for (unsigned i = 1; i < READS; i++) {
+            if (attempt[i].end != PENDING && flash_read_may_start(n.worker)) {
+                hits += attempt[i].read.done != NULL && attempt[i].end == FLASH_READ_DONE;
+                read_start(i, SMALL);
+            }
+        }
+        device_step(4 * USEC_PER_MSEC);
+    }
+    return hits;
+}
+
+Test(flash_read, overloaded_device_keeps_its_throughput_and_is_reported)
+{
+    (void)overload(500);
+    cr_expect_geq(overload(1000), 950);
+    cr_expect_eq(troubles(), 1u << FLASH_READ_IS_SLOW);
+    cr_expect(has_stub(SMALL));
+}
+
+Test(flash_read, urgent_read_overtakes_the_backlog)
+{
+    (void)overload(500);
+    is_urgent = true;
+    read_start(0, SMALL);
+    is_urgent = false;
+    (void)overload(40);
+    cr_expect_eq(attempt[0].end, FLASH_READ_DONE);
+}
+
+Test(flash_read, device_that_has_recovered_gets_the_full_depth_again)
+{
+    (void)overload(500);
+    cr_expect_lt(at_device(), FLASH_READS_MAX / 3);
+    r.holds_reads = false;
+    for (unsigned round = 0; round < 3; round++) {
+        while (flash_rig_serve(&r)) {
+        }
+        for (unsigned i = 1; i < READS; i++) {
+            read_start(i, SMALL);
+        }
+    }
+    r.holds_reads = true;
+    wait_for(0);
+    cr_expect_eq(at_device(), FLASH_READS_MAX);
 }
 
 Test(flash_read, device_gets_a_limited_number_of_reads)
@@ -216,6 +292,7 @@ Test(flash_read, unsent_large_values_delay_only_large_reads)
     size_t share = settings_buffer_total(&n.settings) / (size_t)n.settings.net.threads;
     unsigned done = 0;
 
+    is_urgent = true;
     for (unsigned i = 0; i < READS - 1; i++) {
         read_start(i, LARGE)->pins = true;
     }
@@ -237,6 +314,32 @@ Test(flash_read, unsent_large_values_delay_only_large_reads)
     for (unsigned i = 1; i <= done; i++) {
         store_unpin(n.worker->ctx, attempt[i].pinned);
     }
+}
+
+Test(flash_read, unsent_values_of_multigets_leave_room_for_an_urgent_read)
+{
+    for (unsigned i = 1; i < READS; i++) {
+        read_start(i, LARGE)->pins = true;
+    }
+    wait_for(0);
+    is_urgent = true;
+    read_start(0, LARGE);
+    wait_for(0);
+    cr_expect(attempt[0].end == FLASH_READ_DONE && attempt[READS - 1].end == PENDING);
+    for (unsigned i = 1; attempt[i].end == FLASH_READ_DONE; i++) {
+        store_unpin(n.worker->ctx, attempt[i].pinned);
+    }
+}
+
+Test(flash_read, large_reads_that_wait_for_a_slow_device_are_timeouts)
+{
+    r.holds_reads = true;
+    for (unsigned i = 0; i < READS; i++) {
+        read_start(i, LARGE);
+    }
+    wait_for(TIMEOUT);
+    cr_expect_eq(drive_metric(&n, M_FLASH_READ_TIMEOUTS), READS);
+    cr_expect_eq(drive_metric(&n, M_FLASH_NO_MEMORY), 0);
 }
 
 Test(flash_read, read_for_a_closed_client_does_not_reach_the_device)

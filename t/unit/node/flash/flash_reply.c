@@ -243,6 +243,54 @@ Test(flash_reply, change_of_an_unreadable_value_finds_no_key)
     cr_expect_str_eq(say("mg k1\r\n"), "EN\r\n", "the value does not outlive its new expiry");
 }
 
+Test(flash_reply, hanging_device_removes_only_keys_that_a_command_outdates)
+{
+    static const struct {
+        const char *request, *reply;
+        bool stays;
+    } row[] = {
+        { "touch k0 2000\r\n", "NOT_FOUND\r\n", true },
+        { "touch k0 0\r\n", "NOT_FOUND\r\n", true },
+        { "gat 1000 k0\r\n", "END\r\n", true },
+        { "mg k0 v T2000\r\n", "EN\r\n", true },
+        { "mg k0 v R2000\r\n", "EN\r\n", true },
+        { "touch k0 500\r\n", "NOT_FOUND\r\n", false },
+        { "mg k0 v T500\r\n", "EN\r\n", false },
+        { "append k0 0 0 1\r\nx\r\n", "NOT_STORED\r\n", false },
+        { "md k0 I\r\n", "NF\r\n", false },
+    };
+
+    r.ttl = 1000;
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        for (int is_stalled = 0; is_stalled < 2; is_stalled++) {
+            put_on_flash(0, LEN);
+            r.holds_reads = true;
+            if (!is_stalled) {
+                cr_expect_str_eq(say(row[i].request), "");
+                flash_rig_pass(&r, FLASH_READ_TIMEOUT + MSEC);
+            }
+            cr_expect_str_eq(say(is_stalled ? row[i].request : ""), row[i].reply);
+            cr_expect_eq(flash_rig_place(&r, SLICE("k0")) != 0, row[i].stays, "%s", row[i].request);
+            flash_rig_pass(&r, 2 * USEC_PER_SEC); /* the next read is a probe */
+        }
+        r.holds_reads = false;
+        (void)say("");
+    }
+}
+
+Test(flash_reply, pipeline_of_changes_reads_its_values_together)
+{
+    for (uint32_t i = 0; i < 4; i++) {
+        put_on_flash(i, LEN);
+    }
+    r.holds_reads = true;
+    cr_expect_str_eq(say("touch k0 9\r\nmg k1 T9\r\nmd k2\r\nappend k3 0 0 1\r\nx\r\n"), "");
+    cr_expect_eq(metric(M_FLASH_READS_PENDING), 3);
+    r.holds_reads = false;
+    cr_expect_str_eq(say(""), "TOUCHED\r\nHD\r\nHD\r\nSTORED\r\n");
+    cr_expect_eq(metric(M_FLASH_OBJECTS_READ), 3);
+}
+
 Test(flash_reply, write_during_the_read_is_not_undone)
 {
     for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
@@ -326,8 +374,8 @@ Test(flash_reply, writer_waits_for_the_next_block_and_evicts_nothing)
 
     (void)set_until_blocked();
     cr_expect(flash_admit_take_ask(n.worker) && !flash_admit_take_ask(n.worker));
-    cr_expect_eq(flash_admit_due(n.worker), n.now + FLASH_WRITER_WAIT);
-    flash_rig_pass(&r, FLASH_WRITER_WAIT - 1);
+    cr_expect_eq(flash_admit_due(n.worker), n.now + FLASH_WRITER_GRACE);
+    flash_rig_pass(&r, FLASH_WRITER_GRACE - 1);
     cr_expect_str_eq(say(""), "");
     (void)flash_writer_step(r.writer, &woken);
     cr_expect_eq(woken, 1);
@@ -335,12 +383,26 @@ Test(flash_reply, writer_waits_for_the_next_block_and_evicts_nothing)
     cr_expect(metric(M_EVICTIONS) == 0 && metric(M_FLASH_WRITER_WAITS) == 1);
 }
 
+Test(flash_reply, writer_waits_long_only_once_in_ten_seconds)
+{
+    static const usec_t wait[] = { FLASH_WRITER_GRACE, FLASH_WRITER_WAIT, FLASH_WRITER_GRACE };
+
+    for (size_t i = 0; i < sizeof wait / sizeof *wait; i++) {
+        (void)set_until_blocked();
+        cr_expect_eq(flash_admit_due(n.worker), n.now + wait[i]);
+        flash_rig_pass(&r, FLASH_WRITER_WAIT);
+        r.holds_writer = false;
+        cr_expect_str_eq(say(""), "STORED\r\n");
+        flash_rig_pass(&r, (usec_t)i * 10 * USEC_PER_SEC);
+    }
+}
+
 Test(flash_reply, writers_evict_after_one_timeout_until_the_thread_is_back)
 {
     char set[LEN + 100];
 
     (void)set_until_blocked();
-    flash_rig_pass(&r, FLASH_WRITER_WAIT);
+    flash_rig_pass(&r, FLASH_WRITER_GRACE);
     cr_expect_str_eq(say(""), "STORED\r\n");
     for (int i = 0; i < 500; i++) {
         snprintf(set, sizeof set, "set t%d 0 0 %u\r\n%*d\r\n", i, LEN, (int)LEN, 1);
