@@ -152,6 +152,18 @@ flash_probe_may_evict(const struct host *h)
     return h->flash && h->flash->device.has_failed;
 }
 
+bool
+flash_probe_has_stub(struct store_ctx *c, struct slice key)
+{
+    struct store_hit hit;
+    enum store_found found = store_get(c, key, store_hash(key), STORE_PEEK, &hit);
+
+    if (found == STORE_HIT && hit.pinned) {
+        store_unpin(c, hit.pinned);
+    }
+    return found == STORE_ON_FLASH;
+}
+
 void
 flash_probe_removed(struct store_ctx *c, const struct item *it)
 {

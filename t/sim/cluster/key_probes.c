@@ -123,6 +123,10 @@ key_probe_execute(struct exec_ctx *x, const struct command *c, struct item *item
     }
     e.version = *key_probe_applied(r, e.host, key);
     e.kind = event_kind(c, e.version != applied, reply);
+    if (e.kind == KEY_MISSED && flash_probe_may_evict(&r->host[e.host]) &&
+        flash_probe_has_stub(r->host[e.host].upkeep_ctx, c->key)) {
+        e.kind = KEY_SEEN; /* the device was late, as for a get: the key must still be there */
+    }
     key_log_add(&r->history.key[key].log, &e);
 }
 

@@ -55,6 +55,7 @@ void run_flash_check_copies(struct run *r);
 struct host *flash_probe_caller(void);
 /* True if the host may evict although the plan gives it room. */
 bool flash_probe_may_evict(const struct host *h);
+bool flash_probe_has_stub(struct store_ctx *c, struct slice key);
 /* Reports that a store removes an item without a replacement. */
 void flash_probe_removed(struct store_ctx *c, const struct item *it);
 /* Reports that a stub leaves a store. */
