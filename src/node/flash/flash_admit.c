@@ -93,6 +93,19 @@ wait_end(const struct worker *w)
     return w->flash->waits_since + (w->flash->is_patient && grace > time ? grace : time);
 }
 
+/* The device is to blame for the evictions if the flash thread has been waiting for it. */
+static void
+writers_give_up(struct worker *w)
+{
+    struct flash *f = w->node->flash;
+    usec_t busy = atomic_load(&f->busy_since);
+
+    if (busy != 0 && w->now - busy >= flash_patience(f)) {
+        flash_note_trouble(f, FLASH_WRITE_IS_SLOW, 0, w->now);
+    }
+    atomic_store(&f->makes_room, false);
+}
+
 void
 flash_admit_poll(struct worker *w)
 {
@@ -106,7 +119,7 @@ flash_admit_poll(struct worker *w)
         if (w->now < wait_end(w)) {
             return;
         }
-        atomic_store(&f->makes_room, false);
+        writers_give_up(w);
     }
     if (w->now - w->flash->waits_since >= flash_patience(f)) {
         atomic_store(&f->grace_at, w->now + GRACE_EVERY);

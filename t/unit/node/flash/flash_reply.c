@@ -416,6 +416,19 @@ Test(flash_reply, writers_evict_after_one_timeout_until_the_thread_is_back)
     cr_expect_eq(metric(M_EVICTIONS), evicted);
 }
 
+Test(flash_reply, timeout_of_a_writer_is_reported_if_the_device_has_caused_it)
+{
+    for (unsigned hangs = 0; hangs < 2; hangs++) {
+        (void)set_until_blocked();
+        atomic_store(&n.node->flash->busy_since, hangs ? n.now : 0);
+        flash_rig_pass(&r, FLASH_WRITER_GRACE);
+        cr_expect_str_eq(say(""), "STORED\r\n");
+        cr_expect_eq(flash_troubles(n.node->flash, n.now), hangs << FLASH_WRITE_IS_SLOW);
+        r.holds_writer = false;
+        flash_rig_settle(&r);
+    }
+}
+
 Test(flash_reply, upload_that_has_begun_waits_for_each_piece)
 {
     enum { UPLOADS = 4, BYTES = 900000 };
