@@ -137,11 +137,14 @@ def greedy_readers_take_bounded_memory():
         s = stack.enter_context(start(files, *options))
 
         def read(_):
-            with socket.create_connection((s.host, s.port), DEADLINE) as hog:
-                hog.sendall(b"get %s\r\n" % b" ".join(list(values) * 4) + b"quit\r\n")
-                room = bytearray(MB)
-                while hog.recv_into(room):
-                    pass
+            room, got = bytearray(MB), 0
+            for _ in range(20):  # the node closes a reader that a busy machine holds up
+                with contextlib.suppress(ConnectionError), \
+                        socket.create_connection((s.host, s.port), DEADLINE) as hog:
+                    hog.sendall(b"get %s\r\nquit\r\n" % b" ".join(list(values) * 4))
+                    got += sum(iter(lambda hog=hog: hog.recv_into(room), 0))
+                if got > 50 * MB:
+                    return
 
         before = s.status("VmRSS")
         with concurrent.futures.ThreadPoolExecutor(24) as pool:
@@ -149,7 +152,6 @@ def greedy_readers_take_bounded_memory():
         grown = (s.status("VmHWM") - before) / 1024 - stat(s, "bytes") / MB
         tap.ok(stat(s, "get_extstore") > 500 and grown < 40, "greedy readers take bounded memory",
                "%.0f MB beside the items" % grown)
-        tap.note("%.0f MB beside the items" % grown)
 
 
 # -- restarts ----------------------------------------------------------------

@@ -121,7 +121,7 @@ flash_admit_poll(struct worker *w)
         }
         writers_give_up(w);
     }
-    if (w->now - w->flash->waits_since >= flash_patience(f)) {
+    if (w->flash->is_patient && w->now - w->flash->waits_since >= flash_patience(f)) {
         atomic_store(&f->grace_at, w->now + GRACE_EVERY);
     }
     blocked_end_all(w, BLOCKED_FLASH_ROOM);

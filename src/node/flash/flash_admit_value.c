@@ -86,6 +86,7 @@ value_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         (void)store_stub_drop(w->ctx, read->hash, read->place);
     }
     if (how == FLASH_READ_LATE && client != NULL) {
+        client->has_late_values = true;
         w->flash->late_until = w->now + LATE_LASTS;
     }
     metric_add(&w->metrics, M_FLASH_MISSES, how == FLASH_READ_LOST && client != NULL);
@@ -112,7 +113,7 @@ value_read(struct client *client, const struct command *c, const struct store_hi
                                           .place = h->place,
                                           .len = h->value_len,
                                           .is_copied = true,
-                                          .is_urgent = true,
+                                          .is_urgent = !is_ahead || client->serve != NULL,
                                           .done = value_on_read,
                                           .owner = &wait->deferred };
         flash_read_start(client->worker, &wait->read);
@@ -126,10 +127,12 @@ value_wait_begin(struct client *client, const struct command *c, const struct st
 {
     struct worker *w = client->worker;
     struct flash_reader *r = w->flash;
-    struct value_wait *wait = w->now >= r->late_until && flash_read_may_start(w)
-                                  ? value_read(client, c, h, r->is_stalled)
-                                  : NULL;
 
+    client->has_late_values = client->has_late_values && w->now < r->late_until;
+    if (client->has_late_values || !flash_read_may_start(w)) {
+        return false;
+    }
+    struct value_wait *wait = value_read(client, c, h, r->is_stalled);
     if (wait != NULL && r->is_stalled) { /* a probe, which must not hold up a link */
         wait->read.owner = NULL;
         deferred_detach(&wait->deferred);
@@ -180,10 +183,10 @@ flash_admit_read_ahead(struct client *client, const struct command *c)
 
     if (w->flash->ahead > 0 && command_needs_value(w, c) && store_stub_claim(w->ctx, c->hash, &h)) {
         size_t reads = 1 + h.value_len / AHEAD_BYTES;
+        bool is_read = reads <= w->flash->ahead && flash_read_may_restore(w, h.value_len) &&
+                       value_read(client, c, &h, true) != NULL;
 
-        w->flash->ahead = reads <= w->flash->ahead && value_read(client, c, &h, true) != NULL
-                              ? w->flash->ahead - reads
-                              : 0;
+        w->flash->ahead = is_read ? w->flash->ahead - reads : 0;
     }
     return w->flash->ahead > 0;
 }

@@ -16,7 +16,7 @@
 #define STARVED_FOR (20 * USEC_PER_MSEC)
 #define DEPTH_MIN   8.0
 #define DEPTH_STEP  0.25 /* for each read that ends in time */
-#define BULK_SHARE  0.75 /* of the memory for large values; the rest is for urgent reads */
+#define BULK_SHARE  0.75 /* of a lane's memory; the rest is for urgent reads */
 
 enum { LANE_SMALL, LANE_LARGE };
 

@@ -46,6 +46,6 @@ struct flash_reader {
     bool is_patient;    /* that wait may last FLASH_WRITER_GRACE */
 
     /* flash_admit_value.c */
-    usec_t late_until; /* commands do not wait for values before this time */
+    usec_t late_until; /* client.has_late_values holds until then */
     size_t ahead;      /* reads that the client which has just blocked may add */
 };

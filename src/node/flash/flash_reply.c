@@ -208,6 +208,7 @@ held_add(struct client *peer, struct flash_held *held, const struct deferred_tar
     if (reply != NULL) {
         reply->read = like->read;
         reply->read.owner = &reply->deferred;
+        reply->read.is_urgent = target->index == 0;
         reply->is_hot = like->is_hot;
         reply->is_counted = like->is_counted;
         reply->pulled = 0;

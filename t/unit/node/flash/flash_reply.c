@@ -291,6 +291,61 @@ Test(flash_reply, pipeline_of_changes_reads_its_values_together)
     cr_expect_eq(metric(M_FLASH_OBJECTS_READ), 3);
 }
 
+Test(flash_reply, hanging_device_keeps_a_key_whose_expiry_the_options_protect)
+{
+    static const struct {
+        const char *request;
+        bool stays;
+    } row[] = {
+        { "EXPIRE k0 2000\r\n", true },   { "PERSIST k0\r\n", true },
+        { "EXPIRE k0 10 GT\r\n", true },  { "EXPIRE k0 10 NX\r\n", true },
+        { "EXPIRE k0 10 XX\r\n", false },
+    };
+
+    drive_fini(&d);
+    drive_init(&d, &n, SESSION_RESP);
+    r.ttl = 1000;
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        put_on_flash(0, LEN);
+        r.holds_reads = true;
+        cr_expect_str_eq(say(row[i].request), "");
+        flash_rig_pass(&r, FLASH_READ_TIMEOUT + MSEC);
+        cr_expect_str_eq(say(""), ":0\r\n");
+        cr_expect_eq(flash_rig_place(&r, SLICE("k0")) != 0, row[i].stays, "%s", row[i].request);
+        r.holds_reads = false;
+        flash_rig_pass(&r, USEC_PER_SEC);
+        (void)say("");
+    }
+}
+
+Test(flash_reply, late_value_of_one_client_lets_another_wait_for_its_own)
+{
+    put_on_flash(0, LEN);
+    r.holds_reads = true;
+    (void)say("touch k0 0\r\n");
+    flash_rig_pass(&r, FLASH_READ_TIMEOUT + MSEC);
+    cr_expect_str_eq(say(""), "NOT_FOUND\r\n");
+    r.holds_reads = false;
+    (void)say("");
+    drive_fini(&d);
+    drive_init(&d, &n, SESSION_AUTO);
+    cr_expect_str_eq(say("append k0 0 0 1\r\nx\r\n"), "STORED\r\n");
+}
+
+Test(flash_reply, nothing_is_read_ahead_that_memory_has_no_room_for)
+{
+    for (uint32_t i = 0; i < 3; i++) {
+        put_on_flash(i, LEN);
+    }
+    r.holds_writer = true;
+    atomic_store(&n.node->flash->makes_room, false);
+    flash_rig_put(&r, 3, 1100, LEN);
+    cr_assert_eq(store_room(n.node->store, LEN), STORE_ROOM_NONE);
+    cr_expect_str_eq(say("touch k0 9\r\ntouch k1 9\r\ntouch k2 9\r\n"),
+                     "TOUCHED\r\nTOUCHED\r\nTOUCHED\r\n");
+    cr_expect_eq(metric(M_FLASH_OBJECTS_READ), 3);
+}
+
 Test(flash_reply, write_during_the_read_is_not_undone)
 {
     for (int is_deleted = 0; is_deleted < 2; is_deleted++) {
@@ -393,7 +448,7 @@ Test(flash_reply, writer_waits_long_only_once_in_ten_seconds)
         flash_rig_pass(&r, FLASH_WRITER_WAIT);
         r.holds_writer = false;
         cr_expect_str_eq(say(""), "STORED\r\n");
-        flash_rig_pass(&r, (usec_t)i * 10 * USEC_PER_SEC);
+        flash_rig_pass(&r, 6 * USEC_PER_SEC);
     }
 }
 
