@@ -8,6 +8,7 @@
 #include "node/forward/admit.h"
 #include "node/forward/gateway_server.h"
 #include "node/forward/peer_answers.h"
+#include "node/forward/peer_read_ahead.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "node/replication/copy_fetch.h"
@@ -28,7 +29,6 @@
 
 #define BULK_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
 #define RECEIVING_MAX 256u        /* concurrent chunked uploads */
-#define AHEAD_MAX     1024u       /* frames and commands that one wait for flash looks at */
 #define LATE_LASTS    (20 * USEC_PER_MSEC) /* to read what has piled up during a silence */
 
 enum serve_end {
@@ -197,32 +197,6 @@ serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
     return body.len == 0;
 }
 
-/* Reads from flash for the commands behind the one that waits, also for those in later frames. */
-static __attribute__((cold, noinline)) void
-serve_read_ahead(struct client *d)
-{
-    struct slice rest = d->in.rest;
-    unsigned from = d->serve->executed + 1;
-    struct peer_frame f = { 0 };
-
-    for (unsigned seen = 0; seen < AHEAD_MAX && peer_read_frame(rest, &f) == PEER_OK; seen++) {
-        struct slice body = slice_of(rest.ptr + PEER_HEADER, f.body_len);
-        enum peer_value value;
-        struct command c;
-
-        for (unsigned i = 0; f.type == PEER_COMMANDS && i < f.count && i < BATCH_MAX &&
-                             peer_read_command(&body, &c, &value) == PEER_OK;
-             i++, seen++) {
-            c.hash = store_hash(c.key);
-            if (i >= from && !flash_admit_read_ahead(d, &c)) {
-                return;
-            }
-        }
-        rest = slice_from(rest, PEER_HEADER + f.body_len);
-        from = 0;
-    }
-}
-
 /* Executes a frame of commands, or what is left of it. */
 static enum serve_end
 serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
@@ -257,7 +231,7 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
             peer_answers_end(&a);
             s->allowance = a.allowance;
             if (d->blocked == BLOCKED_FLASH_VALUE) {
-                serve_read_ahead(d);
+                peer_read_ahead(d, s->executed + 1);
             }
             return SERVE_FULL;
         }
