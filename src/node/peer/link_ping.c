@@ -1,6 +1,7 @@
 #include "node/peer/link_ping.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/peers.h"
+#include "node/stats/hit_meter.h"
 #include "proto/gateway_codec.h"
 
 #define REPORT_EVERY (250 * USEC_PER_MSEC) /* between the rounds of LINK_PING_REPORTER */
@@ -212,6 +213,9 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice b
     link_stats_set(l->row, PEER_ROW_REPORT, pong->count);
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong->deadline_ms * USEC_PER_MSEC);
     link_stats_set(l->row, PEER_ROW_HITS, hits_pack(body));
+    if (l->peers->worker->index == LINK_PING_REPORTER) {
+        link_stats_set(l->row, PEER_ROW_OWN_RATE, hit_meter_read(l->peers->worker->node, now).rate);
+    }
     sizes_keep(l, body);
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, until);
     link_show(l, now);

@@ -61,6 +61,7 @@ enum peer_row_field {
     PEER_ROW_REPORT_UNTIL, /* usec_t: the report is too old afterwards */
     PEER_ROW_ROUND_TRIP,   /* usec_t: as in cluster/slow_judge.h; 0: not measured */
     PEER_ROW_HITS,         /* the peer's last hit report: see link_ping_hits(); 0: none */
+    PEER_ROW_OWN_RATE,     /* this node's hit_report.rate when that report arrived */
     PEER_ROW_SIZES,        /* two words of its size report: see link_ping_sizes(); 0: none */
     PEER_ROW_SIZES_MORE,
     PEER_ROW_RELAY,        /* node_id that relays the connection; 0: none */

@@ -5,7 +5,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define STEP          (100 * USEC_PER_MSEC) /* shortest time between two updates */
+#define STEP          (10 * USEC_PER_MSEC) /* shortest time between two updates */
 #define RATE_SECONDS  5.0    /* time constant of the rate; equal on all nodes, so rates compare */
 #define SHARE_SAMPLES 1200.0 /* so many new samples reduce the weight of the old ones to 1/e */
 #define SHARE_SECONDS 120.0  /* ... and so does this time */

@@ -6,12 +6,14 @@
 #include <string.h>
 
 #define GUESS_MAX 0.01 /* share of the cluster's hits that may count as lost without samples */
+#define TREND_MIN (10 * HIT_REPORT_RATE_UNIT) /* a lower rate says little about other nodes */
 
 /* -- reports ----------------------------------------------------------------------------------- */
 
 struct walk {
     const struct view *view;
     usec_t now;
+    uint32_t own_rate; /* 0 on a gateway */
     struct survival_member *members;
 };
 
@@ -23,8 +25,12 @@ row_collect(void *arg, const struct link_stats_row *row)
 
     /* On a gateway, the worker that is asked for the status collects the reports. */
     if (at != VIEW_NO_NODE && k->view->node[at].state < MEMBER_DEAD &&
-        (row->worker == LINK_PING_REPORTER || k->view->is_gateway)) {
-        k->members[at].has_report |= link_ping_hits(row, k->now, &k->members[at].report);
+        (row->worker == LINK_PING_REPORTER || k->view->is_gateway) &&
+        link_ping_hits(row, k->now, &k->members[at].report)) {
+        double then = (double)link_stats_get(row, PEER_ROW_OWN_RATE);
+
+        k->members[at].has_report = true;
+        k->members[at].growth = then >= TREND_MIN && k->own_rate > 0 ? k->own_rate / then - 1 : 0;
     }
 }
 
@@ -35,21 +41,29 @@ survival_collect(const struct node *n, const struct view *v, usec_t now,
     struct walk k = { .view = v, .now = now, .members = ret_members };
 
     memset(ret_members, 0, v->count * sizeof *ret_members);
-    link_stats_each(n->peer_rows, row_collect, &k);
     if (v->self != VIEW_NO_NODE) {
-        ret_members[v->self] = (struct survival_member){ true, hit_meter_read(n, now) };
+        ret_members[v->self].has_report = true;
+        ret_members[v->self].report = hit_meter_read(n, now);
+        k.own_rate = v->is_gateway ? 0 : ret_members[v->self].report.rate;
     }
+    link_stats_each(n->peer_rows, row_collect, &k);
 }
 
 /* -- the share --------------------------------------------------------------------------------- */
 
+static double
+member_rate(const struct survival_member *m)
+{
+    return m->report.rate * (1 + m->growth);
+}
+
 /* Without enough samples, all of a node's hits count as lost. */
 static double
-report_lost_rate(struct hit_report r)
+member_lost_rate(const struct survival_member *m)
 {
-    unsigned copied = r.copied == HIT_REPORT_UNKNOWN ? 0 : r.copied;
+    unsigned copied = m->report.copied == HIT_REPORT_UNKNOWN ? 0 : m->report.copied;
 
-    return (double)r.rate * (HIT_REPORT_ALL - copied) / HIT_REPORT_ALL;
+    return member_rate(m) * (HIT_REPORT_ALL - copied) / HIT_REPORT_ALL;
 }
 
 struct survival
@@ -66,9 +80,9 @@ survival_of(const struct view *v, const struct survival_member *members)
         if (!members[i].has_report) {
             return unknown;
         }
-        total += members[i].report.rate;
-        if (report_lost_rate(members[i].report) > lost) {
-            lost = report_lost_rate(members[i].report);
+        total += member_rate(&members[i]);
+        if (member_lost_rate(&members[i]) > lost) {
+            lost = member_lost_rate(&members[i]);
             worst = i;
         }
     }

@@ -7,7 +7,8 @@
  *     share = 1 - max over nodes (hit rate without a copy) / sum over nodes (hit rate)
  *
  * Each node gets the reports of the others with their pongs (node/peer/link_ping.h). The share is
- * unknown while a live member's report is missing, or while there are too few hits.
+ * unknown while a live member's report is missing, or while there are too few hits. The reports
+ * differ in age, so each rate is taken to have changed since then as this node's own rate has.
  *
  * Any thread; no allocation.
  */
@@ -22,6 +23,7 @@
 struct survival_member {
     bool has_report; /* false: it is dead, unreachable or of an older release */
     struct hit_report report;
+    double growth; /* of its rate since the report, as a fraction; an estimate */
 };
 
 struct survival {

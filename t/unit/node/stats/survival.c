@@ -94,7 +94,8 @@ Test(survival, worst_node_has_the_most_hits_without_a_copy)
         struct survival got;
 
         for (unsigned k = 0; k < NODES; k++) {
-            members[k] = (struct survival_member){ true, rows[i].report[k] };
+            members[k] =
+                (struct survival_member){ .has_report = true, .report = rows[i].report[k] };
         }
         got = survival_of(m.node[0].worker->view, members);
         cr_expect(epsilon_eq(dbl, got.is_known ? got.share : -1, rows[i].share, 1e-9), "%s",
@@ -119,6 +120,21 @@ Test(survival, all_nodes_give_the_same_share_even_after_stats_reset)
         cr_expect(eq(u64, m.node[i].worker->view->node[got.worst].info.id, mesh_id(1)));
     }
     drive_fini(&d);
+}
+
+/* The node's own rate is fresh, and those of the others are as old as their pongs. */
+Test(survival, burst_on_all_nodes_does_not_change_the_share)
+{
+    serve(200);
+    for (unsigned step = 0; step < 30; step++) {
+        for (unsigned i = 0; i < NODES; i++) {
+            metric_add(&m.node[i].worker->metrics, M_GET_HITS, 1000 * (i + 1));
+        }
+        mesh_wait(&m, 20 * USEC_PER_MSEC);
+        for (unsigned i = 0; i < NODES; i++) {
+            cr_assert(epsilon_eq(dbl, survival_at(i).share, 5.0 / 6, 0.005), "step %u", step);
+        }
+    }
 }
 
 Test(survival, share_is_unknown_while_a_live_member_is_silent)
