@@ -196,6 +196,11 @@ def mixed(rng, n, top):
         yield b"mix%d" % i, body[at:at + size]
 
 
+def filler(number):
+    """It must not compress, or the evictions would depend on the compressor's share of the CPU."""
+    return noise(number, 20000)
+
+
 def eviction():
     """-m: old items go, new ones come, memory stays."""
     with Server("-m", "64") as s, s.conn() as c:
@@ -205,8 +210,7 @@ def eviction():
         empty = s.status("VmRSS") * 1024
         top = 0
         for i in range(96):
-            put_many(c, [(b"fill%d-%d" % (i, j), noise(i * 200 + j, 1000) + b"f" * 19000)
-                         for j in range(100)])
+            put_many(c, [(b"fill%d-%d" % (i, j), filler(i * 200 + j)) for j in range(100)])
             c.ask(b"get " + b" ".join(hot) + b"\r\n", b"END\r\n")
             top = max(top, s.status("VmRSS") * 1024)
         stats = c.stats()
@@ -214,13 +218,12 @@ def eviction():
         tap.between(int(stats["bytes"]), 40 * MIB, 64 * MIB, "bytes")
         found = c.ask(b"get " + b" ".join(hot) + b"\r\n", b"END\r\n").count(b"VALUE hot")
         tap.between(found, 95, 100, "of 100 keys read all the time are still there")
-        tap.ok(c.get(b"fill95-99") == noise(95 * 200 + 99, 1000) + b"f" * 19000,
-               "the last item is there")
+        tap.ok(c.get(b"fill95-99") == filler(95 * 200 + 99), "the last item is there")
         tap.ok(c.get(b"fill0-0") is None, "the first is not")
         wrong = 0
         for i in range(96):
             value = c.get(b"fill%d-50" % i)
-            wrong += value is not None and value[:1000] != noise(i * 200 + 50, 1000)
+            wrong += value is not None and value != filler(i * 200 + 50)
         tap.is_(wrong, 0, "no wrong value among what is left")
         within(top <= empty + 64 * MIB + BESIDE,
                "resident memory stays within -m and %d MiB" % (BESIDE // MIB),
