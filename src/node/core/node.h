@@ -105,7 +105,7 @@ struct node {
     struct slow_commands_history *slow_history; /* node/stats/slow_commands.h: "stats slow" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct history       *history;    /* node/stats/history.h: "stats history" */
-    struct hit_meter     *hit_meter;  /* node/stats/hit_meter.h */
+    struct hit_meter     *hit_meter;  /* node/core/hit_meter.h */
     struct process_info   facts;
     struct worker        *workers[NODE_WORKERS_MAX];
     unsigned              worker_count;

@@ -1,7 +1,7 @@
 #include "node/peer/link_ping.h"
+#include "node/core/hit_meter.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/peers.h"
-#include "node/stats/hit_meter.h"
 #include "proto/gateway_codec.h"
 
 #define REPORT_EVERY (250 * USEC_PER_MSEC) /* between the rounds of LINK_PING_REPORTER */

@@ -1,7 +1,7 @@
 #include "node/stats/survival.h"
+#include "node/core/hit_meter.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/link_stats.h"
-#include "node/stats/hit_meter.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /*
  * survival.h - computes the share of the cluster's hits that would survive the loss of one node.
  *
- * The loss of a node costs those of its hits that have no copy (node/stats/hit_meter.h). The worst
+ * The loss of a node costs those of its hits that have no copy (node/core/hit_meter.h). The worst
  * node is the one with the most such hits a second:
  *
  *     share = 1 - max over nodes (hit rate without a copy) / sum over nodes (hit rate)

@@ -1,7 +1,7 @@
 /*
  * hit_meter.c - tests the precision and the delay of a node's estimate of its hits.
  */
-#include "node/stats/hit_meter.h"
+#include "node/core/hit_meter.h"
 #include "base/rng.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>

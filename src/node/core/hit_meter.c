@@ -1,4 +1,4 @@
-#include "node/stats/hit_meter.h"
+#include "node/core/hit_meter.h"
 #include "base/spin.h"
 #include "node/core/worker.h"
 
