@@ -48,7 +48,7 @@ expire_is_void(struct worker *w, const struct command *c, uint32_t expires)
 {
     struct store_hit h;
 
-    return w->flash != NULL &&
+    return w->flash != NULL && c->opaque != 0 &&
            store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h) == STORE_HIT &&
            !expire_may(c->opaque, h.expires, expires);
 }
