@@ -248,14 +248,14 @@ lane_has_memory(const struct worker *w, unsigned lane, bool is_urgent)
     return (double)w->flash->lane[lane].bytes < (double)most * (is_urgent ? 1 : BULK_SHARE);
 }
 
-/* Returns NULL if no read of the lane may begin. */
+/* Takes from the two queues in turn.  Returns NULL if no read of the lane may begin. */
 static struct flash_read *
 lane_take(struct worker *w, unsigned i)
 {
     struct flash_lane *lane = &w->flash->lane[i];
 
     for (unsigned tries = 0; tries < 2 && w->flash->busy_count < w->flash->depth; tries++) {
-        bool is_urgent = lane->was_urgent == (tries == 1);
+        bool is_urgent = tries == 0 ? !lane->was_urgent : lane->was_urgent;
         struct flash_queue *q = &lane->queue[is_urgent];
         struct flash_read *read = q->first;
 

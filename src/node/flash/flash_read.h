@@ -42,7 +42,7 @@ struct flash_read {
     uint64_t hash, version, place;
     uint32_t len;
     bool is_copied;  /* done() does not pin it, so it does not wait for slow clients' buffers */
-    bool is_urgent;  /* it is its client's only read, or a link waits for it */
+    bool is_urgent;  /* it is its client's first read, or a connection is blocked for it */
     bool is_patient; /* it has FLASH_READ_PATIENCE */
     flash_read_fn *done;
     const struct deferred *owner; /* cancels the read if its client closes early; may be NULL */

@@ -16,7 +16,7 @@ struct flash_queue {
 /* The reads of small values, or those of large ones. */
 struct flash_lane {
     struct flash_queue queue[2]; /* by flash_read.is_urgent */
-    bool was_urgent;             /* the last that has begun */
+    bool was_urgent;             /* the last read that has begun */
     size_t bytes;                /* of the buffers in use */
 };
 
@@ -25,15 +25,15 @@ struct flash_reader {
     struct flash_lane lane[2];
     struct flash_buffer *busy; /* list of those at the device */
     unsigned busy_count;
-    double depth;      /* the limit of that number */
-    usec_t latency;    /* of the device; a moving average */
-    size_t unsent;     /* bytes of the buffers that only replies hold */
     unsigned overdue;  /* of those, with a read that has ended as late */
     bool is_stalled;   /* no I/O has ended since then */
     usec_t stalled_at; /* start of the first such I/O */
     usec_t probe_at;   /* of the next read while it is */
     usec_t due;        /* not later than any deadline */
     usec_t used_at;    /* of the last buffer */
+    double depth;      /* the current limit of busy_count */
+    usec_t latency;    /* of the device; a moving average */
+    size_t unsent;     /* bytes of the buffers that only replies hold */
     struct freelist spare[FLASH_BUFFER_CLASSES];
     size_t spare_bytes;
 
