@@ -37,7 +37,7 @@ struct view_node {
 #define VIEW_SURE_MARGIN (5 * USEC_PER_SEC) /* by which sure_until may be early */
 
 /* Which writes that this node has seen may be lacking on the nodes that are behind. Those may have
- * handed their older values to any node, so a resync repairs all: node/replication/repair.h. */
+ * handed their older values to any node, so a resync repairs all (repair.h). */
 enum view_lag {
     VIEW_LAG_NONE,
     VIEW_LAG_NOTED, /* those of the keys in node/replication/missed_writes.h */
@@ -52,7 +52,7 @@ struct view_past {
     uint16_t     self;
 };
 
-/* This node serves in place of one other node: node/replication/stand_in.h. */
+/* This node serves in place of one other node: node/replication/resync/stand_in.h. */
 struct view_stand_in {
     node_id  absent; /* 0: it does not, or more has changed since that node stopped serving */
     uint32_t ring;   /* view->complete_ring of that moment */

@@ -1,9 +1,9 @@
 /*
  * memfile_tail.h - saves a cluster node's removals and ring at the end of its memory file.
  *
- * The tail follows all that the store has saved (store/restart.h), and exists only while no process
- * uses the file. A file without one is not a cluster node's. Numbers have the machine's byte order,
- * like the rest of the file:
+ * The tail follows all that the store has saved (store/memfile/restart.h), and exists only while no
+ * process uses the file. A file without one is not a cluster node's. Numbers have the machine's
+ * byte order, like the rest of the file:
  *
  *     notes (entry_write_removal()) . ring . bytes of notes u64 . bytes of ring u64 .
  *     XXH3 of notes and ring u64 . magic u64

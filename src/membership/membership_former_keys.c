@@ -3,7 +3,7 @@
  *
  * A node serves other nodes' keys while their owners are out of reach. It also loses keys in ring
  * changes, even while it is down. The owners may lack its writes of those keys, so its repair
- * (node/replication/repair.h) has to cover them. That ends when the node is in sync again.
+ * (node/replication/resync/repair.h) has to cover them. That ends when the node is in sync again.
  *
  * Keys count by groups (cluster/view_quorum.h), which are saved with the ring. A doubt in a repair
  * can delete an untouched key, so few nodes may count any one group.

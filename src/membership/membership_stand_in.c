@@ -4,7 +4,7 @@
  * A ring is complete for a node if all its members serve, and the node has nothing to verify or to
  * hand over. If exactly one other node then stops serving, this node is its stand-in until any
  * other entry changes. The returning node names its last complete ring in its offers. If that is
- * the same ring, the two nodes together have seen every write: node/replication/stand_in.h.
+ * the same ring, the two nodes together have seen every write: node/replication/resync/stand_in.h.
  */
 #include "base/hash.h"
 #include "membership/membership_impl.h"

@@ -2,9 +2,10 @@
  * membership_takeover.c - holds a stop while full nodes fetch the keys that they take over.
  *
  * A node that has been full lacks copies of cold keys. When it sees another node's stop, it fetches
- * them and reports that it is done (node/replication/copy_fetch.h). The stopping node serves until
- * then. It waits for half of drain_timeout at most, and not for nodes that have fallen silent.
- * A slow node does the same before its demotion (membership_slow.c), but waits only briefly.
+ * them and reports that it is done (node/replication/copies/copy_fetch.h). The stopping node serves
+ * until then. It waits for half of drain_timeout at most, and not for nodes that have fallen
+ * silent. A slow node does the same before its demotion (membership_slow.c), but waits only
+ * briefly.
  */
 #include "membership/membership_impl.h"
 

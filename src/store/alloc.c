@@ -3,8 +3,8 @@
  *
  * Tested in t/unit/store/memory.c and extend.c.
  */
-#include "store/compressed_item.h"
-#include "store/unfolding.h"
+#include "store/compress/compressed_item.h"
+#include "store/compress/unfolding.h"
 
 #include <assert.h>
 

@@ -4,7 +4,7 @@
  * A class is divided into strata of equal length, and one random chunk of each is read.  The rounds
  * interleave the classes, so that the caller meets all frequent keys early.
  */
-#include "store/compressed_item.h"
+#include "store/compress/compressed_item.h"
 #include "store/item_lock.h"
 #include "store/store_census.h"
 

@@ -4,7 +4,7 @@
  * Each ctx has a private ring buffer, so there is no lock. An event is a header, its numbers and,
  * for an eviction, the key. Nothing is allocated or written without a watcher.
  */
-#include "store/compressed_item.h"
+#include "store/compress/compressed_item.h"
 #include "store/item_lock.h"
 
 #include <assert.h>

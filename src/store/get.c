@@ -6,10 +6,10 @@
  * the page, and nothing is used before the second check. Tested in t/unit/store/store.c and
  * t/stress/store.c.
  */
-#include "store/compressed_item.h"
-#include "store/evict_rank.h"
-#include "store/packed_value.h"
-#include "store/unfolding.h"
+#include "store/compress/compressed_item.h"
+#include "store/compress/packed_value.h"
+#include "store/compress/unfolding.h"
+#include "store/evict/evict_rank.h"
 
 #define OPTIMISTIC_ROUNDS 16
 

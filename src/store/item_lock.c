@@ -1,5 +1,5 @@
 #include "store/item_lock.h"
-#include "store/evict_rank.h"
+#include "store/evict/evict_rank.h"
 #include "types/tracepoints.h"
 
 bool

@@ -3,9 +3,9 @@
  *
  * Tested in t/unit/store/store.c and corners.c.
  */
-#include "store/compressed_item.h"
+#include "store/compress/compressed_item.h"
+#include "store/compress/unfolding.h"
 #include "store/item_lock.h"
-#include "store/unfolding.h"
 
 #include <limits.h>
 

@@ -1,6 +1,6 @@
-#include "store/restart.h"
+#include "store/memfile/restart.h"
 
-#include "store/evict_rank.h"
+#include "store/evict/evict_rank.h"
 #include "types/limits.h"
 
 #include <assert.h>

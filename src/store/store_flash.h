@@ -12,7 +12,7 @@
  * A leftover is a stub from an earlier run that has missed an unknown number of writes.  It counts
  * as absent, and locking its key removes it.  Only store_verify() can make it an item again.
  *
- * Tested in t/unit/store/stub.c and spill.c.
+ * Tested in t/unit/store/flash/stub.c and spill.c.
  */
 #pragma once
 #include "store/store.h"

@@ -1,7 +1,7 @@
 /*
  * store_replication.h - exports, merges, verifies, flushes and scans the records of a store.
  *
- * See store.h for threads, time and versions. Tested in t/unit/store/merge.c, txn_record.c,
+ * See store.h for threads, time and versions. Tested in t/unit/store/replica/merge.c, txn_record.c,
  * verify.c, hlc.c and store.c.
  */
 #pragma once

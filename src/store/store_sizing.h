@@ -1,8 +1,8 @@
 /*
  * store_sizing.h - reports the hit ratios that a store would reach with other memory limits.
  *
- * store_tick() computes them (store/sizing.h) from the threads' counts of hits and misses of gets
- * and touches, which the callers of the store keep. Tested in t/unit/store/sizing.c.
+ * store_tick() computes them (store/sizing/sizing.h) from the threads' counts of hits and misses of
+ * gets and touches, which the callers of the store keep. Tested in t/unit/store/sizing/sizing.c.
  */
 #pragma once
 #include "types/size_report.h"

@@ -3,10 +3,10 @@
  *
  * Tested in t/unit/store/store.c.
  */
-#include "store/compressed_item.h"
-#include "store/evict_rank.h"
-#include "store/packed_value.h"
-#include "store/unfolding.h"
+#include "store/compress/compressed_item.h"
+#include "store/compress/packed_value.h"
+#include "store/compress/unfolding.h"
+#include "store/evict/evict_rank.h"
 
 #include <assert.h>
 

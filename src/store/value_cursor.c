@@ -3,8 +3,8 @@
  *
  * Tested in t/unit/store/extend.c and store.c.
  */
+#include "store/compress/unfolding.h"
 #include "store/store_impl.h"
-#include "store/unfolding.h"
 
 #include <assert.h>
 

@@ -51,7 +51,7 @@ enum cluster_gap {
 
 /* Bits of member_info.features. */
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its key file: new keys are lost on exit */
-/* it takes offers (node/replication/handoff.h), and serves as a fallback */
+/* it takes offers (node/replication/resync/handoff.h), and serves as a fallback */
 #define CLUSTER_OFFERS       2u
 /* it announces name and release; nodes of 0.1.0 relay this bit but drop those fields */
 #define CLUSTER_NAMED        4u
@@ -61,9 +61,9 @@ enum cluster_gap {
 #define CLUSTER_QUORUM       32u /* it has keys at level quorum */
 #define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
 #define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
-#define CLUSTER_REMOVALS     256u /* it takes the frames of node/replication/removal_sync.h */
+#define CLUSTER_REMOVALS     256u /* it takes the frames of removal_sync.h */
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
-#define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/key_lookup.h */
+#define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/copies/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
 /* it counts as dead, because its data links fail (membership/membership_unreachable.c) */
 #define CLUSTER_UNREACHABLE  0x8000u

@@ -1,8 +1,8 @@
 /*
  * removal_note.h - represents one piece of what a store remembers of removed records.
  *
- * store/removals.h produces and consumes these notes.  Snapshots and the cluster protocol carry
- * them in the encoding of proto/block.h.
+ * store/replica/removals.h produces and consumes these notes.  Snapshots and the cluster protocol
+ * carry them in the encoding of proto/block.h.
  */
 #pragma once
 #include <stdbool.h>

@@ -2,12 +2,12 @@
  * dictionary.c - fuzzes what a memory file holds for compression: the list of dictionaries, a
  * dictionary's content, and a compressed item.  What is compressed must read the same.
  *
- * parser: src/store/dictionary.c
- * parser: src/store/compressed_item.c
- * parser: src/store/zstd_block.c
+ * parser: src/store/compress/dictionary.c
+ * parser: src/store/compress/compressed_item.c
+ * parser: src/store/compress/zstd_block.c
  */
 #include "fuzz_store.h"
-#include "store/compressed_item.h"
+#include "store/compress/compressed_item.h"
 
 #include <assert.h>
 #include <stdlib.h>

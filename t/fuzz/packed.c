@@ -2,12 +2,12 @@
  * packed.c - fuzzes the bytes of a packed item, as a memory file could hold them.  They get a right
  * hash, so that they reach the decoder.  What is packed must read the same.
  *
- * parser: src/store/packed_value.c
+ * parser: src/store/compress/packed_value.c
  */
 #include "fuzz_store.h"
-#include "store/packed_value.h"
+#include "store/compress/packed_value.h"
+#include "store/compress/unfolding.h"
 #include "store/store_impl.h"
-#include "store/unfolding.h"
 
 #include <assert.h>
 #include <stdlib.h>

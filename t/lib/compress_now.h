@@ -5,7 +5,7 @@
  * and nothing is compressed.
  */
 #pragma once
-#include "store/compressed_item.h"
+#include "store/compress/compressed_item.h"
 #include "text_values.h"
 
 /* Adds a dictionary for text_value(TEXT_JSON); it also serves values that repeat themselves.

@@ -5,7 +5,7 @@
  */
 #pragma once
 #include "engine_file.h"
-#include "store/compressed_item.h"
+#include "store/compress/compressed_item.h"
 #include "text_values.h"
 
 #define PLAIN_ITEMS 52000u /* about so many values fill the smallest memory that compresses */

@@ -1,6 +1,6 @@
 #include "mesh.h"
 #include "cluster/view.h"
-#include "node/replication/ownership.h"
+#include "node/replication/resync/ownership.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "node/wal/wal_buffer.h"

@@ -14,7 +14,7 @@ scenarios() {
 # Prints "test NAME" for each test.  The names have these forms:
 #     text, text.noreply          a script of t/system, and a function in it
 #     t/cluster/quorum.join       a scenario of t/cluster
-#     store/merge.newer_wins      a test of t/unit
+#     store/replica/merge.newer_wins      a test of t/unit
 #     t/sim/nodes                 a program of t/sim or t/stress
 test_names() {
     for script in t/system/*.py; do
@@ -25,7 +25,7 @@ test_names() {
     for script in t/cluster/*.py; do
         scenarios "$script" | sed "s|^|test ${script%.py}.|"
     done
-    for program in t/unit/*/*.c t/unit/*/*/*.c; do
+    for program in t/unit/*/*.c t/unit/*/*/*.c t/unit/*/*/*/*.c; do
         module=${program#t/unit/}
         sed -n "s|^Test([a-z0-9_]*, \([a-z0-9_]*\)[,)].*|test ${module%.c}.\1|p" "$program"
     done

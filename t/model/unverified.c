@@ -37,7 +37,7 @@ worker_sweep(struct world *w, int i)
     return true;
 }
 
-/* -- store/verify.c ---------------------------------------------------------------------------- */
+/* -- store/replica/verify.c -------------------------------------------------------------------- */
 
 /* The worst case of tombstone_gc_judge(): what other nodes have removed casts doubt on the key. */
 static uint8_t

@@ -4,7 +4,7 @@
  * A value follows from its tag, so a reader notices any byte of another one. Writers pause within a
  * value, and the ring passes them. Arguments: seconds (default 2).
  */
-#include "store/kept_values.h"
+#include "store/replica/kept_values.h"
 #include "base/clock.h"
 #include "base/rng.h"
 #include "store/store.h"

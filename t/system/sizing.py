@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """The hit ratio at other memory limits, in stats, magpiectl status and /metrics.
 
-t/unit/store/sizing.c tests the estimate itself.
+t/unit/store/sizing/sizing.c tests the estimate itself.
 """
 
 import json

@@ -5,7 +5,7 @@
  */
 #include "base/num.h"
 #include "node/command/exec_impl.h"
-#include "node/replication/replica_heat.h"
+#include "node/replication/copies/replica_heat.h"
 #include "proto/resp.h"
 #include "store/store.h"
 #include "store/store_admin.h"

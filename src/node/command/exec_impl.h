@@ -6,7 +6,7 @@
  */
 #pragma once
 #include "node/command/execute.h"
-#include "node/replication/replica_heat.h"
+#include "node/replication/copies/replica_heat.h"
 #include "node/replication/replicate.h"
 #include "node/stats/watch.h"
 #include "store/store_admin.h"

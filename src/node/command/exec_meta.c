@@ -5,7 +5,7 @@
  */
 #include "encoding/base64.h"
 #include "node/command/exec_impl.h"
-#include "node/replication/replica_heat.h"
+#include "node/replication/copies/replica_heat.h"
 #include "proto/meta.h"
 #include "types/limits.h"
 

@@ -1,9 +1,9 @@
 #include "node/command/exec_owned.h"
 #include "node/command/execute.h"
 #include "node/flash/flash_admit.h"
-#include "node/replication/ownership.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
+#include "node/replication/resync/ownership.h"
 #include "node/stats/hotkeys.h"
 #include "node/wal/wal_wait.h"
 

@@ -1,8 +1,8 @@
 #include "node/command/walk_step.h"
 #include "encoding/glob.h"
 #include "node/core/worker.h"
-#include "node/replication/handoff.h"
 #include "node/replication/prefix_sync.h"
+#include "node/replication/resync/handoff.h"
 #include "node/wal/wal_buffer.h"
 
 #include <assert.h>

@@ -2,8 +2,8 @@
  * hit_meter.h - estimates a primary's recent hit rate, and the share of those hits with a copy.
  *
  * A hit has a copy if the key's next primary has the key. The workers check that for a sample of
- * their hits (node/replication/replica_heat.h). The meter reads their counters, so requests pay
- * nothing, and "stats reset" has no effect.
+ * their hits (node/replication/copies/replica_heat.h). The meter reads their counters, so requests
+ * pay nothing, and "stats reset" has no effect.
  *
  * Both values are exponentially weighted averages. The rate forgets with a time constant of 5 s.
  * The share forgets by the number of samples: it rests on about the last 2,400, for a standard

@@ -146,12 +146,12 @@ struct node {
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
     struct key_filter    *missed_keys;                /* likewise */
-    struct key_heat      *heat;       /* node/replication/key_heat.h */
-    struct copy_keep     *kept;       /* node/replication/copy_keep.h */
+    struct key_heat      *heat;       /* node/replication/copies/key_heat.h */
+    struct copy_keep     *kept;       /* node/replication/copies/copy_keep.h */
     /* During a stop: nodes that have fetched what they take over, and the last time one asked */
     _Atomic uint64_t      taken_over;
     _Atomic(usec_t)       fetched_at;
-    struct key_filter    *stand_in_keys;  /* node/replication/stand_in.h */
+    struct key_filter    *stand_in_keys;  /* node/replication/resync/stand_in.h */
     _Atomic uint64_t      stand_in_ended; /* view_stand_in.since of the last one that is void */
 };
 

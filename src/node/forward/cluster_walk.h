@@ -11,9 +11,9 @@
  * fails is repeated until a failover changes the ring. Without one, the command fails.
  *
  * A deletion walks four times. It counts the keys, collects a version above the writes of all
- * nodes, gives each node the rule of that version (store/prefix_rules.h), and frees the memory.
- * The version is fixed before any node applies it, so a late step deletes no later write. Only
- * nodes that must resync before they serve are skipped.
+ * nodes, gives each node the rule of that version (store/replica/prefix_rules.h), and frees the
+ * memory. The version is fixed before any node applies it, so a late step deletes no later write.
+ * Only nodes that must resync before they serve are skipped.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c and in the
  * simulator.

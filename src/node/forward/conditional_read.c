@@ -2,7 +2,7 @@
 #include "base/hash.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
-#include "store/kept_values.h"
+#include "store/replica/kept_values.h"
 
 #define EARNS_IN_ZONE  1024u /* bytes; within a zone, shorter replies are not worth lookups */
 #define BYTES_PER_READ 64u   /* of a reply earn one conditional read */

@@ -5,9 +5,9 @@
  * asks for the tag. The primary executes the read as always. If its value has that tag, it sends
  * only the text around the value, so flags, cas and TTL always come from the primary.
  *
- * The copy is the local replica, or else one from an earlier reply (store/kept_values.h). It is
- * taken when the command is sent, and waits in the client's queue (replyq_add_standby()). A second
- * attempt for a copy that is gone could overtake the client's next write.
+ * The copy is the local replica, or else one from an earlier reply (store/replica/kept_values.h).
+ * It is taken when the command is sent, and waits in the client's queue (replyq_add_standby()). A
+ * second attempt for a copy that is gone could overtake the client's next write.
  *
  * Small values cost no lookup: a link's reads are conditional only while it has a credit, which its
  * long replies earn.

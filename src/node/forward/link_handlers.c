@@ -3,16 +3,16 @@
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
 #include "node/peer/link_gateway.h"
-#include "node/replication/copy_fetch.h"
-#include "node/replication/copy_keep.h"
-#include "node/replication/handoff.h"
+#include "node/replication/copies/copy_fetch.h"
+#include "node/replication/copies/copy_keep.h"
+#include "node/replication/copies/key_lookup.h"
+#include "node/replication/copies/replica_heat.h"
 #include "node/replication/invalidation.h"
-#include "node/replication/key_lookup.h"
 #include "node/replication/prefix_sync.h"
-#include "node/replication/replica_heat.h"
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
-#include "node/replication/resync.h"
+#include "node/replication/resync/handoff.h"
+#include "node/replication/resync/resync.h"
 
 #include <stdlib.h>
 

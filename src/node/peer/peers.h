@@ -15,7 +15,7 @@
 #include "base/rng.h"
 #include "cluster/view.h"
 #include "node/peer/link.h"
-#include "store/kept_values.h"
+#include "store/replica/kept_values.h"
 #include "types/gateway_report.h"
 #include "types/sync_fault.h"
 #include <stdbool.h>

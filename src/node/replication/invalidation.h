@@ -8,7 +8,7 @@
  * because another replica may have them. For that alone, a failed write at another level than `one`
  * causes an invalidation without keys.
  *
- * All calls: the worker's thread. Tested in t/unit/node/replication/repair.c.
+ * All calls: the worker's thread. Tested in t/unit/node/replication/resync/repair.c.
  */
 #pragma once
 #include "proto/peer.h"

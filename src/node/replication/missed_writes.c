@@ -1,7 +1,7 @@
 #include "node/replication/missed_writes.h"
 #include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
-#include "node/replication/key_filter.h"
+#include "node/replication/resync/key_filter.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 

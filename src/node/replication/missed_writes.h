@@ -5,7 +5,7 @@
  * a range of versions, rounded outward to seconds, and a filter (key_filter.h) has the keys. All
  * workers share both. Only a write that may fail to reach a replica touches them.
  *
- * All calls: a worker's thread. Tested in t/unit/node/replication/repair.c.
+ * All calls: a worker's thread. Tested in t/unit/node/replication/resync/repair.c.
  */
 #pragma once
 #include "base/clock.h"

@@ -1,6 +1,6 @@
 /*
- * prefix_sync.h - logs the deletions by prefix (store/prefix_rules.h), and passes them to all
- * nodes.
+ * prefix_sync.h - logs the deletions by prefix (store/replica/prefix_rules.h), and passes them to
+ * all nodes.
  *
  * A deletion reaches the running nodes by its walk (node/forward/cluster_walk.h), and a returning
  * node at the end of its resync (removal_sync.h). But a node that serves can lack one too: after a

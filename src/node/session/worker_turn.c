@@ -4,7 +4,7 @@
 #include "node/flash/flash_admit.h"
 #include "node/forward/link_handlers.h"
 #include "node/peer/peers.h"
-#include "node/replication/copy_keep.h"
+#include "node/replication/copies/copy_keep.h"
 #include "store/store_census.h"
 #include "store/store_replication.h"
 #include "types/tracepoints.h"

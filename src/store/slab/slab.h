@@ -111,7 +111,7 @@ struct slab {
     _Atomic size_t *table_bytes; /* the hash table's size; not owned */
     _Atomic size_t table_excess; /* the part of that which the table is about to give back */
     _Atomic size_t other_bytes;  /* outside the pages, but counted against the limit */
-    _Atomic size_t kept_bytes;   /* likewise: store/kept_values.h */
+    _Atomic size_t kept_bytes;   /* likewise: store/replica/kept_values.h */
     _Atomic uint64_t with_pages; /* bit i: class i has a page, */
     _Atomic uint64_t with_spare; /* and as many free chunks as a page holds */
     struct slab_class classes[SLAB_CLASS_MAX + 1];

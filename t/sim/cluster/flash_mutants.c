@@ -4,7 +4,7 @@
 #include "host_flash.h"
 #include "node/wal/record_convert.h"
 #include "run_impl.h"
-#include "store/stub.h"
+#include "store/flash/stub.h"
 
 /* The bit that MUTANT_TARDY has yet to clear. */
 static struct {

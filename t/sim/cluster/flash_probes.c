@@ -11,8 +11,8 @@
 #include "host_flash.h"
 #include "node/flash/flash_fetch.h"
 #include "run_impl.h"
+#include "store/flash/stub.h"
 #include "store/item_lock.h"
-#include "store/stub.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -7,7 +7,7 @@
 #include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
 #include "node/replication/request_dedup.h"
-#include "node/replication/resync.h"
+#include "node/replication/resync/resync.h"
 #include "run_impl.h"
 #include "store/store.h"
 #include "store/store_impl.h"

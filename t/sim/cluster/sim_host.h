@@ -15,8 +15,8 @@
 #include "membership/membership.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
-#include "node/replication/copy_keep.h"
-#include "node/replication/ownership.h"
+#include "node/replication/copies/copy_keep.h"
+#include "node/replication/resync/ownership.h"
 #include "proto/peer.h"
 #include "settings/settings.h"
 

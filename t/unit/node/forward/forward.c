@@ -1,7 +1,7 @@
 /* Tests commands on keys of other nodes, with three nodes in memory, through any of them. */
 #include "mesh.h"
 #include "cluster/view.h"
-#include "node/replication/ownership.h"
+#include "node/replication/resync/ownership.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>

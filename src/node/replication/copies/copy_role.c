@@ -1,0 +1,119 @@
+#include "node/replication/copies/copy_role.h"
+#include "node/replication/copies/key_heat.h"
+#include "settings/write_level.h"
+#include "store/store.h"
+
+#define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
+#define ITEM_HEAD   16u /* bytes, about */
+
+bool
+copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners(v->next, key, hash, owner);
+
+    for (unsigned i = 0; i < count; i++) {
+        const struct view_node *n = &v->node[owner[i]];
+
+        if (owner[i] == index) {
+            return true;
+        }
+        if (n->serving && !view_node_steps_down(n)) {
+            if (v->next == v->ring) {
+                return false;
+            }
+            break;
+        }
+    }
+    return view_primary(v, key, hash) == index;
+}
+
+/* True if the key's primary is of an older release. No copy that is dropped could be fetched. */
+static bool
+primary_is_older(const struct view *v, struct slice key, uint64_t hash)
+{
+    uint16_t primary = view_primary(v, key, hash);
+
+    return primary != VIEW_NO_NODE && !(v->node[primary].info.features & CLUSTER_COPIES);
+}
+
+enum store_standing
+copy_role_standing(const struct node *n, const struct view *v, const struct store_record *r,
+                   bool is_write)
+{
+    uint64_t hash = store_hash(r->key);
+
+    if (!v || v->self == VIEW_NO_NODE || r->tombstone ||
+        (is_write && primary_is_older(v, r->key, hash))) {
+        return STORE_WRITTEN;
+    }
+    if (copy_role_leads(v, v->self, r->key, hash)) {
+        if (is_write) {
+            return STORE_WRITTEN;
+        }
+        /* The store never declines a record that it is to keep. */
+        return write_level_of_key(n->settings, r->key) == WRITE_LEVEL_ONE ? STORE_MOVED
+                                                                          : STORE_KEPT;
+    }
+    if (write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE) {
+        return STORE_KEPT;
+    }
+    return r->frequency == RECORD_HEAT_MAX ? STORE_HOT : STORE_SPARE;
+}
+
+void
+copy_role_adapt_write(const struct node *n, const struct view *v, uint16_t index, struct record *r,
+                      struct copy_role_replica to)
+{
+    uint64_t hash = store_hash(r->key);
+    uint32_t bytes = (uint32_t)(ITEM_HEAD + r->key.len + r->value.len);
+    bool lacks_room = to.is_full || (v->node[index].info.features & CLUSTER_PARTIAL) != 0;
+
+    if (copy_role_leads(v, index, r->key, hash)) {
+        return;
+    }
+    /* A hot key that has expired or was deleted is written as new. */
+    if (lacks_room &&
+        key_heat_of(n->heat, hash, bytes) >= (to.is_next ? 1 : COPY_ROLE_FURTHER_HEAT)) {
+        r->heat = RECORD_HEAT_MAX;
+    } else if (r->heat == RECORD_HEAT_MAX) {
+        r->heat--; /* the replica may have a copy, and keeps it */
+    } else if (to.is_full && r->value.len > OMITTED_MIN) {
+        r->value.ptr = NULL;
+        r->known = true;
+    }
+}
+
+bool
+copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t hash)
+{
+    /* The sketch knows nothing of a hot copy that this node has just taken over. */
+    return r->frequency > 0 && ((r->frequency == RECORD_HEAT_MAX && !r->fetched) ||
+                                key_heat_of(n->heat, hash, r->size) >= 1);
+}
+
+bool
+copy_role_review(const struct node *n, const struct view *v, struct store_ctx *ctx,
+                 const struct store_record *r)
+{
+    uint64_t hash = store_hash(r->key);
+    bool is_spare = r->standing == STORE_SPARE;
+
+    if (r->tombstone) {
+        return false;
+    }
+    if (copy_role_leads(v, v->self, r->key, hash)) {
+        if (is_spare) {
+            store_set_standing(ctx, hash, UINT64_MAX, STORE_MOVED, 0);
+        }
+        return false;
+    }
+    /* Reads without a fetch are the primary's hints. */
+    if (is_spare || (r->frequency > 0 && !r->fetched) || copy_role_is_hot(n, r, hash) ||
+        write_level_of_key(n->settings, r->key) != WRITE_LEVEL_ONE ||
+        primary_is_older(v, r->key, hash)) {
+        return false;
+    }
+    store_set_standing(ctx, hash, UINT64_MAX, STORE_SPARE, 0);
+    return true;
+}

@@ -1,0 +1,44 @@
+/*
+ * copy_role.h - decides what a key's record is to a node: its own, or a copy of some kind.
+ *
+ * While memory lasts, a replica stores every record. In a full cache it keeps
+ *
+ *   - at level one, the keys that their primary reports as hot (replica_heat.h),
+ *   - at all and quorum, every key for as long as the primary has it (copy_keep.h).
+ *
+ * Any other copy is spare: it is evicted first, and declined if there is no room.
+ * Any thread. Tested in t/unit/node/replication/copies/full_cluster.c.
+ */
+#pragma once
+#include "cluster/view.h"
+#include "node/core/node.h"
+#include "store/store_replication.h"
+#include "types/record.h"
+
+#define COPY_ROLE_FURTHER_HEAT 4.0f /* key_heat_of() of a key with a copy on every replica */
+
+/* True if the node at that index is the key's primary, or is next: when it has resynced, when the
+ * ring has changed, or when the owners before it have stopped as announced. */
+bool copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash);
+
+/* Returns the standing of a record on this node. is_write: it comes by replication. */
+enum store_standing copy_role_standing(const struct node *n, const struct view *v,
+                                       const struct store_record *r, bool is_write);
+
+/* What a primary knows of a replica. */
+struct copy_role_replica {
+    bool is_full; /* it declines spare copies */
+    bool is_next; /* it is the first one that is not given up */
+};
+
+/* Adapts a write at level one to the replica at that index. The highest heat then means that the
+ * key is hot. A cold key's value is left out if the replica would decline it. */
+void copy_role_adapt_write(const struct node *n, const struct view *v, uint16_t index,
+                           struct record *r, struct copy_role_replica to);
+
+/* True if one of this node's records deserves a copy in a full cache at level one. */
+bool copy_role_is_hot(const struct node *n, const struct store_record *r, uint64_t hash);
+
+/* Adapts a stored record to a new ring. Returns true if it has become spare. */
+bool copy_role_review(const struct node *n, const struct view *v, struct store_ctx *ctx,
+                      const struct store_record *r);

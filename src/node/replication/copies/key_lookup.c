@@ -1,0 +1,217 @@
+#include "node/replication/copies/key_lookup.h"
+#include "node/core/reply_writer.h"
+#include "node/peer/peers.h"
+#include "node/replication/copies/copy_fetch.h"
+#include "node/replication/copies/copy_keep.h"
+#include "store/store_replication.h"
+#include "types/record.h"
+
+#include <stdlib.h>
+
+#define BATCH_DUE  64u  /* hashes that are worth a frame at once */
+#define BATCH_ROOM 256u /* and that one loop iteration may queue */
+#define SEND_EVERY USEC_PER_SEC
+#define KEPT_LOOK  (10 * USEC_PER_MSEC) /* for more questions, while there have been some */
+#define ANSWER     (PEER_HASH + 1u)     /* bytes: the hash, then 0 or 1 + the key's reads */
+
+struct key_lookup {
+    uint16_t count[KEY_LOOKUP_KINDS];
+    char hashes[KEY_LOOKUP_KINDS][BATCH_ROOM * PEER_HASH];
+};
+
+/* -- requests ---------------------------------------------------------------------------------- */
+
+void
+key_lookup_add(struct link *l, enum key_lookup_kind kind, uint64_t hash)
+{
+    struct key_lookup *k = l->lookups ? l->lookups : (l->lookups = calloc(1, sizeof *k));
+
+    if (!k || k->count[kind] == BATCH_ROOM) {
+        return;
+    }
+    peer_write_hash(hash, k->hashes[kind] + (size_t)k->count[kind] * PEER_HASH);
+    if (++k->count[kind] == BATCH_DUE) {
+        l->peers->due = l->peers->worker->now;
+    }
+}
+
+static void
+batch_send(struct link *l, enum key_lookup_kind kind)
+{
+    struct worker *w = l->peers->worker;
+    struct key_lookup *k = l->lookups;
+    struct peer_frame f = { .type = PEER_LOOKUP,
+                            .ring = w->view->ring_digest,
+                            .flags = kind == KEY_LOOKUP_KEPT ? PEER_EACH : 0,
+                            .count = k->count[kind],
+                            .body_len = k->count[kind] * PEER_HASH };
+
+    if (kind == KEY_LOOKUP_HOT) {
+        f.type = PEER_HOT;
+        f.ring = w->view->node[w->view->self].info.id;
+    }
+    k->count[kind] = 0;
+    if (f.count > 0 && l->state == LINK_UP && l->out.unsent < SENDQ_BLOCK &&
+        link_send_frame(l, &f, k->hashes[kind])) {
+        metric_add(&w->metrics, M_HINTS_SENT, kind == KEY_LOOKUP_HOT ? f.count : 0);
+        metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + f.body_len);
+    }
+}
+
+/* Returns true if there were any. */
+static bool
+questions_queue(struct peers *p)
+{
+    const struct view *v = p->worker->view;
+    struct copy_keep_question some[BATCH_ROOM];
+    unsigned count = copy_keep_take(p->worker->node->kept, some, BATCH_ROOM);
+
+    for (unsigned i = 0; i < count; i++) {
+        struct link *l = peers_at(p, view_find(v, some[i].primary));
+
+        if (l) {
+            key_lookup_add(l, KEY_LOOKUP_KEPT, some[i].hash);
+        }
+    }
+    return count > 0;
+}
+
+void
+key_lookup_run(struct peers *p, usec_t now)
+{
+    const struct view *v = p->worker->view;
+    bool is_time = now >= p->lookups_at;
+
+    if (!v || v->self == VIEW_NO_NODE) {
+        return;
+    }
+    p->lookups_at = is_time ? now + SEND_EVERY : p->lookups_at;
+    p->kept_until = questions_queue(p) ? now + SEND_EVERY : p->kept_until;
+    if (now < p->kept_until && now + KEPT_LOOK < p->due) {
+        p->due = now + KEPT_LOOK;
+    }
+    for (struct link *l = p->first; l; l = l->next) {
+        const struct key_lookup *k = l->lookups;
+
+        if (k && (is_time || k->count[KEY_LOOKUP_SAMPLE] >= BATCH_DUE ||
+                  k->count[KEY_LOOKUP_HOT] >= BATCH_DUE)) {
+            batch_send(l, KEY_LOOKUP_SAMPLE);
+            batch_send(l, KEY_LOOKUP_HOT);
+        }
+        if (k) {
+            batch_send(l, KEY_LOOKUP_KEPT);
+        }
+    }
+}
+
+bool
+key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct worker *w = l->peers->worker;
+    uint64_t hash;
+
+    if (!(f->flags & PEER_EACH)) {
+        if (body.len != 0 || f->first > f->count) {
+            return false;
+        }
+        metric_add(&w->metrics, M_HITS_SAMPLED, f->count);
+        metric_add(&w->metrics, M_HITS_COPIED, f->first);
+        return true;
+    }
+    if (body.len != (size_t)f->count * ANSWER) {
+        return false;
+    }
+    /* Under another ring this node may be the primary by now. */
+    while (f->id == w->view->ring_digest && peer_read_hash(&body, &hash) == PEER_OK) {
+        unsigned state = (unsigned char)body.ptr[0];
+
+        body = slice_from(body, 1);
+        store_set_standing(w->ctx, hash, f->ring, state == 0 ? STORE_SPARE : STORE_KEPT, state - 1);
+    }
+    return true;
+}
+
+/* -- serving ----------------------------------------------------------------------------------- */
+
+static void
+hot_serve(struct worker *w, const struct peer_frame *f, struct slice body)
+{
+    struct link *primary = peers_at(w->peers, view_find(w->view, f->ring));
+    uint64_t hash;
+
+    while (peer_read_hash(&body, &hash) == PEER_OK) {
+        if (!store_count_access(w->ctx, hash)) {
+            copy_fetch_want(primary, hash);
+        }
+    }
+}
+
+static void
+state_set(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    *(char *)arg = (char)(r->tombstone ? 0 : 1 + r->frequency);
+}
+
+/* Writes the state of each key. A write that begins later has a version above reply->ring. */
+static void
+kept_serve(struct worker *w, struct slice body, struct peer_frame *reply, char *out)
+{
+    uint64_t hash;
+
+    reply->id = w->view->ring_digest;
+    reply->ring = store_settled_version(w->ctx);
+    for (; peer_read_hash(&body, &hash) == PEER_OK; out += ANSWER) {
+        peer_write_hash(hash, out);
+        out[PEER_HASH] = 0;
+        store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, out + PEER_HASH);
+        reply->count++;
+        reply->body_len += ANSWER;
+    }
+}
+
+static void
+sample_serve(struct worker *w, struct slice body, struct peer_frame *reply)
+{
+    uint64_t hash;
+
+    while (peer_read_hash(&body, &hash) == PEER_OK) {
+        char state = 0;
+
+        store_show(w->ctx, hash, STORE_VERIFIED | STORE_NO_VALUES, state_set, &state);
+        reply->count++;
+        reply->first = (uint16_t)(reply->first + (state != 0));
+    }
+}
+
+bool
+key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    struct worker *w = d->worker;
+    struct peer_frame reply = { .type = PEER_FOUND, .flags = f->flags & PEER_EACH };
+
+    if (body.len != (size_t)f->count * PEER_HASH ||
+        (f->type == PEER_LOOKUP && f->count > BATCH_ROOM)) {
+        d->closing = d->broken = true;
+        return true;
+    }
+    if (!w->view) {
+        return true;
+    }
+    if (f->type == PEER_HOT) {
+        hot_serve(w, f, body);
+        return true;
+    }
+    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * ANSWER) {
+        return false;
+    }
+    if (!(f->flags & PEER_EACH)) {
+        sample_serve(w, body, &reply);
+    } else if (f->ring == w->view->ring_digest && !w->view->lacks && !worker_is_blocked(w)) {
+        kept_serve(w, body, &reply, w->tx + w->tx_used + PEER_HEADER);
+    }
+    peer_write_header(&reply, w->tx + w->tx_used);
+    w->tx_used += PEER_HEADER + reply.body_len;
+    metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + reply.body_len);
+    return true;
+}

@@ -1,0 +1,30 @@
+/*
+ * key_lookup.h - tells and asks other nodes about keys, by their hashes and in batches.
+ *
+ * All messages are best effort: a congested link gets none. All calls: the worker's thread.
+ * Tested in t/unit/node/replication/copies/replica_heat.c and full_cluster.c.
+ */
+#pragma once
+#include "node/core/client.h"
+#include "proto/peer.h"
+
+struct link;
+struct peers;
+
+/* In the order in which they are sent: a sample is looked up before its own hint has an effect. */
+enum key_lookup_kind {
+    KEY_LOOKUP_SAMPLE, /* to the next primary: does it have this key, which was hit? */
+    KEY_LOOKUP_HOT,    /* to a replica: count a read of the key, and fetch it if it is missing */
+    KEY_LOOKUP_KEPT,   /* to the primary: does it still have the key? (copy_keep.h) */
+    KEY_LOOKUP_KINDS
+};
+
+/* Queues the hash for the link's node. It is sent within a second, sooner among many. */
+void key_lookup_add(struct link *l, enum key_lookup_kind kind, uint64_t hash);
+/* Sends what is due, and the questions of copy_keep.h. */
+void key_lookup_run(struct peers *p, usec_t now);
+
+/* Handles HOT or LOOKUP. Returns false if there is no room for the reply yet. */
+bool key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body);
+/* Handles FOUND. Returns false if the frame is malformed. */
+bool key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice body);

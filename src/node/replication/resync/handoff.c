@@ -1,0 +1,452 @@
+#include "node/replication/resync/handoff.h"
+#include "cluster/view.h"
+#include "node/flash/flash_fetch.h"
+#include "node/peer/peers.h"
+#include "node/replication/missed_writes.h"
+#include "node/replication/replicate.h"
+#include "node/replication/request_dedup.h"
+#include "node/wal/record_convert.h"
+#include "proto/record_codec.h"
+#include "store/store_replication.h"
+
+#define STEP_BUCKETS 512u
+#define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
+#define PAUSE_MIN    (5 * USEC_PER_MSEC)
+#define PAUSE_MAX    USEC_PER_SEC
+#define WALKS_MAX    12u /* about 5 s */
+
+/* Returns the version up to which the key's unverified record counts as current. Without a primary
+ * to ask, a doubt would remove the only record of a quorum key. */
+static uint64_t
+revival_as_of(const struct worker *w, struct slice key)
+{
+    return w->view->has_missed && write_level_of_key(w->node->settings, key) != WRITE_LEVEL_QUORUM
+               ? missed_writes_as_of(w)
+               : UINT64_MAX;
+}
+
+void
+handoff_revive(struct worker *w, struct slice key, uint64_t hash)
+{
+    struct store_hit hit;
+
+    /* The first lookup takes no lock, so hits do not pay for one. */
+    if (store_unverified(w->node->store) > 0 &&
+        store_get(w->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &hit) != STORE_HIT &&
+        store_revive(w->ctx, key, hash, revival_as_of(w, key))) {
+        replicate_relay_stored(w, hash);
+    }
+}
+
+/* -- frames ------------------------------------------------------------------------------------ */
+
+/* True if a member or another cluster has missed the last flush_all. The receiver would otherwise
+ * ignore it as that of a new node. */
+static bool
+flush_was_missed(const struct worker *w)
+{
+    uint64_t floor, later;
+    uint32_t at;
+
+    store_flush_state(w->node->store, &floor, &at, &later);
+    return w->view->unflushed_at != 0 &&
+           floor > store_version_at(w->node->store, w->view->unflushed_at);
+}
+
+void
+handoff_flush(struct link *l)
+{
+    struct request *r = l->offering;
+    const struct worker *w = l->peers->worker;
+    const struct view *v = w->view;
+    struct peer_frame f = { .type = PEER_OFFER, .ring = v->ring_digest };
+
+    if (!r) {
+        return;
+    }
+    l->offering = NULL;
+    f.origin = v->complete_ring;
+    f.flags = v->has_missed ? 0 : PEER_PRESENT;
+    f.flags |= v->node[v->self].info.phase != PHASE_DRAINING ? PEER_STAYS : 0;
+    f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
+    f.flags |= w->view->is_foreign ? PEER_FOREIGN : 0;
+    f.body_len = r->len - PEER_HEADER;
+    f.id = r->id;
+    f.count = r->count;
+    r->deadline = w->now + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
+    r->ring_number = v->ring_number;
+    r->held_number = v->held_number;
+    l->peers->offers->flight++;
+    link_send_block(l, r, &f);
+}
+
+/* Makes room for n bytes in l->offering.  Returns false without a connection or memory. */
+static bool
+frame_open(struct link *l, size_t n)
+{
+    struct worker *w = l->peers->worker;
+    struct peer_offer head;
+
+    if (l->offering && l->offering->len + n <= SENDQ_BLOCK) {
+        return true;
+    }
+    handoff_flush(l);
+    l->offering = l->state == LINK_UP ? replicate_frame_new(l) : NULL;
+    if (!l->offering) {
+        return false;
+    }
+    head = (struct peer_offer){
+        .page = record_convert_page(w->node->store, w->now, missed_writes_as_of(w)),
+        .from = w->view->node[w->view->self].info.id,
+        .clock = store_last_version(w->ctx),
+    };
+    peer_write_offer(&head, l->offering->block->bytes + PEER_HEADER);
+    l->offering->len += PEER_OFFER_HEAD;
+    l->offering->kind = REQUEST_OFFER;
+    return true;
+}
+
+static bool
+frame_add(struct link *l, const struct store_record *record, bool with_value)
+{
+    struct record r = record_convert_to_wire(l->peers->worker->node->store, record);
+
+    if (!with_value && r.value.len > 0) {
+        r.value.ptr = NULL;
+        r.known = true;
+    }
+    return frame_open(l, replicate_record_bytes(&r)) &&
+           replicate_frame_put(l->offering, &r, with_value ? record->pinned : NULL);
+}
+
+void
+handoff_offer(struct link *l, const struct store_record *record, bool with_value)
+{
+    l->peers->offers->losses += !frame_add(l, record, with_value);
+}
+
+static void
+frame_free(struct request *r)
+{
+    struct peers *p = r->peers;
+
+    p->offers->flight--;
+    p->due = p->worker->now;
+    peers_request_free(p, r);
+}
+
+void
+handoff_lost(struct request *r)
+{
+    r->peers->offers->failed = true;
+    r->peers->offers->losses++;
+    frame_free(r);
+}
+
+/* -- verdicts ---------------------------------------------------------------------------------- */
+
+static void value_send(void *arg, const struct store_record *r, uint8_t class_id);
+
+static void
+value_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
+              enum flash_read_end how)
+{
+    struct peers *p = w->peers;
+
+    p->offers->flight--;
+    p->due = w->now;
+    if (how == FLASH_READ_CANCELLED) {
+        return;
+    }
+    struct link *l = peers_at(p, view_find(w->view, note->node));
+    if (how == FLASH_READ_DONE && l && note->ring_number == w->view->ring_number) {
+        value_send(l, r, 0);
+        handoff_flush(l);
+        return;
+    }
+    p->offers->failed = true;
+    p->offers->losses++;
+}
+
+static void
+value_send(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct link *l = arg;
+    struct worker *w = l->peers->worker;
+    struct handoff *o = l->peers->offers;
+    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate);
+
+    (void)class_id;
+    if (r->place != 0) {
+        struct flash_fetch_note note = { .node = l->node, .ring_number = w->view->ring_number };
+
+        o->flight++;
+        if (!flash_fetch(w, r, value_on_read, note)) {
+            value_on_read(w, &note, r, FLASH_READ_LATE);
+        }
+        return;
+    }
+    if ((r->pinned && l->bulk.bytes > LINK_QUEUE_MAX / 4) || !frame_add(l, r, true)) {
+        o->failed = true;
+        o->losses++; /* the walk or the page of the repair is repeated */
+        return;
+    }
+    o->next += (usec_t)((uint64_t)r->size * USEC_PER_SEC / (rate > 0 ? rate : 1));
+}
+
+/* A record that a later ownership walk has marked may have missed a write since the verdict. */
+static void
+record_verify(const struct request *offer, const struct record *r)
+{
+    struct worker *w = offer->peers->worker;
+    const struct view *v = w->view;
+
+    if (offer->held_number == v->held_number && !view_has_past(v) &&
+        v->node[v->self].info.phase != PHASE_DRAINING) {
+        store_keep_unverified(w->ctx, r->key, store_hash(r->key), r->version);
+        request_dedup_miss(w->node->requests, store_hash(r->key), w->now);
+    } else {
+        offer->peers->offers->failed = true;
+    }
+}
+
+/* True if the primary has taken the value of a key that this node does not own, and seems to evict
+ * it each time before the next offer. */
+static bool
+record_is_given_up(const struct request *offer, const struct record *r)
+{
+    return offer->peers->offers->walks >= WALKS_MAX && !r->known && r->value.len > 0 &&
+           !view_holds(offer->peers->worker->view, r->key, store_hash(r->key));
+}
+
+/* A replica remembers the tombstone that it drops, because an older write may be in transit. */
+static void
+record_drop(struct worker *w, const struct record *r)
+{
+    struct removal_note note = { .kind = REMOVAL_NOTE_KEY,
+                                 .hash = store_hash(r->key),
+                                 .version = r->version };
+
+    if (r->tombstone && view_holds(w->view, r->key, note.hash)) {
+        store_learn_removal(w->ctx, &note);
+    }
+    store_drop_unverified(w->ctx, r->key, note.hash, r->version);
+}
+
+static void
+verdicts_obey(struct request *offer, const char *verdict)
+{
+    struct store_ctx *ctx = offer->peers->worker->ctx;
+    struct slice rest = slice_from(slice_of(offer->block->bytes + offer->at, offer->len),
+                                   PEER_HEADER + PEER_OFFER_HEAD);
+    struct record r;
+
+    for (uint16_t i = 0; i < offer->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
+        if (verdict[i] == PEER_OFFER_DROP ||
+            (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
+            record_drop(offer->peers->worker, &r);
+        } else if (verdict[i] == PEER_OFFER_VERIFY) {
+            record_verify(offer, &r);
+        } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
+            store_show(ctx, store_hash(r.key), STORE_ANY, value_send, offer->link);
+        }
+    }
+    handoff_flush(offer->link);
+}
+
+bool
+handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct request *r = peers_request(l->peers, f->id);
+    bool refused = (f->flags & PEER_REFUSED) != 0;
+
+    if (!r || r->link != l || r->kind != REQUEST_OFFER) {
+        return true;
+    }
+    if (!refused && body.len != r->count) {
+        return false;
+    }
+    link_take_off(l, r);
+    /* After a ring change, this node may be a replica of the records that it should drop. */
+    if (refused || r->ring_number != l->peers->worker->view->ring_number) {
+        handoff_lost(r);
+    } else {
+        verdicts_obey(r, body.ptr);
+        frame_free(r);
+    }
+    return true;
+}
+
+/* -- the walk ---------------------------------------------------------------------------------- */
+
+static bool
+node_takes_offers(const struct view_node *n)
+{
+    return (n->info.features & CLUSTER_OFFERS) != 0;
+}
+
+static void
+walk_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct peers *p = arg;
+    struct worker *w = p->worker;
+    const struct view *v = w->view;
+    uint64_t hash = store_hash(r->key);
+    uint16_t primary = view_primary(v, r->key, hash);
+    struct link *l = peers_at(p, primary);
+
+    (void)class_id;
+    /* Before its resync, this node lacks the notes to judge a record by itself. */
+    if (p->offers->stage == HANDOFF_EARLY &&
+        (primary == v->self || !p->offers->selects(w, r, hash))) {
+        return;
+    }
+    p->offers->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
+    if (primary == v->self) {
+        handoff_revive(w, r->key, hash);
+    } else if (primary == VIEW_NO_NODE ||
+               (!view_lacks(v, primary, r->key, hash, true) && v->node[v->self].in_ring &&
+                v->node[v->self].info.phase != PHASE_DRAINING && view_holds(v, r->key, hash))) {
+        return; /* no owner serves the key: this node will, or offers it to the one that does */
+    } else if (v->node[primary].state == MEMBER_ALIVE && !node_takes_offers(&v->node[primary])) {
+        /* it may have been deleted there */
+        store_drop_unverified(w->ctx, r->key, hash, r->version);
+    } else if (l && frame_add(l, r, false)) {
+        metric_add(&w->metrics, M_OFFERS_SENT, 1);
+    } else {
+        p->offers->failed = true;
+    }
+}
+
+/* In a resync round each primary gets an offer, even an empty one, for the flushes and the
+ * clock. */
+static void
+walk_begin(struct peers *p)
+{
+    const struct view *v = p->worker->view;
+    struct handoff *o = p->offers;
+
+    o->state = HANDOFF_WALKING;
+    o->cursor = 0;
+    o->failed = false;
+    for (unsigned i = 0; o->stage == HANDOFF_MAIN && i < p->at_count; i++) {
+        if (p->at[i] && v->node[i].serving && node_takes_offers(&v->node[i])) {
+            o->failed |= !frame_open(p->at[i], 0);
+        }
+    }
+}
+
+static void
+walk_on(struct peers *p)
+{
+    struct worker *w = p->worker;
+    struct handoff *o = p->offers;
+    bool end = store_unverified(w->node->store) == 0;
+
+    o->bytes = 0;
+    for (unsigned i = 0; !end && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
+        end = store_scan_kinds(w->ctx, &o->cursor, 1, STORE_UNVERIFIED, walk_record, p);
+    }
+    for (struct link *l = p->first; l; l = l->next) {
+        handoff_flush(l);
+    }
+    peers_finish(p);
+    o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
+}
+
+/* True while the values of the last step are still being sent. */
+static bool
+links_are_busy(const struct peers *p)
+{
+    for (const struct link *l = p->first; l; l = l->next) {
+        if (l->state == LINK_UP && l->bulk.bytes > LINK_QUEUE_MAX / 4) {
+            return true;
+        }
+    }
+    return replicate_has_backlog(p->worker);
+}
+
+static void
+walk_step(struct peers *p, usec_t now)
+{
+    struct handoff *o = p->offers;
+
+    if (o->state == HANDOFF_ENDING && o->stage == HANDOFF_EARLY && !o->failed) {
+        o->state = HANDOFF_IDLE;
+        o->stage = HANDOFF_MAIN;
+    } else if (o->state == HANDOFF_ENDING) {
+        o->state = HANDOFF_IDLE;
+        o->stage = o->failed ? o->stage : HANDOFF_COMPLETE;
+        o->walks = o->failed || store_unverified(p->worker->node->store) == 0 ? 0 : o->walks + 1;
+        o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
+        o->next = now + o->pause;
+    } else if (links_are_busy(p)) {
+        o->next = now + PAUSE_MIN;
+    } else {
+        if (o->state == HANDOFF_IDLE) {
+            walk_begin(p);
+        }
+        walk_on(p);
+        o->next = now + (o->flight == 0 ? USEC_PER_MSEC : 0);
+    }
+}
+
+/* Begins anew after a ring change, but keeps the stage within a round. */
+static void
+round_follow(struct handoff *o, const struct view *v)
+{
+    if (o->round != v->copies || o->ring_number != v->ring_number) {
+        enum handoff_stage stage = o->round == v->copies ? o->stage : HANDOFF_EARLY;
+
+        *o = (struct handoff){ .round = v->copies,
+                               .ring_number = v->ring_number,
+                               .flight = o->flight,
+                               .losses = o->losses,
+                               .stage = stage };
+    }
+    o->stage = v->copies == 0 ? HANDOFF_COMPLETE : o->stage;
+}
+
+static void
+walk_run(struct peers *p, usec_t now)
+{
+    const struct view *v = p->worker->view;
+    struct handoff *o = p->offers;
+
+    if (o->flight > 0 || v->waits || view_has_past(v)) {
+        return;
+    }
+    if (now >= o->next) {
+        walk_step(p, now);
+    }
+    p->due = o->flight == 0 && o->next < p->due ? o->next : p->due;
+}
+
+bool
+handoff_early_step(struct peers *p, handoff_select_fn *selects, usec_t now)
+{
+    struct handoff *o = p->offers;
+
+    round_follow(o, p->worker->view);
+    o->selects = selects;
+    if (o->stage == HANDOFF_EARLY && !selects) {
+        o->state = HANDOFF_IDLE;
+        o->stage = HANDOFF_MAIN;
+    } else if (o->stage == HANDOFF_EARLY) {
+        walk_run(p, now);
+    }
+    return o->stage != HANDOFF_EARLY;
+}
+
+bool
+handoff_step(struct peers *p, usec_t now)
+{
+    struct handoff *o = p->offers;
+
+    round_follow(o, p->worker->view);
+    if (o->stage == HANDOFF_MAIN ||
+        (o->stage == HANDOFF_COMPLETE && store_unverified(p->worker->node->store) != 0)) {
+        walk_run(p, now);
+    }
+    return o->stage == HANDOFF_COMPLETE;
+}

@@ -1,0 +1,311 @@
+#include "node/replication/resync/handoff_server.h"
+#include "cluster/view.h"
+#include "node/core/reply_writer.h"
+#include "node/peer/peers.h"
+#include "node/replication/quorum.h"
+#include "node/replication/replicate.h"
+#include "node/replication/resync/handoff.h"
+#include "node/replication/resync/stand_in.h"
+#include "node/wal/record_convert.h"
+#include "node/wal/wal_buffer.h"
+#include "proto/record_codec.h"
+#include "store/store_replication.h"
+
+/* The offer that is being judged. */
+struct offer {
+    struct worker           *w;
+    struct replica_apply    *in;
+    const struct peer_frame *frame;
+    struct peer_offer        head;
+    uint16_t                 sender; /* its index in the view */
+    int64_t                  shift;  /* of its clock, in seconds */
+};
+
+/* True if all living replicas of the key have acknowledged what this node has of it. */
+static bool
+replicas_have(const struct worker *w, struct slice key, uint64_t hash)
+{
+    uint16_t target[VIEW_REPLICAS_MAX];
+    unsigned n = view_replicas(w->view, key, hash, target);
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct view_node *replica = &w->view->node[target[i]];
+        const struct link *l = peers_at(w->peers, target[i]);
+
+        if (l && replica->state != MEMBER_DEAD &&
+            ((replica->in_ring && !replica->serving) || l->gap || l->relays > 0)) {
+            return false;
+        }
+    }
+    return w->peers->relays_unread == 0;
+}
+
+/* This node has the record, or a newer one. */
+static enum peer_offer_verdict
+verdict_on_held(const struct offer *o, struct slice key, uint64_t hash)
+{
+    if (view_lacks(o->w->view, o->sender, key, hash, true)) {
+        replicate_relay_stored(o->w, hash); /* the sender is a replica: this replaces its record */
+        return PEER_OFFER_KEEP;
+    }
+    return replicas_have(o->w, key, hash) ? PEER_OFFER_DROP : PEER_OFFER_KEEP;
+}
+
+static enum store_doubts
+doubts_to_ignore(const struct offer *o, const struct record *r, uint64_t hash)
+{
+    /* A doubt never removes a quorum key. But if this node has had all its acknowledged writes, and
+     * lacks it, then the key itself was removed. It has had no write of another cluster. */
+    if (write_level_of_key(o->w->node->settings, r->key) == WRITE_LEVEL_QUORUM &&
+        ((o->frame->flags & PEER_FOREIGN) != 0 ||
+         (!quorum_has_all_writes(o->w, r->key, hash) &&
+          !quorum_had_write(o->w, r->key, hash, r->version)))) {
+        return STORE_DOUBTS_ALL;
+    }
+    /* A sender that has missed nothing may be the source of what this node has learned. */
+    return o->frame->flags & PEER_PRESENT ? STORE_DOUBTS_LEARNED : 0;
+}
+
+static void
+removal_log(const struct worker *w, uint64_t hash, uint64_t version)
+{
+    if (w->node->wal) {
+        wal_buffer_put_note(w->node->wal, w->index, hash, version);
+    }
+}
+
+/* This node lacks the key and refuses the record, but a replica may have a value that is older. The
+ * sender has none, and a note of that removal could make it doubt its own version later. */
+static void
+older_values_remove(const struct offer *o, const struct record *r)
+{
+    struct store_record absence = store_tombstone_over(o->w->ctx, r->key, r->version);
+
+    if ((o->frame->flags & PEER_PRESENT) == 0 && r->version > 1) {
+        absence.version = r->tombstone ? r->version : r->version - 1;
+        absence.only_over = true;
+        replicate_relay(o->w, &absence, o->sender);
+    }
+}
+
+/* Judges the record, and overrules a doubt that this node knows to be false. At level quorum the
+ * doubts have rules of their own. */
+static enum store_merged
+record_decide(const struct offer *o, struct store_record *r, uint64_t hash)
+{
+    struct worker *w = o->w;
+    enum store_merged ret = store_decide_handoff(w->ctx, r);
+
+    if (o->head.from != w->view->stand_in.absent) {
+        stand_in_note_write(w, r->key, hash);
+    } else if (ret == STORE_PURGED &&
+               write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_QUORUM &&
+               stand_in_saw_no_write(w, o->head.from, o->frame->origin, r->key, hash)) {
+        r->ignores = STORE_DOUBTS_ALL;
+        ret = store_decide_handoff(w->ctx, r);
+        metric_add(&w->metrics, M_OFFERS_UNCHANGED, ret == STORE_MISSING);
+    }
+    return ret;
+}
+
+/* Leaves a current record with the sender if this node is full, and the sender is about to take the
+ * key over. That has the effect of storing and evicting it: no older value stays or returns. */
+static bool
+record_leave(const struct offer *o, const struct record *r, struct store_record here, uint64_t hash)
+{
+    struct worker *w = o->w;
+    const struct view *v = w->view;
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    here.standing = STORE_SPARE;
+    if ((o->frame->flags & (PEER_STAYS | PEER_PRESENT)) != PEER_STAYS ||
+        v->node[o->sender].serving || ring_owner(v->next, r->key, hash) != o->sender ||
+        write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
+        !store_decline(w->ctx, &here)) {
+        return false;
+    }
+    removal_log(w, hash, r->version);
+    if (v->next != v->ring || view_replicas(v, r->key, hash, replica) > 2) {
+        older_values_remove(o, r);
+    }
+    metric_add(&w->metrics, M_OFFERS_LEFT, 1);
+    return true;
+}
+
+/* True if this node is full, and a replica offers a copy that has outlived the evicted key. */
+static bool
+record_is_declined(const struct offer *o, const struct record *r, struct store_record here)
+{
+    struct worker *w = o->w;
+    node_id absent = w->view->stand_in.absent;
+
+    here.standing = STORE_MOVED;
+    here.is_bulk = true;
+    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+        /* A stand-in has had every acknowledged write of the keys that it owns. */
+        here.standing = absent != 0 && absent != o->head.from ? STORE_SPARE : STORE_KEPT;
+    }
+    if (!(o->frame->flags & PEER_PRESENT) || !w->view->node[o->sender].serving ||
+        !store_decline(w->ctx, &here)) {
+        return false;
+    }
+    removal_log(w, store_hash(r->key), r->version);
+    here = store_tombstone_over(w->ctx, r->key, r->version - 1);
+    here.only_over = true;
+    replicate_relay(w, &here, VIEW_NO_NODE); /* a further replica may have an older value */
+    return true;
+}
+
+/*
+ * Merges and relays a current record. One that finds no memory counts as evicted.
+ *
+ * A sender that does not own the key repeats its offer until it finds the record here. In a full
+ * store the record must therefore rank as new, or else the sender must not wait.
+ */
+static enum peer_offer_verdict
+record_take(const struct offer *o, uint16_t number, struct store_record *r, uint64_t hash)
+{
+    struct worker *w = o->w;
+    bool is_repeated = !view_lacks(w->view, o->sender, r->key, hash, true);
+    bool may_be_lost = store_is_full(w->node->store) && r->value.ptr != NULL && !r->tombstone &&
+                       write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
+
+    metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
+    r->as_of = UINT64_MAX; /* it has been judged */
+    if (!r->tombstone && (!is_repeated || may_be_lost)) {
+        r->standing = STORE_MOVED;
+        r->is_bulk = true;
+    }
+    return replica_apply_handoff(w, o->in, o->frame, number, r) && !(is_repeated && may_be_lost)
+               ? PEER_OFFER_KEEP
+               : PEER_OFFER_DROP;
+}
+
+static enum peer_offer_verdict
+verdict_on(const struct offer *o, uint16_t number, const struct record *r)
+{
+    struct worker *w = o->w;
+    struct store_record here = record_convert_to_store(w->node->store, r, o->shift);
+    uint64_t hash = store_hash(r->key);
+
+    if (view_primary(w->view, r->key, hash) != w->view->self) {
+        return PEER_OFFER_KEEP;
+    }
+    handoff_revive(w, r->key, hash);
+    if (r->version > store_version_limit(w->ctx)) {
+        store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
+    }
+    here.as_of = r->tombstone ? 0 : o->head.page.as_of;
+    here.ignores = (uint8_t)doubts_to_ignore(o, r, hash);
+    switch (record_decide(o, &here, hash)) {
+    case STORE_MERGED:
+    case STORE_OLDER:
+        return verdict_on_held(o, r->key, hash);
+    case STORE_FUTURE:
+        return PEER_OFFER_KEEP;
+    case STORE_PURGED:
+        metric_add(&w->metrics, M_OFFERS_OUTDATED, !r->tombstone);
+        older_values_remove(o, r);
+        return PEER_OFFER_DROP;
+    case STORE_REFUSED:
+        if (here.expires != 0 && here.expires <= store_seconds(w->ctx)) {
+            removal_log(w, hash, r->version);
+            older_values_remove(o, r);
+        }
+        return PEER_OFFER_DROP;
+    case STORE_MISSING:
+        break;
+    }
+    if (record_leave(o, r, here, hash)) {
+        return PEER_OFFER_VERIFY;
+    }
+    if (record_is_declined(o, r, here)) {
+        return PEER_OFFER_DROP;
+    }
+    if (r->known) {
+        return PEER_OFFER_SEND;
+    }
+    return record_take(o, number, &here, hash);
+}
+
+static bool
+offer_is_welcome(const struct offer *o)
+{
+    const struct worker *w = o->w;
+
+    return o->sender != VIEW_NO_NODE && o->frame->ring == w->view->ring_digest &&
+           view_is_serving(w->view) && !worker_is_blocked(w) && !replicate_has_backlog(w);
+}
+
+/*
+ * Applies the sender's flushes. All other nodes compare after a new one, and so get it too. It has
+ * removed tombstones here, and a node without it would keep the deleted values.
+ */
+static void
+offer_apply_flushes(struct offer *o)
+{
+    struct worker *w = o->w;
+    uint64_t was, is, later;
+    uint32_t at;
+
+    store_flush_state(w->node->store, &was, &at, &later);
+    o->shift = replica_apply_page(w, o->in, &o->head.page,
+                                  (o->frame->flags & PEER_MISSED_FLUSH) != 0);
+    store_flush_state(w->node->store, &is, &at, &later);
+    if (was < o->head.page.flushed && is >= o->head.page.flushed) {
+        for (struct link *l = w->peers->first; l; l = l->next) {
+            l->gap |= GAP_COMPARE;
+        }
+        w->peers->due = w->now;
+    }
+}
+
+/* Writes a verdict for each record.  Returns false if the body is malformed. */
+static bool
+offer_judge(struct offer *o, struct slice body, char *verdict)
+{
+    const struct wal_buffer *j = o->w->node->wal;
+    struct record r;
+
+    offer_apply_flushes(o);
+    store_observe_version(o->w->ctx, o->head.clock);
+    for (uint16_t i = 0; i < o->frame->count; i++) {
+        if (record_codec_read(&body, &r) != PEER_OK ||
+            (r.value.ptr && r.value.len > PEER_INLINE_MAX)) {
+            return false;
+        }
+        verdict[i] =
+            (char)(j && wal_buffer_is_read_only(j) ? PEER_OFFER_KEEP : verdict_on(o, i, &r));
+    }
+    return body.len == 0;
+}
+
+bool
+handoff_server_run(struct client *d, struct replica_apply *in, const struct peer_frame *f,
+                   struct slice body)
+{
+    struct worker *w = d->worker;
+    struct offer o = { .w = w, .in = in, .frame = f };
+    struct peer_frame answer = { .type = PEER_VERDICTS, .id = f->id };
+    char *out = w->tx + w->tx_used;
+
+    if (!w->view || peer_read_offer(&body, &o.head) != PEER_OK) {
+        d->closing = d->broken = true;
+        return true;
+    }
+    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + f->count) {
+        return false;
+    }
+    o.sender = view_find(w->view, o.head.from);
+    if (!offer_is_welcome(&o)) {
+        answer.flags = PEER_REFUSED;
+    } else if (offer_judge(&o, body, out + PEER_HEADER)) {
+        answer.body_len = answer.count = f->count;
+    } else {
+        d->closing = d->broken = true;
+        return true;
+    }
+    peer_write_header(&answer, out);
+    w->tx_used += PEER_HEADER + answer.body_len;
+    return true;
+}

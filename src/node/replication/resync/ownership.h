@@ -1,0 +1,44 @@
+/*
+ * ownership.h - marks records as unverified after a ring change or missed updates.
+ *
+ * Such a record may be outdated, or the only current one. The maintenance thread walks the store
+ * once for each event (struct view: past). resync.h verifies or replaces the records, and handoff.h
+ * hands the rest to their primaries. Records of keys that this node serves stay as they are. The
+ * walk removes only what this node has copied for a next ring that was given up; a tombstone then
+ * stands for a recent value.
+ *
+ * After any change of the ring, a second walk ranks the records by their new roles (copy_role.h).
+ *
+ * Tested in t/unit/node/forward/forward.c and in the simulator (t/sim).
+ */
+#pragma once
+#include "cluster/view.h"
+#include "node/core/worker.h"
+#include "node/replication/resync/handoff.h"
+#include "types/command.h"
+
+/* Position of the walk. */
+struct ownership_cursor {
+    uint64_t held_number; /* of the walk's view; 0: none yet */
+    uint64_t cursor;
+    uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
+    uint64_t roles_cursor;
+    bool     roles_are_due;
+};
+
+/* Call before executing a command with a key; c->hash must be set. The worker's thread. */
+static inline void
+ownership_check(struct worker *w, const struct command *c)
+{
+    if (__builtin_expect(w->unverified, 0)) {
+        handoff_revive(w, c->key, c->hash);
+    }
+}
+
+/*
+ * Walks about budget buckets of the store. Returns true if there is more to do now. Sets n->swept
+ * at the end, upon which membership builds a view without a past. v is the node's newest view. The
+ * maintenance thread, with its ctx.
+ */
+bool ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
+                       struct ownership_cursor *walk, unsigned budget);

@@ -1,0 +1,172 @@
+#include "node/replication/resync/page_pull.h"
+#include "cluster/view.h"
+#include "node/flash/flash_admit.h"
+#include "node/peer/peers.h"
+#include "node/wal/wal_buffer.h"
+#include "store/store_admin.h"
+
+#define COMPRESS_LOOK USEC_PER_MSEC
+#define COMPRESS_WAIT (25 * USEC_PER_MSEC) /* for each page at most: clients may keep it busy */
+
+bool
+page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
+{
+    struct worker *w = l->peers->worker;
+    usec_t next = p->next;
+
+    /* Records arrive plain.  Too many at once would evict those that came before. */
+    if (next <= now && p->id == 0 && now < p->asked + COMPRESS_WAIT &&
+        (store_compress_is_behind(w->node->store) ||
+         (w->flash && flash_admit_is_short(w, FLASH_ADMIT_PIECE)))) {
+        next = now + COMPRESS_LOOK;
+    }
+    if (p->id == 0 && next > now && next < l->peers->due) {
+        l->peers->due = next;
+    }
+    return l->state == LINK_UP && p->id == 0 && now >= next;
+}
+
+void
+page_pull_sent(struct page_pull *p, bool is_sent, uint64_t id, usec_t now)
+{
+    if (is_sent) {
+        p->id = id;
+        p->asked = now;
+    } else {
+        p->next = now + PAGE_PULL_RETRY;
+    }
+}
+
+void
+page_pull_ask(struct link *l, struct page_pull *p, uint64_t id, uint8_t flags, uint64_t since)
+{
+    const struct worker *w = l->peers->worker;
+    const struct view *v = w->view;
+    unsigned names = p->applier.wanted_count;
+    struct peer_resync resync = {
+        .goal = v->next_ring_id,
+        .from = v->node[v->self].info.id,
+        .cursor = p->cursor,
+        .since = since,
+    };
+    struct peer_frame f = { .type = PEER_RESYNC,
+                            .id = id,
+                            .flags = flags,
+                            .ring = v->ring_digest,
+                            .count = (uint16_t)names,
+                            .body_len = PEER_RESYNC_HEAD + names * PEER_HASH };
+    char body[PEER_RESYNC_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
+
+    peer_write_resync(&resync, body);
+    for (unsigned i = 0; i < names; i++) {
+        peer_write_hash(p->applier.wanted[i], body + PEER_RESYNC_HEAD + (size_t)i * PEER_HASH);
+    }
+    p->by_name = names > 0;
+    page_pull_sent(p,
+                   (!w->node->wal || wal_buffer_has_room(w->node->wal, w->index)) &&
+                       link_send_frame(l, &f, body),
+                   id, w->now);
+}
+
+void
+page_pull_postpone(struct page_pull *p, usec_t now)
+{
+    p->id = 0;
+    p->next = now + PAGE_PULL_RETRY;
+}
+
+void
+page_pull_cancel(struct worker *w, struct page_pull *p)
+{
+    replica_apply_cancel(w, &p->applier);
+    p->id = 0;
+    p->is_page = p->is_last = false;
+    p->bytes = 0;
+}
+
+/* Counts the other primaries, which share resync_rate. */
+static unsigned
+sources_count(const struct view *v)
+{
+    unsigned count = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        count += i != v->self && v->node[i].serving;
+    }
+    return count > 0 ? count : 1;
+}
+
+usec_t
+page_pull_pause(const struct link *l, const struct page_pull *p, size_t bytes, usec_t now)
+{
+    const struct worker *w = l->peers->worker;
+    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / sources_count(w->view);
+    usec_t by_rate = p->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    usec_t by_time = now + (now - p->asked);
+
+    return by_rate > by_time ? by_rate : by_time;
+}
+
+/* Removes the first count hashes from the wanted list. */
+static void
+wanted_strike(struct replica_apply *in, uint64_t count)
+{
+    unsigned n = count < in->wanted_count ? (unsigned)count : in->wanted_count;
+
+    in->wanted_count -= n;
+    memmove(in->wanted, in->wanted + n, in->wanted_count * sizeof in->wanted[0]);
+}
+
+bool
+page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_frame *f,
+                     struct slice body)
+{
+    bool refused = false;
+
+    if (replica_apply_records(l->peers->worker, &p->applier, f, body, false, &refused) ==
+        REPLICA_APPLY_BAD) {
+        return false;
+    }
+    p->bytes += f->body_len;
+    if (f->ring == 0 && !(f->flags & PEER_LAST)) {
+        return true; /* the page goes on */
+    }
+    if (p->by_name && f->ring == 0) {
+        return false; /* it would be asked the same for ever */
+    }
+    if (p->by_name) {
+        wanted_strike(&p->applier, f->ring);
+    } else {
+        p->after = f->ring;
+        p->is_last = (f->flags & PEER_LAST) != 0;
+    }
+    p->is_page = true;
+    return true;
+}
+
+bool
+page_pull_on_part(struct link *l, struct page_pull *p, const struct peer_frame *f,
+                  struct slice body)
+{
+    bool known;
+
+    if (l->peers->worker->flash) {
+        flash_admit_note_growth(l->peers->worker, body.len);
+    }
+    p->bytes += f->body_len;
+    return replica_apply_part(l->peers->worker, &p->applier, f, body, &known) != REPLICA_APPLY_BAD;
+}
+
+bool
+page_pull_advance(struct link *l, struct page_pull *p, usec_t now)
+{
+    p->next = page_pull_pause(l, p, p->bytes, now);
+    p->is_page = false;
+    p->bytes = 0;
+    p->id = 0;
+    if (p->applier.wanted_count > 0) {
+        return false;
+    }
+    p->cursor = p->after;
+    return p->is_last;
+}

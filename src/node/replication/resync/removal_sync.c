@@ -1,0 +1,243 @@
+#include "node/replication/resync/removal_sync.h"
+#include "cluster/view.h"
+#include "node/peer/peers.h"
+#include "node/replication/invalidation.h"
+#include "node/replication/prefix_sync.h"
+#include "node/replication/replicate.h"
+#include "node/replication/resync/stand_in.h"
+#include "node/wal/record_convert.h"
+#include "proto/block.h"
+#include "store/store_replication.h"
+
+#define NOTES_MAX  (PEER_BODY_MAX / BLOCK_NOTE) /* in one frame */
+#define READS_MAX  512u                         /* calls of store_read_removals() for one frame */
+#define FLOORS_MAX 2048u                        /* in one frame */
+
+/* Fills a body with the next notes, up to about so many exact ones. Returns true after the last. */
+static bool
+body_fill(struct worker *w, struct peer_frame *f, char *body, uint64_t *cursor, unsigned key_limit)
+{
+    struct store_removals some;
+    unsigned keys = 0;
+
+    for (unsigned n = 0;
+         n < READS_MAX && keys < key_limit && f->count + STORE_REMOVALS_MAX <= NOTES_MAX; n++) {
+        if (!store_read_removals(w->node->store, cursor, &some)) {
+            return true;
+        }
+        for (unsigned i = 0; i < some.count; i++) {
+            entry_write_removal(&some.note[i], body + f->body_len);
+            f->count++;
+            f->body_len += BLOCK_NOTE;
+            keys += some.note[i].kind == REMOVAL_NOTE_KEY;
+        }
+    }
+    return false;
+}
+
+static bool
+note_read(struct slice *body, struct removal_note *ret)
+{
+    struct entry e;
+
+    if (entry_read(body, &e) != BLOCK_OK || !e.is_note || e.version > RECORD_VERSION_MAX) {
+        return false;
+    }
+    *ret = e.removal;
+    return true;
+}
+
+/* A frame, and the note of it that is being applied. */
+struct proof {
+    struct worker *w;
+    struct replica_apply *in;
+    const struct peer_frame *frame;
+    struct removal_note note;
+};
+
+/* Deletes a value that the note outdates. A replica does so only for an invalidation. */
+static void
+value_judge(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    const struct proof *p = arg;
+    struct worker *w = p->w;
+    bool is_primary = view_primary(w->view, r->key, p->note.hash) == w->view->self;
+    struct store_record tombstone = store_tombstone_over(w->ctx, r->key, r->version);
+
+    (void)class_id;
+    if (r->tombstone || !removal_note_outdates(&p->note, r->version, r->touches)) {
+        return;
+    }
+    if (is_primary) {
+        (void)replica_apply_handoff(w, p->in, p->frame, 0, &tombstone);
+    } else if (p->frame->flags & PEER_RELAYED) {
+        (void)replica_apply_record(w, p->in, &tombstone);
+    } else {
+        return;
+    }
+    metric_add(&w->metrics, M_OUTDATED_DELETIONS, 1);
+}
+
+static void
+note_apply(struct proof *p)
+{
+    if (p->note.kind == REMOVAL_NOTE_PREFIX) {
+        prefix_sync_learn(p->w, &p->note);
+        return;
+    }
+    store_learn_removal(p->w->ctx, &p->note);
+    if (p->note.kind == REMOVAL_NOTE_KEY) {
+        store_show(p->w->ctx, p->note.hash, STORE_ANY | STORE_NO_VALUES, value_judge, p);
+    }
+}
+
+/* -- at the end of a resync -------------------------------------------------------------------- */
+
+bool
+removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor)
+{
+    struct peer_frame f = { .type = PEER_REMOVALS, .id = id, .ring = store_last_version(w->ctx) };
+    char *head = w->tx + w->tx_used;
+    bool is_last = body_fill(w, &f, head + PEER_HEADER, cursor, NOTES_MAX);
+
+    peer_write_header(&f, head);
+    w->tx_used += PEER_HEADER + f.body_len;
+    return is_last;
+}
+
+void
+removal_sync_write_floors(struct worker *w, uint64_t id)
+{
+    for (unsigned part = 0; part < STORE_PARTS;) {
+        struct peer_frame f = { .type = PEER_FLOORS, .id = id, .ring = store_last_version(w->ctx) };
+        char *head = w->tx + w->tx_used;
+
+        for (; f.count < FLOORS_MAX && part < STORE_PARTS; part++) {
+            uint64_t floor = store_newest_removal(w->node->store, part);
+
+            if (floor != 0) {
+                peer_write_hash(part, head + PEER_HEADER + f.body_len);
+                peer_write_hash(floor, head + PEER_HEADER + f.body_len + PEER_HASH);
+                f.body_len += 2 * PEER_HASH;
+                f.count++;
+            }
+        }
+        peer_write_header(&f, head);
+        w->tx_used += PEER_HEADER + f.body_len;
+    }
+}
+
+static bool
+floor_read(struct slice *body, struct removal_note *ret)
+{
+    uint64_t part, floor;
+
+    if (peer_read_hash(body, &part) != PEER_OK || peer_read_hash(body, &floor) != PEER_OK ||
+        part >= STORE_PARTS) {
+        return false;
+    }
+    *ret = store_floor_note((unsigned)part, floor);
+    return true;
+}
+
+bool
+removal_sync_learn(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
+                   struct slice body)
+{
+    struct proof p = { .w = w, .in = in, .frame = f };
+
+    for (uint16_t i = 0; i < f->count; i++) {
+        if (!(f->type == PEER_FLOORS ? floor_read(&body, &p.note) : note_read(&body, &p.note))) {
+            return false;
+        }
+        note_apply(&p);
+    }
+    store_observe_version(w->ctx, f->ring);
+    return body.len == 0;
+}
+
+void
+removal_sync_assume_floors(struct worker *w)
+{
+    /* Not the version of a past time: that is too low if the clock was set since. */
+    uint64_t now = store_version_at(w->node->store, w->now);
+    uint64_t minute = store_version_at(w->node->store, w->now + 60 * USEC_PER_SEC) - now;
+
+    for (unsigned part = 0; now > minute && part < STORE_PARTS; part++) {
+        struct removal_note floor = store_floor_note(part, now - minute);
+
+        store_learn_removal(w->ctx, &floor);
+    }
+}
+
+/* -- requests ---------------------------------------------------------------------------------- */
+
+bool
+removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_last)
+{
+    struct worker *w = l->peers->worker;
+    struct peer_frame f = { .type = PEER_REMOVALS,
+                            .id = id,
+                            .ring = w->view->ring_digest,
+                            .origin = (uint32_t)w->view->node[w->view->self].info.id };
+    char body[NOTES_MAX * BLOCK_NOTE];
+
+    *ret_is_last = body_fill(w, &f, body, cursor, INVALIDATION_KEYS_MAX);
+    return link_send_frame(l, &f, body);
+}
+
+/* Returns false if the body is malformed. */
+static bool
+notes_apply(struct proof *p, struct slice body)
+{
+    for (uint16_t i = 0; i < p->frame->count; i++) {
+        if (!note_read(&body, &p->note)) {
+            return false;
+        }
+        note_apply(p);
+    }
+    return body.len == 0;
+}
+
+/* An empty page acknowledges the notes of a repair. */
+static void
+page_write_empty(struct worker *w, uint64_t id)
+{
+    struct peer_page page = record_convert_page(w->node->store, w->now, 0);
+    struct peer_frame f = {
+        .type = PEER_RECORDS, .flags = PEER_LAST, .id = id, .body_len = PEER_PAGE_HEAD
+    };
+
+    peer_write_header(&f, w->tx + w->tx_used);
+    peer_write_page(&page, w->tx + w->tx_used + PEER_HEADER);
+    w->tx_used += PEER_HEADER + PEER_PAGE_HEAD;
+}
+
+void
+removal_sync_serve(struct client *d, struct replica_apply *in, const struct peer_frame *f,
+                   struct slice body)
+{
+    struct worker *w = d->worker;
+    const struct view *v = w->view;
+    struct proof p = { .w = w, .in = in, .frame = f };
+    bool is_repair = (f->flags & PEER_RELAYED) == 0;
+
+    if (!v || v->self == VIEW_NO_NODE || body.len != (size_t)f->count * BLOCK_NOTE) {
+        d->closing = d->broken = true;
+    } else if (!is_repair && f->ring != v->node[v->self].info.id) {
+        (void)invalidation_send(peers_at(w->peers, view_find(v, f->ring)), f, body.ptr);
+    } else if (is_repair &&
+               (f->ring != v->ring_digest || worker_is_blocked(w) || replicate_has_backlog(w))) {
+        peer_write_header(&(struct peer_frame){ .type = PEER_LATER, .id = f->id },
+                          w->tx + w->tx_used);
+        w->tx_used += PEER_HEADER;
+    } else if (!notes_apply(&p, body)) {
+        d->closing = d->broken = true;
+    } else if (is_repair) {
+        stand_in_note_removals(w, f->origin);
+        page_write_empty(w, f->id);
+    } else if (w->peers && (f->flags & PEER_PREFIXES) == 0) {
+        w->peers->invalidated_at = w->now;
+        w->peers->due = w->now;
+    }
+}

@@ -1,0 +1,246 @@
+#include "node/replication/resync/repair.h"
+#include "cluster/view_quorum.h"
+#include "node/peer/peers.h"
+#include "node/replication/invalidation.h"
+#include "node/replication/missed_writes.h"
+#include "node/replication/quorum.h"
+#include "node/replication/resync/handoff.h"
+#include "proto/record_codec.h"
+#include "store/store_replication.h"
+
+#define SAME_MOMENT USEC_PER_SEC /* nodes that went down this close have seen the same writes */
+
+/* A value of the listed node. */
+struct listed {
+    struct link *primary;
+    struct slice key;
+    uint64_t     version;
+    bool         is_held; /* this node has a record of the key */
+};
+
+/* Returns the highest version that may be outdated on a node that is behind, or 0. */
+static uint64_t
+lag_until(const struct worker *w)
+{
+    const struct view *v = w->view;
+
+    return v->lag != VIEW_LAG_NONE && v->sure_until > 0
+               ? store_version_at(w->node->store, v->sure_until + VIEW_SURE_MARGIN)
+               : 0;
+}
+
+/* Returns the version from which such a node may have missed writes. One that was out may have been
+ * replaced long before this node left. */
+static uint64_t
+lag_from(const struct worker *w)
+{
+    const struct view *v = w->view;
+    uint64_t left = missed_writes_as_of(w);
+
+    if (!v->lags_since_split || v->split_at == 0 || v->split_at == INT64_MAX) {
+        return left;
+    }
+    uint64_t split = store_version_at(w->node->store, v->split_at - MISSED_WRITES_NOTICE);
+    return split < left ? split : left;
+}
+
+static bool
+node_takes_offers(const struct view *v, uint16_t at)
+{
+    return (v->node[at].info.features & CLUSTER_OFFERS) != 0;
+}
+
+uint64_t
+repair_until(const struct link *l)
+{
+    const struct worker *w = l->peers->worker;
+    uint16_t at = view_find(w->view, l->node);
+    uint64_t missed = missed_writes_until(w, at), lag = lag_until(w);
+
+    return !node_takes_offers(w->view, at) ? 0 : missed > lag ? missed : lag;
+}
+
+bool
+repair_needs_records(const struct worker *w)
+{
+    return lag_until(w) != 0 && store_unverified(w->node->store) > 0;
+}
+
+bool
+repair_needs_record(const struct worker *w, const struct store_record *r, uint64_t hash)
+{
+    /* A touch keeps the version. */
+    return (r->version >= lag_from(w) || r->touches > 0) &&
+           (w->view->lag != VIEW_LAG_NOTED || missed_writes_has_key(w, hash));
+}
+
+bool
+repair_is_of_owned_keys(const struct link *l)
+{
+    const struct worker *w = l->peers->worker;
+
+    return missed_writes_until(w, view_find(w->view, l->node)) == 0 &&
+           !view_quorum_has_any(w->view->former);
+}
+
+bool
+repair_spares(const struct worker *w, struct slice key, uint64_t hash, uint64_t until)
+{
+    return write_level_of_key(w->node->settings, key) == WRITE_LEVEL_QUORUM &&
+           quorum_was_complete(w, key, hash, until, VIEW_SURE_MARGIN + SAME_MOMENT);
+}
+
+static void
+tombstone_offer(const struct listed *theirs)
+{
+    struct store_record r =
+        store_tombstone_over(theirs->primary->peers->worker->ctx, theirs->key, theirs->version);
+
+    handoff_offer(theirs->primary, &r, true);
+}
+
+static void
+newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct listed *theirs = arg;
+    const struct settings *settings = theirs->primary->peers->worker->node->settings;
+
+    (void)class_id;
+    if (!slice_eq(r->key, theirs->key)) {
+        return;
+    }
+    theirs->is_held = true;
+    /* A page of large values would overflow the link. The handoff replaces their tombstones. A
+     * quorum key must not miss meanwhile, so its primary has to ask for the value. */
+    bool is_large = r->pinned || r->place != 0;
+
+    if (is_large && r->version > theirs->version + 1 &&
+        write_level_of_key(settings, r->key) != WRITE_LEVEL_QUORUM) {
+        tombstone_offer(theirs);
+    } else if (r->version > theirs->version) {
+        handoff_offer(theirs->primary, r, !is_large);
+    }
+}
+
+/* True if a node that is behind may have brought the value, and this node may have seen a later. */
+static bool
+value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
+{
+    if (r->version > lag_until(w)) {
+        return false;
+    }
+    if (w->view->lag == VIEW_LAG_NOTED) {
+        return missed_writes_has_key(w, hash);
+    }
+    /* This node lacks all other nodes' keys, so any false match would delete one. */
+    return view_holds(w->view, r->key, hash) ||
+           view_quorum_has(w->view->former, view_quorum_group(w->view, r->key, hash));
+}
+
+/* Sets which of this node's doubts apply to the value. */
+static void
+doubts_select(const struct worker *w, const struct record *r, uint64_t hash,
+              struct store_record *probe)
+{
+    struct missed_writes_range missed;
+
+    probe->as_of = UINT64_MAX;
+    probe->ignores = STORE_DOUBTS_LEARNED;
+    if (write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
+        /* If this node has had the value, and lacks the key, then the key itself was removed. */
+        if (value_may_lag(w, r, hash) && quorum_had_write(w, r->key, hash, r->version)) {
+            probe->as_of = lag_from(w);
+            probe->ignores = 0;
+        }
+    } else if (value_may_lag(w, r, hash)) {
+        probe->as_of = lag_from(w);
+    } else if (missed_writes_find(w, r->key, hash, &missed) && r->version < missed.until) {
+        probe->as_of = missed.from;
+    }
+}
+
+bool
+repair_declines(const struct worker *w, const struct record *r)
+{
+    struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
+    uint64_t hash = store_hash(r->key);
+
+    if (r->tombstone || !value_may_lag(w, r, hash)) {
+        return false;
+    }
+    doubts_select(w, r, hash, &probe);
+    return store_decide_handoff(w->ctx, &probe) == STORE_PURGED;
+}
+
+bool
+repair_refute(struct worker *w, const struct store_record *r)
+{
+    uint64_t hash = store_hash(r->key);
+
+    if (r->tombstone || !w->view || !store_knows_newer(w->node->store, hash, r)) {
+        return false;
+    }
+    uint16_t primary = view_primary(w->view, r->key, hash);
+    struct listed theirs = { .primary = peers_at(w->peers, primary), .key = r->key,
+                             .version = r->version };
+
+    if (primary == VIEW_NO_NODE || !node_takes_offers(w->view, primary)) {
+        return false;
+    }
+    /* The stored tombstone repeats a lost offer. A full store may evict it before the next walk. */
+    store_offer_tombstone(w->ctx, r->key, hash, r->version);
+    if (theirs.primary) {
+        tombstone_offer(&theirs);
+    }
+    metric_add(&w->metrics, M_OUTDATED_DELETIONS, 1);
+    return true;
+}
+
+void
+repair_flush(struct worker *w)
+{
+    for (struct link *to = w->peers ? w->peers->first : NULL; to; to = to->next) {
+        handoff_flush(to);
+    }
+}
+
+static void
+repair_record(const struct link *l, const struct record *r)
+{
+    struct worker *w = l->peers->worker;
+    uint64_t hash = store_hash(r->key);
+    uint16_t primary = view_primary(w->view, r->key, hash);
+    struct listed theirs = { .primary = peers_at(l->peers, primary), .key = r->key,
+                             .version = r->version };
+    struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
+
+    if (r->tombstone || !theirs.primary || !node_takes_offers(w->view, primary)) {
+        return;
+    }
+    store_show(w->ctx, hash, STORE_ANY, newer_offer, &theirs);
+    if (theirs.is_held) {
+        return;
+    }
+    doubts_select(w, r, hash, &probe);
+    if (store_decide_handoff(w->ctx, &probe) == STORE_PURGED) {
+        metric_add(&w->metrics, M_REPAIR_DELETIONS, 1);
+        tombstone_offer(&theirs);
+    }
+}
+
+bool
+repair_on_records(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    struct peer_page page;
+    struct record r;
+    uint16_t count = 0;
+
+    if (peer_read_page(&body, &page) != PEER_OK) {
+        return false;
+    }
+    for (; count < f->count && record_codec_read(&body, &r) == PEER_OK; count++) {
+        repair_record(l, &r);
+    }
+    repair_flush(l->peers->worker);
+    return count == f->count && body.len == 0;
+}

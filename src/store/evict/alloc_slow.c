@@ -1,0 +1,251 @@
+/*
+ * alloc_slow.c - makes room for a write when its class has no free chunk and the pool has no page.
+ *
+ * In this order, the writer
+ *
+ *   1. takes a page from a class that has a page's worth of free chunks,
+ *   2. frees dead items, in any class (reclaim.c),
+ *   3. takes a page from a class with items worth less than those it would have to evict,
+ *   4. evicts an item of its own class (evict.c),
+ *   5. takes a page from any class.
+ *
+ * So memory follows a change of sizes as fast as the writes come.  While that lasts, the
+ * maintenance thread empties pages ahead of the writers (slab_automove.c).
+ */
+#include "store/evict/evict_rank.h"
+#include "store/evict/slab_mover.h"
+
+#define PRICE_RATIO   0.8f /* as memcached's slab_automove_ratio */
+#define ESTIMATE_RATIO 0.5f /* a further margin, for the noise in expected hits */
+#define RECLAIM_STEPS 16   /* that free nothing, for one write */
+#define DONOR_SURVEYS 3    /* of other classes, for one decision */
+#define SHORT_EPOCHS  16u  /* after which a class that has needed no room is idle */
+#define PAGE_TRIES    3
+#define FORCED_TRIES  8
+
+static float
+page_price(const struct slab_class *k)
+{
+    return atomic_load_explicit(&k->survey.page_price, memory_order_relaxed);
+}
+
+struct slab_class *
+alloc_cheapest_class(struct store *s, uint64_t excluded)
+{
+    uint64_t classes = atomic_load_explicit(&s->slab.with_pages, memory_order_relaxed) & ~excluded;
+    struct slab_class *best = NULL;
+
+    for (; classes != 0; classes &= classes - 1) {
+        struct slab_class *k = &s->slab.classes[__builtin_ctzll(classes)];
+        if (best == NULL || page_price(k) < page_price(best)) {
+            best = k;
+        }
+    }
+    return best;
+}
+
+void
+alloc_survey_next(struct store_ctx *c)
+{
+    struct store *s = c->store;
+    uint64_t classes = atomic_load_explicit(&s->slab.with_pages, memory_order_relaxed);
+
+    for (unsigned i = 0; i < s->slab.table.count; i++) {
+        c->surveyed = c->surveyed % s->slab.table.count + 1;
+        struct slab_class *k = &s->slab.classes[c->surveyed];
+        if ((classes & slab_class_bit(k)) && evict_survey_is_old(s, k)) {
+            evict_survey(c, k);
+            return;
+        }
+    }
+}
+
+static bool
+class_is_idle(const struct store *s, const struct slab_class *k)
+{
+    return atomic_load_explicit(&k->short_until, memory_order_relaxed) - store_written_epochs(s) >
+           SHORT_EPOCHS;
+}
+
+/* Returns true if a page of `from` costs clearly less than the chunks that `to` would evict. */
+static bool
+move_pays(const struct store *s, const struct slab_class *from, const struct slab_class *to)
+{
+    float ratio = TUNED(s, move_ratio) > 0 ? (float)TUNED(s, move_ratio) : PRICE_RATIO;
+
+    /* The margin keeps pages from going back and forth.  An idle class takes none back. */
+    if (TUNED(s, moves_eager) || class_is_idle(s, from)) {
+        ratio = 1;
+    }
+    if (evict_rank_is_estimate(page_price(from)) && !TUNED(s, moves_eager)) {
+        ratio *= ESTIMATE_RATIO;
+    }
+    return page_price(from) <
+           ratio * atomic_load_explicit(&to->survey.chunk_price, memory_order_relaxed);
+}
+
+/* Returns true once the class has wanted a page for tuning.move_window seconds in a row. */
+static bool
+window_has_passed(const struct store_ctx *c, struct slab_class *k, bool wants)
+{
+    unsigned window = TUNED(c->store, move_window);
+
+    if (window == 0 || c->recovers) {
+        return wants;
+    }
+    spin_lock(&k->lock);
+    k->wants_since = !wants ? 0 : k->wants_since != 0 ? k->wants_since : c->sec;
+    bool passed = wants && c->sec >= k->wants_since + window;
+    spin_unlock(&k->lock);
+    return passed;
+}
+
+struct slab_class *
+alloc_donor_class(struct store_ctx *c, struct slab_class *to)
+{
+    struct store *s = c->store;
+    struct slab_class *from = NULL;
+    bool pays = false;
+
+    if (evict_survey_is_old(s, to)) {
+        evict_survey(c, to);
+    }
+    for (int i = 0; i <= DONOR_SURVEYS && !pays; i++) {
+        from = alloc_cheapest_class(s, slab_class_bit(to));
+        if (from != NULL && evict_survey_is_old(s, from)) {
+            evict_survey(c, from);
+        } else if (from != NULL && move_pays(s, from, to)) {
+            pays = !evict_price_last_page(c, from) || move_pays(s, from, to);
+        } else {
+            break;
+        }
+    }
+    return window_has_passed(c, to, pays) ? from : NULL;
+}
+
+bool
+alloc_spare_page(struct store_ctx *c, struct slab_class *to)
+{
+    struct slab *s = &c->store->slab;
+    uint64_t classes = atomic_load_explicit(&s->with_spare, memory_order_relaxed);
+
+    for (classes &= ~slab_class_bit(to); classes != 0; classes &= classes - 1) {
+        struct slab_class *from = &s->classes[__builtin_ctzll(classes)];
+
+        if (atomic_load_explicit(&from->stuck, memory_order_relaxed) == store_moment(c)) {
+            continue;
+        }
+        for (int i = 0; i < PAGE_TRIES; i++) {
+            if (slab_mover_now(c, from, to, MOVE_SPARE)) {
+                return true;
+            }
+        }
+        if (atomic_load_explicit(&s->with_spare, memory_order_relaxed) & slab_class_bit(from)) {
+            atomic_store_explicit(&from->stuck, store_moment(c), memory_order_relaxed);
+        }
+    }
+    return false;
+}
+
+static bool
+take_cheaper_page(struct store_ctx *c, struct slab_class *to)
+{
+    struct store *s = c->store;
+
+    atomic_store_explicit(&to->short_until, store_written_epochs(s) + SHORT_EPOCHS,
+                          memory_order_relaxed);
+    alloc_survey_next(c);
+    for (int i = 0; i < PAGE_TRIES; i++) {
+        struct slab_class *from = alloc_donor_class(c, to);
+
+        if (from == NULL) {
+            break;
+        }
+        if (slab_mover_now(c, from, to, MOVE_CHEAPEST)) {
+            atomic_store_explicit(&s->growing_class, to->id, memory_order_relaxed);
+            return true;
+        }
+    }
+    atomic_store_explicit(&to->survey.compared, true, memory_order_relaxed);
+    return false;
+}
+
+static bool
+take_any_page(struct store_ctx *c, struct slab_class *to)
+{
+    uint64_t excluded = slab_class_bit(to);
+    int surveys = 0;
+
+    for (int i = 0; i < FORCED_TRIES + surveys && c->store->config.evict; i++) {
+        struct slab_class *from = alloc_cheapest_class(c->store, excluded);
+
+        if (from == NULL) {
+            excluded = slab_class_bit(to);
+        } else if (evict_survey_is_old(c->store, from) && surveys < SLAB_CLASS_MAX) {
+            surveys++;
+            evict_survey(c, from);
+            (void)evict_price_last_page(c, from);
+        } else if (slab_mover_now(c, from, to, MOVE_CHEAPEST)) {
+            return true;
+        } else {
+            excluded |= slab_class_bit(from);
+        }
+    }
+    return false;
+}
+
+static bool
+free_dead_items(struct store_ctx *c)
+{
+    for (int i = 0; i < RECLAIM_STEPS && reclaim_is_due(c); i++) {
+        if (reclaim_step(c, REMOVE_DEAD_WRITER) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static inline __attribute__((always_inline)) bool
+make_room_by_eviction(struct store_ctx *c, struct slab_class *k)
+{
+    struct store *s = c->store;
+    bool moves = TUNED(s, moves);
+
+    for (int surveys = 0; surveys < 2 && s->config.evict; surveys++) {
+        if (surveys > 0 || evict_survey_is_old(s, k)) {
+            evict_survey(c, k);
+        }
+        bool compared = atomic_load_explicit(&k->survey.compared, memory_order_relaxed);
+        if ((moves && !compared && take_cheaper_page(c, k)) || evict_next(c, k)) {
+            return true;
+        }
+    }
+    return evict_one(c, k) || alloc_spare_page(c, k) || take_any_page(c, k);
+}
+
+bool
+alloc_by_removal(struct store_ctx *c, struct slab_class *k)
+{
+    return free_dead_items(c) || make_room_by_eviction(c, k);
+}
+
+bool
+alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
+{
+    _Atomic bool *overflowed = &c->store->compressor.overflowed;
+
+    if ((TUNED(c->store, moves) || c->store->flash != NULL) && alloc_spare_page(c, k)) {
+        return true;
+    }
+    if (may_reclaim && free_dead_items(c)) {
+        return true;
+    }
+    if (atomic_load_explicit(&c->store->kept.can_yield, memory_order_relaxed)) {
+        kept_values_yield(c);
+        return true;
+    }
+    if (!atomic_load_explicit(overflowed, memory_order_relaxed)) {
+        atomic_store_explicit(overflowed, true, memory_order_relaxed);
+    }
+    return make_room_by_eviction(c, k);
+}

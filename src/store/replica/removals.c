@@ -1,0 +1,458 @@
+#include "store/replica/removals.h"
+#include "base/spin.h"
+#include "store/store_raise.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Notes depend on these, and on how a hash selects its bucket, word and bits. */
+#define FILTER_WORDS 64u
+#define KEY_BITS     5u  /* in one word */
+#define SCALE_MIN    24u /* 256 buckets */
+#define SCALE_MAX    95u /* the index of a word has 32 bits */
+
+#define EXACT          32u
+#define FILTER_FULL    1100u        /* set bits: 256 keys, and 0.5 % of other keys match */
+#define BUCKET_MEMORY  (128u << 10) /* bytes of the store for one bucket */
+#define FLOORS_AT_ONCE 256u
+#define WORD_OLD       (UINT64_C(120000) << 20) /* two minutes of versions */
+
+/* The first two take new keys in turn, and are then merged. OLDEST takes over from MERGED, so that
+ * a steady load does not keep old keys from expiring. It also takes other tables' merged words. */
+enum { FILTER_MERGED = 2, FILTER_OLDEST, FILTERS };
+
+struct filter {
+    uint64_t from, until; /* lowest and highest version; until is 0 if it is empty */
+    uint32_t bits;        /* that are set */
+};
+
+struct removals_bucket {
+    struct spin lock;
+    uint32_t count;
+    uint32_t learned;   /* bit i: is_learned of entry i */
+    uint8_t current[2]; /* by is_learned: the filter that takes new keys */
+    uint64_t hash[EXACT], version[EXACT];
+    uint16_t touches[EXACT];
+    struct filter filter[2][FILTERS];
+};
+
+static_assert(EXACT + 2 * FILTERS * FILTER_WORDS <= STORE_REMOVALS_MAX &&
+                  FLOORS_AT_ONCE <= STORE_REMOVALS_MAX,
+              "a bucket is read at once");
+
+static uint64_t
+higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t
+load(const _Atomic uint64_t *v)
+{
+    return atomic_load_explicit(v, memory_order_relaxed);
+}
+
+/* Four sizes for each power of two. */
+static uint32_t
+scale_buckets(unsigned scale)
+{
+    return (4u + scale % 4) << scale / 4;
+}
+
+bool
+removals_init(struct removals *r, uint64_t memory_bytes)
+{
+    r->scale = SCALE_MIN;
+    while (r->scale < SCALE_MAX && scale_buckets(r->scale) < memory_bytes / BUCKET_MEMORY) {
+        r->scale++;
+    }
+    r->count = scale_buckets(r->scale);
+    r->buckets = calloc(r->count, sizeof *r->buckets);
+    r->words = calloc(r->count, sizeof *r->words * 2 * FILTERS * FILTER_WORDS);
+    return r->buckets != NULL && r->words != NULL;
+}
+
+void
+removals_fini(struct removals *r)
+{
+    free(r->buckets);
+    free(r->words);
+    r->buckets = NULL;
+    r->words = NULL;
+}
+
+/* The low half of the hash: a node of a large cluster has few values in the top bits. */
+static struct removals_bucket *
+bucket_of(const struct removals *r, uint64_t hash)
+{
+    return &r->buckets[(hash & UINT32_MAX) * r->count >> 32];
+}
+
+/* True if the version is below the horizon.  The floor then stands for it. */
+static bool
+version_forget(struct removals *r, uint64_t version)
+{
+    uint64_t horizon = load(&r->horizon);
+
+    if (version < horizon && version > load(&r->forgotten)) {
+        store_raise(&r->forgotten, horizon);
+    }
+    return version < horizon;
+}
+
+/* -- filters; the bucket is locked ------------------------------------------------------------- */
+
+/* Returns the word that a filter with only that key would have. */
+static struct removal_note
+word_of_key(uint64_t hash)
+{
+    uint64_t mixed = hash * UINT64_C(0x9e3779b97f4a7c15);
+    struct removal_note word = { .kind = REMOVAL_NOTE_WORD, .index = (uint32_t)(mixed >> 58) };
+
+    for (unsigned i = 1; i <= KEY_BITS; i++) {
+        word.hash |= UINT64_C(1) << (mixed >> (58 - 6 * i) & 63);
+    }
+    return word;
+}
+
+static uint64_t *
+filter_words(const struct removals *r, const struct removals_bucket *b, bool is_learned,
+             unsigned which)
+{
+    size_t row = (size_t)is_learned * FILTERS + which;
+
+    return r->words + (row * r->count + (size_t)(b - r->buckets)) * FILTER_WORDS;
+}
+
+/* Returns the highest version of the filters that have all bits of the word, or 0. */
+static uint64_t
+filters_match(const struct removals *r, const struct removals_bucket *b, bool is_learned,
+              const struct removal_note *word)
+{
+    uint64_t until = 0;
+
+    for (unsigned i = 0; i < FILTERS; i++) {
+        if (b->filter[is_learned][i].until > until &&
+            (word->hash & ~filter_words(r, b, is_learned, i)[word->index % FILTER_WORDS]) == 0) {
+            until = b->filter[is_learned][i].until;
+        }
+    }
+    return until;
+}
+
+static void
+filter_clear(struct removals *r, struct removals_bucket *b, bool is_learned, unsigned which)
+{
+    memset(filter_words(r, b, is_learned, which), 0, FILTER_WORDS * sizeof *r->words);
+    b->filter[is_learned][which] = (struct filter){ 0 };
+}
+
+static void
+filters_expire(struct removals *r, struct removals_bucket *b, bool is_learned)
+{
+    for (unsigned i = 0; i < FILTERS; i++) {
+        uint64_t until = b->filter[is_learned][i].until;
+
+        if (until != 0 && version_forget(r, until)) {
+            filter_clear(r, b, is_learned, i);
+        }
+    }
+}
+
+/* Moves the keys of a filter that is not empty. */
+static void
+filter_merge(struct removals *r, struct removals_bucket *b, bool is_learned, unsigned from,
+             unsigned into)
+{
+    struct filter *f = b->filter[is_learned];
+    uint64_t *words = filter_words(r, b, is_learned, into);
+
+    for (unsigned i = 0; i < FILTER_WORDS; i++) {
+        words[i] |= filter_words(r, b, is_learned, from)[i];
+    }
+    f[into].from = f[into].until == 0 || f[from].from < f[into].from ? f[from].from : f[into].from;
+    f[into].until = higher(f[into].until, f[from].until);
+    filter_clear(r, b, is_learned, from);
+}
+
+static bool
+filter_is_old(const struct removals *r, const struct filter *f)
+{
+    return f->until != 0 && f->from < load(&r->horizon);
+}
+
+/* Returns the filter for new keys.  A full one is replaced.  So is one with versions below the
+ * horizon, if that merges none: it can then expire. */
+static unsigned
+filters_rotate(struct removals *r, struct removals_bucket *b, bool is_learned)
+{
+    struct filter *f = b->filter[is_learned];
+    unsigned current = b->current[is_learned], next = current ^ 1;
+
+    if (f[current].bits < FILTER_FULL && !(filter_is_old(r, &f[current]) && f[next].until == 0)) {
+        return current;
+    }
+    if (filter_is_old(r, &f[FILTER_MERGED]) && f[FILTER_OLDEST].until == 0) {
+        filter_merge(r, b, is_learned, FILTER_MERGED, FILTER_OLDEST);
+    }
+    if (f[next].until != 0) {
+        filter_merge(r, b, is_learned, next, FILTER_MERGED);
+    }
+    b->current[is_learned] = (uint8_t)next;
+    return next;
+}
+
+static void
+filters_add(struct removals *r, struct removals_bucket *b, const struct removal_note *word)
+{
+    bool is_learned = word->is_learned;
+
+    filters_expire(r, b, is_learned);
+    if (version_forget(r, word->version) ||
+        filters_match(r, b, is_learned, word) >= word->version) {
+        return;
+    }
+    unsigned which =
+        word->kind == REMOVAL_NOTE_OLD_WORD ? FILTER_OLDEST : filters_rotate(r, b, is_learned);
+    struct filter *f = &b->filter[is_learned][which];
+    uint64_t *bits = &filter_words(r, b, is_learned, which)[word->index % FILTER_WORDS];
+
+    f->from = f->until == 0 || word->version < f->from ? word->version : f->from;
+    f->until = higher(f->until, word->version);
+    f->bits += (uint32_t)__builtin_popcountll(word->hash & ~*bits);
+    *bits |= word->hash;
+}
+
+/* -- exact entries; the bucket is locked ------------------------------------------------------- */
+
+static struct removal_note
+entry_get(const struct removals_bucket *b, unsigned i)
+{
+    return (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
+                                  .is_learned = (b->learned >> i & 1) != 0,
+                                  .touches = b->touches[i],
+                                  .hash = b->hash[i],
+                                  .version = b->version[i] };
+}
+
+static void
+entry_set(struct removals_bucket *b, unsigned i, const struct removal_note *key)
+{
+    b->learned = (b->learned & ~(1u << i)) | (uint32_t)key->is_learned << i;
+    b->touches[i] = key->touches;
+    b->hash[i] = key->hash;
+    b->version[i] = key->version;
+}
+
+/* Returns b->count if the key has no entry. */
+static unsigned
+entry_find(const struct removals_bucket *b, uint64_t hash)
+{
+    unsigned i = 0;
+
+    while (i < b->count && b->hash[i] != hash) {
+        i++;
+    }
+    return i;
+}
+
+static unsigned
+entry_lowest(const struct removals_bucket *b)
+{
+    unsigned lowest = 0;
+
+    for (unsigned i = 1; i < EXACT; i++) {
+        lowest = b->version[i] < b->version[lowest] ? i : lowest;
+    }
+    return lowest;
+}
+
+static void
+entries_add(struct removals *r, struct removals_bucket *b, const struct removal_note *key,
+            uint64_t now)
+{
+    unsigned i = entry_find(b, key->hash);
+    struct removal_note out = *key, word;
+
+    if (i < b->count) {
+        struct removal_note held = entry_get(b, i);
+
+        /* Of two equal notes, this node's own counts: a repair ignores learned doubts. */
+        if (key->is_learned ? removal_note_outdates(key, held.version, held.touches)
+                            : !removal_note_outdates(&held, key->version, key->touches)) {
+            entry_set(b, i, key);
+        }
+        return;
+    }
+    if (b->count < EXACT) {
+        entry_set(b, b->count++, key);
+        return;
+    }
+    i = entry_lowest(b);
+    if (b->version[i] < key->version) {
+        out = entry_get(b, i);
+        entry_set(b, i, key);
+    }
+    word = word_of_key(out.hash);
+    word.is_learned = out.is_learned;
+    word.version = out.touches > 0 ? higher(out.version, now) : out.version;
+    filters_add(r, b, &word);
+}
+
+/* -- notes ------------------------------------------------------------------------------------- */
+
+static void
+key_add(struct removals *r, const struct removal_note *key, uint64_t now)
+{
+    struct removals_bucket *b = bucket_of(r, key->hash);
+
+    if (key->touches == 0 && version_forget(r, key->version)) {
+        return;
+    }
+    store_raise(&r->newest[removals_part(key->hash)], key->version);
+    spin_lock(&b->lock);
+    entries_add(r, b, key, now);
+    spin_unlock(&b->lock);
+}
+
+/* Adds the word to each bucket that shares hashes with its bucket in a table of its scale. */
+static void
+word_add(struct removals *r, const struct removal_note *word, uint64_t now)
+{
+    struct removal_note here = *word;
+    uint64_t bucket = word->index / FILTER_WORDS, count;
+
+    if (word->scale < SCALE_MIN || word->scale > SCALE_MAX ||
+        bucket >= scale_buckets(word->scale)) {
+        return;
+    }
+    count = scale_buckets(word->scale);
+    struct removals_bucket *b = bucket_of(r, ((bucket << 32) + count - 1) / count);
+    const struct removals_bucket *last = bucket_of(r, (((bucket + 1) << 32) - 1) / count);
+
+    store_raise(&r->newest_word, word->version);
+    for (; b <= last; b++) {
+        spin_lock(&b->lock);
+        /* Beside recent words, the old ones of several tables would overload a filter. */
+        bool is_old =
+            word->version + WORD_OLD < now && b->filter[word->is_learned][FILTER_OLDEST].until != 0;
+        here.kind = is_old ? REMOVAL_NOTE_OLD_WORD : word->kind;
+        filters_add(r, b, &here);
+        spin_unlock(&b->lock);
+    }
+}
+
+void
+removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
+{
+    if (note->version == 0 || (r->count == 0 && note->kind != REMOVAL_NOTE_FLOOR)) {
+        return;
+    }
+    switch (note->kind) {
+    case REMOVAL_NOTE_FLOOR:
+        store_raise(&r->floor[removals_part(note->hash)], note->version);
+        break;
+    case REMOVAL_NOTE_KEY:
+        key_add(r, note, now);
+        break;
+    case REMOVAL_NOTE_WORD:
+    case REMOVAL_NOTE_OLD_WORD:
+        word_add(r, note, now);
+        break;
+    case REMOVAL_NOTE_PREFIX: /* prefix_rules.h has those */
+    case REMOVAL_NOTE_KINDS:
+        break;
+    }
+}
+
+static uint64_t
+floor_of(const struct removals *r, unsigned part)
+{
+    return higher(load(&r->floor[part]), load(&r->forgotten));
+}
+
+struct removals_match
+removals_find(struct removals *r, uint64_t hash)
+{
+    struct removal_note word = word_of_key(hash);
+    struct removals_match m = { .floor = floor_of(r, removals_part(hash)) };
+
+    if (r->count == 0) {
+        return m;
+    }
+    struct removals_bucket *b = bucket_of(r, hash);
+    spin_lock(&b->lock);
+    unsigned i = entry_find(b, hash);
+    if (i < b->count) {
+        m.exact = entry_get(b, i);
+    }
+    m.exact_above = b->count == EXACT ? b->version[entry_lowest(b)] : 0;
+    m.own = filters_match(r, b, false, &word);
+    m.learned = filters_match(r, b, true, &word);
+    spin_unlock(&b->lock);
+    return m;
+}
+
+uint64_t
+removals_newest(const struct removals *r, unsigned part)
+{
+    return higher(higher(load(&r->newest[part]), load(&r->newest_word)), floor_of(r, part));
+}
+
+static void
+filters_read(struct removals *r, struct removals_bucket *b, bool is_learned,
+             struct store_removals *ret)
+{
+    filters_expire(r, b, is_learned);
+    for (unsigned age = FILTERS; age-- > 0;) { /* the oldest first, as they were filled */
+        unsigned which = age >= FILTER_MERGED ? age : b->current[is_learned] ^ age;
+        const uint64_t *words = filter_words(r, b, is_learned, which);
+        struct removal_note word = {
+            .kind = which >= FILTER_MERGED ? REMOVAL_NOTE_OLD_WORD : REMOVAL_NOTE_WORD,
+            .is_learned = is_learned,
+            .scale = r->scale,
+            .version = b->filter[is_learned][which].until,
+        };
+
+        for (unsigned i = 0; word.version != 0 && i < FILTER_WORDS; i++) {
+            word.index = (uint32_t)(b - r->buckets) * FILTER_WORDS + i;
+            word.hash = words[i];
+            if (word.hash != 0) {
+                ret->note[ret->count++] = word;
+            }
+        }
+    }
+}
+
+static void
+bucket_read(struct removals *r, struct removals_bucket *b, struct store_removals *ret)
+{
+    spin_lock(&b->lock);
+    filters_read(r, b, false, ret);
+    filters_read(r, b, true, ret);
+    for (unsigned i = 0; i < b->count; i++) {
+        if (b->touches[i] > 0 || !version_forget(r, b->version[i])) {
+            ret->note[ret->count++] = entry_get(b, i);
+        }
+    }
+    spin_unlock(&b->lock);
+}
+
+bool
+removals_read(struct removals *r, uint64_t *cursor, struct store_removals *ret)
+{
+    ret->count = 0;
+    if (*cursor < r->count) {
+        bucket_read(r, &r->buckets[(*cursor)++], ret);
+        return true;
+    }
+    /* The floors come last, since reading a bucket can raise them. */
+    for (; *cursor - r->count < STORE_PARTS && ret->count < FLOORS_AT_ONCE; ++*cursor) {
+        unsigned part = (unsigned)(*cursor - r->count);
+
+        ret->note[ret->count] = store_floor_note(part, floor_of(r, part));
+        ret->count += ret->note[ret->count].version != 0;
+    }
+    return ret->count > 0;
+}

@@ -1,0 +1,70 @@
+/*
+ * removals.h - remembers, key by key, the versions of records that have left the store.
+ *
+ * A node that was away may bring a record that was overwritten or deleted meanwhile.  This table
+ * recognizes such a record after the newer one has expired or was evicted.
+ *
+ * A key belongs to one bucket.  The bucket keeps its 32 highest versions exactly, with their key
+ * hashes.  Lower ones move into Bloom filters, which know only their highest version and can match
+ * other keys: a match is a doubt, not a proof.  A full filter is followed by a new one.  The third
+ * and older ones are merged, so that doubts increase gradually and only for older versions.  What
+ * other nodes have removed has filters of its own.
+ *
+ * Versions below the horizon are of no use to any node that is away.  They only raise one floor,
+ * which casts doubt on all keys.  Release 0.2.0 knows nothing but floors, one for each of 4,096
+ * parts of the keys; those are kept beside it.
+ *
+ * Private to store/.  Any thread; a bucket's spin lock is a leaf.  Tested in
+ * t/unit/store/replica/removals.c.
+ */
+#pragma once
+#include "store/store_replication.h"
+#include "types/removal_note.h"
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct removals_bucket;
+
+struct removals {
+    struct removals_bucket *buckets;
+    uint64_t *words; /* of all filters; untouched until a filter is needed */
+    uint32_t count;  /* of buckets; 0: there are only floors */
+    uint8_t scale;   /* that count, as in a note */
+    _Atomic uint64_t horizon;
+    _Atomic uint64_t forgotten;           /* the floor of versions below the horizon */
+    _Atomic uint64_t newest_word;         /* highest version of words from notes */
+    _Atomic uint64_t newest[STORE_PARTS]; /* highest version of the other removals */
+    _Atomic uint64_t floor[STORE_PARTS];  /* from notes */
+};
+
+/* What is known of one key.  A version of 0 means nothing. */
+struct removals_match {
+    struct removal_note exact; /* the key has certainly had this version */
+    uint64_t own;              /* it may have had versions up to this on this node, */
+    uint64_t learned;          /* ... or on other nodes, */
+    uint64_t floor;            /* ... or by a floor */
+    uint64_t exact_above;      /* this node's removals of higher versions are all known exactly */
+};
+
+/* Sizes a zeroed table for a store of so many bytes.  Returns false if out of memory. */
+bool removals_init(struct removals *r, uint64_t memory_bytes);
+/* A zeroed table is allowed. */
+void removals_fini(struct removals *r);
+
+/* Takes a note; ignores one that is malformed.  now is the current version: a touch has no time
+ * of its own, so it counts as that recent. */
+void removals_add(struct removals *r, const struct removal_note *note, uint64_t now);
+struct removals_match removals_find(struct removals *r, uint64_t hash);
+/* Returns a version that is not below any removal of a key in that part. */
+uint64_t removals_newest(const struct removals *r, unsigned part);
+/* See store_read_removals(). */
+bool removals_read(struct removals *r, uint64_t *cursor, struct store_removals *ret);
+
+static inline unsigned
+removals_part(uint64_t hash)
+{
+    return (unsigned)(hash >> STORE_PART_SHIFT);
+}

@@ -1,0 +1,217 @@
+/*
+ * standing.c - ranks the records that other nodes have sent, and declines those without room.
+ *
+ * A replica sees no reads, so the node tells the store what each record is to it (enum
+ * store_standing). The standing only sets the item's `seen` word; eviction needs nothing else.
+ *
+ * A bulk transfer writes much memory in a moment and says nothing about reads. It neither advances
+ * the clock of ages nor enters the model. Its records get the age that is typical of their reads.
+ *
+ * Tested in t/unit/store/replica/standing.c.
+ */
+#include "store/evict/evict_rank.h"
+#include "store/item_lock.h"
+
+#define REPRIEVE_AGE 24u /* epochs; a younger copy that is kept counts as new */
+#define FULL_EPOCHS  8u  /* after an eviction, for which the store counts as full */
+#define ROOM_SHARE   8   /* of the memory is free: it is not full, whatever was evicted before */
+
+/* -- fullness ---------------------------------------------------------------------------------- */
+
+void
+standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t seen)
+{
+    struct store *s = c->store;
+    uint32_t until = item_age_epoch(&s->age) + FULL_EPOCHS;
+    float price = atomic_load_explicit(&k->survey.chunk_price, memory_order_relaxed);
+
+    standing_note_loss(s);
+    if (seen_is_spare(seen)) {
+        return;
+    }
+    if (atomic_load_explicit(&s->full_until, memory_order_relaxed) != until) {
+        atomic_store_explicit(&s->full_until, until, memory_order_relaxed);
+    }
+    if (atomic_load_explicit(&s->victim_worth, memory_order_relaxed) != price) {
+        atomic_store_explicit(&s->victim_worth, price, memory_order_relaxed);
+    }
+}
+
+static void
+fullness_end(struct store *s)
+{
+    atomic_store_explicit(&s->full_until, item_age_epoch(&s->age), memory_order_relaxed);
+}
+
+bool
+store_is_full(const struct store *s)
+{
+    uint32_t until = atomic_load_explicit(&s->full_until, memory_order_relaxed);
+
+    return until - item_age_epoch(&s->age) - 1 < FULL_EPOCHS;
+}
+
+bool
+store_has_been_full(const struct store *s)
+{
+    return atomic_load_explicit(&s->has_lost, memory_order_relaxed);
+}
+
+void
+standing_tick(struct store *s)
+{
+    size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+
+    if (store_is_full(s) && slab_free_bytes(&s->slab) > (int64_t)(limit / ROOM_SHARE)) {
+        fullness_end(s);
+    }
+}
+
+uint64_t
+store_key_count(const struct store *s)
+{
+    int64_t keys = atomic_load_explicit(&s->table.keys, memory_order_relaxed);
+
+    return keys > 0 ? (uint64_t)keys : 0;
+}
+
+uint32_t
+store_epoch_of_writes(const struct store *s)
+{
+    return item_age_epoch(&s->age);
+}
+
+/* -- arriving records -------------------------------------------------------------------------- */
+
+static uint32_t
+standing_reads(enum store_standing standing, uint32_t frequency)
+{
+    if (standing == STORE_SPARE) {
+        return SEEN_SPARE;
+    }
+    frequency &= SEEN_FREQ_MASK;
+    return standing == STORE_MOVED && frequency != 0 ? SEEN_FETCHED | frequency : frequency;
+}
+
+uint32_t
+standing_seen(const struct store_ctx *c, const struct store_record *r)
+{
+    const struct item_age_clock *a = &c->store->age;
+    uint32_t age = evict_rank_bulk_age(r->frequency);
+
+    /* A copy would otherwise count as new, and outrank the node's own hottest keys. */
+    age += r->standing == STORE_HOT ? EVICT_RANK_BULK_STEP : 0;
+    return (r->is_bulk ? item_age_stamp_before(a, age, c->sec) : item_age_stamp(a, c->sec)) |
+           standing_reads(r->standing, r->frequency);
+}
+
+void
+standing_raise(struct store_txn *t, const struct store_record *r)
+{
+    uint32_t meta = item_meta(t->raw), had = item_reads(t->raw);
+
+    if (r->standing == STORE_WRITTEN || r->standing == STORE_SPARE || (meta & ITEM_TOMBSTONE)) {
+        return;
+    }
+    if (seen_is_spare(had) || (had & SEEN_FREQ_MASK) < (r->frequency & SEEN_FREQ_MASK)) {
+        item_age_set_seen(&t->ctx->store->age, t->raw, meta, standing_seen(t->ctx, r));
+    }
+}
+
+/* True if the store would evict an item of more worth for the record. */
+static bool
+record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
+{
+    const struct store *s = c->store;
+    bool shrinks = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
+                   store_compress_is_behind(s);
+
+    if (r->tombstone || !store_is_full(s) || r->standing == STORE_WRITTEN ||
+        r->standing == STORE_KEPT) {
+        return false;
+    }
+    /* The compressor may make room without evicting; else the record competes by its rank. */
+    return r->standing == STORE_SPARE ||
+           (!shrinks && evict_rank_worth_of_new(c, r, standing_seen(c, r)) <
+                            atomic_load_explicit(&s->victim_worth, memory_order_relaxed));
+}
+
+bool
+store_decline(struct store_ctx *c, const struct store_record *r)
+{
+    struct store_txn t;
+
+    if (!record_is_too_cheap(c, r) || store_is_future(c, r->version)) {
+        return false;
+    }
+    store_observe_version(c, r->version);
+    store_lock_any(c, r->key, store_hash(r->key), &t);
+    bool is_absent = t.raw == NULL;
+    if (is_absent) {
+        tombstone_gc_note_record(c, t.hash, r);
+    }
+    store_unlock(&t);
+    return is_absent;
+}
+
+/* -- stored items ------------------------------------------------------------------------------ */
+
+void
+store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
+                   enum store_standing standing, unsigned frequency)
+{
+    struct store *s = c->store;
+    struct bucket *b = hashtable_lock(&s->table, hash);
+    struct item *it = store_find_hash(s, b, hash);
+
+    if (it != NULL && item_load_version(it) <= newest && !meta_is_deletion(item_meta(it))) {
+        item_age_set_reads(it, item_meta(it), standing_reads(standing, frequency));
+        if (standing == STORE_SPARE) {
+            evict_survey_expire(s, &s->slab.classes[slab_class_of(&s->slab, it)]);
+        }
+    }
+    bucket_unlock(b);
+}
+
+void
+store_recall_reads(struct store_txn *t, unsigned frequency)
+{
+    if (frequency > 0 && t->old != NULL && item_reads(t->old) == 0) {
+        item_age_set_reads(t->old, item_meta(t->old), frequency & SEEN_FREQ_MASK);
+        evict_rank_note_access(t->ctx, t->hash, t->hit.size, frequency, SIZING_FEED_RECALL);
+    }
+}
+
+void
+store_note_spares(struct store *s)
+{
+    fullness_end(s);
+}
+
+void
+store_set_keeper(struct store_ctx *c, store_keep_fn *keeps, void *arg)
+{
+    c->keeps = keeps;
+    c->keeps_arg = arg;
+}
+
+bool
+standing_reprieve(struct store_ctx *c, const struct item_lock *g)
+{
+    uint64_t room[KEY_MAX / 8 + 3];
+    const struct item_age_clock *a = &c->store->age;
+    uint32_t seen = item_age_seen(a, g->it, g->meta), len = meta_key_len(g->meta), age;
+
+    if (seen_is_spare(seen) || (g->meta & ITEM_TOMBSTONE) ||
+        !c->keeps(c->keeps_arg,
+                  slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len), g->hash)) {
+        return false;
+    }
+    /* An unread item of the primary has about this age too, and is evicted soon. */
+    age = item_age_of(a, seen, c->sec) * 3 / 4;
+    age = (seen & SEEN_FREQ_MASK) == 0 && age >= REPRIEVE_AGE && age < STAMP_EPOCHS ? age : 0;
+    item_age_set_seen(a, g->it, g->meta,
+                      item_age_stamp_before(a, age, c->sec) | (seen & SEEN_FREQ_MASK));
+    c->has_kept = true;
+    return true;
+}

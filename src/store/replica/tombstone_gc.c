@@ -1,0 +1,321 @@
+/*
+ * tombstone_gc.c - bounds the memory of tombstones, and judges records of keys that were removed.
+ *
+ * A record in transit, or from a node that was away, must not resurrect a key that was overwritten
+ * or deleted meanwhile. Usually the newer item or tombstone rejects it. But items are evicted or
+ * expire, and tombstone memory is limited. Each such removal is noted in removals.h.
+ *
+ * No record is in transit longer than a tombstone lives, so a removal applies to replication for
+ * that long. To unverified records (verify.c) it applies forever. While a node is away, tombstones
+ * are kept past their expiry, because they are exact. A standalone node has no tombstones, and
+ * notes no removals.
+ */
+#include "store/flash/stub_layout.h"
+#include "store/store_impl.h"
+
+#include <assert.h>
+
+#define TOMBSTONE_PERCENT 2
+#define RELEASE_MIN       16 /* seconds; a walk of the table releases a quarter of them or more */
+/* how long before this node learns of an absence the other node may have missed a write */
+#define ABSENCE_NOTICE (60 * USEC_PER_SEC)
+#define PREFIX_CURSORS (UINT64_C(1) << (64 - STORE_PREFIX_CURSOR_SHIFT))
+
+static uint64_t
+versions_in(usec_t time)
+{
+    return (uint64_t)(time / USEC_PER_MSEC) << VERSION_MS_SHIFT;
+}
+
+/* Returns how long a record can be in transit, allowing for clock skew. */
+static usec_t
+transit_time(const struct store *s)
+{
+    return s->config.tombstone_life * USEC_PER_SEC + s->config.clock_ahead_max;
+}
+
+static void
+removal_note(struct store_ctx *c, uint64_t hash, uint64_t version, uint16_t touches)
+{
+    struct removal_note key = {
+        .kind = REMOVAL_NOTE_KEY, .touches = touches, .hash = hash, .version = version
+    };
+
+    removals_add(&c->store->removals, &key, c->wall);
+}
+
+void
+tombstone_gc_note(struct store_ctx *c, uint64_t hash, uint64_t version, bool deletion)
+{
+    assert(version != 0);
+    if (c->store->config.tombstone_life == 0) {
+        return;
+    }
+    removal_note(c, hash, version, 0);
+    store_note_removed(c, version);
+    metric_add(c->metrics, M_TOMBSTONES_PURGED, deletion);
+}
+
+void
+tombstone_gc_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r)
+{
+    if (c->store->config.tombstone_life != 0) {
+        removal_note(c, hash, r->version, (uint16_t)r->touches);
+        store_note_removed(c, r->version);
+    }
+}
+
+static __attribute__((noinline)) void
+item_note(struct store_ctx *c, const struct item *it)
+{
+    uint32_t meta = item_meta(it);
+    enum store_found found = store_liveness(c->store, c->sec, it);
+
+    if (found != STORE_FLUSHED) { /* the flush rejects all older records */
+        removal_note(c, store_hash_item(it), item_load_version(it), item_ext(it, meta).touches);
+    }
+    store_note_removed(c, item_load_version(it));
+    metric_add(c->metrics, M_TOMBSTONES_PURGED, found == STORE_MISS && meta_is_deletion(meta));
+}
+
+void
+tombstone_gc_note_item(struct store_ctx *c, const struct item *it)
+{
+    if (c->store->config.tombstone_life != 0 && !meta_is_leftover(item_meta(it))) {
+        item_note(c, it);
+    }
+}
+
+/* -- verdicts ---------------------------------------------------------------------------------- */
+
+/* True if versions up to `until` may include one that is newer than the record. */
+static bool
+doubt_applies(uint64_t until, const struct store_record *r)
+{
+    return until >= r->version && until >= r->as_of;
+}
+
+enum tombstone_gc_verdict
+tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
+{
+    struct removals_match m = removals_find(&s->removals, hash);
+    bool own = !(r->ignores & STORE_DOUBTS_OWN) && doubt_applies(m.own, r);
+    bool learned = !(r->ignores & STORE_DOUBTS_LEARNED) &&
+                   (doubt_applies(m.learned, r) || doubt_applies(m.floor, r));
+
+    if (removal_note_outdates(&m.exact, r->version, r->touches)) {
+        return RECORD_OUTDATED;
+    }
+    return own || learned ? RECORD_IN_DOUBT : RECORD_CURRENT;
+}
+
+enum tombstone_gc_verdict
+tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struct store_record *r)
+{
+    struct store *s = c->store;
+    uint64_t span = versions_in(transit_time(s));
+
+    /* Most records are newer than all removals, and need no lock. */
+    if (!doubt_applies(removals_newest(&s->removals, removals_part(hash)), r)) {
+        return RECORD_CURRENT;
+    }
+    struct removals_match m = removals_find(&s->removals, hash);
+    uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
+
+    if (removal_note_outdates(&m.exact, r->version, r->touches) && m.exact.version >= r->as_of &&
+        m.exact.version + span >= c->wall) {
+        return RECORD_OUTDATED;
+    }
+    return doubt_applies(doubt, r) && doubt + span >= c->wall ? RECORD_IN_DOUBT : RECORD_CURRENT;
+}
+
+bool
+store_knows_newer(struct store *s, uint64_t hash, const struct store_record *record)
+{
+    if (removals_newest(&s->removals, removals_part(hash)) <= record->version) {
+        return false;
+    }
+    uint64_t removed = removals_find(&s->removals, hash).exact.version;
+
+    return removed > record->version && removed < record->as_of;
+}
+
+/* -- notes for other nodes and later runs ------------------------------------------------------ */
+
+bool
+store_read_removals(struct store *s, uint64_t *cursor, struct store_removals *ret)
+{
+    uint64_t at = *cursor;
+    bool has_notes;
+
+    /* The rules come first: a full table of them raises the floors. */
+    if (*cursor < PREFIX_CURSORS) {
+        *cursor = store_read_prefixes(s, 0, &at, ret) ? at : PREFIX_CURSORS;
+        if (ret->count > 0) {
+            return true;
+        }
+    }
+    at = *cursor - PREFIX_CURSORS;
+    has_notes = removals_read(&s->removals, &at, ret);
+    *cursor = PREFIX_CURSORS + at;
+    return has_notes;
+}
+
+bool
+store_removal_of(const struct store *s, const struct store_record *record, struct removal_note *ret)
+{
+    *ret = (struct removal_note){ .kind = REMOVAL_NOTE_KEY,
+                                  .touches = (uint16_t)record->touches,
+                                  .hash = store_hash(record->key),
+                                  .version = record->version };
+    return s->config.tombstone_life != 0 &&
+           record->version >= atomic_load_explicit(&s->removals.horizon, memory_order_relaxed);
+}
+
+uint64_t
+store_newest_removal(const struct store *s, unsigned part)
+{
+    assert(part < STORE_PARTS);
+    return removals_newest(&s->removals, part);
+}
+
+/* True if the note is one of store_removal_of(), and the flash file has kept that record. */
+static bool
+note_is_of_stub(struct store *s, const struct removal_note *note)
+{
+    struct bucket *b = hashtable_lock(&s->table, note->hash);
+    const struct item *it = store_find_hash(s, b, note->hash);
+    bool ret = it != NULL && item_is_stub(&s->slab, it, item_meta(it)) &&
+               !meta_is_leftover(item_meta(it)) && item_load_version(it) == note->version &&
+               item_ext(it, item_meta(it)).touches == note->touches;
+
+    bucket_unlock(b);
+    return ret;
+}
+
+void
+store_resume_removal(struct store *s, const struct removal_note *note, usec_t now)
+{
+    if (note->kind == REMOVAL_NOTE_PREFIX) {
+        (void)prefix_rules_add(s, note);
+        return;
+    }
+    /* In a filter, such a note would cast doubt on the record itself. */
+    if (s->flash == NULL || note->kind != REMOVAL_NOTE_KEY || !note_is_of_stub(s, note)) {
+        removals_add(&s->removals, note, store_version_at(s, now));
+    }
+}
+
+void
+store_learn_removal(struct store_ctx *c, const struct removal_note *note)
+{
+    struct removal_note learned = *note;
+
+    learned.is_learned = true;
+    learned.version = store_is_future(c, note->version) ? c->wall : note->version;
+    removals_add(&c->store->removals, &learned, c->wall);
+}
+
+void
+store_none_away_at(struct store *s, uint64_t version)
+{
+    usec_t transit = transit_time(s);
+    uint64_t lag = versions_in(transit > ABSENCE_NOTICE ? transit : ABSENCE_NOTICE);
+
+    atomic_store_explicit(&s->removals.horizon, version > lag ? version - lag : 0,
+                          memory_order_relaxed);
+}
+
+/* -- tombstones -------------------------------------------------------------------------------- */
+
+/* True if tombstones take less than so many eighths of the memory that they may take. */
+static bool
+tombstones_below(const struct store *s, unsigned eighths)
+{
+    unsigned percent = s->config.tombstone_percent;
+    uint64_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
+
+    return (uint64_t)atomic_load_explicit(&s->tombstone_bytes, memory_order_relaxed) <
+           limit / 100 * (percent != 0 ? percent : TOMBSTONE_PERCENT) * eighths / 8;
+}
+
+bool
+tombstone_gc_has_room(const struct store *s)
+{
+    return tombstones_below(s, 8);
+}
+
+/* Removes one expired tombstone; returns false if there is none. Bucket locked. */
+static bool
+bucket_purge_one(struct store_ctx *c, struct bucket *first)
+{
+    struct store *s = c->store;
+
+    for (struct bucket *b = first; b != NULL; b = bucket_next(&s->table, b)) {
+        for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
+            uint64_t handle = bucket_handle(b, i);
+            struct item *it = handle != 0 ? slab_item(&s->slab, handle) : NULL;
+            if (it != NULL && meta_is_deletion(item_meta(it)) && item_is_dead(c, it)) {
+                tombstone_gc_note_item(c, it);
+                evict_unlink(c, it, first, &b->slot[i]);
+                item_release(c, it);
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Removes released tombstones, which the crawler skipped when they expired. */
+static void
+tombstones_walk(struct store_ctx *c, unsigned budget)
+{
+    struct store *s = c->store;
+
+    for (unsigned i = 0; i < budget && s->tombstones_due; i++) {
+        enum hashtable_scan next = hashtable_scan_at(&s->table, &s->tombstones_cursor);
+
+        if (next == HASHTABLE_SCAN_WAIT) {
+            continue;
+        }
+        if (next == HASHTABLE_SCAN_END ||
+            atomic_load_explicit(&s->tombstone_bytes, memory_order_relaxed) == 0) {
+            s->tombstones_due = false;
+            return;
+        }
+        struct bucket *b = hashtable_lock(&s->table, s->tombstones_cursor++);
+        while (bucket_purge_one(c, b)) { /* the chain's last item may have taken the slot */
+        }
+        bucket_unlock(b);
+    }
+}
+
+bool
+store_keep_deletions(struct store_ctx *c, bool keep, unsigned budget)
+{
+    struct store *s = c->store;
+    uint32_t was = atomic_load_explicit(&s->kept_since, memory_order_relaxed);
+    uint32_t since = !keep ? 0 : was != 0 ? was : c->sec;
+
+    if (keep && !s->tombstones_due && !tombstones_below(s, 7) && c->sec > since + RELEASE_MIN) {
+        since += (c->sec - since) / 4; /* release the oldest */
+    }
+    atomic_store_explicit(&s->kept_since, since, memory_order_relaxed);
+    if (was != 0 && since != was) {
+        s->tombstones_due = true;
+        s->tombstones_cursor = 0;
+    }
+    tombstones_walk(c, budget);
+    return s->tombstones_due;
+}
+
+void
+tombstone_gc_count(struct store_ctx *c, const struct item *it, int sign)
+{
+    const struct slab *s = &c->store->slab;
+    int64_t bytes = sign * (int64_t)s->table.chunk[slab_class_of(s, it)];
+
+    assert(item_meta(it) & ITEM_TOMBSTONE);
+    atomic_fetch_add_explicit(&c->store->tombstone_bytes, bytes, memory_order_relaxed);
+    metric_add(c->metrics, M_TOMBSTONE_BYTES, bytes);
+}

@@ -1,0 +1,615 @@
+/*
+ * handoff.c - tests both ends of an offer, and the floors that come with copies.
+ *
+ * Three nodes keep two copies of one key.
+ */
+#include "frames.h"
+#include "mesh.h"
+#include "node/replication/resync/handoff.h"
+#include "node/replication/resync/removal_sync.h"
+#include "store/store.h"
+#include "store/store_replication.h"
+#include <criterion/criterion.h>
+
+#define LONG 300000u
+#define MSEC USEC_PER_MSEC
+#define SEC  USEC_PER_SEC
+
+enum { PRIMARY, REPLICA, OTHER, NODES };
+
+static const bool   all[MESH_MAX] = { true, true, true };
+static struct mesh  m;
+static char         name[64];
+static struct slice key;
+static uint64_t     hash;
+static const char  *level = "write_level=one";
+
+/* The nodes may have missed writes since second 100, and it is second 200. */
+static void
+begin(void)
+{
+    unsigned n = 0;
+
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", level, NULL });
+    m.replicas = 2;
+    m.degraded_at = DRIVE_START + 100 * SEC;
+    mesh_settle_and_sweep(&m);
+    do {
+        mesh_key(&m, PRIMARY, "key", n++, name);
+        key = slice_of(name, strlen(name));
+        hash = store_hash(key);
+    } while (view_holds(m.node[OTHER].worker->view, key, hash));
+    mesh_wait(&m, 200 * SEC);
+    mesh_settle_and_sweep(&m); /* after such a pause a worker waits for a new view */
+}
+
+static void
+end(void)
+{
+    mesh_fini(&m);
+}
+
+TestSuite(handoff, .init = begin, .fini = end);
+
+static void
+pass(usec_t time)
+{
+    for (; time > 0; time -= 5 * MSEC) {
+        mesh_wait(&m, 5 * MSEC);
+    }
+}
+
+/* The version of a write in that second; 0 stays 0. */
+static uint64_t
+version(unsigned second)
+{
+    return second == 0 ? 0 : store_version_at(m.node[0].node->store, DRIVE_START + second * SEC);
+}
+
+/* Gives node i alone a value of len bytes from that second; a deletion if len is 0. */
+static void
+put(unsigned i, unsigned second, size_t len)
+{
+    static char value[LONG];
+    struct store_ctx *ctx = m.node[i].worker->ctx;
+    struct store_record r = { .key = key, .value = slice_of(value, len), .tombstone = len == 0,
+                              .version = version(second), .expires = store_seconds(ctx) + 1000 };
+
+    memset(value, 'v', len);
+    cr_assert_eq(store_merge(ctx, &r), STORE_MERGED);
+}
+
+static void
+put_unverified(unsigned i, unsigned second, size_t len)
+{
+    put(i, second, len);
+    cr_assert(store_mark_unverified(m.node[i].worker->ctx, key, hash, UINT64_MAX));
+    mesh_view(&m, i, all);
+}
+
+/* The version of the value that node i would show; 0: none. */
+static uint64_t
+visible(unsigned i)
+{
+    struct store_hit h;
+
+    return store_get(m.node[i].worker->ctx, key, hash, STORE_PEEK | STORE_NO_VALUE, &h) == STORE_HIT
+               ? h.version
+               : 0;
+}
+
+static int64_t
+unverified(unsigned i)
+{
+    return store_unverified(m.node[i].node->store);
+}
+
+/* True if only the replicas have the value of that second, and nothing is left to offer. */
+static bool
+settled_on(unsigned second)
+{
+    return visible(PRIMARY) == version(second) && visible(REPLICA) == version(second) &&
+           visible(OTHER) == 0 &&
+           unverified(PRIMARY) + unverified(REPLICA) + unverified(OTHER) == 0;
+}
+
+/* The number of value bytes that a client of node i reads. */
+static size_t
+client_reads(unsigned i)
+{
+    char line[100];
+    struct drive d;
+    size_t n = 0;
+
+    mesh_client(&m, i, &d);
+    mesh_say(&m, &d, line, (size_t)snprintf(line, sizeof line, "get %s\r\n", name), DRIVE_ALL);
+    for (size_t at = 0; at < d.got.len; at++) {
+        n += d.got.ptr[at] == 'v';
+    }
+    drive_fini(&d);
+    return n;
+}
+
+/* -- verdicts ---------------------------------------------------------------------------------- */
+
+Test(handoff, higher_version_wins_unless_a_floor_outdates_it)
+{
+    static const struct {
+        unsigned held, held_len, floor, offered, len, wins, taken;
+        const char *why;
+    } row[] = {
+        { 0, 0, 0, 150, 9, 150, 1, "the primary lacks it" },
+        { 0, 0, 0, 150, LONG, 150, 1, "a long value comes in parts" },
+        { 140, 5, 0, 150, 9, 150, 1, "it is newer" },
+        { 150, 9, 0, 150, 9, 150, 0, "it is the same" },
+        { 160, 5, 0, 150, 9, 160, 0, "it was replaced" },
+        { 160, 0, 0, 150, 9, 0, 0, "it was deleted" },
+        { 140, 0, 0, 150, 9, 150, 1, "it was set after the deletion" },
+        { 140, 5, 0, 150, 0, 0, 1, "it is a newer deletion" },
+        { 160, 5, 0, 150, 0, 160, 0, "it is an older deletion" },
+        { 0, 0, 160, 150, 9, 0, 0, "a newer record was evicted" },
+        { 0, 0, 140, 150, 9, 150, 1, "only older records were evicted" },
+        { 0, 0, 150, 150, 9, 150, 1, "only this version was evicted" },
+    };
+
+    for (size_t n = 0; n < 2 * sizeof row / sizeof *row; n++) {
+        unsigned k = (unsigned)n / 2, sender = n % 2 ? REPLICA : OTHER;
+
+        for (unsigned i = PRIMARY; row[k].held != 0 && i < sender; i++) {
+            put(i, row[k].held, row[k].held_len);
+        }
+        store_resume_removal(m.node[PRIMARY].node->store,
+                             &(struct removal_note){ .kind = REMOVAL_NOTE_KEY, .hash = hash,
+                                                     .version = version(row[k].floor) },
+                             m.node[PRIMARY].worker->now);
+        put_unverified(sender, row[k].offered, row[k].len);
+        pass(SEC);
+        cr_expect(settled_on(row[k].wins), "from node %u: %s", sender, row[k].why);
+        cr_expect_eq(drive_metric(&m.node[PRIMARY], M_OFFERS_TAKEN), row[k].taken, "%s",
+                     row[k].why);
+        cr_expect(row[k].taken == 0 || client_reads(OTHER) == row[k].len, "%s", row[k].why);
+        end();
+        begin();
+    }
+}
+
+Test(handoff, sender_keeps_its_record_until_the_replica_has_it)
+{
+    m.held[PRIMARY][REPLICA] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(200 * MSEC);
+    cr_expect_eq(visible(PRIMARY), version(150));
+    cr_expect_eq(unverified(OTHER), 1);
+    m.held[PRIMARY][REPLICA] = false;
+    pass(SEC);
+    cr_expect(settled_on(150));
+}
+
+Test(handoff, offers_end_if_the_primary_evicts_the_record_again_and_again)
+{
+    m.held[PRIMARY][REPLICA] = true;
+    put_unverified(OTHER, 150, 9);
+    for (usec_t time = 0; time < 10 * SEC; time += 5 * MSEC) {
+        mesh_wait(&m, 5 * MSEC);
+        store_drop_foreign(m.node[PRIMARY].worker->ctx, key, hash, UINT64_MAX);
+    }
+    cr_expect_eq(unverified(OTHER), 0);
+}
+
+Test(handoff, primary_with_another_ring_refuses_the_offer)
+{
+    m.place[REPLICA] = RING_SYNCING;
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_gt(drive_metric(&m.node[OTHER], M_OFFERS_SENT), 1);
+    cr_expect(visible(PRIMARY) == 0 && unverified(OTHER) == 1);
+    m.place[REPLICA] = RING_UP;
+    mesh_settle_and_sweep(&m);
+    pass(SEC);
+    cr_expect(settled_on(150));
+}
+
+/* The new ring may have another primary, which makes the verdict void. */
+Test(handoff, verdict_from_before_a_change_of_the_ring_is_ignored)
+{
+    put(PRIMARY, 150, 9);
+    m.mute[OTHER][PRIMARY] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(20 * MSEC);
+    cr_assert_eq(drive_metric(&m.node[OTHER], M_OFFERS_SENT), 1);
+    m.place[PRIMARY] = RING_SYNCING;
+    mesh_view(&m, OTHER, all);
+    m.mute[OTHER][PRIMARY] = false;
+    pass(SEC);
+    cr_expect_eq(unverified(OTHER), 1);
+}
+
+Test(handoff, flush_of_either_node_applies)
+{
+    put_unverified(OTHER, 150, 9);
+    store_flush_below(m.node[PRIMARY].worker->ctx, 0, version(160));
+    pass(SEC);
+    cr_expect(settled_on(0));
+    put(PRIMARY, 170, 9);
+    store_flush_below(m.node[OTHER].worker->ctx, 0, version(180));
+    m.place[OTHER] = RING_SYNCING;
+    m.copies = 1;
+    mesh_settle_and_sweep(&m);
+    pass(SEC);
+    cr_expect_eq(visible(PRIMARY), 0, "an empty offer carries the flush");
+}
+
+/* A node that has finished its resync would keep values whose tombstones the flush removes. */
+Test(handoff, other_nodes_compare_if_an_offer_brings_a_flush)
+{
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_not(m.node[REPLICA].node->gap, "the offer had no flush");
+    store_flush_below(m.node[OTHER].worker->ctx, 0, version(160));
+    put_unverified(OTHER, 170, 9);
+    pass(SEC);
+    cr_expect_eq(atomic_exchange(&m.node[REPLICA].node->gap, 0), GAP_COMPARE);
+    put_unverified(OTHER, 180, 9);
+    pass(SEC);
+    cr_expect_not(m.node[REPLICA].node->gap, "the flush is known");
+}
+
+Test(handoff, flush_of_a_new_node_applies_only_if_it_lacked_a_member_then)
+{
+    for (unsigned second = 90; second <= 110; second += 20) {
+        put(PRIMARY, 80, 9);
+        store_flush_below(m.node[OTHER].worker->ctx, 0, version(second));
+        m.grown_at = DRIVE_START + 200 * SEC;
+        m.place[OTHER] = RING_SYNCING;
+        m.copies = 1;
+        mesh_settle_and_sweep(&m);
+        pass(SEC);
+        cr_expect_eq(visible(PRIMARY), second < 100 ? version(80) : 0, "second %u", second);
+        end();
+        begin();
+    }
+}
+
+Test(handoff, higher_floor_of_an_offer_keeps_a_delayed_flush)
+{
+    store_flush_below(m.node[OTHER].worker->ctx, 0, version(160));
+    for (unsigned i = 0; i < NODES; i++) {
+        struct store_ctx *ctx = m.node[i].worker->ctx;
+
+        store_flush_below(ctx, store_seconds(ctx) + 2, version(202));
+    }
+    put(PRIMARY, 180, 9);
+    put_unverified(OTHER, 170, 9);
+    pass(SEC);
+    cr_expect(unverified(OTHER) == 0 && visible(PRIMARY) == version(180));
+    pass(2 * SEC);
+    cr_expect_eq(visible(PRIMARY), 0);
+}
+
+/* Otherwise the node would walk its store and keep deletions for ever. */
+Test(handoff, walk_removes_an_expired_record)
+{
+    put_unverified(OTHER, 150, LONG);
+    mesh_wait(&m, 2000 * SEC);
+    pass(SEC);
+    cr_expect(settled_on(0));
+}
+
+/* Such a primary would close the connection, and does not know what it has deleted. */
+Test(handoff, primary_without_the_feature_gets_no_offer)
+{
+    m.no_offers[PRIMARY] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_eq(drive_metric(&m.node[OTHER], M_OFFERS_SENT), 0);
+    cr_expect(settled_on(0));
+}
+
+Test(handoff, primary_revives_and_replicates_its_own_record)
+{
+    put_unverified(PRIMARY, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(150), "by the walk");
+    put_unverified(PRIMARY, 160, 7);
+    cr_expect_eq(client_reads(PRIMARY), 7);
+    cr_expect(settled_on(160), "by a command");
+}
+
+/* The replica has once evicted an older value of the key, and its filter cannot tell which. */
+Test(handoff, replica_takes_a_revived_record_in_spite_of_an_old_doubt)
+{
+    struct worker *replica = m.node[REPLICA].worker;
+
+    store_drop_outdated(replica->ctx, key, hash, version(145));
+    for (uint64_t n = 0; n < 60000; n++) {
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version(160) + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(replica->node->store, &other, replica->now);
+    }
+    put_unverified(PRIMARY, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(150));
+}
+
+Test(handoff, replica_refutes_a_revived_record_whose_successor_it_has_removed)
+{
+    store_drop_outdated(m.node[REPLICA].worker->ctx, key, hash, version(160));
+    put_unverified(PRIMARY, 150, 9);
+    pass(SEC);
+    mesh_settle_and_sweep(&m);
+    pass(SEC);
+    cr_expect(settled_on(0));
+}
+
+/* -- faults ------------------------------------------------------------------------------------ */
+
+Test(handoff, offer_is_repeated_after_a_lost_connection)
+{
+    m.mute[OTHER][PRIMARY] = m.cut[OTHER][PRIMARY] = true;
+    put_unverified(OTHER, 150, LONG);
+    pass(20 * MSEC);
+    cr_assert_eq(drive_metric(&m.node[OTHER], M_OFFERS_SENT), 1);
+    mesh_break(&m, OTHER, PRIMARY);
+    pass(SEC);
+    cr_expect(visible(PRIMARY) == 0 && unverified(OTHER) == 1);
+    m.mute[OTHER][PRIMARY] = m.cut[OTHER][PRIMARY] = false;
+    pass(5 * SEC);
+    cr_expect(settled_on(150));
+}
+
+/* The new primary compares only its replicas, so it would serve the old value forever. */
+Test(handoff, primary_compares_if_its_successor_has_not_heard_of_a_gap)
+{
+    m.held[PRIMARY][REPLICA] = true;
+    m.wire[PRIMARY][REPLICA].link->gap = GAP_MISSED;
+    mesh_settle_and_sweep(&m);
+    cr_expect_not(m.node[PRIMARY].node->gap, "no key has moved");
+    m.place[PRIMARY] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    cr_expect(m.node[PRIMARY].node->gap);
+    cr_expect_not(m.node[OTHER].node->gap);
+}
+
+/* Sends an OFFER of a long value without its PARTs.  extra bytes are added to its body, or cut. */
+static void
+offer_say(struct drive *d, uint16_t count, int extra)
+{
+    const struct worker *w = d->node->worker;
+    struct peer_offer head = { .page.now_ms = w->now / MSEC, .from = mesh_id(OTHER) };
+    struct record r = { .key = key, .value.len = LONG, .version = version(150) };
+    struct peer_frame f = { .type = PEER_OFFER, .count = count, .ring = w->view->ring_digest };
+    char body[PEER_OFFER_HEAD + RECORD_CODEC_HEAD_MAX + 1] = { 0 };
+    size_t len = PEER_OFFER_HEAD + record_codec_write(&r, body + PEER_OFFER_HEAD);
+    struct buf out = { 0 };
+
+    peer_write_offer(&head, body);
+    frames_put(&out, f, slice_of(body, (size_t)((int)len + extra)));
+    drive_say(d, out.ptr, out.len, DRIVE_ALL);
+    buf_free(&out);
+}
+
+/* A slow value is offered twice, by two walks or two nodes.  The first transfer ends in DROP. */
+Test(handoff, broken_transfer_leaves_the_record_of_the_primary)
+{
+    struct drive d;
+
+    drive_init(&d, &m.node[PRIMARY], SESSION_PEER);
+    offer_say(&d, 1, 0);
+    put_unverified(OTHER, 150, LONG);
+    pass(SEC);
+    cr_assert(settled_on(150));
+    drive_fini(&d);
+    cr_expect(settled_on(150));
+}
+
+Test(handoff, malformed_offer_closes_the_connection)
+{
+    static const struct { uint16_t count; int extra; bool closes; const char *why; } row[] = {
+        { 1, 0, false, "well-formed" },
+        { 2, 0, true, "a record is missing" },
+        { 1, 1, true, "a byte follows the last record" },
+        { 1, -1, true, "the record is cut" },
+        { 0, -(int)PEER_OFFER_HEAD, true, "the head is cut" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct drive d;
+
+        drive_init(&d, &m.node[PRIMARY], SESSION_PEER);
+        offer_say(&d, row[i].count, row[i].extra);
+        cr_expect_eq(d.session == NULL, row[i].closes, "%s", row[i].why);
+        drive_fini(&d);
+    }
+}
+
+Test(handoff, malformed_verdicts_remove_nothing)
+{
+    static const char drop[] = { PEER_OFFER_DROP, PEER_OFFER_DROP };
+    struct link *l = m.wire[OTHER][PRIMARY].link;
+    struct peer_frame f = { .type = PEER_VERDICTS, .count = 1 };
+
+    m.held[OTHER][PRIMARY] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(20 * MSEC);
+    f.id = l->first->id + 1;
+    cr_expect(handoff_on_reply(l, &f, slice_of(drop, 1)), "an unknown id is ignored");
+    f.id--;
+    cr_expect_not(handoff_on_reply(l, &f, slice_of(drop, 0)), "too few");
+    cr_expect_not(handoff_on_reply(l, &f, slice_of(drop, 2)), "too many");
+    cr_expect(handoff_on_reply(l, &f, SLICE("?")), "an unknown verdict counts as KEEP");
+    cr_expect_eq(unverified(OTHER), 1);
+}
+
+/* -- floors ------------------------------------------------------------------------------------ */
+
+/* The primary knows only roughly that it has removed something newer than second 150. */
+static void
+primary_doubts(void)
+{
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        struct removal_note floor = store_floor_note(part, version(160));
+
+        store_resume_removal(m.node[PRIMARY].node->store, &floor, m.node[PRIMARY].worker->now);
+    }
+}
+
+/* The replica copies from a primary that lost records of second 160, and takes over from it. */
+static void
+replica_learns_floors(void)
+{
+    unsigned floors = 0;
+
+    primary_doubts();
+    m.place[REPLICA] = RING_SYNCING;
+    m.copies = 1;
+    mesh_settle_and_sweep(&m);
+    pass(SEC);
+    cr_assert_eq(m.node[REPLICA].worker->copied, 1);
+    for (unsigned part = 0; part < STORE_PARTS; part++) {
+        floors += store_newest_removal(m.node[REPLICA].node->store, part) == version(160);
+    }
+    cr_expect_eq(floors, STORE_PARTS);
+    m.place[REPLICA] = RING_UP;
+    m.place[PRIMARY] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+}
+
+Test(handoff, learned_floors_outdate_offers_of_a_node_that_was_away)
+{
+    replica_learns_floors();
+    m.was_away[OTHER] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(0));
+    cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 1);
+}
+
+Test(handoff, learned_floors_spare_offers_of_a_node_that_missed_no_write_up_to_them)
+{
+    replica_learns_floors();
+    pass(30 * SEC);
+    m.degraded_at = 0;
+    m.was_away[OTHER] = true;
+    mesh_settle_and_sweep(&m);
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_eq(visible(REPLICA), version(150));
+}
+
+/* The floors may be the sender's own: it would have lost the record, had they been about it. */
+Test(handoff, learned_floors_spare_offers_of_a_node_that_stayed)
+{
+    replica_learns_floors();
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect_eq(visible(REPLICA), version(150));
+    cr_expect_eq(drive_metric(&m.node[REPLICA], M_OFFERS_OUTDATED), 0);
+}
+
+Test(handoff, primary_without_a_lease_refuses_only_a_quorum_value_that_it_has_had)
+{
+    static const struct { unsigned complete_until; bool has_moved, is_taken; const char *why; }
+    row[] = {
+        { 170, false, false, "it had all writes, so the key itself was removed" },
+        { 170, true, true, "it did not own the key then" },
+        { 151, false, true, "the write may have been acknowledged without it" },
+        { 0, false, true, "it never had all writes" },
+    };
+
+    level = "write_level=quorum";
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        m.quorum = (struct view_quorum){ .is_used = true, .has_leases = true, .lacks_lease = true };
+        if (row[i].complete_until != 0) {
+            m.complete_until[PRIMARY] = DRIVE_START + row[i].complete_until * SEC;
+        }
+        memset(m.quorum.changed, row[i].has_moved ? 0xff : 0, sizeof m.quorum.changed);
+        m.was_away[OTHER] = true;
+        mesh_settle_and_sweep(&m);
+        primary_doubts();
+        put_unverified(OTHER, 150, 9);
+        pass(SEC);
+        cr_expect(settled_on(row[i].is_taken ? 150 : 0), "%s", row[i].why);
+    }
+}
+
+Test(handoff, doubt_spares_a_quorum_value_from_another_cluster)
+{
+    static const struct { const char *level; bool is_foreign, is_taken; const char *why; } row[] = {
+        { "write_level=quorum", true, true, "the primary has had none of that cluster's writes" },
+        { "write_level=quorum", false, false, "it has had the write, so the key was removed" },
+        { "write_level=all", true, false, "below quorum, a value that may be outdated misses" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        level = row[i].level;
+        begin();
+        m.was_away[OTHER] = true;
+        m.is_foreign[OTHER] = row[i].is_foreign;
+        mesh_settle_and_sweep(&m);
+        primary_doubts();
+        put_unverified(OTHER, 150, 9);
+        pass(SEC);
+        cr_expect(settled_on(row[i].is_taken ? 150 : 0), "%s", row[i].why);
+    }
+}
+
+Test(handoff, refused_offer_removes_an_older_value_from_the_replica)
+{
+    primary_doubts();
+    put(REPLICA, 140, 5);
+    m.was_away[OTHER] = true;
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    cr_expect(settled_on(0));
+}
+
+/* The sender would note the removal. Once that note is inexact, it covers the offered version too,
+ * and a repair by the sender deletes that version from other nodes. */
+Test(handoff, refused_offer_leaves_its_sender_no_doubt_about_the_offered_version)
+{
+    struct store_record offered = { .key = key, .version = version(150) };
+    struct worker *sender = m.node[OTHER].worker;
+
+    m.replicas = 3;
+    m.was_away[OTHER] = true;
+    mesh_settle_and_sweep(&m);
+    primary_doubts();
+    put(REPLICA, 140, 5);
+    m.held[PRIMARY][OTHER] = true; /* the verdict comes first */
+    put_unverified(OTHER, 150, 9);
+    pass(SEC);
+    m.held[PRIMARY][OTHER] = false;
+    pass(SEC);
+    cr_assert(settled_on(0));
+    for (uint64_t n = 0; n < 60000; n++) { /* later removals push any note into a filter */
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version(160) + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(sender->node->store, &other, sender->now);
+    }
+    cr_expect_eq(store_decide_handoff(sender->ctx, &offered), STORE_MISSING);
+}
+
+Test(handoff, malformed_floors_are_refused)
+{
+    static const struct { uint64_t part; size_t len; bool good; const char *why; } row[] = {
+        { STORE_PARTS - 1, 16, true, "the last part" },
+        { STORE_PARTS, 16, false, "no such part" },
+        { 0, 15, false, "the floor is cut" },
+        { 0, 17, false, "a byte follows" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct peer_frame f = { .type = PEER_FLOORS, .count = 1 };
+        char body[17] = { 0 };
+
+        peer_write_hash(row[i].part, body);
+        cr_expect_eq(removal_sync_learn(m.node[OTHER].worker, &(struct replica_apply){ 0 }, &f,
+                                        slice_of(body, row[i].len)),
+                     row[i].good, "%s", row[i].why);
+    }
+}

@@ -1,0 +1,790 @@
+/*
+ * repair.c - tests the repair of a primary that has missed writes before it took over.
+ *
+ * Three nodes keep two copies of a key. FORMER is its first primary, and NEXT its replica.
+ */
+#include "mesh.h"
+#include "node/replication/missed_writes.h"
+#include "node/replication/resync/repair.h"
+#include "proto/record_codec.h"
+#include "store/store.h"
+#include "store/store_replication.h"
+#include <criterion/criterion.h>
+#include <stdio.h>
+
+#define MSEC USEC_PER_MSEC
+#define SEC  USEC_PER_SEC
+#define LONG 100000u
+#define MANY 3000u /* keys: several pages */
+
+enum { FORMER, NEXT, OTHER, NODES };
+
+static struct mesh m;
+static char        key[64];
+
+static void
+pass(usec_t time)
+{
+    for (; time > 0; time -= 5 * MSEC) {
+        mesh_wait(&m, 5 * MSEC);
+    }
+}
+
+static struct slice
+key_slice(void)
+{
+    return slice_of(key, strlen(key));
+}
+
+/* Selects the next key of FORMER and NEXT; *cursor starts at 0. */
+static void
+key_next(unsigned *cursor)
+{
+    do {
+        sprintf(key, "key%u", (*cursor)++);
+    } while (view_holds(m.node[OTHER].worker->view, key_slice(), store_hash(key_slice())) ||
+             ring_owner(m.node[OTHER].worker->view->ring, key_slice(), store_hash(key_slice())) !=
+                 FORMER);
+}
+
+static const char *level = "write_level=one";
+
+static void
+begin_with(bool is_ketama)
+{
+    mesh_init(&m, NODES, (const char *const[]){ "tombstone_life=1m", level, NULL });
+    m.replicas = 2;
+    m.is_ketama = is_ketama;
+    mesh_wait(&m, 100 * SEC);
+    mesh_settle_and_sweep(&m);
+    key_next(&(unsigned){ 0 });
+}
+
+static void
+begin(void)
+{
+    begin_with(false);
+}
+
+static void
+end(void)
+{
+    mesh_fini(&m);
+}
+
+TestSuite(repair, .init = begin, .fini = end);
+
+/* A client of node i sets the key to len times that letter. */
+static void
+set(unsigned i, char letter, size_t len, unsigned ttl)
+{
+    static char text[LONG + 100];
+    size_t at = (size_t)sprintf(text, "set %s 0 %u %zu\r\n", key, ttl, len);
+    struct drive d;
+
+    memset(text + at, letter, len);
+    memcpy(text + at + len, "\r\n", 2);
+    mesh_client(&m, i, &d);
+    mesh_say(&m, &d, text, at + len + 2, DRIVE_ALL);
+    cr_assert(slice_is(slice_of(d.got.ptr, d.got.len), "STORED\r\n"));
+    drive_fini(&d);
+}
+
+/* The same at FORMER, whose queue for NEXT is full, and which sends no invalidation. */
+static void
+set_dropped(char letter, size_t len, unsigned ttl)
+{
+    struct link *l = m.wire[FORMER][NEXT].link;
+    struct view *v = m.node[FORMER].node->view;
+    uint64_t features = v->node[NEXT].info.features;
+
+    l->flight += LINK_FLIGHT_MAX;
+    v->node[NEXT].info.features &= ~(uint64_t)CLUSTER_REMOVALS;
+    set(FORMER, letter, len, ttl);
+    v->node[NEXT].info.features = features;
+    l->flight -= LINK_FLIGHT_MAX;
+}
+
+/* Returns the letter that a client reads; '-' for a miss. */
+static char
+get(void)
+{
+    char line[100], letter;
+    struct drive d;
+
+    mesh_client(&m, OTHER, &d);
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "get %s\r\n", key), DRIVE_ALL);
+    letter = d.got.len > 8 ? d.got.ptr[d.got.len - 8] : '-';
+    drive_fini(&d);
+    return letter;
+}
+
+static void
+version_take(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    *(uint64_t *)arg = r->version;
+}
+
+/* Removes FORMER's record, if any, and notes that, as an eviction does. */
+static void
+evict(void)
+{
+    struct store_ctx *ctx = m.node[FORMER].worker->ctx;
+    uint64_t version = 0;
+
+    store_show(ctx, store_hash(key_slice()), STORE_ANY, version_take, &version);
+    if (version != 0) {
+        (void)store_drop_foreign(ctx, key_slice(), store_hash(key_slice()), version);
+        store_drop_outdated(ctx, key_slice(), store_hash(key_slice()), version);
+    }
+}
+
+/* FORMER has left the ring, or has returned to it. It begins to compare. */
+static void
+take_over(bool was_away)
+{
+    m.place[FORMER] = was_away ? RING_SYNCING : RING_REPLACED;
+    m.was_away[FORMER] = was_away;
+    m.compares[FORMER] = true;
+    m.copies++;
+    mesh_settle_and_sweep(&m);
+}
+
+static void
+resync_await(void)
+{
+    for (unsigned i = 0; i < 1000 && m.node[FORMER].worker->copied != m.copies; i++) {
+        pass(5 * MSEC);
+    }
+    cr_assert_eq(m.node[FORMER].worker->copied, m.copies);
+}
+
+static int64_t
+deletions(void)
+{
+    return drive_metric(&m.node[FORMER], M_REPAIR_DELETIONS) +
+           drive_metric(&m.node[NEXT], M_OUTDATED_DELETIONS);
+}
+
+/* NEXT has the value 'a'. It has missed 'b', which FORMER has evicted. */
+static void
+write_is_lost(void)
+{
+    set(FORMER, 'a', 1, 0);
+    set_dropped('b', 1, 0);
+    evict();
+}
+
+Test(repair, older_value_goes_if_the_missed_write_was_evicted)
+{
+    for (unsigned n = 0; n < 4; n++) {
+        end();
+        begin_with(n / 2);
+        write_is_lost();
+        take_over(n % 2);
+        resync_await();
+        cr_expect_eq(get(), '-', "ketama %u, was away %u", n / 2, n % 2);
+        cr_expect_eq(deletions(), 1);
+    }
+}
+
+Test(repair, older_value_goes_if_the_missed_write_has_expired)
+{
+    set(FORMER, 'a', LONG, 0);
+    pass(3 * SEC);
+    set_dropped('b', 1, 1);
+    pass(3 * SEC);
+    take_over(false);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+Test(repair, older_value_goes_if_a_node_that_rejoins_has_evicted_its_write)
+{
+    set(FORMER, 'a', 1, 0);
+    m.dead[NEXT] = true;
+    m.place[NEXT] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    set(FORMER, 'b', 1, 0);
+    evict();
+    m.dead[NEXT] = false;
+    m.place[NEXT] = RING_UP;
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+Test(repair, older_value_goes_if_a_deposed_primary_has_evicted_its_refused_write)
+{
+    static const bool all[MESH_MAX] = { true, true, true };
+
+    set(FORMER, 'a', 1, 0);
+    m.place[FORMER] = RING_SYNCING;
+    mesh_view(&m, NEXT, all);
+    set(FORMER, 'b', 1, 0);
+    cr_assert_eq(drive_metric(&m.node[NEXT], M_COPIES_REFUSED), 1);
+    evict();
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+/* A resync evicts unverified records first, and the handoff comes last. */
+Test(repair, missed_write_counts_even_if_it_is_evicted_before_the_handoff)
+{
+    static const struct { size_t len; bool evicts; char reads; const char *why; } row[] = {
+        { 1, true, 'b', "a small value is sent at once" },
+        { LONG, true, '-', "a tombstone stands for a large one" },
+        { LONG, false, 'b', "... until the handoff brings it" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        set(FORMER, 'a', 1, 0);
+        pass(5 * MSEC);
+        set_dropped('b', row[i].len, 0);
+        m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+        take_over(false);
+        pass(100 * MSEC);
+        if (row[i].evicts) {
+            evict();
+        }
+        m.held[FORMER][OTHER] = false;
+        resync_await();
+        cr_expect_eq(get(), row[i].reads, "%s", row[i].why);
+    }
+}
+
+Test(repair, evictions_cost_nothing_if_no_write_was_missed)
+{
+    set(FORMER, 'a', 1, 0);
+    evict();
+    take_over(true);
+    resync_await();
+    cr_expect_eq(get(), 'a');
+}
+
+Test(repair, value_stays_if_it_was_written_after_the_missed_write)
+{
+    write_is_lost();
+    pass(3 * SEC);
+    set(FORMER, 'c', 1, 0);
+    evict();
+    take_over(false);
+    resync_await();
+    cr_expect_eq(get(), 'c');
+}
+
+/* Such a node has resynced before it serves again. */
+Test(repair, writes_for_a_dead_node_count_only_if_the_writer_rejoins)
+{
+    m.dead[NEXT] = true;
+    m.place[NEXT] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    set(FORMER, 'a', 1, 0);
+    m.dead[NEXT] = false;
+    m.place[NEXT] = RING_UP;
+    m.held[FORMER][NEXT] = true;
+    take_over(false);
+    cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0);
+}
+
+Test(repair, replica_that_stays_one_is_not_repaired)
+{
+    for (unsigned n = 0; n < 2; n++) {
+        end();
+        begin_with(n);
+        pass(25 * SEC);
+        write_is_lost();
+        m.compares[FORMER] = true;
+        mesh_settle_and_sweep(&m);
+        cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0, "ketama %u", n);
+    }
+}
+
+/* The former primary lacks all keys of the group by then. */
+Test(repair, missed_writes_are_forgotten_after_a_quiet_takeover)
+{
+    m.degraded_at = DRIVE_START + 90 * SEC;
+    write_is_lost();
+    m.place[FORMER] = RING_REPLACED;
+    mesh_settle_and_sweep(&m);
+    pass(25 * SEC);
+    m.compares[FORMER] = true;
+    mesh_settle_and_sweep(&m);
+    cr_expect_eq(repair_until(m.wire[FORMER][NEXT].link), 0);
+}
+
+Test(repair, only_outdated_values_go_from_many_pages_over_a_breaking_link)
+{
+    static char keys[MANY][sizeof key];
+    unsigned cursor = 0, wrong = 0;
+
+    for (unsigned i = 0; i < MANY; i++) {
+        key_next(&cursor);
+        memcpy(keys[i], key, sizeof key);
+        set(FORMER, 'a', 1, 0);
+        if (i % 3 > 0) {
+            set_dropped('b', 1, 0);
+        }
+        if (i % 3 > 1) {
+            evict();
+        }
+    }
+    m.mute[FORMER][NEXT] = true;
+    take_over(false);
+    mesh_break(&m, FORMER, NEXT);
+    m.mute[FORMER][NEXT] = false;
+    resync_await();
+    for (unsigned i = 0; i < MANY; i++) {
+        memcpy(key, keys[i], sizeof key);
+        wrong += get() != "ab-"[i % 3];
+    }
+    cr_expect_eq(wrong, 0);
+}
+
+/* The primary lists its keys, but refuses offers while it has a backlog. */
+Test(repair, page_is_repeated_if_its_offers_are_refused)
+{
+    struct link *busy = m.wire[NEXT][OTHER].link;
+
+    write_is_lost();
+    busy->relays++;
+    busy->bulk.bytes += LINK_QUEUE_MAX;
+    m.held[NEXT][OTHER] = true;
+    take_over(false);
+    pass(100 * MSEC);
+    cr_assert_eq(get(), 'a');
+    busy->relays--;
+    busy->bulk.bytes -= LINK_QUEUE_MAX;
+    m.held[NEXT][OTHER] = false;
+    resync_await();
+    cr_expect_eq(get(), '-');
+}
+
+/* A node of 0.1.0 would close the connection. */
+Test(repair, primary_without_offers_is_not_repaired)
+{
+    m.no_offers[NEXT] = true;
+    write_is_lost();
+    take_over(false);
+    resync_await();
+    cr_expect_eq(deletions(), 0);
+}
+
+Test(repair, malformed_list_is_refused)
+{
+    static const char zeros[PEER_PAGE_HEAD + 1];
+    static const struct { uint16_t count; size_t len; bool good; const char *why; } row[] = {
+        { 0, PEER_PAGE_HEAD, true, "an empty list" },
+        { 0, PEER_PAGE_HEAD - 1, false, "the head is cut" },
+        { 0, PEER_PAGE_HEAD + 1, false, "a byte follows" },
+        { 1, PEER_PAGE_HEAD, false, "a record is missing" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct peer_frame f = { .type = PEER_RECORDS, .count = row[i].count };
+
+        cr_expect_eq(repair_on_records(m.wire[FORMER][NEXT].link, &f, slice_of(zeros, row[i].len)),
+                     row[i].good, "%s", row[i].why);
+    }
+}
+
+/* -- a primary that started before this node --------------------------------------------------- */
+
+/* Gives a node a record of the key, without telling the others. */
+static void
+put(unsigned i, const char *value, uint64_t version)
+{
+    struct store_record r = { .key = key_slice(), .value = slice_of(value, 1), .version = version };
+
+    cr_assert_eq(store_merge(m.node[i].worker->ctx, &r), STORE_MERGED);
+}
+
+/* FORMER removes so many newer records of other keys that it knows none of its own exactly. */
+static void
+removals_flood(uint64_t version)
+{
+    for (uint64_t n = 0; n < 60000; n++) {
+        struct removal_note other = { .kind = REMOVAL_NOTE_KEY, .version = version + n,
+                                      .hash = store_hash(slice_of((const char *)&n, sizeof n)) };
+
+        store_resume_removal(m.node[FORMER].node->store, &other, m.node[FORMER].worker->now);
+    }
+}
+
+static const char long_value[LONG];
+
+/* FORMER stores records of other keys, until it has evicted its unverified one. */
+static void
+memory_flood(void)
+{
+    struct worker *w = m.node[FORMER].worker;
+
+    for (unsigned n = 0; n < 100000 && store_unverified(w->node->store) > 0; n++) {
+        struct store_record r = { .key = slice_of((const char *)&n, sizeof n),
+                                  .value = slice_of(long_value, LONG),
+                                  .version = store_version_at(w->node->store, w->now) + n };
+
+        (void)store_merge(w->ctx, &r);
+    }
+}
+
+static bool
+has_value(unsigned i)
+{
+    struct store_hit hit;
+
+    return store_get(m.node[i].worker->ctx, key_slice(), store_hash(key_slice()),
+                     STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT;
+}
+
+Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and_removed)
+{
+    static const char one[] = "write_level=one", quorum[] = "write_level=quorum";
+    static const struct {
+        const char   *level;
+        enum view_lag lag;
+        bool          floods;
+        int           complete_for; /* seconds after the value was written; 0: never */
+        bool          stays;
+        const char   *why;
+    } row[] = {
+        { one, VIEW_LAG_ANY, false, 0, false, "the removal is known exactly" },
+        { one, VIEW_LAG_ANY, true, 0, false, "a filter has it" },
+        { one, VIEW_LAG_NONE, true, 0, true, "the primary has missed nothing" },
+        { one, VIEW_LAG_NOTED, true, 0, true, "it has missed no write of this key" },
+        { quorum, VIEW_LAG_ANY, false, 0, false, "quorum: the removal is known exactly" },
+        { quorum, VIEW_LAG_ANY, true, 0, true, "quorum: a doubt removes no key" },
+        { quorum, VIEW_LAG_ANY, true, 1, true, "quorum: this node may have missed the value" },
+        { quorum, VIEW_LAG_ANY, true, 9, false, "quorum: this node has had it, and lacks it" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        level = row[i].level;
+        begin();
+        m.sure_until = m.node[FORMER].worker->now;
+        usec_t written = m.sure_until - 10 * SEC;
+        uint64_t newer = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put(NEXT, "a", store_version_at(m.node[FORMER].node->store, written));
+        put(FORMER, "b", newer);
+        evict();
+        if (row[i].floods) {
+            removals_flood(newer + 256);
+        }
+        m.lag = row[i].lag;
+        m.complete_until[FORMER] = row[i].complete_for ? written + row[i].complete_for * SEC : 0;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
+    }
+}
+
+/* NEXT takes the value as it does from the handoff of a third node, unless it knows better. */
+static void
+older_value_offer(uint64_t version)
+{
+    struct store_record r = { .key = key_slice(), .version = version };
+
+    if (store_decide_handoff(m.node[NEXT].worker->ctx, &r) == STORE_MISSING) {
+        put(NEXT, "a", version);
+    }
+}
+
+Test(repair, older_value_stays_out_if_the_newer_one_is_lost_between_repair_and_handoff)
+{
+    static const struct { bool expires, floods; const char *why; } row[] = {
+        { false, false, "it is evicted" },
+        { false, true, "it is evicted, and its removal is not known exactly" },
+        { true, false, "it expires on a node that has never been full" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        struct store_ctx *ctx = m.node[FORMER].worker->ctx;
+
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t older = store_version_at(store_of(ctx), m.sure_until - SEC);
+        struct store_record newer = { .key = key_slice(), .value = slice_of(long_value, LONG),
+                                      .version = older + 256,
+                                      .expires = row[i].expires ? store_seconds(ctx) + 2 : 0 };
+
+        cr_assert_eq(store_merge(ctx, &newer), STORE_MERGED);
+        cr_assert(store_mark_unverified(ctx, key_slice(), store_hash(key_slice()), UINT64_MAX));
+        m.lag = VIEW_LAG_ANY;
+        m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+        take_over(true);
+        pass(100 * MSEC);
+        if (row[i].floods) {
+            removals_flood(older + 512);
+        }
+        if (row[i].expires) {
+            pass(3 * SEC);
+        } else {
+            memory_flood();
+        }
+        older_value_offer(older);
+        m.held[FORMER][OTHER] = false;
+        resync_await();
+        cr_expect_neq(get(), 'a', "%s", row[i].why);
+    }
+}
+
+/* FORMER lacks the key because it has evicted it, or has lost it in another way. */
+Test(repair, doubt_spares_the_quorum_value_of_a_node_that_ran_as_long)
+{
+    static const struct { int ends; bool stays; } row[] = {
+        { -3, false }, { 0, true }, { 20, true }
+    };
+
+    level = "write_level=quorum";
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        const struct store *s = m.node[FORMER].node->store;
+
+        m.sure_until = m.complete_until[FORMER] = m.node[FORMER].worker->now;
+        m.complete_until[NEXT] = m.sure_until + row[i].ends * SEC;
+        put(NEXT, "a", store_version_at(s, m.sure_until - 10 * SEC));
+        put(FORMER, "a", store_version_at(s, m.sure_until - 10 * SEC));
+        evict();
+        removals_flood(store_version_at(s, m.sure_until - SEC));
+        m.lag = VIEW_LAG_ANY;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), row[i].stays, "it ran %d s longer", row[i].ends);
+    }
+}
+
+/* The writes were never acknowledged, and their values exceed the queue of the link. */
+Test(repair, quorum_key_does_not_miss_while_its_large_value_is_replaced)
+{
+    enum { KEYS = 100 };
+    static char value[LONG];
+    unsigned cursor = 0;
+
+    end();
+    level = "write_level=quorum";
+    begin();
+    m.sure_until = m.node[FORMER].worker->now;
+    uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - 2 * SEC);
+
+    memset(value, 'b', sizeof value);
+    for (unsigned i = 0; i < KEYS; i++) {
+        key_next(&cursor);
+        struct store_record r = { .key = key_slice(), .value = slice_of(value, sizeof value),
+                                  .version = older + 256 };
+
+        put(NEXT, "a", older);
+        cr_assert_eq(store_merge(m.node[FORMER].worker->ctx, &r), STORE_MERGED);
+    }
+    m.lag = VIEW_LAG_ANY;
+    m.held[FORMER][OTHER] = true; /* the handoff waits for all pages */
+    take_over(true);
+    pass(SEC);
+    cursor = 0;
+    for (unsigned i = 0; i < KEYS; i++) {
+        uint64_t version = 0;
+
+        key_next(&cursor);
+        store_show(m.node[NEXT].worker->ctx, store_hash(key_slice()), STORE_VERIFIED, version_take,
+                   &version);
+        cr_assert(has_value(NEXT) && version == older + 256, "%s", key);
+    }
+}
+
+/* FORMER, alone, writes a key of NEXT and OTHER. Its primary may have evicted the older value. */
+Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_foreign_key)
+{
+    for (unsigned primary_has_it = 0; primary_has_it < 2; primary_has_it++) {
+        end();
+        begin();
+        const struct view *v = m.node[FORMER].worker->view;
+        unsigned cursor = 0;
+
+        do {
+            sprintf(key, "key%u", cursor++);
+        } while (view_holds(v, key_slice(), store_hash(key_slice())) ||
+                 ring_owner(v->ring, key_slice(), store_hash(key_slice())) != NEXT);
+        m.sure_until = m.degraded_at = m.node[FORMER].worker->now;
+        uint64_t older = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put(OTHER, "a", older);
+        if (primary_has_it) {
+            put(NEXT, "a", older);
+        }
+        m.dead[NEXT] = m.dead[OTHER] = true;
+        m.place[NEXT] = m.place[OTHER] = RING_SYNCING;
+        mesh_settle_and_sweep(&m);
+        set(FORMER, 'b', 1, 0);
+        evict();
+        removals_flood(store_version_at(m.node[FORMER].node->store, m.sure_until + SEC));
+        pass(2 * SEC);
+        m.dead[NEXT] = m.dead[OTHER] = false;
+        m.place[NEXT] = m.place[OTHER] = RING_UP;
+        m.lag = VIEW_LAG_NOTED;
+        take_over(true);
+        resync_await();
+        cr_expect(!has_value(NEXT) && !has_value(OTHER), "the primary had it: %u", primary_has_it);
+    }
+}
+
+/* A full replica has evicted most of its copies, so its doubts would delete their keys. */
+Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_write)
+{
+    static const struct { bool got_in_sync, is_listed, stays; const char *why; } row[] = {
+        { false, false, false, "it was replicated while a node may have been away" },
+        { true, false, true, "the cluster has got in sync since" },
+        { false, true, true, "a resync has listed it, and all nodes served when it was written" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        begin();
+        struct worker *w = m.node[FORMER].worker;
+        struct record seen = { .key = key_slice(),
+                               .version = store_version_at(w->node->store, w->now - SEC) };
+
+        put(NEXT, "a", seen.version);
+        put(FORMER, "a", seen.version);
+        missed_writes_add_key(w, &seen, row[i].is_listed);
+        evict();
+        removals_flood(seen.version + 256);
+        pass(3 * SEC);
+        m.in_sync_at = row[i].got_in_sync ? w->now : 0;
+        m.sure_until = m.degraded_at = w->now;
+        m.lag = VIEW_LAG_NOTED;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), row[i].stays, "%s", row[i].why);
+    }
+}
+
+/* Both have restarted and serve. The primary has lost a write that its replica had removed. */
+Test(repair, primary_that_compares_loses_the_value_that_its_replica_has_replaced_and_removed)
+{
+    struct store_ctx *replica = m.node[NEXT].worker->ctx;
+    uint64_t version = store_version_at(store_of(replica), m.node[NEXT].worker->now - SEC);
+
+    put(FORMER, "a", version);
+    store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version);
+    for (int is_newer = 0; is_newer < 2; is_newer++) {
+        m.compares[FORMER] = true;
+        m.copies++;
+        mesh_settle_and_sweep(&m);
+        resync_await();
+        cr_expect_eq(get(), is_newer ? '-' : 'a', "the replica has removed %s version",
+                     is_newer ? "a newer" : "the same");
+        store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version + 256);
+    }
+}
+
+static bool evicts_tombstones;
+
+void __real_store_offer_tombstone(struct store_ctx *c, struct slice k, uint64_t hash, uint64_t v);
+void __wrap_store_offer_tombstone(struct store_ctx *c, struct slice k, uint64_t hash, uint64_t v);
+
+void
+__wrap_store_offer_tombstone(struct store_ctx *c, struct slice k, uint64_t hash, uint64_t v)
+{
+    if (!evicts_tombstones) {
+        __real_store_offer_tombstone(c, k, hash, v);
+    }
+}
+
+/* The replica has never served, so it repairs no node. Its primary has revived an old copy. */
+static void
+resyncing_replica_refutes(void)
+{
+    struct store_ctx *replica = m.node[FORMER].worker->ctx;
+    uint64_t version = store_version_at(store_of(replica), m.node[FORMER].worker->now - SEC);
+
+    put(NEXT, "a", version);
+    store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version);
+    for (int is_newer = 0; is_newer < 2; is_newer++) {
+        take_over(true);
+        resync_await();
+        cr_expect_eq(get(), is_newer ? '-' : 'a', "the replica has removed %s version",
+                     is_newer ? "a newer" : "the same");
+        (void)store_drop_foreign(replica, key_slice(), store_hash(key_slice()), UINT64_MAX);
+        store_drop_outdated(replica, key_slice(), store_hash(key_slice()), version + 256);
+    }
+}
+
+Test(repair, primary_loses_the_value_whose_successor_a_resyncing_replica_has_removed)
+{
+    resyncing_replica_refutes();
+}
+
+Test(repair, primary_loses_that_value_even_if_the_full_replica_keeps_no_tombstone)
+{
+    evicts_tombstones = true;
+    resyncing_replica_refutes();
+}
+
+/* -- one link is down -------------------------------------------------------------------------- */
+
+Test(repair, replica_behind_a_dead_link_loses_only_the_changed_keys)
+{
+    char untouched[sizeof key];
+    unsigned cursor = 0;
+
+    key_next(&cursor);
+    set(FORMER, 'u', 1, 0);
+    memcpy(untouched, key, sizeof key);
+    key_next(&cursor);
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][NEXT] = true;
+    set(FORMER, 'b', 1, 0);
+    pass(1200 * MSEC);
+    m.dead[FORMER] = true;
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    cr_expect_eq(get(), '-');
+    memcpy(key, untouched, sizeof key);
+    cr_expect_eq(get(), 'u');
+}
+
+Test(repair, invalidated_key_gets_its_value_when_the_link_works_again)
+{
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][NEXT] = true;
+    set(FORMER, 'b', 1, 0);
+    pass(1200 * MSEC);
+    cr_assert_eq(deletions(), 1);
+    m.held[FORMER][NEXT] = false;
+    pass(100 * MSEC);
+    m.dead[FORMER] = true;
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    cr_expect_eq(get(), 'b');
+}
+
+Test(repair, replica_behind_a_dead_link_compares_if_a_failed_write_has_reached_another)
+{
+    char line[100];
+    struct drive d;
+
+    end();
+    level = "write_level=all";
+    begin();
+    m.replicas = 3;
+    mesh_settle_and_sweep(&m);
+    pass(3 * SEC); /* that ring change does not count */
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][OTHER] = true;
+    mesh_client(&m, FORMER, &d);
+    mesh_say(&m, &d, line, (size_t)sprintf(line, "set %s 0 0 1\r\nb\r\n", key), DRIVE_ALL);
+    pass(1200 * MSEC);
+    drive_fini(&d);
+    cr_expect(has_value(OTHER) && m.node[OTHER].node->gap == 0, "it keeps the acknowledged value");
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    pass(100 * MSEC);
+    cr_expect(m.node[OTHER].node->gap & GAP_COMPARE);
+}
