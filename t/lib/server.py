@@ -19,13 +19,14 @@ import tap
 
 PROGRAM = os.path.abspath(os.environ.get("MAGPIED", "./magpied"))
 REFERENCE = os.path.basename(os.path.realpath(PROGRAM)).startswith("memcached")
-DEADLINE = float(os.environ.get("TEST_DEADLINE", "10"))  # seconds for any single answer
-
+# Seconds for any single answer. It only detects a hang: no passing test waits for it to end.
+DEADLINE = float(os.environ.get("TEST_DEADLINE", "60"))
 
 
 def _sanitized():
     with open(PROGRAM, "rb") as program:
-        return re.search(rb"__[at]san_init", program.read()) is not None
+        head = program.read(1 << 19)  # the linker puts the dynamic symbols first
+    return b"__asan_init" in head or b"__tsan_init" in head
 
 
 SANITIZED = os.path.isfile(PROGRAM) and _sanitized()  # its memory says nothing then
@@ -95,17 +96,16 @@ class Server:
             raise
 
     def _wait(self, tcp):
-        until = time.monotonic() + DEADLINE
-        while time.monotonic() < until:
+        def ready():
             if self.proc.poll() is not None:
                 raise NotStarted("%s ended with %d: %s" % (
                     " ".join(self.command), self.proc.returncode, self.stderr()))
             if tcp and not self.ports:
                 self._read_ports()
-            if (not tcp or self.ports) and self._accepts():
-                return
-            time.sleep(0.005)
-        raise NotStarted("%s does not accept: %s" % (" ".join(self.command), self.stderr()))
+            return (not tcp or self.ports) and self._accepts()
+
+        if not wait_until(ready):
+            raise NotStarted("%s does not accept: %s" % (" ".join(self.command), self.stderr()))
 
     def _read_ports(self):
         try:
@@ -303,9 +303,16 @@ class Conn:
         """The second that the server's own clock shows. On a busy machine it ticks late."""
         return int(self.stats()["uptime"])
 
-    def wait_seconds(self, count):
-        """Waits until the server's clock has advanced by count."""
+    def wait_seconds(self, count, shift=True):
+        """Returns when the server's clock has advanced by count. A debug build shifts its clock
+        with debugtime; any other server rejects that command, and the time has to pass.
+
+        A shift moves only this process's clock, and wakes none of its timers. Pass shift=False if
+        another process must see the same time: a peer, or the next server on the same files.
+        """
         due = self.clock() + count
+        if shift:
+            self.ask(b"debugtime %d\r\n" % count)
         if not wait_until(lambda: self.clock() >= due, count + DEADLINE):
             raise AssertionError("the server's clock stands still")
 
