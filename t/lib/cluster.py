@@ -22,11 +22,14 @@ import threading
 import tap
 from server import DEADLINE, SANITIZED, NotStarted, Server, wait_until
 
-# A busy machine, or a sanitizer, must not look like a dead node.
-PATIENCE = {"gossip_profile": "local", "peer_timeout": "5s"}
+# A busy machine, or a sanitizer, must not look like a dead node.  With the profile "wan", a silent
+# node is dead after about 5 s, and a killed one still at once.  A stop of one node with a data
+# directory waits 6 s for other nodes to stop too.
+PATIENCE = {"gossip_profile": "wan", "peer_timeout": "30s"}
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 REPLICAS = 2  # as it is by default
-AGREE = 3 * DEADLINE  # seconds for all nodes to know what has happened to one
+AGREE = 2 * DEADLINE  # seconds after which a cluster that has not settled counts as hung
+WAIT = "%d" % AGREE  # the same for "magpiectl --wait"
 
 _claims = []  # sockets named after the ports that this script has claimed
 _random = random.SystemRandom()
@@ -86,6 +89,9 @@ def free_row(count, host="127.0.0.1"):
 def option(name, value):
     """A setting as an option of the command line."""
     return "--%s=%s" % (name.replace("_", "-"), value)
+
+
+PATIENT = [option(*row) for row in PATIENCE.items()]  # for a Node without a Cluster
 
 
 class Node(Server):
@@ -232,8 +238,9 @@ class Cluster:
 
     def gateway(self, *args, **more):
         """Starts a gateway that has all nodes as seeds. The caller ends it."""
-        return Node(-1, "--weight=0", "--join=" + self.seeds(None), "-t", "2",
-                    option("peer_timeout", self.settings["peer_timeout"]), *args, **more)
+        times = [option(name, self.settings[name]) for name in PATIENCE if self.settings[name]]
+        return Node(-1, "--weight=0", "--join=" + self.seeds(None), "-t", "2", *times, *args,
+                    **more)
 
     def node(self, index):
         """A node that runs."""

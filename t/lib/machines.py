@@ -85,7 +85,7 @@ class Machines(Cluster):
         """Ends all cuts."""
         self.cut()
 
-    def until(self, condition, what, seconds=2 * AGREE):
+    def until(self, condition, what, seconds=AGREE):
         """Waits for a condition, or raises NotStarted."""
         if not wait_until(condition, seconds):
             raise NotStarted("not true after %g s: %s" % (seconds, what))
@@ -115,6 +115,12 @@ class Machines(Cluster):
             if bad:
                 wrong[node.index] = "%d of %d; (key, got, want): %r" % (len(bad), len(values), bad[:2])
         return tap.ok(not wrong, name, wrong)
+
+    def all_store(self, group, values):
+        """Waits until each of these nodes acknowledges all writes, and reads them through each."""
+        self.until(lambda: all(write(self.node(i), values) == values for i in group),
+                   "all writes succeed")
+        self.expect(values, "all values are read", group)
 
 
 def records(prefix, count=500, value=b"first"):
