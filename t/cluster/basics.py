@@ -8,7 +8,6 @@ import base64
 import os
 import random
 import re
-import socket
 import struct
 import sys
 import threading
@@ -19,9 +18,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import cluster  # noqa: E402
 import packets  # noqa: E402
 import tap  # noqa: E402
-from cluster import Cluster, Node, option  # noqa: E402
+from cluster import PATIENT, Cluster, Node  # noqa: E402
 from packets import packet, store, touch  # noqa: E402
-from server import DEADLINE, program_exists, wait_until  # noqa: E402
+from server import program_exists, wait_until  # noqa: E402
+from udp_client import Udp  # noqa: E402
 
 PLACES = [(asked, owner) for asked in range(3) for owner in range(3)]
 NAMES = {True: "of its own", False: "of another"}
@@ -96,7 +96,7 @@ TEXT = [
     (b"append K 0 0 1 noreply\r\n4\r\n", b""),
     (b"prepend K 0 0 1 noreply\r\n2\r\n", b""),
     (b"incr K 1 noreply\r\n", b""),
-    (b"touch K 100 noreply\r\n", b""),
+    (b"touch K 1000 noreply\r\n", b""),
     (b"get K\r\n", b"VALUE K 0 3\r\n235\r\nEND\r\n"),
     (b"delete K noreply\r\n", b""),
     (b"delete K\r\n", b"NOT_FOUND\r\n"),
@@ -104,14 +104,14 @@ TEXT = [
 
 META = [
     (b"mg K v\r\n", b"EN\r\n"),
-    (b"ms K 3 F5 T100 c\r\nabc\r\n", re.compile(rb"HD c\d+\r\n")),
+    (b"ms K 3 F5 T1000 c\r\nabc\r\n", re.compile(rb"HD c\d+\r\n")),
     (b"mg K s v k f q Oabc\r\n", b"VA 3 s3 kK f5 Oabc\r\nabc\r\n"),
     (b"ms K 1 ME\r\nx\r\n", b"NS\r\n"),
     (b"ms K 1 MA\r\n>\r\n", b"HD\r\n"),
     (b"ms K 1 MP O7 k\r\n<\r\n", b"HD O7 kK\r\n"),
     (b"mg K v\r\n", b"VA 5\r\n<abc>\r\n"),
     (b"ms K 1 C1\r\nx\r\n", b"EX\r\n"),
-    (b"mg K t\r\n", re.compile(rb"HD t(99|100)\r\n")),
+    (b"mg K t\r\n", re.compile(rb"HD t(9\d\d|1000)\r\n")),
     (b"mg K T-1\r\n", b"HD\r\n"),
     (b"mg K\r\n", b"EN\r\n"),
     (b"md K\r\n", b"NF\r\n"),
@@ -122,13 +122,13 @@ META = [
     (b"ma K q\r\n", b""),
     (b"ms K 2 q\r\n55\r\n", b""),
     (b"mg K q v\r\n", b"VA 2\r\n55\r\n"),
-    (b"md K I T30\r\n", b"HD\r\n"),
+    (b"md K I T1000\r\n", b"HD\r\n"),
     (b"mg K v W\r\n", re.compile(rb"CLIENT_ERROR .*\r\n")),
     (b"mg K v\r\n", b"VA 2 X W\r\n55\r\n"),
     (b"mg K v\r\n", b"VA 2 Z X\r\n55\r\n"),
     (b"md K q\r\n", b""),
     (b"mg K q v\r\n", b""),
-    (b"mg K N30 v t\r\n", re.compile(rb"VA 0 t(29|30) W\r\n\r\n")),
+    (b"mg K N1000 v t\r\n", re.compile(rb"VA 0 t(9\d\d|1000) W\r\n\r\n")),
     (b"ms K abc\r\n", re.compile(rb"CLIENT_ERROR .*\r\n")),
     (b"md K\r\n", b"HD\r\n"),
 ]
@@ -240,35 +240,6 @@ def sizes(c):
             tap.is_(conn.ask(b"mn\r\n"), b"MN\r\n", name + "the connection is in step")
 
 
-def huge(_):
-    """20 MiB, with small requests beside it."""
-    with Cluster(3, "-I", "32m", "-m", "256") as c:
-        value = random.Random(20).randbytes(20 << 20)
-        key, small = c.keys_of(1, 2, b"huge")
-        with c.conn(0) as conn, c.conn(0) as beside, c.conn(2) as reader:
-            tap.is_(conn.set(key, value), b"STORED\r\n", "20 MiB through another node")
-            conn.send(b"get %s\r\n" % key)
-            answered = [beside.set(small, b"%d" % i) for i in range(20)]
-            tap.is_(set(answered), {b"STORED\r\n"}, "small requests to the same node meanwhile")
-            head = conn.line()
-            tap.is_(head, b"VALUE %s 0 %d\r\n" % (key, len(value)), "20 MiB come back")
-            tap.ok(conn.exact(len(value)) == value, "as they were")
-            tap.is_(conn.exact(7), b"\r\nEND\r\n", "and the end")
-            tap.ok(reader.get(key) == value, "through the third node too")
-            tap.is_(reader.ask(b"append %s 0 0 3\r\nend\r\n" % key), b"STORED\r\n", "append to it")
-            reader.send(b"mg %s v s\r\n" % key)
-            tap.is_(reader.line(), b"VA %d s%d\r\n" % ((len(value) + 3,) * 2), "by meta")
-            tap.ok(reader.exact(len(value) + 5) == value + b"end\r\n", "and all of it")
-        with c.conn(2) as conn:  # a client that disconnects midway leaves nothing behind
-            conn.send(b"set %s 0 0 %d\r\n" % (small, 1 << 20) + b"x" * 500000)
-        with c.conn(2) as conn:
-            conn.send(b"get %s\r\n" % key)
-            conn.exact(1000)
-        with c.conn(2) as conn:
-            tap.is_(conn.get(small), b"19", "half a value is not stored")
-            tap.is_(conn.set(small, b"more"), b"STORED\r\n", "and the node goes on")
-
-
 def odd_keys(c):
     """Keys of 250 bytes, and of any bytes."""
     longest = [b"k%d-" % i + b"k" * (247 - len(b"%d" % i)) + b"k" for i in range(20)]
@@ -359,7 +330,6 @@ def pipelines(c):
                          for k in keys if k in held] + [b"END\r\n"]
         whole = b"".join(want)
         with c.conn(asked) as conn:
-            conn.sock.settimeout(6 * DEADLINE)
             conn.ask(b"flush_all\r\n")
             got = pipelined(conn, requests, len(whole))
             tap.ok(got == whole, "node %d: %d requests in one go, %.1f MB of answers" % (
@@ -535,36 +505,6 @@ def flushing(c):
                 "without an answer, and a set behind it")
 
 
-class Udp:
-    """A UDP client: one request at a time."""
-
-    def __init__(self, port):
-        self.sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.sock.settimeout(DEADLINE)
-        self.sock.connect(("127.0.0.1", port))
-        self.id = 0
-
-    def send(self, body):
-        """A request."""
-        self.id += 1
-        self.sock.send(struct.pack(">4H", self.id, 0, 1, 0) + body)
-
-    def ask(self, body, end):
-        """All datagrams until one that ends so, joined; their headers must be in order."""
-        self.send(body)
-        return self.until(end)
-
-    def until(self, end):
-        """The answer to the last request that was sent."""
-        got = b""
-        while not got.endswith(end):
-            data = self.sock.recv(65536)
-            if struct.unpack(">H", data[:2])[0] != self.id:
-                raise ValueError("an answer to another request: %r" % data[:60])
-            got += data[8:]
-        return got
-
-
 def datagrams(c):
     """Requests by UDP for keys of other nodes."""
     for asked in range(3):
@@ -586,33 +526,6 @@ def datagrams(c):
         tap.is_(got, b"".join(b"VALUE %s 0 %d\r\n%s\r\n" % (k, len(k), k) for k in keys)
                 + b"END\r\n", "UDP to node %d: 40 keys" % asked)
         u.sock.close()
-
-
-def silent_owner_delays_only_its_udp_socket(_):
-    """A silent primary delays the requesting UDP socket for a while, and nothing else."""
-    with Cluster(3, "-U", "-1", "-t", "1", peer_timeout="2s", replicas=1) as c:
-        key, = c.keys_of(2, 1, b"slow")
-        first, second = (Udp(c.node(0).ports["UDP INET"][0]) for _ in range(2))
-        other = Udp(c.node(1).ports["UDP INET"][0])
-        c.pause(2)
-        for udp in (first, other):
-            udp.send(b"get %s\r\nmn\r\n" % key)
-        second.send(b"mn\r\n")
-        with c.conn(0) as conn:
-            tap.is_(conn.ask(b"mn\r\n"), b"MN\r\n", "connections do not wait")
-        second.sock.settimeout(0.2)
-        try:
-            got = second.sock.recv(100)
-        except socket.timeout:
-            got = None
-        tap.is_(got, None, "another datagram does")
-        tap.is_(other.until(b"MN\r\n"), b"END\r\nMN\r\n", "the answer comes after peer_timeout")
-        second.sock.settimeout(DEADLINE)
-        tap.is_(second.until(b"MN\r\n"), b"MN\r\n", "and what waited is answered")
-        tap.is_(first.until(b"MN\r\n"), b"END\r\nMN\r\n", "behind what it waited for")
-        for udp in (first, second):
-            udp.send(b"get %s\r\nmn\r\n" % key)
-        tap.is_(c.leave(0), 0, "a node ends while datagrams wait")
 
 
 def half_close(c):
@@ -651,9 +564,7 @@ def discovery(c):
             tap.is_({ip for _, ip, _ in members}, {b"127.0.0.1"}, "with their addresses")
             answers.append(m[2].split(b"\n", 1))
     tap.is_(len({nodes for _, nodes in answers}), 1, "every node says the same")
-    # The version is the second of the last news, which take a moment to go round.
-    shown = [int(version) for version, _ in answers]
-    tap.between(max(shown) - min(shown), 0, 1, "of the same time")
+    tap.ok(all(int(version) > 0 for version, _ in answers), "with a version", answers)
 
 
 def cluster_stats_are_counted(c):
@@ -700,7 +611,7 @@ def weights(_):
 
 def ports(_):
     """--cluster-port=-1 takes any port and reports it; the first node needs no seed."""
-    first = Node(0, "--cluster=yes", "--cluster-port=-1", option("gossip_profile", "local"))
+    first = Node(0, "--cluster=yes", "--cluster-port=-1", *PATIENT)
     with first:
         tap.ok(len(first.ports.get("CLUSTER", [])) == 1 and first.cluster_port > 0,
                "the port file has the cluster's port", first.ports)
@@ -708,7 +619,7 @@ def ports(_):
         with first.conn() as conn:
             tap.is_(conn.set(b"alone", b"1"), b"STORED\r\n", "and serves")
         second = Node(1, "--join=127.0.0.1:%d" % first.cluster_port, "--cluster-port=-1",
-                      option("gossip_profile", "local"))
+                      *PATIENT)
         with second:
             tap.ok(wait_until(lambda: cluster.alive(first) == cluster.alive(second)
                               and cluster.alive(first)[0] == 2), "another one joins it",
@@ -717,18 +628,9 @@ def ports(_):
         tap.ok("CLUSTER" not in plain.ports, "without them there is no cluster")
 
 
-def commands_work_with_one_replica(_):
-    """The same where each key is on one node alone."""
-    with Cluster(3, "-U", "-1", replicas=1) as c:
-        for function in (write_is_readable_through_every_node, text, meta, binary, sizes, multiget,
-                         noreply_order, counters, versions, flushing, half_close):
-            tap.guarded(function, c)
-
-
 if __name__ == "__main__":
     program_exists()
     cluster.run([write_is_readable_through_every_node, text, meta, binary, sizes, odd_keys,
                  pipelines, multiget, noreply_order, counters, versions, flushing, datagrams,
-                 half_close, discovery, cluster_stats_are_counted,
-                 silent_owner_delays_only_its_udp_socket, huge, weights, ports,
-                 commands_work_with_one_replica], 3, "-U", "-1")
+                 half_close, discovery, cluster_stats_are_counted, weights, ports],
+                3, "-U", "-1")

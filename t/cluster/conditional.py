@@ -2,58 +2,15 @@
 """Reads in all protocols are answered from a confirmed copy, and never from an outdated one."""
 
 import os
-import socket
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-import packets  # noqa: E402
-import resp  # noqa: E402
 import tap  # noqa: E402
-from cluster import Node, run  # noqa: E402
-from server import Conn, wait_until  # noqa: E402
-
-SIZES = (1500, 20000, 300000)  # copied, pinned, and sent in chunks
-SETTINGS = {"threads": 1, "resp_port": -1, "write_level": "all"}
-
-
-def binary(node, key):
-    with node.conn() as conn:
-        conn.send(packets.packet("getk", key, opaque=7))
-        return vars(packets.read(conn))
-
-
-def redis(node, *words):
-    with Conn(socket.create_connection((node.host, node.ports["RESP INET"][0]))) as conn:
-        return resp.ask(conn, *words)
-
-
-READS = {
-    "get": lambda node, key: node.once(b"get %b\r\n" % key),
-    "gets": lambda node, key: node.once(b"gets %b\r\n" % key),
-    "multiget": lambda node, key: node.once(b"get none %b nothing\r\n" % key),
-    "mg": lambda node, key: node.once(b"mg %b s v f c k\r\n" % key),
-    "binary get": binary,
-    "GET": lambda node, key: redis(node, "GET", key),
-    "MGET": lambda node, key: redis(node, "MGET", "none", key),
-}
-
-
-def total(nodes, name):
-    return sum(node.figure(name) for node in nodes)
-
-
-def store(c, key, size, last):
-    """Stores a value that differs from the others in its last byte only."""
-    with c.conn() as conn:
-        conn.set(key, last.rjust(size, b"."), flags=5)
-
-
-def read_everywhere(c, read, key, size, last):
-    """True if all nodes give the same reply, and it has that value."""
-    replies = [repr(read(node, key)) for node in c.running()]
-    return len(set(replies)) == 1 and last.rjust(size, b".").decode() in replies[0]
+from cluster import run  # noqa: E402
+from conditional_reads import READS, SETTINGS, SIZES, read_everywhere, store, total  # noqa: E402
+from server import wait_until  # noqa: E402
 
 
 def copies_are_confirmed(c):
@@ -85,7 +42,7 @@ def few_bytes_cross_zones(c):
 
 def gateway_confirms_its_copies(c):
     """A gateway has no replica of any key."""
-    with Node(None, "--weight=0", "--join=" + c.seeds(None), "-t", 1, "-m", 8) as gateway:
+    with c.gateway("-t", 1, "-m", 8) as gateway:
         keys = [b"through-%d" % number for number in range(20)]
         for key in keys:
             store(c, key, 300000, b"1")

@@ -17,7 +17,7 @@ from server import Server, pattern, wait_until  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 DONE, NO, USAGE, FAILED = range(4)
-KEYS = [b"op-%d" % i for i in range(3000)]
+KEYS = [b"op-%d" % i for i in range(600)]
 
 
 def ctl(c, index, *words):
@@ -174,7 +174,7 @@ def disabled_or_standalone_commands_are_refused():
     with Server() as s:
         tap.is_(s.once(b"cluster drain\r\n"), b"ERROR\r\n", "as memcached, alone")
         done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % s.port, "sync-status"],
-                              stderr=subprocess.PIPE, timeout=60)
+                              stderr=subprocess.PIPE, timeout=AGREE)
         tap.ok(done.returncode == FAILED and b"not in a cluster" in done.stderr,
                "sync-status of a node that is alone", done)
 

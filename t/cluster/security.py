@@ -25,7 +25,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import certs  # noqa: E402
 import cluster  # noqa: E402
 import tap  # noqa: E402
-from cluster import AGREE, Cluster, Node  # noqa: E402
+from cluster import AGREE, PATIENT, Cluster, Node  # noqa: E402
 from server import DEADLINE, NotStarted, program_exists, wait_until  # noqa: E402
 
 HELLO = "<8sBBBBHHQQQ"  # proto/peer.h
@@ -34,7 +34,7 @@ DATA, SYNC, PROBE, TEXT = 1, 2, 3, 4
 WELCOME, PLAIN, KEY = 0, 5, 6
 PURPOSES = {DATA: "a data link", SYNC: "a state", PROBE: "a probe", TEXT: "text"}
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
-COMMON = ("--gossip-profile=local", "-v")
+COMMON = (*PATIENT, "-v")
 
 
 class Keys:

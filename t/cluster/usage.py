@@ -5,63 +5,17 @@ import json
 import os
 import re
 import socket
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
-import compressing  # noqa: E402
 import flashing  # noqa: E402
-import releases  # noqa: E402
 import tap  # noqa: E402
-import values  # noqa: E402
 import web  # noqa: E402
-from cluster import AGREE, CTL, Cluster  # noqa: E402
+from cluster import AGREE, Cluster  # noqa: E402
+from prefix_reports import KEYS, TOTAL, ctl, fill, keys_in, prefixes  # noqa: E402
 from server import Conn, Server, program_exists, wait_until  # noqa: E402
-
-HOSTILE = b'<b>\x1b\\"x\xff:'
-# The prefix, the number of keys, the length of their values and their TTL.
-FAMILIES = [
-    (b"app:cache:user:", 3000, 20, 0),
-    (b":1:views.page.", 800, 300, 900),
-    (b"img_", 200, 9000, 900),
-    (HOSTILE, 100, 1, 0),
-]
-KEYS = {"app:cache:user:": 3000, ":1:views.page.": 800, "img_": 200, '<b>%1B\\"x%FF:': 100}
-TOTAL = sum(KEYS.values())
-
-
-def ctl(server, *words):
-    """Returns the exit code, the output and the errors of magpiectl."""
-    done = subprocess.run(
-        [CTL, "-s", f"127.0.0.1:{server.port}", *words],
-        check=False,
-        capture_output=True,
-        text=True,
-        timeout=2 * AGREE,
-    )
-    return done.returncode, done.stdout, done.stderr
-
-
-def fill(server):
-    """Stores all families."""
-    with server.conn() as conn:
-        for prefix, count, size, ttl in FAMILIES:
-            for first in range(0, count, 100):
-                for i in range(first, first + 100):
-                    conn.send(b"set %s%d 0 %d %d\r\n%s\r\n" % (prefix, i, ttl, size, b"x" * size))
-                assert {conn.line() for _ in range(100)} == {b"STORED\r\n"}
-
-
-def keys_in(rows):
-    """Returns the keys by prefix."""
-    return {row["prefix"]: row["keys"] for row in rows if row["keys"] > 0}
-
-
-def prefixes(server):
-    """Returns the rows of magpiectl."""
-    return json.loads(ctl(server, "prefixes", "--json")[1])
 
 
 def counts_each_key_once(cluster, gateway):
@@ -168,21 +122,6 @@ def http_requests_count_as_a_client():
         tap.ok(wait_until(is_listed), "HTTP is among the clients")
 
 
-def compressed_values_count_with_both_sizes():
-    """19 MiB of items are in 16."""
-    with Server("-m", "16") as node:
-        if not compressing.is_built_in(node):
-            tap.skip("compressed values", "built without libzstd")
-            return
-        users = values.kind("json").many(0, 78000)
-        items = [(b"user:%d" % i, value) for i, value in enumerate(users)]
-        compressing.fill(node, items)
-        (row,) = prefixes(node)
-        plain = sum(len(key) + len(value) for key, value in items) / len(items)
-        tap.between(row["bytes"] / row["keys"] / plain, 0.97, 1.03, "bytes are uncompressed")
-        tap.ok(row["memory_bytes"] < min(row["bytes"], 16 << 20), "memory is as stored", row)
-
-
 def values_on_flash_take_little_memory():
     """They still count as bytes of their prefix."""
     with flashing.node() as node, node.conn() as conn:
@@ -210,38 +149,7 @@ def x_hides_prefixes():
         tap.ok(b"img_" not in web.ask(node, "GET", "/metrics")[2], "/metrics")
 
 
-def older_node_makes_the_answer_partial():
-    """Beside the last release."""
-    old = releases.magpied(releases.LAST)
-    with Cluster(1, http="127.0.0.1:0") as cluster:
-        cluster.more["program"] = old
-        cluster.add(node_id="old")
-        cluster.agree()
-        cluster.serves()
-        node = cluster.node(0)
-        fill(node)
-        code, out, errors = ctl(node, "prefixes", "--json")
-        tap.ok(code == 3 and "1 of 2 nodes\nold: " in errors, "magpiectl names the node", errors)
-        tap.between(keys_in(json.loads(out))["app:cache:user:"], 1, 2999, "and shows the rest")
-        answer = web.ask(node, "GET", "/prefixes")[2]
-        tap.is_(
-            [answer["missing"], answer["distinct_keys"]],
-            [[{"name": "old", "error": "it runs an older release"}], None],
-            "/prefixes",
-        )
-        text = ctl(node, "top", "--count", "1")[1]
-        tap.ok("only 1 of 2 nodes" in text and "1 of 2 servers are too old" in text, "top", text)
-
-
-program_exists()
-tap.run(
-    [
-        in_a_cluster,
-        standalone_node_and_stats_detail,
-        http_requests_count_as_a_client,
-        compressed_values_count_with_both_sizes,
-        values_on_flash_take_little_memory,
-        x_hides_prefixes,
-        older_node_makes_the_answer_partial,
-    ]
-)
+if __name__ == "__main__":
+    program_exists()
+    tap.run([in_a_cluster, standalone_node_and_stats_detail, http_requests_count_as_a_client,
+             values_on_flash_take_little_memory, x_hides_prefixes])

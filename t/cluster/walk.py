@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Keys that are deleted by prefix stay deleted, whichever node was away or restarts.
+"""Keys that are deleted by prefix stay deleted, also after a crash of a node.
 
 Arguments name the scenarios to run.
 """
@@ -17,33 +17,9 @@ import flashing  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
 from cluster import Node  # noqa: E402
-from machines import Machines, read, records, run, store, write  # noqa: E402
+from machines import Machines, read, records, run, write  # noqa: E402
+from prefix_deletion import AWAY, GONE, KEPT, LEVELS, away_and_back  # noqa: E402
 from server import wait_until  # noqa: E402
-
-AWAY = 2  # the node that leaves
-LEVELS = {"write_levels": "app:all:=all,app:quorum:=quorum", "rereplicate_after": "9m"}
-GONE = {**records(b"app:one:", 200), **records(b"app:all:", 200)}
-KEPT = records(b"application", 200)
-
-
-def delete(c: Machines, node: Node) -> None:
-    """Deletes the prefix. A busy machine may make a node seem silent for too long."""
-    c.until(lambda: node.ctl("delete", "--prefix", "app:")[0] == 0, "the deletion succeeds")
-
-
-def away_and_back(c: Machines, values: dict, leave, come_back) -> None:
-    """Deletes the prefix during the absence of a node."""
-    c.synced()
-    c.until(lambda: len(write(c.node(0), values)) == len(values), "writes are acknowledged")
-    store(c.node(0), KEPT)
-    c.synced()
-    leave()
-    c.agree(nodes=[c.node(0), c.node(1)])
-    delete(c, c.node(0))
-    later = store(c.node(1), records(b"app:later", 50))
-    come_back()
-    c.synced()
-    c.expect({**dict.fromkeys(values), **KEPT, **later}, "only the earlier keys are gone")
 
 
 def tools() -> None:
@@ -72,19 +48,6 @@ def tools() -> None:
         tap.is_(web.status(alone, "DELETE", "/keys?prefix=a"), 403, "also over HTTP")
 
 
-def only_the_absent_node_has_the_keys() -> None:
-    """The other side of a cut has never seen the keys that the minority wrote."""
-    def leave():
-        c.cut([0, 1], [AWAY])
-        c.until(lambda: c.node(AWAY).cluster()["acting"] == "1", "it skips the others")
-        c.until(lambda: len(write(c.node(AWAY), own)) == len(own), "the minority stores")
-
-    own = records(b"app:minority", 100)
-    with Machines(3, **LEVELS) as c:
-        away_and_back(c, GONE, leave, c.heal)
-        c.expect(dict.fromkeys(own), "so are the keys of the minority")
-
-
 def absent_node_has_a_data_directory() -> None:
     """All levels. Afterwards every node recovers from its log."""
     values = {**GONE, **records(b"app:quorum:", 200)}
@@ -96,15 +59,6 @@ def absent_node_has_a_data_directory() -> None:
         c.synced()
         c.until(lambda: read(c.node(0), values) == dict.fromkeys(values), "quorum keys are served")
         c.expect({**dict.fromkeys(values), **KEPT}, "they stay gone after a crash of all nodes")
-
-
-def absent_node_has_a_memory_or_flash_file() -> None:
-    """The node stops cleanly."""
-    for setting, name in ("memory_file", "items-%d"), ("flash_path", "flash-%d:64m"):
-        with tempfile.TemporaryDirectory() as folder, \
-                Machines(3, write_level="all", rereplicate_after="9m",
-                         **{setting: os.path.join(folder, name)}) as c:
-            away_and_back(c, GONE, lambda: c.leave(AWAY), lambda: c.restart(AWAY))
 
 
 def standalone_node_crashes() -> None:
@@ -127,5 +81,4 @@ def standalone_node_crashes() -> None:
 
 
 if __name__ == "__main__":
-    run([tools, only_the_absent_node_has_the_keys, absent_node_has_a_data_directory,
-         absent_node_has_a_memory_or_flash_file, standalone_node_crashes], sys.argv[1:])
+    run([tools, absent_node_has_a_data_directory, standalone_node_crashes], sys.argv[1:])

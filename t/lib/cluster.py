@@ -9,7 +9,6 @@ Leaving the with statement checks that every node that was not killed ends with 
 
 import collections
 import contextlib
-import glob
 import os
 import random
 import re
@@ -18,9 +17,10 @@ import signal
 import socket
 import subprocess
 import threading
+import time
 
 import tap
-from server import DEADLINE, SANITIZED, NotStarted, Server, wait_until
+from server import DEADLINE, NotStarted, Server, wait_until
 
 # A busy machine, or a sanitizer, must not look like a dead node.  With the profile "wan", a silent
 # node is dead after about 5 s, and a killed one still at once.  A stop of one node with a data
@@ -130,20 +130,16 @@ class Node(Server):
         """A number of "stats cluster"."""
         return int(self.cluster()[name])
 
-    def starved(self):
-        """Seconds that each thread has waited for a CPU: {thread: seconds}.  Empty if the kernel
-        does not tell."""
-        found = {}
-        for path in glob.glob("/proc/%d/task/*/schedstat" % self.pid):
-            with contextlib.suppress(OSError), open(path) as line:
-                found[path] = int(line.read().split()[1]) / 1e9
-        return found
-
     def cpu(self):
         """Seconds of CPU that it has used, of all its threads."""
         with open("/proc/%d/stat" % self.pid) as line:
             fields = line.read().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def poll(condition, seconds=AGREE):
+    """As wait_until(), with longer pauses, for a condition that asks every node."""
+    return wait_until(lambda: condition() or time.sleep(0.05), seconds)
 
 
 def states(node):
@@ -331,7 +327,7 @@ class Cluster:
         """Waits until the running nodes agree that exactly they are alive."""
         nodes = self.running() if nodes is None else nodes
         count = len(nodes) if count is None else count
-        if not wait_until(lambda: self.agreed(nodes, count), seconds):
+        if not poll(lambda: self.agreed(nodes, count), seconds):
             raise NotStarted("%d nodes do not agree that %d are alive after %g s: %s" % (
                 len(nodes), count, seconds, [self.describe(n) for n in nodes]))
 
@@ -354,8 +350,7 @@ class Cluster:
     def rest(self):
         """Waits until all nodes have finished the last ring change: they have scanned their records
         and no longer consider former owners."""
-        if not wait_until(lambda: {n.cluster()["in_sync"] for n in self.running()} == {"all"},
-                          AGREE):
+        if not poll(lambda: {n.cluster()["in_sync"] for n in self.running()} == {"all"}):
             raise NotStarted("not in sync: %s" % [self.describe(n) for n in self.running()])
 
     def describe(self, node):

@@ -16,7 +16,7 @@ import threading
 import time
 
 import tap
-from cluster import AGREE, Cluster, states
+from cluster import AGREE, Cluster, poll, states
 from server import PROGRAM, NotStarted, wait_until
 
 _folder = tempfile.TemporaryDirectory(prefix="magpie-t-")
@@ -87,7 +87,7 @@ class Machines(Cluster):
 
     def until(self, condition, what, seconds=AGREE):
         """Waits for a condition, or raises NotStarted."""
-        if not wait_until(condition, seconds):
+        if not poll(condition, seconds):
             raise NotStarted("not true after %g s: %s" % (seconds, what))
 
     def apart(self, *groups):

@@ -1,0 +1,44 @@
+#!/usr/bin/python3
+"""The reports on the use of a cache name the nodes that are too old to give one."""
+
+import json
+import os
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import releases  # noqa: E402
+import tap  # noqa: E402
+import web  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from prefix_reports import ctl, fill, keys_in  # noqa: E402
+from server import program_exists  # noqa: E402
+
+
+def older_node_makes_the_answer_partial():
+    """Release 0.2.0 has no such report."""
+    old = releases.magpied(releases.RELEASES["0.2.0"])
+    with Cluster(1, http="127.0.0.1:0") as cluster:
+        cluster.more["program"] = old
+        cluster.add(node_id="old")
+        cluster.agree()
+        cluster.serves()
+        node = cluster.node(0)
+        fill(node)
+        code, out, errors = ctl(node, "prefixes", "--json")
+        tap.ok(code == 3 and "1 of 2 nodes\nold: " in errors, "magpiectl names the node", errors)
+        tap.between(keys_in(json.loads(out))["app:cache:user:"], 1, 2999, "and shows the rest")
+        answer = web.ask(node, "GET", "/prefixes")[2]
+        tap.is_(
+            [answer["missing"], answer["distinct_keys"]],
+            [[{"name": "old", "error": "it runs an older release"}], None],
+            "/prefixes",
+        )
+        text = ctl(node, "top", "--count", "1")[1]
+        tap.ok("only 1 of 2 nodes" in text and "1 of 2 servers are too old" in text, "top", text)
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([older_node_makes_the_answer_partial])
