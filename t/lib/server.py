@@ -5,6 +5,7 @@ true. Rows that Debian's 1.6.18 would fail are then skipped (NEW: 1.6.45 differs
 purpose). The other rows show whether the expectations are right.
 """
 
+import contextlib
 import ctypes
 import os
 import re
@@ -157,6 +158,15 @@ class Server:
         with self.conn() as c:
             c.send(request)
             return c.finish()
+
+    @contextlib.contextmanager
+    def clock_paused(self):
+        """Stops a debug build's clock, so that no load reaches a timeout that the server measures
+        by it. The clock of any other server goes on."""
+        with self.conn() as c:
+            c.ask(b"debugtime p\r\n")
+            yield
+            c.ask(b"debugtime r\r\n")
 
     def stderr(self):
         """What the server has printed so far."""
