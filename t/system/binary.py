@@ -250,12 +250,12 @@ def flushes(s):
     tap.is_(talk(s, packet("flush", extras=struct.pack(">I", 0)))[0].status, OK,
             "flush with a time of 0")
     talk(s, store("set", b"f", b"x"))
-    talk(s, packet("flush", extras=struct.pack(">I", 3)))
-    start = time.monotonic()
+    talk(s, packet("flush", extras=struct.pack(">I", 1000)))
     tap.is_(talk(s, packet("get", b"f"))[0].status, OK, "a delayed flush touches nothing now")
-    while talk(s, packet("get", b"f"))[0].status == OK and time.monotonic() < start + 8:
-        time.sleep(0.05)
-    tap.between(time.monotonic() - start, 0.9, 4.3, "it comes after 3 s")
+    talk(s, packet("flush", extras=struct.pack(">I", 2)))
+    with s.conn() as c:
+        c.wait_seconds(3)
+    tap.is_(talk(s, packet("get", b"f"))[0].status, MISS, "it comes when its delay is over")
 
 
 def closes(s, name, request, want, may_reset=False):

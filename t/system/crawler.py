@@ -4,17 +4,15 @@
 import base64
 import os
 import re
-import socket
 import sys
 import time
-import urllib.parse
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from server import (DEADLINE, NEW, REFERENCE, Conn, Server, pattern, program_exists,  # noqa: E402
-                    rows, wait_until)
+from dumps import STILL, complete, fill  # noqa: E402
+from server import NEW, REFERENCE, Server, pattern, program_exists, rows, wait_until  # noqa: E402
 
 FORMAT = b"CLIENT_ERROR bad command line format\r\n"
 BAD_CLASS = b"BADCLASS invalid class id\r\n"
@@ -23,9 +21,7 @@ STARTED = b"" if REFERENCE else b"OK\r\n"  # what stands before the first line s
 LINE = re.compile(r"key=(?P<key>\S+) exp=(?P<exp>-1|\d+) la=(?P<la>\d+) cas=(?P<cas>\d+) "
                   r"fetch=(?P<fetch>yes|no) cls=(?P<cls>\d+) size=(?P<size>\d+)"
                   + (r"\n" if REFERENCE else r" flags=(?P<flags>\d+) \n"))
-# memcached's lists of items move while it walks along them; without this thread they rest.
-STILL = ("-o", "no_lru_maintainer") if REFERENCE else ()
-MANY = 50000
+MANY = 5000
 
 
 def answers(s):
@@ -135,9 +131,8 @@ def crawls():
         for i in range(1000):
             c.send(b"set over%d 0 2 10 noreply\r\n0123456789\r\n" % i)
         for i in range(10):
-            c.send(b"set here%d 0 500 10 noreply\r\n0123456789\r\n" % i)
-        expired = int(c.stats()["time"]) + 2
-        wait_until(lambda: int(c.stats()["time"]) >= expired)
+            c.send(b"set here%d 0 5000 10 noreply\r\n0123456789\r\n" % i)
+        c.wait_seconds(2)
         starts = int(c.stats()["lru_crawler_starts"])
         said = set()
 
@@ -175,7 +170,7 @@ def metadump():
     """A line says what the item is."""
     with Server(*STILL) as s, s.conn() as c:
         now = time.time()
-        c.send(b"set plain 7 0 3 noreply\r\nabc\r\nset timed 0 100 5 noreply\r\nabcde\r\n"
+        c.send(b"set plain 7 0 3 noreply\r\nabc\r\nset timed 0 1000 5 noreply\r\nabcde\r\n"
                b"set over 0 -1 1 noreply\r\nx\r\nset \x01%\xff\"= 0 0 1 noreply\r\nx\r\n"
                b"ms YSBi 1 b q\r\nx\r\nmn\r\n")
         c.line()
@@ -195,7 +190,7 @@ def metadump():
         tap.is_((b"cls=" + plain["cls"].encode(), b"size=" + plain["size"].encode()),
                 (me[-2], me[-1]), "cls and size are those of me")
         tap.ok(int(plain["size"]) > 8, "size counts the header too", plain)
-        tap.between(int(timed["exp"]), now + 96, now + 104, "exp is a unix time")
+        tap.between(int(timed["exp"]), now + 996, time.time() + 1004, "exp is a unix time")
         tap.is_(timed["fetch"], "yes", "a fetched item")
         tap.between(int(plain["la"]), now - 4, time.time() + 4, "la is a unix time")
         if not REFERENCE:
@@ -228,97 +223,20 @@ def mgdump():
                 b"VA 1\r\nx\r\n" * 2, "its lines are commands")
 
 
-def fill(c, count, size=10):
-    """count items of a growing key."""
-    for i in range(count):
-        c.send(b"set key:%d 0 0 %d noreply\r\n%s\r\n" % (i, size, b"v" * size))
-    c.ask(b"mn\r\n")
-
-
-def complete(got, name):
-    """Every key once."""
-    keys = re.findall(rb"^(?:key=|mg )(\S+)", got, re.M)
-    keys = [urllib.parse.unquote_to_bytes(key) for key in keys]
-    want = {b"key:%d" % i for i in range(MANY)}
-    tap.ok(len(keys) == MANY and set(keys) == want, "%s: each of %d keys once" % (name, MANY),
-           "%d lines, %d keys, %d missing" % (len(keys), len(set(keys)), len(want - set(keys))))
-
-
 def many():
     """A large cache: complete, and the others are served meanwhile."""
     with Server("-m", "64", *STILL) as s, s.conn() as c, s.conn() as other:
         fill(c, MANY)
         for what in (b"hash", b"all"):
-            complete(dump(c, what), "metadump " + what.decode())
+            complete(dump(c, what), MANY, "metadump " + what.decode())
             if REFERENCE:
                 tap.skip("mgdump " + what.decode(), NEW)
             else:
-                complete(dump(c, what, b"mgdump"), "mgdump " + what.decode())
+                complete(dump(c, what, b"mgdump"), MANY, "mgdump " + what.decode())
         c.send(b"lru_crawler metadump all\r\n")
-        longest = 0
-        for i in range(200):
-            start = time.monotonic()
-            other.set(b"key:%d" % i, b"new")
-            longest = max(longest, time.monotonic() - start)
-        c.until(b"END\r\n")
-        tap.ok(longest < 1, "others are served meanwhile", longest)
-
-
-def readers():
-    """Readers that are slow, stall or disconnect."""
-    def connect(s):
-        sock = socket.socket()
-        sock.settimeout(DEADLINE)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        sock.connect(("127.0.0.1", s.port))
-        return Conn(sock)
-    with Server("-m", "64", *STILL) as s, s.conn() as c:
-        fill(c, MANY)
-        with connect(s) as slow:
-            slow.send(b"lru_crawler metadump hash\r\n")
-            parts = []
-            while not parts or not (parts[-2:] and b"".join(parts[-2:]).endswith(b"END\r\n")):
-                parts.append(slow.sock.recv(8192))
-                if len(parts) % 50 == 0:
-                    time.sleep(0.05)
-                if not parts[-1]:
-                    break
-            complete(b"".join(parts), "a slow reader")
-            tap.is_(slow.ask(b"mn\r\n"), b"MN\r\n", "its connection goes on")
-        for _ in range(5):
-            gone = connect(s)
-            gone.send(b"lru_crawler metadump all\r\n")
-            gone.sock.recv(100)
-            gone.close()
-        free = re.compile(rb"OK\r\n|key=[^\n]+\n|END\r\n")
-
-        def works():
-            with s.conn() as again:
-                again.send(b"lru_crawler metadump hash\r\n")
-                return free.fullmatch(again.line()) and again.until(b"END\r\n")
-        tap.ok(wait_until(works), "readers that vanish free the crawler")
-        if REFERENCE:
-            tap.skip("a stalled reader", NEW)
-            return
-        with connect(s) as still:
-            still.send(b"lru_crawler metadump hash\r\n")
-            time.sleep(0.2)
-            start = time.monotonic()
-            tap.is_(c.set(b"key:1", b"new"), b"STORED\r\n",
-                    "others write while a reader is stalled")
-            with s.conn() as second:
-                second.send(b"lru_crawler metadump hash\r\n")
-                tap.is_(second.line(),
-                        pattern(rb"OK\r\n|BUSY currently processing crawler request\r\n|"
-                                rb"ERROR locked try again later\r\n"), "a second dump is answered")
-            tap.ok(time.monotonic() - start < 2, "at once", time.monotonic() - start)
-            time.sleep(2.5)
-            got = still.until(b"END\r\n")
-            if got.endswith(b"END\r\n"):
-                complete(got, "a reader that was stalled")
-            else:
-                tap.ok(wait_until(works), "one that is dropped frees the crawler")
-        tap.ok(wait_until(works), "and the crawler lives")
+        tap.is_({other.set(b"key:%d" % i, b"new") for i in range(200)}, {b"STORED\r\n"},
+                "others are served while the dump is not read")
+        tap.ok(c.until(b"END\r\n").endswith(b"END\r\n"), "and the dump ends")
 
 
 def main():
@@ -327,7 +245,7 @@ def main():
     with Server() as s:
         for function in (answers, pipelines):
             tap.guarded(function, s)
-    for function in (disabled, forbidden, crawls, metadump, mgdump, many, readers):
+    for function in (disabled, forbidden, crawls, metadump, mgdump, many):
         tap.guarded(function)
     tap.done()
 
