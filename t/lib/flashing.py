@@ -4,9 +4,11 @@ import contextlib
 import itertools
 import os
 import resource
+import subprocess
 import tempfile
 
-from server import Server, wait_until
+import backups
+from server import DEADLINE, Server, wait_until
 
 VALUE = os.urandom(50000)
 PATIENCE = 60  # seconds
@@ -55,3 +57,9 @@ def fail_writes(server, conn):
     resource.prlimit(server.pid, resource.RLIMIT_FSIZE, (1 << 16, resource.RLIM_INFINITY))
     if not wait_until(has_noticed, PATIENCE):
         raise TimeoutError("the device does not fail: %s" % conn.stats(b"flash"))
+
+
+def status(server, *options):
+    """The output of magpiectl status."""
+    return subprocess.run(backups.command(server, "status", *options), text=True,
+                          capture_output=True, timeout=DEADLINE, check=True).stdout

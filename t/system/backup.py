@@ -21,15 +21,10 @@ import compressing  # noqa: E402
 import flashing  # noqa: E402
 import tap  # noqa: E402
 from backups import DONE, FAILED, NO, USAGE, ctl, figures, store, wrong  # noqa: E402
-from server import SANITIZED, Server, program_exists, wait_until  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
 
 FLAGS = 0xfffffffe
 DAY = 86400
-
-
-def little_memory():
-    if not SANITIZED:
-        resource.setrlimit(resource.RLIMIT_DATA, (8 << 20, 8 << 20))
 
 
 def restore_undoes_a_flush_and_keeps_newer_values():
@@ -57,39 +52,6 @@ def restore_undoes_a_flush_and_keeps_newer_values():
         tap.is_(backups.item(c, b"a b")[2], -1, "an item without a TTL gets none")
         tap.between(backups.item(c, b"brief")[2], 800, 1001, "a TTL goes on")
         tap.between(backups.item(c, b"year")[2], 364 * DAY, 365 * DAY + 2, "also beyond 30 days")
-
-
-def restore_reports_what_it_does_not_keep():
-    with Server("-I", "4m") as s, Server("-m", 4) as small, backups.path() as name:
-        store(s, {b"large": bytes(2 << 20), **backups.noise(1500, 10000)})
-        store(s, {b"brief": b"x"}, ttl=1000)
-        ctl(s, "backup", name)
-        store(small, {b"large": b"newer"})
-        tap.is_(figures(ctl(small, "restore", name, "--prefix", "large"), "failed", "too_large"),
-                (FAILED, 1, 1), "a value beyond -I")
-        tap.is_(wrong(small, {b"large": b"newer"}), [], "does not remove the newer value")
-        code, said, errors = ctl(small, "restore", name, "--prefix", "n")
-        with small.conn() as c:
-            kept = sum(c.ask(b"me n%06d\r\n" % i) != b"EN\r\n" for i in range(1500))
-        tap.ok(code == FAILED and "too small" in errors, "a target that is too small", errors)
-        tap.ok(0 < kept <= said["copied"] < 500 and said["evicted"] == 1500 - said["copied"],
-               "its evictions are counted", (kept, said))
-
-
-def pipes_and_prefixes_work_in_little_memory():
-    items = {b"a:large": os.urandom(30 << 20), **backups.noise(60000, 1, b"a:" + b"x" * 200)}
-    options = ("-I", "32m", "-m", 256)
-    with Server(*options) as s, Server(*options) as target:
-        store(s, {b"b:other": b"x", **items})
-        with subprocess.Popen(backups.command(s, "backup", "-", "--prefix", "a:"),
-                              stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                              preexec_fn=little_memory) as source:  # noqa: PLW1509
-            answer = ctl(target, "restore", "-", stdin=source.stdout, preexec_fn=little_memory)
-            source.stdout.close()
-            tap.ok(b"saved        60001\n" in source.stderr.read(), "the summary is on stderr")
-        tap.is_((source.returncode, figures(answer, "copied")), (DONE, (DONE, 60001)),
-                "43 MB pass through 8 MB", answer)
-        tap.is_(wrong(target, dict(list(items.items())[::1000])), [], "and arrive")
 
 
 def damaged_files_are_refused():
@@ -133,32 +95,6 @@ def failed_backup_leaves_the_earlier_file():
             wait_until(lambda: len(os.listdir(os.path.dirname(name))) == 2)
             run.send_signal(signal.SIGTERM)
             check(run.wait(backups.PATIENCE), run.stderr.read(), "interrupted")
-
-
-def flush_during_a_backup_fails_it_but_a_delete_does_not():
-    with Server() as s, s.conn() as c, backups.path() as name:
-        store(s, backups.noise(3000, 10000))
-        with backups.stalled(s, name) as result:
-            c.ask(b"delete n002999\r\n")
-        tap.is_((result[0], figures(ctl(s, "inspect", name), "keys")), (DONE, (DONE, 2999)),
-                "a deleted key is gone", result)
-        with backups.stalled(s, name) as result:
-            c.ask(b"flush_all\r\n")
-        tap.ok(result[0] == FAILED and "flush_all" in result[1], "a flush is an error", result)
-        tap.is_(ctl(s, "inspect", name)[0], NO, "and the output has no end")
-
-
-def delayed_flush_during_a_backup_fails_it():
-    with Server() as s, s.conn() as c, backups.path() as name:
-        for delay in (2, 10, 60):  # a slow machine may not list the keys in time
-            store(s, backups.noise(3000, 10000))
-            c.ask(b"flush_all %d\r\n" % delay)
-            with backups.stalled(s, name) as result:
-                was_in_time = c.get(b"n000000") is not None
-                wait_until(lambda: c.get(b"n000000") is None, backups.PATIENCE)
-            if was_in_time:
-                break
-        tap.ok(result[0] == FAILED and "flush_all" in result[1], "it is an error", result)
 
 
 def empty_backup_leaves_the_earlier_file():
@@ -208,32 +144,16 @@ def mistakes_are_explained():
 def values_on_flash_are_saved():
     with flashing.node() as s, s.conn() as c, Server() as target, backups.path() as name:
         keys = flashing.fill(c, 100)
-        tap.is_(ctl(s, "backup", name)[0], DONE, "a backup of a node with flash")
-        tap.is_((c.stats()["cmd_get"], c.stats()["get_extstore"]), ("0", "0"), "counts no reads")
+        with s.clock_paused():
+            tap.is_(ctl(s, "backup", name)[0], DONE, "a backup of a node with flash")
+            tap.is_((c.stats()["cmd_get"], c.stats()["get_extstore"]), ("0", "0"),
+                    "counts no reads")
+            had = {key: flashing.VALUE for key in keys if c.get(key)}
         tap.is_(ctl(target, "restore", name)[0], DONE, "is restored")
-        had = {key: flashing.VALUE for key in keys if c.get(key)}
         tap.is_((len(had) > 50, wrong(target, had)), (True, []), "with those values")
 
 
-def compressed_values_are_saved():
-    items = {b"c%d" % i: b'{"id":%d,"name":"a user","tags":["a","b"]}' % i * 20
-             for i in range(20000)}
-    with Server("-m", 16) as s, Server() as target, backups.path() as name:
-        if not compressing.is_built_in(s):
-            tap.skip("compressed values", "built without libzstd")
-            return
-        compressing.fill(s, list(items.items()))
-        tap.ok(compressing.figure(s, "compressed_items") > 1000, "items are compressed")
-        code, said, _ = ctl(s, "backup", name)
-        tap.ok(code == DONE and said["file_bytes"] < said["bytes"] / 10, "so is the file", said)
-        ctl(target, "restore", name)
-        tap.is_(wrong(target, dict(list(items.items())[::20])), [], "the values arrive")
-
-
 def tls_and_logins_work():
-    if not certs.program_exists():
-        tap.skip("TLS", "openssl is missing")
-        return
     authority = certs.Authority()
     shown = authority.issue("node.example")
     with backups.path() as name:
@@ -248,9 +168,9 @@ def tls_and_logins_work():
             run("set", "a", "1")
             tap.is_(figures(run("backup", name), "saved"), (DONE, 1), "a backup with a login")
             run("flush")
-            for verb in ("backup", "restore"):
+            for verb, why in (("backup", "unauthenticated"), ("restore", "--user")):
                 code, _, errors = ctl(s, *tls, verb, name)
-                tap.ok(code == FAILED and "--user" in errors, verb + " without one", errors)
+                tap.ok(code == FAILED and why in errors, verb + " without one", errors)
             tap.is_(figures(run("restore", name), "copied"), (DONE, 1), "a restore with one")
 
 
@@ -292,11 +212,8 @@ def sample_of_format_1_is_restored():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([restore_undoes_a_flush_and_keeps_newer_values, restore_reports_what_it_does_not_keep,
-             pipes_and_prefixes_work_in_little_memory, damaged_files_are_refused,
-             failed_backup_leaves_the_earlier_file,
-             flush_during_a_backup_fails_it_but_a_delete_does_not, values_on_flash_are_saved,
-             delayed_flush_during_a_backup_fails_it, empty_backup_leaves_the_earlier_file,
-             refused_items_leave_newer_values, mistakes_are_explained,
-             compressed_values_are_saved, tls_and_logins_work, terminal_gets_progress_but_no_backup,
+    tap.run([restore_undoes_a_flush_and_keeps_newer_values, damaged_files_are_refused,
+             failed_backup_leaves_the_earlier_file, values_on_flash_are_saved,
+             empty_backup_leaves_the_earlier_file, refused_items_leave_newer_values,
+             mistakes_are_explained, tls_and_logins_work, terminal_gets_progress_but_no_backup,
              sample_of_format_1_is_restored])

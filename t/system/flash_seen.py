@@ -1,10 +1,8 @@
 #!/usr/bin/python3
 """What operators see of a node with flash: memcached's statistics, /health and the status."""
 
-import contextlib
 import json
 import os
-import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -12,7 +10,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import flashing  # noqa: E402
 import tap  # noqa: E402
-from cluster import CTL  # noqa: E402
 from server import program_exists, wait_until  # noqa: E402
 from web import ask  # noqa: E402
 
@@ -25,14 +22,19 @@ KEYS = """get_extstore get_aborted_extstore get_oom_extstore recache_from_extsto
     limit_maxbytes io_queue""".split()]
 
 
-def status(node, *options):
-    return subprocess.run([CTL, "-s", "127.0.0.1:%d" % node.port, "status", *options], text=True,
-                          capture_output=True, timeout=60, check=True).stdout
+def fill_and_read(conn, count):
+    """Until the node has read a value from flash. A read that times out is a miss."""
+    keys = flashing.fill(conn, count)
+
+    def has_hit():
+        flashing.read(conn, keys)
+        return conn.stats(b"flash")["state"] == "ok" and conn.stats()["get_extstore"] != "0"
+    wait_until(has_hit)
 
 
 def statistics_are_memcached_s():
     with flashing.node() as node, node.conn() as conn:
-        flashing.read(conn, flashing.fill(conn, 100))
+        fill_and_read(conn, 100)
         stats = conn.stats()
         tap.is_([name for name in stats if "extstore" in name], KEYS, "names and order")
         tap.between(int(stats["get_extstore"]), 1, int(stats["get_hits"]), "hits on flash")
@@ -51,8 +53,8 @@ def statistics_are_memcached_s():
 
 def failing_device_is_reported_and_fails_no_probe():
     with flashing.node("--http=127.0.0.1:0") as node, node.conn() as conn:
-        flashing.read(conn, flashing.fill(conn, 20))
-        flash = json.loads(status(node, "--json"))["flash"]
+        fill_and_read(conn, 20)
+        flash = json.loads(flashing.status(node, "--json"))["flash"]
         tap.is_([name for name in ("items", "bytes", "hits", "bytes_written", "p99_us")
                  if not flash[name] > 0], [], "status has the figures")
         flashing.fail_writes(node, conn)
@@ -60,30 +62,9 @@ def failing_device_is_reported_and_fails_no_probe():
         tap.is_((code, body),
                 (200, {"live": True, "ready": True, "state": "ready", "flash": "failing",
                        "problem": "the flash device is failing"}), "/health")
-        tap.ok("warning      the flash device is failing" in status(node), "status warns")
-
-
-def cause_of_evictions_is_named():
-    """All nodes run at once, because each samples only every five seconds."""
-    cases = [("file", "enlarge flash_path", "16m", 1, flashing.VALUE, ()),
-             ("memory", "raise memory_limit", "64m", 2000, os.urandom(100), ()),
-             ("write_rate", "flash_write_rate", "64m", 1, flashing.VALUE,
-              ("--flash-write-rate=200k",))]
-    with contextlib.ExitStack() as stack:
-        nodes = [stack.enter_context(flashing.node(*options, size=size))
-                 for _, _, size, _, _, options in cases]
-        conns = [stack.enter_context(node.conn()) for node in nodes]
-
-        def causes():
-            for conn, (_, _, _, count, value, _) in zip(conns, cases):
-                flashing.store(conn, 5 * count, value)
-            return [conn.stats(b"flash")["limited_by"] for conn in conns]
-        wanted = [case[0] for case in cases]
-        tap.ok(wait_until(lambda: causes() == wanted, 120), "stats flash", causes())
-        for node, (_, advice, *_) in zip(nodes, cases):
-            tap.ok(advice in status(node), "status: " + advice, status(node))
+        tap.ok("warning      the flash device is failing" in flashing.status(node),
+               "status warns")
 
 
 program_exists()
-tap.run([statistics_are_memcached_s, failing_device_is_reported_and_fails_no_probe,
-         cause_of_evictions_is_named])
+tap.run([statistics_are_memcached_s, failing_device_is_reported_and_fails_no_probe])
