@@ -5,6 +5,7 @@ import base64
 import json
 import os
 import re
+import select
 import subprocess
 import sys
 import tempfile
@@ -17,13 +18,14 @@ from cluster import AGREE, Cluster  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
+PATIENT = (CTL, "--timeout", "60")
 DONE, NO, USAGE, FAILED = range(4)
 ALONE = b"this node is not in a cluster (set join or cluster=yes)"
 
 
 def tool(*words, text=b""):
     """Exit code, standard output, standard error."""
-    done = subprocess.run([CTL, *words], input=text, stdout=subprocess.PIPE,
+    done = subprocess.run([*PATIENT, *words], input=text, stdout=subprocess.PIPE,
                           stderr=subprocess.PIPE, timeout=2 * AGREE)
     return done.returncode, done.stdout, done.stderr
 
@@ -53,14 +55,14 @@ def keys(c):
     tap.is_([ctl("incr", "n"), ctl("decr", "n", "12")],
             [(DONE, b"42\n", b""), (DONE, b"30\n", b"")], "incr and decr")
     tap.is_([ctl("incr", "none")[0], ctl("touch", "none", "5")[0]], [NO, NO], "of a missing key")
-    tap.is_(ctl("touch", "n", "100")[0], DONE, "touch")
+    tap.is_(ctl("touch", "n", "1000")[0], DONE, "touch")
     month = 30 * 24 * 3600
     for words in ("set", "long", "x", "--ttl", str(2 * month)), ("touch", "long", str(3 * month)):
         tap.is_(ctl(*words)[0], DONE, "%s for more than 30 days" % words[0])
         ttl = parsed(ctl("--json", "get", "long"), "is still there").get("ttl", 0)
         tap.between(ttl, int(words[-1]) - 100, int(words[-1]) + 1, "for as long as was said")
     value = parsed(ctl("--json", "get", "n"), "get --json")
-    tap.ok(90 <= value.pop("ttl", 0) <= 100 and int(value.pop("version", 0)) > 0,
+    tap.ok(800 <= value.pop("ttl", 0) <= 1000 and int(value.pop("version", 0)) > 0,
            "with its time to live and version", value)
     tap.is_(value, {"key": "n", "value": "30", "flags": 0}, "the rest")
     tap.is_(parsed(ctl("incr", "n", "--json"), "incr --json"), {"key": "n", "value": 31}, "counts")
@@ -131,7 +133,7 @@ def views(c):
            "stats --all is a table with a column for each", text[:3])
     told = parsed(ctl("stats", "cluster", "--json"), "stats cluster --json").get("stats", {})
     tap.is_(told.get(rows["self"], {}).get("state"), "alive", "names with colons nest")
-    tap.is_(parsed(ctl("sync-status", "--wait", "30", "--json"), "sync-status --json"),
+    tap.is_(parsed(ctl("sync-status", "--wait", str(int(AGREE)), "--json"), "sync-status --json"),
             {"in_sync": True, "nodes": 3, "superseded": 0, "replicas": 2, "partial_copies": False,
              "surviving_hits": None, "problems": []}, "in sync")
     tap.is_([ctl("where")[0], ctl("nodes", "x")[0], ctl("get", "k", "--all")[0]], [USAGE] * 3,
@@ -141,22 +143,27 @@ def views(c):
 def live(c):
     """top and watch, which end by themselves here."""
     ctl = of(c)
+    top = subprocess.Popen([*PATIENT, "-s", "127.0.0.1:%d" % c.client_ports[0], "top", "--json"],
+                           stdout=subprocess.PIPE, bufsize=0)
     with c.conn() as conn:
         conn.ask(b"set hot 0 0 1\r\nx\r\n")
-        top = subprocess.Popen([CTL, "-s", "127.0.0.1:%d" % c.client_ports[0], "top", "--count",
-                                "2", "--json"], stdout=subprocess.PIPE)
-        while top.poll() is None:
-            conn.ask(b"get hot\r\n", b"END\r\n")
-    looks = [json.loads(line)["nodes"] for line in top.stdout.read().splitlines()]
-    top.stdout.close()
-    tap.is_((top.returncode, [len(look) for look in looks]), (DONE, [3, 3]), "top --count 2 --json")
-    tap.ok(max(n["ops_per_second"] for n in looks[0]) > 10 and
-           1 in [n["hit_ratio"] for n in looks[0]], "sees the load", looks[0])
+
+        def sees_the_load():
+            conn.ask(b"get hot\r\n" * 20 + b"mn\r\n", b"MN\r\n")
+            return select.select([top.stdout], [], [], 0)[0] and any(
+                n.get("ops_per_second") and n.get("hit_ratio") == 1
+                for n in json.loads(top.stdout.readline())["nodes"])
+        tap.ok(wait_until(sees_the_load), "top --json sees the load")
+    top.kill()
+    top.communicate()
+    code, out, _ = ctl("top", "--count", "2", "--json")
+    tap.is_((code, [len(json.loads(line)["nodes"]) for line in out.splitlines()]), (DONE, [3, 3]),
+            "top --count 2 --json")
     text = ctl("top", "--count", "1")[1].decode()
     tap.ok(text.count("alive") == 3 and "\033" not in text, "top in a pipe is plain", text)
     key = c.keys_of(0, 1)[0]  # it is written there, and so told there
-    watch = subprocess.Popen([CTL, "-s", "127.0.0.1:%d" % c.client_ports[0], "watch", "mutations",
-                              "--count", "2", "--json"], stdout=subprocess.PIPE)
+    watch = subprocess.Popen([*PATIENT, "-s", "127.0.0.1:%d" % c.client_ports[0], "watch",
+                              "mutations", "--count", "2", "--json"], stdout=subprocess.PIPE)
     with c.conn() as conn:
         wait_until(lambda: conn.ask(b"set %s 0 0 1\r\nx\r\n" % key) and watch.poll() is not None)
     watch.kill()  # if it has not ended
@@ -177,8 +184,8 @@ def members(c):
     node, c.nodes[2] = c.nodes[2], None
     tap.is_(node.wait(), 0, "the process ends with 0")
     tap.is_(ctl("sync-status", "--wait", str(int(AGREE)))[0], DONE, "the others have its keys")
-    top = subprocess.Popen([CTL, "-s", "127.0.0.1:%d" % c.client_ports[1], "top", "--count", "30",
-                            "--json"], stdout=subprocess.PIPE)
+    top = subprocess.Popen([*PATIENT, "-s", "127.0.0.1:%d" % c.client_ports[1], "top", "--count",
+                            str(int(AGREE)), "--json"], stdout=subprocess.PIPE)
     top.stdout.readline()
     c.kill(1)
     dead = any("dead" in [n["state"] for n in json.loads(line)["nodes"]] for line in top.stdout)
@@ -264,7 +271,7 @@ def script():
         tap.is_(shell(b"fail-node 1\n")[0], USAGE, "there are no nodes to fail")
         tap.is_(shell(b"shell\n")[0], USAGE, "nor a shell in a shell")
         tap.is_(shell(b"show-nodes\n")[0], DONE, "show-nodes")
-        tap.is_(shell(b"-s 127.0.0.1:1 version\nversion\n")[0], FAILED, "another server")
+        tap.is_(shell(b"-s /nonexistent/socket version\nversion\n")[0], FAILED, "another server")
 
 
 def completion():
@@ -288,7 +295,7 @@ def completion():
 def version():
     """The tool's own, without a server."""
     for option in "--version", "-V":
-        code, out, err = tool("-s", "127.0.0.1:1", option)
+        code, out, err = tool("-s", "/nonexistent/socket", option)
         tap.ok(code == DONE and re.fullmatch(rb"magpiectl \d+\.\d+\.\d+\S*\n", out) and not err,
                option, (out, err))
 

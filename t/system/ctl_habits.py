@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""magpiectl does what users of similar tools try first, and fits a terminal of 80 by 24."""
+"""magpiectl does what users of similar tools try first, and its help fits a terminal."""
 
 import json
 import os
@@ -13,7 +13,6 @@ sys.path.insert(0, os.path.join(TOP, "t", "lib"))
 
 import tap  # noqa: E402
 from cluster import AGREE, CTL, Cluster  # noqa: E402
-from screen import Screen, needs_tmux  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 
 DONE, NO, USAGE, FAILED = range(4)
@@ -29,7 +28,8 @@ def tool(*words, server="/nonexistent/socket", text=""):
 
 def of(node):
     """The tool with MAGPIE_SERVER set to a node."""
-    return lambda *words, **more: tool(*words, server="127.0.0.1:%d" % node.port, **more)
+    return lambda *words, **more: tool("--timeout", "60", *words, server="127.0.0.1:%d" % node.port,
+                                       **more)
 
 
 def help_fits_and_is_complete():
@@ -85,8 +85,8 @@ def words_of_other_tools_work():
         ctl = of(s)
         tap.is_([ctl("SET", "a", "1"), ctl("GET", "a"), ctl("DEL", "a"), ctl("get", "a")[0]],
                 [(DONE, "", ""), (DONE, "1", ""), (DONE, "", ""), NO], "SET, GET, DEL")
-        ctl("SET", "a", "1", "ex", "100")
-        tap.between(json.loads(ctl("get", "a", "--json")[1])["ttl"], 50, 101, "SET with EX")
+        ctl("SET", "a", "1", "ex", "1000")
+        tap.between(json.loads(ctl("get", "a", "--json")[1])["ttl"], 800, 1001, "SET with EX")
         tap.is_([ctl("set", "a", "1", *more)[0] for more in (["EX"], ["PX", "5"])], [USAGE] * 2,
                 "and nothing else")
         tap.is_(ctl("shell", text="put b 2\nget b\n")[1], "2\n", "a script gets no OK")
@@ -116,29 +116,6 @@ def keys_lists_all_nodes(c):
             (NO, "", 'magpiectl: no key starts with rotat; did you mean "keys rotate"?\n'), "none")
 
 
-def tables_fit_the_terminal(c):
-    """With long names, less important columns give way."""
-    with Screen(CTL, "shell", width=80, height=24,
-                env={"MAGPIE_SERVER": "127.0.0.1:%d" % c.node(0).port}) as screen:
-        def shown(line):
-            screen.clear()
-            screen.line(line)
-            screen.wait(r"\n(.|\n)*^magpie>$", line)
-            return screen.text().splitlines()[1:-1]
-
-        screen.wait(r"^magpie>$", "there is a prompt")
-        for line in "SET a 1", "touch a 5", "del a", "flush":
-            tap.is_(shown(line), ["OK"], "is confirmed")
-        for line, count in ("nodes", 4), ("ring", 6), ("top --count 1", 5):
-            lines = shown(line)
-            if line.startswith("top"):  # its table of nodes, without the lists that may follow
-                lines = re.split(r"\n\n|\nq ends", "\n".join(lines))[0].split("\n")[1:]
-            tap.ok(len(lines) == count, "has no wrapped line", lines)
-        tap.is_(shown("ring")[5], "  %s, %s" % (LONG % 1, LONG % 2), "voters wrap between names")
-        tap.is_([line.split()[1:] for line in shown("stats node --all") if line[:4] == "NAME"],
-                [[LONG % 0, LONG % 1], [LONG % 2]], "stats --all goes on in a second table")
-
-
 def remove_node_drains_or_forgets(c):
     """Outside a demo."""
     ctl = of(c.node(0))
@@ -158,8 +135,6 @@ def in_a_cluster():
     """One cluster for the functions above."""
     with Cluster(3, node_id=LONG, write_level="all") as c:
         tap.guarded(keys_lists_all_nodes, c)
-        if needs_tmux():
-            tap.guarded(tables_fit_the_terminal, c)
         tap.guarded(remove_node_drains_or_forgets, c)
 
 

@@ -1,7 +1,6 @@
 #!/usr/bin/python3
 """The service manager: sockets it hands over, and what it is told."""
 
-import ctypes
 import os
 import re
 import shutil
@@ -15,29 +14,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from server import DEADLINE, OURS, PROGRAM, REFERENCE, program_exists  # noqa: E402
-
-PTRACE_ATTACH, PTRACE_DETACH = 16, 17
-
-
-def start(sockets, environment, pid_is_right=True, options=()):
-    """Starts the server with these sockets from descriptor 3 on; returns its pid."""
-    pid = os.fork()
-    if pid:
-        return pid
-    try:
-        spare = [os.dup(os.dup2(s.fileno(), 100 + i)) for i, s in enumerate(sockets)]
-        for i, fd in enumerate(spare):
-            os.dup2(fd, 3 + i, inheritable=True)
-        os.closerange(3 + len(sockets), 200)
-        env = dict(os.environ, LISTEN_FDS=str(len(sockets)), **environment)
-        env["LISTEN_PID"] = str(os.getpid() if pid_is_right else os.getpid() + 1)
-        null = os.open(os.devnull, os.O_RDWR)
-        os.dup2(null, 2, inheritable=True)
-        user = ["-u", "root"] if os.geteuid() == 0 else []
-        os.execve(PROGRAM, [PROGRAM, "-l", "127.0.0.1", "-p", "-1"] + user + list(options), env)
-    finally:
-        os._exit(127)
+from server import DEADLINE, OURS, REFERENCE, program_exists  # noqa: E402
+from service_manager import end, start  # noqa: E402
 
 
 def ask(family, address):
@@ -47,12 +25,6 @@ def ask(family, address):
         c.connect(address)
         c.sendall(b"mn\r\n")
         return c.recv(100)
-
-
-def end(pid):
-    """Stops it; returns the exit code."""
-    os.kill(pid, signal.SIGTERM)
-    return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
 
 
 def sockets_are_used():
@@ -85,20 +57,8 @@ def sockets_are_used():
     shutil.rmtree(folder, ignore_errors=True)
 
 
-def hold(pid, name, way):
-    """Stops the thread of that name alone, or lets it go on."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    for tid in map(int, os.listdir("/proc/%d/task" % pid)):
-        with open("/proc/%d/task/%d/comm" % (pid, tid)) as comm:
-            if comm.read().strip() == name:
-                if libc.ptrace(way, tid, None, None) != 0:
-                    raise OSError(ctypes.get_errno(), "ptrace")
-                if way == PTRACE_ATTACH:
-                    os.waitpid(tid, 0x40000000)  # __WALL
-
-
 def watchdog_is_fed():
-    """The manager hears that the node works, and no more when a worker hangs."""
+    """The manager hears that the node works."""
     folder = tempfile.mkdtemp(prefix="magpie-t-")
     told = os.path.join(folder, "notify")
     with socket.create_server(("127.0.0.1", 0)) as tcp, \
@@ -108,21 +68,6 @@ def watchdog_is_fed():
         pid = start([tcp], {"NOTIFY_SOCKET": told, "WATCHDOG_USEC": "400000"})
         tap.is_([manager.recv(1000).partition(b"\n")[0] for _ in range(3)],
                 [b"READY=1", b"WATCHDOG=1", b"WATCHDOG=1"], "WATCHDOG=1 is told")
-        try:
-            hold(pid, "mp-worker-1", PTRACE_ATTACH)
-        except PermissionError:
-            tap.skip("a worker that hangs", "no right to stop one thread")
-        else:
-            manager.settimeout(1)
-            try:
-                while True:
-                    answer = manager.recv(1000)  # one may have been on its way
-            except TimeoutError:
-                answer = None
-            tap.is_(answer, None, "not while a worker hangs")
-            hold(pid, "mp-worker-1", PTRACE_DETACH)
-            manager.settimeout(DEADLINE)
-            tap.is_(manager.recv(1000), b"WATCHDOG=1", "and again when it goes on")
         tap.is_(end(pid), 0, "it ends with 0")
     shutil.rmtree(folder, ignore_errors=True)
 

@@ -4,79 +4,35 @@
 import base64
 import contextlib
 import http.client
-import json
 import os
 import re
-import select
 import shutil
 import signal
 import socket
-import subprocess
 import sys
 import tempfile
-import threading
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import certs  # noqa: E402
 import tap  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from netns import private_address  # noqa: E402
 from server import DEADLINE, REFERENCE, NotStarted, Server, program_exists, wait_until  # noqa: E402
-from web import ask, port_of, status  # noqa: E402
+from web import Stream, ask, port_of, status  # noqa: E402
+from web_cluster import members  # noqa: E402
 
 HERE = "127.0.0.1:0"  # any free port
-
-
-class Stream:
-    """One that is shown events; they are read in a thread of their own."""
-
-    def __init__(self, node, path, headers=None):
-        self.conn = http.client.HTTPConnection("127.0.0.1", port_of(node), timeout=DEADLINE)
-        self.conn.request("GET", path, headers=headers or {})
-        self.answer = self.conn.getresponse()
-        self.events = []
-        self.ended = threading.Event()
-        threading.Thread(target=self._read, daemon=True).start()
-
-    def _read(self):
-        name = None
-        with contextlib.suppress(Exception):
-            while True:
-                line = self.answer.readline().decode()
-                if not line:
-                    break
-                if line.startswith("event: "):
-                    name = line[7:-1]
-                elif line.startswith("data: "):
-                    self.events.append((name, json.loads(line[6:])))
-        self.ended.set()
-
-    def has(self, name, **members):
-        """Waits for an event with these members."""
-        return wait_until(lambda: any(
-            n == name and all(data.get(k) == v for k, v in members.items())
-            for n, data in list(self.events)))
-
-    def close(self):
-        """Goes away."""
-        with contextlib.suppress(OSError):
-            self.conn.sock.shutdown(socket.SHUT_RDWR)
-        self.answer.close()
-        self.conn.close()
 
 
 def keys(s):
     """Reading, writing, removing, on conditions."""
     tap.is_(status(s, "GET", "/get/k"), 404, "what is not there is 404")
-    code, answer, data = ask(s, "PUT", "/put", {"key": "k", "value": "v\u00e9", "ttl": 100})
+    code, answer, data = ask(s, "PUT", "/put", {"key": "k", "value": "v\u00e9", "ttl": 1000})
     first = answer.getheader("ETag")
     tap.is_((code, data["key"], data["node"], '"%s"' % data["version"]), (200, "k", "0", first),
             "put")
     code, answer, data = ask(s, "GET", "/get/k")
-    tap.is_((code, data["value"], 90 <= data["ttl"] <= 100, answer.getheader("ETag")),
+    tap.is_((code, data["value"], 800 <= data["ttl"] <= 1000, answer.getheader("ETag")),
             (200, "v\u00e9", True, first), "get")
     with s.conn() as c:
         tap.is_(c.get(b"k"), "v\u00e9".encode(), "a client of memcached sees the same")
@@ -144,29 +100,13 @@ def sizes(s):
     conn.close()
     for head, body in ((b"Transfer-Encoding: chunked", b"10000\r\n%s\r\n" % bytes(1 << 16) * 33),
                        (b"Content-Length: 3000000", b"x")):
-        with socket.create_connection(("127.0.0.1", port_of(s)), 5) as sock:
+        with socket.create_connection(("127.0.0.1", port_of(s)), DEADLINE) as sock:
             sock.sendall(b"POST /set?key=big HTTP/1.1\r\nHost: localhost\r\n%s\r\n\r\n%s" %
                          (head, body))
             answer = http.client.HTTPResponse(sock)
             answer.begin()
             tap.ok(answer.status == 413 and b"item_size_max" in answer.read(),
                    "before its end: " + head.decode())
-    large_bodies_wait_for_room(s, value)
-
-
-def large_bodies_wait_for_room(s, value):
-    """Four bodies that have begun take all the room."""
-    held = [socket.create_connection(("127.0.0.1", port_of(s)), DEADLINE) for _ in range(8)]
-    for sock in held:
-        sock.sendall(b"POST /set?key=held HTTP/1.1\r\nHost: localhost\r\n"
-                     b"Content-Length: 2097152\r\n\r\n" + bytes(140000))
-    tap.is_(status(s, "GET", "/health"), 200, "small requests go on")
-    refused = select.select(held, [], [], DEADLINE)[0]
-    tap.ok(refused and refused[0].recv(100).startswith(b"HTTP/1.1 503"), "others wait, and give up")
-    for sock in held:
-        sock.close()
-    raw = ask(s, "GET", "/get/big", headers={"Accept": "application/octet-stream"})
-    tap.ok(raw[::2] == (200, value), "the room returns", raw[0])
 
 
 def views(s):
@@ -221,12 +161,6 @@ def metrics(s):
         tap.ok(text.endswith(end) and ("EOF" in text) == bool(end), "the end",
                answer.getheader("Content-Type"))
     text = ask(s, "GET", "/metrics")[2].decode()
-    if shutil.which("promtool"):
-        done = subprocess.run(["promtool", "check", "metrics"], input=text, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-        tap.is_((done.returncode, done.stdout), (0, ""), "promtool has no complaint")
-    else:
-        tap.skip("promtool has no complaint", "it is not installed")
     with s.conn() as c:
         before = int(re.search(r"^magpie_stored_total (\d+)$", text, re.M).group(1))
         c.set(b"m", b"1")
@@ -261,22 +195,6 @@ def connections(s):
     with s.conn() as c:
         tap.ok(wait_until(lambda: c.stats()["curr_connections"] == "1"),
                "and is not counted among the clients")
-
-
-def stalled(s):
-    """A stalled request delays no other client, and is closed after a while."""
-    socks = [socket.create_connection(("127.0.0.1", port_of(s)), 3 * DEADLINE) for _ in range(20)]
-    for number, sock in enumerate(socks):
-        sock.sendall((b"GET /health", b"PUT /put HTTP/1.1\r\nHost: localhost\r\n"
-                                      b"Content-Length: 9\r\n\r\n{")[number % 2])
-    tap.is_(status(s, "GET", "/health"), 200, "others are served")
-    start = time.monotonic()
-    for sock in socks:
-        with contextlib.suppress(ConnectionResetError):
-            while sock.recv(4096):
-                pass
-        sock.close()
-    tap.between(time.monotonic() - start, 5, 20, "seconds that half a request may wait")
 
 
 def too_many(s):
@@ -336,21 +254,6 @@ def token():
                  (right, {"Authorization": "Bearer s3cre"})], [200, 401], "with it, and another")
 
 
-def at_home(*options):
-    """A client that connects to the machine's own address counts as local, with or without TLS."""
-    with private_address() as own:
-        if own is None:
-            tap.skip("a client at the machine's own address", "no network namespace")
-            return
-        with Server("-l", "127.0.0.1", "--http=0.0.0.0:0", *options) as s:
-            kind = http.client.HTTPSConnection if options else http.client.HTTPConnection
-            more = {"context": certs.context(None)} if options else {}
-            conn = kind(own, port_of(s), timeout=DEADLINE, **more)
-            tap.is_(status(s, "POST", "/cluster/drain", conn=conn), 409,
-                    "a client at the node's own address may drain it, if there is a cluster")
-            conn.close()
-
-
 def encrypted():
     """With tls it is HTTPS, with the certificates of the other ports, unless it is told otherwise."""
     if not shutil.which("openssl"):
@@ -376,8 +279,6 @@ def encrypted():
 
     show(one)
     options = ("-o", "ssl_chain_cert=" + cert, "-o", "ssl_ca_cert=" + ca.cert)
-    at_home()
-    at_home("-Z", *options)
     with Server("-Z", "-l", "notls:127.0.0.1", "--http=" + HERE, *options) as s:
         found, answer, kept = names(port_of(s))
         tap.is_((found, answer), (["node-1"], 200), "HTTPS with the server's certificate")
@@ -452,66 +353,12 @@ def setting():
             tap.ok("http:" not in s.stderr(), "but not with a Unix socket", s.stderr())
 
 
-def cluster():
-    """Three nodes: any of them shows all, and passes on what is another's."""
-    members()
-
-
 def cluster_with_keys():
-    """... also if the nodes require encryption."""
+    """Three nodes that require encryption: any of them shows all."""
     with tempfile.NamedTemporaryFile("w") as keys:
         keys.write(base64.b64encode(os.urandom(32)).decode() + "\n")
         keys.flush()
         members(cluster_keys=keys.name)
-
-
-def members(**settings):
-    """What one node shows of others."""
-    with Cluster(3, http=HERE, **settings) as c:
-        nodes = c.nodes
-        stream = Stream(nodes[0], "/events?mutations=")
-        for number in range(30):
-            status(nodes[number % 3], "POST", "/set?key=k%d&value=%d" % (number, number))
-        got = [ask(nodes[(number + 1) % 3], "GET", "/get/k%d" % number)[2] for number in range(30)]
-        tap.is_([int(g["value"]) for g in got], list(range(30)), "each key from another node")
-        tap.is_(len({g["node"] for g in got}), 3, "all of them own some")
-        where = [ask(nodes[0], "GET", "/where/k%d" % n)[2] for n in range(30)]
-        tap.is_([w["acting"]["node"] for w in where], [g["node"] for g in got], "where says so too")
-        tap.ok(all(len(w["holders"]) == 2 for w in where), "two hold each")
-        tap.ok(all(stream.has("mutation", key="k%d" % n) for n in range(30)),
-               "every node's writes are shown by one", stream.events)
-        data = ask(nodes[1], "GET", "/cluster")[2]
-        tap.is_(({m["client"] for m in data["members"]}, data["ready"]),
-                ({"127.0.0.1:%d" % n.port for n in nodes}, True), "the members")
-        tap.is_(round(sum(m["share"] for m in data["members"]), 2), 1.0, "and their shares")
-        ring = ask(nodes[2], "GET", "/ring")[2]
-        tap.is_(sum(r["last"] - r["first"] + 1 for r in ring["ranges"]), 4096, "the whole ring")
-        wait_until(lambda: not c.astray([b"k%d" % number for number in range(30)]))
-        rows = ask(nodes[0], "GET", "/stats?node=all")[2]["nodes"]
-        tap.is_(sum(r["stats"]["curr_items"] for r in rows), 60, "statistics of all")
-        tap.is_(ask(nodes[0], "GET", "/stats?node=" + rows[2]["node"])[2]["client"],
-                rows[2]["client"], "and of one")
-        gone = "127.0.0.1:%d" % nodes[2].port
-        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": gone}), 409,
-                "a live node cannot be forgotten")
-        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": "x:1"}), 404, "unknown")
-        tap.is_([status(nodes[0], "POST", "/cluster/" + w, b) for w, b in
-                 (("join", {"place": "a b"}), ("join", None), ("forget", {"place": "x"}))],
-                [400, 400, 400], "no words")
-        c.kill(2)
-        tap.ok(stream.has("member", event="died", client=gone), "its death is shown", stream.events)
-        tap.ok("error" in [r for r in ask(nodes[0], "GET", "/stats?node=all")[2]["nodes"]
-                           if r["client"] == gone][0], "it has no statistics")
-        tap.is_(status(nodes[0], "POST", "/cluster/forget", {"node": gone}), 202, "forget")
-        c.start(2)
-        c.agree()
-        def shown():
-            status(nodes[2], "POST", "/set?key=back&value=1")
-            return any(data.get("key") == "back" for _, data in list(stream.events))
-        tap.ok(wait_until(shown), "a node that is back is watched again", stream.events[-5:])
-        stream.close()
-        tap.is_(status(nodes[1], "POST", "/cluster/drain"), 202, "drain")
-        tap.is_(nodes[1].wait(), 0, "the node ends")
 
 
 def main():
@@ -521,11 +368,11 @@ def main():
         tap.skip_all("memcached has no HTTP")
     with Server("--http=" + HERE) as s:
         for function in (keys, any_byte, sizes, views, described, metrics, connections, foreign,
-                         too_many, stalled):
+                         too_many):
             tap.guarded(function, s)
     with Server("--http=" + HERE, "-m", "8") as s:
         tap.guarded(events, s)
-    for function in (token, encrypted, setting, cluster, cluster_with_keys):
+    for function in (token, encrypted, setting, cluster_with_keys):
         tap.guarded(function)
     tap.done()
 

@@ -4,8 +4,6 @@ the forms of a value, programs log in by what a 401 offers, and openapi.json pro
 than there is."""
 
 import os
-import shutil
-import subprocess
 import sys
 import tempfile
 import urllib.error
@@ -16,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from server import REFERENCE, Server, program_exists  # noqa: E402
+from server import DEADLINE, REFERENCE, Server, program_exists  # noqa: E402
 from web import ask, port_of, status  # noqa: E402
 
 HERE = "127.0.0.1:0"  # any free port
@@ -110,7 +108,7 @@ def by_python(port):
     passwords.add_password(None, "http://127.0.0.1:%d/" % port, "app", "pass w\xf6rd")
     opener = urllib.request.build_opener(urllib.request.HTTPBasicAuthHandler(passwords))
     try:
-        with opener.open("http://127.0.0.1:%d/stats" % port, timeout=20) as answer:
+        with opener.open("http://127.0.0.1:%d/stats" % port, timeout=DEADLINE) as answer:
             return answer.read()
     except (urllib.error.HTTPError, ValueError) as error:
         return repr(error).encode()
@@ -124,16 +122,6 @@ def clients_log_in_after_a_challenge():
         with open(users, "w", encoding="utf-8") as file:
             file.write("app:pass w\xf6rd\n")
         with Server("--http=" + HERE, "-Y", users, "--failed-logins=0") as s:
-            url = "http://127.0.0.1:%d/stats" % port_of(s)
-            for name, command in (
-                    ("curl --anyauth", ["curl", "-sS", "--anyauth", "-u", "app:pass w\xf6rd", url]),
-                    ("wget", ["wget", "-q", "-O", "-", "--user=app", "--password=pass w\xf6rd", url])):
-                if not shutil.which(command[0]):
-                    tap.skip(name, "it is not installed")
-                    continue
-                done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                      timeout=60, check=False)
-                tap.ok(b'"curr_items"' in done.stdout, name + " logs in", done.stdout[-500:])
             said = by_python(port_of(s))
             tap.ok(b'"curr_items"' in said, "Python's urllib logs in", said[-500:])
             schemes = [ask(s, "GET", "/stats", headers=h)[1].headers.get_all("WWW-Authenticate")

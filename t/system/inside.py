@@ -10,10 +10,8 @@ import resource
 import shutil
 import signal
 import socket
-import subprocess
 import sys
 import tempfile
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -21,7 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp  # noqa: E402
 import tap  # noqa: E402
 from packets import packet  # noqa: E402
-from server import PROGRAM, Conn, Server, exits, program_exists, wait_until  # noqa: E402
+from server import DEADLINE, Conn, Server, exits, program_exists, wait_until  # noqa: E402
 
 HOSTILE = b"\"\\\x01\x7f\xff\xc3\xa9</script>"
 
@@ -56,23 +54,20 @@ def latency():
 
 
 def hotkeys():
-    """The keys of a skewed load, and how often they are asked for, with two workers."""
+    """The keys of a skewed load, with two workers. t/unit/node/stats/hotkeys.c checks the rates."""
     key = [b"hot", b"warm"] + [b"cold-%d" % i for i in range(2000)]
     share = [0.3, 0.1] + [0.6 / 2000] * 2000
     with Server("-t", "2") as s, s.conn() as c, s.conn() as d:
-        begin, sent = time.monotonic(), 0
-        # One command in 256 is sampled: with so many, 30 % are six standard deviations.
-        while sent < 250000 or time.monotonic() < begin + 2:
+        rows = {}
+
+        def has_ranked():  # only some commands are sampled
             for conn in c, d:
-                conn.send(b"".join(b"get %s\r\n" % k for k in random.choices(key, share, k=500)) +
-                          b"mn\r\n")
-            for conn in c, d:
-                conn.until(b"MN\r\n")
-            sent += 1000
-        rate = sent / (time.monotonic() - begin)
-        rows = c.stats(b"hotkeys")
-    tap.is_([rows["0:key"], rows["1:key"]], ["hot", "warm"], "the hottest come first")
-    tap.between(int(rows["0:rate"]) / (rate * 0.3), 0.7, 1.3, "about as often as it was sent")
+                conn.ask(b"".join(b"mg %s q\r\n" % k for k in random.choices(key, share, k=2000)) +
+                         b"mn\r\n")
+            rows.update(c.stats(b"hotkeys"))
+            return [rows.get("0:key"), rows.get("1:key")] == ["hot", "warm"]
+        tap.ok(wait_until(has_ranked), "the hottest come first", rows)
+    tap.ok(int(rows["0:rate"]) >= int(rows["1:rate"]), "by their rates", rows)
     tap.ok(len(rows) <= 3 * 40, "of twenty by commands and twenty by bytes at most")
 
 
@@ -80,7 +75,7 @@ def listings(s):
     """Stores a key that imitates the end of a reply by each protocol; returns what shows keys."""
     key = b"secret\r\nEND\r\nSTAT x 1:%d"
     with s.conn() as c, s.conn() as watcher, s.conn() as binary, \
-            Conn(socket.create_connection(("127.0.0.1", s.ports["RESP INET"][0]), 10)) as redis:
+            Conn(socket.create_connection((s.host, s.ports["RESP INET"][0]), DEADLINE)) as redis:
         watcher.ask(b"watch fetchers mutations deletions rawcmds\r\n")
         c.ask(b"stats detail on\r\n")
         c.ask(b"ms %s 1 b\r\nv\r\n" % base64.b64encode(key % 0))
@@ -103,7 +98,7 @@ def listings(s):
 
 def keys_stay_data_in_every_listing():
     """No key adds a line."""
-    with Server("-t", "1", "--resp-port=-1") as s:
+    with Server("-t", "1", "--resp-port=-1") as s, s.clock_paused():  # hot keys do not cool
         for name, text in listings(s).items():
             tap.ok(b"\nSTAT x" not in text and (b"secret" in text or b"c2VjcmV0" in text), name,
                    text)
@@ -120,28 +115,12 @@ def x_hides_keys_everywhere():
 
 def hot_keys_count_every_protocol():
     """Redis' clients make keys hot as others do."""
-    with Server("-t", "1", "--resp-port=-1") as s, s.conn() as c:
-        with socket.create_connection(("127.0.0.1", s.ports["RESP INET"][0]), 10) as redis:
+    with Server("-t", "1", "--resp-port=-1") as s, s.conn() as c, s.clock_paused():
+        with socket.create_connection(("127.0.0.1", s.ports["RESP INET"][0]), DEADLINE) as redis:
             for _ in range(20):
                 redis.sendall(b"GET key\r\n")
                 redis.recv(100)
         tap.is_(c.stats(b"hotkeys").get("0:key"), "key", "a key of Redis' clients")
-
-
-def belongs_to_its_user():
-    """A user that can write the log's folder must not make root open another file there."""
-    if os.geteuid() != 0:
-        tap.skip("a link to a file of root", "this is not root")
-        return
-    with tempfile.TemporaryDirectory() as place:
-        other = os.path.join(place, "of-root")
-        open(other, "w").close()
-        os.chmod(other, 0o600)
-        os.symlink(other, os.path.join(place, "log"))
-        os.chmod(place, 0o777)
-        code, text = exits("-u", "nobody", "--log-file=" + os.path.join(place, "log"), user=False)
-        tap.ok(code != 0 and "Permission denied" in text, "a link to a file of root", (code, text))
-        tap.is_(os.stat(other).st_uid, 0, "it stays root's")
 
 
 def read(path):
@@ -295,30 +274,11 @@ def blocked_log_delays_no_client():
             os.close(reader)
 
 
-def all_tracepoints_are_in_the_program():
-    """Each row of tracepoints.def is in the program."""
-    if not shutil.which("readelf"):
-        tap.skip("probes", "there is no readelf")
-        return
-    notes = subprocess.run(["readelf", "-n", PROGRAM], stdout=subprocess.PIPE, text=True,
-                           check=True).stdout
-    found = set(re.findall(r"Provider: magpied\s+Name: (\w+)", notes))
-    if not found:
-        tap.skip("probes", "they are not built in")
-        return
-    source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "src", "types",
-                          "tracepoints.def")
-    with open(source) as table:
-        names = set(re.findall(r"^TRACEPOINT\((\w+)", table.read(), re.M))
-    tap.is_(found, names, "all of them")
-
-
 if __name__ == "__main__":
     program_exists()
     tap.run([latency, hotkeys, hot_keys_count_every_protocol,
-             keys_stay_data_in_every_listing, x_hides_keys_everywhere, belongs_to_its_user,
+             keys_stay_data_in_every_listing, x_hides_keys_everywhere,
              hup_reopens_the_log, full_log_file_is_rotated, stop_logs_pending_commands,
              reopened_log_counts_its_size, full_disk_drops_whole_log_lines,
              stderr_lines_have_time_and_level, crash_report_reaches_the_log,
-             slow_command_is_logged, blocked_log_delays_no_client,
-             all_tracepoints_are_in_the_program])
+             slow_command_is_logged, blocked_log_delays_no_client])

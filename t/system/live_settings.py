@@ -30,8 +30,9 @@ LIVE = dict(pair.split("=") for pair in """
 
 
 def ctl(s, *words):
-    done = subprocess.run([CTL, "-s", "127.0.0.1:%d" % s.port, *words], stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, timeout=3 * DEADLINE, check=False)
+    done = subprocess.run([CTL, "--timeout", "60", "-s", "127.0.0.1:%d" % s.port, *words],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=3 * DEADLINE,
+                          check=False)
     return done.returncode, done.stdout.decode()
 
 
@@ -119,15 +120,15 @@ def changes_of_the_network_take_effect():
 
 
 def running_snapshot_follows_its_rate():
-    """At 64 KiB/s the snapshot would take a minute."""
+    """At 64 KiB/s the snapshot would take longer than DEADLINE."""
     def snapshots(folder):
         return [name for name in os.listdir(folder) if "snap" in name]
 
     with tempfile.TemporaryDirectory() as folder:
         with Server("--data-dir", folder, "--snapshot-rate=64k") as s, s.conn() as c:
             wait_until(lambda: c.set(b"a", b"1") == b"STORED\r\n")
-            for i in range(400):
-                c.set(b"k%d" % i, os.urandom(10000))
+            for i in range(200):
+                c.set(b"k%d" % i, os.urandom(50000))
             before = snapshots(folder)
             change(c, "snapshot_after=64k")
             begun = wait_until(lambda: set(snapshots(folder)) - set(before))
