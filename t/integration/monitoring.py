@@ -25,7 +25,7 @@ except ImportError:
 import grafana  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster, free_ports  # noqa: E402
-from server import Server, wait_until  # noqa: E402
+from server import DEADLINE, Server, wait_until  # noqa: E402
 from web import port_of  # noqa: E402
 
 FILES = os.path.join(TOP, "contrib", "monitoring")
@@ -36,7 +36,7 @@ def fetch(port, path, **headers):
     """Returns the body of a response, or None while no server answers."""
     request = urllib.request.Request("http://127.0.0.1:%d%s" % (port, path), headers=headers)
     try:
-        with urllib.request.urlopen(request, timeout=10) as answer:
+        with urllib.request.urlopen(request, timeout=DEADLINE) as answer:
             return answer.read()
     except urllib.error.URLError:
         return None

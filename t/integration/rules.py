@@ -617,8 +617,8 @@ def gateways_do_not_count_as_nodes():
     nodes = gateway({"magpie_forwarded_total": 60, "magpie_items": 5, "magpie_connections": 5})
     got = compute((series(BUSY), questions), (series(nodes), questions))
     tap.is_({title for ((title, _), _), without, beside in zip(lines, got, got[len(lines):])
-             if numbers(without) != numbers(beside)}, {"Connections", "Commands through gateways/s"},
-            "the panels that a gateway changes")
+             if numbers(without) != numbers(beside)},
+            {"Connections", "Commands through gateways/s"}, "the panels that a gateway changes")
 
 
 def main():
