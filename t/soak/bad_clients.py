@@ -202,9 +202,9 @@ class BadClients:
     ANTICS = (slow_reader, deaf, deaf, half_command, half_value, half_value, nobody_sees_halves,
               last_words, churn, dribble, nonsense, refused_value, many_idle)
 
-    def work(self, until):
-        """Until the time is over, or something is wrong."""
-        while time.monotonic() < until and not self.board.stop:
+    def work(self):
+        """Until the load is over, or something is wrong."""
+        while self.board.goes_on:
             antic = self.rng.choice(self.ANTICS)
             antic(self)
             self.count[antic.__name__] = self.count.get(antic.__name__, 0) + 1

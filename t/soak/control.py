@@ -122,8 +122,8 @@ class Operator:
         """The same for one that is to happen in 2 s, or a second earlier, since clocks tick by
         seconds: what was acknowledged until then is gone a second after it."""
         sent = time.monotonic()
-        self.say(b"flush_all 2\r\n", rb"OK\r\n")
         floors = [self.board.acked(owner) for owner in range(OWNERS)]
+        self.say(b"flush_all 2\r\n", rb"OK\r\n")
         self.sleep(0.5)
         later = [self.board.acked(owner) for owner in range(OWNERS)]
         if time.monotonic() < sent + 0.9:
@@ -139,11 +139,11 @@ class Operator:
             self.look()
             time.sleep(0.1)
 
-    def work(self, until):
-        """Until the time is over, or something is wrong."""
+    def work(self):
+        """Until the load is over, or something is wrong."""
         events = [self.memlimit, self.flush, self.memlimit, self.flush_later, self.memlimit]
         turn, due = 0, time.monotonic() + self.every
-        while time.monotonic() < until and not self.board.stop:
+        while self.board.goes_on:
             task = self.rng.choice(self.tasks)
             if time.monotonic() > due:
                 task = events[turn % len(events)]

@@ -9,8 +9,8 @@ import collections
 import random
 import time
 
-from shared import (CHAINS, COUNTERS, KEYS, LIFE, OWNERS, ROUNDS, SEED, Wrong, flags_of,
-                    make, number_of, plain, plain_parts, size_now)
+from shared import (CHAINS, COUNTERS, KEYS, LIFE, OWNERS, ROUNDS, SECONDS, SEED, STEPS, TIMED,
+                    Wrong, flags_of, make, number_of, plain, plain_parts, size_now)
 from protocols import SPEAKERS
 
 LATE = 1.2  # s; what is over may be seen for so long: the server's clock ticks once a second
@@ -345,11 +345,15 @@ class Client:
              (5, own_counter), (6, shared_counter), (6, cas), (6, hot), (6, fuse),
              (1, reconnect))
 
-    def work(self, until):
-        """Until the time is over, or something is wrong."""
+    def work(self):
+        """Until the steps are made or the time is over, or something is wrong."""
         steps = [step for weight, step in self.STEPS for _ in range(weight)]
-        while time.monotonic() < until and not self.board.stop:
+        made = 0
+        while not self.board.stop and (time.monotonic() < self.started + SECONDS if TIMED
+                                       else made < STEPS):
             self.rng.choice(steps)(self, self.rng.choice(self.speakers))
+            made += 1
+        self.board.finish(self.me)
         for speaker in self.speakers:
             speaker.conn.close()
         return self.count, self.sums

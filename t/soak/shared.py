@@ -18,8 +18,11 @@ COUNTERS = 8  # that all increase
 ROUNDS = 8  # keys that all store with cas
 LIFE = 10 ** 10  # a shared counter starts at a multiple of it
 
-SECONDS = float(os.environ.get("SOAK_SECONDS", "5"))
-SEED = int(os.environ.get("SOAK_SEED", "0")) or int(time.time())
+# With SOAK_SECONDS the clock ends a run, and each run has another seed.
+TIMED = bool(os.environ.get("SOAK_SECONDS"))
+STEPS = 2000  # of each owner in any other run
+SECONDS = float(os.environ["SOAK_SECONDS"]) if TIMED else 5.0  # also paces the other clients
+SEED = int(os.environ.get("SOAK_SEED", "0")) or (int(time.time()) if TIMED else 1)
 
 
 class Wrong(Exception):
@@ -40,6 +43,15 @@ class Board:
     def give_up(self):
         """Makes all others end."""
         self.words[0] = 1
+
+    def finish(self, owner):
+        """Notes that this owner has made its last step."""
+        self.words[1 + owner] = 1
+
+    @property
+    def goes_on(self):
+        """True until all owners have finished, or a process has found an error."""
+        return not self.stop and not all(self.words[1:1 + OWNERS])
 
     def acked(self, owner):
         """Every change of this owner up to this number is acknowledged."""

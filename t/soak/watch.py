@@ -124,10 +124,10 @@ class Watchers:
                 self.streams.remove(stream)
                 self.rng.choice((reset, half_close, close))(stream.conn.sock)
 
-    def work(self, until):
-        """Until the time is over, or something is wrong."""
+    def work(self):
+        """Until the load is over, or something is wrong."""
         due = 0
-        while time.monotonic() < until and not self.board.stop:
+        while self.board.goes_on:
             if "watch" not in self.missing:
                 if len(self.streams) < OPEN and self.rng.random() < 0.2:
                     self.watch()

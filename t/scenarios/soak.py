@@ -1,12 +1,13 @@
 #!/usr/bin/python3
-"""Everything at once for SOAK_SECONDS (5): no wrong value, bounded memory, nothing left behind.
+"""Everything at once: no wrong value, bounded memory, nothing left behind.
 
-Clients that behave (t/soak/load.py), clients that do not (bad_clients.py), an operator (control.py) and
-onlookers (watch.py), each a process or several.  While they are at work the server's memory and
+Clients that behave (t/soak/load.py), clients that do not (bad_clients.py), an operator (control.py)
+and onlookers (watch.py), each a process or several.  While they are at work the server's memory and
 threads are watched; when they are gone, connections, descriptors, buffers and items are counted.
-SOAK_SEED repeats a run's choices.
+A run has a fixed number of steps, or lasts for SOAK_SECONDS.  SOAK_SEED repeats its choices.
 """
 
+import math
 import multiprocessing
 import os
 import queue
@@ -16,7 +17,6 @@ import time
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "soak")]
-os.environ.setdefault("TEST_DEADLINE", "60")
 os.environ.setdefault("ASAN_OPTIONS", "abort_on_error=1:detect_leaks=1")
 os.environ.setdefault("UBSAN_OPTIONS", "print_stacktrace=1:halt_on_error=1")
 os.environ.setdefault("TSAN_OPTIONS", "halt_on_error=1:second_deadlock_stack=1")
@@ -25,7 +25,7 @@ import tap  # noqa: E402
 from bad_clients import BadClients  # noqa: E402
 from control import LIMITS, Operator, understands  # noqa: E402
 from load import Client, settle  # noqa: E402
-from server import REFERENCE, SANITIZED, Server, program_exists  # noqa: E402
+from server import DEADLINE, REFERENCE, SANITIZED, Server, program_exists, wait_until  # noqa: E402
 from shared import OWNERS, SECONDS, SEED, Board  # noqa: E402
 from watch import METADUMP, Watchers  # noqa: E402
 
@@ -40,10 +40,10 @@ GAUGES = ("curr_connections", "read_buf_count", "read_buf_bytes", "response_obj_
           "response_obj_bytes", "log_watchers")
 
 
-def run(make, name, board, until, results):
+def run(make, name, board, results):
     """The body of a process."""
     try:
-        count, sums = make().work(until)
+        count, sums = make().work()
         results.put((name, count, sums, None))
     except Exception as error:  # what went wrong is the report
         board.give_up()
@@ -60,31 +60,30 @@ def threads(s):
     return len(os.listdir("/proc/%d/task" % s.pid))
 
 
-def eventually(look, want, seconds=10):
-    """The last thing look() says: want, or whatever it still is after some time."""
-    until = time.monotonic() + seconds
-    while True:
-        got = look()
-        if got == want or time.monotonic() > until:
-            return got
-        time.sleep(0.05)
+def eventually(look, want):
+    """Returns want as soon as look() does, or else what look() returns in the end."""
+    return want if wait_until(lambda: look() == want) else look()
 
 
 def storm(s, board):
     """Runs all clients. Returns (their reports, peak memory, thread counts seen)."""
     results = FORK.Queue()
     started = time.monotonic()
-    until = started + SECONDS
     makers = {"client %d" % i: (lambda i=i: Client(s, board, i, started)) for i in range(OWNERS)}
     makers["rude clients"] = lambda: BadClients(s, board)
     makers["the operator"] = lambda: Operator(s, board)
     makers["onlookers"] = lambda: Watchers(s, board)
-    processes = [FORK.Process(target=run, args=(make, name, board, until, results))
+    processes = [FORK.Process(target=run, args=(make, name, board, results))
                  for name, make in makers.items()]
     for process in processes:
         process.start()
     top, seen, reports = 0, set(), {}
-    while len(reports) < len(makers) and time.monotonic() < until + 90:
+    until = math.inf
+    while len(reports) < len(makers) and time.monotonic() < until:
+        if not board.goes_on:
+            until = min(until, time.monotonic() + 2 * DEADLINE)  # for the others to end
+        if any(process.exitcode for process in processes):
+            board.give_up()
         try:
             top = max(top, s.status("VmRSS") * 1024)
             seen.add(threads(s))
@@ -175,7 +174,7 @@ def items_match(s, c):
         c.ask(b"lru_crawler crawl all\r\n")
         now = numbers(c)
         return now["bytes"], now["curr_items"]
-    tap.is_(eventually(left, (0, 0), 20), (0, 0), "nothing is left after flush_all and a crawl")
+    tap.is_(eventually(left, (0, 0)), (0, 0), "nothing is left after flush_all and a crawl")
 
 
 def figures_match(c):
