@@ -20,6 +20,7 @@ import tempfile
 import time
 
 import tap
+from server import DEADLINE
 
 _EXTENSIONS = """\
 basicConstraints = critical, CA:FALSE
@@ -53,7 +54,7 @@ def program_exists():
 
 def _openssl(*args):
     done = subprocess.run(("openssl",) + args, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, timeout=30, check=False)
+                          stderr=subprocess.STDOUT, timeout=DEADLINE, check=False)
     if done.returncode != 0:
         raise OSError("openssl %s: %s" % (" ".join(args), done.stdout.decode("utf-8", "replace")))
 
@@ -91,7 +92,7 @@ def context(ca=None, cert=None, key=None, name=True):
 class Issued(collections.namedtuple("Issued", "cert key both")):
     """Files: a certificate, its private key, and one file with the two."""
 
-    def connect(self, port, ca=None, host="127.0.0.1", timeout=10):
+    def connect(self, port, ca=None, host="127.0.0.1", timeout=DEADLINE):
         """A connected TLS socket that shows this certificate."""
         sock = socket.create_connection((host, port), timeout)
         try:

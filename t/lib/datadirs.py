@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import tempfile
 
-from server import Server, wait_until
+from server import Server, exits, wait_until
 
 
 class Folder:
@@ -42,6 +42,11 @@ def start(folder, *args, fsync="interval=1000"):
         s.kill()
         raise AssertionError("not recovered: " + s.stderr())
     return s
+
+
+def refusal(path, *args):
+    """Starts a node that must refuse the directory.  Returns its exit code and its output."""
+    return exits("-l", "127.0.0.1", "-p", "-1", "--data-dir", path, *args)
 
 
 def state(s):

@@ -33,7 +33,8 @@ class Redis:
 
     def ask(self, *words):
         """Sends a command; the first line of what it says."""
-        with server.Conn(socket.create_connection(("127.0.0.1", self.port), 1)) as conn:
+        sock = socket.create_connection(("127.0.0.1", self.port), server.DEADLINE)
+        with server.Conn(sock) as conn:
             return conn.ask(" ".join(words).encode() + b"\r\n")
 
     def info(self, section):

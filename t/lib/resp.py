@@ -1,5 +1,11 @@
 """Redis' protocol from a client's side: commands to bytes, and answers as the bytes they are."""
 
+import socket
+
+from server import DEADLINE, Conn
+
+PORT = "--resp-port=-1"
+
 
 def encode(*words):
     """A command as Redis' libraries send it."""
@@ -26,3 +32,25 @@ def ask(conn, *words):
     """The raw answer to one command."""
     conn.send(encode(*words))
     return answer(conn)
+
+
+def port_of(server):
+    """Where a server of ours listens to clients of Redis."""
+    return server.ports["RESP INET"][0]
+
+
+def connect(port):
+    """A connection to a port of this machine."""
+    sock = socket.create_connection(("127.0.0.1", port), DEADLINE)
+    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return Conn(sock)
+
+
+def said(port, data):
+    """Everything that is answered to data until the connection ends."""
+    with connect(port) as conn:
+        try:
+            conn.send(data)
+        except OSError:
+            pass  # it has heard enough
+        return conn.finish()

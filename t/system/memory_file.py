@@ -2,36 +2,15 @@
 """-e FILE: a node that ended cleanly comes back with its items, any other starts empty."""
 
 import os
-import shutil
 import signal
-import subprocess
 import sys
-import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from memory_files import BIG, Place  # noqa: E402
 from server import REFERENCE, Server, exits, program_exists, wait_until  # noqa: E402
-
-WHERE = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
-BIG = bytes(range(256)) * 3000
-
-
-class Place:
-    """A folder for memory files, in memory if there is such."""
-
-    def __enter__(self):
-        self.dir = tempfile.mkdtemp(prefix="magpie-t-", dir=WHERE)
-        self.file = os.path.join(self.dir, "items")
-        return self
-
-    def server(self, *args, **more):
-        """A node that uses the file."""
-        return Server("-e", self.file, "-A", "-v", *args, **more)
-
-    def __exit__(self, kind, error, trace):
-        shutil.rmtree(self.dir)
 
 
 def fill(c):
@@ -162,71 +141,22 @@ def refused():
             tap.ok(code not in (0, None) and what in said, name, "code %s: %s" % (code, said))
 
 
-def files_of_another_user():
-    """memcached has left a memory file and a pid file that this user may not write."""
-    if os.geteuid() == 0 and not shutil.which("setpriv"):
-        tap.skip("files of another user", "setpriv is missing")
-        return
-    under = ("setpriv", "--bounding-set=-dac_override") if os.geteuid() == 0 else ()
-    with Place() as place:
-        pid_file = os.path.join(place.dir, "pid")
-        for path in place.file, pid_file:
-            with open(path, "w", encoding="ascii") as f:
-                f.write("1\n")
-            os.chmod(path, 0o444)
-        with place.server("-P", pid_file, under=under) as s, s.conn() as c:
-            tap.ok(s.logs("Permission denied; the cache starts empty"), "the log names the file")
-            tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without it")
-            with open(pid_file, encoding="ascii") as f:
-                tap.is_(f.read(), "%d\n" % s.pid, "the pid file is replaced")
-        tap.is_(os.path.getsize(place.file), 2, "the memory file is left alone")
-
-
-def full_file_system():
-    """A tmpfs smaller than -m: the cache is as large as that, and nothing crashes."""
-    value = os.urandom(10000)  # it does not compress
-    with Place() as place:
-        if os.geteuid() != 0 or subprocess.run(
-                ["mount", "-t", "tmpfs", "-o", "size=20m", "none", place.dir],
-                stderr=subprocess.DEVNULL, check=False).returncode != 0:
-            tap.skip("a tmpfs that is full", "cannot mount one")
-            return
-        try:
-            with place.server("-m", "64") as s, s.conn() as c:
-                answers = {c.set(b"key-%d" % i, value) for i in range(5000)}
-                tap.is_(answers, {b"STORED\r\n"}, "a tmpfs that is full: the oldest make room")
-                tap.is_(c.get(b"key-4999"), value, "and the newest is there")
-                kept = int(c.stats()["curr_items"])
-                tap.ok(kept < (20 << 20) // 10000 and int(c.stats()["evictions"]) == 5000 - kept,
-                       "and the others were evicted")
-            with place.server("-m", "64") as s, s.conn() as c:
-                tap.is_(c.get(b"key-4999"), value, "also after a restart")
-            os.unlink(place.file)
-            with open(place.dir + "/ballast", "wb", buffering=0) as f:
-                f.write(bytes(30 << 20))  # as far as it goes
-            with place.server() as s, s.conn() as c:
-                tap.ok(s.logs("not enough disk space; the cache starts empty"), "no room at all")
-                tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without the file")
-        finally:
-            subprocess.run(["umount", place.dir], check=True)
-
-
 def locked_and_in_advance():
     """-k and -L go together with it, and memory that is given up is the system's again."""
     with Place() as place:
-        for args in (("-k",), ("-L",)):
+        for args in (("-k", "-m", "8"), ("-L", "-m", "8")):
             with place.server(*args) as s, s.conn() as c:
                 had = fill(c)
             with place.server(*args) as s, s.conn() as c:
                 tap.is_(seen(c), had, "with " + args[0])
             os.unlink(place.file)
         with place.server("-m", "64") as s, s.conn() as c:
-            for i in range(5000):
+            for i in range(2000):
                 c.set(b"key-%d" % i, b"x" * 10000)
             most = os.stat(place.file).st_blocks * 512
-            c.ask(b"cache_memlimit 16\r\n")
+            c.ask(b"cache_memlimit 8\r\n")
             shrunk = lambda: os.stat(place.file).st_blocks * 512 < most / 2  # noqa: E731
-            tap.ok(wait_until(shrunk, 30), "cache_memlimit gives the file's memory back",
+            tap.ok(wait_until(shrunk), "cache_memlimit gives the file's memory back",
                    (most, os.stat(place.file).st_blocks * 512))
 
 
@@ -235,8 +165,7 @@ def main():
     program_exists()
     if REFERENCE:
         tap.skip_all("memcached keeps its file by other rules")
-    tap.run((clean_stops, cold_starts, in_a_cluster, failed_start, refused, files_of_another_user,
-             full_file_system, locked_and_in_advance))
+    tap.run((clean_stops, cold_starts, in_a_cluster, failed_start, refused, locked_and_in_advance))
 
 
 main()

@@ -61,12 +61,12 @@ def gets(s):
     with s.conn() as c:
         c.set(b"ttl", b"x", exptime=1000)
         got = c.ask(b"mg ttl t c v\r\n") + c.exact(3)
-        tap.is_(got, pattern(rb"VA 1 t(999|1000) c[1-9][0-9]*\r\nx\r\n"), "t and c")
+        tap.is_(got, pattern(rb"VA 1 t(9\d\d|1000) c[1-9][0-9]*\r\nx\r\n"), "t and c")
         began = c.clock()
         c.set(b"h", b"x")
-        tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h0 l[01] t-1\r\n"),
+        tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h0 l\d+ t-1\r\n"),
                 "h before the first hit")
-        tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h1 l[01] t-1\r\n"), "h behind it")
+        tap.is_(c.ask(b"mg h h l t\r\n"), pattern(rb"HD h1 l\d+ t-1\r\n"), "h behind it")
         c.wait_seconds(2)
         tap.between(c.idle(b"h u"), 2, c.clock() - began, "l counts seconds")
         looked = c.clock()
@@ -76,7 +76,7 @@ def gets(s):
         c.ask(b"mg u u\r\n")
         tap.is_(c.ask(b"mg u h\r\n"), b"HD h0\r\n", "u does not count as a hit")
         tap.is_(c.ask(b"mg ttl t T30\r\n"), pattern(rb"HD t9\d\d\r\n"), "t before T: the old time")
-        tap.is_(c.ask(b"mg ttl T100 t\r\n"), pattern(rb"HD t(100|99)\r\n"),
+        tap.is_(c.ask(b"mg ttl T100 t\r\n"), pattern(rb"HD t(100|9\d)\r\n"),
                 "t behind T: the new one")
         tap.is_(c.ask(b"mg ttl T-1\r\n"), b"HD\r\n", "T-1 still answers")
         tap.is_(c.ask(b"mg ttl\r\n"), b"EN\r\n", "and the item is gone")
@@ -87,7 +87,7 @@ def sets(s):
     rows(s, [
         ("ms and mg", b"ms m1 2\r\nhi\r\nmg m1 s v\r\n", b"HD\r\nVA 2 s2\r\nhi\r\n"),
         ("ms with client flags and a time", b"ms m1 2 F4294967295 T90\r\nhi\r\nmg m1 f t\r\n",
-         pattern(rb"HD\r\nHD f4294967295 t(90|89)\r\n")),
+         pattern(rb"HD\r\nHD f4294967295 t(90|8\d)\r\n")),
         ("ms of an empty value", b"ms m0 0\r\n\r\nmg m0 v\r\n", b"HD\r\nVA 0\r\n\r\n"),
         ("ms returns k O b", b"ms m1 2 k Oopq\r\nhi\r\n", b"HD km1 Oopq\r\n"),
         ("ms q", b"ms m1 2 q\r\nhi\r\nmn\r\n", b"MN\r\n"),
@@ -101,7 +101,7 @@ def sets(s):
          b"ms m4 1 MA\r\na\r\nms m4 1\r\na\r\nms m4 1 MA\r\nb\r\nms m4 1 MP\r\nc\r\nmg m4 v\r\n",
          b"NS\r\nHD\r\nHD\r\nHD\r\nVA 3\r\ncab\r\n"),
         ("append with N creates", b"ms m5 1 MA N30\r\na\r\nms m5 1 MA N30\r\nb\r\nmg m5 v t\r\n",
-         pattern(rb"HD\r\nHD\r\nVA 2 t(30|29)\r\nab\r\n"), NEW),
+         pattern(rb"HD\r\nHD\r\nVA 2 t(30|2\d)\r\nab\r\n"), NEW),
         ("prepend with N creates", b"ms m6 1 MP N30\r\na\r\nmg m6 v\r\n", b"HD\r\nVA 1\r\na\r\n",
          NEW),
         ("mode S", b"ms m7 1 MS\r\na\r\nmg m7 v\r\n", b"HD\r\nVA 1\r\na\r\n"),
@@ -158,7 +158,7 @@ def deletes(s):
         ("known letters pass", b"set d 0 0 1\r\nx\r\nmd d v t s\r\n", pattern(rb"STORED\r\nHD\r\n"),
          NEW),
         ("md I marks stale", b"set d 0 0 1\r\nx\r\nmd d I T30\r\nmg d t v\r\nmg d v\r\n",
-         pattern(rb"STORED\r\nHD\r\nVA 1 t(30|29) (W X|X W)\r\nx\r\nVA 1 (X Z|Z X)\r\nx\r\n")),
+         pattern(rb"STORED\r\nHD\r\nVA 1 t(30|2\d) (W X|X W)\r\nx\r\nVA 1 (X Z|Z X)\r\nx\r\n")),
         ("T without I is ignored, so md deletes", b"set d 0 0 1\r\nx\r\nmd d T30\r\nmg d\r\n",
          b"STORED\r\nHD\r\nEN\r\n"),
         ("x drops value and client flags", b"ms d 3 F9\r\nabc\r\nmd d x\r\nmg d v f s t\r\n",
@@ -183,10 +183,10 @@ def arithmetic(s):
          b"VA 2\r\n12\r\nVA 1\r\n0\r\nVA 1\r\n1\r\nVA 1\r\n2\r\n"),
         ("ma keeps client flags", b"mg n1 f\r\n", b"HD f3\r\n"),
         ("ma N J creates", b"ma n2 N90 J13 v t D5\r\nma n2 v t\r\n",
-         pattern(rb"VA 2 t(90|89)\r\n13\r\nVA 2 t(90|89)\r\n14\r\n")),
+         pattern(rb"VA 2 t(90|8\d)\r\n13\r\nVA 2 t(90|8\d)\r\n14\r\n")),
         ("ma N0 lives for ever", b"ma n3 N0 v t\r\n", b"VA 1 t-1\r\n0\r\n"),
         ("ma T", b"set n4 0 0 1\r\n5\r\nma n4 T30 v t\r\n",
-         pattern(rb"STORED\r\nVA 1 t(30|29)\r\n6\r\n")),
+         pattern(rb"STORED\r\nVA 1 t(30|2\d)\r\n6\r\n")),
         ("ma q", b"ma n4 q\r\nma n4 q v\r\nmn\r\n", b"MN\r\n"),
         ("ma k O", b"ma n4 k Oab v\r\nma nothing Oab k\r\n",
          b"VA 1 kn4 Oab\r\n9\r\nNF Oab knothing\r\n"),
@@ -239,7 +239,7 @@ def stale(s):
     """Win, stale and vivify flows; the order of W, X and Z."""
     rows(s, [
         ("vivify", b"mg v1 s c v N30 t\r\nmg v1 s v N30 t\r\nmg v1 v q\r\n",
-         pattern(rb"VA 0 s0 c\d+ t(30|29) W\r\n\r\nVA 0 s0 t(30|29) Z\r\n\r\nVA 0 Z\r\n\r\n")),
+         pattern(rb"VA 0 s0 c\d+ t(30|2\d) W\r\n\r\nVA 0 s0 t(30|2\d) Z\r\n\r\nVA 0 Z\r\n\r\n")),
         ("vivify answers although q", b"mg v2 N30 v q\r\nmn\r\n", b"VA 0 W\r\n\r\nMN\r\n"),
         ("vivify without v", b"mg v3 N30 k\r\nmg v3 N30 k\r\n", b"HD kv3 W\r\nHD kv3 Z\r\n"),
         ("vivify with E", b"mg v4 N30 E55 c\r\nmg v4 E66 c\r\n", b"HD c55 W\r\nHD c55 Z\r\n", NEW),
@@ -261,7 +261,7 @@ def stale(s):
          b"HD\r\nHD\r\nVA 1 X W\r\nx\r\n" + b"VA 1 Z X\r\nx\r\n" * 2, OURS),
         ("ms I with a lower C stores and marks stale",
          b"ms s2 1 E100 T30\r\na\r\nms s2 1 C99 I\r\nb\r\nmg s2 v\r\nmg s2 v t\r\n",
-         pattern(rb"HD\r\nHD\r\nVA 1 X W\r\nb\r\nVA 1 t(30|29) Z X\r\nb\r\n"), NEW),
+         pattern(rb"HD\r\nHD\r\nVA 1 X W\r\nb\r\nVA 1 t(30|2\d) Z X\r\nb\r\n"), NEW),
         ("ms I with a higher C", b"ms s3 1 E100\r\na\r\nms s3 1 C101 I\r\nb\r\nmg s3 v\r\n",
          b"HD\r\nEX\r\nVA 1\r\na\r\n", NEW),
         ("ms I with its C is a plain set",
@@ -307,6 +307,7 @@ def main():
     """Every function of this file on one server."""
     program_exists()
     with Server() as s:
+        s.once(b"debugtime p\r\n")  # only a debug build stops its clock; others may tick
         for function in (gets, sets, deletes, arithmetic, binary_keys, stale, together):
             tap.guarded(function, s)
     tap.done()

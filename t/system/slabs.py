@@ -141,6 +141,14 @@ def class_of(c, key):
     return int(c.ask(b"me %s\r\n" % key).split(b" cls=")[1].split()[0])
 
 
+def reassign(c, source, target):
+    """Returns the reply to slabs reassign, once the last move has ended."""
+    def reply():
+        line = c.ask(b"slabs reassign %d %d\r\n" % (source, target))
+        return not line.startswith(b"BUSY") and line
+    return wait_until(reply)
+
+
 def moves():
     """A page changes hands; what lived on it lives on."""
     with Server("-m", "64", "-f", "1.25", "-o", "slab_automove=0") as s, s.conn() as c:
@@ -158,14 +166,10 @@ def moves():
         tap.ok(moved, "slabs_moved counts", c.stats()["slabs_moved"])
         tap.ok(after[target] == before[target] + 1 and after[source] <= before[source],
                "the page has changed hands", (before, after))
-        tap.is_(c.ask(b"slabs reassign %d 0\r\n" % source),
-                pattern(rb"(OK|BUSY currently processing reassign request)\r\n"),
-                "reassign to the pool")
+        tap.is_(reassign(c, source, 0), b"OK\r\n", "reassign to the pool")
         tap.ok(wait_until(lambda: int(c.stats()["slabs_moved"]) == 2), "and that is counted too")
         tap.between(pages(c)[0], 0, 1, "slab_global_page_pool is shown")
-        answer = c.ask(b"slabs reassign -1 %d\r\n" % target)
-        tap.is_(answer, pattern(rb"(OK|BUSY currently processing reassign request)\r\n"),
-                "from whichever class has pages")
+        tap.is_(reassign(c, -1, target), b"OK\r\n", "from whichever class has pages")
         wait_until(lambda: int(c.stats()["slabs_moved"]) == 3)
         tap.is_(c.get(b"other"), b"v" * 5000, "the other class's item is there")
         lost = wrong = 0

@@ -10,7 +10,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from server import NEW, OURS, REFERENCE, Server, pattern, program_exists, rows  # noqa: E402
+from server import (NEW, OURS, REFERENCE, Server, pattern, program_exists, rows,  # noqa: E402
+                    wait_until)
 
 HEAD = """pid uptime time version libevent pointer_size rusage_user rusage_system max_connections
 curr_connections total_connections rejected_connections connection_structures response_obj_oom
@@ -122,11 +123,12 @@ def option_keys():
 
 def values():
     """Values that programs read."""
+    began = time.time()
     with Server("-m", "100", "-c", "333", "-t", "3") as s, s.conn() as c:
         stats = c.stats()
         tap.is_(stats["pid"], str(s.pid), "pid")
-        tap.between(int(stats["uptime"]), 0, 5, "uptime")
-        tap.between(int(stats["time"]) - time.time(), -3, 3, "time")
+        tap.between(int(stats["uptime"]), 0, time.time() - began + 3, "uptime")
+        tap.between(int(stats["time"]), began - 3, time.time() + 3, "time")
         tap.is_(b"VERSION %s\r\n" % stats["version"].encode(), c.ask(b"version\r\n"), "version")
         for key, want in (("pointer_size", "64"), ("max_connections", "333"),
                           ("limit_maxbytes", str(100 << 20)),
@@ -135,9 +137,8 @@ def values():
             tap.is_(stats[key], want, key)
         for key in ("rusage_user", "rusage_system"):
             tap.is_(stats[key].encode(), pattern(rb"\d+\.\d{6}"), key)
-        until = time.monotonic() + 5
-        while c.stats()["curr_connections"] != "1" and time.monotonic() < until:
-            time.sleep(0.02)  # the connection that found the server up may still be closing
+        # The connection that found the server up may still be closing.
+        wait_until(lambda: c.stats()["curr_connections"] == "1")
         stats = c.stats()
         before = int(stats["curr_connections"]), int(stats["total_connections"])
         others = [s.conn() for _ in range(10)]
@@ -149,10 +150,8 @@ def values():
                 "curr_connections and total_connections")
         for other in others:
             other.close()
-        until = time.monotonic() + 5
-        while int(c.stats()["curr_connections"]) != before[0] and time.monotonic() < until:
-            time.sleep(0.02)
-        tap.is_(int(c.stats()["curr_connections"]), before[0], "closing lowers curr_connections")
+        tap.ok(wait_until(lambda: int(c.stats()["curr_connections"]) == before[0]),
+               "closing lowers curr_connections")
         settings = c.stats(b"settings")
         for key, want in {"maxbytes": str(100 << 20), "maxconns": "333", "num_threads": "3",
                           "udpport": "0",
@@ -180,7 +179,7 @@ def values():
     with Server("-M", "-R", "7", "-b", "99", "-C", "-B", "ascii", "-I", "2m", "-F", "-X", "-A",
                 "-D", "/", "-n", "64",
                 "-f", "1.5", "-vv", "-o",
-                "idle_timeout=9,hashpower=17,lru_crawler_sleep=50,hot_lru_pct=30") as s, \
+                "idle_timeout=900,hashpower=17,lru_crawler_sleep=50,hot_lru_pct=30") as s, \
             s.conn() as c:
         settings = c.stats(b"settings")
         for key, want in {"evictions": "off", "reqs_per_event": "7", "tcp_backlog": "99",
@@ -190,7 +189,7 @@ def values():
                           "dump_enabled": "no", "shutdown_command": "yes", "stat_key_prefix": "/",
                           "detail_enabled": "yes", "chunk_size": "64", "growth_factor": "1.50",
                           "verbosity": "2",
-                          "idle_timeout": "9", "hashpower_init": "17", "lru_crawler_sleep": "50",
+                          "idle_timeout": "900", "hashpower_init": "17", "lru_crawler_sleep": "50",
                           "hot_lru_pct": "30"}.items():
             tap.is_(settings.get(key), want, "settings as given: " + key)
         tap.is_(c.ask(b"gets a\r\n"), b"END\r\n", "a miss under -C")
@@ -271,7 +270,7 @@ def counters():
         c.get(b"f")
         tap.ok(int(c.stats()["get_misses"]) == int(before["get_misses"]) + 1,
                "a read of what was flushed misses")
-        first = c.stats()
+        wait_until(lambda: c.stats()["curr_connections"] == "1")
         tap.is_(c.ask(b"stats reset\r\n"), b"RESET\r\n", "stats reset")
         c.set(b"r", b"1")
         stats = c.stats()
@@ -279,7 +278,7 @@ def counters():
         tap.is_(left, {}, "reset zeroes the counters")
         tap.is_((int(stats["curr_items"]) >= 1, int(stats["total_items"])), (True, 1),
                 "but not curr_items")
-        tap.is_(stats["curr_connections"], first["curr_connections"], "nor curr_connections")
+        tap.is_(stats["curr_connections"], "1", "nor curr_connections")
 
 
 def per_class():
@@ -350,11 +349,8 @@ def delimiter():
 def dumps(s):
     """stats cachedump."""
     s.once(b"flush_all\r\nset c1 0 0 1\r\nx\r\nset c2 0 1000 2\r\nxx\r\nset c3 0 0 3\r\nxxx\r\n")
-    until = time.monotonic() + 5
-    got = b""
-    while got.count(b"ITEM") < 3 and time.monotonic() < until:
-        got = s.once(b"stats cachedump 1 0\r\n")
-        time.sleep(0.1)
+    wait_until(lambda: s.once(b"stats cachedump 1 0\r\n").count(b"ITEM") >= 3)
+    got = s.once(b"stats cachedump 1 0\r\n")
     lines = {line.split()[1]: line for line in got.splitlines(True) if line.startswith(b"ITEM c")}
     tap.is_(lines.get(b"c1", b""), pattern(rb"ITEM c1 \[1 b; \d+ s\]\r\n"), "cachedump line")
     tap.is_(lines.get(b"c2", b""),
@@ -383,18 +379,18 @@ def dumps(s):
 def state_of(c, sock, wanted):
     """The state of another connection, which its worker may report a moment later."""
     address = "tcp:127.0.0.1:%d" % sock.getsockname()[1]
-    until = time.monotonic() + 2
-    while True:
+
+    def state():
         conns = c.stats(b"conns")
         rows_ = [k.split(":")[0] for k, v in conns.items() if v == address]
-        state = conns.get(rows_[0] + ":state") if rows_ else None
-        if state in wanted or time.monotonic() > until:
-            return state
-        time.sleep(0.02)
+        return conns.get(rows_[0] + ":state") if rows_ else None
+    wait_until(lambda: state() in wanted)
+    return state()
 
 
 def connections(s):
     """stats conns."""
+    began = time.monotonic()
     with s.conn() as c, s.conn() as other:
         other.ask(b"mn\r\n")
         conns = c.stats(b"conns")
@@ -419,7 +415,8 @@ def connections(s):
             idle = ("conn_new_cmd", "conn_waiting", "conn_read")
             state = state_of(c, other.sock, idle)
             tap.ok(state in idle, "state of an idle one", state)
-            tap.between(int(conns[its[0] + ":secs_since_last_cmd"]), 0, 2, "secs_since_last_cmd")
+            tap.between(int(conns[its[0] + ":secs_since_last_cmd"]), 0,
+                        time.monotonic() - began + 2, "secs_since_last_cmd")
         other.send(b"set half 0 0 10\r\nabc")
         tap.is_(state_of(c, other.sock, ("conn_nread",)), "conn_nread",
                 "state in the middle of a value")

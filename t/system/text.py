@@ -10,7 +10,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from server import NEW, OURS, REFERENCE, Server, pattern, program_exists, rows  # noqa: E402
+from server import NEW, OURS, Server, pattern, program_exists, rows  # noqa: E402
 
 END = b"END\r\n"
 FORMAT = b"CLIENT_ERROR bad command line format\r\n"
@@ -321,6 +321,20 @@ def long_lines(s):
         tap.is_(c.ask(b"\r\n"), b"ERROR\r\n", "2000 bytes and then an end are only an unknown word")
 
 
+def lives(c, keys, least, most):
+    """Reads the keys in each second of the server's clock.  Returns those that are gone before the
+    second least, or still there in the second most."""
+    wrong = set()
+    while True:
+        before = c.clock()
+        there = {key for key in keys if c.get(key) is not None}
+        if c.clock() < least:
+            wrong |= set(keys) - there
+        if before >= most:
+            return wrong | there
+        c.wait_seconds(1)
+
+
 def expiry(s):
     """Exptimes: relative, absolute, past, negative, huge."""
     now = int(time.time())
@@ -342,20 +356,12 @@ def expiry(s):
     rows(s, [("exptime over 2^31-1 is stored and gone", b"set ex 0 2147483648 1\r\nx\r\nget ex\r\n",
               b"STORED\r\n" + END, NEW)])
     with s.conn() as c:
-        start = time.monotonic()
-        c.send(b"set e1 0 2 1\r\nx\r\nset e2 0 %d 1\r\nx\r\nset e3 0 100 1\r\nx\r\n"
-               b"set e4 0 0 1\r\nx\r\ntouch e4 2\r\n"
-               % (int(time.time()) + 2))
+        began = c.clock()
+        c.send(b"set e1 0 2 1\r\nx\r\nset e2 0 %d 1\r\nx\r\nset e3 0 1000 1\r\nx\r\n"
+               b"set e4 0 0 1\r\nx\r\ntouch e4 2\r\n" % (int(c.stats()["time"]) + 2))
         c.exact(len(b"STORED\r\n") * 4 + len(b"TOUCHED\r\n"))
-        tap.is_(c.get(b"e1"), b"x", "alive before its 2 s")
-        gone = {}
-        while len(gone) < 3 and time.monotonic() < start + 6:
-            for key in (b"e1", b"e2", b"e4"):
-                if key not in gone and c.get(key) is None:
-                    gone[key] = time.monotonic() - start
-            time.sleep(0.02)
-        for key in (b"e1", b"e2", b"e4"):
-            tap.between(gone.get(key, 99), 0.9, 3.3, "%s goes after 2 s" % key.decode())
+        tap.is_(lives(c, (b"e1", b"e2", b"e4"), began + 2, c.clock() + 2), set(),
+                "set and touch end an item after 2 s, by a relative or an absolute time")
         tap.is_(c.get(b"e3"), b"x", "what lives longer is still there")
         tap.is_(c.ask(b"add e1 0 0 1\r\ny\r\n"), b"STORED\r\n", "add over what has expired")
 
@@ -375,15 +381,11 @@ def flush(s):
     ])
     with s.conn() as c:
         c.set(b"f", b"x")
+        began = c.clock()
         tap.is_(c.ask(b"flush_all 3\r\n"), b"OK\r\n", "flush_all 3")
-        start = time.monotonic()
-        tap.is_(c.get(b"f"), b"x", "a delayed flush touches nothing now")
-        while c.get(b"f") is not None and time.monotonic() < start + 8:
-            time.sleep(0.02)
-        tap.between(time.monotonic() - start, 0.9, 4.3, "it comes after 3 s")
+        tap.is_(lives(c, (b"f",), began + 2, c.clock() + 3), set(), "it comes in the third second")
         c.wait_seconds(1)
         c.set(b"f", b"y")
-        time.sleep(0.1)
         tap.is_(c.get(b"f"), b"y", "what is stored behind it stays")
         # Not 1, which is due as soon as the next second begins.
         c.ask(b"flush_all 2\r\nflush_all 3600\r\nmn\r\n", b"MN\r\n")
@@ -396,10 +398,9 @@ def deep_pipelines(s):
     n = 40000
     with s.conn() as c:
         c.set(b"deep", b"d" * 100)
-        c.sock.settimeout(30)
         writer = threading.Thread(target=c.send, args=(b"get deep\r\n" * n + b"mn\r\n",))
         writer.start()
-        time.sleep(0.3)
+        time.sleep(0.3)  # so that the sockets are full; the outcome does not depend on it
         whole = c.exact(len(value(b"deep", b"d" * 100) + END) * n + 4)
         writer.join()
         tap.ok(whole == (value(b"deep", b"d" * 100) + END) * n + b"MN\r\n",

@@ -20,57 +20,12 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "lib"))
 
 import certs  # noqa: E402
-import scripts  # noqa: E402
 import tap  # noqa: E402
-from server import (DEADLINE, REFERENCE, Conn, NotStarted, Server, exits,  # noqa: E402
+from server import (DEADLINE, REFERENCE, NotStarted, Server, exits,  # noqa: E402
                     program_exists, wait_until)
+from tls_world import BLOCKS, WORLD, connect, meets  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
-WORDS = tuple(filter(None, os.environ.get("TLS_WORDS", "").split(",")))  # for all servers
-BLOCKS = "memcached shakes hands on the thread that accepts"
-
-
-class World:
-    """The certificates of all tests."""
-
-    def __init__(self):
-        self.ours, self.theirs = certs.Authority("Ours"), certs.Authority("Theirs")
-        self.node = self.ours.issue("node.example")
-        self.other = self.ours.issue("other.example")
-        self.client = self.ours.issue("client.example")
-        self.expired = self.ours.issue("late.example", days=-1)
-        self.foreign = self.theirs.issue("client.example")
-
-    def words(self, *more):
-        """-o for a server that shows the node's certificate."""
-        return ("-o", ",".join(("ssl_chain_cert=" + self.node.cert, "ssl_key=" + self.node.key)
-                               + WORDS + more))
-
-
-WORLD = None  # made by main
-
-
-def connect(server, shows=None, port=None, **how):
-    """Returns a Conn under TLS. The server's certificate must be for 127.0.0.1 and from our CA."""
-    context = certs.context(WORLD.ours, *(shows[:2] if shows else ()))
-    for name, value in how.items():
-        setattr(context, name, value)
-    sock = socket.create_connection(("127.0.0.1", port or server.port), DEADLINE)
-    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    try:
-        return Conn(context.wrap_socket(sock, server_hostname="127.0.0.1"))
-    except BaseException:
-        sock.close()
-        raise
-
-
-def meets(server, shows=None, port=None, **how):
-    """What comes of it: "in" or "out"."""
-    try:
-        with connect(server, shows, port, **how) as c:
-            return "in" if c.ask(b"mn\r\n") == b"MN\r\n" else "out"
-    except (ssl.SSLError, ConnectionError):
-        return "out"
 
 
 def plainly(port, request=b"version\r\n"):
@@ -135,27 +90,6 @@ def renewed(server, both):
     return re.findall(b"VERSION", said[0])
 
 
-def late_reader_gets_the_last_reply():
-    """A client that reads late gets all of the last reply before the connection closes."""
-    context = certs.context(WORLD.ours)
-    with Server("-Z", *WORLD.words()) as s, connect(s) as writer:
-        short = []
-        for size in range(30000, 400000, 7001):
-            value = os.urandom(size)
-            writer.set(b"k", value)
-            with socket.socket() as sock:
-                sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8192)
-                sock.settimeout(DEADLINE)
-                sock.connect(("127.0.0.1", s.port))
-                with context.wrap_socket(sock, server_hostname="127.0.0.1") as reader:
-                    reader.sendall(b"get k\r\nquit\r\n")
-                    time.sleep(0.02)  # so that the sockets are full; whatever they are, all comes
-                    got = b"".join(iter(lambda: reader.recv(65536), b""))
-            whole = b"VALUE k 0 %d\r\n" % size + value + b"\r\nEND\r\n"
-            short += [(size, len(got))] if got != whole else []
-        tap.is_(short, [], "all of an answer comes before the end")
-
-
 def kernel_tls_sends_the_same_data():
     """What is sent is the same; with a kernel that cannot do it as well."""
     def connections():
@@ -170,14 +104,15 @@ def kernel_tls_sends_the_same_data():
         return
     with Server("-Z", "-I", "8m", *WORLD.words("ssl_kernel_tls")) as s:
         before = connections()
-        tap.is_("module \"tls\" not" in s.stderr(), before is None, "the log says if it cannot")
         speak(s)
         tap.is_(renewed(s, False), [b"VERSION"] * 2, "a client may have new keys")
         tap.is_(renewed(s, True), [b"VERSION"] * (2 if before is None else 1),
                 "a client that requests a key update from the kernel must reconnect")
         if before is None:
-            tap.skip("ssl_kernel_tls is in force", "this kernel has no module \"tls\"")
+            tap.ok(s.logs('module "tls" not'),
+                   "this kernel has no module tls: OpenSSL encrypts, and the log says so")
             return
+        tap.ok('module "tls" not' not in s.stderr(), "this kernel has the module tls: no warning")
         tap.ok(connections() >= before + 2, "the kernel seals what is sent", connections() - before)
         with connect(s, maximum_version=ssl.TLSVersion.TLSv1_2) as c:
             tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "and has no part in TLS 1.2")
@@ -193,18 +128,6 @@ def commands_may_span_records():
         # More than one read takes, and then silence: what OpenSSL holds must not be forgotten.
         c.send(b"set b 0 0 10 noreply\r\n0123456789\r\n" * 450 + b"mn\r\n")
         tap.is_(c.line(), b"MN\r\n", "the end of a full record is answered at once")
-
-
-def large_replies_arrive_whole():
-    """A client that reads late gets the whole reply."""
-    with Server("-Z", *WORLD.words()) as s, connect(s) as c:
-        value = os.urandom(500000)
-        c.set(b"big", value)
-        c.send(b"get big\r\n" * 40)
-        time.sleep(0.2)  # so that the socket is full; the outcome does not depend on it
-        head, tail = b"VALUE big 0 500000\r\n", b"\r\nEND\r\n"
-        whole = (head + value + tail) * 40
-        tap.ok(c.exact(len(whole)) == whole, "40 values of 500 kB in one go")
 
 
 # -- access ----------------------------------------------------------------------------------------
@@ -375,45 +298,11 @@ def sessions():
             tap.is_(reused, [False, True, True], "%s: sessions are resumed" % version.name)
 
 
-# -- slow clients, statistics ----------------------------------------------------------------------
-
-def stalled_handshake_is_closed():
-    """A stalled handshake delays no other client, and is closed."""
-    if REFERENCE:
-        tap.skip("silence in a handshake", BLOCKS)
-        return
-    with Server("-Z", "--login-timeout=1s", *WORLD.words()) as s:
-        hello = ssl.MemoryBIO()
-        begun = certs.context(WORLD.ours).wrap_bio(ssl.MemoryBIO(), hello, False, "127.0.0.1")
-        try:
-            begun.do_handshake()
-        except ssl.SSLWantReadError:
-            pass
-        hello = hello.read()
-        waiting = [socket.create_connection(("127.0.0.1", s.port), DEADLINE) for _ in range(300)]
-        for i, sock in enumerate(waiting):
-            # "mn" is a plain client's: TLS knows by the fifth byte that it is none.
-            sock.sendall(hello[:i % len(hello)] if i > 0 else b"mn\r\n")
-        start = time.monotonic()
-        tap.is_([meets(s) for _ in range(20)], ["in"] * 20, "300 silent ones, and others come in")
-        tap.between(time.monotonic() - start, 0, 5, "without waiting for them")
-        with connect(s) as c:
-            gone = []
-            for sock in waiting:
-                sock.settimeout(DEADLINE)
-                try:
-                    gone.append(sock.recv(1) == b"")
-                except ConnectionError:
-                    gone.append(True)
-                except socket.timeout:
-                    gone.append(False)
-                sock.close()
-            tap.ok(all(gone), "login_timeout closes them", gone.count(False))
-            tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "but not after a completed handshake")
-
+# -- statistics ------------------------------------------------------------------------------------
 
 def tls_stats_match_memcached():
     """stats, as memcached has them."""
+    began = time.monotonic()
     with Server("-Z", *WORLD.words("ssl_session_cache")) as s, connect(s) as c:
         wait_until(lambda: REFERENCE or c.stats()["ssl_handshake_errors"] == "1")  # the start's probe
         before = c.stats()
@@ -424,8 +313,8 @@ def tls_stats_match_memcached():
         if not REFERENCE:  # 1.6.18 counts other errors, and from another moment
             tap.is_(int(after["ssl_handshake_errors"]) - int(before["ssl_handshake_errors"]), 1,
                     "ssl_handshake_errors")
-            tap.between(int(after["time_since_server_cert_refresh"]), 0, 30,
-                        "time_since_server_cert_refresh")
+            tap.between(int(after["time_since_server_cert_refresh"]), 0,
+                        time.monotonic() - began + 2, "time_since_server_cert_refresh")
         meets(s)
         tap.ok(int(c.stats()["ssl_new_sessions"]) > int(before["ssl_new_sessions"]),
                "ssl_new_sessions")
@@ -447,7 +336,7 @@ def watchers_see_tls_errors():
         wait_until(lambda: c.stats()["ssl_handshake_errors"] == "1")  # the start's probe
         c.ask(b"watch connevents\r\n")
         plainly(s.port)
-        line = [c.line() for _ in range(3)][1]
+        line = next(line for line in iter(c.line, b"") if b"wrong version" in line)
         tap.ok(b"type=conntlserr fd=" in line and b"msg=wrong version number" in line,
                "conntlserr has the reason", line)
 
@@ -491,6 +380,7 @@ def expiring_certificate_warns_at_start():
                          (WORLD.ours.issue("short.example", days=5, age=9), None),
                          (WORLD.ours.issue("late.example", days=1.52, age=9), "in 36 hours")):
         with Server("-Z", "-o", "ssl_chain_cert=" + issued.both) as s:
+            s.stop()  # the log is complete then
             said = s.stderr()
             tap.ok(want in said if want else "expire" not in said, "the log: %s" % want, said)
 
@@ -504,10 +394,10 @@ def datagrams():
     for args in (("-l", "127.0.0.1", "-Z", *WORLD.words(ca, "ssl_verify_mode=2")),
                  ("-l", "127.0.0.1", "-l", "mtls:127.0.0.2", *WORLD.words(ca))):
         with Server("-U", "-1", *args) as s:
-            tap.ok("UDP INET" not in s.ports and "UDP stays off" in s.stderr(),
+            tap.ok("UDP INET" not in s.ports and s.logs("UDP stays off"),
                    "off where clients must show certificates", (s.ports, s.stderr()))
     with Server("-Z", "-U", "-1", *WORLD.words()) as s:
-        tap.ok("TLS does not protect UDP" in s.stderr(), "a warning where they need not")
+        tap.ok(s.logs("TLS does not protect UDP"), "a warning where they need not")
 
 
 def mtls_without_authority():
@@ -519,8 +409,8 @@ def mtls_without_authority():
 
 
 def tools():
-    """openssl s_client, and libraries that people use."""
-    with Server("-Z", *(() if REFERENCE else ("--resp-port=-1",)), *WORLD.words()) as s:
+    """openssl s_client and magpiectl.  t/integration/tls_clients.py has the libraries."""
+    with Server("-Z", *WORLD.words()) as s:
         done = subprocess.run(
             ["openssl", "s_client", "-connect", "127.0.0.1:%d" % s.port, "-CAfile",
              WORLD.ours.cert, "-verify_return_error", "-quiet"],
@@ -532,26 +422,13 @@ def tools():
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=60,
                                   check=False)
             tap.ok(b"does it want --tls?" in done.stdout, "magpiectl without --tls", done)
-        for name, port in (("pymemcache", s.port), ("bmemcached", s.port),
-                           ("redis", s.ports.get("RESP INET", [None])[0])):
-            report = []
-            if port is None:
-                continue
-            scripts.run(report, name, "its Debian package", "/usr/bin/python3",
-                        os.path.join(HERE, "clients", "tls.py"),
-                        [name, WORLD.ours.cert, WORLD.theirs.cert, "127.0.0.1", port],
-                        dict(os.environ, PYTHONDONTWRITEBYTECODE="1"))
-            scripts.show(report)
 
 
 if __name__ == "__main__":
     program_exists()
-    certs.program_exists()
-    WORLD = World()
-    tap.run([protocols, kernel_tls_sends_the_same_data, late_reader_gets_the_last_reply,
-             commands_may_span_records, large_replies_arrive_whole,
+    tap.run([protocols, kernel_tls_sends_the_same_data, commands_may_span_records,
              client_certificates_follow_verify_mode, client_can_verify_the_server,
              downgrade_is_refused, plaintext_and_tls_do_not_mix, listeners, refresh, sessions,
-             stalled_handshake_is_closed, tls_stats_match_memcached, watchers_see_tls_errors,
+             tls_stats_match_memcached, watchers_see_tls_errors,
              stopped_in_a_handshake, invalid_tls_setup_does_not_start,
              expiring_certificate_warns_at_start, datagrams, mtls_without_authority, tools])

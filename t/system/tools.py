@@ -10,6 +10,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
 from server import Server, pattern, program_exists  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
@@ -38,8 +39,8 @@ def ctl_values(s):
     data = bytes(range(256)) * 1000
     tap.is_(ctl("set", "bin", "-", text=data)[0], DONE, "set reads standard input")
     tap.is_(ctl("get", "bin"), (DONE, data, b""), "all of it comes back")
-    tap.is_(ctl("set", "t", "x", "--ttl", "100")[0], DONE, "set with a time to live")
-    tap.is_(s.once(b"mg t t\r\n"), pattern(rb"HD t(100|9\d)\r\n"), "it has one")
+    tap.is_(ctl("set", "t", "x", "--ttl", "1000")[0], DONE, "set with a time to live")
+    tap.is_(s.once(b"mg t t\r\n"), pattern(rb"HD t(1000|9\d\d)\r\n"), "it has one")
     code, out, err = ctl("get", "none")
     tap.ok(code == NO and out == b"" and b"none" in err, "get of a missing key", (code, out, err))
     tap.is_([ctl("delete", "a")[0], ctl("delete", "a")[0]], [DONE, NO], "delete twice")
@@ -122,7 +123,7 @@ def ctl_usage(s):
             ("a wrong time to live", here + ("set", "k", "v", "--ttl", "x"), USAGE),
             ("a time to live for get", here + ("get", "k", "--ttl", "5"), USAGE),
             ("help", ("--help",), DONE),
-            ("no server listens", ("-s", "127.0.0.1:1", "version"), FAILED),
+            ("no server listens", ("-s", "127.0.0.1:%d" % free_ports(1)[0], "version"), FAILED),
             ("no such socket", ("-s", "/nonexistent/socket", "version"), FAILED)]:
         code, out, err = tool(CTL, *words)
         tap.ok(code == want and (out if want == DONE else err), "magpiectl: " + name,

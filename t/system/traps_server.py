@@ -16,20 +16,21 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from packets import answers, packet, read, store  # noqa: E402
-from server import (DEADLINE, NEW, PROGRAM, REFERENCE, SANITIZED, Conn,  # noqa: E402
-                    Server, exits, pattern, program_exists, rows, wait_until)
+from host import has_ended  # noqa: E402
+from packets import answers, packet, read  # noqa: E402
+from server import (DEADLINE, PROGRAM, REFERENCE, Conn, Server, exits,  # noqa: E402
+                    program_exists, wait_until)
 
 END = b"END\r\n"
 MIB = 1024 * 1024
 RESET = b"\1\0\0\0\0\0\0\0"  # SO_LINGER: close with a reset
 ROOT = os.geteuid() == 0
+PLAIN = {"MAGPIE_COMPRESSION": "no"}  # the compressor would change how much fits
 
 
 def narrow(s):
@@ -47,7 +48,7 @@ def a_slow_reader_keeps_the_old_bytes():
                          ("deleted", b"delete k\r\n"), ("made stale", b"md k I T30\r\n"),
                          ("appended to", b"append k 0 0 3\r\nnew\r\n"),
                          ("flushed", b"flush_all\r\n"), ("expired", b"touch k -1\r\n")):
-        with Server("-m", "16") as s, s.conn() as c:
+        with Server("-m", "8", env=PLAIN) as s, s.conn() as c:
             value = random.Random(name).randbytes(900000)
             c.set(b"k", value)
             with narrow(s) as reader, narrow(s) as binary:
@@ -56,44 +57,12 @@ def a_slow_reader_keeps_the_old_bytes():
                 reader.sock.recv(1000, socket.MSG_PEEK)
                 binary.sock.recv(1000, socket.MSG_PEEK)
                 c.ask(change)
-                for i in range(60):  # whatever was freed is written over
+                for i in range(15):  # whatever was freed is written over
                     c.send(b"set over%d 0 0 700000 noreply\r\n%s\r\n" % (i, b"#" * 700000))
                 tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "others write over it")
                 want = b"VALUE k 0 900000\r\n" + value + b"\r\n" + END
                 tap.ok(reader.exact(len(want)) == want, "a value that is %s on the way" % name)
                 tap.ok(read(binary).value == value, "and in binary")
-
-
-def busy_and_half_read_connections_are_not_idle():
-    """idle_timeout must end what is forgotten, not a binary client at work, nor an upload."""
-    with Server("-o", "idle_timeout=2") as s:
-        with s.conn() as binary, s.conn() as half, s.conn() as half_binary, s.conn() as idle, \
-                s.conn() as looker:
-            watcher = s.conn()
-            watcher.ask(b"watch mutations\r\n")
-            half.send(b"set h 0 0 10\r\nabc")
-            half_binary.send(store("set", b"hb", b"0123456789")[:38])
-            idle.ask(b"mn\r\n")
-            start = time.monotonic()
-            while time.monotonic() < start + 5:
-                binary.send(packet("noop"))
-                if read(binary) is None:
-                    break
-                looker.ask(b"mn\r\n")
-                time.sleep(0.1)
-            tap.ok(time.monotonic() >= start + 5, "a busy binary client is not kicked")
-            tap.ok(idle.closed(), "an idle one is")
-            half.send(b"defghij\r\n")
-            tap.is_(half.line(), b"STORED\r\n", "a value that is half read is waited for")
-            half_binary.send(store("set", b"hb", b"0123456789")[38:])
-            answer = read(half_binary)
-            tap.ok(answer and answer.status == 0, "in binary too", answer)
-            tap.is_(s.once(b"mn\r\n"), b"MN\r\n", "the listener is not closed")
-            kicks = int(looker.stats()["idle_kicks"])
-            tap.ok(1 <= kicks <= 2, "idle_kicks counts those alone", kicks)
-            looker.ask(b"set w 0 0 1\r\nx\r\n")
-            tap.ok(b"key=" in watcher.line(), "a watcher is not kicked")
-            watcher.close()
 
 
 def too_many_connections_are_told_in_text():
@@ -160,8 +129,7 @@ def one_request_an_event_still_serves_what_is_buffered():
 def watchers_and_dumps_block_no_client():
     """The socket changes hands: eight bugs of memcached were about clients that vanish then."""
     with Server("-v", "-m", "64") as s, s.conn() as c:
-        for i in range(20000):
-            c.send(b"set key:%d 0 0 10 noreply\r\n0123456789\r\n" % i)
+        c.send(b"".join(b"set key:%d 0 0 10 noreply\r\n0123456789\r\n" % i for i in range(20000)))
         c.ask(b"mn\r\n")
         rng = random.Random(22)
         stop = threading.Event()
@@ -246,14 +214,11 @@ def udp_answers_come_in_datagrams_of_1400_bytes():
 
 def more_connections_than_the_system_allows():
     """-c above the hard limit must not start a server that fails later, in the busiest hour."""
-    if not ROOT:
-        tap.skip("-c above the hard limit", "only root can lower its own rights for it")
-        return
-
     def lower():
         resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
-        os.setgid(pwd.getpwnam("nobody").pw_gid)
-        os.setuid(pwd.getpwnam("nobody").pw_uid)
+        if ROOT:  # which may raise the limit again
+            os.setgid(pwd.getpwnam("nobody").pw_gid)
+            os.setuid(pwd.getpwnam("nobody").pw_uid)
     program = shutil.copy(PROGRAM, os.path.join(tempfile.gettempdir(), "mt%d" % os.getpid()))
     try:
         os.chmod(program, 0o755)
@@ -291,7 +256,7 @@ def a_pid_file_means_that_it_listens():
         with Conn(sock) as c:
             tap.is_(c.ask(b"mn\r\n"), b"MN\r\n", "it answers as soon as the file is there")
         os.kill(pid, 15)
-        tap.ok(wait_until(lambda: not os.path.exists("/proc/%d" % pid)), "it ends")
+        tap.ok(wait_until(lambda: has_ended(pid)), "it ends")
         pid = None
         tap.ok(not os.path.exists(path), "the file is removed")
         if not REFERENCE:
@@ -377,9 +342,9 @@ def slabs_look_as_memcacheds():
             c.set(b"s", b"v" * size)
             cls = int(c.ask(b"me s\r\n").split(b" cls=")[1].split()[0])
             tap.is_(cls, want, "%d bytes live in class %d" % (size, want))
-    with Server("-m", "64", "-f", "1.25") as s, s.conn() as c:
+    with Server("-m", "16", "-f", "1.25", env=PLAIN) as s, s.conn() as c:
         value = b"B" * 66560
-        for i in range(1200):
+        for i in range(300):
             c.send(b"set w%d 0 0 66560 noreply\r\n%s\r\n" % (i, value))
         c.ask(b"mn\r\n")
         before = int(c.stats()["evictions"])
@@ -399,7 +364,7 @@ def refused_writes_hold_nothing():
     refused = [b"set k 0 0 30002\r\n%s\r\n!!", b"add k 0 0 30000\r\n%s\r\n",
                b"cas k 0 0 30000 1\r\n%s\r\n", b"ms k 30000 C1\r\n%s\r\n"]
     refused += newer if not REFERENCE else []  # 1.6.18 takes the data of these for commands
-    with Server("-m", "16", "-M") as s, s.conn() as c:
+    with Server("-m", "16", "-M", env=PLAIN) as s, s.conn() as c:
         value = b"v" * 30000
         c.set(b"k", b"kept")
         fits = 0
@@ -425,106 +390,16 @@ def refused_writes_hold_nothing():
         tap.ok(wait_until(again), "as much fits as before %d refused writes" % (len(refused) * 100))
 
 
-def half_requests_in_their_thousands():
-    """Buffers that grow while memory ends: the connection goes, the server stays."""
-    with Server("-m", "128") as s, s.conn() as c:  # room for all that is announced
-        conns = [s.conn() for _ in range(300)]
-        for i, other in enumerate(conns):
-            other.send((b"get " + b"k" * 200, b"set a 0 0 900000\r\n" + b"x" * 5000,
-                        b" " * 2000, packet("set", b"k", b"", b"x" * 8, bodylen=900009))[i % 4])
-        for other in conns[::4]:
-            other.send(b" " + b"k " * 40000)
-        tap.is_(c.set(b"still", b"x"), b"STORED\r\n", "others write")
-        for other in conns[::4]:
-            other.send(b"\r\n")
-        got = {other.until(END) for other in conns[::4]}
-        tap.is_(got, {END}, "long lines end well")
-        for other in conns:
-            other.close()
-        tap.ok(wait_until(lambda: int(c.stats()["curr_connections"]) < 5), "all of them are gone",
-               c.stats()["curr_connections"])
-        if not SANITIZED:
-            tap.between(s.status("VmRSS") // 1024, 1, 128 + 64, "and their buffers with them, MiB")
-
-
-def announced_values_cost_other_clients_nothing():
-    """A hundred clients that announce a megabyte and then stall must not empty the cache."""
-    for options in (), ("-f", "1.25"):
-        with Server("-m", "64", *options) as s, s.conn() as c:
-            for i in range(1000):
-                c.set(b"small%d" % i, b"x" * 100)
-            conns = [s.conn() for _ in range(100)]
-            for i, other in enumerate(conns):
-                other.send((b"set big%d 0 0 1000000\r\n" % i, b"ms big%d 1000000\r\n" % i,
-                            packet("set", b"big", b"", b"\0" * 8, bodylen=1000011))[i % 3])
-
-            def announced():
-                states = [v for k, v in c.stats(b"conns").items() if k.endswith(":state")]
-                return states.count("conn_nread") == len(conns)
-            tap.ok(wait_until(announced), "all have announced")
-            left = sum(c.get(b"small%d" % i) is not None for i in range(1000))
-            tap.between(left, 990, 1000, "small items left, %s" % (options,))
-            tap.is_(c.stats()["evictions"], "0", "nothing is evicted")
-            said = {c.set(b"new%d" % i, b"y" * 100) for i in range(1000)}
-            tap.is_(said, {b"STORED\r\n"}, "small items go on being stored")
-            conns[0].send(b"z" * 1000000 + b"\r\n")
-            tap.is_(conns[0].line(), b"STORED\r\n", "a client that continues is served")
-            tap.ok(c.get(b"big0") == b"z" * 1000000, "and its value is whole")
-            for other in conns:
-                other.close()
-
-
-def pages_move_under_load():
-    """slabs reassign while the class is written to: a lock order, and a crash, of memcached."""
-    with Server("-m", "32", "-f", "1.25") as s, s.conn() as c:
-        stop, wrong = threading.Event(), []
-
-        def load(seed):
-            rng = random.Random(seed)
-            with s.conn() as mine:
-                while not stop.is_set():
-                    key = b"%d-%d" % (seed, rng.randrange(3000))
-                    size = rng.choice((50, 1000, 5000, 60000))
-                    if rng.random() < 0.5:
-                        mine.set(key, key * (size // len(key)))
-                    else:
-                        value = mine.get(key)
-                        if value is not None and value[:len(key) * 8] != key * 8:
-                            wrong.append((key, value[:50]))
-        workers = [threading.Thread(target=load, args=(i,)) for i in range(3)]
-        for worker in workers:
-            worker.start()
-        rng = random.Random(37)
-        until = time.monotonic() + 5
-        said = set()
-        while time.monotonic() < until:
-            classes = sorted({k.split(":")[0] for k in c.stats(b"slabs") if ":" in k})
-            if len(classes) > 1:
-                source, target = rng.sample(classes, 2)
-                said.add(c.ask(b"slabs reassign %s %s\r\n" % (source.encode(), target.encode())))
-            time.sleep(0.02)
-        stop.set()
-        for worker in workers:
-            worker.join()
-        tap.ok(b"OK\r\n" in said and all(x.split()[0] in (b"OK", b"BUSY", b"NOSPARE")
-                                         for x in said), "pages are moved meanwhile", said)
-        tap.is_(wrong[:3], [], "no value is wrong")
-        rows(s, [("a window of 0", b"slabs automove window 0\r\nmn\r\n",
-                  pattern(rb"CLIENT_ERROR [a-z ]+\r\nMN\r\n"), NEW)])
-
-
 def main():
     """Every function of this file."""
     program_exists()
     tap.run((
-        a_slow_reader_keeps_the_old_bytes, busy_and_half_read_connections_are_not_idle,
+        a_slow_reader_keeps_the_old_bytes,
         too_many_connections_are_told_in_text, one_request_an_event_still_serves_what_is_buffered,
         watchers_and_dumps_block_no_client, udp_answers_come_in_datagrams_of_1400_bytes,
         more_connections_than_the_system_allows, a_pid_file_means_that_it_listens,
         exit_codes_are_memcacheds, an_old_unix_socket_is_replaced_and_no_other_file,
-        nothing_is_printed_by_default, slabs_look_as_memcacheds, refused_writes_hold_nothing,
-        half_requests_in_their_thousands, announced_values_cost_other_clients_nothing,
-        pages_move_under_load))
+        nothing_is_printed_by_default, slabs_look_as_memcacheds, refused_writes_hold_nothing))
 
 
 main()

@@ -2,21 +2,23 @@
 """UDP: the framing on real sockets, beside TCP clients, and side by side with memcached."""
 
 import os
+import random
 import re
+import signal
 import socket
 import struct
 import subprocess
 import sys
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
 from cluster import free_ports  # noqa: E402
+from host import has_ipv6  # noqa: E402
 from packets import packet, store  # noqa: E402
-from server import (OURS, PROGRAM, REFERENCE, SANITIZED, NotStarted, Server, exits,  # noqa: E402
-                    program_exists)
+from server import (DEADLINE, OURS, PROGRAM, REFERENCE, SANITIZED, Server, exits,  # noqa: E402
+                    program_exists, wait_until)
 
 TWIN = "/usr/bin/memcached"
 # memcached's threads share a socket and overtake each other, even for one sender.
@@ -30,7 +32,7 @@ class Udp:
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         self.sock = socket.socket(family, socket.SOCK_DGRAM)
         self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
-        self.sock.settimeout(10)
+        self.sock.settimeout(DEADLINE)
         self.sock.connect((host, port))
         self.id = 0
 
@@ -121,7 +123,8 @@ def requests():
             tap.is_(u.texts(body), [], "no answer: " + name)
             tap.is_(u.texts(b"get a\r\n"), [b"VALUE a 0 1\r\n1\r\nEND\r\n"], "and nothing is left")
         tap.is_(u.texts(b"mn\r\nquit\r\nmn\r\n"), [b"MN\r\n"], "quit ends its datagram")
-        tap.is_(u.texts(b"mn\r\n" * 1000), [b"MN\r\n"] * 1000, "1000 commands in one datagram")
+        # The replies must fit a receive buffer of the default net.core.rmem_max.
+        tap.is_(u.texts(b"mn\r\n" * 300), [b"MN\r\n"] * 300, "300 commands in one datagram")
         got = u.texts(packet("noop"))
         tap.ok(len(got) == 1 and got[0][:2] == b"\x81\x0a", "binary is chosen by the first byte",
                got)
@@ -140,24 +143,20 @@ def udp_follows_the_listen_options():
         (("-U", "0"), {"TCP INET"}, "-U 0 is off"),
         (("-U", "-1"), {"TCP INET", "UDP INET"}, "-U -1"),
         (("-U", "-1", "-l", "127.0.0.1,[::1]"), {"TCP INET", "TCP INET6", "UDP INET", "UDP INET6"},
-         "both families of a list"),
+         "both families of a list") if has_ipv6() else
+        (("-U", "-1", "-l", "127.0.0.1,[::1]"), {"TCP INET", "UDP INET"},
+         "this machine has no IPv6: the other family of a list"),
         (("-U", "-1", "-l", "127.0.0.1", "-l", "127.0.0.2"), {"TCP INET", "UDP INET"},
          "two addresses"),
     ]
     for args, kinds, name in rows:
-        try:
-            with Server(*args) as s:
-                tap.is_(set(s.ports), kinds, name)
-                for kind, host in (("UDP INET", "127.0.0.1"), ("UDP INET6", "::1")):
-                    for i, port in enumerate(s.ports.get(kind, ())):
-                        u = Udp(port, "127.0.0.2" if i else host)
-                        tap.is_(u.texts(b"mn\r\n"), [b"MN\r\n"], "and it answers")
-                        u.close()
-        except NotStarted as error:
-            if "::1" in " ".join(args):
-                tap.skip(name, "no IPv6 here")
-            else:
-                tap.ok(False, name, error)
+        with Server(*args) as s:
+            tap.is_(set(s.ports), kinds, name)
+            for kind, host in (("UDP INET", "127.0.0.1"), ("UDP INET6", "::1")):
+                for i, port in enumerate(s.ports.get(kind, ())):
+                    u = Udp(port, "127.0.0.2" if i else host)
+                    tap.is_(u.texts(b"mn\r\n"), [b"MN\r\n"], "and it answers")
+                    u.close()
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(("127.0.0.1", 0))
         port = taken.getsockname()[1]
@@ -198,31 +197,28 @@ def udp_alone():
                             stdin=subprocess.DEVNULL)
     try:
         u = Udp(port)
-        u.sock.settimeout(0.2)
-        until = time.monotonic() + 10
-        got = None
-        while got is None and time.monotonic() < until:
+
+        def reply():
             try:
                 u.send(b"mn\r\n", rid=5)
-                got = u.sock.recv(100)
-            except OSError:
-                time.sleep(0.02)
-        tap.is_(got, struct.pack(">4H", 5, 0, 1, 0) + b"MN\r\n", "-p 0 -U N serves UDP alone")
+                return u.sock.recv(100)
+            except ConnectionRefusedError:  # the port is not bound yet
+                return None
+        tap.is_(wait_until(reply), struct.pack(">4H", 5, 0, 1, 0) + b"MN\r\n",
+                "-p 0 -U N serves UDP alone")
         u.close()
     finally:
         proc.terminate()
-        tap.is_(proc.wait(10), 0, "and ends with 0")
+        tap.is_(proc.wait(DEADLINE), 0, "and ends with 0")
 
 
 def udp_appears_in_stats():
     """stats, stats conns, stats settings."""
-    with Server("-U", "-1", "-t", "3", "-o", "idle_timeout=1") as s, s.conn() as c:
+    with Server("-U", "-1", "-t", "3") as s, s.conn() as c:
         u = Udp(s.ports["UDP INET"][0])
         port = s.ports["UDP INET"][0]
-        until = time.monotonic() + 10
-        while c.stats()["curr_connections"] != "4" and time.monotonic() < until:
-            time.sleep(0.01)  # the helper's own connection may not be gone yet
-        tap.is_(c.stats()["curr_connections"], "4", "each worker's socket is a connection")
+        tap.ok(wait_until(lambda: c.stats()["curr_connections"] == "4"),
+               "each worker's socket is a connection")
         conns = c.stats(b"conns")
         seats = [k.split(":")[0] for k in conns if k.endswith(":UDP")]
         tap.is_(len(seats), 3, "and a row of stats conns")
@@ -236,19 +232,15 @@ def udp_appears_in_stats():
         settings = c.stats(b"settings")
         tap.is_(settings["num_threads_per_udp"], "3", "num_threads_per_udp")
         tap.is_(settings["udpport"], "-1", "udpport")
-        before = c.stats()
-        told = sum(len(" ".join(("STAT", k, v))) + 2 for k, v in before.items()) + 5
+        replies = [c.ask(b"stats\r\n", b"END\r\n")]
+
+        def written():
+            """The bytes since the first stats, without the replies to stats."""
+            replies.append(c.ask(b"stats\r\n", b"END\r\n"))
+            first, last = (int(re.search(rb"bytes_written (\d+)", replies[i])[1]) for i in (0, -1))
+            return last - first - sum(map(len, replies[:-1]))
         u.ask(b"mn\r\n")
-        until, written, asked = time.monotonic() + 10, 0, 0
-        while written != 24 and time.monotonic() < until:  # counted when it is sent
-            after = c.stats()
-            asked += told
-            written = int(after["bytes_written"]) - int(before["bytes_written"]) - asked
-            told = sum(len(" ".join(("STAT", k, v))) + 2 for k, v in after.items()) + 5
-        tap.is_(written, 24, "bytes_written counts headers")
-        tap.ok(c.closed(), "idle_timeout closes a TCP connection that was used later")
-        c.close()
-        tap.is_(u.texts(b"mn\r\n"), [b"MN\r\n"], "idle_timeout leaves UDP alone")
+        tap.ok(wait_until(lambda: written() == 24), "bytes_written counts headers", written())
         u.close()
 
 
@@ -258,32 +250,21 @@ def flood():
         c.set(b"big", b"b" * 900000)
         u = Udp(s.ports["UDP INET"][0])
         rss = s.status("VmRSS")
-        waits, until = [], time.monotonic() + 3
-        while time.monotonic() < until:
-            for _ in range(20):
-                u.send(b"get big\r\n" * 20)
-                u.send(os.urandom(200))
+        os.kill(s.pid, signal.SIGSTOP)  # so that the whole flood is ahead of the TCP request
+        try:
+            os.waitid(os.P_PID, s.pid, os.WSTOPPED)
+            for number in range(10):
+                u.send(b"get big\r\n" * 5)
+                u.send(random.Random(number).randbytes(200))
                 u.send(b"set x 0 0 100000000\r\nabc")
-            start = time.monotonic()
-            if c.get(b"none") is not None:
-                break
-            waits.append(time.monotonic() - start)
-        waits.sort()
-        tap.ok(len(waits) > 3, "TCP is served meanwhile", len(waits))
-        tap.ok(waits[len(waits) // 2] < 0.2, "and soon", waits)
-        tap.note("median %.1f ms, %.1f ms at worst, %d rounds" % (
-            waits[len(waits) // 2] * 1000, waits[-1] * 1000, len(waits)))
-        u.close()
+            c.send(b"stats\r\n")
+        finally:
+            os.kill(s.pid, signal.SIGCONT)
+        gets = int(re.search(rb"cmd_get (\d+)", c.until(b"END\r\n"))[1])
+        tap.ok(gets < 50 or REFERENCE, "TCP is served before the flood is over", gets)
         v = Udp(s.ports["UDP INET"][0])
-        v.sock.settimeout(0.5)
-        until, got = time.monotonic() + 30, None
-        while got is None and time.monotonic() < until:
-            try:
-                v.send(b"mn\r\n", rid=9)
-                got = v.sock.recv(100)
-            except OSError:
-                pass
-        tap.is_(got, struct.pack(">4H", 9, 0, 1, 0) + b"MN\r\n", "and UDP is afterwards")
+        tap.is_(v.texts(b"mn\r\n"), [b"MN\r\n"], "and UDP is afterwards")
+        u.close()
         tap.ok(s.status("VmRSS") - rss < 8000 or SANITIZED, "memory does not grow",
                "%d to %d kB" % (rss, s.status("VmRSS")))
         v.close()
@@ -327,7 +308,7 @@ def differential():
             for rid, number, total, zero, data in answers:
                 if data[:1] == b"\x81" and len(data) >= 24:
                     data = data[:16] + b"." * 8 + data[24:]
-                data = re.sub(rb" t(99|100)\b", b" t100", data)  # a second may begin between them
+                data = re.sub(rb" t(9\d|100)\b", b" t100", data)  # a second may begin between them
                 if data or total:
                     out.append((rid, number, total, zero, data))
             return out

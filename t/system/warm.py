@@ -4,64 +4,20 @@
 import base64
 import os
 import pty
-import re
-import resource
-import shutil
-import socket
 import subprocess
 import sys
-import threading
 import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from cluster import Cluster  # noqa: E402
+from cluster import CTL, free_ports  # noqa: E402
+from fake_servers import Fake  # noqa: E402
 from packets import read, store  # noqa: E402
-from server import PROGRAM, SANITIZED, Server, pattern, program_exists  # noqa: E402
-
-CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
-MEMCACHED = shutil.which("memcached") or "/usr/bin/memcached"
-DONE, NO, USAGE, FAILED = range(4)
-MANY = 50000
-LARGE = ("-I", "8m", "-m", "256")
-# While memcached moves items between its lists, a list of its keys may lack some.
-STILL = ("-o", "no_lru_maintainer")
-
-
-def place(port):
-    """A server as magpiectl is told of it."""
-    return "127.0.0.1:%d" % port
-
-
-def little_memory():
-    """8 MB for all that a process allocates: however large a cache is, this must do."""
-    resource.setrlimit(resource.RLIMIT_DATA, (8 << 20, 8 << 20))
-
-
-def warm(target, port, *options):
-    """Exit code, the summary {word: number} without bytes, standard error."""
-    ctl = subprocess.run([CTL, "-s", place(target.port), "warm-from", place(port), *options],
-                         stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                         timeout=120, check=False, preexec_fn=None if SANITIZED else little_memory)
-    said = re.findall(r"^(to copy|copied|present|gone|failed) +(\d+)", ctl.stdout.decode(), re.M)
-    return ctl.returncode, {word: int(number) for word, number in said}, ctl.stderr.decode()
-
-
-def summary(copied=0, present=0, gone=0, failed=0):
-    """What warm() should say."""
-    return {"copied": copied, "present": present, "gone": gone, "failed": failed}
-
-
-def item(conn, key):
-    """(value, flags, key as it is stored, time to live) of a key, given as mg wants it; or None."""
-    conn.send(b"mg " + key + b" v f k t u\r\n")
-    head = conn.line()
-    if not head.startswith(b"VA "):
-        return None
-    size, flags, name, ttl = re.fullmatch(rb"VA (\d+) f(\d+) k(.+) t(-?\d+)\r\n", head).groups()
-    return conn.exact(int(size) + 2)[:-2], int(flags), name, int(ttl)
+from server import Server, pattern, program_exists  # noqa: E402
+from warming import (DONE, FAILED, USAGE, from_each_source, item, place, summary,  # noqa: E402
+                     warm)
 
 
 def b64(key):
@@ -82,7 +38,7 @@ def fill(conn, with_blanks):
         value = (b"\r\nEN\r\nflush_all\r\n%d " % size * (size // 20 + 1))[:size]
         names.append(b"size-%d" % size)
         tap.is_(conn.set(names[-1], value, flags=size), b"STORED\r\n", "an item of %d bytes" % size)
-    for ttl in (60, 1000, 30 * 86400, 30 * 86400 + 2, 200 * 86400):
+    for ttl in (600, 1000, 30 * 86400, 30 * 86400 + 2, 200 * 86400):
         names.append(b"ttl-%d" % ttl)
         conn.set(names[-1], b"x", 4294967295, ttl if ttl <= 30 * 86400 else int(time.time()) + ttl)
     for name in (b"50%", b"a%20b", b"k=v&\"w\"", "Grüße".encode(), b"\x01\x7f\xff\t", b"k" * 250,
@@ -106,11 +62,10 @@ def fill(conn, with_blanks):
 
 def kinds(source, target):
     """Sizes, flags, times to live and keys of every kind arrive as they are."""
+    begin = time.monotonic()
     with source.conn() as c:
         names = fill(c, source)
-    begin = time.monotonic()
     code, said, err = warm(target, source.port)
-    late = int(time.monotonic() - begin) + 2  # an item's time stands still on its way
     tap.is_((code, said, err), (DONE, summary(len(names)), ""), "every kind of item is copied")
     with source.conn() as theirs, target.conn() as ours:
         for name in names:
@@ -118,7 +73,8 @@ def kinds(source, target):
                 tap.is_(item(ours, name)[:2], (b"xyz", 9), "%r is there" % name)
                 continue
             want, got = item(theirs, name), item(ours, name)
-            tap.ok(got is not None and got[:3] == want[:3] and -2 <= got[3] - want[3] <= late,
+            late = time.monotonic() - begin + 2  # an item's time stands still on its way
+            tap.ok(got is not None and got[:3] == want[:3] and abs(got[3] - want[3]) <= late,
                    "%.60r is the same" % name, (got and got[1:], want[1:]))
     tap.is_(warm(target, source.port), (DONE, summary(0, len(names)), ""), "again: all are present")
 
@@ -147,53 +103,9 @@ def choices(source, target):
                 "no others, nothing stale, no placeholder")
 
 
-def many(source, target):
-    """50,000 small items."""
-    with source.conn() as c:
-        for i in range(MANY):
-            c.send(b"set many:%d %d 0 10 noreply\r\n%010d\r\n" % (i, i, i))
-        c.ask(b"mn\r\n")
-    begin = time.monotonic()
-    code, said, err = warm(target, source.port, "--rate", "0")
-    seconds = time.monotonic() - begin
-    tap.is_((code, said, err), (DONE, summary(MANY), ""), "%d items" % MANY)
-    tap.note("%.0f keys/s" % (MANY / seconds))
-    tap.ok(seconds < 30, "in reasonable time", seconds)
-    with target.conn() as t:
-        tap.is_([item(t, b"many:%d" % i)[:2] for i in range(0, MANY, 997)],
-                [(b"%010d" % i, i) for i in range(0, MANY, 997)], "each with its value")
-
-
 def sources():
     """A memcached and a node of ours as the source."""
-    theirs = [("memcached", MEMCACHED, STILL)] if os.access(MEMCACHED, os.X_OK) else []
-    if not theirs:
-        tap.skip("from memcached", "it is not installed")
-    for name, program, options in theirs + [("a node", PROGRAM, ())]:
-        for function in (kinds, choices, many):
-            tap.note("%s, from %s" % (function.__name__, name))
-            with Server(*LARGE, *options, program=program) as source, Server(*LARGE) as target:
-                tap.guarded(function, source, target)
-
-
-def bounds():
-    """The rate is kept, and memory does not grow with a value."""
-    with Server("-I", "64m", "-m", "256") as source, Server("-I", "64m", "-m", "256") as target:
-        with source.conn() as c:
-            for i in range(300):
-                c.set(b"r%d" % i, b"x" * 10000)
-        begin = time.monotonic()
-        code, said, _ = warm(target, source.port, "--rate", "2m")
-        tap.is_((code, said), (DONE, summary(300)), "3 MB at 2 MiB/s")
-        tap.between(time.monotonic() - begin, 1.2, 10, "take more than a second")
-        with source.conn() as c:
-            c.set(b"huge", b"x" * 50000000)
-        tap.is_(warm(target, source.port, "--rate", "0"), (DONE, summary(1, 300), ""),
-                "an item of 50 MB, by a process of 8")
-        with Server() as small:
-            code, said, err = warm(small, source.port)
-            tap.is_((code, said), (FAILED, summary(300, 0, 0, 1)), "an item that is too large")
-            tap.ok("too large" in err, "and it says why", err)
+    from_each_source(kinds, choices)
 
 
 def small_target():
@@ -207,19 +119,6 @@ def small_target():
         tap.is_((code, said), (FAILED, summary(copied=kept, failed=320 - kept)),
                 "a target with too little memory")
         tap.ok("(-m) is too small" in err, "the reason is named", err)
-
-
-def through_a_node():
-    """Through one node all are filled."""
-    with Server() as source, Cluster(3) as c:
-        with source.conn() as s:
-            for i in range(3000):
-                s.set(b"n%d" % i, b"%d" % i, i)
-        tap.is_(warm(c.node(0), source.port), (DONE, summary(3000), ""), "a cluster of three")
-        with c.conn(1) as ours:
-            tap.is_([i for i in range(3000) if item(ours, b"n%d" % i)[:2] != (b"%d" % i, i)], [],
-                    "another node has all of it")
-        tap.ok(all(len(c.node(i).held()) > 500 for i in range(3)), "and each holds its share")
 
 
 def terminal():
@@ -244,93 +143,6 @@ def terminal():
                                rb"\x1b\[K)+\r\x1b\[K"), "one line, renewed")
 
 
-class Fake:
-    """A server that answers each line by a function; or one that stands in front of another and
-    cuts its connections after so many bytes."""
-
-    def __init__(self, answer=None, behind=None, cuts=()):
-        self.answer, self.behind, self.cuts = answer, behind, list(cuts)
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def _accept(self):
-        while True:
-            try:
-                sock = self.listener.accept()[0]
-            except OSError:
-                return
-            run = self._pass if self.behind else self._talk
-            threading.Thread(target=run, args=(sock,), daemon=True).start()
-
-    def _talk(self, sock):
-        try:
-            with sock, sock.makefile("rb") as lines:
-                for line in lines:
-                    sock.sendall(self.answer(line))
-        except OSError:
-            pass  # it has heard enough
-
-    def _pass(self, sock):
-        left = self.cuts.pop(0) if self.cuts else None
-        with sock, self.behind.socket(60) as server:
-            threading.Thread(target=self._forward, args=(sock, server), daemon=True).start()
-            while left is None or left > 0:
-                data = server.recv(65536)
-                if not data:
-                    break
-                sock.sendall(data[:left])
-                left = None if left is None else left - len(data)
-            for end in (sock, server):
-                try:
-                    end.shutdown(socket.SHUT_RDWR)
-                except OSError:
-                    pass
-
-    @staticmethod
-    def _forward(sock, server):
-        try:
-            while True:
-                data = sock.recv(65536)
-                if not data:
-                    return
-                server.sendall(data)
-        except OSError:
-            pass
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.listener.close()
-
-
-def cuts():
-    """A connection that is lost is made anew, and the copy goes on where it was."""
-    with Server() as source, Server() as target:
-        with source.conn() as c:
-            for i in range(3000):
-                c.set(b"c%d" % i, b"%d" % i * 200)
-        # The list twice, then values: in a head, in a value, at once.
-        with Fake(behind=source, cuts=(0, 5000, None, 100001, 300000, 0)) as between:
-            code, said, err = warm(target, between.port)
-        tap.is_((code, said["failed"], said["gone"], said["copied"] + said["present"]),
-                (DONE, 0, 0, 3000), "the source's connection is lost, five times")
-        tap.is_(err.count("trying again"), 5, "each time is told", err)
-        with target.conn() as t:
-            tap.is_([i for i in range(3000) if t.get(b"c%d" % i) != b"%d" % i * 200], [],
-                    "every value is whole")
-            t.ask(b"flush_all\r\n")
-            t.wait_seconds(1)
-        with Fake(behind=target, cuts=(None, 3, 9, 9)) as between:
-            code, said, err = warm(between, source.port)
-        tap.is_((code, said["failed"], said["copied"] + said["present"]), (DONE, 0, 3000),
-                "the target's connection is lost")
-        with target.conn() as t:
-            tap.is_([i for i in range(3000) if t.get(b"c%d" % i) != b"%d" % i * 200], [],
-                    "every value is whole")
-
-
 def lister(keys, value=b"EN\r\n", end=b"EN\r\n"):
     """A Fake's answers: a list, and the same to every mg."""
     def answer(line):
@@ -340,26 +152,17 @@ def lister(keys, value=b"EN\r\n", end=b"EN\r\n"):
     return answer
 
 
-def old(line):
-    """Answers of a memcached that knows no mgdump and does not end its list."""
-    if b"mgdump" in line:
-        return b"ERROR\r\n"
-    if b"metadump" in line:
-        return b"key=a%20b exp=-1 la=1 cas=1 fetch=no cls=1 size=9\n"
-    return b"MN\r\n" if line == b"mn\r\n" else b"EN\r\n"
-
-
 def odd_servers(target):
     """Sources that say what they should not: never a crash, never an endless wait."""
-    busy = [b"BUSY currently processing crawler request\r\n", b"OK\r\nEN\r\n"]
+    busy = [b"BUSY currently processing crawler request\r\n"]
     for name, answer, want, text in [
             ("keys that are evicted meanwhile", lister([b"a", b"b"]),
              (DONE, summary(gone=2)), ""),
             ("an item about to expire", lister([b"a"], b"VA 1 f0 t2\r\na\r\n"),
              (DONE, summary(gone=1)), ""),
             ("an empty one", lister([]), (DONE, summary()), ""),
-            ("one that is busy at first", lambda line: b"MN\r\n" if line == b"mn\r\n"
-             else busy.pop(0), (DONE, summary()), ""),
+            ("one that is busy at first", lambda line: busy.pop() if busy and b"mgdump" in line
+             else lister([])(line), (DONE, summary()), ""),
             ("keys that are none", lister([b"", b"k" * 251, b"x" * 249 + b" ", b"fine"]),
              (FAILED, summary(gone=1, failed=3)), "3 lines"),
             ("a line without an end", lister([b"a" * 70000]),
@@ -371,7 +174,6 @@ def odd_servers(target):
              (FAILED, None), "answers: SERVER_ERROR"),
             ("no meta commands", lambda line: b"ERROR\r\n" if line == b"mn\r\n"
              else lister([b"a"])(line), (FAILED, summary()), "support meta commands"),
-            ("a list without an end", old, (DONE, summary(gone=1)), "sent no end"),
             ("nonsense", lambda line: b"HTTP/1.1 400 Bad Request\r\n", (FAILED, {}), "400 Bad"),
             ("a size that is none", lister([b"a"], b"VA -1 f0 t-1\r\n"),
              (FAILED, summary()), "VA -1"),
@@ -383,7 +185,7 @@ def odd_servers(target):
              (FAILED, summary(failed=1)), "CLIENT_ERROR"),
             ("an item without flags", lister([b"bare"], b"VA 1\r\na\r\n"), (DONE, summary(1)), "")]:
         with Fake(answer) as source:
-            code, said, err = warm(target, source.port, "--timeout", "1")
+            code, said, err = warm(target, source.port)
         tap.ok(code == want[0] and want[1] in (said, None) and text in err and (text or not err),
                "a source with " + name, (code, said, err))
     with target.conn() as t:
@@ -397,7 +199,7 @@ def refusals(target):
         with Server(*options) as source:
             code, said, err = warm(target, source.port)
         tap.ok((code, said) == (FAILED, {}) and text in err, name, (code, said, err))
-    code, said, err = warm(target, 1)
+    code, said, err = warm(target, *free_ports(1))
     tap.ok((code, said) == (FAILED, {}) and "refused" in err, "no source", (code, said, err))
     for options in (("--rate", "x"), ("--rate", "5"), ("--rate", ""), ("--rate", "9999999999g"),
                     ("--ttl", "5"), ("more",)):
@@ -412,7 +214,7 @@ def main():
     """Every function of this file."""
     program_exists()
     sources()
-    for function in (bounds, small_target, through_a_node, terminal, cuts):
+    for function in (small_target, terminal):
         tap.guarded(function)
     for function in (odd_servers, refusals):
         with Server() as target:

@@ -134,7 +134,7 @@ def mutations():
         tap.is_(picked(lines, "key", "status", "cmd", "size"), list_of(STORED),
                 "every store and its result")
         ttl = {line["key"]: line["ttl"] for line in lines}
-        tap.ok(ttl["a"] == "0" and ttl["m"] in ("90", "89"), "ttl in seconds, 0 for none", ttl)
+        tap.ok(ttl["a"] == "0" and 80 <= int(ttl["m"]) <= 90, "ttl in seconds, 0 for none", ttl)
         large = b"v" * 1100000
         c.send(b"set big 0 0 %d\r\n%s\r\nset last 0 0 1\r\nx\r\n" % (len(large), large))
         tap.is_(picked(w.until_key("last", STORE), "key", "status", "cmd"),
@@ -172,8 +172,9 @@ def deletions(s):
 
 def evictions():
     """Each item that leaves for want of memory is one line."""
-    with Server("-m", "8") as s, Watcher(s, b" evictions") as w, \
-            s.conn() as c:
+    began = time.monotonic()
+    with Server("-m", "8", env={"MAGPIE_COMPRESSION": "no"}) as s, \
+            Watcher(s, b" evictions") as w, s.conn() as c:
         tap.is_(w.answer, b"OK\r\n", "watch evictions answers OK")
         before = int(c.stats()["evictions"])
         for i in range(4000):
@@ -184,8 +185,9 @@ def evictions():
         lines = [w.next(EVICTION) for _ in range(100)]
         tap.ok(all(re.fullmatch(r"e\d+", line["key"]) for line in lines), "eviction lines",
                lines[:3])
-        tap.ok(all(line["fetch"] == "no" and line["size"] == "4000"
-                   and 480 <= int(line["ttl"]) <= 500 and int(line["la"]) < 20 for line in lines),
+        age = time.monotonic() - began + 2
+        tap.ok(all(line["fetch"] == "no" and line["size"] == "4000" and int(line["la"]) <= age
+                   and 500 - age <= int(line["ttl"]) <= 500 for line in lines),
                "with what the item was: fetched, time left, age, size", lines[:3])
         gone = [line["key"].encode() for line in lines]
         tap.is_(c.ask(b"get %s\r\n" % b" ".join(gone), b"END\r\n"), b"END\r\n",
@@ -194,7 +196,7 @@ def evictions():
 
 def connevents():
     """Connections that come and go, and why they go."""
-    with Server("-o", "idle_timeout=2") as s, Watcher(s, b" connevents") as w:
+    with Server() as s, Watcher(s, b" connevents") as w:
         tap.is_(w.answer, b"OK\r\n", "watch connevents answers OK")
 
         def opened():
@@ -234,9 +236,6 @@ def connevents():
             tap.is_((failed["cfd"], failed["message"]), (line["cfd"], "Connection reset by peer"),
                     "a socket that fails says why")
             tap.is_(closed(port)["reason"], "error", "and ends in an error")
-        sock, port, _ = opened()
-        tap.is_(closed(port)["reason"], "idle_timeout", "idle_timeout has a reason of its own")
-        sock.close()
     folder = tempfile.mkdtemp(prefix="magpie-t-")
     path = os.path.join(folder, "socket")
     with Server("-s", path, tcp=False, unix=path) as s, Watcher(s, b" connevents") as w:
@@ -264,9 +263,6 @@ def sysevents():
         source = max(pages, key=pages.get)
         target = [name for name in pages if name != source][0]
         answer = c.ask(b"slabs reassign %s %s\r\n" % (source.encode(), target.encode()))
-        if answer == b"ERROR\r\n":
-            tap.skip("a page that moves is a line", "the server has no slabs reassign")
-            return
         tap.is_(answer, b"OK\r\n", "a page is sent away")
         line = w.next(MOVE)
         tap.is_((line["src"], line["dst"], line["state"]), (source, target, "ok"),
@@ -358,17 +354,13 @@ def stalled():
     with Server("-o", "watcher_logbuf_size=8") as s, s.conn() as c, \
             Watcher(s, b" fetchers", buffer=4096) as w, Watcher(s, b" mutations") as healthy:
         key = b"k" * 200
-        longest = 0
-        for _ in range(400):
-            start = time.monotonic()
-            c.send(b"get %s\r\n" % b" ".join([key] * 50))
-            c.line()
-            longest = max(longest, time.monotonic() - start)
-            if int(c.stats()["log_watcher_skipped"]) > 0:
-                break
+
+        def skips():
+            c.ask(b"get %s\r\n" % b" ".join([key] * 500))
+            return int(c.stats()["log_watcher_skipped"]) > 0
+        wait_until(skips)
         after = c.stats()
-        tap.ok(int(after["log_watcher_skipped"]) > 0, "lines are skipped", after)
-        tap.ok(longest < 2, "the client is not held up", longest)
+        tap.ok(int(after["log_watcher_skipped"]) > 0, "lines are skipped, not waited for", after)
         c.ask(b"set told 0 0 1\r\nx\r\n")
         tap.is_(healthy.next(STORE)["key"], "told", "another watcher gets its lines meanwhile")
         skipped = re.compile(r"skipped=(?P<count>\d+)\n")

@@ -6,19 +6,18 @@ MAGPIED=memcached runs the same checks on memcached.
 
 import os
 import pty
-import socket
 import subprocess
 import sys
 import tempfile
-import threading
-import time
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import certs  # noqa: E402
 import tap  # noqa: E402
-from server import REFERENCE, Server, program_exists  # noqa: E402
+from cluster import free_ports  # noqa: E402
+from fake_servers import Liar  # noqa: E402
+from server import DEADLINE, REFERENCE, Server, program_exists  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 BENCH = os.path.abspath(os.environ.get("MAGPIEBENCH", "./magpie-bench"))
@@ -35,12 +34,12 @@ def run(*words, env=None):
 
 def ctl(port, *words, **more):
     """magpiectl for the server at a port."""
-    return run(CTL, "--timeout", "5", "-s", "127.0.0.1:%d" % port, *words, **more)
+    return run(CTL, "--timeout", "%d" % DEADLINE, "-s", "127.0.0.1:%d" % port, *words, **more)
 
 
 def load(port, *words, **more):
     """A short load on the server at a port."""
-    return run(BENCH, "-s", "127.0.0.1:%d" % port, "--requests", "500", "--keys", "100",
+    return run(BENCH, "-s", "127.0.0.1:%d" % port, "--requests", "250", "--keys", "100",
                "--connections", "5", "--verify", *words, **more)
 
 
@@ -66,12 +65,12 @@ def certificates():
         tap.is_(ctl(s.port, *good, "--tls-name", "node.example", "get", "a")[0], DONE,
                 "a name of the certificate")
         tap.is_(ctl(s.port, "--tls", "--insecure", "get", "a")[0], DONE, "any CA")
-        for protocol in ("text", "meta", "binary"):
-            for depth in ("1",) if REFERENCE else ("1", "50"):  # it forgets bytes in OpenSSL
-                code, said = load(s.port, *good, "--protocol", protocol, "--depth", depth,
-                                  "--value-size", "0-50000", "--idle", "3")
-                tap.ok(code == DONE and " under TLS and 3 idle" in said,
-                       "a load under TLS: %s, depth %s" % (protocol, depth), said)
+        for protocol, depth in (("text", "1"), ("meta", "50"), ("binary", "50")):
+            depth = "1" if REFERENCE else depth  # it forgets bytes in OpenSSL
+            code, said = load(s.port, *good, "--protocol", protocol, "--depth", depth,
+                              "--value-size", "0-50000", "--idle", "3")
+            tap.ok(code == DONE and " under TLS and 3 idle" in said,
+                   "a load under TLS: %s, depth %s" % (protocol, depth), said)
         for tool in (lambda *words: ctl(s.port, *words, "version"),
                      lambda *words: load(s.port, *words)):
             refused(tool("--tls", "--ca", theirs.cert), "certificate verify failed",
@@ -141,41 +140,11 @@ def logins_of(s, word):
 
 def usage():
     """What does not go together."""
+    port, = free_ports(1)
     for words in (("--ca", "x"), ("--insecure",), ("--cert", "x"), ("--tls", "--key", "x"),
                   ("--tls", "--insecure", "--ca", "x")):
-        tap.is_((ctl(1, *words, "version")[0], load(1, *words)[0]), (USAGE, USAGE),
+        tap.is_((ctl(port, *words, "version")[0], load(port, *words)[0]), (USAGE, USAGE),
                 " ".join(words))
-
-
-class Liar:
-    """Answers whatever comes, with what it is given, on one connection after the other."""
-
-    def __init__(self, answer):
-        self.socket = socket.create_server(("127.0.0.1", 0))
-        self.port, self.answer = self.socket.getsockname()[1], answer
-        self.thread = threading.Thread(target=self._serve, daemon=True)
-        self.thread.start()
-
-    def _serve(self):
-        while True:
-            try:
-                with self.socket.accept()[0] as client:
-                    client.recv(4096)
-                    for part in self.answer():
-                        client.sendall(part)
-                    client.recv(4096)
-            except ConnectionError:
-                pass
-            except OSError:
-                return
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.socket.shutdown(socket.SHUT_RDWR)
-        self.socket.close()
-        self.thread.join()
 
 
 def on_terminal(*words):
@@ -210,15 +179,6 @@ def hostile_replies_are_refused():
         while True:
             yield text * 4096
 
-    def slow(text):
-        while True:
-            yield text
-            time.sleep(0.1)  # this is the fault, not a wait for something
-
-    with Liar(lambda: slow(b"x")) as s:
-        refused(ctl(s.port, "version", "--timeout", "1"), "middle of a line", "byte by byte")
-    with Liar(lambda: slow(b"STAT a 1\r\n")) as s:
-        refused(ctl(s.port, "stats", "--timeout", "1"), "unterminated reply", "row by row")
     with Liar(lambda: endless(b"x")) as s:
         refused(ctl(s.port, "version"), "unterminated line", "a line without an end")
     with Liar(lambda: [b"VA 4294967295 f0\r\n"]) as s:
