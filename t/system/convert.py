@@ -128,8 +128,9 @@ def files_of_any_editor_are_read():
                 with Server("--config", saved(folder, "conf", settings, *form), "-v") as node:
                     done = subprocess.run(
                         [CTL, "-s", "127.0.0.1:%d" % node.port, "--user", "a", "--password-file",
-                         saved(folder, "password", ["1", "rest"], *form), "config", "get",
-                         "threads"], capture_output=True, text=True, timeout=60, check=False)
+                         saved(folder, "password", ["1", "rest"], *form), "--timeout", "60",
+                         "config", "get", "threads"],
+                        capture_output=True, text=True, timeout=60, check=False)
                     tap.ok("3" in done.stdout, "settings, users and password: %r" % (form,), done)
                     tap.ok(node.logs("127.0.0.1:%d" % seed.ports["CLUSTER"][0]),
                            "keys and seeds: %r" % (form,), node.stderr())
