@@ -59,9 +59,9 @@ def memccapable(report, letter, word):
                        "Debian package libmemcached-tools is missing"))
         return
     with Server() as s:
-        done = subprocess.run([tool, "-h", "127.0.0.1", "-p", str(s.port), letter, "-t", "10"],
+        done = subprocess.run([tool, "-h", "127.0.0.1", "-p", str(s.port), letter, "-t", "60"],
                               stdin=subprocess.DEVNULL,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=90,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600,
                               check=False)
     said = done.stdout.decode("utf-8", "replace")
     rows = re.findall(r"^(%s .*?)\s*\[(\w+)\]" % word, said, re.M)

@@ -298,7 +298,7 @@ def can_be_read(page):
     """On a phone, in dark mode, and with enough contrast."""
     for width in (320, 360, 768, 1024, 1920, 1280):
         page.size(width, 740)
-        tap.ok(page.wait("document.documentElement.scrollWidth <= innerWidth", 5),
+        tap.ok(page.wait("document.documentElement.scrollWidth <= innerWidth"),
                "%d pixels are wide enough" % width,
                page.value("document.documentElement.scrollWidth"))
         tap.is_(page.value("document.querySelector('.cluster').offsetTop < "
@@ -323,9 +323,10 @@ def can_be_used_by_keys(page):
     tap.is_(page.value("document.querySelector('#pause').getAttribute('aria-pressed')"), "true",
             "the next is the pause")
     # A look that was under way may still end; no other one begins.
-    asked = "performance.getEntriesByName(new URL('cluster', location).href).length"
-    tap.ok(page.value("new Promise((done) => setTimeout(() => { const before = %s; "
-                      "setTimeout(() => done(%s === before), 2500); }, 1500))" % (asked, asked)),
+    looks = "performance.getEntriesByName(new URL('cluster', location).href)"
+    asked = looks + ".length"
+    tap.ok(page.value("new Promise((done) => { const now = performance.now(); setTimeout(() => "
+                      "done(%s.every((one) => one.startTime <= now)), 2500); })" % looks),
            "a paused page asks nothing")
     page.press(" ", 32, " ")
     tap.ok(page.value("new Promise((done) => { const before = %s; const look = () => "

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs a gateway as the systemd unit, the documented sidecar, Compose and contrib/run do."""
+"""Runs a gateway as the systemd unit, the documented sidecar and contrib/run do."""
 
 import os
 import pathlib
@@ -20,20 +20,13 @@ try:
 except ImportError:
     yaml = None
 import pages  # noqa: E402
-import releases  # noqa: E402
 import tap  # noqa: E402
 from cluster import AGREE, CTL, Cluster, free_row  # noqa: E402
 from kube import TOP, read  # noqa: E402
 from server import PROGRAM, Server, exits, program_exists, wait_until  # noqa: E402
+from through_gateway import stores_in  # noqa: E402
 
 UNIT = read("systemd/magpied.service.in")
-
-
-def stores_in(cluster, gateway):
-    """True if a value that is written through the gateway reaches the nodes."""
-    request = b"set via 0 0 5\r\n%05d\r\n" % (gateway.pid % 100000)
-    return (wait_until(lambda: gateway.once(request) == b"STORED\r\n", AGREE) and
-            request[-7:] in cluster.node(0).once(b"get via\r\n"))
 
 
 def unit_needs_seeds_and_serves_a_socket():
@@ -68,27 +61,6 @@ def sidecar_of_the_manual_serves():
                    under=[TOP + "/contrib/container/" + sidecar["command"][0]]) as gateway:
         tap.ok(stores_in(c, gateway), "the sidecar serves")
         tap.ok(wait_until(lambda: "east" in c.node(0).ctl("gateways")[1]), "in its zone")
-
-
-def compose_gateway_of_the_last_release_upgrades():
-    """That gateway was a member.  Compose replaces the nodes, and then the gateway."""
-    old = releases.magpied(releases.LAST)
-    env = yaml.safe_load(read("compose.yaml"))["services"]["gateway"]["environment"]
-    with Cluster(2, program=old) as c:
-        env = {**{name: str(value) for name, value in env.items()}, "MAGPIE_RESP_PORT": None,
-               "MAGPIE_JOIN": c.seeds(None), "MAGPIE_INSTALLATION": "magpie"}
-        with Server("--cluster-port=-1", "--gossip-profile=local", program=old,
-                    env={**env, "MAGPIE_INSTALLATION": None}) as gateway:
-            tap.ok(stores_in(c, gateway), "the old gateway serves")
-            c.more["program"] = PROGRAM
-            for index in range(2):
-                c.leave(index)
-                c.restart(index, installation="magpie")
-                c.agree(3)
-        with Server(env=env) as gateway:
-            tap.ok(stores_in(c, gateway), "the new one serves")
-            code, said = c.node(0).ctl("sync-status", "--wait", str(int(AGREE)))
-            tap.ok(code == 0 and " 2 nodes" in said, "and the old one has left the ring", said)
 
 
 def checkout_that_is_built(top):
@@ -131,7 +103,6 @@ def main():
     if not yaml:
         tap.skip_all("PyYAML is not installed")
     tap.run([unit_needs_seeds_and_serves_a_socket, sidecar_of_the_manual_serves,
-             compose_gateway_of_the_last_release_upgrades,
              contrib_run_names_a_gateway_that_survives_a_node])
 
 

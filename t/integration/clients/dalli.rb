@@ -84,8 +84,4 @@ end
 
 session('binary: ', {})
 has_meta = Gem::Version.new(Dalli::VERSION) >= Gem::Version.new('3.2')
-if has_meta
-  session('meta: ', { protocol: :meta })
-else
-  puts "skip meta - dalli #{Dalli::VERSION} does not speak it"
-end
+session('meta: ', { protocol: :meta }) if has_meta

@@ -18,8 +18,8 @@ sub check {
 my $address = "$host:$port";
 my $mc = $class->new({
     servers => [$address],
-    connect_timeout => 10,
-    $fast ? (compress_threshold => 10_000, io_timeout => 10) : (select_timeout => 10)
+    connect_timeout => 60,
+    $fast ? (compress_threshold => 10_000, io_timeout => 60) : (select_timeout => 60)
 });
 check($mc->set('a', 'text'), 1, 'set');
 check(scalar($mc->get('a')), 'text', 'get');

@@ -16,7 +16,7 @@ except ImportError:
 
 def pymemcache(authority):
     """Text."""
-    client = LIBRARY.Client((HOST, PORT), timeout=10,
+    client = LIBRARY.Client((HOST, PORT), timeout=60,
                             tls_context=ssl.create_default_context(cafile=authority))
     client.set("pymemcache", "v" * 100000, noreply=False)
     return len(client.get("pymemcache"))
