@@ -5,6 +5,7 @@
 
 #define MSEC    USEC_PER_MSEC
 #define FOREVER (60 * USEC_PER_SEC)
+#define UNSENT  (5 * MSEC) /* of acknowledged writes, which a crash may undo at level one */
 
 struct row {
     const char *name;
@@ -21,6 +22,8 @@ static const struct row rows[] = {
     { "a node is cut off", FAULT_PARTITION, FOREVER, true, 850 * MSEC, 2 },
     { "a node pauses for 1.3 s", FAULT_STOP, 1300 * MSEC, true, 850 * MSEC, 2 },
     { "a node pauses for 0.5 s", FAULT_STOP, 500 * MSEC, false, 550 * MSEC, 2 },
+    { "a node stops or drains", FAULT_LEAVE, FOREVER, false, 100 * MSEC, 3 },
+    { "a node joins", FAULT_JOIN, FOREVER, false, 100 * MSEC, 2 },
     { "one link fails", FAULT_BLOCK, FOREVER, false, 0, 3 },
     { "5 % of the packets are lost", FAULT_LOSS, FOREVER, false, 0, 2 },
 };
@@ -33,16 +36,24 @@ struct trial {
     bool has_gateways; /* all clients use them */
 };
 
+/* True if an operator changes the ring. */
+static bool
+row_is_planned(const struct row *row)
+{
+    return row->kind == FAULT_LEAVE || row->kind == FAULT_JOIN;
+}
+
 /* True if the clients of this host are to be served. */
 static bool
 host_counts(const struct run *r, const struct row *row, unsigned host)
 {
-    return !row->fails_over || host != r->plan.fault[0].a;
+    return !(row->fails_over || row_is_planned(row)) || host != r->plan.fault[0].a;
 }
 
-/* Fails if a read returned a value that an acknowledged write had replaced. */
+/* Fails if a read returned a value that an acknowledged write had replaced.  Writes that were
+ * under way between lost_from and lost_until do not count. */
 static void
-check_fresh(struct run *r, uint32_t number)
+check_fresh(struct run *r, uint32_t number, usec_t lost_from, usec_t lost_until)
 {
     const struct history *h = &r->history;
     const struct operation *read = &h->op[number];
@@ -54,7 +65,8 @@ check_fresh(struct run *r, uint32_t number)
         const struct operation *w = &h->op[i];
 
         if (w->key == read->key && w->kind == REQ_SET && w->done == DONE_OK &&
-            w->began > h->op[read->newest].ended && w->ended < read->began) {
+            w->began > h->op[read->newest].ended && w->ended < read->began &&
+            (w->ended < lost_from || w->began >= lost_until)) {
             sim_fail(&r->world, "operation %u reads a value that %u has replaced", number, i);
         }
     }
@@ -82,7 +94,7 @@ check_host(struct run *r, const struct trial *t, struct host *h)
         return;
     }
     check_requests(r, h);
-    if (!t->row->fails_over && v->held_number != t->held[h->index]) {
+    if (!t->row->fails_over && !row_is_planned(t->row) && v->held_number != t->held[h->index]) {
         sim_fail(&r->world, "node %u has resynced", h->index);
     }
 }
@@ -107,7 +119,7 @@ on_begin(struct run *r, void *arg)
     for (usec_t end = r->world.now + 200 * MSEC; sim_clock_step(&r->world, end);) {
         /* the comparisons of the start come to an end */
     }
-    for (unsigned i = 0; i < r->host_count; i++) {
+    for (unsigned i = 0; i < r->plan.nodes; i++) {
         t->held[i] = atomic_load(&r->host[i].node->view)->held_number;
     }
 }
@@ -116,6 +128,7 @@ static void
 on_end(struct run *r, void *arg)
 {
     struct trial *t = arg;
+    usec_t fault_at = r->talk_at + r->plan.fault[0].at;
 
     for (unsigned i = 0; i < r->host_count; i++) {
         if (host_counts(r, t->row, i)) {
@@ -129,8 +142,11 @@ on_end(struct run *r, void *arg)
         const struct operation *o = &r->history.op[i];
         usec_t waited = (o->done == DONE_PENDING ? r->world.now : o->ended) - o->began;
 
-        if (t->row->kind == FAULT_STOP && r->plan.level == WRITE_LEVEL_ALL) {
-            check_fresh(r, i);
+        if (t->row->kind == FAULT_CRASH && r->plan.level == WRITE_LEVEL_ONE) {
+            check_fresh(r, i, fault_at - UNSENT, fault_at);
+        } else if (t->row->kind == FAULT_CRASH || row_is_planned(t->row) ||
+                   (t->row->kind == FAULT_STOP && r->plan.level == WRITE_LEVEL_ALL)) {
+            check_fresh(r, i, 0, 0);
         }
         if (o->failed_at != 0 && o->host != r->plan.fault[0].a && !op_may_fail(r, t->row, o)) {
             sim_fail(&r->world, "operation %u has got an error", i);
@@ -161,6 +177,12 @@ trial_run(struct trial *t, unsigned nodes, uint64_t seed, bool at_quorum)
     };
     char repeat[160];
 
+    if (t->row->kind == FAULT_JOIN) {
+        p.extra = 1;
+        p.fault[0].a = nodes;
+    } else if (t->row->kind == FAULT_LEAVE) {
+        p.fault[0].mask = seed / 2 % 2; /* 1: it drains */
+    }
     if (at_quorum) {
         p.level = WRITE_LEVEL_QUORUM;
         p.replicas = 3;

@@ -1,5 +1,6 @@
 /*
- * failover_times.h - checks what single faults cost the clients, with default settings.
+ * failover_times.h - checks what single faults and ring changes cost the clients, with default
+ * settings.
  */
 #pragma once
 #include <stdbool.h>
