@@ -12,55 +12,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from levels import (  # noqa: E402
-    LEVELS, REFUSED, SMALL, STORED, A, B, C, answers, at, each_level, fill, holds, isolate, put,
-    ready)
+from levels import LEVELS, REFUSED, A, B, C, answers, at, each_level, holds, put, ready  # noqa: E402
 from machines import Machines, read, run, write  # noqa: E402
-
-
-def both_sides_of_a_partition_write_except_at_quorum() -> None:
-    """The page's example, in a full cache. C is the minority."""
-    with Machines(3, replicas=3, **LEVELS, **SMALL) as c:
-        ready(c)
-        fill(c)
-        put(c, A, {**each_level(b"early"), **each_level(b"late"), **each_level(b"gone"),
-                   **each_level(b"hits", b"10")})
-        c.synced()
-        isolate(c)
-        loose = (b"one:", b"all:")
-
-        put(c, C, at(each_level(b"early", b"blue"), *loose))
-        green = put(c, A, each_level(b"early", b"green"))
-        put(c, A, each_level(b"late", b"green"))
-        blue = put(c, C, at(each_level(b"late", b"blue"), *loose))
-        c.expect(at(each_level(b"early", b"blue"), *loose), "C returns its own values", [C])
-        c.expect(at(each_level(b"late", b"green"), *loose), "and A and B theirs", [A, B])
-        strict = at(each_level(b"late", b"green"), b"quorum:")
-        tap.is_(set(answers(c.node(C), b"get %s\r\n", strict).values()), {b"END\r\n"},
-                "at quorum, C answers a get with a miss")
-        c.expect(dict.fromkeys(strict, REFUSED), "and an mg with an error", [C])
-        tap.is_(set(answers(c.node(C), b"set %s 0 0 4\r\nblue\r\n", strict).values()), {REFUSED},
-                "and refuses writes")
-
-        locks = at(each_level(b"lock"), *loose)
-        for index in A, C:
-            tap.is_(set(answers(c.node(index), b"add %s 0 0 1\r\nx\r\n", locks).values()), {STORED},
-                    "node %d grants the same locks below quorum" % index)
-        counters = at(each_level(b"hits", b"11"), b"all:")
-        for index, step in (A, 5), (C, 1):
-            tap.is_(set(answers(c.node(index), b"incr %%s %d\r\n" % step, counters).values()),
-                    {b"%d\r\n" % (10 + step)}, "node %d counts on its own" % index)
-        gone = put(c, C, at(each_level(b"gone", None), *loose))
-
-        c.heal()
-        c.synced()
-        holds(c, {**at(green, b"all:", b"quorum:"), **at(blue, b"all:"), **strict, **counters,
-                  **gone}, "the later write wins, a deletion too, and counters are not added up")
-        cold = at({**green, **blue}, b"one:")
-        got = read(c.node(A), cold)
-        tap.is_([key for key in cold if got[key] not in (cold[key], None)], [],
-                "likewise at level one, where a full cache may have evicted it")
-        tap.ok(any(got.values()), "some of those keys hit")
 
 
 def keys_without_any_replica_miss_or_are_refused() -> None:
@@ -107,6 +60,5 @@ def power_cut_loses_no_acknowledged_write() -> None:
 
 
 if __name__ == "__main__":
-    run([both_sides_of_a_partition_write_except_at_quorum,
-         keys_without_any_replica_miss_or_are_refused,
+    run([keys_without_any_replica_miss_or_are_refused,
          power_cut_loses_no_acknowledged_write], sys.argv[1:])

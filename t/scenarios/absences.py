@@ -16,7 +16,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 from machines import Machines, expire_many, read, records, run, store, write  # noqa: E402
 
-SURELY_HAD = 9  # seconds until a replica trusts that it has a write: quorum_had_write()
+# Seconds until a replica trusts that it has a write, with this peer_timeout: quorum_had_write()
+SURELY_HAD, TIMEOUT = 9, "5s"
 
 
 def lose_two_owners(c: Machines) -> dict:
@@ -95,7 +96,7 @@ def absent_node_starts_first() -> None:
 def absent_node_starts_first_at_quorum() -> None:
     """So many keys expire after the releases of its locks that no node knows these exactly."""
     with Machines(3, disks=True, fsync="always", write_levels="lock=quorum", replicas=3,
-                  tombstone_life="1s") as c:
+                  tombstone_life="1s", peer_timeout=TIMEOUT) as c:
         c.synced()
         c.quorum_is("served")
         values = store(c.node(0), records(b"lock", 900))
@@ -121,7 +122,8 @@ def absent_node_starts_first_at_quorum() -> None:
 
 def damaged_node_returns() -> None:
     """It lacks locks that the others have, and so many keys have expired that it doubts them."""
-    with Machines(3, disks=True, write_levels="lock=quorum", replicas=3, memory_limit="32m") as c:
+    with Machines(3, disks=True, write_levels="lock=quorum", replicas=3, memory_limit="32m",
+                  peer_timeout=TIMEOUT) as c:
         c.synced()
         c.quorum_is("served")
         values = store(c.node(0), records(b"lock", 2000))
@@ -174,7 +176,8 @@ def minority_writes_foreign_keys_and_restarts() -> None:
 def primary_ends_behind_a_cut() -> None:
     """Its replica has missed writes, and takes over after a stop or a crash."""
     for number in signal.SIGTERM, signal.SIGKILL:
-        with Machines(3, drain_timeout="2s") as c:
+        # The stop tells the replica after peer_timeout, which must come before its deadline.
+        with Machines(3, drain_timeout="2s", peer_timeout="5s") as c:
             c.synced()
             owners = c.owners(list(records(b"key", 900)))
             values = store(c.node(2), records(b"key", 900))

@@ -12,9 +12,54 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from levels import (  # noqa: E402
-    LEVELS, OK, SMALL, A, B, C, at, each_level, fill, holds, isolate, put,
+    LEVELS, OK, REFUSED, SMALL, STORED, A, B, C, answers, at, each_level, fill, holds, isolate, put,
     ready)
 from machines import Machines, read, records, run, write  # noqa: E402
+
+
+def both_sides_of_a_partition_write_except_at_quorum() -> None:
+    """The page's example, in a full cache. C is the minority."""
+    with Machines(3, replicas=3, **LEVELS, **SMALL) as c:
+        ready(c)
+        fill(c)
+        put(c, A, {**each_level(b"early"), **each_level(b"late"), **each_level(b"gone"),
+                   **each_level(b"hits", b"10")})
+        c.synced()
+        isolate(c)
+        loose = (b"one:", b"all:")
+
+        put(c, C, at(each_level(b"early", b"blue"), *loose))
+        green = put(c, A, each_level(b"early", b"green"))
+        put(c, A, each_level(b"late", b"green"))
+        blue = put(c, C, at(each_level(b"late", b"blue"), *loose))
+        c.expect(at(each_level(b"early", b"blue"), *loose), "C returns its own values", [C])
+        c.expect(at(each_level(b"late", b"green"), *loose), "and A and B theirs", [A, B])
+        strict = at(each_level(b"late", b"green"), b"quorum:")
+        tap.is_(set(answers(c.node(C), b"get %s\r\n", strict).values()), {b"END\r\n"},
+                "at quorum, C answers a get with a miss")
+        c.expect(dict.fromkeys(strict, REFUSED), "and an mg with an error", [C])
+        tap.is_(set(answers(c.node(C), b"set %s 0 0 4\r\nblue\r\n", strict).values()), {REFUSED},
+                "and refuses writes")
+
+        locks = at(each_level(b"lock"), *loose)
+        for index in A, C:
+            tap.is_(set(answers(c.node(index), b"add %s 0 0 1\r\nx\r\n", locks).values()), {STORED},
+                    "node %d grants the same locks below quorum" % index)
+        counters = at(each_level(b"hits", b"11"), b"all:")
+        for index, step in (A, 5), (C, 1):
+            tap.is_(set(answers(c.node(index), b"incr %%s %d\r\n" % step, counters).values()),
+                    {b"%d\r\n" % (10 + step)}, "node %d counts on its own" % index)
+        gone = put(c, C, at(each_level(b"gone", None), *loose))
+
+        c.heal()
+        c.synced()
+        holds(c, {**at(green, b"all:", b"quorum:"), **at(blue, b"all:"), **strict, **counters,
+                  **gone}, "the later write wins, a deletion too, and counters are not added up")
+        cold = at({**green, **blue}, b"one:")
+        got = read(c.node(A), cold)
+        tap.is_([key for key in cold if got[key] not in (cold[key], None)], [],
+                "likewise at level one, where a full cache may have evicted it")
+        tap.ok(any(got.values()), "some of those keys hit")
 
 
 def flush_on_either_side_of_a_partition_holds() -> None:
@@ -87,7 +132,8 @@ def write_without_a_route_to_its_replica_fails_at_all() -> None:
 
 
 if __name__ == "__main__":
-    run([flush_on_either_side_of_a_partition_holds,
+    run([both_sides_of_a_partition_write_except_at_quorum,
+         flush_on_either_side_of_a_partition_holds,
          crash_in_a_full_cache_loses_only_keys_at_level_one,
          frozen_node_wakes_without_old_quorum_values,
          write_without_a_route_to_its_replica_fails_at_all], sys.argv[1:])
