@@ -8,7 +8,7 @@ from server import PROGRAM
 
 BENCH = os.path.abspath(os.environ.get("MAGPIEBENCH", "./magpie-bench"))
 USER = ["-u", "root"] if os.geteuid() == 0 else []
-SERVER = " ".join([PROGRAM, "-t", "1"] + USER)
+SERVER = " ".join([PROGRAM, "-t", "1", "-r"] + USER)  # -r lets its user read its memory figures
 THEIRS = " ".join(["memcached", "-t", "1"] + USER) if shutil.which("memcached") else SERVER
 QUICK = ["--rounds", "2", "--requests", "500", "--connections", "3", "--keys", "300"]
 

@@ -71,7 +71,7 @@ def unauthenticated_clients_are_closed():
 
 def descriptor_exhaustion_spares_open_clients():
     """When the system has no more of them, clients that are there are served, and others wait."""
-    with Server("-c", 1000) as s, s.conn() as c:
+    with Server("-c", 1000, "-r") as s, s.conn() as c:  # -r lets its user read /proc/PID/fd
         c.set(b"a", b"1")
         used = len(os.listdir("/proc/%d/fd" % s.pid))
         resource.prlimit(s.pid, resource.RLIMIT_NOFILE, (used + 50, used + 50))

@@ -90,7 +90,8 @@ def empty_entries_are_skipped():
     for lists in (["127.0.0.1,"], [",127.0.0.1"], [" ; 127.0.0.1,, "], ["127.0.0.1", ""],
                   ["", "127.0.0.1"], ["127.0.0.1", "127.0.0.1"]):
         options = [word for text in lists for word in ("-l", text)]
-        with Server(*options, "-U", -1, "--resp-port=-1", "--cluster=yes") as node:
+        # -r lets the node's user read /proc/PID/fd.
+        with Server(*options, "-r", "-U", -1, "--resp-port=-1", "--cluster=yes") as node:
             own = {os.readlink(fd.path) for fd in os.scandir("/proc/%d/fd" % node.pid)
                    if os.path.exists(fd.path)}
             bound = set()
