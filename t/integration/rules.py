@@ -198,7 +198,7 @@ def link(relays=False):
         before = scrape_when(c.node(0))
         c.cut([0], [1], relays=relays)
         faults = wait_until(lambda: {name: 1 for name in link_faults(scrape(c.node(0)))
-                                     if ("relayed" in name) == relays}, 30)
+                                     if ("relayed" in name) == relays}, AGREE)
         return [(before, {**before, **(faults or {})})]
 
 

@@ -31,9 +31,8 @@ def limits():
         # A client that connects may have to wait for it.
         wait_until(lambda: REFERENCE or " serves, " in s.stderr())
         locked = s.status("VmLck")
-        if locked == 0 and (os.geteuid() != 0 or "mlockall() failed" in s.stderr()):
-            tap.ok("mlockall() failed" in s.stderr() or REFERENCE,
-                   "-k says that it may not lock memory", s.stderr())
+        if "mlockall() failed" in s.stderr() or (REFERENCE and locked == 0):
+            tap.ok(locked < 1000, "-k says that it may not lock memory", locked)
         else:
             # A sanitizer's mlockall() only says that it did.
             tap.ok(locked > 1000 or SANITIZED, "-k locks memory", locked)

@@ -246,6 +246,9 @@ def udp_appears_in_stats():
 
 def flood():
     """A flood of datagrams does not keep TCP clients waiting, and leaves nothing behind."""
+    if REFERENCE:
+        tap.skip("a flood of datagrams", OURS)
+        return
     with Server("-U", "-1", "-t", "1", "-o", "no_maxconns_fast") as s, s.conn() as c:
         c.set(b"big", b"b" * 900000)
         u = Udp(s.ports["UDP INET"][0])
@@ -261,7 +264,7 @@ def flood():
         finally:
             os.kill(s.pid, signal.SIGCONT)
         gets = int(re.search(rb"cmd_get (\d+)", c.until(b"END\r\n"))[1])
-        tap.ok(gets < 50 or REFERENCE, "TCP is served before the flood is over", gets)
+        tap.ok(gets < 50, "TCP is served before the flood is over", gets)
         v = Udp(s.ports["UDP INET"][0])
         tap.is_(v.texts(b"mn\r\n"), [b"MN\r\n"], "and UDP is afterwards")
         u.close()
