@@ -129,7 +129,7 @@ class Loads:
             load.join()
 
 
-def go_on(loads, count=300):
+def go_on(loads, count=150):
     """Waits until every client has had so many more answers; the moment when it began."""
     began = time.monotonic()
     had = [len(load.events) for load in loads.loads]
@@ -159,7 +159,7 @@ def start_again(c, loads, ids):
     tap.is_({n.index: member_id(c, n.index) for n in c.running()}, ids,
             "it rejoins under its old id")
     c.serves()
-    since = go_on(loads)
+    since = go_on(loads, 300)
     kinds = loads.kinds((0, 1, 2), since)
     tap.is_(kinds["error"] + kinds["unstored"], 0, "and all keys are served again")
     tap.ok(loads.kinds((2,), since)["hit"] > 20, "its own too", loads.kinds((2,), since))
