@@ -6,6 +6,7 @@ MAGPIED=memcached runs the same checks on memcached.
 
 import os
 import pty
+import signal
 import subprocess
 import sys
 import tempfile
@@ -17,7 +18,7 @@ import certs  # noqa: E402
 import tap  # noqa: E402
 from cluster import free_ports  # noqa: E402
 from fake_servers import Liar  # noqa: E402
-from server import DEADLINE, REFERENCE, Server, program_exists  # noqa: E402
+from server import DEADLINE, REFERENCE, Server, program_exists, wait_until  # noqa: E402
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 BENCH = os.path.abspath(os.environ.get("MAGPIEBENCH", "./magpie-bench"))
@@ -53,6 +54,25 @@ def tls_server(shown, *more):
     """A server that speaks TLS alone."""
     return Server("-Z", "-o", ",".join(("ssl_chain_cert=" + shown.cert, "ssl_key=" + shown.key)
                                        + more))
+
+
+def suspended_client_goes_on_under_tls():
+    """Ctrl-Z and fg interrupt a wait for the server. That is no timeout."""
+    def state(pid):
+        with open("/proc/%d/stat" % pid) as line:
+            return line.read().rpartition(") ")[2][0]
+
+    with tls_server(certs.Authority().issue("node.example")) as s:
+        s.proc.send_signal(signal.SIGSTOP)
+        with subprocess.Popen([CTL, "--timeout", "%d" % DEADLINE, "-s", "127.0.0.1:%d" % s.port,
+                               "--tls", "--insecure", "set", "a", "1"], stderr=subprocess.PIPE) as c:
+            wait_until(lambda: state(c.pid) == "S")
+            c.send_signal(signal.SIGSTOP)
+            wait_until(lambda: state(c.pid) == "T")
+            c.send_signal(signal.SIGCONT)
+            wait_until(lambda: state(c.pid) in "SZ")
+            s.proc.send_signal(signal.SIGCONT)
+            tap.is_((c.stderr.read(), c.wait()), (b"", DONE), "magpiectl completes its handshake")
 
 
 def certificates():
@@ -189,7 +209,7 @@ def main():
     program_exists()
     certs.program_exists()
     tap.run([certificates, copy_from_plaintext_to_tls_works, logins, usage,
-             hostile_replies_are_refused])
+             hostile_replies_are_refused, suspended_client_goes_on_under_tls])
 
 
 if __name__ == "__main__":

@@ -27,9 +27,12 @@ static _Thread_local struct {
 static ssize_t
 socket_send(const struct tls *t, const char *bytes, size_t len)
 {
-    ssize_t n = send(t->fd, bytes, len, MSG_NOSIGNAL);
+    ssize_t n;
 
-    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR || errno == ENOBUFS)) {
+    do {
+        n = send(t->fd, bytes, len, MSG_NOSIGNAL);
+    } while (n < 0 && errno == EINTR);
+    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == ENOBUFS)) {
         return 0;
     }
     return n;
@@ -99,9 +102,12 @@ wire_read(BIO *b, char *room, int size)
     if (wire.len > 0 && wire_flush(t) < 0) {
         return -1;
     }
-    n = recv(t->fd, room, (size_t)size, 0);
+    /* On a blocking socket, EAGAIN means a timeout.  SIGSTOP and SIGCONT must not look like one. */
+    do {
+        n = recv(t->fd, room, (size_t)size, 0);
+    } while (n < 0 && errno == EINTR);
     t->ended = n == 0;
-    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
+    if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
         BIO_set_retry_read(b);
     }
     return (int)n;
