@@ -1,5 +1,5 @@
 AC_PREREQ([2.71])
-AC_INIT([magpie], [0.3.0])
+AC_INIT([magpie], [0.4.0])
 AC_CONFIG_SRCDIR([src/LAYERS])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])
@@ -7,6 +7,7 @@ AC_CONFIG_HEADERS([config.h])
 AM_INIT_AUTOMAKE([1.16 foreign subdir-objects -Wall -Werror])
 AM_SILENT_RULES([yes])
 AC_REQUIRE_AUX_FILE([tap-driver.sh])
+AC_REQUIRE_AUX_FILE([test-driver])
 # Writes the lists that Makefile.am includes, so that a plain autoreconf works too.
 m4_syscmd([build-aux/list-sources])
 
@@ -44,7 +45,6 @@ MAGPIE_ENABLE([werror], [warnings are errors])
 
 AS_IF([test $enable_sanitizers$enable_tsan = yesyes],
     [AC_MSG_ERROR([--enable-sanitizers and --enable-tsan exclude each other])])
-AM_CONDITIONAL([SANITIZERS], [test $enable_sanitizers = yes])
 AM_CONDITIONAL([TSAN], [test $enable_tsan = yes])
 AM_CONDITIONAL([PLAIN],
     [test $enable_debug$enable_sanitizers$enable_tsan$enable_coverage = nononono])
