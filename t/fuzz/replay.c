@@ -3,11 +3,12 @@
  *
  * "make fuzz" searches for new inputs with clang's libFuzzer; this main()
  * makes sure that what was found once stays found.  Every file of
- * t/fuzz/corpus/TARGET is run whole, cut at every length, and with some of
+ * t/fuzz/corpus/TARGET is run whole, cut at many lengths, and with some of
  * its bytes changed by a fixed generator, so that every run is the same.
  *
  * usage: TARGET [FILE or FOLDER]...
  */
+#include "effort.h"
 #include <dirent.h>
 #include <errno.h>
 #include <stdbool.h>
@@ -21,11 +22,11 @@
 
 /* A slow target builds whole nodes for each input; sanitizers would mostly watch that. */
 #if defined(REPLAY_SLOW) && defined(MAGPIE_SANITIZERS)
-#define CUTS_MAX 32
-#define CHANGES  30
+#define CUTS_MAX effort(3, 32)
+#define CHANGES  effort(3, 30)
 #else
-#define CUTS_MAX 256 /* lengths tried of one file */
-#define CHANGES  100 /* changed copies tried of one file */
+#define CUTS_MAX effort(3, 256) /* lengths tried of one file */
+#define CHANGES  effort(3, 100) /* changed copies tried of one file */
 #endif
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len);

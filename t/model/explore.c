@@ -4,6 +4,7 @@
  * Nodes crash, are declared dead, return, join and leave. This is the main file of the model
  * checker t/model/places.
  */
+#include "effort.h"
 #include "initial_state.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -395,8 +396,8 @@ option(int argc, char **argv, const char *name, unsigned long otherwise)
 int
 main(int argc, char **argv)
 {
-    uint32_t states = (uint32_t)option(argc, argv, "--states", 2000);
-    unsigned ways = (unsigned)option(argc, argv, "--ways", 150);
+    uint32_t states = (uint32_t)option(argc, argv, "--states", effort(40, 2000));
+    unsigned ways = (unsigned)option(argc, argv, "--ways", effort(2, 150));
     unsigned only = (unsigned)option(argc, argv, "--scene", SCENES);
     uint64_t seed = option(argc, argv, "--seed", 1);
     bool good = true;
@@ -409,7 +410,7 @@ main(int argc, char **argv)
         good = (states == 0 || look(&scenes[i], states, true, 32)) && good;
         good = (ways == 0 || random_walk(&scenes[i], ways, seed, true)) && good;
     }
-    if (only == SCENES && !model.facts && option(argc, argv, "--rules", 1)) {
+    if (only == SCENES && !model.facts && option(argc, argv, "--rules", effort(0, 1))) {
         good = look_without() && good;
     }
     return good ? 0 : 1;

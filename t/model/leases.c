@@ -11,10 +11,11 @@
  *   disks, that holds without exception.
  * - After the last fault every key is served, under one ring.
  *
- * Each mutant breaks one rule, and must be detected.
+ * Each mutant breaks one rule, and must be detected. Only LONG_RUN (effort.h) runs them.
  *
  * usage: leases [RUNS [FIRST_SEED]]
  */
+#include "effort.h"
 #include "leases_world.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -23,7 +24,7 @@
 #include <string.h>
 
 #define DRIFT        0.034 /* of each clock */
-#define RUNS_DEFAULT 200u
+#define RUNS_DEFAULT effort(40, 200)
 #define MUTANT_RUNS  50000u
 
 /* These seeds have detected the rare mutants; the search goes on from there. */
@@ -344,7 +345,7 @@ main(int argc, char **argv)
     }
     printf("leases: %" PRIu64 " runs, %" PRIu64 " events, %" PRIu64 " epochs\n", runs, world.events,
            world.decided);
-    bool ok = argc > 1 || mutants_are_detected();
+    bool ok = argc > 1 || !effort_is_long() || mutants_are_detected();
     world_begin(0);
     return !ok;
 }

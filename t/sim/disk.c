@@ -16,9 +16,10 @@
  *             [--plant WORD] [--trace | --shrink | --planted [--page FILE]]
  *
  * --shrink searches for a shorter failing run. --planted finds the first seed that detects each
- * mutant (persist_mutants.c). The default runs the mutants and a few hundred seeds, as time allows.
- * SIM_SECONDS in the environment runs seeds for that long.
+ * mutant (persist_mutants.c). The default runs a fixed number of seeds; with LONG_RUN (effort.h),
+ * more of them and the mutants. SIM_SECONDS in the environment runs seeds for that long instead.
  */
+#include "effort.h"
 #include "persist/persist_sim.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -29,8 +30,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SECONDS_DEFAULT 12.
-#define SEEDS_DEFAULT   200u
+#define SEEDS_DEFAULT effort(20, 200)
 #define SEEDS_MUTANT    1000u /* a mutant must be detected within this many seeds */
 #define SEEDS_RARE      30000u
 #define SEEDS_SHRINK    200u /* seeds to try for each shorter run */
@@ -235,7 +235,7 @@ static const char page_text[] = PAGE_HEADING
     "unsynced data, fills up, and fails writes and syncs. The node loses power at any call, is "
     "killed or stops cleanly; then it restarts and the history continues.\n"
     "\n"
-    "`make check` runs seeds for a few seconds, `make sim-disk` for longer. `t/sim/disk --seed N "
+    "`make check` runs 20 seeds, and `make sim-disk` runs them for a time. `t/sim/disk --seed N "
     "--trace` repeats one, and `--shrink` minimizes a failure.\n"
     "\n"
     "Invariants:\n"
@@ -311,15 +311,13 @@ run_check(void)
     struct persist_sim_options w = { .seed =
                                          getenv("SOAK_SECONDS") ? (uint64_t)getpid() << 16 : 1 };
     struct persist_sim_figures figures = { 0 };
-    double most = limit ? atof(limit) : SECONDS_DEFAULT, began;
+    double began;
 
-#ifndef MAGPIE_SANITIZERS /* mutants test the checks, which are the same in every build */
-    if (mutants_find(NULL) > 0) {
+    if (effort_is_long() && mutants_find(NULL) > 0) {
         return 1;
     }
-#endif
     began = seconds();
-    for (; seconds() - began < most && (limit || figures.runs < SEEDS_DEFAULT); w.seed++) {
+    for (; limit ? seconds() - began < atof(limit) : figures.runs < SEEDS_DEFAULT; w.seed++) {
         persist_sim_run(&w, &figures);
     }
     figures_print(&figures, seconds() - began);

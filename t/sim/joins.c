@@ -4,6 +4,7 @@
  * Fails if epochs, push/pulls or datagrams grow faster than they have to, or if a node becomes the
  * primary of keys that it has not copied.
  */
+#include "effort.h"
 #include "large/large_cluster.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,10 +23,8 @@ static const struct row {
 } rows[] = {
     { 3, 2, false, "two nodes are a group" },
     { 3, 12, true, "with leases" },
-#ifndef MAGPIE_SANITIZERS
     { 1, 99, false, "a cluster starts" },
     { 40, 40, false, "a cluster doubles" },
-#endif
 };
 
 static uint64_t compare_rounds;
@@ -89,7 +88,9 @@ main(void)
     bool is_good = true;
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        is_good = row_run(&rows[i]) && is_good;
+        if (rows[i].running + rows[i].joining <= effort(20, 100)) {
+            is_good = row_run(&rows[i]) && is_good;
+        }
     }
     return is_good ? 0 : 1;
 }

@@ -20,6 +20,7 @@
  *   --bug NAME         a mutant: lies, forget
  *   --trace            print all events
  */
+#include "effort.h"
 #include "engine/process_pool.h"
 #include "swim/swim_metrics.h"
 #include "swim/swim_trial.h"
@@ -29,17 +30,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#ifdef MAGPIE_DEBUG
-#define TRIALS 100
-#else
-#define TRIALS 300
-#endif
-/* The measurements take too long under sanitizers. */
-#ifdef MAGPIE_SANITIZERS
-#define FIGURES false
-#else
-#define FIGURES true
-#endif
+#define TRIALS      effort(20, 100)
 #define TRIALS_FULL 5000
 #define BATCH       500
 
@@ -395,9 +386,9 @@ static const char page_model[] =
     "## Model checking of ring changes\n"
     "\n"
     "`t/model/places` explores all event orders for two or three nodes and one key. It searches "
-    "breadth-first up to a state limit, then takes random walks. `make check` visits a few "
-    "thousand states per scenario, `make model` 300,000. src/membership, views and rings are the "
-    "real code. SWIM, the voters and the workers are models; `--facts 1` runs without voters. "
+    "breadth-first up to a state limit, then takes random walks. `contrib/check seeds` visits a"
+    " few thousand states per scenario, `make model` 300,000. src/membership, views and rings are"
+    " the real code. SWIM, the voters and the workers are models; `--facts 1` runs without voters. "
     "Each rule in t/model/workers.c names the function it models; change both together.\n"
     "\n"
     "Scenarios: a node crashes and returns, is wrongly declared dead, joins, stops temporarily or"
@@ -492,7 +483,7 @@ main(int argc, char **argv)
     if (getenv("SOAK_SECONDS")) {
         return 0; /* the measurements use fixed seeds */
     }
-    if (FIGURES || o.metrics.full || o.metrics.only) {
+    if (effort_is_long() || o.metrics.full || o.metrics.only) {
         swim_metrics_run(&o.metrics);
     }
     if (o.metrics.page) {

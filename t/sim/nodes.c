@@ -27,23 +27,24 @@
  * --links adds a long fault of one link or of a node's TCP, and checks the service (link_faults.c).
  * --slow adds nodes that stay slow, or one that is far away (slow_plan.c).
  * --gateways adds a gateway to each machine (gateway_run.c). --crowd compares a failover beside N
- * gateways with one without (gateway_crowd.h); so does the default, with 40.
- * --flash gives each node a flash file (flash_plan.c); the default ends with 5 s of such seeds.
+ * gateways with one without (gateway_crowd.h).
+ * --flash gives each node a flash file (flash_plan.c); the default ends with such seeds.
  * --prefixes lets clients delete by prefix, unless there is --quorum, --links, --slow or --flash.
  * --seconds runs seeds for that long, in the modes that the default gives them; so does --mixed.
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
- * failures. --planted finds the first seed that detects each mutant (mutants.h). The default runs
- * t/sim/seeds, the mutants with their known seeds, and 600 seeds as time allows. SIM_SECONDS in the
- * environment runs seeds for that long, and SIM_UNLISTED leaves t/sim/seeds out. --failover checks
- * the waits after single faults (failover_times.h); so does the default, with two seeds. --full
- * checks the hits that a full cluster loses (full_cache.h); so does the default, with one seed.
+ * failures. --planted finds the first seed that detects each mutant (mutants.h). --failover checks
+ * the waits after single faults (failover_times.h). --full checks the hits that a full cluster
+ * loses (full_cache.h). The default runs a part of --failover and a fixed number of seeds. With
+ * LONG_RUN (effort.h) it runs more seeds, --failover, --full and --crowd 40. LONG_RUN=all adds
+ * t/sim/seeds, and the mutants with their known seeds.
  */
 #include "cluster/failover_times.h"
 #include "cluster/full_cache.h"
 #include "cluster/gateway_crowd.h"
 #include "cluster/seed_search.h"
+#include "effort.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,9 +52,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#define SECONDS_DEFAULT 10.
-#define FLASH_SECONDS   5.
-#define SEEDS_DEFAULT   600u
+#define MIXED_SEEDS 40u
+#define FLASH_SEEDS effort(2, 10)
 
 /* Keeps the changed options if the run still fails. */
 static bool
@@ -211,22 +211,16 @@ run_listed(const struct run_options *w, const char *path, struct run_figures *fi
     return count;
 }
 
-/* Runs up to so many seeds in mixed modes, for so many seconds. Returns their number. */
-static uint64_t
-run_mixed(const struct run_options *w, uint64_t first, double time, uint64_t most,
-          struct run_figures *figures)
+/* Runs one seed in the modes that its number selects. */
+static void
+run_mixed(const struct run_options *w, uint64_t seed, struct run_figures *figures)
 {
-    uint64_t seed = first;
+    struct run_options one = run_options_mix(w, seed);
+    uint64_t hash = run_options_run(&one, seed, figures);
 
-    for (double began = seconds(); seconds() - began < time && seed - first < most; seed++) {
-        struct run_options one = run_options_mix(w, seed);
-        uint64_t hash = run_options_run(&one, seed, figures);
-
-        if (seed % 50 == 1) {
-            check_repeat(&one, seed, hash);
-        }
+    if (seed % 50 == 1) {
+        check_repeat(&one, seed, hash);
     }
-    return seed - first;
 }
 
 static int
@@ -234,8 +228,11 @@ run_timed(const struct run_options *w, double time)
 {
     struct run_figures figures = { 0 };
     double began = seconds();
-    uint64_t count = run_mixed(w, w->seed, time, UINT64_MAX, &figures);
+    uint64_t count = 0;
 
+    while (seconds() - began < time) {
+        run_mixed(w, w->seed + count++, &figures);
+    }
     figures_print(&figures, count, seconds() - began);
     return 0;
 }
@@ -243,31 +240,35 @@ run_timed(const struct run_options *w, double time)
 static int
 run_check(const struct run_options *w)
 {
-    const char *limit = getenv("SIM_SECONDS");
+    static const unsigned each_mode[] = { 2, 3, 4, 5, 11, 13, 14 }; /* see run_options_mix() */
     const char *top = getenv("top_srcdir");
-    double most = limit ? atof(limit) : SECONDS_DEFAULT, began = seconds();
+    double began = seconds();
     struct run_figures figures = { 0 };
     struct run_options flash = *w;
     uint64_t count, seed = getenv("SOAK_SECONDS") ? (uint64_t)getpid() << 16 : 1;
+    bool runs_all = effort_is_long() && strcmp(getenv("LONG_RUN"), "all") == 0;
     char path[4096];
 
     snprintf(path, sizeof path, "%s/t/sim/seeds", top ? top : ".");
-    count = getenv("SIM_UNLISTED") ? 0 : run_listed(w, path, &figures);
+    count = runs_all ? run_listed(w, path, &figures) : 0;
 #ifndef MAGPIE_SANITIZERS /* virtual times and the checks are the same in every build */
-    failover_times_check(seed, 2, false);
-    full_cache_check(1, 1, false);
-    gateway_crowd_check(1, 40);
-    if (seed_search_known() != 0) {
+    failover_times_check(seed, 2, effort_is_long(), false);
+    if (effort_is_long()) {
+        full_cache_check(1, 1, false);
+        gateway_crowd_check(1, 40);
+    }
+    if (runs_all && seed_search_known() != 0) {
         return 1;
     }
 #endif
-    count += run_mixed(w, seed, most,
-                       limit                   ? UINT64_MAX
-                       : count < SEEDS_DEFAULT ? SEEDS_DEFAULT - count
-                                               : 0,
-                       &figures);
+    for (unsigned i = 0; i < effort(sizeof each_mode / sizeof *each_mode, MIXED_SEEDS); i++) {
+        run_mixed(w, seed + (effort_is_long() ? i : each_mode[i] - 1), &figures);
+        count++;
+    }
     flash.flash = true;
-    count += run_mixed(&flash, seed, FLASH_SECONDS, UINT64_MAX, &figures);
+    for (unsigned i = 0; i < FLASH_SEEDS; i++, count++) {
+        run_mixed(&flash, seed + i, &figures);
+    }
     figures_print(&figures, count, seconds() - began);
     return 0;
 }
@@ -412,7 +413,7 @@ main(int argc, char **argv)
         return seed_search_planted(t.page) != 0;
     }
     if (t.failover) {
-        failover_times_check(w.seed, w.seeds, w.trace);
+        failover_times_check(w.seed, w.seeds, true, w.trace);
         return 0;
     }
     if (t.crowd > 0) {

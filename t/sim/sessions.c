@@ -12,6 +12,7 @@
  */
 #include "base/rng.h"
 #include "drive.h"
+#include "effort.h"
 #include "session/session_script.h"
 #include <inttypes.h>
 #include <stdarg.h>
@@ -355,7 +356,7 @@ sim_run(uint64_t seed)
 int
 main(int argc, char **argv)
 {
-    uint64_t first = 1, count = 100, commands = 0;
+    uint64_t first = 1, count = effort(15, 100), commands = 0;
 
     if (argc > 1) {
         first = strtoull(argv[1], NULL, 0);

@@ -3,10 +3,11 @@
  *
  * A writer replaces, touches and removes a few keys, and adds others that keep the memory full.
  * The main thread does the background work.  It also compresses and expands those few keys at once,
- * and gives them a new dictionary again and again.  Argument: seconds (default 2).
+ * and gives them a new dictionary again and again.
  */
 #include "base/clock.h"
 #include "compress_now.h"
+#include "effort.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -180,14 +181,17 @@ total(enum metric m)
     return n;
 }
 
-/* Goes on beyond `end` until everything has happened, however slow the machine is. */
+/* Goes on until everything has happened, however slow the machine is. */
 static void
-maintain(struct store_ctx *c, usec_t end)
+maintain(struct store_ctx *c)
 {
-    for (uint32_t round = 0; clock_now() < end || total(M_COMPRESSED_ITEMS) < WATCHED + ENOUGH ||
+    usec_t deadline = clock_now() + 300 * USEC_PER_SEC;
+
+    for (uint32_t round = 0; total(M_COMPRESSIONS) < effort(8000, 32000) ||
+                             total(M_COMPRESSED_ITEMS) < WATCHED + ENOUGH ||
                              total(M_COMPRESS_UNDONE) < ENOUGH;
          round++) {
-        if (clock_now() > end + 300 * USEC_PER_SEC) {
+        if (clock_now() > deadline) {
             die("nothing is compressed", 0);
         }
         store_turn(c, clock_now());
@@ -215,7 +219,7 @@ check_empty(struct store_ctx *c)
 }
 
 int
-main(int argc, char **argv)
+main(void)
 {
     const struct store_config config = { .memory_limit = STORE_COMPRESSION_LIMIT_MIN,
                                          .item_size_max = 1 << 20,
@@ -239,7 +243,7 @@ main(int argc, char **argv)
         }
     }
     struct store_ctx *c = store_ctx_new(store, &rows[0]);
-    maintain(c, clock_now() + (argc > 1 ? atoi(argv[1]) : 2) * USEC_PER_SEC);
+    maintain(c);
     stop = true;
     for (unsigned i = 1; i < THREADS; i++) {
         pthread_join(threads[i], NULL);

@@ -3,9 +3,9 @@
  *
  * Two workers write, delete, read and touch the same keys, which exceed both memory and file.  The
  * flash thread writes and frees regions, and the main thread does the store's background work.
- * Argument: seconds (default 1).
  */
 #include "base/rng.h"
+#include "effort.h"
 #include "node/flash/flash_read.h"
 #include "node/flash/flash_writer.h"
 #include "node/node_setup.h"
@@ -279,9 +279,9 @@ counts_check(struct live_map *map)
 }
 
 int
-main(int argc, char **argv)
+main(void)
 {
-    usec_t until = clock_now() + (argc > 1 ? strtol(argv[1], NULL, 10) : 1) * USEC_PER_SEC;
+    usec_t deadline = clock_now() + 300 * USEC_PER_SEC;
     struct live_map *map = node_make();
     struct flash_writer *wr =
         flash_writer_new(node, &(struct flash_device){ device_read, device_write, device_now, 0 });
@@ -293,8 +293,8 @@ main(int argc, char **argv)
     for (unsigned i = 0; i < WORKERS; i++) {
         need(pthread_create(&thread[i], NULL, worker_main, node->workers[i]) == 0, "no thread");
     }
-    while (clock_now() < until || !has_seen_enough()) {
-        need(clock_now() < until + 120 * USEC_PER_SEC, "too little has happened");
+    while (total(M_FLASH_OBJECTS_WRITTEN) < effort(15000, 60000) || !has_seen_enough()) {
+        need(clock_now() < deadline, "too little has happened");
         store_turn(c, clock_now());
         (void)store_tick(c, 1000);
         sched_yield();

@@ -6,11 +6,12 @@
  * go between them, so that chains get shorter and their buckets are used by other chains.  Every
  * round begins with a new table, of which the size doubles several times.  In every other round a
  * thread shrinks and enlarges it again and again.  In the second half of each round, the writers
- * compress some values.  Argument: seconds (default 3).
+ * compress some values.
  */
 #include "base/clock.h"
 #include "base/rng.h"
 #include "compress_now.h"
+#include "effort.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -278,9 +279,8 @@ fill(const struct store_config *config, bool shrinks)
 }
 
 int
-main(int argc, char **argv)
+main(void)
 {
-    usec_t end = clock_now() + (argc > 1 ? atoi(argv[1]) : 3) * USEC_PER_SEC;
     const struct store_config config = { .memory_limit = 64 << 20,
                                          .item_size_max = 1 << 20,
                                          .assert_intact = true,
@@ -290,7 +290,7 @@ main(int argc, char **argv)
     do {
         scans += fill(&config, fills % 2 == 0);
         fills++;
-    } while (clock_now() < end);
+    } while (fills < effort(1, 4));
     printf("stress/growth: %u tables, %u scans\n", fills, scans);
     return 0;
 }

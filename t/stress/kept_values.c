@@ -2,11 +2,12 @@
  * kept_values.c - threads write, read and resize one small ring of kept values.
  *
  * A value follows from its tag, so a reader notices any byte of another one. Writers pause within a
- * value, and the ring passes them. Arguments: seconds (default 2).
+ * value, and the ring passes them.
  */
 #include "store/replica/kept_values.h"
 #include "base/clock.h"
 #include "base/rng.h"
+#include "effort.h"
 #include "store/store.h"
 #include "store/store_admin.h"
 
@@ -79,9 +80,8 @@ worker_main(void *arg)
 }
 
 int
-main(int argc, char **argv)
+main(void)
 {
-    usec_t end = clock_now() + (argc > 1 ? strtol(argv[1], NULL, 10) : 2) * USEC_PER_SEC;
     struct store_config config = {
         .memory_limit = LIMIT, .item_size_max = 1 << 20, .evict = true, .start = clock_wall()
     };
@@ -95,7 +95,7 @@ main(int argc, char **argv)
             abort();
         }
     }
-    for (unsigned round = 0; clock_now() < end || round < 2; round++) {
+    for (unsigned round = 0; round < effort(25, 100); round++) {
         uint64_t before = atomic_load(&hits);
 
         while (atomic_load(&hits) < before + 1000 && atomic_load(&wrong) == 0) {

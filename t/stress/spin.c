@@ -3,12 +3,11 @@
  *
  * More threads than cores add to plain counters under a lock, half of them by trying: a lost update
  * is a broken lock, and ThreadSanitizer sees a missing barrier.  Meanwhile one thread merges the
- * histograms the others record into and must never see counts go back.  Arguments: seconds
- * (default 2).
+ * histograms the others record into and must never see counts go back.
  */
-#include "base/clock.h"
 #include "base/hist.h"
 #include "base/spin.h"
+#include "effort.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -24,7 +23,7 @@ static struct {
 static struct hist      hists[THREADS];
 static uint64_t         added[THREADS];
 static pthread_t        threads[THREADS];
-static _Atomic bool     stop;
+static _Atomic unsigned finished; /* threads */
 static _Atomic uint64_t torn;
 
 static void *
@@ -32,8 +31,9 @@ adder_main(void *arg)
 {
     size_t   me = (size_t)((struct hist *)arg - hists);
     unsigned round = 0;
+    unsigned additions = effort(750000, 3000000);
 
-    while (!atomic_load(&stop)) {
+    while (added[me] < additions) {
         if (me % 2 == 0) {
             spin_lock(&shared.lock);
         } else if (!spin_try(&shared.lock)) {
@@ -50,13 +50,13 @@ adder_main(void *arg)
         added[me]++;
         round = 0;
     }
+    atomic_fetch_add(&finished, 1);
     return NULL;
 }
 
 int
-main(int argc, char **argv)
+main(void)
 {
-    usec_t   end = clock_now() + (argc > 1 ? atoi(argv[1]) : 2) * USEC_PER_SEC;
     uint64_t sum = 0;
     uint64_t last = 0;
     uint64_t merges = 0;
@@ -67,7 +67,7 @@ main(int argc, char **argv)
             return 1;
         }
     }
-    for (; clock_now() < end; merges++) {
+    for (; atomic_load(&finished) < THREADS; merges++) {
         static struct hist all;
 
         hist_clear(&all);
@@ -80,7 +80,6 @@ main(int argc, char **argv)
         }
         last = hist_count(&all);
     }
-    atomic_store(&stop, true);
     for (size_t i = 0; i < THREADS; i++) {
         pthread_join(threads[i], NULL);
         sum += added[i];

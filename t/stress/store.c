@@ -4,11 +4,12 @@
  *
  * Every value identifies itself: key number, stamp, length, and bytes derived from them. Each key
  * has one writer, which gives it rising stamps, so a falling stamp is a stale read. A plain main,
- * so that ThreadSanitizer can run it. Argument: seconds (default 8).
+ * so that ThreadSanitizer can run it.
  */
 #include "store/store.h"
 #include "base/clock.h"
 #include "compress_now.h"
+#include "effort.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -38,6 +39,7 @@ static struct metrics rows[WRITERS + READERS + 1];
 static _Atomic bool stop;
 static _Atomic uint32_t written[KEYS]; /* last stamp that was published */
 static _Atomic uint64_t merged;
+static _Atomic unsigned readers_with_hits;
 
 static uint32_t
 mix(uint32_t a, uint32_t b)
@@ -477,11 +479,10 @@ reader(void *arg)
                 die("stale read", key, stamp, last[key]);
             }
             last[key] = stamp;
-            hits++;
+            if (hits++ == 0) {
+                readers_with_hits++;
+            }
         }
-    }
-    if (hits == 0) {
-        die("no hit at all", 0, 0, 0);
     }
     for (int i = 0; i < HELD; i++) {
         kept_drop(c, &kept[i], room);
@@ -585,28 +586,41 @@ compress_some(struct store_ctx *c, unsigned dictionary, uint64_t *seed)
     (void)compress_now_key(c, dictionary, log_key(rnd(seed) % LOGS, name));
 }
 
-/* A run goes on until items were compressed and read, however slow the machine is. */
+/* A run goes on until enough items were stored, compressed and read, however slow the machine. */
 static bool
-is_over(usec_t end)
+is_over(int64_t items, usec_t deadline)
 {
-    bool enough = !compresses || (total(M_COMPRESSIONS) >= 100 && total(M_DECOMPRESSIONS) >= 100);
-
-    if (!enough && clock_now() > end + 300 * USEC_PER_SEC) {
-        die("nothing is compressed", 0, (uint64_t)total(M_COMPRESSIONS), 0);
+    if (clock_now() > deadline) {
+        die("too few hits or compressions", 0, readers_with_hits, (uint64_t)total(M_COMPRESSIONS));
     }
-    return enough && clock_now() >= end;
+    return total(M_TOTAL_ITEMS) >= items && readers_with_hits == READERS &&
+           (!compresses || (total(M_COMPRESSIONS) >= 100 && total(M_DECOMPRESSIONS) >= 100));
+}
+
+/* Halves the limit, flushes, restores the limit, or flushes with a delay. */
+static void
+upset(struct store_ctx *c, unsigned step)
+{
+    if (step % 2 == 1) {
+        store_flush(c, step == 1 ? 0 : store_seconds(c) + 1);
+    } else if (!store_set_limit(store, step == 0 ? limit / 2 : limit)) {
+        die("limit", 0, 0, 0);
+    }
 }
 
 /* Background work, scans, a limit that moves and now and then a flush, all while the others are at
  * it. */
 static uint32_t
-disturb(struct store_ctx *c, usec_t end)
+disturb(struct store_ctx *c)
 {
     unsigned dictionary = compresses ? compress_now_dictionary(c, 0) : 0;
     uint64_t cursor = 0, seed = 17;
     uint32_t scanned = 0;
+    usec_t deadline = clock_now() + 300 * USEC_PER_SEC;
+    int64_t items = effort(3000, 15000); /* stored in each step */
+    unsigned step = 0, steps = effort(2, 4);
 
-    for (unsigned n = 0; !is_over(end); n++) {
+    while (!is_over(steps * items + items / 3, deadline) || step < steps) {
         store_turn(c, clock_now());
         (void)store_tick(c, 500);
         if (compresses) {
@@ -619,11 +633,8 @@ disturb(struct store_ctx *c, usec_t end)
         if (store_scan(c, &cursor, 50, scan_check, &scanned)) {
             cursor = 0;
         }
-        if (n % 1000 == 500 && !store_set_limit(store, n % 2000 < 1000 ? limit / 2 : limit)) {
-            die("limit", 0, 0, 0);
-        }
-        if (n % 1000 == 999) {
-            store_flush(c, n % 2000 < 1000 ? 0 : store_seconds(c) + 1);
+        if (step < steps && total(M_TOTAL_ITEMS) >= (step + 1) * items) {
+            upset(c, step++);
         }
         usleep(200);
     }
@@ -675,13 +686,14 @@ check_empty(struct store_ctx *c)
 }
 
 static bool
-run(const struct store_config *config, bool compress, usec_t time)
+run(const struct store_config *config, bool compress)
 {
     struct err_detail d;
     pthread_t threads[WRITERS + READERS], orders;
     uint64_t asked = 0;
 
     stop = false;
+    readers_with_hits = 0;
     compresses = compress && zstd_block_is_available();
     limit = config->memory_limit;
     memset(rows, 0, sizeof rows);
@@ -700,7 +712,7 @@ run(const struct store_config *config, bool compress, usec_t time)
         return false;
     }
     struct store_ctx *c = store_ctx_new(store, &rows[WRITERS + READERS]);
-    uint32_t scanned = disturb(c, clock_now() + time);
+    uint32_t scanned = disturb(c);
     stop = true;
     for (unsigned i = 0; i < WRITERS + READERS; i++) {
         pthread_join(threads[i], NULL);
@@ -714,11 +726,10 @@ run(const struct store_config *config, bool compress, usec_t time)
     return true;
 }
 
-/* Half of the time with our own classes, half with memcached's, where large values are chains. */
+/* Half of the runs with our own classes, half with memcached's, where large values are chains. */
 int
-main(int argc, char **argv)
+main(void)
 {
-    usec_t part = (argc > 1 ? atoi(argv[1]) : 8) * USEC_PER_SEC / 4;
     struct store_config config = { .memory_limit = LIMIT,
                                    .item_size_max = 1 << 20,
                                    .evict = true,
@@ -727,11 +738,11 @@ main(int argc, char **argv)
                                    .tombstone_life = 2,
                                    .start = clock_now() };
 
-    bool ok = run(&config, false, part) && run(&config, true, part);
+    bool ok = run(&config, false) && run(&config, true);
     config.memory_limit = 2 * LIMIT; /* some thirty classes have a page each */
     config.page_size = 1 << 20;
     config.factor = 1.25;
     config.chunk_min = 48;
     config.chunk_max = 64 << 10;
-    return ok && run(&config, false, part) && run(&config, true, part) ? 0 : 1;
+    return ok && run(&config, false) && run(&config, true) ? 0 : 1;
 }

@@ -6,6 +6,7 @@
  */
 #include "base/rng.h"
 #include "compress_now.h"
+#include "effort.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/block.h"
 
@@ -17,7 +18,7 @@
 #include <string.h>
 
 #define THREADS 3u
-#define CHANGES 40000u /* of each */
+#define CHANGES effort(10000, 40000) /* of each */
 #define KEYS    16u
 #define LONG    9000u  /* bytes: a value that is pinned */
 #define SPANS   32
@@ -94,11 +95,11 @@ changer_main(void *arg)
     struct rng r;
 
     rng_init(&r, queue + 1);
-    for (unsigned i = 0; i < CHANGES; i++) {
+    for (unsigned i = 0, count = CHANGES; i < count; i++) {
         while (!wal_buffer_has_room(wal, queue)) {
             sched_yield();
         }
-        change(c, queue, &r, i >= CHANGES / 2);
+        change(c, queue, &r, i >= count / 2);
     }
     store_ctx_free(c);
     atomic_fetch_sub(&left, 1);

@@ -194,16 +194,22 @@ trial_run(struct trial *t, unsigned nodes, uint64_t seed, bool at_quorum)
 }
 
 void
-failover_times_check(uint64_t first_seed, uint64_t seeds, bool trace)
+failover_times_check(uint64_t first_seed, uint64_t seeds, bool runs_all, bool trace)
 {
     static const unsigned sizes[] = { 2, 3, 5, 5 }; /* the last with gateways */
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        bool is_kill = rows[i].kind == FAULT_CRASH;
+        uint64_t count = runs_all || is_kill ? seeds : 1;
+
         printf("nodes: %s:", rows[i].name);
         for (size_t k = 0; k < sizeof sizes / sizeof *sizes; k++) {
             struct trial t = { .row = &rows[i], .trace = trace, .has_gateways = k == 3 };
 
-            for (uint64_t n = 0; n < seeds && sizes[k] >= rows[i].nodes_min; n++) {
+            if (!runs_all && sizes[k] != 3 && !(t.has_gateways && is_kill)) {
+                continue;
+            }
+            for (uint64_t n = 0; n < count && sizes[k] >= rows[i].nodes_min; n++) {
                 trial_run(&t, sizes[k], first_seed + n, false);
                 if (rows[i].fails_over && sizes[k] > 2) {
                     trial_run(&t, sizes[k], first_seed + n, true);

@@ -27,7 +27,7 @@ struct run_options {
 };
 
 void run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p);
-/* Returns the options with the modes that `make check` gives this seed. */
+/* Returns the options with the modes that --mixed and the checks give this seed. */
 struct run_options run_options_mix(const struct run_options *w, uint64_t seed);
 /* Returns the command line that repeats the run. Valid until the next call. */
 const char *run_options_text(const struct run_options *w, uint64_t seed);

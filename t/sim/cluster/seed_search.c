@@ -56,10 +56,10 @@ static const unsigned known[MUTANTS] = {
     [MUTANT_SWAP] = 1,       [MUTANT_DROP] = 1,      [MUTANT_TWICE] = 10,
     [MUTANT_FORGET] = 1,     [MUTANT_UNDELETED] = 1, [MUTANT_UNFLUSHED] = 8,
     [MUTANT_STALE] = 1,      [MUTANT_SILENT] = 1,    [MUTANT_UNTOLD] = 1,
-    [MUTANT_HASTY] = 29,     [MUTANT_NAMELESS] = 7,  [MUTANT_UNBURIED] = 13,
+    [MUTANT_HASTY] = 29,     [MUTANT_NAMELESS] = 16, [MUTANT_UNBURIED] = 13,
     [MUTANT_DEPOSED] = 58,   [MUTANT_EARLY] = 4,     [MUTANT_HALF] = 4,
-    [MUTANT_TRUSTING] = 52,  [MUTANT_CONTENT] = 5,   [MUTANT_DROPPED] = 1,
-    [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11, [MUTANT_FLOORLESS] = 103,
+    [MUTANT_TRUSTING] = 5,   [MUTANT_CONTENT] = 5,   [MUTANT_DROPPED] = 1,
+    [MUTANT_LEASELESS] = 1,  [MUTANT_FORSAKEN] = 11, [MUTANT_FLOORLESS] = 15,
     [MUTANT_OUTDATED] = 3,   [MUTANT_TARDY] = 1,     [MUTANT_UNWRITTEN] = 13,
     [MUTANT_UNRULED] = 13,
 };
@@ -104,7 +104,7 @@ static const char page_text[] = PAGE_HEADING
     "episode: short cuts in a row, two crashes, a stop behind a broken link, or an absence or "
     "full stop that can outlast the tombstones.\n"
     "\n"
-    "`--links`, and every eleventh seed of `make check`, adds a fault of 10 to 20 s: one link is "
+    "`--links`, and every eleventh seed of `--mixed`, adds a fault of 10 to 20 s: one link is "
     "down in one direction or both, or a node lacks TCP with one, all but one, or all others. In "
     "half of these runs it is the only fault. No request may then fail after 5 s, or after 8 s if "
     "the node has to fail over.\n"
@@ -157,14 +157,14 @@ static const char page_modes[] =
     "`--gateways`, and half of the seeds, adds a gateway to each machine, and clients use both. In "
     "some runs gateways restart or freeze. Afterwards each must have the nodes' ring and keys.\n"
     "\n"
-    "`--cuts`, and every third seed of `make check`, generates network partitions: 5+5, 3+3, 3+2,"
+    "`--cuts`, and every third seed of `--mixed`, generates network partitions: 5+5, 3+3, 3+2,"
     " 2+2+1 nodes, one isolated node, one direction or one pair. They last a few seconds, 15 s, "
     "or longer than `remove_dead_after`. They also occur twice in different shapes, from the "
     "first start on, and while nodes restart. After the heal, a write acknowledged on any side "
     "must be readable, unless it was replaced, deleted, flushed or lost as above. Deleted keys "
     "stay deleted and all replicas are equal. At `quorum` only one side acknowledges writes.\n"
     "\n"
-    "`--quorum`, and every fifth seed of `make check`, adds pauses and clock rates that differ by "
+    "`--quorum`, and every fifth seed of `--mixed`, adds pauses and clock rates that differ by "
     "up to 6 %, at level `quorum`. A clock's drift reverses before two clocks are "
     "`max_clock_ahead` apart. No read is stale, and each counter has every acknowledged "
     "increment once. Exempt are keys that lost an acknowledged write or a `flush_all` "
@@ -174,17 +174,17 @@ static const char page_modes[] =
     "`t/model/leases` runs the voters alone, with "
     "arbitrary requests from each node and twelve mutants.\n"
     "\n"
-    "`--upgrade`, and every seventh seed of `make check`, starts some processes without voters, "
+    "`--upgrade`, and every seventh seed of `--mixed`, starts some processes without voters, "
     "like release 0.1.0. The cluster switches between gossiped entries and agreed rings. "
     "These runs have no `quorum` keys.\n"
     "\n"
-    "`--full`, which is part of `make check`, fills three nodes of 3 MB with a cache-aside load: "
+    "`--full`, part of `contrib/check seeds`, fills three nodes of 3 MB with a cache-aside load: "
     "Zipf 0.9, with four times more keys than fit. It computes exact miss ratios from the keys "
     "that each primary has, and limits their rise after a crash, a rolling restart with and "
     "without disks, a pause and a drain. It also checks the sessions that a crash loses at level "
     "`all`, the reported share of surviving hits, and the bytes of hints.\n"
     "\n"
-    "`--returns`, and about every eighth seed of `make check`, fills all memories and takes three"
+    "`--returns`, and about every eighth seed of `--mixed`, fills all memories and takes three"
     " nodes away in turn: by a pause, a cut, a stop or a crash. Each returns with its records. In"
     " half of these runs so many keys expire that most removals are in filters. In the others the"
     " absences may overlap, also with other faults. These runs have no `quorum` keys.\n"
@@ -195,7 +195,7 @@ static const char page_modes[] =
 
 static const char page_flash[] =
     "`--flash` gives each node a flash file, and combines with the other modes. `make check` ends"
-    " with 5 s of such seeds, and `make sim-flash` runs them for a fixed time. A quarter of the "
+    " with a few such seeds, and `make sim-flash` runs them for a fixed time. A quarter of the "
     "seeds without another mode have one standalone node. In about two of five runs, filler "
     "overflows a memory of 2 MB and a file of 1 to 3 MB; in the others the file has room. The "
     "flash thread runs as a coroutine, and the simulator also lets it move keys of the history by"
@@ -212,8 +212,8 @@ static const char page_flash[] =
     " read buffer, pin or unconfirmed stub stays. The file's header and the shared memory are "
     "models, and loading and saving take no time.\n"
     "\n"
-    "Mutants test the checks: the linker injects bugs between a node's modules. `make check` runs"
-    " each with `--basic` and a seed known to detect it.\n"
+    "Mutants test the checks: the linker injects bugs between a node's modules. The release check"
+    " runs each with `--basic` and a seed known to detect it.\n"
     "\n"
     "| mutant | bug | first seed that detects it | failure |\n"
     "|---|---|---|---|\n";

@@ -1,7 +1,7 @@
 /*
  * swim_metrics.h - measures simulated SWIM clusters and checks the results against limits.
  *
- * `make check` uses few runs and small clusters. `make sim` uses the full set and writes
+ * `contrib/check seeds` uses few runs and small clusters. `make sim` uses the full set and writes
  * t/sim/README.md.
  */
 #pragma once

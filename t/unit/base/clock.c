@@ -6,11 +6,12 @@
 
 Test(clock, now_is_the_time_of_day_and_never_runs_backwards)
 {
+    usec_t before = (usec_t)time(NULL) * USEC_PER_SEC;
     usec_t last = clock_now();
-    usec_t apart = last - (usec_t)time(NULL) * USEC_PER_SEC;
+    usec_t after = (usec_t)time(NULL) * USEC_PER_SEC;
 
-    cr_expect(lt(i64, -USEC_PER_SEC, apart));
-    cr_expect(lt(i64, apart, 3 * USEC_PER_SEC));
+    cr_expect(lt(i64, before - USEC_PER_SEC, last));
+    cr_expect(lt(i64, last, after + 3 * USEC_PER_SEC));
     for (int i = 0; i < 100000; i++) {
         usec_t now = clock_now();
 

@@ -1,5 +1,6 @@
 #include "base/rng.h"
 #include "cluster/ring.h"
+#include "effort.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -295,7 +296,7 @@ Test(ring_entries, full_set_stays_sorted_and_accepts_updates)
 }
 
 /* Former nodes fill the set, but a new one still fits: the oldest removal is dropped. */
-Test(ring_entries, full_set_drops_the_oldest_removal)
+Test(ring_entries, full_set_drops_the_oldest_removal, LONG_ONLY)
 {
     struct ring_entries *o = ring_entries_new(), *reverse = ring_entries_new();
     const uint32_t count = RING_OPS_MAX + 100;

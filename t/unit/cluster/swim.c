@@ -4,9 +4,10 @@
  * The world below delivers datagrams after 0.2 to 1 ms and full states after 2 ms, unless a
  * direction is blocked. t/sim measures large clusters.
  */
-#include "cluster/swim.h"
 #include "base/rng.h"
+#include "cluster/swim.h"
 #include "cluster/swim_impl.h"
+#include "effort.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -1823,13 +1824,13 @@ nonsense_run(uint64_t seed, bool starve)
 /* Any messages in any order leave it whole, and no incarnation ever falls. */
 Test(swim, invalid_messages_do_no_harm)
 {
-    for (uint64_t seed = 1; seed <= 10; seed++) {
+    for (uint64_t seed = 1; seed <= effort(2, 10); seed++) {
         nonsense_run(seed, false);
     }
 }
 
 /* Nor does the want of memory. */
-Test(swim, node_stays_consistent_without_memory)
+Test(swim, node_stays_consistent_without_memory, LONG_ONLY)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         nonsense_run(seed, true);

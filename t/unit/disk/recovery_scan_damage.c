@@ -4,6 +4,7 @@
  */
 #include "base/rng.h"
 #include "datafile.h"
+#include "effort.h"
 #include "recovery_check.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -14,13 +15,6 @@
 #define NOW     5000
 #define KEYS    16
 #define FLUSHED 5 /* versions that the floor has killed */
-
-/* Further directories take the same paths, and sanitizers make each one slow. */
-#ifdef MAGPIE_SANITIZERS
-#define DIRECTORIES(count) 1
-#else
-#define DIRECTORIES(count) (count)
-#endif
 
 /* A block, and what it says. */
 struct part {
@@ -286,7 +280,7 @@ check_all_hurt(size_t bytes, uint64_t seeds)
         cr_assert(eq(uint, got.reports, 0));
         check_legal(&got, &(struct hurt){ .part = NULL }, "undamaged");
         for (size_t i = 0; i < sizeof pages / sizeof *pages; i++) {
-            for (size_t at = 0; at + bytes <= pages[i].len; at++) {
+            for (size_t at = 0; at + bytes <= pages[i].len; at += effort(7, 1)) {
                 if (page_part_at(&pages[i], at) == page_part_at(&pages[i], at + bytes - 1)) {
                     check_hurt(i, at, bytes);
                 }
@@ -299,19 +293,19 @@ check_all_hurt(size_t bytes, uint64_t seeds)
 /* Nothing is lost, and nothing comes back. */
 Test(recovery_scan_damage, any_single_damaged_byte_loses_nothing)
 {
-    check_all_hurt(1, DIRECTORIES(3));
+    check_all_hurt(1, effort(1, 3));
 }
 
 /* More cannot be repaired. */
-Test(recovery_scan_damage, two_damaged_bytes_are_not_repaired)
+Test(recovery_scan_damage, two_damaged_bytes_are_not_repaired, LONG_ONLY)
 {
-    check_all_hurt(2, DIRECTORIES(2));
+    check_all_hurt(2, effort(1, 2));
 }
 
 /* As a crash leaves it: that is no damage. */
 Test(recovery_scan_damage, every_prefix_of_the_last_segment)
 {
-    for (uint64_t seed = 1; seed <= 10; seed++) {
+    for (uint64_t seed = 1; seed <= effort(1, 10); seed++) {
         write_directory(seed);
         for (struct page *last = &pages[3]; last->len > 0;) {
             struct recovery_check got;

@@ -7,6 +7,7 @@
 #include "base/rng.h"
 #include "disk/snapshot.h"
 #include "disk/wal.h"
+#include "effort.h"
 #include "proto/record_codec.h"
 #include "recovery_check.h"
 #include <criterion/criterion.h>
@@ -17,7 +18,7 @@
 #define LANES     3
 #define EVENTS    4000
 #define RUNS      5
-#define HISTORIES 1000
+#define HISTORIES effort(150, 1000)
 
 /* What became of a key in this run, and how far it has come on its way to the disk. */
 struct event {

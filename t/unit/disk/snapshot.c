@@ -1,6 +1,7 @@
 /* A snapshot is whole or not there, whatever happens while it is written. */
-#include "disk/snapshot.h"
 #include "block_list.h"
+#include "disk/snapshot.h"
+#include "effort.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -162,7 +163,7 @@ Test(snapshot, a_crash_leaves_all_or_nothing)
 {
     int whole = 0, none = 0;
 
-    for (uint64_t seed = 0; seed < 10; seed++) {
+    for (uint64_t seed = 0; seed < effort(4, 10); seed++) {
         for (uint64_t power = 1; power < 16; power++) {
             start(seed);
             disk.power = power;

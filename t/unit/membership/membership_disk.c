@@ -2,6 +2,7 @@
  * membership_disk.c - tests that voters with data directories keep their votes through restarts.
  */
 #define NODES 8
+#include "effort.h"
 #include "membership_net.h"
 
 TestSuite(membership_disk, .init = setup, .fini = teardown);
@@ -88,7 +89,7 @@ Test(membership_disk, most_voters_restart_during_a_cut_and_keep_the_majority)
     expect_leases(3, 5, false, 1);
 }
 
-Test(membership_disk, no_series_starts_while_ended_voters_may_restart_behind_a_cut)
+Test(membership_disk, no_series_starts_while_ended_voters_may_restart_behind_a_cut, LONG_ONLY)
 {
     cluster_with_disks(NODES, "quorum");
     stop_all(0, 3);
@@ -103,7 +104,7 @@ Test(membership_disk, no_series_starts_while_ended_voters_may_restart_behind_a_c
     expect_leases(0, NODES, true, 1);
 }
 
-Test(membership_disk, forgotten_voters_are_not_awaited)
+Test(membership_disk, forgotten_voters_are_not_awaited, LONG_ONLY)
 {
     cluster_with_disks(NODES, "quorum");
     stop_all(0, 3);

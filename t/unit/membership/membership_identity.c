@@ -5,6 +5,7 @@
  * A node's id follows from its address here, so a stranger has the id of the member before it.
  */
 #define NODES 7
+#include "effort.h"
 #include "membership_net.h"
 
 TestSuite(membership_identity, .init = setup, .fini = teardown);
@@ -244,7 +245,7 @@ Test(membership_identity, member_without_data_returns_while_its_seed_is_down)
     expect_cluster("123", "it has the seeds of its last run");
 }
 
-Test(membership_identity, sides_that_have_restarted_merge_without_seeds)
+Test(membership_identity, sides_that_have_restarted_merge_without_seeds, LONG_ONLY)
 {
     cluster(5);
     stop(0);

@@ -2,6 +2,7 @@
  * membership_leave.c - tests nodes that leave, crash or stop, alone or all together.
  */
 #include "cluster/view_quorum.h"
+#include "effort.h"
 #include "membership/membership_impl.h"
 #include "membership_net.h"
 
@@ -47,7 +48,7 @@ Test(membership_leave, dead_node_stays_in_the_ring)
 /* The smaller side of a partition compares its copies afterwards; the larger one need not. */
 Test(membership_leave, larger_side_of_a_partition_continues)
 {
-    for (unsigned run = 0; run < 40; run++) {
+    for (unsigned run = 0; run < 40; run += effort(13, 1)) {
         const int small = run % 2 ? 0 : 3; /* the two of them begin here */
 
         teardown();
@@ -581,7 +582,7 @@ Test(membership_leave, whole_cluster_ends_whatever_the_order_of_the_signals)
 {
     static const usec_t apart[] = { MSEC, 4 * MSEC, 20 * MSEC, 200 * MSEC };
 
-    for (unsigned run = 0; run < 48; run++) {
+    for (unsigned run = 0; run < 48; run += effort(5, 1)) {
         const int count = (int[]){ 2, 3, 3, 5 }[run % 4];
         int first;
 
@@ -831,7 +832,7 @@ faults_draw(int count)
 
 Test(membership_leave, stop_ends_by_the_deadline_in_any_phase_and_with_any_fault)
 {
-    for (unsigned run = 0; run < 300; run++) {
+    for (unsigned run = 0; run < effort(20, 300); run++) {
         const int count = 2 + (int)(run % 4);
 
         rng_init(&world.rng, run);

@@ -1,6 +1,7 @@
 /*
  * membership_restore.c - tests the restart of a cluster from the data on its nodes.
  */
+#include "effort.h"
 #include "membership_net.h"
 
 TestSuite(membership_restore, .init = setup, .fini = teardown);
@@ -400,7 +401,7 @@ Test(membership_restore, first_node_serves_quorum_keys_once_it_is_or_meets_a_see
 }
 
 /* Node 3 has weight 0. It outlives the other nodes, and so their ring does. */
-Test(membership_restore, nodes_without_disks_do_not_wait_for_each_other)
+Test(membership_restore, nodes_without_disks_do_not_wait_for_each_other, LONG_ONLY)
 {
     static const usec_t apart[] = { 0, MSEC, 20 * MSEC, 300 * MSEC };
 

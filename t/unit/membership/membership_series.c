@@ -2,6 +2,7 @@
  * membership_series.c - tests which of two series of epochs holds leases, and which one stays.
  */
 #define NODES 8
+#include "effort.h"
 #include "membership_net.h"
 
 TestSuite(membership_series, .init = setup, .fini = teardown);
@@ -53,7 +54,7 @@ expect_heal(unsigned count)
 }
 
 /* The ended voters have passed their votes on to nodes 0 and 1. */
-Test(membership_series, lost_votes_start_no_series_while_absent_nodes_may_serve)
+Test(membership_series, lost_votes_start_no_series_while_absent_nodes_may_serve, LONG_ONLY)
 {
     for (int has_disk = 0; has_disk < 2; has_disk++) {
         set_all("replicas", "3");
@@ -137,7 +138,7 @@ Test(membership_series, seeds_that_restart_empty_rejoin_the_node_with_the_data)
 }
 
 /* Without leases, most nodes go on without most voters. */
-Test(membership_series, voters_in_a_minority_grant_no_first_lease)
+Test(membership_series, voters_in_a_minority_grant_no_first_lease, LONG_ONLY)
 {
     static const usec_t unnoticed[] = { 0, 20 * SEC }; /* from the cut to the voters' switch */
 
@@ -159,7 +160,7 @@ Test(membership_series, voters_in_a_minority_grant_no_first_lease)
     }
 }
 
-Test(membership_series, cut_during_the_rollout_of_quorum_gives_one_side_leases)
+Test(membership_series, cut_during_the_rollout_of_quorum_gives_one_side_leases, LONG_ONLY)
 {
     set_all("replicas", "3");
     cluster(7);
@@ -176,7 +177,7 @@ Test(membership_series, cut_during_the_rollout_of_quorum_gives_one_side_leases)
 }
 
 /* The votes of nodes 2 to 4 have passed to the absent nodes, which restarts must not hide. */
-Test(membership_series, absent_nodes_stay_in_the_draft_of_restarted_voters)
+Test(membership_series, absent_nodes_stay_in_the_draft_of_restarted_voters, LONG_ONLY)
 {
     set_all("replicas", "3");
     set_all("write_level", "quorum");
@@ -197,7 +198,7 @@ Test(membership_series, absent_nodes_stay_in_the_draft_of_restarted_voters)
     expect_no_second_lease(0, 3, true);
 }
 
-Test(membership_series, cluster_with_more_running_nodes_stays)
+Test(membership_series, cluster_with_more_running_nodes_stays, LONG_ONLY)
 {
     static const struct {
         int         left;  /* of five nodes; the other cluster has three */

@@ -3,6 +3,7 @@
  * joined.
  */
 #define NODES 26
+#include "effort.h"
 #include "membership_net.h"
 
 TestSuite(membership_superseded, .init = setup, .fini = teardown);
@@ -92,7 +93,7 @@ expect_counts(int dead, int superseded, const char *why)
     }
 }
 
-Test(membership_superseded, dead_member_counts_until_the_cluster_has_its_former_size)
+Test(membership_superseded, dead_member_counts_until_the_cluster_has_its_former_size, LONG_ONLY)
 {
     /* +: start; g: start with weight 0; k: kill; K: kill, and go on at once; s: stop; d: drain;
      * f: forget */
@@ -140,7 +141,7 @@ Test(membership_superseded, dead_member_counts_until_the_cluster_has_its_former_
     }
 }
 
-Test(membership_superseded, twenty_replaced_machines_leave_no_dead_member)
+Test(membership_superseded, twenty_replaced_machines_leave_no_dead_member, LONG_ONLY)
 {
     begin(3);
     for (int i = 0; i < 20; i++) {

@@ -1,6 +1,7 @@
 /*
  * membership_sync.c - tests push/pull, foreign packets and duplicate node names.
  */
+#include "effort.h"
 #include "membership_net.h"
 
 TestSuite(membership_sync, .init = setup, .fini = teardown);
@@ -90,7 +91,7 @@ Test(membership_sync, equal_states_exchange_only_digests)
 }
 
 /* Once all nodes are in sync, no full state is sent for hours. */
-Test(membership_sync, idle_cluster_sends_no_full_state)
+Test(membership_sync, idle_cluster_sends_no_full_state, LONG_ONLY)
 {
     unsigned states, whole;
 
@@ -232,7 +233,7 @@ Test(membership_sync, malformed_packets_are_counted)
 
     cluster(3);
     rng_init(&rng, 3);
-    for (int round = 0; round < 20000; round++) {
+    for (int round = 0; round < (int)effort(4000, 20000); round++) {
         struct buf b = { 0 };
         int victim = round % 3;
 

@@ -369,7 +369,7 @@ Test(datagram, nothing_is_received_while_an_answer_is_awaited)
 
     /* It is as before. */
     cr_assert(eq(int, (int)send(client, "e", 1, 0), 1));
-    wait_for(1.);
+    wait_for(60.);
     cr_expect(eq(int, (int)recv(client, in, sizeof in, MSG_DONTWAIT), 1));
     close(client);
     close(other);

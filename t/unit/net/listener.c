@@ -61,7 +61,7 @@ teardown(void)
     loop_fini(&loop);
 }
 
-TestSuite(listener, .init = setup, .fini = teardown, .timeout = 20);
+TestSuite(listener, .init = setup, .fini = teardown, .timeout = 120);
 
 static struct sockaddr_in
 loopback(void)

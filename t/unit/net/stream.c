@@ -193,7 +193,7 @@ teardown(void)
     loop_fini(&loop);
 }
 
-TestSuite(stream, .init = setup, .fini = teardown, .timeout = 20);
+TestSuite(stream, .init = setup, .fini = teardown, .timeout = 120);
 
 /* Runs turns until nothing is ready any more. */
 static void

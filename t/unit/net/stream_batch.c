@@ -203,7 +203,7 @@ end(void)
     uring_free(ring);
 }
 
-TestSuite(stream_batch, .fini = end, .timeout = 20);
+TestSuite(stream_batch, .fini = end, .timeout = 120);
 
 /* Runs one iteration, and then jobs until none is left. */
 static void

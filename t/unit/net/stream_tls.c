@@ -180,7 +180,7 @@ end(void)
     loop_fini(&loop);
 }
 
-TestSuite(stream_tls, .init = start, .fini = end, .timeout = 20);
+TestSuite(stream_tls, .init = start, .fini = end, .timeout = 120);
 
 static void
 meet(char *letter, char *other)

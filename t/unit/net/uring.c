@@ -51,7 +51,7 @@ end(void)
     uring_free(ring);
 }
 
-TestSuite(uring, .fini = end, .timeout = 20);
+TestSuite(uring, .fini = end, .timeout = 120);
 
 /* Sends "ab", "c" and "de" as two operations, of which the second has two spans. */
 static void

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/rng.h"
+#include "effort.h"
 #include "engine.h"
 #include "mesh.h"
 #include "node/session/worker_turn.h"
@@ -262,7 +263,7 @@ add_command(struct buf *out)
 /* -- tests ------------------------------------------------------------------------------------- */
 
 /* One node with too little memory, so that records are evicted as well. */
-Test(replay, log_restores_a_single_node)
+Test(replay, log_restores_a_single_node, LONG_ONLY)
 {
     static const char *const options[] = { "memory_limit=3m", "item_size_max=100k", NULL };
     struct drive_node n;
@@ -327,7 +328,7 @@ Test(replay, evicted_then_deleted_key_stays_deleted)
 }
 
 /* Three nodes that tell each other what they do: each finds its own copies again. */
-Test(replay, log_restores_nodes_with_replicas)
+Test(replay, log_restores_nodes_with_replicas, LONG_ONLY)
 {
     static const char *const options[] = { "memory_limit=8m", "item_size_max=200k",
                                            "tombstone_life=1m", NULL };

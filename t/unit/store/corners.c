@@ -2,6 +2,7 @@
  * corners.c - where the engine's parts meet: what happens between two steps of a scan, to items
  * that change in place, without memory, without eviction, with clocks apart.
  */
+#include "effort.h"
 #include "engine.h"
 #include "store/item_lock.h"
 #include "store/store_admin.h"
@@ -72,7 +73,7 @@ Test(corners, a_scan_that_deletes_misses_nothing)
 }
 
 /* The very bucket that is being shown may be split in between. */
-Test(corners, a_scan_that_makes_the_table_grow_misses_nothing)
+Test(corners, a_scan_that_makes_the_table_grow_misses_nothing, LONG_ONLY)
 {
     static unsigned char seen[SCANNED];
     const struct store_config config = engine_config(64 << 20);
@@ -281,7 +282,7 @@ Test(corners, hot_large_values_stay)
 }
 
 /* Few large items become many small ones: the table grows while pages change hands. */
-Test(corners, a_growing_table_stays_within_the_limit)
+Test(corners, a_growing_table_stays_within_the_limit, LONG_ONLY)
 {
     const size_t limit = 16 << 20;
     const struct store_config config = engine_config(limit);
@@ -334,7 +335,7 @@ Test(corners, invalid_owner_reference_is_not_followed)
 }
 
 /* After a flush writers use the dead items' memory; no single write has to clean up. */
-Test(corners, writers_free_flushed_items_bit_by_bit)
+Test(corners, writers_free_flushed_items_bit_by_bit, LONG_ONLY)
 {
     const struct store_config config = engine_config(16 << 20);
     struct engine e;

@@ -1,3 +1,4 @@
+#include "effort.h"
 #include "engine.h"
 
 #include "store/store_admin.h"
@@ -115,7 +116,7 @@ Test(memory, expired_items_go_first)
 }
 
 /* When the sizes of what is asked for shift, pages follow. */
-Test(memory, pages_follow_the_sizes)
+Test(memory, pages_follow_the_sizes, LONG_ONLY)
 {
     struct engine e;
     const struct store_config config = engine_config(16 << 20);
@@ -149,7 +150,7 @@ Test(memory, pages_follow_the_sizes)
 }
 
 /* The same where those that leave are evicted. */
-Test(memory, the_table_stays_small_when_keys_come_and_go)
+Test(memory, the_table_stays_small_when_keys_come_and_go, LONG_ONLY)
 {
     struct engine e;
     const struct store_config config = engine_config(8 << 20);
@@ -167,7 +168,7 @@ Test(memory, the_table_stays_small_when_keys_come_and_go)
 }
 
 /* What lived in a chain's overflow bucket and is gone leaves no bucket behind. */
-Test(memory, the_table_does_not_grow_by_churn)
+Test(memory, the_table_does_not_grow_by_churn, LONG_ONLY)
 {
     enum { LIVE = 50000, ROUNDS = 20 };
     const struct store_config config = engine_config(64 << 20);
@@ -338,7 +339,7 @@ hit_ratio(struct engine *e, int accesses, int keys, double skew, int scan_every)
  * holds) reaches 0.792 and 0.540 on the same two traces; the engine had 0.807 and 0.560 when this
  * was written.  A slip in the model, the ranks or the survey shows.
  */
-Test(memory, eviction_keeps_popular_items)
+Test(memory, eviction_keeps_popular_items, LONG_ONLY)
 {
     struct store_config config = engine_config(4 << 20);
     struct engine e;
@@ -497,7 +498,7 @@ Test(memory, items_and_hits_are_counted_by_reads)
 }
 
 /* hot_lru_pct takes effect on a store that is full already. */
-Test(memory, the_share_of_new_items_can_be_tuned_while_it_is_used)
+Test(memory, the_share_of_new_items_can_be_tuned_while_it_is_used, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = engine_config(4 << 20);

@@ -20,7 +20,8 @@ Test(server_process, cpu_time_is_exact)
     } while (user + system < before + 3 * USEC_PER_MSEC);
     cr_assert(zero(int, (int)server_process_cpu(getpid(), &after, &d)), "%s", d.text);
     cr_expect(ge(i64, after, user + system - USEC_PER_MSEC));
-    cr_expect(le(i64, after, user + system + 20 * USEC_PER_MSEC), "this machine sleeps a lot?");
+    clock_cpu(&user, &system);
+    cr_expect(le(i64, after, user + system + 20 * USEC_PER_MSEC));
 }
 
 /* Memory is resident when it is touched. */

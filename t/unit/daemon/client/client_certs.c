@@ -53,7 +53,7 @@ teardown(void)
     authority_free(authority);
 }
 
-TestSuite(client_certs, .init = setup, .fini = teardown, .timeout = 30);
+TestSuite(client_certs, .init = setup, .fini = teardown, .timeout = 120);
 
 /* How many days the certificate is good for, as monitoring sees it. */
 static int64_t

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define DEADLINE (10 * USEC_PER_SEC)
+#define DEADLINE (60 * USEC_PER_SEC)
 
 static _Atomic int changes;
 static char folder[64];
@@ -111,7 +111,7 @@ teardown(void)
     (void)rmdir(folder);
 }
 
-TestSuite(seeds, .init = setup, .fini = teardown, .timeout = 60);
+TestSuite(seeds, .init = setup, .fini = teardown, .timeout = 120);
 
 /* What an operator may write, and what it means. */
 Test(seeds, seed_lists_are_parsed_sorted_and_deduplicated)
@@ -180,10 +180,11 @@ Test(seeds, failed_lookup_keeps_known_seeds)
     becomes(s, "127.0.0.1:5 127.0.0.9:9");
     cr_assert(zero(int, unlink(path)));
     seeds_refresh(s);
-    const struct timespec moment = { .tv_nsec = 300000000 };
-
-    nanosleep(&moment, NULL);
-    becomes(s, "127.0.0.1:5 127.0.0.9:9");
+    while (seeds_are_resolved(s)) {
+        nanosleep(&(struct timespec){ .tv_nsec = 5000000 }, NULL);
+    }
+    seeds_wait(s, DEADLINE);
+    cr_expect(eq(str, known(s), (char *)"127.0.0.1:5 127.0.0.9:9"));
     file_write("127.0.0.2:6\n");
     becomes(s, "127.0.0.2:6 127.0.0.9:9");
     seeds_stop(s);

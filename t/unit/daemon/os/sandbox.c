@@ -20,6 +20,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#ifndef MAGPIE_SECCOMP
+
+Test(sandbox, build_without_filters_reports_an_error)
+{
+    struct err_detail d = { "" };
+
+    cr_expect(eq(int, sandbox_close(&d), ERR_UNKNOWN));
+    cr_expect(eq(str, d.text, (char *)"system calls cannot be filtered in this build"));
+}
+
+#else
+
 /* The exit code of a child tells what fails: Criterion could not live behind a filter. */
 #define CHECK(condition)                                                                           \
     do {                                                                                           \
@@ -35,15 +47,12 @@ closed_run(void (*before)(void), void (*check)(void))
     int   status = -1;
     pid_t child;
 
-#ifndef MAGPIE_SECCOMP
-    cr_skip("no filters in this build");
-#endif
     child = fork();
     cr_assert(ge(int, child, 0));
     if (child == 0) {
         struct err_detail d = { "" };
 
-        (void)alarm(20);
+        (void)alarm(60);
         if (before != NULL) {
             before();
         }
@@ -170,3 +179,5 @@ Test(sandbox, holds_for_all_threads)
 {
     cr_expect(eq(int, closed_run(early_start, check_early), 0));
 }
+
+#endif

@@ -3,6 +3,7 @@
  * that send arbitrary bytes.
  */
 #include "daemon/peer/cluster_conns.h"
+#include "daemon/peer/cluster_conn.h"
 #include "daemon/peer/peer_dial.h"
 #include "net/listener.h"
 #include "net/sockaddr.h"
@@ -23,7 +24,7 @@
 
 #define LABEL    0x1234
 #define STATE    (3u << 20) /* bytes of a full state that fits no buffer */
-#define DEADLINE (10 * USEC_PER_SEC)
+#define DEADLINE (60 * USEC_PER_SEC)
 
 /* One of the two sides, and what it saw. */
 struct side {
@@ -180,7 +181,7 @@ side_open(struct side *s, node_id id, char letter, struct peer_auth *trust)
     cr_assert(eq(int, cluster_conns_open(&s->conns, &loop, trust, &ops, s), ERR_OK));
     s->conns.self = (struct peer_hello){ .version_min = 1, .version_max = 1, .label = LABEL,
                                          .from = id, .nonce = 1000 + id };
-    s->conns.timeout = 5 * USEC_PER_SEC;
+    s->conns.timeout = 2 * DEADLINE;
     listener_start(&s->listener, &loop, &listener_ops, s);
 }
 
@@ -235,7 +236,7 @@ teardown_keys(void)
     peer_auth_close(keyed_peer[1].peer_auth);
 }
 
-TestSuite(cluster_conns, .init = setup, .fini = teardown, .timeout = 60);
+TestSuite(cluster_conns, .init = setup, .fini = teardown, .timeout = 120);
 
 /* Turns the loop until *what is count, and both sides have come to rest. */
 static void
@@ -248,6 +249,18 @@ until(const unsigned *what, unsigned count)
         ev_run(loop.ev, EVRUN_ONCE);
     }
     cr_expect(eq(uint, *what, count));
+}
+
+/* Checks that a timer of side a runs with that side's timeout, and lets it expire in this turn. */
+static void
+expire(struct ev_timer *timer)
+{
+    double timeout = (double)a.conns.timeout / USEC_PER_SEC;
+    double left = ev_timer_remaining(loop.ev, timer);
+
+    cr_assert(ne(int, ev_is_active(timer), 0));
+    cr_expect(left > timeout / 2 && left < timeout + 1, "%f s are left", left);
+    ev_feed_event(loop.ev, timer, EV_TIMER);
 }
 
 /* -- between nodes ----------------------------------------------------------------------------- */
@@ -349,8 +362,11 @@ Test(cluster_conns, call_to_a_closed_port_fails)
 Test(cluster_conns, call_to_a_silent_peer_times_out)
 {
     listener_pause(&b.listener); /* the kernel accepts all the same */
-    a.conns.timeout = USEC_PER_SEC; /* includes the connect, which must not time out */
     cluster_conns_call(&a.conns, PEER_PROBE, &b.addr, 2);
+    while (!a.conns.first->dial.greeted) {
+        ev_run(loop.ev, EVRUN_ONCE);
+    }
+    expire(&a.conns.first->dial.timer);
     until(&a.ended, 1);
     cr_expect(eq(int, a.result.end, CLUSTER_CONNS_SILENT));
 }
@@ -556,7 +572,6 @@ Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
 {
     int fd[CLUSTER_CONNS_MAX + 20];
 
-    a.conns.timeout = 2 * USEC_PER_SEC;
     for (size_t i = 0; i < sizeof fd / sizeof fd[0]; i++) {
         fd[i] = visit(&a);
         if (i % 32 == 31) {
@@ -574,6 +589,9 @@ Test(cluster_conns, idle_connections_time_out_and_block_no_peer)
     cr_expect(eq(int, b.result.end, CLUSTER_CONNS_DONE));
     cr_expect(ge(uint, a.conns.in, CLUSTER_CONNS_MAX - 1), "they are still there");
 
+    for (struct cluster_conn *k = a.conns.first; k != NULL; k = k->next) {
+        expire(&k->deadline);
+    }
     while (a.conns.in > 0 && clock_now() < end) {
         turns(1);
     }
@@ -633,7 +651,7 @@ Test(cluster_conns, partial_states_use_limited_memory)
 
 /* -- with keys --------------------------------------------------------------------------------- */
 
-TestSuite(cluster_conns_tls, .fini = teardown_keys, .timeout = 60);
+TestSuite(cluster_conns_tls, .fini = teardown_keys, .timeout = 120);
 
 #define REQUIRE SETTINGS_ENCRYPT_REQUIRE
 #define PREFER  SETTINGS_ENCRYPT_PREFER

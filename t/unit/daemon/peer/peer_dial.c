@@ -11,7 +11,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
-#define DEADLINE (10 * USEC_PER_SEC)
+#define DEADLINE (60 * USEC_PER_SEC)
 #define GONE     0xa5 /* what memory is full of that was freed */
 
 static struct loop loop;
@@ -95,7 +95,7 @@ teardown(void)
     loop_fini(&loop);
 }
 
-TestSuite(peer_dial, .init = setup, .fini = teardown, .timeout = 30);
+TestSuite(peer_dial, .init = setup, .fini = teardown, .timeout = 120);
 
 #define UNTIL(what)                                                                                \
     do {                                                                                           \

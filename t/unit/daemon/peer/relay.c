@@ -2,6 +2,7 @@
  * relay.c - tests a relay between sockets of this test.  The member TARGET is a listener of it.
  */
 #include "daemon/peer/relay.h"
+#include "net/connect.h"
 #include "node/core/worker.h"
 #include "node/peer/link_route.h"
 
@@ -29,6 +30,16 @@ link_route_find_target(const struct peers *p, node_id id, usec_t now, struct add
     return id == TARGET;
 }
 
+__typeof__(connect_start) __real_connect_start, __wrap_connect_start;
+
+/* Replaces the relay's connect timeout by one that no busy machine reaches. */
+int
+__wrap_connect_start(struct connect *c, struct loop *l, const struct addr *to, usec_t timeout,
+                     void (*done)(void *arg, int fd, int error), void *arg)
+{
+    return __real_connect_start(c, l, to, timeout + 60 * USEC_PER_SEC, done, arg);
+}
+
 static void
 setup(void)
 {
@@ -52,7 +63,7 @@ teardown(void)
     close(listening);
 }
 
-TestSuite(relay, .init = setup, .fini = teardown, .timeout = 60);
+TestSuite(relay, .init = setup, .fini = teardown, .timeout = 120);
 
 /* Returns the caller's socket. */
 static int

@@ -47,7 +47,7 @@ teardown(void)
     disk_fini(&disk);
 }
 
-TestSuite(vote_file, .init = setup, .fini = teardown, .timeout = 30);
+TestSuite(vote_file, .init = setup, .fini = teardown, .timeout = 120);
 
 static void
 save(struct slice votes, uint64_t number)

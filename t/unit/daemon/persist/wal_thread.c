@@ -6,6 +6,7 @@
 #include "daemon/persist/wal_writer.h"
 #include "disk.h"
 #include "drive.h"
+#include "effort.h"
 #include "node/wal/wal_buffer.h"
 
 #include <criterion/criterion.h>
@@ -78,7 +79,7 @@ pass(usec_t time)
 }
 
 /* A client that waits for the disk requests another round as soon as one has failed. */
-Test(wal_thread, a_disk_that_fails_is_left_alone, .timeout = 60)
+Test(wal_thread, a_disk_that_fails_is_left_alone, .timeout = 120)
 {
     usec_t start, took;
     uint64_t syncs;
@@ -103,7 +104,7 @@ Test(wal_thread, a_disk_that_fails_is_left_alone, .timeout = 60)
 }
 
 /* Clients write no faster than a snapshot is taken. */
-Test(wal_thread, the_log_has_a_bound, .timeout = 60)
+Test(wal_thread, the_log_has_a_bound, .timeout = 120)
 {
     uint64_t bytes;
 
@@ -131,21 +132,21 @@ static void *
 thread_req(void *arg)
 {
     (void)arg;
-    for (unsigned i = 0; i < 2000; i++) {
+    for (unsigned i = 0; i < effort(500, 2000); i++) {
         cr_assert(wal_thread_sync(writer));
     }
     return NULL;
 }
 
 /* The node ends while a snapshot is taken: both want the log on the disk. */
-Test(wal_thread, concurrent_sync_and_rotation_succeed, .timeout = 60)
+Test(wal_thread, concurrent_sync_and_rotation_succeed, .timeout = 120)
 {
     uint64_t lacks, last = 0;
     pthread_t other;
 
     begin("fsync=interval=1000");
     cr_assert_eq(pthread_create(&other, NULL, thread_req, NULL), 0);
-    for (unsigned i = 0; i < 2000; i++) {
+    for (unsigned i = 0; i < effort(500, 2000); i++) {
         uint64_t segment = wal_thread_rotate(writer, &lacks);
 
         cr_assert_gt(segment, last);

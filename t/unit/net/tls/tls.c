@@ -1,5 +1,6 @@
 /* Tests handshakes and data between the two ends of a socket pair, and which peers are rejected. */
 #include "authority.h"
+#include "effort.h"
 #include "net/channel.h"
 
 #include <criterion/criterion.h>
@@ -275,7 +276,7 @@ certs_remove(void)
     (void)rmdir(dir);
 }
 
-TestSuite(tls_certs, .init = certs_make, .fini = certs_remove, .timeout = 60);
+TestSuite(tls_certs, .init = certs_make, .fini = certs_remove, .timeout = 120);
 
 /* Runs a handshake with these certificates and trust settings. */
 static const char *
@@ -453,7 +454,7 @@ Test(tls_certs, a_handshake_may_be_cut_at_every_byte)
     bool up = false;
     size_t cut;
 
-    for (cut = 0; !up; cut++) {
+    for (cut = 0; !up; cut += effort(7, 1)) {
         struct wire w;
         size_t passed = 0;
         int result = 0;

@@ -83,7 +83,7 @@ server_close(void)
     tls_context_free(server);
 }
 
-TestSuite(tls_untrusted, .init = server_open, .fini = server_close, .timeout = 60);
+TestSuite(tls_untrusted, .init = server_open, .fini = server_close, .timeout = 120);
 
 /* New keys, which cost both sides some calculation. */
 static void

@@ -2,9 +2,10 @@
  * ElastiCache's auto discovery: "config get cluster" and "get AmazonElastiCache:cluster".
  */
 #include "cluster/view.h"
-#include "node/session/worker_turn.h"
 #include "drive.h"
+#include "effort.h"
 #include "mesh.h"
+#include "node/session/worker_turn.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -292,7 +293,7 @@ Test(discovery, every_node_returns_the_same_list)
 }
 
 /* A list that fits into no buffer of the worker; as a value it would fit into no frame either. */
-Test(discovery, thousands_of_nodes)
+Test(discovery, thousands_of_nodes, LONG_ONLY)
 {
     enum { N = 6000 };
     struct view_node *members = calloc(N, sizeof *members);

@@ -1,6 +1,7 @@
-#include "node/core/bulkq.h"
 #include "base/rng.h"
 #include "drive.h"
+#include "effort.h"
+#include "node/core/bulkq.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -238,7 +239,7 @@ Test(bulkq, clearing_frees_memory)
 
     begin();
     rng_init(&rng, 3);
-    for (int i = 0; i < 200; i++) {
+    for (int i = 0; i < (int)effort(20, 200); i++) {
         struct buf out = { 0 };
 
         memset(value, 0, sizeof value);

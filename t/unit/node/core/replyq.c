@@ -1,6 +1,7 @@
-#include "node/core/replyq.h"
 #include "base/rng.h"
 #include "drive.h"
+#include "effort.h"
+#include "node/core/replyq.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -624,7 +625,7 @@ Test(replyq, any_sequence_sends_what_a_model_sends)
     m.lent = malloc(LENT_BYTES);
     drive_node_init(&m.n, NULL);
     rng_init(&m.rng, 11);
-    for (int round = 0; round < 300; round++) {
+    for (int round = 0; round < (int)effort(50, 300); round++) {
         m.first = m.count = 0;
         m.gone = 0;
         while (m.first + m.count < PLACES - 1) {

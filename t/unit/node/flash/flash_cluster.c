@@ -3,6 +3,7 @@
  *
  * Three nodes keep two copies.  Node 1 is the primary of the key, and node 0 has no copy.
  */
+#include "effort.h"
 #include "flash_rig.h"
 #include "mesh.h"
 #include "node/flash/flash_read_impl.h"
@@ -334,7 +335,7 @@ primary_dies(void)
     pass(40 * MSEC);
 }
 
-Test(flash_cluster, retry_reads_the_value_at_the_next_primary)
+Test(flash_cluster, retry_reads_the_value_at_the_next_primary, LONG_ONLY)
 {
     for (unsigned run = 0; run < 8; run++) {
         uint32_t len = sizes[run / 4 * 2];

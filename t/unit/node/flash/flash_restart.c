@@ -1,6 +1,7 @@
 /*
  * flash_restart.c - tests what a node finds on flash after a stop or a kill.
  */
+#include "effort.h"
 #include "flash_rig.h"
 #include "store/store_flash.h"
 
@@ -286,7 +287,7 @@ late_write_count(void)
 }
 
 /* The time may end during a write, or between two parts of the scan. */
-Test(flash_restart, stop_ends_in_time_and_counts_what_it_loses)
+Test(flash_restart, stop_ends_in_time_and_counts_what_it_loses, LONG_ONLY)
 {
     uint32_t partial = 0;
 

@@ -2,6 +2,7 @@
  * flash_writer.c - tests how the flash thread makes room in memory and in the file.
  */
 #include "compress_now.h"
+#include "effort.h"
 #include "flash_rig.h"
 #include "store/store_admin.h"
 #include "store/store_flash.h"
@@ -91,7 +92,7 @@ Test(flash_writer, nothing_is_evicted_while_the_file_has_room)
     }
 }
 
-Test(flash_writer, nothing_is_evicted_when_the_size_of_values_changes)
+Test(flash_writer, nothing_is_evicted_when_the_size_of_values_changes, LONG_ONLY)
 {
     static const uint32_t len[] = { 1000, 30000, 3000, 300000, 500 };
     static const char *const classes[] = { NULL, "growth_factor=1.25" };

@@ -1,4 +1,5 @@
 /* Tests reads for which the primary confirms a copy instead of sending the value. */
+#include "effort.h"
 #include "mesh.h"
 #include "store/store_admin.h"
 #include <criterion/criterion.h>
@@ -287,7 +288,7 @@ check_slow_client(size_t len)
     buf_free(&many);
 }
 
-Test(conditional_read, client_that_does_not_read_holds_few_copies)
+Test(conditional_read, client_that_does_not_read_holds_few_copies, LONG_ONLY)
 {
     for_each_copy(check_slow_client);
 }

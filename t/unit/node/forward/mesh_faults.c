@@ -5,6 +5,7 @@
  * MESH_SEED=first and MESH_SEEDS=count select other seeds.
  */
 #include "base/rng.h"
+#include "effort.h"
 #include "mesh.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -488,7 +489,7 @@ number(const char *name, uint64_t otherwise)
 Test(mesh_faults, all_clients_get_replies_in_order_and_in_time)
 {
     static struct trial t;
-    uint64_t first = number("MESH_SEED", 1), count = number("MESH_SEEDS", 10);
+    uint64_t first = number("MESH_SEED", 1), count = number("MESH_SEEDS", effort(3, 10));
     unsigned hits = 0, misses = 0, errors = 0;
 
     for (uint64_t seed = first; seed < first + count; seed++) {

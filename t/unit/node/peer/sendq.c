@@ -1,5 +1,6 @@
-#include "node/peer/sendq.h"
 #include "base/rng.h"
+#include "effort.h"
+#include "node/peer/sendq.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdlib.h>
@@ -117,7 +118,7 @@ Test(sendq, a_steady_stream_needs_one_block)
 }
 
 /* However bytes are put, held and sent, they come out in order and blocks come back. */
-Test(sendq, random_operations_keep_order_and_free_blocks)
+Test(sendq, random_operations_keep_order_and_free_blocks, LONG_ONLY)
 {
     struct rng rng;
 

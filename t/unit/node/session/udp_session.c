@@ -1,7 +1,8 @@
 /* memcached over datagrams, without a socket. */
 #include "drive.h"
-#include "udp_client.h"
+#include "effort.h"
 #include "node/auth/rate_limit.h"
+#include "udp_client.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <stdio.h>
@@ -223,7 +224,7 @@ Test(udp_session, quit_ends_the_datagram_only)
 }
 
 /* 65,535 is the highest number there is; the commands behind go on. */
-Test(udp_session, an_answer_of_too_many_datagrams_is_not_sent)
+Test(udp_session, an_answer_of_too_many_datagrams_is_not_sent, LONG_ONLY)
 {
     static const size_t most = (size_t)UDP_SESSION_MAX * UDP_SESSION_DATA;
     static const char *const options[] = { "item_size_max=128m", "memory_limit=512m", NULL };

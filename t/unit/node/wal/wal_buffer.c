@@ -1,7 +1,8 @@
-#include "node/wal/wal_buffer.h"
 #include "base/buf.h"
 #include "base/rng.h"
+#include "effort.h"
 #include "engine.h"
+#include "node/wal/wal_buffer.h"
 #include "proto/block.h"
 #include "store/store_admin.h"
 #include "store/store_replication.h"
@@ -119,7 +120,7 @@ expect_records(unsigned first, const size_t *lens)
 
 /* The writer sees what was put, byte by byte, while the ring goes round many times, short and long
  * values mixed, however it cuts its reading. */
-Test(wal_buffer, entries_round_trip, .init = begin, .fini = end)
+Test(wal_buffer, entries_round_trip, .init = begin, .fini = end, LONG_ONLY)
 {
     enum { RECORDS = 4000 };
     static size_t lens[RECORDS];

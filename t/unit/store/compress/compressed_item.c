@@ -1,4 +1,5 @@
 #define _GNU_SOURCE /* memfd_create() */
+#include "effort.h"
 #include "engine_compress.h"
 #include "store/memfile/restart.h"
 
@@ -74,7 +75,7 @@ Test(compressed_item, transactions_see_the_plain_value)
     engine_fini(&e);
 }
 
-Test(compressed_item, keeps_version_flags_expiry_and_last_access)
+Test(compressed_item, keeps_version_flags_expiry_and_last_access, LONG_ONLY)
 {
     struct store_config config = compress_config();
     struct store_hit before, after;
@@ -156,7 +157,7 @@ item_damage(struct item *it, uint32_t bit)
     value[bit / 8] = (char)(value[bit / 8] ^ 1 << bit % 8);
 }
 
-Test(compressed_item, any_flipped_bit_gives_a_miss_or_the_right_value)
+Test(compressed_item, any_flipped_bit_gives_a_miss_or_the_right_value, LONG_ONLY)
 {
     struct store_config config = compress_config();
     const uint32_t damaged = 2000;
@@ -213,7 +214,7 @@ file_header(int fd)
     return k;
 }
 
-Test(compressed_item, survives_restarts)
+Test(compressed_item, survives_restarts, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = file_fill(&e);
@@ -227,7 +228,7 @@ Test(compressed_item, survives_restarts)
     file_close(&e, false);
 }
 
-Test(compressed_item, damaged_or_missing_dictionary_costs_only_its_items)
+Test(compressed_item, damaged_or_missing_dictionary_costs_only_its_items, LONG_ONLY)
 {
     for (int truncated = 0; truncated < 2; truncated++) {
         struct engine e;

@@ -1,4 +1,5 @@
 #define _GNU_SOURCE /* memfd_create() */
+#include "effort.h"
 #include "engine_compress.h"
 
 Test(compressor, cache_that_is_not_full_pays_nothing)
@@ -14,7 +15,7 @@ Test(compressor, cache_that_is_not_full_pays_nothing)
     engine_fini(&e);
 }
 
-Test(compressor, items_are_compressed_before_any_is_evicted_and_the_oldest_go_first)
+Test(compressor, items_are_compressed_before_any_is_evicted_and_the_oldest_go_first, LONG_ONLY)
 {
     struct store_config config = compress_config();
     const uint32_t fit = PLAIN_ITEMS * 5 / 2, all = PLAIN_ITEMS * 5;
@@ -67,7 +68,7 @@ Test(compressor, bulk_transfer_into_an_empty_store_is_compressed)
 }
 
 /* Recovery holds the clock still. Here the pages of all classes have failed to move once. */
-Test(compressor, stuck_pages_are_tried_again_while_the_clock_stands)
+Test(compressor, stuck_pages_are_tried_again_while_the_clock_stands, LONG_ONLY)
 {
     struct store_config config = compress_config();
     char room[TEXT_VALUE_ROOM];
@@ -98,7 +99,7 @@ key_read(struct engine *e, uint32_t n, unsigned times)
     }
 }
 
-Test(compressor, item_that_gets_hot_is_plain_until_it_cools)
+Test(compressor, item_that_gets_hot_is_plain_until_it_cools, LONG_ONLY)
 {
     struct store_config config = compress_config();
     uint32_t next = PLAIN_ITEMS + 10000;
@@ -122,7 +123,7 @@ Test(compressor, item_that_gets_hot_is_plain_until_it_cools)
     engine_fini(&e);
 }
 
-Test(compressor, reads_alone_evict_nothing)
+Test(compressor, reads_alone_evict_nothing, LONG_ONLY)
 {
     struct store_config config = compress_config();
     struct engine e;
@@ -140,7 +141,7 @@ Test(compressor, reads_alone_evict_nothing)
     engine_fini(&e);
 }
 
-Test(compressor, random_values_cost_no_training_and_no_attempt)
+Test(compressor, random_values_cost_no_training_and_no_attempt, LONG_ONLY)
 {
     struct store_config config = compress_config();
     struct engine e;
@@ -153,7 +154,7 @@ Test(compressor, random_values_cost_no_training_and_no_attempt)
     engine_fini(&e);
 }
 
-Test(compressor, dictionary_follows_the_data_and_goes_with_its_last_item)
+Test(compressor, dictionary_follows_the_data_and_goes_with_its_last_item, LONG_ONLY)
 {
     struct store_config config = compress_config();
     const uint32_t xml = PLAIN_ITEMS + 10000, noise = xml + PLAIN_ITEMS * 3;
@@ -222,7 +223,7 @@ Test(compressor, says_why_it_is_off)
 }
 
 /* Compressing the oldest items would gain nothing: they are evicted next. */
-Test(compressor, most_of_its_work_lasts_if_writes_are_faster)
+Test(compressor, most_of_its_work_lasts_if_writes_are_faster, LONG_ONLY)
 {
     struct store_config config = compress_config();
     char room[TEXT_VALUE_ROOM];
@@ -241,7 +242,7 @@ Test(compressor, most_of_its_work_lasts_if_writes_are_faster)
     engine_fini(&e);
 }
 
-Test(compressor, memory_that_filled_up_without_eviction_is_still_compressed)
+Test(compressor, memory_that_filled_up_without_eviction_is_still_compressed, LONG_ONLY)
 {
     struct store_config config = compress_config();
     char room[TEXT_VALUE_ROOM];
@@ -263,7 +264,7 @@ Test(compressor, memory_that_filled_up_without_eviction_is_still_compressed)
     engine_fini(&e);
 }
 
-Test(compressor, evicts_nothing_while_all_items_fit_plainly)
+Test(compressor, evicts_nothing_while_all_items_fit_plainly, LONG_ONLY)
 {
     struct store_config config = compress_config();
     const uint32_t text = 4000;
@@ -289,7 +290,7 @@ Test(compressor, evicts_nothing_while_all_items_fit_plainly)
 }
 
 /* As in a recovery from a log. */
-Test(compressor, follows_the_data_while_the_clock_stands_still)
+Test(compressor, follows_the_data_while_the_clock_stands_still, LONG_ONLY)
 {
     struct store_config config = compress_config();
     const uint32_t xml = PLAIN_ITEMS, all = PLAIN_ITEMS * 5 / 2;

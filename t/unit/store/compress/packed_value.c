@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* memfd_create() */
 #include "store/compress/packed_value.h"
 #include "compress_now.h"
+#include "effort.h"
 #include "engine_compress.h"
 #include "store/memfile/restart.h"
 
@@ -256,7 +257,7 @@ Test(packed_value, changed_byte_is_a_miss_and_removes_the_item)
 
 /* -- the compressor ---------------------------------------------------------------------------- */
 
-Test(packed_value, full_store_holds_several_times_its_memory_at_every_size)
+Test(packed_value, full_store_holds_several_times_its_memory_at_every_size, LONG_ONLY)
 {
     const uint32_t lens[] = { ITEM_BIG, 5000, 70000, MOST };
 
@@ -285,7 +286,7 @@ bytes_of_one(uint32_t len)
            engine_metric(&e, M_COMPRESSED_ITEMS);
 }
 
-Test(packed_value, values_above_the_limit_for_small_ones_shrink_about_as_much)
+Test(packed_value, values_above_the_limit_for_small_ones_shrink_about_as_much, LONG_ONLY)
 {
     const uint32_t lens[] = { ITEM_BIG, 7000, 10000 }; /* the last two are stored in pieces */
     double small = (double)bytes_of_one(ITEM_BIG - 1) / (ITEM_BIG - 1);
@@ -318,7 +319,7 @@ Test(packed_value, dictionary_lasts_as_long_as_its_items_and_their_readers)
     cr_expect_eq(engine_metric(&e, M_DICTIONARIES), 0);
 }
 
-Test(packed_value, random_values_are_hardly_looked_at)
+Test(packed_value, random_values_are_hardly_looked_at, LONG_ONLY)
 {
     uint32_t count = fill(5000, TEXT_RANDOM, 3);
 

@@ -2,9 +2,10 @@
  * alloc_slow.c - where the memory for a write comes from.
  */
 #include "base/rng.h"
+#include "effort.h"
+#include "engine_load.h"
 #include "store/store_admin.h"
 #include "store/store_replication.h"
-#include "engine_load.h"
 
 static void
 start(struct engine *e, size_t mib, bool classic)
@@ -31,7 +32,7 @@ delete_key(struct engine *e, struct load_keys k, int n)
 }
 
 /* Every page keeps some live items, except after the flush. */
-Test(alloc_slow, dead_items_of_any_size_make_room_before_a_live_one_goes)
+Test(alloc_slow, dead_items_of_any_size_make_room_before_a_live_one_goes, LONG_ONLY)
 {
     enum { EXPIRED, DELETED, FLUSHED, WAYS };
     static const uint32_t sizes[] = { 500, 4000, 60000 };
@@ -95,7 +96,7 @@ use(struct engine *e, struct load_keys k)
     return 100.0 * hits / (3 * k.count);
 }
 
-Test(alloc_slow, after_a_change_of_sizes_the_hit_ratio_is_that_of_a_new_cache)
+Test(alloc_slow, after_a_change_of_sizes_the_hit_ratio_is_that_of_a_new_cache, LONG_ONLY)
 {
     static const struct {
         uint32_t before, after;
@@ -121,7 +122,7 @@ Test(alloc_slow, after_a_change_of_sizes_the_hit_ratio_is_that_of_a_new_cache)
 }
 
 /* A first page is granted beyond the limit, but not again after the class has lost it. */
-Test(alloc_slow, classic_classes_that_take_turns_stay_within_the_limit)
+Test(alloc_slow, classic_classes_that_take_turns_stay_within_the_limit, LONG_ONLY)
 {
     struct store_stats st;
     struct engine e;
@@ -146,7 +147,7 @@ mark_seen(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 /* The table of the large cache is larger than the new limit.  A dump is under way. */
-Test(alloc_slow, a_lowered_limit_holds_as_many_items_as_a_new_cache)
+Test(alloc_slow, a_lowered_limit_holds_as_many_items_as_a_new_cache, LONG_ONLY)
 {
     enum { COUNT = 200000 };
     const struct load_keys keys = { .letter = 'k', .size = 60, .count = COUNT };

@@ -2,6 +2,7 @@
  * evict_rank.c - which items stay.  Small versions of the situations in t/bench/situations.py.
  */
 #include "base/rng.h"
+#include "effort.h"
 #include "engine_load.h"
 #include "store/slab/item.h"
 
@@ -40,7 +41,7 @@ Test(evict_rank, without_reads_the_oldest_items_go)
 }
 
 /* LRU would fail here too: it keeps the items that have had their one read. */
-Test(evict_rank, items_that_are_read_once_much_later_stay_beside_hot_ones)
+Test(evict_rank, items_that_are_read_once_much_later_stay_beside_hot_ones, LONG_ONLY)
 {
     struct load_keys hot = load_keys_of('h', 1000, 2), late = load_keys_of('l', 1000, 4.5);
     struct rng rng;
@@ -86,7 +87,7 @@ Test(evict_rank, the_only_item_that_was_read_outlasts_unread_ones)
 }
 
 /* LRU has no hit at all; the optimum is 78 %. */
-Test(evict_rank, a_loop_larger_than_the_memory_is_mostly_hit)
+Test(evict_rank, a_loop_larger_than_the_memory_is_mostly_hit, LONG_ONLY)
 {
     struct load_keys keys = load_keys_of('k', 1000, 10);
 

@@ -2,6 +2,7 @@
  * item_age.c - the access stamps of SHORT items, beside those of other items.
  */
 #define _GNU_SOURCE /* memfd_create() */
+#include "effort.h"
 #include "engine_file.h"
 #include "store/memfile/restart.h"
 
@@ -92,7 +93,7 @@ Test(item_age, short_idle_time_is_exact_for_half_an_hour_and_then_close)
     engine_fini(&e);
 }
 
-Test(item_age, short_item_that_is_idle_for_years_stays_old)
+Test(item_age, short_item_that_is_idle_for_years_stays_old, LONG_ONLY)
 {
     const struct store_config config = engine_config(LIMIT);
     const uint32_t year = 365 * 86400;

@@ -1,5 +1,6 @@
-#include "engine.h"
 #include "base/rng.h"
+#include "effort.h"
+#include "engine.h"
 #include "store/store_admin.h"
 
 #define CLASSIC_PAGE (1u << 20)
@@ -213,7 +214,7 @@ shift(struct engine *e, int seconds, int *n)
 }
 
 /* "slabs automove" at run time: off is off at once, on again goes on, a window makes it wait. */
-Test(slab_automove, the_rebalancer_obeys_while_it_runs)
+Test(slab_automove, the_rebalancer_obeys_while_it_runs, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = engine_config(16 << 20);
@@ -241,7 +242,7 @@ Test(slab_automove, the_rebalancer_obeys_while_it_runs)
 }
 
 /* automove=2 also moves pages between classes of similar age. */
-Test(slab_automove, the_eager_rebalancer_asks_for_no_gap)
+Test(slab_automove, the_eager_rebalancer_asks_for_no_gap, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = engine_config(16 << 20);
@@ -271,7 +272,7 @@ Test(slab_automove, the_eager_rebalancer_asks_for_no_gap)
 }
 
 /* Pages are not worth moving for chance: each costs items. */
-Test(slab_automove, sizes_that_stay_leave_pages_where_they_are)
+Test(slab_automove, sizes_that_stay_leave_pages_where_they_are, LONG_ONLY)
 {
     struct engine e;
     const struct store_config config = engine_config(16 << 20);
@@ -336,7 +337,7 @@ Test(slab_automove, accessed_items_survive_a_page_move)
 
 /* Chunks in a page that is being cleared are useless to a writer, even if the eviction sample
  * offers only those for a while. */
-Test(slab_automove, writes_find_room_beside_a_page_that_is_cleared)
+Test(slab_automove, writes_find_room_beside_a_page_that_is_cleared, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = engine_config(8 << 20);

@@ -3,6 +3,7 @@
  */
 #include "store/evict/tiny_items.h"
 #include "base/rng.h"
+#include "effort.h"
 #include "engine_load.h"
 
 static struct engine e;
@@ -59,7 +60,7 @@ Test(tiny_items, a_few_unread_locks_outlast_many_turnovers)
     }
 }
 
-Test(tiny_items, locks_with_longer_tokens_outlast_many_turnovers)
+Test(tiny_items, locks_with_longer_tokens_outlast_many_turnovers, LONG_ONLY)
 {
     static const uint32_t sizes[] = { TINY_ITEMS_VALUE_MAX + 1, 250, 500, TINY_ITEMS_BANDS_MAX };
 
@@ -75,7 +76,7 @@ Test(tiny_items, locks_with_longer_tokens_outlast_many_turnovers)
     }
 }
 
-Test(tiny_items, a_frequent_size_does_not_take_the_share_of_a_rare_one)
+Test(tiny_items, a_frequent_size_does_not_take_the_share_of_a_rare_one, LONG_ONLY)
 {
     static const struct {
         uint32_t lock, row;
@@ -93,7 +94,7 @@ Test(tiny_items, a_frequent_size_does_not_take_the_share_of_a_rare_one)
     }
 }
 
-Test(tiny_items, all_longer_values_together_keep_one_share)
+Test(tiny_items, all_longer_values_together_keep_one_share, LONG_ONLY)
 {
     static const uint32_t sizes[] = { 150, 250, 350, 500, 700, 1000 };
     double megabytes = 0;
@@ -109,7 +110,7 @@ Test(tiny_items, all_longer_values_together_keep_one_share)
 }
 
 /* They are a tenth of the writes; LRU would keep those of one turnover. */
-Test(tiny_items, a_stream_of_nonces_stays_for_most_of_a_turnover)
+Test(tiny_items, a_stream_of_nonces_stays_for_most_of_a_turnover, LONG_ONLY)
 {
     struct load_keys nonces = { 'n', 1, 0, 3600 };
     int misses = 0;
@@ -126,7 +127,7 @@ Test(tiny_items, a_stream_of_nonces_stays_for_most_of_a_turnover)
     cr_expect_eq(misses, 0, "%d misses", misses);
 }
 
-Test(tiny_items, hot_counters_do_not_take_the_share_of_locks)
+Test(tiny_items, hot_counters_do_not_take_the_share_of_locks, LONG_ONLY)
 {
     struct load_keys counters = { 'c', 8, 60000, 0 }, locks = { 'l', 1, 1000, 3600 };
 
@@ -140,7 +141,7 @@ Test(tiny_items, hot_counters_do_not_take_the_share_of_locks)
     cr_expect_eq(load_all(&e, locks, load_read), 100);
 }
 
-Test(tiny_items, old_ones_keep_no_more_than_their_share)
+Test(tiny_items, old_ones_keep_no_more_than_their_share, LONG_ONLY)
 {
     struct load_keys old = { 'o', 36, 200000, 0 }; /* 64 bytes each */
 
@@ -150,7 +151,7 @@ Test(tiny_items, old_ones_keep_no_more_than_their_share)
     cr_expect_leq(megabytes, 1.25, "%.2f MiB", megabytes);
 }
 
-Test(tiny_items, a_scan_of_tiny_items_does_not_flush_the_working_set)
+Test(tiny_items, a_scan_of_tiny_items_does_not_flush_the_working_set, LONG_ONLY)
 {
     struct load_keys hot = { 'h', 50, 70000, 0 };
 

@@ -1,6 +1,7 @@
 /*
  * stub.c - tests that stubs keep their item's fields, and that the live map follows them exactly.
  */
+#include "effort.h"
 #include "engine_flash.h"
 
 #define LEN 5000u /* bytes */
@@ -246,7 +247,7 @@ Test(stub, background_work_clears_the_bits_of_dead_stubs)
     cr_expect_eq(engine_flash_stubs(&f), 0);
 }
 
-Test(stub, evictions_and_page_moves_keep_the_counts_exact)
+Test(stub, evictions_and_page_moves_keep_the_counts_exact, LONG_ONLY)
 {
     stubs_make(150000, 0);
     cr_expect_gt(engine_metric(e, M_EVICTIONS), 0);

@@ -4,6 +4,7 @@
  * A file of today is rewritten as the older releases wrote it.  Their bits stand here as numbers.
  */
 #define _GNU_SOURCE /* memfd_create() */
+#include "effort.h"
 #include "engine_compress.h"
 #include "store/memfile/restart.h"
 
@@ -172,7 +173,7 @@ Test(old_files, full_file_of_format_1_opens_whole)
     full_file_opens_whole(1);
 }
 
-Test(old_files, full_file_of_format_2_opens_whole)
+Test(old_files, full_file_of_format_2_opens_whole, LONG_ONLY)
 {
     needs_zstd();
     full_file_opens_whole(2);

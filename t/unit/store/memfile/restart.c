@@ -1,4 +1,5 @@
 #define _GNU_SOURCE /* memfd_create() */
+#include "effort.h"
 #include "engine_file.h"
 
 #include "store/store_admin.h"
@@ -116,7 +117,7 @@ Test(restart, deletions_are_remembered)
         close(config.file);                                                                   \
     } while (0)
 
-Test(restart, other_settings_begin_empty)
+Test(restart, other_settings_begin_empty, LONG_ONLY)
 {
     EXPECT_COLD(config.memory_limit *= 2, "was 8 MiB and is 16 MiB");
     EXPECT_COLD(config.item_size_max *= 2, "-I");
@@ -155,7 +156,7 @@ Test(restart, a_crash_begins_empty)
 /* -- memory -------------------------------------------------------------------------------- */
 
 /* A write to memory that its file system has no room for would end the process. */
-Test(restart, a_full_file_system_is_a_full_store)
+Test(restart, a_full_file_system_is_a_full_store, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = file_config(file_new());

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* memfd_create() */
-#include "engine_file.h"
 #include "base/rng.h"
+#include "effort.h"
+#include "engine_file.h"
 #include "store/store_admin.h"
 
 static const uint32_t sizes[] = { 0, 1, 7, 8, 100, 4095, 4096, 16000, 20000, 65536, VALUE };
@@ -145,12 +146,12 @@ live(struct store_config config, uint64_t seed)
     file_close(&e, false);
 }
 
-Test(restart_items, survives_many_restarts_with_evictions_and_page_moves)
+Test(restart_items, survives_many_restarts_with_evictions_and_page_moves, LONG_ONLY)
 {
     live(file_config(file_new()), 1);
 }
 
-Test(restart_items, survives_many_restarts_with_memcached_classes)
+Test(restart_items, survives_many_restarts_with_memcached_classes, LONG_ONLY)
 {
     struct store_config config = file_config(file_new());
 
@@ -251,7 +252,7 @@ Test(restart_items, a_damaged_file_does_no_harm, .timeout = 300)
     const struct store_config whole = held_file();
     uint64_t lost = 0;
 
-    for (uint64_t seed = 0; seed < 300; seed++) {
+    for (uint64_t seed = 0; seed < effort(15, 300); seed++) {
         struct store_config config = whole;
         struct engine e;
         struct rng rng;

@@ -1,5 +1,6 @@
 /* Tests which values of other nodes are kept, for how long, and in how much memory. */
 #include "store/replica/kept_values.h"
+#include "effort.h"
 #include "engine.h"
 #include <criterion/new/assert.h>
 
@@ -200,7 +201,7 @@ Test(kept_values, value_above_half_of_the_ring_is_not_kept)
     cr_expect(has(2, 1));
 }
 
-Test(kept_values, copies_give_way_before_an_item_is_evicted_or_refused)
+Test(kept_values, copies_give_way_before_an_item_is_evicted_or_refused, LONG_ONLY)
 {
     for (int evict = 0; evict < 2; evict++) {
         end();

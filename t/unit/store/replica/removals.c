@@ -1,3 +1,4 @@
+#include "effort.h"
 #include "engine.h"
 
 #include "proto/block.h"
@@ -87,7 +88,7 @@ transfer(struct engine *from, struct engine *to, bool is_restart)
 }
 
 /* doc/cluster.md states these figures. */
-Test(removals, loss_of_untouched_keys_stays_small_and_then_grows_gradually)
+Test(removals, loss_of_untouched_keys_stays_small_and_then_grows_gradually, LONG_ONLY)
 {
     static const struct {
         unsigned per_mib;
@@ -141,7 +142,7 @@ Test(removals, nodes_of_other_sizes_miss_no_removal)
 }
 
 /* A full cache has removed far more than the table holds before a node goes away. */
-Test(removals, removals_before_an_absence_cost_little)
+Test(removals, removals_before_an_absence_cost_little, LONG_ONLY)
 {
     for (unsigned knows_horizon = 0; knows_horizon < 2; knows_horizon++) {
         struct engine e, next;
@@ -164,7 +165,7 @@ Test(removals, removals_before_an_absence_cost_little)
 }
 
 /* 5,000 keys a second fill a filter in 13 s. The node is cut off for 3 s, at any moment. */
-Test(removals, steady_load_does_not_saturate_the_filters)
+Test(removals, steady_load_does_not_saturate_the_filters, LONG_ONLY)
 {
     struct engine e;
     char prefix[16];
@@ -188,7 +189,7 @@ Test(removals, steady_load_does_not_saturate_the_filters)
 }
 
 /* A member has been dead for long, so no filter has expired. */
-Test(removals, overloaded_filters_of_other_nodes_spare_a_later_absence)
+Test(removals, overloaded_filters_of_other_nodes_spare_a_later_absence, LONG_ONLY)
 {
     struct engine e, next;
     char prefix[16];

@@ -3,6 +3,7 @@
  *
  * Most loads read their keys uniformly, so the hit ratio is the share of the keys that fit.
  */
+#include "effort.h"
 #include "engine.h"
 #include "store/store_impl.h"
 #include "store/store_sizing.h"
@@ -161,7 +162,7 @@ Test(sizing, few_reads_are_not_known_yet)
     EXPECT(OWN, -1);
 }
 
-Test(sizing, estimate_follows_the_load)
+Test(sizing, estimate_follows_the_load, LONG_ONLY)
 {
     load(3 * FIT, 150000, 0);
     expect_three_times(1);
@@ -169,13 +170,13 @@ Test(sizing, estimate_follows_the_load)
     EXPECT(QUARTER, 100);
 }
 
-Test(sizing, deleted_keys_miss_at_every_size)
+Test(sizing, deleted_keys_miss_at_every_size, LONG_ONLY)
 {
     load(3 * FIT, 150000, 40);
     expect_three_times(0.6);
 }
 
-Test(sizing, expired_keys_miss_at_every_size)
+Test(sizing, expired_keys_miss_at_every_size, LONG_ONLY)
 {
     ttl = 10;
     request_seconds = 1.0 / 2000;
@@ -198,7 +199,7 @@ Test(sizing, flush_empties_every_size)
     cr_expect(percent(FOUR_TIMES) > 0 && percent(FOUR_TIMES) < 15, "%.1f", percent(FOUR_TIMES));
 }
 
-Test(sizing, new_limit_is_learned_again)
+Test(sizing, new_limit_is_learned_again, LONG_ONLY)
 {
     load(6 * FIT, 40000, 0);
     cr_assert(store_set_limit(e.store, 2 * LIMIT));
@@ -256,7 +257,7 @@ Test(sizing, hot_key_does_not_flood_the_queue)
     EXPECT(QUARTER, 100);
 }
 
-Test(sizing, high_rate_shrinks_the_sample)
+Test(sizing, high_rate_shrinks_the_sample, LONG_ONLY)
 {
     uint64_t rate = e.store->feed_rate;
 

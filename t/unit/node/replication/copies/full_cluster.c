@@ -1,6 +1,7 @@
 /*
  * full_cluster.c - which copies full nodes keep, fetch and take over.
  */
+#include "effort.h"
 #include "mesh.h"
 #include "proto/peer.h"
 #include "store/store.h"
@@ -392,7 +393,7 @@ Test(full_cluster, all_keys_at_level_all_have_both_copies)
     cr_expect(ge(uint, own, FITS * 8 / 10), "few copies outlive their keys");
 }
 
-Test(full_cluster, small_replica_keeps_room_for_its_own_keys)
+Test(full_cluster, small_replica_keeps_room_for_its_own_keys, LONG_ONLY)
 {
     begin(2, "write_level=all");
     cr_assert(store_set_limit(m.node[0].node->store, 16u << 20));

@@ -1,9 +1,10 @@
 /*
  * replica_heat.c - nodes that execute no reads of a key learn that it is read.
  */
-#include "node/replication/copies/replica_heat.h"
+#include "effort.h"
 #include "mesh.h"
 #include "node/node_setup.h"
+#include "node/replication/copies/replica_heat.h"
 #include "store/store.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -106,7 +107,7 @@ Test(replica_heat, only_replicas_receive_read_hints)
 }
 
 /* However much is read, other nodes and the network have little to do with it. */
-Test(replica_heat, hints_cost_under_two_percent_of_the_bytes_read)
+Test(replica_heat, hints_cost_under_two_percent_of_the_bytes_read, LONG_ONLY)
 {
     static char text[4000 * 16];
     char key[64];
