@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A third node relays the traffic of two nodes whose link fails.
+"""A third node relays the traffic of two nodes if their link fails.
 
 Arguments name the scenarios to run.
 """

@@ -23,6 +23,7 @@ except ImportError:
 import tap  # noqa: E402
 from cgroup import container  # noqa: E402
 from kube import CHART, PATIENCE, SHORT_GO_RUN, TOP, api_server, has, read, run  # noqa: E402
+from releases import LAST  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 
 RELEASED = "5a675a3"  # version 0.2.0, the first with a chart
@@ -423,6 +424,25 @@ def released_chart_upgrades(kubectl, top):
                "it gets zones, and gateways with their defaults")
 
 
+def chart_of_the_last_release_upgrades(kubectl, top):
+    """Kubernetes refuses a change of the claims or the selectors."""
+    old = os.path.join(top, "last")
+    os.mkdir(old)
+    try:
+        run("git", "archive", "-o", old + ".tar", LAST, CHART)
+    except (OSError, RuntimeError):
+        tap.skip("upgrade from the last release", "needs the Git history")
+        return
+    run("tar", "-xf", old + ".tar", cwd=old)
+    values = "persistence.enabled=true,flash.enabled=true,gateway.enabled=true"
+    for namespace, more in (("last-given", []), ("last-reused", ["--reuse-values"])):
+        release = Release(kubectl, top, namespace, os.path.join(old, CHART), values)
+        before = release.spec()["volumeClaimTemplates"]
+        notes = release.upgrade(values, *more)
+        tap.ok("deployed" in notes, "the last release upgrades, " + namespace, notes)
+        tap.is_(release.spec()["volumeClaimTemplates"], before, "its claims stay")
+
+
 def volumes_grow_as_the_error_says(kubectl, top):
     release = Release(kubectl, top, "grows", CHART,
                       "persistence.enabled=true,resources.limits.memory=4Gi")
@@ -468,6 +488,7 @@ def api_server_takes_the_chart():
         kubectl = stack.enter_context(api_server(top))
         tap.guarded(every_value_has_an_effect, kubectl)
         tap.guarded(released_chart_upgrades, kubectl, top)
+        tap.guarded(chart_of_the_last_release_upgrades, kubectl, top)
         tap.guarded(volumes_grow_as_the_error_says, kubectl, top)
         tap.guarded(flash_volume_keeps_its_size, kubectl, top)
 

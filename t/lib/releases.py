@@ -11,7 +11,7 @@ import tempfile
 
 import tap
 
-RELEASES = {"0.1.0": "7fc4999", "0.2.0": "5a675a3"}  # oldest first
+RELEASES = {"0.1.0": "7fc4999", "0.2.0": "5a675a3", "0.3.0": "0e0ffd85"}  # oldest first
 LAST = list(RELEASES.values())[-1]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
@@ -30,6 +30,12 @@ def _has(commit):
     return shutil.which("git") and subprocess.run(
         ["git", "-C", SOURCE, "cat-file", "-e", commit + ":configure.ac"], check=False,
         stderr=subprocess.DEVNULL).returncode == 0
+
+
+def source_file(commit, path):
+    """The text of a file at a commit; empty if there was none."""
+    return subprocess.run(["git", "-C", SOURCE, "show", "%s:%s" % (commit, path)], check=False,
+                          capture_output=True, text=True).stdout
 
 
 def _install(commit, root):

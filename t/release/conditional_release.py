@@ -10,7 +10,8 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import releases  # noqa: E402
 import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from conditional import READS, SETTINGS, SIZES, read_everywhere, store, total  # noqa: E402
+from conditional_reads import (  # noqa: E402
+    READS, SETTINGS, SIZES, read_everywhere, store, total)
 from server import PROGRAM  # noqa: E402
 
 OLD = releases.magpied(releases.RELEASES["0.2.0"])

@@ -1,22 +1,27 @@
 #!/usr/bin/python3
-"""This build opens the data directories and memory files that released programs have written."""
+"""This build opens the data directories, memory files, flash files and backups of the releases."""
 
 import os
+import subprocess
 import sys
 import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import backups  # noqa: E402
 import compressing  # noqa: E402
 import datadirs  # noqa: E402
+import flash_files  # noqa: E402
 import releases  # noqa: E402
 import tap  # noqa: E402
-from server import DEADLINE, Server, wait_until  # noqa: E402
+from server import Server, wait_until  # noqa: E402
 from values import kind  # noqa: E402
 
-# The first commit that wrote each format of the memory file.
-MEMORY_FILES = {1: "7fc4999", 2: "a022ffb0", 3: "5a675a3"}
+# A commit that wrote each format.
+MEMORY_FILES = {1: "7fc4999", 2: "a022ffb0", 3: "5a675a3", 4: "0e0ffd85"}
+FLASH_FILES = {1: "0e0ffd85"}
+BACKUPS = {1: "0e0ffd85"}
 LARGE = bytes(range(256)) * 3000
 
 
@@ -52,16 +57,29 @@ def read(conn, keys):
     return found
 
 
-def compare(node, keys, before, what):
+def read_all(node, keys):
+    """As read().  A read from flash that is late misses, so it waits for a pass without any."""
+    found = {}
+
+    def is_complete():
+        late = conn.stats(b"metrics").get("flash_read_timeouts_total")
+        found.update(read(conn, [key for key in keys if key not in found]))
+        return late == conn.stats(b"metrics").get("flash_read_timeouts_total")
+
     with node.conn() as conn:
-        after = read(conn, keys)
+        wait_until(is_complete)
+    return found
+
+
+def compare(node, keys, before, what):
+    after = read_all(node, keys)
     wrong = [key for key in keys if before.get(key) != after.get(key)]
     tap.ok(len(before) >= 8 and not wrong, "%s: all %d items are the same" % (what, len(before)),
            "%d differ: %r\n%s" % (len(wrong), wrong[:5], node.stderr()))
 
 
-def start_with_directory(folder, **more):
-    node = Server("--data-dir", folder.path, "--fsync", "always", **more)
+def start_with_directory(folder, *args, fsync="always", **more):
+    node = Server("--data-dir", folder.path, "--fsync", fsync, *args, **more)
     wait_until(lambda: datadirs.state(node) == "ok")
     return node
 
@@ -83,6 +101,69 @@ def data_directories():
             for what in "data directory of " + version, "the same after another restart":
                 with start_with_directory(folder) as node:
                     compare(node, keys, before, what)
+
+
+def compressed_data_directory():
+    """A snapshot of format 2 holds compressed items and their dictionary."""
+    def start(**more):
+        return start_with_directory(folder, "-m", 16, "-M", fsync="no", **more)
+
+    with datadirs.Folder() as folder:
+        with start(program=releases.magpied(releases.RELEASES["0.3.0"])) as old, old.conn() as conn:
+            keys = store_samples(conn, b"sample:") + fill_until_compressed(conn)
+            before = read(conn, keys)
+        for what in "compressed data directory of 0.3.0", "the same after another restart":
+            with start() as node:
+                compare(node, keys, before, what)
+
+
+def flash_files_open():
+    """The file holds three times the memory. A stop adds the rest; after a crash, the live map
+    says which values are current, and the log has those that were in memory."""
+    values = {b"k%d" % n: flash_files.value(b"%d" % n, (500, 16000, 70000)[n % 3])
+              for n in range(900)}
+    for number, commit in FLASH_FILES.items():
+        for end in "a stop", "a crash":
+            with flash_files.Files() as files, datadirs.Folder() as folder:
+                args = ["-m", flash_files.MEMORY, "--flash-path", files.path + ":64m"]
+                args += ["--data-dir", folder.path, "--fsync", "always"] * (end == "a crash")
+                old = Server(*args, program=releases.magpied(commit), env=files.env)
+                wait_until(lambda old=old: datadirs.state(old) != "recovering")
+                with old.conn() as conn:
+                    keys = store_samples(conn, b"sample:") + list(values)
+                    flash_files.fill(old, values)
+                    conn.ask(b"delete k1\r\n")
+                    conn.set(b"k2", b"newer")
+                    before = read_all(old, keys)
+                    tap.ok(int(conn.stats()["extstore_objects_used"]) > 300, "values are on flash")
+                if end == "a crash":
+                    datadirs.crash(old)
+                else:
+                    old.__exit__(None, None, None)
+                for what in "flash file of format %d after %s" % (number, end), "and once more":
+                    with Server(*args, env=files.env) as node:
+                        wait_until(lambda node=node: datadirs.state(node) != "recovering")
+                        compare(node, keys, before, what)
+
+
+def backups_restore():
+    """A restore gives the items new CAS values."""
+    def read_without_cas(server, keys):
+        with server.conn() as conn:
+            return {key: item[:2] + item[3:] for key, item in read(conn, keys).items()}
+
+    for number, commit in BACKUPS.items():
+        program = releases.magpied(commit)
+        with backups.path() as name, Server(program=program) as old, Server() as node:
+            with old.conn() as conn:
+                keys = store_samples(conn, b"sample:")
+            subprocess.run([os.path.join(os.path.dirname(program), "magpiectl"),
+                            *backups.command(old, "backup", name)[1:]],
+                           check=True, capture_output=True)
+            tap.is_(backups.ctl(node, "restore", name)[0], 0, "backup of format %d" % number)
+            before = read_without_cas(old, keys)
+            tap.ok(len(before) == 8 and read_without_cas(node, keys) == before,
+                   "all its items are the same")
 
 
 def memory_files():
@@ -117,11 +198,12 @@ def fill_until_compressed(conn):
         conn.ask(b"mn\r\n", b"MN\r\n")  # some may be refused for lack of memory
         return int(conn.stats(b"metrics")["compressed_items"]) >= 1000
 
-    tap.ok(wait_until(store_more, 12 * DEADLINE), "the release compresses items")
+    tap.ok(wait_until(store_more), "the release compresses items")
     return keys
 
 
 if __name__ == "__main__":
     for wanted in *releases.RELEASES.values(), *MEMORY_FILES.values():
         releases.root_of(wanted)
-    tap.run([data_directories, memory_files])
+    tap.run([data_directories, compressed_data_directory, flash_files_open, backups_restore,
+             memory_files])

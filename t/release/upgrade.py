@@ -7,6 +7,7 @@ instead, or are "all". RELEASE_COMMIT names an earlier release, or OLD_MAGPIED i
 
 import json
 import os
+import re
 import subprocess
 import sys
 
@@ -15,17 +16,21 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import compressing  # noqa: E402
 import datadirs  # noqa: E402
+import flash_files  # noqa: E402
 import releases  # noqa: E402
 import tap  # noqa: E402
 from cache_aside import CacheAside, Zipf  # noqa: E402
-from cluster import AGREE  # noqa: E402
+from cluster import AGREE, Cluster  # noqa: E402
 from machines import Machines, Verifier, expire_many, read, records, run, store  # noqa: E402
 from server import PROGRAM, Server, wait_until  # noqa: E402
 from values import kind  # noqa: E402
 
 OLD = os.path.abspath(os.environ.get("OLD_MAGPIED") or
                       releases.magpied(os.environ.get("RELEASE_COMMIT") or releases.LAST))
-OLD_HAS_VOTERS = b" 0.1.0" not in subprocess.check_output([OLD, "-V"])
+OLD_VERSION = tuple(map(int, re.search(rb"\b(0)\.(\d+)\.\d+",
+                                       subprocess.check_output([OLD, "-V"])).groups()))
+OLD_HAS_VOTERS = OLD_VERSION >= (0, 2)
+OLD_HAS_GATEWAYS = OLD_VERSION >= (0, 3)  # and flash, and the present format of data directories
 
 
 def fill(c):
@@ -279,6 +284,48 @@ def gateways() -> None:
                         (0, "in sync: 3 nodes, each key on 2\n"), "the cluster has three members")
 
 
+def old_and_new_gateways():
+    """Clients of an old and of a new gateway notice neither the upgrade nor a death after it."""
+    with Machines(3, program=OLD, write_level="all") as c:
+        values = fill(c)
+        with c.gateway(program=OLD) as old, c.gateway(program=PROGRAM) as new:
+            for gateway in old, new:
+                c.until(lambda gateway=gateway: read(gateway, values) == values, "a gateway reads")
+            for index, gateway in (0, old), (1, new), (2, old), (0, new):
+                with Verifier(gateway, values, expires=True):
+                    upgrade(c, index)
+                tap.ok(read(old, values) == read(new, values) == values, "both have all keys")
+            tap.ok(wait_until(lambda: len(json.loads(
+                c.node(0).ctl("--json", "gateways")[1])["gateways"]) == 2), "both are listed")
+            c.kill(2)
+            tap.ok(read(old, values) == read(new, values) == values, "both follow a failover")
+
+
+def rolling_with_flash():
+    """Each node opens the release's flash file. A client of an old gateway goes on meanwhile."""
+    large = {b"large-%d" % n: flash_files.value(b"%d" % n, 16000) for n in range(1500)}
+    with flash_files.Files() as files, \
+            Cluster(3, "-t", "2", program=OLD, env=files.env, memory_limit="8m", write_level="all",
+                    flash_path=files.path + "%d:64m") as c, \
+            c.gateway(program=OLD) as gateway:
+        c.rest()
+        flash_files.fill(c.node(0), large, c.running())
+        values = store(c.node(0), records(b"key", 1000))
+        c.more["program"] = PROGRAM
+        c.agree()
+        wait_until(lambda: read(gateway, values) == values)
+        for index in range(3):
+            with Verifier(gateway, values):
+                tap.is_(c.leave(index), 0, "node %d stops" % index)
+                c.restart(index)
+                c.agree()
+                c.rest()
+            tap.ok(flash_files.stat(c.node(index), "extstore_objects_used") > 500,
+                   "node %d has values on flash" % index)
+        tap.is_(len(flash_files.served(gateway, large, c.running())), len(large),
+                "all large values are served")
+
+
 def gateway_follows_a_failover_of_old_nodes() -> None:
     """Old nodes send no state unasked."""
     with Machines(3, program=OLD, write_level="all") as c:
@@ -290,10 +337,11 @@ def gateway_follows_a_failover_of_old_nodes() -> None:
 
 
 if __name__ == "__main__":
-    ROLLING = [rolling, rolling_at_quorum, rolling_with_disks, gateways]
-    OTHERS = [rollback, rollback_with_disks, mixed_kill, mixed_cut, mixed_flush, mixed_copies,
-              whole_restart, rollback_of_a_compressed_cache,
+    ROLLING = [rolling, rolling_at_quorum, rolling_with_disks]
+    ROLLING += [old_and_new_gateways, rolling_with_flash] if OLD_HAS_GATEWAYS else [gateways]
+    OTHERS = [rollback, rollback_with_disks, mixed_kill, mixed_cut, mixed_flush, whole_restart,
               gateway_follows_a_failover_of_old_nodes]
+    OTHERS += [] if OLD_HAS_GATEWAYS else [mixed_copies, rollback_of_a_compressed_cache]
     OTHERS += [] if OLD_HAS_VOTERS else [mixed_names]
     run(ROLLING + (OTHERS if sys.argv[1:] else []),
         [name for name in sys.argv[1:] if name != "all"])
