@@ -2,7 +2,7 @@
  * page.h - embeds the dashboard: the files of src/admin/page/, bundled at build time.
  *
  * The files load each other by path ("/app.js"). Their Content-Security-Policy forbids other
- * origins and inline scripts and styles. Tested in t/system/dashboard.py.
+ * origins and inline scripts and styles. Tested in t/integration/dashboard.py.
  */
 #pragma once
 #include <stddef.h>

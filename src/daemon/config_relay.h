@@ -3,7 +3,7 @@
  *
  * By default only local clients may change a node's settings, so magpiectl cannot ask each member
  * itself.  This node asks them through their cluster ports, one after the other, in a thread that
- * ends with the last.  Main thread.  Tested in t/cluster/settings.py.
+ * ends with the last.  Main thread.  Tested in t/cluster/cluster_settings.py.
  */
 #pragma once
 #include "daemon/peer/peer_text.h"

@@ -9,7 +9,7 @@
  *     XXH3 of notes and ring u64 . magic u64
  *
  * Main thread, while no other thread uses the store.  Tested in t/system/memory_file.py,
- * t/cluster/returns.py and t/fuzz/tail.c.
+ * t/scenarios/returns.py and t/fuzz/tail.c.
  */
 #pragma once
 #include "base/buf.h"

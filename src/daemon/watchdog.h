@@ -2,7 +2,7 @@
  * watchdog.h - sends systemd watchdog keep-alives while the main thread and all workers respond.
  *
  * Checks four times per WatchdogSec=, and does nothing without it.  Main thread.  Tested in
- * t/system/handover.py.
+ * t/system/handover.py and t/scenarios/watchdog.py.
  */
 #pragma once
 #include "net/loop.h"

@@ -25,7 +25,7 @@ import time
 from typing import Callable, NamedTuple
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "cluster")]
+sys.path[:0] = [HERE, os.path.join(HERE, "..", "lib")]
 sys.dont_write_bytecode = True
 # The imports read both. A large node needs time for its last snapshot, and a rare curve in the
 # machine's openssl.cnf would cost more than all the rest of TLS.
@@ -52,7 +52,11 @@ import speed  # noqa: E402
 import start  # noqa: E402
 import three  # noqa: E402
 import tls  # noqa: E402
+from cluster import PATIENCE  # noqa: E402
 from harness import Settings  # noqa: E402
+
+# The defaults of the benchmarks' clusters. Those of the tests are made for an overloaded machine.
+PATIENCE.update(gossip_profile="local", peer_timeout="5s")
 
 
 def version(program: str) -> str:

@@ -382,19 +382,13 @@ class Cluster:
         """Stores the keys through one node and waits until all replicas have them. Returns {key:
         index of its primary}."""
         keys = list(keys)
+        time.sleep(0.002)  # what is written in the very ms of a flush_all may get no copy
         with self.conn(through) as c:
             for key in keys:
                 c.send(b"set %s 0 0 %d noreply\r\n%s\r\n" % (key, len(key), key))
             c.send(b"mg " + keys[-1] + b"\r\n")  # behind all others; then every owner is asked
             c.line()
             c.ask(b"get " + b" ".join(keys) + b"\r\n", b"END\r\n")
-        if not wait_until(lambda: not self.astray(keys), 2):
-            # What is written in the very ms of a flush_all may lack a copy until it is written again
-            # (doc/cluster.md, Limits).
-            with self.conn(through) as c:
-                for key in self.astray(keys):
-                    c.set(key, key)
-                    c.get(key)  # as above
         if not wait_until(lambda: not self.astray(keys), DEADLINE):
             raise ValueError("not on %d nodes: %r" % (self.copies(), self.astray(keys)[:5]))
         found = {}
@@ -463,15 +457,10 @@ class Cluster:
 
 def run(functions, *args, **settings):
     """As tap.run(), with one cluster for all functions, which get it."""
-    wanted = os.environ.get("TESTS", "")
-    if "/" in wanted:
-        wanted = ""
-    chosen = [f for f in functions if not wanted or f.__name__ in wanted.split(",")]
-
     def all_of_them():
         with Cluster(*args, **settings) as c:
-            for function in chosen:
+            for function in functions:
                 tap.guarded(function, c)
 
-    tap.guarded(all_of_them)
+    tap.caught(all_of_them)
     tap.done()

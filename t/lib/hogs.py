@@ -1,6 +1,6 @@
 """Loads with which one client could keep a worker from all others.
 
-t/scenarios/turns.py checks them by CPU time.
+t/cost/turns.py checks them by CPU time.
 A load is a function of a server and a scale.  It prepares the server and returns its step, which
 the caller repeats.  Scale 1 gives the sizes in the names.
 """

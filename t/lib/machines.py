@@ -226,8 +226,7 @@ class Verifier(Load):
 def run(scenarios, names):
     """Runs the named scenarios; with no names, those that TESTS selects, or all."""
     known = {scenario.__name__: scenario for scenario in scenarios}
-    wanted = os.environ.get("TESTS", "")
-    names = names or (wanted.split(",") if wanted and "/" not in wanted else list(known))
+    names = names or [name for name, scenario in known.items() if tap.is_wanted(scenario)]
     if not set(names) <= set(known):
         raise SystemExit("scenarios: " + " ".join(known))
     for name in names:

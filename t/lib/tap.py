@@ -12,6 +12,9 @@ import traceback
 
 _count = 0
 _failed = 0
+_wanted = {name for name in os.environ.get("TESTS", "").split(",") if name and "/" not in name}
+_offered = set()
+_running = []
 
 
 def _show(value):
@@ -70,7 +73,16 @@ def skip_all(reason):
     sys.exit(0)
 
 
-def guarded(function, *args):
+def is_wanted(function):
+    """True unless TESTS, a comma list of names, picks other functions.
+
+    `make check TESTS=t/system/text.py` leaves the same variable behind, with paths in it.
+    """
+    _offered.add(function.__name__)
+    return not _wanted or function.__name__ in _wanted
+
+
+def caught(function, *args):
     """Calls function; an exception is one failed check instead of the end of the script."""
     try:
         function(*args)
@@ -79,24 +91,25 @@ def guarded(function, *args):
            "%s: %s\n%s" % (type(error).__name__, error, traceback.format_exc(limit=-4)))
 
 
-def run(functions):
-    """Calls each function that TESTS (a comma list of names) picks, guarded, and ends.
+def guarded(function, *args):
+    """As caught(), if the function is wanted or is a part of one that runs."""
+    if _running or is_wanted(function):
+        _running.append(function)
+        caught(function, *args)
+        _running.pop()
 
-    `make check TESTS=t/system/text.py` leaves the same variable behind, with paths in it.
-    """
-    wanted = os.environ.get("TESTS", "")
-    if "/" in wanted:
-        wanted = ""
-    for name in set(wanted.split(",")) - {function.__name__ for function in functions} - {""}:
-        ok(False, "TESTS names a test of this script", name)
+
+def run(functions):
+    """Calls each function, guarded, and ends."""
     for function in functions:
-        if not wanted or function.__name__ in wanted.split(","):
-            guarded(function)
+        guarded(function)
     done()
 
 
 def done():
     """Prints the plan and ends the script."""
+    for name in _wanted - _offered:
+        ok(False, "this script has no test " + name)
     print("1..%d" % _count)
     if _failed:
         note("%d of %d failed" % (_failed, _count))

@@ -105,9 +105,10 @@ class Three(pair.Pair):
     copies = 1  # of each key
 
     def _start(self):
+        # The clocks stand still, so no load reaches these timeouts, and short shifts end all waits.
         us = Cluster(3, "-t", "1", "-R", "1000000", "-c", "1000",
                      "-o", "no_lru_crawler,no_slab_reassign", node_id="node-%d",
-                     replicas=self.copies)
+                     replicas=self.copies, gossip_profile="local", peer_timeout="10s")
         us.rest()
         self.sides.append(Nodes(us, "ours", self.timed))
         env = {}

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""HTTP in a cluster whose nodes do not encrypt. t/system/http_api.py has one with keys."""
+"""HTTP in a cluster without encryption. t/system/http_api.py has one with keys."""
 
 import os
 import sys

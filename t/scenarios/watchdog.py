@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The service manager hears nothing from a node whose worker hangs. Needs ptrace."""
+"""The service manager hears nothing from a node if a worker hangs. Needs ptrace."""
 
 import ctypes
 import os

@@ -303,16 +303,14 @@ def version():
 def main():
     """Every function of this file."""
     program_exists()
-    wanted = os.environ.get("TESTS", "")
-    chosen = [f for f in (keys, any_bytes, views, live, members)
-              if "/" in wanted or not wanted or f.__name__ in wanted.split(",")]
+    chosen = [f for f in (keys, any_bytes, views, live, members) if tap.is_wanted(f)]
 
     def in_cluster():
         with Cluster(3) as c:
             for function in chosen:
                 tap.guarded(function, c)
     if chosen:
-        tap.guarded(in_cluster)
+        tap.caught(in_cluster)
     tap.run([alone, config, script, completion, version])
 
 

@@ -1,7 +1,7 @@
 /*
  * interrupt.h - catches SIGINT, SIGTERM and SIGHUP, so that the shell can clean up.
  *
- * Tested in t/system/shell.py.
+ * Tested in t/system/shell.py and t/integration/shell_terminal.py.
  */
 #pragma once
 #include <stdbool.h>

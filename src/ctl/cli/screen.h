@@ -1,7 +1,8 @@
 /*
  * screen.h - redraws text in place on a terminal and waits for key presses.
  *
- * Appends the text instead if standard output is not a terminal. Tested in t/system/shell.py.
+ * Appends the text instead if standard output is not a terminal. Tested in
+ * t/integration/shell_terminal.py.
  */
 #pragma once
 #include "base/clock.h"

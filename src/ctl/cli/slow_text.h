@@ -1,7 +1,7 @@
 /*
  * slow_text.h - words that a member is slow, for "status" and "sync-status".
  *
- * Tested in t/cluster/slow.py.
+ * Tested in t/scenarios/slow.py.
  */
 #pragma once
 #include "encoding/member_list.h"

@@ -4,7 +4,7 @@
  * It lists the keys first, and then reads them through the one server, so each value comes from its
  * primary. A read may miss although the key exists, for example during a failover. So a key counts
  * as gone only if "me" says so too, which fails instead of missing.
- * Tested in t/system/backup.py and t/cluster/backup.py.
+ * Tested in t/system/backup.py and t/cluster/cluster_backup.py.
  */
 #include "ctl/cli/copy_pace.h"
 #include "ctl/cli/copy_source.h"

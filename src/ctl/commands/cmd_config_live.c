@@ -2,7 +2,7 @@
  * cmd_config_live.c - shows, compares and changes the settings of running nodes: `magpiectl config
  * get`, `diff` and `set`.
  *
- * Tested in t/system/live_settings.py and t/cluster/settings.py.
+ * Tested in t/system/live_settings.py and t/cluster/cluster_settings.py.
  */
 #define _GNU_SOURCE /* strverscmp() */
 #include "ctl/cli/interrupt.h"

@@ -1,7 +1,7 @@
 /*
  * cmd_shell.c - runs subcommands from a script, or from a prompt with history and completion.
  *
- * Tested in t/system/shell.py.
+ * Tested in t/system/shell.py and t/integration/shell_terminal.py.
  */
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/stat_query.h"

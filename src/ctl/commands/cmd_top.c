@@ -1,7 +1,7 @@
 /*
  * cmd_top.c - shows the live load of each node, and what causes it: `magpiectl top`.
  *
- * Tested in t/system/ctl.py and t/system/shell.py.
+ * Tested in t/system/ctl.py and t/integration/shell_terminal.py.
  */
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"

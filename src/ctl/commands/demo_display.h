@@ -1,7 +1,7 @@
 /*
  * demo_display.h - shows the nodes of `magpiectl demo`, and the keys that a change moves.
  *
- * A node that does not answer leaves its cells empty. Tested in t/system/shell.py.
+ * A node that does not answer leaves its cells empty. Tested in t/integration/shell_terminal.py.
  */
 #pragma once
 #include "ctl/cli/text_table.h"

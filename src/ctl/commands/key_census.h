@@ -5,7 +5,7 @@
  * throughout, provided that no member has failed or restarted, and that neither the ring has
  * changed nor a flush has come. The census keeps a mark of all that, and compares it afterwards.
  * It first waits for a member that is returning with keys that no other member has.
- * Tested in t/system/backup.py and t/cluster/backup.py.
+ * Tested in t/system/backup.py and t/cluster/cluster_backup.py.
  */
 #pragma once
 #include "ctl/cli/copy_progress.h"

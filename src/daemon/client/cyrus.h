@@ -4,7 +4,7 @@
  * As with memcached -S, the configuration is memcached.conf in SASL_CONF_PATH or the library's
  * default path.  Its mech_list selects the mechanisms, but ANONYMOUS is never offered.
  *
- * Main thread, unless noted.  Tested in t/system/auth.py.
+ * Main thread, unless noted.  Tested in t/integration/auth_peers.py.
  */
 #pragma once
 #include "base/err.h"

@@ -1,7 +1,7 @@
 /*
  * wallclock.h - makes the node follow steps of the wall clock.
  *
- * Tested in t/cluster/clocks.py.
+ * Tested in t/scenarios/clocks.py.
  */
 #pragma once
 #include "node/core/node.h"

@@ -1,7 +1,7 @@
 /*
  * cluster_log.h - reports membership and ring events to the log and to watchers.
  *
- * Main thread.  Tested in t/cluster/deaths.py.
+ * Main thread.  Tested in t/scenarios/deaths.py.
  */
 #pragma once
 #include "membership/membership.h"

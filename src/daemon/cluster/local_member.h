@@ -1,7 +1,7 @@
 /*
  * local_member.h - determines this node's ID, names and advertised address.
  *
- * Main thread.  Tested in t/cluster/basics.py and t/cluster/addresses.py.
+ * Main thread.  Tested in t/cluster/basics.py and t/scenarios/addresses.py.
  */
 #pragma once
 #include "base/err.h"

@@ -1,7 +1,7 @@
 /*
  * sync_log.h - logs links that are down and writes that replicas lack: once, and when it is over.
  *
- * All calls: the main thread. Tested in t/cluster/links.py.
+ * All calls: the main thread. Tested in t/scenarios/links.py.
  */
 #pragma once
 #include "base/clock.h"

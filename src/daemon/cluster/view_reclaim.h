@@ -1,7 +1,7 @@
 /*
  * view_reclaim.h - publishes cluster views and frees old ones once no thread uses them.
  *
- * Main thread.  Tested in t/cluster/joins.py.
+ * Main thread.  Tested in t/scenarios/joins.py.
  */
 #pragma once
 

@@ -1,7 +1,7 @@
 /*
  * heap.h - keeps the C library's heap from holding on to freed buffers.
  *
- * Has an effect only with glibc. Any thread. Tested in t/cluster/memory.py and t/system/abuse.py.
+ * Has an effect only with glibc. Any thread. Tested in t/scenarios/memory.py and t/system/abuse.py.
  */
 #pragma once
 

@@ -5,7 +5,7 @@
  * thread waits for the deadline, logs an error and exits with EX_IOERR. The next start recovers as
  * after a crash. Work that saves the only copy of the data extends the deadline.
  *
- * Main thread.  Tested in t/cluster/stop_disk.py.
+ * Main thread.  Tested in t/scenarios/stop_disk.py.
  */
 #pragma once
 #include "base/clock.h"

@@ -5,7 +5,7 @@
  * has a working direct link (node/peer/link_route.h); otherwise it closes the connection. The two
  * nodes then greet and authenticate each other, so the relay cannot read encrypted traffic.
  *
- * The worker's thread, unless noted. Tested in t/unit/daemon/peer/relay.c and t/cluster/links.py.
+ * The worker's thread, unless noted. Tested in t/unit/daemon/peer/relay.c and t/scenarios/links.py.
  */
 #pragma once
 #include "base/clock.h"

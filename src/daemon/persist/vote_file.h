@@ -5,7 +5,7 @@
  * membership/membership_disk.c and their hash (8 bytes, little-endian). If it cannot be written, it
  * is removed: a node without votes is safe, one with outdated votes is not.
  *
- * Main thread. Tested in t/unit/daemon/persist/vote_file.c and t/cluster/quorum.py.
+ * Main thread. Tested in t/unit/daemon/persist/vote_file.c and t/scenarios/quorum.py.
  */
 #pragma once
 #include "base/slice.h"

@@ -6,7 +6,7 @@
  *     config spread NAME=VALUE...  the same, but STAT ticket N; the daemon tells all members
  *     config outcome N             STAT ID OK|REASON for each member so far, and STAT pending N
  *
- * Tested in t/unit/node/command/exec_config.c and t/cluster/settings.py.
+ * Tested in t/unit/node/command/exec_config.c and t/cluster/cluster_settings.py.
  */
 #include "node/command/exec_impl.h"
 

@@ -16,7 +16,8 @@
  * nodes could deadlock.
  *
  * A worker counts in its struct buffer_use, and publishes only large changes. All calls: the
- * worker's thread, unless stated. Tested in t/unit/node/session/buffers.c and t/cluster/memory.py.
+ * worker's thread, unless stated. Tested in t/unit/node/session/buffers.c and
+ * t/scenarios/memory.py.
  */
 #pragma once
 #include <stdatomic.h>

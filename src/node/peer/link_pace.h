@@ -4,7 +4,7 @@
  * The pings of LINK_PING_REPORTER measure the round trips, on the connections that carry the data.
  * Each names its sender and that node's load. The pong tells whether the sender seems slow or busy.
  *
- * The worker's thread. Tested in t/sim/cluster/slow_check.c and t/cluster/slow.py.
+ * The worker's thread. Tested in t/sim/cluster/slow_check.c and t/scenarios/slow.py.
  */
 #pragma once
 #include "cluster/slow_judge.h"

@@ -16,7 +16,7 @@
  * If no route brings an answer from a live peer, the link reports that for
  * membership/membership_unreachable.c. It does the same if the peer's pongs have PEER_CUT_OFF.
  *
- * All calls: the worker's thread. Tested in t/unit/node/peer/link_route.c and t/cluster/links.py.
+ * All calls: the worker's thread. Tested in t/unit/node/peer/link_route.c and t/scenarios/links.py.
  */
 #pragma once
 #include "base/clock.h"

@@ -2,7 +2,7 @@
  * stats_sizing.c - answers "stats sizing", for this node and for the cluster.
  *
  * Each node gets the estimates of the others with their pongs (node/peer/link_ping.h).
- * Tested in t/system/sizing.py.
+ * Tested in t/scenarios/sizing.py.
  */
 #include "cluster/view.h"
 #include "node/peer/link_ping.h"

@@ -6,7 +6,7 @@
  * from every other node with each pong (node/peer/link_ping.h). A report also tells up to which
  * time its sender has replicated all writes, and it counts for one second from then.
  *
- * Any thread; no allocation. Tested in t/unit/node/stats/sync_verdict.c and t/cluster/links.py.
+ * Any thread; no allocation. Tested in t/unit/node/stats/sync_verdict.c and t/scenarios/links.py.
  */
 #pragma once
 #include "base/clock.h"

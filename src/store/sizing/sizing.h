@@ -15,7 +15,7 @@
  * 20,000 events a second, or more keys than the table holds.
  *
  * Private to store/; store_size_report() has the result. Tested in t/unit/store/sizing/sizing.c and
- * t/system/sizing.py.
+ * t/scenarios/sizing.py.
  */
 #pragma once
 #include "store/sizing/sizing_feed.h"
