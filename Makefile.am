@@ -105,7 +105,7 @@ endif
 
 help-common:
 	@echo 'make                 magpied, magpiectl, magpie-bench'
-	@echo 'make check           lint, unit, sim, stress, fuzz corpus, system tests'
+	@echo 'make check           the short check and the quick linters; TESTS=FILE: any one test'
 	@echo 'make lint            layers, symbols, forbidden calls, generated documents; linters on new files'
 	@echo 'make format          clang-format on the C files that are newer than 0.2.0'
 	@echo 'make analyze         gcc, clang-tidy and cppcheck read the source; ANALYZERS=cppcheck: that alone'

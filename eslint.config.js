@@ -1,4 +1,4 @@
-// The rules of t/lint/eslint.  The dashboard runs in a browser, and everything else in Node.js.
+// The rules of `make lint`.  The dashboard runs in a browser, and everything else in Node.js.
 const js = require("@eslint/js");
 const globals = require("globals");
 

@@ -109,17 +109,45 @@ function archive(folder,    sources, i, archives, libraries) {
 
 # A unit test links its own folder whole, which shows that the folder needs nothing above it.
 # Those of the daemon cannot: they replace some of its modules.
-function unit_libraries(path,    part, whole, i, more) {
-    split(path, part, "/")
+function unit_libraries(sources,    word, n, part, whole, i, k, more) {
+    n = split(sources, word, " ")
+    split(word[1], part, "/")
     if (part[3] != "daemon") {
         whole = "$(WHOLE) lib" part[3] ".a $(NO_WHOLE) "
     }
     for (i = 1; i <= folder_count; i++) {
-        if ((path ".c", folders[i] "/") in includes && !((part[3], folders[i]) in reaches)) {
-            more = more " $(LINK_" folders[i] ")"
+        for (k = 1; k <= n && !((part[3], folders[i]) in reaches); k++) {
+            if ((word[k], folders[i] "/") in includes) {
+                more = more " $(LINK_" folders[i] ")"
+                break
+            }
         }
     }
     return whole "$(CRITERION_START) libtest.a $(LINK_" part[3] ")" more " $(CRITERION_LIBS)"
+}
+
+# The unit tests of a folder share the program folder.test.  NAME.c gets its own, NAME.test, if it
+# wraps functions or may replace modules.
+function units(    tests, word, n, i, path, paths, sources) {
+    n = split(tests = matching("^t/unit/.*\\.c$"), word, " ")
+    for (i = 1; i <= n; i++) {
+        path = word[i]
+        if (path in wraps || path ~ /^t\/unit\/daemon\//) {
+            sub(/\.c$/, ".test", path)
+        } else {
+            sub(/[^\/]*$/, "folder.test", path)
+        }
+        if (!(path in sources)) {
+            paths = paths " " path
+        }
+        sources[path] = sources[path] " " word[i]
+    }
+    n = split(paths, word, " ")
+    for (i = 1; i <= n; i++) {
+        program(word[i], sources[word[i]], unit_libraries(sources[word[i]]))
+    }
+    define("\nUNIT_RUNNERS", paths)
+    define("UNIT_TESTS", tests)
 }
 
 # Makes a program of each C file that matches, and defines the list of these programs.
@@ -132,8 +160,7 @@ function each_program(list, pattern, shared, libraries,    word, n, i, path, pat
         path = substr(word[i], 1, length(word[i]) - 2)
         paths = paths " " path
         program(path, " " word[i] (shared == "" ? "" : " " shared) \
-                (path in parts ? matching("^t/sim/(" parts[path] ").*\\.[ch]$") : ""),
-                libraries == "" ? unit_libraries(path) : libraries)
+                (path in parts ? matching("^t/sim/(" parts[path] ").*\\.[ch]$") : ""), libraries)
     }
     define("\n" list, paths)
 }
@@ -164,7 +191,7 @@ function tests() {
     parts["t/sim/sessions"] = "session/"
 
     target("libtest.a", unnamed(matching("^t/lib/.*\\.[ch]$")))
-    each_program("UNIT_TESTS", "^t/unit/.*\\.c$", "", "")
+    units()
     each_program("SIMULATORS", "^t/sim/[^/]*\\.c$", "", "libtest.a $(LINK_daemon)")
     each_program("STRESS_TESTS", "^t/stress/.*\\.c$", "", "$(LINK_node) $(LINK_net)")
     each_program("FUZZ_TESTS", "^t/fuzz/.*\\.c$", "t/fuzz/replay.c", "libtest.a $(LINK_ALL)")
@@ -173,9 +200,10 @@ function tests() {
     }
     each_program("BENCH_TOOLS", "^t/(bench|cost)/.*\\.c$", "", "libtest.a $(LINK_ALL)")
     models()
-    define("SYSTEM_FILES", unnamed(matching("^t/system/[^/]*\\.py$")))
-    define("CLUSTER_TESTS", unnamed(matching("^t/cluster/[^/]*\\.py$")))
-    define("LINT_TESTS", unnamed(matching("^t/lint/[^.]*$")))
+    define("SYSTEM_TESTS", matching("^t/system/[^/]*\\.py$"))
+    define("CLUSTER_TESTS", matching("^t/cluster/[^/]*\\.py$"))
+    define("LINT_TESTS", unnamed(matching("^t/lint/[^./]*$")))
+    define("EXTERNAL_LINT_TESTS", matching("^t/lint/external/.*\\.sh$"))
 }
 
 # Distributes scripts, pages and tables, but nothing that a build inside the tree leaves.

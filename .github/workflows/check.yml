@@ -1,4 +1,4 @@
-# Runs contrib/check on each push and pull request.
+# Runs `contrib/check ci` on each push and pull request, and the release check on tags and each night.
 name: check
 
 on:
@@ -6,18 +6,26 @@ on:
     branches: [main]
     tags: ['v*']
   pull_request:
+  schedule:
+    - cron: '47 1 * * *'
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: check-${{ github.ref }}
+  group: check-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 180
+    env:
+      CHECK: >-
+        ${{ (github.event_name == 'pull_request' || github.event_name == 'push' &&
+        github.ref_type == 'branch') && 'ci' || 'release' }}
+      CHECK_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
     container:
       # The baselines of `make cost` and `make analyze` are those of Debian 12's tools.
       image: debian:bookworm
@@ -30,7 +38,7 @@ jobs:
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the upgrade tests build the released commits
+          fetch-depth: 0 # to find the base, and to build the released commits
           persist-credentials: false
       - name: Own the checkout, or git refuses to read it
         run: chown -R root .
@@ -38,12 +46,12 @@ jobs:
         with:
           init-shell: none
           generate-run-shell: false
-      - run: contrib/check
+      - run: contrib/check "$CHECK"
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
           name: logs
           path: |
             build-check/*.log
-            build-check/*/test-suite.log
+            build-check/*/t/**/*.log
           retention-days: 14

@@ -1,4 +1,4 @@
-# Runs the fuzzers, simulators and analyzers for longer than contrib/check has time for.
+# Runs the fuzzers, simulators and analyzers for longer than the release check has time for.
 name: nightly
 
 on:
@@ -38,7 +38,7 @@ jobs:
           persist-credentials: false
       - name: Own the checkout, or git refuses to read it
         run: chown -R root .
-      - run: contrib/install-packages build check fuzz
+      - run: contrib/install-packages build check lint fuzz
       - run: ./bootstrap && mkdir build && cd build && ../configure --enable-debug
       - run: make -C build -j"$(nproc)" ${{ matrix.goal }}
       - if: failure() && startsWith(matrix.goal, 'fuzz')

@@ -94,7 +94,7 @@ def cold_starts():
 
 
 def in_a_cluster():
-    """Items come back only into a cluster that has kept running; see t/cluster/returns.py."""
+    """Items come back only into a cluster that has kept running; see t/scenarios/returns.py."""
     cluster = ("--cluster", "--cluster-port=0")
     with Place() as place:
         with place.server() as s, s.conn() as c:

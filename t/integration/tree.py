@@ -66,20 +66,23 @@ def list_sources(top):
 def new_files_enter_the_lists():
     with folder_with("build-aux/list-sources", "build-aux/list-sources.awk", "src/LAYERS",
                      "t/tests.am", "doc/docs.am") as top:
-        for path in ("src/store/slab/new.c", "t/system/new.py", "t/system/soak.py"):
+        for path in ("src/store/slab/new.c", "t/system/new.py", "t/scenarios/new.py",
+                     "t/unit/store/one.c", "t/unit/store/two.c"):
             write(top, path)
         write(top, "t/unit/store/new.c", '#include "proto/block.h"\nvoid *__wrap_malloc();\n')
         lists = list_sources(top)
         tap.is_(lists["libstore_a_SOURCES"], ["src/store/slab/new.c"], "a source joins its archive")
-        tap.is_(lists["UNIT_TESTS"], ["t/unit/store/new"], "a unit test becomes a program")
-        tap.is_(lists["SYSTEM_FILES"], ["t/system/new.py"], "a script of another list stays out")
+        tap.is_(lists["UNIT_RUNNERS"], ["t/unit/store/new.test", "t/unit/store/folder.test"],
+                "a folder's unit tests share a program, unless they wrap a function")
+        tap.is_(lists["SYSTEM_TESTS"], ["t/system/new.py"], "a scenario stays out of make check")
         tap.is_([word for word in lists["LINK_store"] if word.endswith(".a")],
                 ["libstore.a", "libtypes.a", "libbase.a"], "a folder links what src/LAYERS allows")
-        tap.ok("$(LINK_proto)" in lists["t_unit_store_new_LDADD"], "a test links what it includes")
-        tap.ok("-Wl,--wrap=malloc" in lists["t_unit_store_new_LDFLAGS"], "a wrapper is linked")
+        tap.ok("$(LINK_proto)" in lists["t_unit_store_new_test_LDADD"], "a test links its includes")
+        tap.ok("-Wl,--wrap=malloc" in lists["t_unit_store_new_test_LDFLAGS"], "and its wrappers")
 
         os.utime(top / "build-aux/sources.am", (1, 1))
-        for path in ("src/admin/page.c", "t/unit/store/new", "t/unit/store/new.o", "t/lint/a.log"):
+        for path in ("src/admin/page.c", "t/unit/store/new.test", "t/unit/store/new.o",
+                     "t/lint/a.log"):
             write(top, path)
         list_sources(top)
         tap.is_((top / "build-aux/sources.am").stat().st_mtime, 1,
@@ -93,7 +96,7 @@ def new_files_enter_the_lists():
 @contextlib.contextmanager
 def linters():
     """Yields a folder with only the linters and their rules."""
-    scripts = {"t/lint/" + row[0] for row in FINDINGS}
+    scripts = {"t/lint/external/%s.sh" % row[0] for row in FINDINGS}
     with folder_with(".clang-format", "eslint.config.js", "ruff.toml", "t/lint/new_files.sh",
                      *scripts) as top:
         (top / "build-check").symlink_to(TOP / "build-check")
@@ -115,13 +118,13 @@ def linters_fail_on_new_files():
             return
         for linter, path, good, bad, finding in FINDINGS:
             write(top, path, bad)
-            code, said = run(top, "t/lint/" + linter)
+            code, said = run(top, "t/lint/external/%s.sh" % linter)
             if code == SKIPPED:
                 tap.skip(linter, said.strip())
                 continue
             tap.ok(code != 0 and finding in said, "%s rejects a bad %s" % (linter, path), said)
             write(top, path, good)
-            code, said = run(top, "t/lint/" + linter)
+            code, said = run(top, "t/lint/external/%s.sh" % linter)
             tap.is_(code, 0, "%s accepts a good %s" % (linter, path), said)
 
 
@@ -143,7 +146,7 @@ def moved_file_stays_old():
 def linters_skip_without_history():
     with linters() as top:
         for linter in sorted({row[0] for row in FINDINGS}):
-            code, said = run(top, "t/lint/" + linter)
+            code, said = run(top, "t/lint/external/%s.sh" % linter)
             tap.ok(code == SKIPPED and "is missing" in said, linter + " says that it skips", said)
 
 
