@@ -393,7 +393,9 @@ class Cluster:
             raise ValueError("not on %d nodes: %r" % (self.copies(), self.astray(keys)[:5]))
         found = {}
         for node in self.running():
-            for key, answered in node.held().items():
+            held = node.held()
+            # Only these keys: a replica of another one may have been its primary, or got hints.
+            for key, answered in ((key, held.get(key)) for key in set(keys)):
                 if answered and key in found:
                     raise ValueError("%r is answered by two nodes" % key)
                 if answered:
