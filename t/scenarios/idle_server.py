@@ -17,8 +17,6 @@ def idling():
     if REFERENCE:
         tap.skip("at most one wake-up a second", OURS)
         return
-    if SANITIZED:  # a sanitizer has a thread that wakes up
-        return
     with Server() as s:
         conns = [s.conn() for _ in range(100)]
         for c in conns:
@@ -26,8 +24,10 @@ def idling():
         time.sleep(2)  # the timers of the start end
         began, before = time.monotonic(), s.switches()
         time.sleep(5)
-        tap.between(s.switches() - before, 0, time.monotonic() - began + 1,
-                    "all threads together wake up once a second, with 100 idle connections")
+        if not SANITIZED:  # a sanitizer has a thread that wakes up
+            tap.between(s.switches() - before, 0, time.monotonic() - began + 1,
+                        "all threads together wake up once a second, with 100 idle connections")
+        tap.is_({c.ask(b"mn\r\n") for c in conns}, {b"MN\r\n"}, "and all are still served")
         for c in conns:
             c.close()
 

@@ -23,7 +23,7 @@ def compressed_values_count_with_both_sizes():
         users = values.kind("json").many(0, 78000)
         items = [(b"user:%d" % i, value) for i, value in enumerate(users)]
         compressing.fill(node, items)
-        (row,) = prefixes(node)
+        row = max(prefixes(node), key=lambda row: row["keys"])  # a sample may suggest more prefixes
         plain = sum(len(key) + len(value) for key, value in items) / len(items)
         tap.between(row["bytes"] / row["keys"] / plain, 0.97, 1.03, "bytes are uncompressed")
         tap.ok(row["memory_bytes"] < min(row["bytes"], 16 << 20), "memory is as stored", row)
