@@ -2,7 +2,7 @@
  * tracepoints.h - provides USDT tracepoints for bpftrace, perf and systemtap.
  *
  * A tracepoint is one no-op instruction until a tracer attaches. A build without <sys/sdt.h> has
- * none. Tested in t/integration/tracepoints.py.
+ * none. Tested in t/system/tracepoints.py.
  */
 #pragma once
 #ifdef MAGPIE_PROBES
