@@ -10,6 +10,7 @@
 #include "store/compress/packed_value.h"
 #include "store/compress/unfolding.h"
 #include "store/evict/evict_rank.h"
+#include "store/sizing/sizing_note.h"
 
 #define OPTIMISTIC_ROUNDS 16
 
@@ -148,9 +149,25 @@ seen_after_hit(const struct store_ctx *c, uint32_t seen)
 static inline void
 hit_count(struct store_ctx *c, uint8_t class_id, uint32_t meta, uint32_t seen)
 {
-    tally_add(
-        &c->tallies[class_id].hits[meta & ITEM_TEMP ? REUSE_DISTANCE_KINDS : seen & SEEN_FREQ_MASK],
-        1);
+    tally_add(&c->tallies[class_id].hits[meta & ITEM_TEMP ? HITS_TEMP : seen & SEEN_FREQ_MASK], 1);
+}
+
+/* True if a get renews the age of an item with this `seen` word. As in memcached, the first one
+ * does not: many items are read exactly once, and are worth no more afterwards. */
+static inline bool
+get_renews(const struct store *s, uint32_t seen)
+{
+    return (seen & SEEN_FETCHED) || TUNED(s, flat);
+}
+
+static inline void
+seen_update(struct store_ctx *c, struct item *it, uint32_t meta, uint32_t now, bool renews)
+{
+    if (renews) {
+        item_age_set_seen(&c->store->age, it, meta, now);
+    } else {
+        item_age_set_reads(it, meta, now & SEEN_READS);
+    }
 }
 
 /* Updates the item's `seen` word if it changes. Locks the bucket briefly, so that the chunk
@@ -162,45 +179,57 @@ probe_bump(struct store_ctx *c, const struct probe *p, uint64_t hash, const stru
 
     hit_count(c, hit->class_id, p->meta, seen);
     if (seen == now) {
-        evict_rank_note_repeat(c, hash, hit->size);
+        sizing_note_repeat(c, hash, hit->size);
         return;
     }
     if (bucket_touch(p->bucket, p->seq)) {
-        item_age_set_seen(&c->store->age, p->item, p->meta, now);
+        seen_update(c, p->item, p->meta, now, get_renews(c->store, seen));
         bucket_untouch(p->bucket, p->seq);
-        evict_rank_note_access(c, hash, hit->size, now, SIZING_FEED_HIT);
+        sizing_note_access(c, hash, hit->size, SIZING_FEED_HIT);
     } else {
         metric_add(c->metrics, M_BUMPS_DROPPED, 1);
     }
 }
 
+enum use {
+    USE_GET,   /* a client only reads the item */
+    USE_TOUCH, /* it also changes it */
+    USE_OTHER, /* no fetch and no hit */
+};
+
 static inline __attribute__((always_inline)) void
-item_use(struct store_ctx *c, struct item *it, uint64_t hash, uint32_t bytes, bool fetched)
+item_use(struct store_ctx *c, struct item *it, uint64_t hash, uint32_t bytes, enum use use)
 {
     uint32_t meta = item_meta(it), seen = item_age_seen(&c->store->age, it, meta);
     uint32_t now = seen_after_hit(c, seen);
 
-    now &= fetched ? ~0u : seen | ~SEEN_FETCHED;
+    now &= use != USE_OTHER ? ~0u : seen | ~SEEN_FETCHED;
     if (now != seen) {
-        item_age_set_seen(&c->store->age, it, meta, now);
-        evict_rank_note_access(c, hash, bytes, now, fetched ? SIZING_FEED_HIT : SIZING_FEED_USE);
-    } else if (fetched) {
-        evict_rank_note_repeat(c, hash, bytes);
+        seen_update(c, it, meta, now, use != USE_GET || get_renews(c->store, seen));
+        sizing_note_access(c, hash, bytes, use != USE_OTHER ? SIZING_FEED_HIT : SIZING_FEED_USE);
+    } else if (use != USE_OTHER) {
+        sizing_note_repeat(c, hash, bytes);
     }
 }
 
 void
 store_use(struct store_txn *t)
 {
-    item_use(t->ctx, t->old, t->hash, t->hit.size, false);
+    item_use(t->ctx, t->old, t->hash, t->hit.size, USE_OTHER);
+}
+
+static inline __attribute__((always_inline)) void
+txn_bump(struct store_txn *t, enum use use)
+{
+    hit_count(t->ctx, t->hit.class_id, item_meta(t->old), item_reads(t->old));
+    item_use(t->ctx, t->old, t->hash, t->hit.size, use);
 }
 
 void
 store_bump(struct store_txn *t)
 {
     if (t->old != NULL) {
-        hit_count(t->ctx, t->hit.class_id, item_meta(t->old), item_reads(t->old));
-        item_use(t->ctx, t->old, t->hash, t->hit.size, true);
+        txn_bump(t, USE_TOUCH);
     }
 }
 
@@ -230,7 +259,7 @@ store_count_access(struct store_ctx *c, uint64_t hash)
         item_age_set_reads(it, item_meta(it), SEEN_FREQ_MASK - 1);
     }
     if (lives) {
-        item_use(c, it, hash, item_total_bytes(s, it), false);
+        item_use(c, it, hash, item_total_bytes(s, it), USE_OTHER);
     }
     bucket_unlock(b);
     return lives;
@@ -261,10 +290,10 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
         }
         *ret = t.hit;
         if (!(options & STORE_PEEK)) {
-            store_bump(&t);
+            txn_bump(&t, USE_GET);
         }
     } else if (!(options & STORE_PEEK)) {
-        evict_rank_feed_absent(c, hash, true);
+        sizing_note_absent(c, hash, true);
     }
     store_unlock(&t);
     return t.found;
@@ -359,7 +388,8 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
                 continue;
             }
             if (!(options & STORE_PEEK)) {
-                evict_rank_note_absent(c, hash, true);
+                evict_rank_note_miss(s, hash);
+                sizing_note_absent(c, hash, true);
             }
             return STORE_MISS;
         }

@@ -1,5 +1,5 @@
 #include "store/item_lock.h"
-#include "store/evict/evict_rank.h"
+#include "store/sizing/sizing_note.h"
 #include "types/tracepoints.h"
 
 bool
@@ -123,7 +123,7 @@ item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
     if (why == REMOVE_EVICT) {
         evicted_log_note(c, g->it);
     } else {
-        evict_rank_note_absent(c, g->hash, false);
+        sizing_note_absent(c, g->hash, false);
     }
     evict_unlink(c, g->it, g->bucket, g->slot);
     item_unlock(g);

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define SWEEP_PAUSE USEC_PER_MSEC /* between two steps of store_sweep_prefixes() */
+#define WINDOW_PERCENT 42u /* memcached gives about 40; the rest is for headers and uneven nodes */
 #define DEFAULT_PAGE     (64u << 10)
 #define IS_64_BIT        (SIZE_MAX > UINT32_MAX)
 #define RESERVE_MIN      ((size_t)1 << (IS_64_BIT ? 34 : 29)) /* room for cache_memlimit to grow */
@@ -78,7 +79,7 @@ store_tune(struct store *s, const struct store_tuning *t)
     TUNE(crawler_sleep, t->crawler_sleep);
     TUNE(crawler_max, t->crawler_max);
     TUNE(flat, t->flat);
-    TUNE(new_percent, t->new_percent);
+    TUNE(window_percent, t->window_percent != 0 ? t->window_percent : WINDOW_PERCENT);
     TUNE(temporary_ttl, t->temporary_ttl);
     TUNE(compress, t->compress);
     TUNE(items_max, t->items_max);
@@ -109,13 +110,13 @@ store_new(const struct store_config *config, struct err_detail *d)
     slab_class_table_init(&table, &shape);
     s->config.chunk_sizes = NULL; /* owned by the caller */
     s->epoch = config->start / USEC_PER_SEC - STORE_CLOCK_START;
+    item_age_start(&s->age, config->start);
     s->move.page = SLAB_NO_PAGE;
     s->tick_crawler = config->tuning.crawler;
     s->reset_base = calloc(STORE_CLASSES_MAX, sizeof *s->reset_base);
     s->gone = calloc(STORE_CLASSES_MAX, sizeof *s->gone);
-    s->reuse = calloc(1, sizeof *s->reuse);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
-    if (s->reset_base == NULL || s->gone == NULL || s->reuse == NULL ||
+    if (s->reset_base == NULL || s->gone == NULL ||
         /* A cluster node recalls reads from its sketch; both together count them twice. */
         (!config->saves_removals && !evict_ghosts_init(&s->ghosts, config->memory_limit)) ||
         (config->tombstone_life != 0 && !removals_init(&s->removals, config->memory_limit)) ||
@@ -152,7 +153,6 @@ store_free(struct store *s)
     stub_free_flash(s->flash);
     free(s->reset_base);
     free(s->gone);
-    free(s->reuse);
     sizing_fini(s);
     evict_ghosts_fini(&s->ghosts);
     free(s->sizes);
@@ -214,7 +214,7 @@ store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigne
     to->hits_unread += TALLY(hits[0]);
     to->hits_once += TALLY(hits[1]);
     to->hits_often += TALLY(hits[2]) + TALLY(hits[3]);
-    to->hits_temp += TALLY(hits[REUSE_DISTANCE_KINDS]);
+    to->hits_temp += TALLY(hits[HITS_TEMP]);
     to->items += (uint64_t)TALLY(items);
     to->items_temp += (uint64_t)TALLY(items_temp);
     to->bytes += (uint64_t)TALLY(bytes);
@@ -424,7 +424,7 @@ store_tick(struct store_ctx *c, unsigned budget)
             break;
         }
     }
-    evict_rank_tick(c);
+    standing_tick(c->store);
     kept_values_tick(c);
     bool shrinks = shrink_tick(c, budget), evicts = evict_count_tick(c, budget);
     bool reviews = item_age_review(&c->store->age, &c->store->slab, budget);

@@ -47,7 +47,7 @@ struct store_tuning {
     usec_t crawler_sleep; /* between two steps of a walk */
     uint32_t crawler_max; /* items of a class that one walk looks at; 0: all of them */
     bool flat;            /* plain LRU ("lru mode flat") */
-    unsigned new_percent; /* of the memory is written before an unread item may go; 0: 6 */
+    unsigned window_percent; /* of the memory is written before a new item may go; 0: 42 */
     /* Items with a TTL of at most this many seconds are evicted last; 0: off. */
     uint32_t temporary_ttl;
     bool compress;      /* store_compress() makes room */
@@ -347,7 +347,7 @@ bool store_set_expiry(struct store_txn *t, uint32_t expires);
 void store_mark(struct store_txn *t, bool stale, bool win_sent);
 /* Gives the old item a new version (and cas, if not 0). False: no memory. */
 bool store_new_version(struct store_txn *t, uint64_t cas);
-/* Counts an access, as store_get() does. */
+/* Counts a hit, as store_get() does. Unlike that, it also renews the age of an unread item. */
 void store_bump(struct store_txn *t);
 /* Counts as a read of t->old for eviction, but not as a fetch or a hit. */
 void store_use(struct store_txn *t);

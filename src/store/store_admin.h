@@ -162,7 +162,7 @@ struct store_stats {
     bool growing, moving, crawling; /* moving, crawling: from the request on */
     /*
      * Obstacle of the last page move: 0 none; 1 a locked bucket; 2 a pinned value; 3 no room for an
-     * item, with eviction off (-M); 4 chunks that other threads allocated but did not link yet.
+     * item that must stay; 4 chunks that other threads allocated but did not link yet.
      */
     int last_busy;
     unsigned classes; /* ids 1..classes */

@@ -52,7 +52,7 @@ typedef bool store_spill_fn(void *arg, const struct store_record *record);
 struct store_spill {
     size_t bytes;       /* of values that are wanted */
     uint32_t value_max; /* bytes */
-    bool is_selective;  /* values without reads or expected hits are evicted instead */
+    bool is_selective;  /* unread values beyond the window are evicted instead */
     store_spill_fn *take;
     void *arg;
 };

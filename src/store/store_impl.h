@@ -13,10 +13,10 @@
 #include "store/compress/compressor.h"
 #include "store/compress/dictionary.h"
 #include "store/evict/evict_ghosts.h"
+#include "store/evict/item_age.h"
 #include "store/replica/kept_values.h"
 #include "store/replica/prefix_rules.h"
 #include "store/replica/removals.h"
-#include "store/evict/reuse_distance.h"
 #include "store/sizing/sizing.h"
 #include "store/slab/hashtable.h"
 #include "store/slab/item.h"
@@ -27,7 +27,6 @@
 #include "store/flash/stub_layout.h"
 #include "store/store_raise.h"
 #include "store/store_replication.h"
-#include "store/evict/tiny_items.h"
 
 #define STOCK_MAX       8u   /* free chunks a thread keeps per class */
 #define STOCK_CHUNK_MAX 1024 /* bytes; larger chunks are not kept */
@@ -72,10 +71,12 @@ struct gone_list {
     uint32_t count, cap;
 };
 
+#define HITS_TEMP (SEEN_FREQ_MASK + 1)
+
 /* One thread's share of a class's statistics. */
 struct class_tally {
     /* by the item's reads before; last: temporary items */
-    _Atomic int64_t hits[REUSE_DISTANCE_KINDS + 1];
+    _Atomic int64_t hits[HITS_TEMP + 1];
     _Atomic int64_t items, bytes, items_temp, items_compressed, bytes_saved;
 };
 
@@ -96,12 +97,12 @@ struct store_ctx {
     uint64_t wall;          /* `now` as a version, with counter and tag zero */
     _Atomic uint64_t clock; /* last version given or seen; others read it for flush_all */
     int32_t keys_delta;     /* not yet added to table.keys */
-    uint32_t written, inserts, misses; /* bytes, keys and reads since evict_rank_flush() */
+    uint32_t written;       /* bytes since evict_rank_flush() */
     uint64_t bulk_written;  /* bytes since the last of bulk_steps */
     store_keep_fn *keeps;   /* may be NULL */
     void *keeps_arg;
     bool recovers;          /* store_begin_recovery() */
-    bool has_kept;          /* it has kept a victim; evict_one() resets this */
+    bool has_kept;          /* it has kept a victim since the last survey */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
     struct sampler evictions; /* census.c */
@@ -123,7 +124,8 @@ enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
 
 enum move_kind {
     MOVE_SPARE,    /* only if the class has free chunks for all items of the page */
-    MOVE_CHEAPEST, /* the class loses items if it must */
+    MOVE_OLD,      /* the class may lose items beyond the window (evict_rank.h) */
+    MOVE_CHEAPEST, /* the class loses any items if it must */
     MOVE_ASKED,    /* the same, for store_move_page() */
 };
 
@@ -157,7 +159,7 @@ struct reclaim {
 struct tuning {
     _Atomic bool moves, moves_eager, crawler, flat, compress;
     _Atomic double move_ratio;
-    _Atomic unsigned move_window, new_percent;
+    _Atomic unsigned move_window, window_percent;
     _Atomic usec_t crawler_sleep;
     _Atomic uint32_t crawler_max, temporary_ttl;
     _Atomic uint64_t items_max;
@@ -182,11 +184,10 @@ struct store {
     struct hashtable table;
     struct store_config config;
     struct tuning tuning;
-    struct reuse_distance *reuse;
     struct sizing_feed *feed; /* a part of sizing */
     struct evict_ghosts ghosts;
-    _Atomic uint64_t sample_rate; /* for reuse_distance_samples() */
-    _Atomic uint64_t feed_rate;   /* the same for the feed, and no higher; sizing.c sets it */
+    _Atomic uint64_t feed_rate;   /* for sizing_feed_samples(); sizing.c sets it */
+    _Atomic bool age_leads;       /* evict_rank_set_order() */
     _Atomic uint32_t flush_bytes; /* that a thread writes before evict_rank_flush() */
     _Atomic uint32_t *sizes;      /* STORE_SIZES counts of items; NULL without track_sizes */
     _Atomic unsigned watched;          /* kinds of events that are kept */
@@ -218,11 +219,9 @@ struct store {
     struct store_class_stats *reset_base; /* by class; under ctx_lock */
     struct store_class_stats *gone;       /* counts of ctxs that were freed */
     struct item_age_clock age;
-    struct tiny_items tiny;
     struct reclaim reclaim;
-    _Atomic usec_t reuse_learned;  /* steady time of the last reuse_distance_learn() */
     _Atomic uint8_t growing_class; /* has lately taken a page from a cheaper class; 0: none */
-    _Atomic uint32_t bulk_steps;   /* of half an epoch's bytes, which bulk transfers have written */
+    _Atomic uint32_t bulk_steps;   /* of half an epoch's bytes, of evict_rank_note_bulk() */
     _Atomic uint32_t epoch_steps;  /* bulk_steps at the start of this epoch */
     _Atomic uint32_t full_until;   /* epoch: standing.c */
     _Atomic float victim_worth;    /* typical of the last victims that were not spare */
@@ -428,6 +427,7 @@ evict_is_temporary(const struct store_ctx *c, uint32_t expires)
     return expires > c->sec && expires - c->sec <= TUNED(c->store, temporary_ttl);
 }
 #define SURVEY_EPOCHS 4u /* for which a survey is valid */
+#define KEPT_SURVEYS  16u /* for one victim, while the keeper wants the picks to stay */
 /* Renews k->survey. */
 void evict_survey(struct store_ctx *c, struct slab_class *k);
 void evict_survey_locked(struct store_ctx *c, struct slab_class *k);
@@ -450,13 +450,15 @@ bool evict_price_last_page(struct store_ctx *c, struct slab_class *k);
 bool evict_next(struct store_ctx *c, struct slab_class *k);
 /* The same, with a new survey if necessary.  Returns false if nothing can be evicted. */
 bool evict_one(struct store_ctx *c, struct slab_class *k);
+/* As evict_one(), but spares the items within the window. */
+bool evict_old(struct store_ctx *c, struct slab_class *k);
 /* Selects the counters for a removal. */
 enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
 /* Unlinks an item if it is dead and not in use.  Class locked; the caller releases the item
  * (item_release) after unlocking. */
 bool evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);
-/* Evicts a few items while there are more than items_max, starting in that class. */
-void evict_to_count(struct store_ctx *c, uint8_t class_id);
+/* Evicts a few items while there are more than items_max. */
+void evict_to_count(struct store_ctx *c);
 /* Evicts up to budget items after items_max was lowered.  Returns true if there is more to do. */
 bool evict_count_tick(struct store_ctx *c, unsigned budget);
 /* Takes an item out of the table and the counts.  Bucket locked. */
@@ -464,6 +466,13 @@ void evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomi
 
 /* standing.c */
 struct item_lock;
+/* True if the record's bytes count as written (item_age.h). The copies that a node may do without
+ * must not shorten the window of its own items. */
+static inline bool
+standing_ages_others(const struct store_record *r)
+{
+    return !r->is_bulk && r->standing != STORE_SPARE && r->standing != STORE_HOT;
+}
 /* Returns the `seen` word for the item of a record. */
 uint32_t standing_seen(const struct store_ctx *c, const struct store_record *r);
 /* Gives t->raw the record's standing, if that ranks higher. */
@@ -530,6 +539,8 @@ bool alloc_spare_page(struct store_ctx *c, struct slab_class *to);
 struct slab_class *alloc_cheapest_class(struct store *s, uint64_t excluded);
 /* Returns the class from which `to` should take a page instead of evicting, or NULL. */
 struct slab_class *alloc_donor_class(struct store_ctx *c, struct slab_class *to);
+/* Returns the kind of move from such a donor. */
+enum move_kind alloc_donor_move(const struct slab_class *from);
 /* Renews one old survey, of each class in turn. */
 void alloc_survey_next(struct store_ctx *c);
 

@@ -7,6 +7,7 @@
 #include "store/compress/packed_value.h"
 #include "store/compress/unfolding.h"
 #include "store/evict/evict_rank.h"
+#include "store/sizing/sizing_note.h"
 
 #include <assert.h>
 
@@ -48,9 +49,8 @@ txn_unlink_raw(struct store_txn *t)
 
     assert(it != NULL && t->slot != NULL);
     evict_unlink(t->ctx, it, t->bucket, t->slot);
-    evict_rank_note_model(t->ctx, t->hash, false);
     if (t->found != STORE_EXPIRED) {
-        evict_rank_feed_absent(t->ctx, t->hash, false);
+        sizing_note_absent(t->ctx, t->hash, false);
     }
     item_release(t->ctx, it);
     t->raw = NULL;
@@ -208,21 +208,17 @@ txn_count_reclaimed(struct store_txn *t, const struct item *it)
 
 /* Tells eviction of the new item, which replaces one of so many bytes. */
 static inline void
-txn_note_link(struct store_txn *t, uint32_t seen, uint32_t had, const struct store_record *from)
+txn_note_link(struct store_txn *t, uint32_t had, const struct store_record *from)
 {
     uint32_t growth = t->hit.size > had ? t->hit.size - had : 0;
+    bool is_copy = from != NULL && from->standing == STORE_KEPT;
 
-    if (from != NULL && from->is_bulk) {
+    if (from != NULL && !standing_ages_others(from)) {
         evict_rank_note_bulk(t->ctx, growth);
         return;
     }
-    /* The model would learn from a replica's unread copies that new items are not read. */
-    if (from == NULL || (from->standing != STORE_SPARE && from->standing != STORE_KEPT)) {
-        evict_rank_note_access(t->ctx, t->hash, t->hit.size, seen, SIZING_FEED_WRITE);
-    } else if (from->standing == STORE_KEPT &&
-               evict_rank_feeds(t->ctx->store, t->hash, t->hit.size)) {
-        evict_rank_feed_copy(t->ctx, t->hash, t->hit.size);
-    }
+    sizing_note_access(t->ctx, t->hash, t->hit.size,
+                       is_copy ? SIZING_FEED_COPY : SIZING_FEED_WRITE);
     if (growth > 0) {
         evict_rank_note_growth(t->ctx, growth);
     }
@@ -274,12 +270,12 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store
     t->found = meta & ITEM_TOMBSTONE ? STORE_MISS : STORE_HIT;
     txn_set_old(t, t->found == STORE_HIT ? it : NULL);
     if (meta & ITEM_TOMBSTONE) {
-        evict_rank_note_absent(c, t->hash, false);
+        sizing_note_absent(c, t->hash, false);
     } else {
-        txn_note_link(t, seen, had, from);
+        txn_note_link(t, had, from);
     }
     if (raw == NULL && TUNED(s, items_max) != 0) {
-        evict_to_count(c, item_class(s, it));
+        evict_to_count(c);
     }
     return true;
 }
@@ -313,7 +309,7 @@ store_publish(struct store_txn *t, struct item **item)
     struct item *it = *item;
     uint64_t v = store_next_version(c, t->raw != NULL ? item_load_version(t->raw) : 0);
     uint32_t freq = t->old != NULL ? item_reads(t->old) & SEEN_FREQ_MASK
-                                   : evict_rank_recall(c->store, t->hash, it);
+                                   : evict_rank_recall(c->store, t->hash);
 
     *item = NULL;
     item_store_version(it, v);

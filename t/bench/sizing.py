@@ -19,7 +19,7 @@ WARM_UP = 0.3  # of a trace
 # The others count a moment after a change, for which there is no estimate.
 SITUATIONS = ("short-ttl", "read-later", "large", "long-loop", "loop", "working-set", "daily",
               "twice", "hot-class", "counters", "recent")
-# The page has these loads; short-ttl has the largest error of all. BENCH_ONLY selects among all.
+# The page has these loads. BENCH_ONLY selects among all.
 SHOWN = ("zipf", "ttl", "short-ttl", "loop", "daily")
 HEAD = ["load", "a quarter, %", "a half, %", "the node's size, %", "twice, %", "four times, %"]
 

@@ -14,7 +14,7 @@ import resp  # noqa: E402
 import tap  # noqa: E402
 from server import DEADLINE, REFERENCE, Conn, Server, program_exists  # noqa: E402
 
-VALUE = b"v" * 1100  # too large to be protected for its size
+VALUE = b"v" * 1100
 
 # The protocol, the request, and whether it counts.
 TEXT = [("text", request, counts) for request, counts in [
@@ -49,10 +49,10 @@ def use(conns, row):
 
 
 def write_megabyte(c, number):
-    """Stores items that are never read."""
-    noise = random.Random(number).randbytes(2000)
-    c.ask(b"".join(b"set page:%d:%d 0 0 2000 noreply\r\n%s\r\n" % (number, i, noise)
-                   for i in range(500)) + b"mn\r\n")
+    """Stores items that are never read, of the size of those under test."""
+    noise = random.Random(number).randbytes(len(VALUE))
+    c.ask(b"".join(b"set page:%d:%d 0 0 %d noreply\r\n%s\r\n" % (number, i, len(noise), noise)
+                   for i in range(900)) + b"mn\r\n")
 
 
 def used_items_outlast_three_turnovers():

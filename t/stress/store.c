@@ -515,7 +515,7 @@ random_tuning(uint64_t *seed)
                                   .crawler_sleep = rnd(seed) % 3 * 100,
                                   .crawler_max = rnd(seed) % 2 * 500,
                                   .flat = rnd(seed) % 4 == 0,
-                                  .new_percent = rnd(seed) % 40,
+                                  .window_percent = rnd(seed) % 40,
                                   .temporary_ttl = rnd(seed) % 4,
                                   .compress = compresses && rnd(seed) % 64 != 0 };
 }
@@ -627,7 +627,7 @@ disturb(struct store_ctx *c)
             compress_some(c, dictionary, &seed);
         }
         for (int i = 0; i < 8 && !compresses; i++) { /* ticks, so that short stamps are renewed */
-            (void)item_age_advance(&store->age, 1, 0, store_seconds(c));
+            (void)item_age_advance(&store->age, 1, 0, store_seconds(c), c->now);
         }
         drain(c);
         if (store_scan(c, &cursor, 50, scan_check, &scanned)) {

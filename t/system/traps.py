@@ -300,12 +300,13 @@ def h_and_l_tell_of_before():
             began = c.clock()
             c.ask(b"ms l 1\r\nx\r\n")
             c.wait_seconds(2)
-            looked = c.clock()
             tap.between(c.idle(b"l"), 2, c.clock() - began, "l is the time before")
+            looked = c.clock()
+            tap.between(c.idle(b"l"), 2, c.clock() - began, "the first hit does not end it")
             if REFERENCE:
-                tap.skip("which this look has ended", "memcached notes the second hit only")
+                tap.skip("the second does", "memcached notes it later")
             else:
-                tap.between(c.idle(b"l"), 0, c.clock() - looked, "which this look has ended")
+                tap.between(c.idle(b"l"), 0, c.clock() - looked, "the second does")
 
 
 def cas_changes_with_every_change_and_no_touch():

@@ -22,9 +22,9 @@ node_tuning(const struct settings *s)
         .crawler_sleep = SETTINGS_LIVE(t->lru_crawler_sleep),
         .crawler_max = (uint32_t)SETTINGS_LIVE(t->lru_crawler_tocrawl),
         .flat = !SETTINGS_LIVE(t->lru_segmented),
-        .new_percent = SETTINGS_LIVE(s->chosen[SETTING_hot_lru_pct])
-                             ? (unsigned)SETTINGS_LIVE(t->hot_lru_pct)
-                             : 0,
+        .window_percent = SETTINGS_LIVE(s->chosen[SETTING_hot_lru_pct])
+                              ? (unsigned)SETTINGS_LIVE(t->hot_lru_pct)
+                              : 0,
         .compress = SETTINGS_LIVE(t->compression) == SETTINGS_COMPRESSION_AUTO,
         .items_max = (uint64_t)SETTINGS_LIVE(t->max_items),
         .temporary_ttl =

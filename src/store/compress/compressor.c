@@ -432,7 +432,6 @@ compress_locked(struct store_ctx *c, unsigned budget)
         active = active || z->large.pays;
     }
     atomic_store_explicit(&z->active, active, memory_order_relaxed);
-    atomic_store_explicit(&z->has_looked, is_short || !on, memory_order_relaxed);
     hot_expand(c);
     more = (active && (large_fill(c, budget) || reserve_fill(c, budget))) || more;
     if (!more) {

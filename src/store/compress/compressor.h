@@ -20,7 +20,6 @@ struct store_ctx;
 #define COMPRESSOR_KINDS     6u  /* chunks up to 128, 256 ... 2048 bytes, and larger ones */
 #define COMPRESSOR_VALUE_MIN 48u /* bytes */
 #define COMPRESSOR_HOT_SLOTS 256u
-#define COMPRESSOR_LOOK_EPOCHS 8u /* between two wake-ups by writers, until has_looked is set */
 #define COMPRESSOR_GAIN_MIN  8u /* a value must shrink by one part in so many */
 
 struct compressor_kind {
@@ -52,7 +51,6 @@ struct compressor_large {
 struct compressor {
     /* Read without the lock. */
     _Atomic bool active; /* memory is short, and there are values that shrink */
-    _Atomic bool has_looked; /* memory is short, and values have been tried since */
     _Atomic bool behind; /* see store_compress_is_behind() */
     _Atomic bool overflowed; /* a writer has found no free memory since the reserve was full */
     _Atomic uint64_t hot[COMPRESSOR_HOT_SLOTS]; /* key hashes of compressed items; 0: none */

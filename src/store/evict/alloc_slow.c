@@ -16,9 +16,9 @@
 #include "store/evict/slab_mover.h"
 
 #define PRICE_RATIO   0.8f /* as memcached's slab_automove_ratio */
-#define ESTIMATE_RATIO 0.5f /* a further margin, for the noise in expected hits */
+#define READS_RATIO   0.3f /* a further margin beyond the window, where one read makes a factor 4 */
 #define RECLAIM_STEPS 16   /* that free nothing, for one write */
-#define DONOR_SURVEYS 3    /* of other classes, for one decision */
+#define DONOR_SURVEYS 6    /* of other classes, for one decision */
 #define SHORT_EPOCHS  16u  /* after which a class that has needed no room is idle */
 #define PAGE_TRIES    3
 #define FORCED_TRIES  8
@@ -72,16 +72,15 @@ static bool
 move_pays(const struct store *s, const struct slab_class *from, const struct slab_class *to)
 {
     float ratio = TUNED(s, move_ratio) > 0 ? (float)TUNED(s, move_ratio) : PRICE_RATIO;
+    float price = atomic_load_explicit(&to->survey.chunk_price, memory_order_relaxed);
 
     /* The margin keeps pages from going back and forth.  An idle class takes none back. */
     if (TUNED(s, moves_eager) || class_is_idle(s, from)) {
         ratio = 1;
+    } else if (!evict_rank_is_promised(price) && !evict_rank_goes_by_age(s)) {
+        ratio *= READS_RATIO;
     }
-    if (evict_rank_is_estimate(page_price(from)) && !TUNED(s, moves_eager)) {
-        ratio *= ESTIMATE_RATIO;
-    }
-    return page_price(from) <
-           ratio * atomic_load_explicit(&to->survey.chunk_price, memory_order_relaxed);
+    return page_price(from) < ratio * price;
 }
 
 /* Returns true once the class has wanted a page for tuning.move_window seconds in a row. */
@@ -115,12 +114,19 @@ alloc_donor_class(struct store_ctx *c, struct slab_class *to)
         if (from != NULL && evict_survey_is_old(s, from)) {
             evict_survey(c, from);
         } else if (from != NULL && move_pays(s, from, to)) {
-            pays = !evict_price_last_page(c, from) || move_pays(s, from, to);
+            pays = !evict_price_last_page(c, from); /* else another class may be cheaper */
         } else {
             break;
         }
     }
     return window_has_passed(c, to, pays) ? from : NULL;
+}
+
+enum move_kind
+alloc_donor_move(const struct slab_class *from)
+{
+    /* The donor's price comes from a sample, so it may have fewer old items than it seems. */
+    return evict_rank_is_promised(page_price(from)) ? MOVE_CHEAPEST : MOVE_OLD;
 }
 
 bool
@@ -161,7 +167,7 @@ take_cheaper_page(struct store_ctx *c, struct slab_class *to)
         if (from == NULL) {
             break;
         }
-        if (slab_mover_now(c, from, to, MOVE_CHEAPEST)) {
+        if (slab_mover_now(c, from, to, alloc_donor_move(from))) {
             atomic_store_explicit(&s->growing_class, to->id, memory_order_relaxed);
             return true;
         }
@@ -211,7 +217,10 @@ make_room_by_eviction(struct store_ctx *c, struct slab_class *k)
     struct store *s = c->store;
     bool moves = TUNED(s, moves);
 
-    for (int surveys = 0; surveys < 2 && s->config.evict; surveys++) {
+    /* Each new survey may find only young items, so the class is compared again. */
+    for (unsigned surveys = 0; s->config.evict && surveys < (c->has_kept ? KEPT_SURVEYS : 2);
+         surveys++) {
+        c->has_kept = false;
         if (surveys > 0 || evict_survey_is_old(s, k)) {
             evict_survey(c, k);
         }

@@ -18,7 +18,6 @@
 #define PICK_SPREAD   4.0f /* a pick is worth at most so many times the lowest */
 #define ANY_CHUNKS    16384u /* looked at before a class counts as having no victim */
 #define BLOCK_MAX     256u /* chunks */
-#define KEPT_SURVEYS  16u  /* for one victim, while the keeper wants the picks to stay */
 #define HAND_AHEAD    8u   /* chunks that are prefetched */
 
 void
@@ -166,7 +165,6 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
 void
 evict_survey(struct store_ctx *c, struct slab_class *k)
 {
-    tiny_items_survey(c);
     spin_lock(&k->lock);
     evict_survey_locked(c, k);
     spin_unlock(&k->lock);
@@ -300,6 +298,23 @@ evict_next(struct store_ctx *c, struct slab_class *k)
     return victim_release(c, k, hand_sweep(c, k));
 }
 
+bool
+evict_old(struct store_ctx *c, struct slab_class *k)
+{
+    struct item *victim = NULL;
+
+    spin_lock(&k->lock);
+    for (int surveys = 0; surveys < 2 && victim == NULL; surveys++) {
+        if (surveys > 0) {
+            evict_survey_locked(c, k);
+        }
+        if (!evict_rank_is_promised(evict_rank_worth(k->survey.cutoff))) {
+            victim = hand_sweep(c, k);
+        }
+    }
+    return victim_release(c, k, victim);
+}
+
 /* Evicts whatever it finds first: the picks were all in use, or the sample met no item. */
 static bool
 evict_any(struct store_ctx *c, struct slab_class *k)
@@ -347,16 +362,18 @@ count_is_over(const struct store *s)
 }
 
 void
-evict_to_count(struct store_ctx *c, uint8_t class_id)
+evict_to_count(struct store_ctx *c)
 {
     struct store *s = c->store;
-    unsigned classes = s->slab.table.count, tries = 0;
+    uint64_t excluded = 0;
 
-    for (unsigned n = 0; n < KEYS_STEP && tries < classes && count_is_over(s);) {
-        if (evict_one(c, &s->slab.classes[(class_id - 1 + tries) % classes + 1])) {
-            n++;
-        } else {
-            tries++;
+    for (unsigned n = 0; n < KEYS_STEP && count_is_over(s); n++) {
+        alloc_survey_next(c);
+        struct slab_class *k = alloc_cheapest_class(s, excluded);
+
+        /* If it has no old item, the next cheapest class may have one. */
+        if (k != NULL && !(alloc_donor_move(k) == MOVE_OLD ? evict_old : evict_one)(c, k)) {
+            excluded |= slab_class_bit(k);
         }
     }
 }

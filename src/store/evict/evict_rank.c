@@ -1,22 +1,17 @@
 #include "store/evict/evict_rank.h"
 #include "store/compress/compressed_item.h"
+#include "store/store_sizing.h"
 
 #include <math.h>
 
-/* Worth at age 0 of the groups in evict_rank.h.  Expected hits lie above WORTH_UNUSED. */
+/* Worth at age 0 of the groups in evict_rank.h.  The groups are far apart at any age. */
 #define WORTH_SPARE     1e-20f
-#define WORTH_UNUSED    1e-12f
-#define WORTH_NEW       1e4f
-#define WORTH_TEMPORARY 1e9f
+#define WORTH_ANCIENT   1e-15f
+#define WORTH_WINDOW    1e6f
+#define WORTH_TEMPORARY 1e12f
 
-#define NEW_PERCENT     6u /* of the memory is written before an unread item competes */
-#define NEW_PERCENT_LOOP 1u /* in a loop, the newest items are needed last */
-#define PROVEN_READS    2u
-#define PROVEN_AGE      (0.5f * ITEM_AGE_TURNOVER)
-#define PROVEN_SLOWDOWN 64.0f
 #define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
-#define LEARN_PAUSE     (5 * USEC_PER_MSEC)
 
 float
 evict_rank_worth(uint64_t rank)
@@ -29,73 +24,31 @@ evict_rank_worth(uint64_t rank)
 }
 
 bool
-evict_rank_is_estimate(float worth)
+evict_rank_is_promised(float worth)
 {
-    return worth > WORTH_UNUSED;
-}
-
-/*
- * Worth without expected hits.  Items that were read repeatedly age slowly after PROVEN_AGE:
- * a bulk load gets that share of the memory at once, but does not flush the working set.
- */
-static float
-worth_unused(uint32_t seen, uint32_t age)
-{
-    float idle = (float)age + 1;
-
-    if ((seen & SEEN_FREQ_MASK) >= PROVEN_READS && idle > PROVEN_AGE) {
-        idle = PROVEN_AGE + (idle - PROVEN_AGE) / PROVEN_SLOWDOWN;
-    }
-    return WORTH_UNUSED / idle;
-}
-
-/* Bytes of an item. */
-struct sizes {
-    uint32_t head;          /* with the key */
-    uint32_t stored, plain; /* of the value */
-};
-
-/* Worth of an ordinary item. If compressed, it brings the hits of its plain size for less. */
-static inline __attribute__((always_inline)) float
-worth_by_model(const struct store *s, struct evict_rank_model m, struct sizes size, uint32_t seen,
-               uint32_t age)
-{
-    unsigned percent = TUNED(s, new_percent);
-    unsigned category = reuse_distance_category(size.head + size.plain, seen);
-
-    if (TUNED(s, flat)) {
-        return worth_unused(0, age);
-    }
-    bool is_loop = reuse_distance_is_loop(m.reuse, category);
-
-    if (percent == 0) {
-        percent = is_loop ? NEW_PERCENT_LOOP : NEW_PERCENT;
-    }
-    if ((!(seen & SEEN_FETCHED) && age * 100 <= percent * ITEM_AGE_TURNOVER) ||
-        (tiny_items_protects(m.tiny, size.plain, seen, age) &&
-         (!is_loop || size.plain <= TINY_ITEMS_VALUE_MAX))) {
-        return WORTH_NEW / (float)(age + 1);
-    }
-    float density = reuse_distance_density(m.reuse, category, age);
-    if (density == 0) {
-        return worth_unused(seen, age);
-    }
-    /* Per bytes^(3/4), not per byte: a hit on a large value usually saves more work. */
-    float root = sqrtf((float)(size.head + size.stored));
-    return density / (root * sqrtf(root)) + worth_unused(seen, age);
+    return worth >= WORTH_WINDOW / ITEM_AGE_TURNOVER;
 }
 
 static inline __attribute__((always_inline)) float
-worth_by_reads(const struct store *s, struct sizes size, uint32_t seen, uint32_t age)
+worth_in(const struct store *s, bool by_age, struct evict_rank_item it)
 {
-    return worth_by_model(s, (struct evict_rank_model){ s->reuse, &s->tiny }, size, seen, age);
+    static const float by_reads[] = { 1, 4, 16, 64 };
+    float idle = (float)(it.age + 1);
+
+    if (it.age <= evict_rank_window(s)) {
+        return WORTH_WINDOW / idle;
+    }
+    /* Its age has stopped, so a tiny item would outlast all large ones for ever. */
+    if (it.age >= ITEM_AGE_MAX) {
+        return WORTH_ANCIENT;
+    }
+    return by_age ? 1 / idle : by_reads[it.seen & SEEN_FREQ_MASK] / ((float)it.bytes * idle);
 }
 
 float
-evict_rank_worth_in(const struct store *s, struct evict_rank_model m, struct evict_rank_item it)
+evict_rank_worth_in(const struct store *s, bool by_age, struct evict_rank_item it)
 {
-    return worth_by_model(s, m, (struct sizes){ it.head, it.value_len, it.value_len }, it.seen,
-                          it.age);
+    return worth_in(s, by_age, it);
 }
 
 /* A SHORT item cannot be given the age of a bulk record.  It gains that age while a bulk transfer
@@ -111,31 +64,29 @@ short_extra_age(const struct store *s, uint32_t seen)
 }
 
 /* Evicting a stub loses a value and frees next to nothing.  By age alone, the stubs would all go
- * before any value in memory. */
+ * before any value in memory, so they count as many times as they are smaller. */
 static __attribute__((noinline)) float
-worth_of_stub(const struct store *s, struct sizes size, uint32_t seen, uint32_t age)
+worth_of_stub(const struct store *s, struct evict_rank_item it, uint32_t plain_bytes)
 {
-    uint32_t ratio = (size.head + size.plain) / (size.head + size.stored);
-    float worth = seen_is_spare(seen) ? WORTH_SPARE / (float)(age + 1)
-                                      : worth_by_reads(s, size, seen, age);
+    float ratio = fminf((float)plain_bytes / (float)it.bytes, STUB_RATIO_MAX);
+    bool by_age = evict_rank_goes_by_age(s);
 
-    return evict_rank_is_estimate(worth)
-               ? worth
-               : worth * (float)(ratio < STUB_RATIO_MAX ? ratio : STUB_RATIO_MAX);
+    if (seen_is_spare(it.seen)) {
+        return ratio * WORTH_SPARE / (float)(it.age + 1);
+    }
+    it.age = it.age < ITEM_AGE_MAX ? it.age : ITEM_AGE_MAX - 1; /* the flash file bounds its life */
+    float worth = worth_in(s, by_age, it);
+
+    return by_age && !evict_rank_is_promised(worth) ? ratio * worth : worth;
 }
 
 static inline __attribute__((always_inline)) float
 worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t seen, uint32_t age)
 {
-    uint32_t stored = item_size(it, meta), plain = stored;
+    struct evict_rank_item ranked = { meta_value_at(meta) + item_size(it, meta), seen, age };
 
-    if (meta & ITEM_COMPRESSED) {
-        plain = item_plain_size(&s->slab, it, meta);
-        if (item_is_stub(&s->slab, it, meta) && !(meta & ITEM_TOMBSTONE)) {
-            struct sizes size = { meta_value_at(meta), stored, plain };
-
-            return worth_of_stub(s, size, seen, age);
-        }
+    if ((meta & ITEM_COMPRESSED) && item_is_stub(&s->slab, it, meta) && !(meta & ITEM_TOMBSTONE)) {
+        return worth_of_stub(s, ranked, meta_value_at(meta) + item_plain_size(&s->slab, it, meta));
     }
     if (seen_is_spare(seen)) {
         return WORTH_SPARE / (float)(age + 1);
@@ -144,19 +95,19 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
         if (meta & (ITEM_TEMP | ITEM_TOMBSTONE)) {
             return WORTH_TEMPORARY / (float)(age + 1);
         }
-        age += short_extra_age(s, seen);
-        age = age < ITEM_AGE_MAX ? age : ITEM_AGE_MAX;
+        ranked.age += short_extra_age(s, seen);
     }
-    return worth_by_reads(s, (struct sizes){ meta_value_at(meta), stored, plain }, seen, age);
+    return worth_in(s, evict_rank_goes_by_age(s), ranked);
 }
 
 float
 evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r, uint32_t seen)
 {
-    uint32_t len = (uint32_t)r->value.len;
-    struct sizes size = { (uint32_t)(sizeof(struct item) + r->key.len), len, len };
+    const struct store *s = c->store;
+    struct evict_rank_item it = { (uint32_t)(sizeof(struct item) + r->key.len + r->value.len), seen,
+                                  item_age_of(&s->age, seen, c->sec) };
 
-    return worth_by_reads(c->store, size, seen, item_age_of(&c->store->age, seen, c->sec));
+    return worth_in(s, evict_rank_goes_by_age(s), it);
 }
 
 static inline __attribute__((always_inline)) uint64_t
@@ -202,13 +153,35 @@ evict_rank_to_spill(struct store_ctx *c, const struct item *it)
     return rank_of(c, it, true);
 }
 
-bool
-evict_rank_expects_hits(uint64_t rank)
+void
+evict_rank_set_order(struct store *s, bool by_age)
 {
-    float worth = evict_rank_worth(rank);
-
-    return evict_rank_is_estimate(worth) && worth < WORTH_NEW / ITEM_AGE_TURNOVER;
+    if (atomic_load_explicit(&s->age_leads, memory_order_relaxed) == by_age) {
+        return;
+    }
+    atomic_store_explicit(&s->age_leads, by_age, memory_order_relaxed);
+    /* The worths of the two orders cannot be compared. */
+    atomic_store_explicit(&s->victim_worth, 0, memory_order_relaxed);
+    for (unsigned id = 1; id <= s->slab.table.count; id++) {
+        evict_survey_expire(s, &s->slab.classes[id]);
+    }
 }
+
+bool
+store_safe_time(const struct store *s, usec_t now, usec_t *ret)
+{
+    float victim = atomic_load_explicit(&s->victim_worth, memory_order_relaxed);
+    float epochs = (float)evict_rank_window(s);
+
+    /* The items of the window alone fill the memory, so the oldest of them go. */
+    if (store_is_full(s) && evict_rank_is_promised(victim)) {
+        epochs = fminf(epochs, fmaxf(WORTH_WINDOW / victim - 1, 0));
+    }
+    *ret = (usec_t)(epochs * (float)item_age_epoch_time(&s->age, now));
+    return s->config.evict;
+}
+
+/* -- the clock --------------------------------------------------------------------------------- */
 
 void
 evict_rank_set_limit(struct store *s, size_t bytes)
@@ -217,15 +190,6 @@ evict_rank_set_limit(struct store *s, size_t bytes)
 
     flush = TUNED(s, items_max) != 0 ? 0 : flush < FLUSH_BYTES_MAX ? flush : FLUSH_BYTES_MAX;
     atomic_store_explicit(&s->flush_bytes, (uint32_t)flush, memory_order_relaxed);
-    atomic_store_explicit(&s->sample_rate, reuse_distance_rate_for(bytes), memory_order_relaxed);
-}
-
-static bool
-learning_is_due(const struct store_ctx *c)
-{
-    usec_t since = c->now - atomic_load_explicit(&c->store->reuse_learned, memory_order_relaxed);
-
-    return since >= LEARN_PAUSE || since < -USEC_PER_SEC; /* the clock may have been set back */
 }
 
 void
@@ -236,69 +200,16 @@ evict_rank_flush(struct store_ctx *c)
     /* items_max items are a turnover too. */
     uint64_t most = TUNED(s, items_max), least = most != 0 ? limit / most : 0;
 
-    atomic_fetch_add_explicit(&s->reuse->inserts, c->inserts, memory_order_relaxed);
-    atomic_fetch_add_explicit(&s->reuse->misses, c->misses, memory_order_relaxed);
-    uint32_t before = item_age_epoch(&s->age);
-    bool ended = item_age_advance(&s->age, c->written > least ? c->written : least, limit, c->sec);
-    c->written = c->inserts = c->misses = 0;
+    bool ended =
+        item_age_advance(&s->age, c->written > least ? c->written : least, limit, c->sec, c->now);
+    c->written = 0;
     if (ended) {
         atomic_store(&s->epoch_steps, atomic_load(&s->bulk_steps));
     }
-    bool compresses = atomic_load_explicit(&s->compressor.active, memory_order_relaxed) ||
-                      (ended && TUNED(s, compress) && !atomic_load(&s->compressor.has_looked) &&
-                       item_age_epoch(&s->age) / COMPRESSOR_LOOK_EPOCHS !=
-                           before / COMPRESSOR_LOOK_EPOCHS);
-    if ((ended && (compresses || learning_is_due(c))) || slab_automove_wants_reserve(s)) {
+    /* The compressor and the duel of orders follow the epochs. */
+    if (ended || slab_automove_wants_reserve(s)) {
         atomic_store_explicit(&s->asked, true, memory_order_release);
     }
-}
-
-static inline __attribute__((always_inline)) void
-feed_put(struct store_ctx *c, uint64_t hash, uint32_t bytes, enum sizing_feed_kind kind)
-{
-    struct store *s = c->store;
-
-    if (sizing_feed_put(s->feed, (struct sizing_feed_event){ hash, bytes, c->sec, kind })) {
-        atomic_store_explicit(&s->asked, true, memory_order_release);
-    }
-}
-
-void
-evict_rank_feed_repeat(struct store_ctx *c, uint64_t hash, uint32_t bytes)
-{
-    if (!sizing_feed_is_recent(c->store->feed, hash)) {
-        feed_put(c, hash, bytes, SIZING_FEED_HIT);
-    }
-}
-
-void
-evict_rank_feed_copy(struct store_ctx *c, uint64_t hash, uint32_t bytes)
-{
-    feed_put(c, hash, bytes, SIZING_FEED_COPY);
-}
-
-void
-evict_rank_feed_known(struct store_ctx *c, uint64_t hash, bool read)
-{
-    if (sizing_feed_has(c->store->feed, hash)) {
-        feed_put(c, hash, 0, read ? SIZING_FEED_MISS : SIZING_FEED_REMOVAL);
-    }
-}
-
-void
-evict_rank_note_sampled(struct store_ctx *c, uint64_t hash, uint32_t bytes, uint32_t seen,
-                        enum sizing_feed_kind kind)
-{
-    struct store *s = c->store;
-
-    if (evict_rank_feeds(s, hash, bytes) && kind != SIZING_FEED_RECALL) {
-        if (kind == SIZING_FEED_WRITE) {
-            sizing_feed_enter(s->feed, hash);
-        }
-        feed_put(c, hash, bytes, kind);
-    }
-    reuse_distance_access(s->reuse, hash, item_age_epoch(&s->age),
-                          reuse_distance_category(bytes, seen), kind < SIZING_FEED_WRITE);
 }
 
 void
@@ -313,19 +224,4 @@ evict_rank_note_bulk(struct store_ctx *c, uint32_t bytes)
         atomic_fetch_add_explicit(&s->bulk_steps, 1, memory_order_relaxed);
         atomic_store_explicit(&s->asked, true, memory_order_release);
     }
-}
-
-void
-evict_rank_tick(struct store_ctx *c)
-{
-    struct store *s = c->store;
-    uint32_t epoch = item_age_epoch(&s->age);
-
-    standing_tick(s);
-    if (epoch == s->reuse->epoch ||
-        (!learning_is_due(c) && epoch - s->reuse->epoch < SURVEY_EPOCHS)) {
-        return;
-    }
-    atomic_store_explicit(&s->reuse_learned, c->now, memory_order_relaxed);
-    reuse_distance_learn(s->reuse, epoch);
 }

@@ -6,6 +6,8 @@
 #define EXACT_TICKS  2048u /* half of the first ring */
 #define REVIEW_TICKS (EXACT_TICKS / 4)
 #define REVIEW_SPEED 4u /* chunks for one unit of budget */
+#define PACE_EPOCHS  16u /* an eighth of the memory gives the rate of writes, */
+#define BURST_EPOCHS 2u  /* or this part, if it was faster */
 #define SHORT_CHUNK_MAX (SHORT_HEADER + SHORT_KEY_MAX + SHORT_VALUE_MAX + 7)
 
 /* The parts of the table.  An entry stands for 2^shift ticks, and has the stamp of the last. */
@@ -49,8 +51,16 @@ item_age_turn(struct item_age_clock *a, uint32_t now)
     spin_unlock(&a->lock);
 }
 
+void
+item_age_start(struct item_age_clock *a, usec_t time)
+{
+    for (unsigned i = 0; i < ITEM_AGE_TURNOVER; i++) {
+        atomic_store_explicit(&a->began_at[i], time, memory_order_relaxed);
+    }
+}
+
 bool
-item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_t now)
+item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_t now, usec_t time)
 {
     uint64_t epoch_bytes = limit / ITEM_AGE_TURNOVER + 1;
 
@@ -61,6 +71,7 @@ item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_
     bool ended = a->bytes >= epoch_bytes;
     for (; a->bytes >= epoch_bytes; a->bytes -= epoch_bytes) {
         atomic_store_explicit(&a->began[++epoch % ITEM_AGE_HISTORY], now, memory_order_relaxed);
+        atomic_store_explicit(&a->began_at[epoch % ITEM_AGE_TURNOVER], time, memory_order_relaxed);
     }
     if (ended) {
         uint32_t stamp = STAMP_PRECISE | epoch % STAMP_EPOCHS << STAMP_EPOCH_SHIFT |
@@ -72,6 +83,34 @@ item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_
     }
     spin_unlock(&a->lock);
     return ended;
+}
+
+static usec_t
+began_at(const struct item_age_clock *a, uint32_t epoch)
+{
+    return atomic_load_explicit(&a->began_at[epoch % ITEM_AGE_TURNOVER], memory_order_relaxed);
+}
+
+uint32_t
+item_age_of_time(const struct item_age_clock *a, usec_t time)
+{
+    uint32_t epoch = item_age_epoch(a), age = 0;
+
+    for (uint32_t step = ITEM_AGE_TURNOVER / 2; step > 0; step /= 2) {
+        age += began_at(a, epoch - (age + step - 1)) >= time ? step : 0;
+    }
+    return age + (began_at(a, epoch - age) >= time);
+}
+
+usec_t
+item_age_epoch_time(const struct item_age_clock *a, usec_t time)
+{
+    uint32_t epoch = item_age_epoch(a), ended = epoch < PACE_EPOCHS ? epoch : PACE_EPOCHS;
+    usec_t pace = (time - began_at(a, epoch - ended)) / (ended + 1); /* this one may end now */
+    usec_t burst = (time - began_at(a, epoch - BURST_EPOCHS)) / BURST_EPOCHS;
+
+    pace = burst < pace ? burst : pace;
+    return pace > 0 ? pace : 0; /* another thread's clock may be ahead */
 }
 
 uint32_t

@@ -20,6 +20,7 @@
  * Tested in t/unit/store/evict/evict_rank.c and item_age.c.
  */
 #pragma once
+#include "base/clock.h"
 #include "base/spin.h"
 #include "store/slab/item.h"
 
@@ -42,7 +43,7 @@ struct item_age_table {
     _Atomic uint32_t stamp[SHORT_STAMPS];
 };
 
-/* Zeroed, it is in epoch 0. */
+/* Starts zeroed, in epoch 0. */
 struct item_age_clock {
     _Alignas(64) _Atomic uint32_t epoch;
     _Atomic uint32_t stamp; /* precise stamp of the epoch's first second, */
@@ -52,6 +53,7 @@ struct item_age_clock {
     uint32_t second;                          /* of the last tick */
     uint64_t bytes;                           /* written in this epoch */
     _Atomic uint32_t began[ITEM_AGE_HISTORY]; /* store second, by epoch */
+    _Atomic usec_t began_at[ITEM_AGE_TURNOVER]; /* steady time, for the last of them */
     struct item_age_table table;
     uint32_t review_tick, review_page; /* start and position of a review; page 0: there is none */
 };
@@ -146,8 +148,16 @@ item_age_plain(uint32_t seen, uint32_t now)
     return (now - item_age_idle_seconds(seen, now)) << SEEN_SHIFT | (seen & SEEN_READS);
 }
 
-/* Counts written bytes against a memory limit.  Returns true if an epoch ended. */
-bool item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_t now);
+/* Sets the steady time at which epoch 0 begins. */
+void item_age_start(struct item_age_clock *a, usec_t time);
+/* Counts written bytes against a memory limit.  `now` and `time` are the present store second and
+ * steady time.  Returns true if an epoch ended. */
+bool item_age_advance(struct item_age_clock *a, uint64_t bytes, size_t limit, uint32_t now,
+                      usec_t time);
+/* Returns the age of an access at a steady time; ITEM_AGE_TURNOVER if it is more, or unknown. */
+uint32_t item_age_of_time(const struct item_age_clock *a, usec_t time);
+/* Returns how long an epoch takes at least, by the pace of the last ones up to that steady time. */
+usec_t item_age_epoch_time(const struct item_age_clock *a, usec_t time);
 /* Notes that a thread has reached this store second. */
 void item_age_turn(struct item_age_clock *a, uint32_t now);
 /* Makes old short stamps coarser, in about `budget` chunks.  Returns true if there is more to do.

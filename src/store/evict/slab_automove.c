@@ -151,7 +151,7 @@ reserve_begin(struct store_ctx *c)
                !reclaim_is_due(c);
     struct slab_class *from = may ? alloc_donor_class(c, to) : NULL;
     if (from != NULL && from->per_page >= RESERVE_ITEMS &&
-        slab_mover_begin(c, &s->move, from, 0, MOVE_CHEAPEST)) {
+        slab_mover_begin(c, &s->move, from, 0, alloc_donor_move(from))) {
         s->reserve_credit--;
         return true;
     }

@@ -3,8 +3,8 @@
  *
  * The page leaves its class's lists, and its items are moved to other chunks (rescue) or evicted.
  * The class loses its items of lowest rank, not those that happen to be in the page. The empty page
- * goes to the pool or another class. A page with a pinned value or a private chunk returns to its
- * class, and is not chosen again at that moment (store_moment()).
+ * goes to the pool or another class. A page with a pinned value, a private chunk or an item that
+ * must stay returns to its class, and is not chosen again at that moment (store_moment()).
  */
 #include "store/evict/slab_mover.h"
 #include "store/evict/evict_rank.h"
@@ -12,7 +12,8 @@
 
 #include <assert.h>
 
-#define PAGE_LOOKS 32u /* pages that are considered for one move */
+#define PAGE_LOOKS   32u /* pages that are considered for one move */
+#define RESCUE_TRIES 4
 
 static void
 chunk_copy(struct item *to, const struct item *from, uint32_t bytes)
@@ -61,12 +62,22 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m,
 {
     struct item *to = chunk_take_free(c, k->id, false);
     bool stays = to == NULL && (evict_rank_of(c, g->it) > m->cutoff || standing_keeps(c, g));
+    bool (*evict)(struct store_ctx *, struct slab_class *) =
+        m->kind == MOVE_OLD ? evict_old : evict_one;
 
-    /* Another thread may take the victim's chunk. */
-    for (int i = 0; i < 2 && to == NULL && stays && evict_one(c, k); i++) {
+    /* The victim's chunk may be in this page, or another thread may take it. */
+    for (int i = 0; i < RESCUE_TRIES && to == NULL && stays && evict(c, k); i++) {
         to = chunk_take_free(c, k->id, false);
     }
     return to;
+}
+
+/* True if the move may evict an item that it cannot rescue. With -M, none may. */
+static bool
+move_may_evict(struct store_ctx *c, const struct move *m, const struct item *it)
+{
+    return c->store->config.evict &&
+           (m->kind != MOVE_OLD || !evict_rank_is_promised(evict_rank_worth(evict_rank_of(c, it))));
 }
 
 /* Moves a locked item to another chunk of its class. Returns false if none is free. */
@@ -122,7 +133,7 @@ chunk_clear_item(struct store_ctx *c, struct slab_class *k, struct item *it, str
     if (item_rescue(c, k, &g, m)) {
         return;
     }
-    if (!c->store->config.evict) { /* -M: a page move must not evict */
+    if (!move_may_evict(c, m, it)) {
         item_unlock(&g);
         move_is_busy(c, m, BUSY_NOMEM);
         return;
@@ -183,7 +194,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
         chunk_leave(c, piece);
         item_unlock(&g);
         moved_count(c, M_MOVE_CHUNK_RESCUES);
-    } else if (s->config.evict) {
+    } else if (move_may_evict(c, m, owner)) {
         uint8_t id = slab_shown_class(&s->slab, owner, g.meta);
         item_lock_evict(c, &s->slab.classes[id], &g, REMOVE_EVICT);
         moved_count(c, M_MOVE_BUSY_DELETES);

@@ -269,7 +269,7 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
         if (rank == EVICT_RANK_DEAD) {
             pass_remove(p, it, false);
         } else if (p->spill->is_selective && (item_reads(it) & SEEN_FREQ_MASK) == 0 &&
-                   !evict_rank_expects_hits(rank)) {
+                   !evict_rank_is_promised(evict_rank_worth(rank))) {
             pass_remove(p, it, true);
         } else {
             store_show(p->ctx, hash, STORE_ANY, pass_offer, p);

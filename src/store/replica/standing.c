@@ -4,14 +4,16 @@
  * A replica sees no reads, so the node tells the store what each record is to it (enum
  * store_standing). The standing only sets the item's `seen` word; eviction needs nothing else.
  *
- * A bulk transfer writes much memory in a moment and says nothing about reads. It neither advances
- * the clock of ages nor enters the model. Its records get the age that is typical of their reads.
+ * A bulk transfer writes much memory in a moment, and does not advance the clock of ages. Its
+ * records come without an age. They get one from their reads, or from their version if they were
+ * just written. Old records with few reads, and mere copies, start beyond the window.
  *
  * Tested in t/unit/store/replica/standing.c.
  */
 #include "store/evict/evict_rank.h"
 #include "store/item_lock.h"
 
+#define PROVEN_READS 2u  /* a record with so many was probably within its sender's window */
 #define REPRIEVE_AGE 24u /* epochs; a younger copy that is kept counts as new */
 #define FULL_EPOCHS  8u  /* after an eviction, for which the store counts as full */
 #define ROOM_SHARE   8   /* of the memory is free: it is not full, whatever was evicted before */
@@ -93,28 +95,47 @@ standing_reads(enum store_standing standing, uint32_t frequency)
     return standing == STORE_MOVED && frequency != 0 ? SEEN_FETCHED | frequency : frequency;
 }
 
+static uint32_t
+bulk_age(const struct store_ctx *c, const struct store_record *r)
+{
+    uint32_t window = evict_rank_window(c->store), by_reads = evict_rank_bulk_age(r->frequency);
+    usec_t written = c->now - (store_time_of(c->wall) - store_time_of(r->version));
+    /* The windows of two nodes do not fit into one. New records give way to hot ones. */
+    uint32_t by_write = 2 * item_age_of_time(&c->store->age, written);
+
+    if (r->standing == STORE_HOT || (r->frequency & SEEN_FREQ_MASK) < PROVEN_READS) {
+        by_reads += window + 1;
+    }
+    return by_write <= window && by_write < by_reads ? by_write : by_reads;
+}
+
 uint32_t
 standing_seen(const struct store_ctx *c, const struct store_record *r)
 {
     const struct item_age_clock *a = &c->store->age;
-    uint32_t age = evict_rank_bulk_age(r->frequency);
 
-    /* A copy would otherwise count as new, and outrank the node's own hottest keys. */
-    age += r->standing == STORE_HOT ? EVICT_RANK_BULK_STEP : 0;
-    return (r->is_bulk ? item_age_stamp_before(a, age, c->sec) : item_age_stamp(a, c->sec)) |
+    return (r->is_bulk ? item_age_stamp_before(a, bulk_age(c, r), c->sec)
+                       : item_age_stamp(a, c->sec)) |
            standing_reads(r->standing, r->frequency);
 }
 
 void
 standing_raise(struct store_txn *t, const struct store_record *r)
 {
-    uint32_t meta = item_meta(t->raw), had = item_reads(t->raw);
+    const struct store_ctx *c = t->ctx;
+    const struct item_age_clock *a = &c->store->age;
+    uint32_t meta = item_meta(t->raw), had = item_age_seen(a, t->raw, meta);
 
-    if (r->standing == STORE_WRITTEN || r->standing == STORE_SPARE || (meta & ITEM_TOMBSTONE)) {
+    if (r->standing == STORE_WRITTEN || r->standing == STORE_SPARE || (meta & ITEM_TOMBSTONE) ||
+        (!seen_is_spare(had) && (had & SEEN_FREQ_MASK) >= (r->frequency & SEEN_FREQ_MASK))) {
         return;
     }
-    if (seen_is_spare(had) || (had & SEEN_FREQ_MASK) < (r->frequency & SEEN_FREQ_MASK)) {
-        item_age_set_seen(&t->ctx->store->age, t->raw, meta, standing_seen(t->ctx, r));
+    uint32_t seen = standing_seen(c, r);
+
+    if (item_age_of(a, seen, c->sec) <= item_age_of(a, had, c->sec)) {
+        item_age_set_seen(a, t->raw, meta, seen);
+    } else {
+        item_age_set_reads(t->raw, meta, seen & SEEN_READS);
     }
 }
 
@@ -178,7 +199,6 @@ store_recall_reads(struct store_txn *t, unsigned frequency)
 {
     if (frequency > 0 && t->old != NULL && item_reads(t->old) == 0) {
         item_age_set_reads(t->old, item_meta(t->old), frequency & SEEN_FREQ_MASK);
-        evict_rank_note_access(t->ctx, t->hash, t->hit.size, frequency, SIZING_FEED_RECALL);
     }
 }
 

@@ -1,6 +1,7 @@
 #include "store/sizing/sizing.h"
 #include "store/evict/evict_rank.h"
 #include "store/sizing/mini_cache.h"
+#include "store/sizing/order_duel.h"
 #include "store/sizing/sizing_estimate.h"
 #include "store/store_sizing.h"
 
@@ -18,12 +19,13 @@
 #define REFILLS_MEMORY 64.0f                 /* misses */
 #define ROOM_MAX       20.0                  /* the smallest sample then fills the table */
 #define ROOM_CALM      1.25                  /* the whole sample still fits into the table */
-#define ALL_SIZES      ((1u << SIZE_REPORT_SIZES) - 1)
-#define MISSED         0x80u /* in sizing_key.missed, beside a bit for each size that had the key */
+#define ALL_CACHES     ((1u << SIZING_KEYS_CACHES) - 1)
+#define MISSED         0x8000u /* in sizing_key.missed, beside a bit for each cache that hit */
+#define REFILL_SIZES   14u     /* powers of two, from below 128 bytes to 512 KiB and more */
 
 /* Totals of all threads. */
 struct counts {
-    int64_t hits, misses, writes;
+    int64_t hits, misses;
 };
 
 struct sizing {
@@ -37,12 +39,13 @@ struct sizing {
     uint32_t resident;             /* sampled keys in that limit */
     uint64_t floor;                /* of versions, at the last tick */
     struct mini_cache_world world; /* its keys are NULL until the first event */
-    struct mini_cache *cache[SIZE_REPORT_SIZES];
+    struct mini_cache *cache[SIZING_KEYS_CACHES];
+    struct order_duel duel[SIZE_REPORT_SIZES];
     bool is_crowded; /* the table had no entry for a key */
     /* Real misses of sampled keys, and the writes that followed, by the item's size. They decay. */
     struct refills {
         float misses, writes;
-    } refills[REUSE_DISTANCE_SIZES];
+    } refills[REFILL_SIZES];
     double own_writes, copy_writes; /* sampled; they decay */
     struct sizing_estimate estimate;
     struct counts counts; /* at the last step */
@@ -56,12 +59,13 @@ struct sizing {
 static void
 simulation_free(struct sizing *z)
 {
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; i < SIZING_KEYS_CACHES; i++) {
         free(z->cache[i]);
         z->cache[i] = NULL;
     }
     sizing_keys_free(z->world.keys);
     z->world.keys = NULL;
+    memset(z->duel, 0, sizeof z->duel);
 }
 
 static uint32_t
@@ -75,9 +79,10 @@ static bool
 simulation_allocate(struct sizing *z)
 {
     z->world.keys = sizing_keys_new(&z->feed, resident_for(z->limit) * KEYS_FACTOR);
-    for (unsigned i = 0; z->world.keys != NULL && i < SIZE_REPORT_SIZES; i++) {
-        z->cache[i] =
-            mini_cache_new(&z->world, i, ldexp((double)z->limit, (int)i - (int)SIZE_REPORT_OWN));
+    for (unsigned i = 0; z->world.keys != NULL && i < SIZING_KEYS_CACHES; i++) {
+        int doublings = (int)(i % SIZE_REPORT_SIZES) - (int)SIZE_REPORT_OWN;
+
+        z->cache[i] = mini_cache_new(&z->world, i, ldexp((double)z->limit, doublings));
         if (z->cache[i] == NULL) {
             simulation_free(z);
         }
@@ -107,7 +112,7 @@ simulation_restart(struct sizing *z, size_t limit)
 static void
 key_delete(struct sizing *z, struct sizing_key *k)
 {
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; i < SIZING_KEYS_CACHES; i++) {
         mini_cache_delete(z->cache[i], k);
     }
 }
@@ -119,12 +124,12 @@ sample_halve(struct sizing *z)
 
     sample_set(z, z->resident / 2);
     for (struct sizing_key *k = t->key; k < t->key + t->used; k++) {
-        if (!reuse_distance_samples(z->world.rate, k->hash, k->bytes)) {
+        if (!sizing_feed_samples(z->world.rate, k->hash, k->bytes)) {
             key_delete(z, k);
             sizing_keys_remove(t, k);
         }
     }
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; i < SIZING_KEYS_CACHES; i++) {
         mini_cache_reweigh(z->cache[i]);
     }
 }
@@ -148,7 +153,7 @@ sizing_init(struct store *s)
     }
     z->store = s;
     z->report = size_report_unknown(0);
-    z->world = (struct mini_cache_world){ .store = s, .room = 1 };
+    z->world = (struct mini_cache_world){ .store = s, .room = 1, .own = 1 };
     z->stepped = s->config.start;
     rng_init(&z->world.rng, 1);
     simulation_restart(z, limit_of(s));
@@ -173,11 +178,14 @@ sizing_fini(struct store *s)
 static struct sizing_key *
 key_add(struct sizing *z, const struct sizing_feed_event *e)
 {
+    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+        order_duel_new_key(&z->duel[i], mini_cache_weight(&z->world, e->bytes));
+    }
     for (unsigned tries = 0; tries < REUSE_TRIES; tries++) {
         struct sizing_key *k = sizing_keys_next(z->world.keys);
         bool is_used = false;
 
-        for (unsigned i = SIZE_REPORT_SIZES; !is_used && i-- > 0;) {
+        for (unsigned i = SIZING_KEYS_CACHES; !is_used && i-- > 0;) {
             is_used = mini_cache_has(z->cache[i], k);
         }
         if (!is_used) {
@@ -198,10 +206,7 @@ key_look(struct store_ctx *c, struct sizing_key *k)
     bool is_flushed = it != NULL && store_liveness(c->store, c->sec, it) == STORE_FLUSHED;
 
     if (it != NULL && !meta_is_deletion(item_meta(it))) {
-        uint32_t meta = item_meta(it), head = meta_value_at(meta);
-
-        k->expires = item_ext(it, meta).expires;
-        k->key_bytes = head < UINT8_MAX ? (uint8_t)head : UINT8_MAX;
+        k->expires = item_ext(it, item_meta(it)).expires;
     }
     bucket_unlock(b);
     return !is_flushed;
@@ -210,7 +215,9 @@ key_look(struct store_ctx *c, struct sizing_key *k)
 static struct refills *
 refills_of(struct sizing *z, const struct sizing_key *k)
 {
-    return &z->refills[reuse_distance_category(k->bytes, 0) / REUSE_DISTANCE_KINDS];
+    unsigned size = 25 - (unsigned)__builtin_clz(k->bytes | 64);
+
+    return &z->refills[size < REFILL_SIZES ? size : REFILL_SIZES - 1];
 }
 
 static uint32_t
@@ -228,26 +235,40 @@ on_write(struct store_ctx *c, struct sizing *z, struct sizing_key *k,
     }
     z->own_writes++;
     refills_of(z, k)->writes += k->missed != 0;
-    for (unsigned i = 0; k->bytes != e->bytes && i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; k->bytes != e->bytes && i < SIZING_KEYS_CACHES; i++) {
         mini_cache_resize(z->cache[i], k, e->bytes);
     }
     k->bytes = e->bytes;
     k->ttl = ttl_of(k, e->second);
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; i < SIZING_KEYS_CACHES; i++) {
         if (!(k->missed >> i & 1)) {
-            mini_cache_write(z->cache[i], k, k->expires, k->missed != 0);
+            mini_cache_write(z->cache[i], k, k->expires);
         }
     }
     k->missed = 0;
 }
 
-/* Returns a bit for each size that has the key. */
+/* Counts a client's read. hits and doubts have a bit for each cache. */
+static void
+read_count(struct sizing *z, const struct sizing_key *k, bool is_real_hit, unsigned hits,
+           unsigned doubts)
+{
+    double weight = mini_cache_weight(&z->world, k->bytes);
+
+    sizing_estimate_read(&z->estimate, weight, is_real_hit, hits, doubts);
+    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+        order_duel_read(&z->duel[i], weight, hits >> (SIZING_KEYS_BY_WORTH + i) & 1,
+                        hits >> (SIZING_KEYS_BY_AGE + i) & 1);
+    }
+}
+
+/* Returns a bit for each cache that has the key. */
 static unsigned
 caches_read(struct sizing *z, struct sizing_key *k, bool is_fetch)
 {
     unsigned hits = 0;
 
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; i < SIZING_KEYS_CACHES; i++) {
         hits |= (unsigned)mini_cache_read(z->cache[i], k, is_fetch) << i;
     }
     return hits;
@@ -259,8 +280,8 @@ on_miss(struct sizing *z, struct sizing_key *k)
     struct refills *r = refills_of(z, k);
     unsigned hits = caches_read(z, k, true);
 
-    sizing_estimate_read(&z->estimate, mini_cache_weight(&z->world, k->bytes), false, hits, 0);
-    k->missed = (uint8_t)(MISSED | hits);
+    read_count(z, k, false, hits, 0);
+    k->missed = (uint16_t)(MISSED | hits);
     r->misses = r->misses * (1 - 1 / REFILLS_MEMORY) + 1;
     r->writes *= 1 - 1 / REFILLS_MEMORY;
 }
@@ -268,7 +289,7 @@ on_miss(struct sizing *z, struct sizing_key *k)
 /*
  * The store has a key that the simulation has not seen written: it came from the disk or another
  * node, or before a restart of the simulation. The larger caches get it now. A smaller one that
- * evicts would have lost it. Returns a bit for each size that cannot know.
+ * evicts would have lost it. Returns a bit for each cache that cannot know.
  */
 static unsigned
 key_adopt(struct sizing *z, struct sizing_key *k, uint32_t second)
@@ -276,10 +297,12 @@ key_adopt(struct sizing *z, struct sizing_key *k, uint32_t second)
     unsigned doubts = 0;
 
     k->ttl = ttl_of(k, second);
-    for (unsigned i = 0; i < SIZE_REPORT_SIZES; i++) {
-        if (i >= SIZE_REPORT_OWN || !mini_cache_has_evicted(z->cache[i])) {
-            doubts |= (unsigned)(i < SIZE_REPORT_OWN) << i;
-            mini_cache_write(z->cache[i], k, k->expires, false);
+    for (unsigned i = 0; i < SIZING_KEYS_CACHES; i++) {
+        bool is_smaller = i % SIZE_REPORT_SIZES < SIZE_REPORT_OWN;
+
+        if (!is_smaller || !mini_cache_has_evicted(z->cache[i])) {
+            doubts |= (unsigned)is_smaller << i;
+            mini_cache_write(z->cache[i], k, k->expires);
         }
     }
     return doubts;
@@ -296,19 +319,18 @@ on_read(struct store_ctx *c, struct sizing *z, struct sizing_key *k, bool is_new
     if ((is_new || k->expires != 0) && !key_look(c, k)) {
         return;
     }
-    for (unsigned i = 0; k->expires != expires && i < SIZE_REPORT_SIZES; i++) { /* a touch */
+    for (unsigned i = 0; k->expires != expires && i < SIZING_KEYS_CACHES; i++) { /* a touch */
         k->in[i].expires = k->expires;
     }
     unsigned doubts = is_new ? key_adopt(z, k, e->second) : 0;
     unsigned hits = caches_read(z, k, e->kind == SIZING_FEED_HIT);
 
     if (e->kind == SIZING_FEED_HIT) {
-        sizing_estimate_read(&z->estimate, mini_cache_weight(&z->world, k->bytes), true, hits,
-                             z->estimate.weight > 0 ? doubts : 0);
+        read_count(z, k, true, hits, z->estimate.weight > 0 ? doubts : 0);
     }
-    for (unsigned i = 0; refills && hits != ALL_SIZES && i < SIZE_REPORT_SIZES; i++) {
+    for (unsigned i = 0; refills && hits != ALL_CACHES && i < SIZING_KEYS_CACHES; i++) {
         if (!(hits >> i & 1)) {
-            mini_cache_write(z->cache[i], k, k->ttl != 0 ? e->second + k->ttl : 0, true);
+            mini_cache_write(z->cache[i], k, k->ttl != 0 ? e->second + k->ttl : 0);
         }
     }
 }
@@ -329,7 +351,7 @@ event_apply(struct store_ctx *c, struct sizing *z, const struct sizing_feed_even
     bool is_kept = e->kind == SIZING_FEED_USE && z->copy_writes > z->own_writes / 4;
 
     if (is_new && !is_kept && e->kind < SIZING_FEED_MISS &&
-        reuse_distance_samples(z->world.rate, e->hash, e->bytes)) {
+        sizing_feed_samples(z->world.rate, e->hash, e->bytes)) {
         k = key_add(z, e);
     }
     if (k == NULL) {
@@ -360,7 +382,6 @@ counts_of(struct store *s)
         if (m != NULL) {
             n.hits += metric_get(m, M_GET_HITS) + metric_get(m, M_TOUCH_HITS);
             n.misses += metric_get(m, M_GET_MISSES) + metric_get(m, M_TOUCH_MISSES);
-            n.writes += metric_get(m, M_TOTAL_ITEMS);
         }
     }
     spin_unlock(&s->ctx_lock);
@@ -392,21 +413,18 @@ compression_ratio(struct store *s)
 
 /* Sets what depends on the store's content. Returns the weight for sizing_estimate.h. */
 static double
-world_update(struct sizing *z, struct store *s, const struct counts *n)
+world_update(struct sizing *z, struct store *s)
 {
     double writes = z->own_writes + z->copy_writes;
     double used = (double)z->limit - (double)slab_free_bytes(&s->slab);
 
     if (z->events > 0) {
-        z->world.room = compression_ratio(s) * (z->own_writes > 0 ? z->own_writes / writes : 1);
+        z->world.own = z->own_writes > 0 ? z->own_writes / writes : 1;
+        z->world.room = compression_ratio(s) * z->world.own;
     }
     if (writes > z->resident) {
         z->own_writes *= z->resident / writes;
         z->copy_writes *= z->resident / writes;
-    }
-    if (n->writes > z->counts.writes) {
-        z->world.follow_misses =
-            2 * growth(n->misses, z->counts.misses) > growth(n->writes, z->counts.writes);
     }
     double mean = used / (double)(store_key_count(s) + 1);
 
@@ -447,7 +465,7 @@ step_take(struct store_ctx *c, struct sizing *z)
         .reads = growth(n.hits, z->counts.hits) + growth(n.misses, z->counts.misses),
         .events = z->events,
         .dropped = atomic_exchange_explicit(&z->feed.dropped, 0, memory_order_relaxed),
-        .weight = z->limit != 0 ? world_update(z, c->store, &n) : INFINITY,
+        .weight = z->limit != 0 ? world_update(z, c->store) : INFINITY,
     };
 
     sizing_estimate_advance(&z->estimate, &step);
@@ -491,7 +509,6 @@ sizing_tick(struct store_ctx *c, unsigned budget)
     if (z->limit != limit_of(c->store)) {
         simulation_restart(z, limit_of(c->store));
     }
-    z->world.now = c->now;
     flush_follow(z, atomic_load_explicit(&c->store->floor, memory_order_relaxed));
     for (; done < budget && sizing_feed_take(&z->feed, &e); done++) {
         if (z->limit != 0 && (z->world.keys != NULL || simulation_allocate(z))) {
@@ -501,6 +518,11 @@ sizing_tick(struct store_ctx *c, unsigned budget)
         }
     }
     z->events += done;
+    for (unsigned i = 0; z->world.keys != NULL && i < SIZE_REPORT_SIZES; i++) {
+        order_duel_judge(&z->duel[i], mini_cache_epoch(z->cache[i]));
+        mini_cache_set_order(z->cache[SIZING_KEYS_FOLLOWER + i], z->duel[i].age_leads);
+    }
+    evict_rank_set_order(c->store, z->duel[SIZE_REPORT_OWN].age_leads);
     if (atomic_exchange_explicit(&z->is_reset, false, memory_order_relaxed)) {
         z->estimate = (struct sizing_estimate){ .reads = 0 };
         z->counts = counts_of(c->store);
@@ -521,10 +543,4 @@ store_size_report(struct store *s, struct size_report *ret)
     *ret = s->sizing->report;
     spin_unlock(&s->sizing->lock);
     return limit_of(s) != 0;
-}
-
-void
-store_note_absent(const struct store_txn *t, bool is_read)
-{
-    evict_rank_feed_absent(t->ctx, t->hash, is_read);
 }

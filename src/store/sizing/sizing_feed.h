@@ -1,10 +1,9 @@
 /*
  * sizing_feed.h - passes the accesses to a sample of the keys from the workers to sizing.h.
  *
- * The sample is a part of that of reuse_distance.h (store.feed_rate), so a hit or a write needs
- * only one test. A miss does not know the item's size, on which the sample depends. It asks a
- * blocked Bloom filter of the sampled keys instead: one bit inline, and two more of the same word
- * before it is queued.
+ * A key is sampled with a probability proportional to its item's size. A miss does not know that
+ * size. It asks a blocked Bloom filter of the sampled keys instead: one bit inline, and two more of
+ * the same word before it is queued.
  *
  * Repeated hits on a hot key are left out, because every size has the key.
  *
@@ -28,8 +27,7 @@ enum sizing_feed_kind {
     SIZING_FEED_HIT, /* a client has read the item */
     SIZING_FEED_USE, /* another access that eviction counts as a read */
     SIZING_FEED_WRITE,
-    SIZING_FEED_RECALL, /* a new item gets its earlier reads back; it is not queued */
-    SIZING_FEED_COPY,   /* a replica has stored a copy that stays as long as the primary's item */
+    SIZING_FEED_COPY, /* a replica has stored a copy that stays as long as the primary's item */
     SIZING_FEED_MISS,
     SIZING_FEED_REMOVAL, /* the key was deleted, or its dead item was freed */
 };
@@ -55,6 +53,13 @@ struct sizing_feed {
         _Atomic uint32_t info; /* second 28 | kind + 1; 0: not written yet */
     } slot[SIZING_FEED_EVENTS];
 };
+
+/* True if the key is in a sample that has one key for every 2^32 / rate bytes of items. */
+static inline bool
+sizing_feed_samples(uint64_t rate, uint64_t hash, uint32_t bytes)
+{
+    return (uint32_t)(hash >> 16) < rate * bytes;
+}
 
 static inline _Atomic uint64_t *
 sizing_feed_word(struct sizing_feed *f, uint64_t hash)

@@ -9,6 +9,13 @@
 #include "store/sizing/sizing_feed.h"
 #include "types/size_report.h"
 
+/* Each size has three caches, at these offsets: the two of order_duel.h, and one that follows the
+ * leader as a store would. A change of order takes a turnover to have its full effect. */
+#define SIZING_KEYS_FOLLOWER 0u
+#define SIZING_KEYS_BY_WORTH SIZE_REPORT_SIZES
+#define SIZING_KEYS_BY_AGE   (2 * SIZE_REPORT_SIZES)
+#define SIZING_KEYS_CACHES   (3 * SIZE_REPORT_SIZES)
+
 /* A key in one simulated cache. Zeroed: the cache has never had it. */
 struct sizing_keys_place {
     uint32_t expires;    /* store second; 0: never */
@@ -19,13 +26,12 @@ struct sizing_keys_place {
 
 struct sizing_key {
     uint64_t hash;
-    uint32_t bytes;    /* of the plain item; 0: the entry is unused */
-    uint32_t expires;  /* of the real item when it was last seen */
-    uint32_t ttl;      /* seconds that its last write gave it; 0: no expiry */
-    uint16_t next;     /* in the chain; an index from 1, or 0 */
-    uint8_t key_bytes; /* header and key, up to 255 */
-    uint8_t missed;    /* sizing.c: the real store has missed the key since its last write */
-    struct sizing_keys_place in[SIZE_REPORT_SIZES];
+    uint32_t bytes;   /* of the plain item; 0: the entry is unused */
+    uint32_t expires; /* of the real item when it was last seen */
+    uint32_t ttl;     /* seconds that its last write gave it; 0: no expiry */
+    uint16_t next;    /* in the chain; an index from 1, or 0 */
+    uint16_t missed;  /* sizing.c: the real store has missed the key since its last write */
+    struct sizing_keys_place in[SIZING_KEYS_CACHES];
 };
 
 struct sizing_keys {

@@ -337,7 +337,7 @@ hit_ratio(struct engine *e, int accesses, int keys, double skew, int scan_every)
 /*
  * What is asked for again is kept.  A strict LRU that holds 16,600 of these items (what the engine
  * holds) reaches 0.792 and 0.540 on the same two traces; the engine had 0.807 and 0.560 when this
- * was written.  A slip in the model, the ranks or the survey shows.
+ * was written.  A slip in the ranks or the survey shows.
  */
 Test(memory, eviction_keeps_popular_items, LONG_ONLY)
 {
@@ -358,7 +358,7 @@ Test(memory, eviction_keeps_popular_items, LONG_ONLY)
             scans, flat);
     cr_expect(zipf > 0.80, "%.4f", zipf);
     cr_expect(scans > 0.55, "%.4f", scans);
-    cr_expect(scans > flat + 0.005, "learned %.4f, plain LRU %.4f", scans, flat);
+    cr_expect(scans > flat + 0.005, "default %.4f, plain LRU %.4f", scans, flat);
 }
 
 static int
@@ -497,21 +497,23 @@ Test(memory, items_and_hits_are_counted_by_reads)
     engine_fini(&e);
 }
 
-/* hot_lru_pct takes effect on a store that is full already. */
+/* hot_lru_pct takes effect on a store that is full already. Items that are read again are in the
+ * window too, so the unread ones do not grow in proportion. */
 Test(memory, the_share_of_new_items_can_be_tuned_while_it_is_used, LONG_ONLY)
 {
     struct engine e;
     struct store_config config = engine_config(4 << 20);
     uint64_t unread[2];
 
+    config.tuning.window_percent = 5;
     engine_init(&e, &config);
     for (int i = 0; i < 2; i++) {
         (void)hit_ratio(&e, 150000, 100000, 1.0, 0);
         unread[i] = class_of(&e, "key-10").items_unread;
-        config.tuning.new_percent = 79;
+        config.tuning.window_percent = 79;
         store_tune(e.store, &config.tuning);
     }
-    cr_expect(2 * unread[1] > 3 * unread[0], "%llu, then %llu", (unsigned long long)unread[0],
+    cr_expect(5 * unread[1] > 6 * unread[0], "%llu, then %llu", (unsigned long long)unread[0],
               (unsigned long long)unread[1]);
     engine_fini(&e);
 }

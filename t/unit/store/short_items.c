@@ -73,7 +73,7 @@ Test(short_items, marks_expiry_and_cas_keep_value_and_last_access)
         store_unlock(&t);
         struct store_hit hit = hit_of(&e, KEY);
         cr_expect(hit.stale && hit.win_sent && hit.fetched && hit.value_len == 32);
-        cr_expect_eq(hit.accessed, store_seconds(e.ctx) - 5);
+        cr_expect_eq(hit.accessed, store_seconds(e.ctx) - 8, "the first get does not count");
         cr_expect_eq(hit.expires, how == 1 ? 999 : 0);
         cr_expect_eq(hit.cas, how == 2 ? 4711 : version);
     }

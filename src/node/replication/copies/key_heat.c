@@ -21,7 +21,8 @@
 #define WINDOW_MIN  4096u
 
 #define HOT_MIN       (ONE_READ + ONE_READ / 2) /* a single read proves nothing */
-#define COLD_SHARE    0.25f                     /* of the node's own items are the coldest */
+#define WINDOW_SHARE  0.38f                     /* of the own items are new, however cold; */
+#define COLD_SHARE    0.25f                     /* so many more are the coldest */
 #define GRADE_STEP    1.5f                      /* ratio of the counts of two grades */
 #define MISSES_SPENT  0.1f                      /* copies may add this share to the misses, */
 #define HOT_SHARE_MIN 0.08f                     /* ... but get at least this share of the memory, */
@@ -322,7 +323,10 @@ key_heat_calibrate(struct key_heat *k, struct key_heat_sample *s)
         own_bytes += (float)it->bytes;
     }
     qsort(s->own, s->count, sizeof s->own[0], by_score);
-    cold = score_at(s, (1 - COLD_SHARE) * own_bytes);
+    /* In a full store, a copy cannot displace the new items, but only the next coldest. */
+    float promised = s->free_bytes > 0 ? 0 : WINDOW_SHARE / fmaxf(s->density, 1);
+
+    cold = score_at(s, (1 - COLD_SHARE - promised) * own_bytes);
     average_add(&k->cold, cold / score_of(1, (uint32_t)(own_bytes / (float)s->count)));
     threshold = clamp(score_at(s, budget_of(k, s)), GAIN_MIN * cold, GAIN_MAX * cold);
     least = score_at(s, HOT_SHARE_MAX * (float)s->bytes);

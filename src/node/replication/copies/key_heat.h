@@ -3,9 +3,9 @@
  *
  * A count-min sketch with conservative updates counts a sample of the reads, misses included. The
  * counts decay with the number of samples. A key's score is its count by its size to the power of
- * 3/4, as in eviction. A key is hot if its score reaches a threshold, which key_heat_calibrate()
- * derives from a sample of the stored items: copies get 8 to 17 % of the memory, less if all keys
- * are read alike, and up to a third if compression has made the room or it costs no hits.
+ * 3/4. A key is hot if its score reaches a threshold, which key_heat_calibrate() derives from a
+ * sample of the stored items: copies get 8 to 17 % of the memory, less if all keys are read alike,
+ * and up to a third if compression has made the room or it costs no hits.
  *
  * The sketch takes 1/128 of the store's memory, once it is used. Any thread, without locks; a race
  * can lose a count. Tested in t/unit/node/replication/copies/key_heat.c.

@@ -74,9 +74,10 @@ page_end_frame(struct page *p, uint64_t cursor, bool last)
 static bool
 page_wants(const struct page *p, const struct store_record *r)
 {
-    static const uint8_t pass_of[] = { 2, 1, 0, 0 }; /* by how often it was hit lately */
+    /* By the hits of late. The first one must not change the pass: it does not renew `accessed`. */
+    static const uint8_t pass_of[2][4] = { { 2, 1, 0, 0 }, { 2, 2, 1, 0 } };
     const struct worker *w = p->d->worker;
-    unsigned pass = pass_of[r->frequency & 3];
+    unsigned pass = pass_of[r->fetched][r->frequency & 3];
     uint64_t hash;
 
     if (p->is_repair) {

@@ -214,7 +214,7 @@ Test(exec_tune, metadump_lists_all_fields)
     cr_assert(eq(int, sscanf(text_of(&d), "END\r\nHD c%llu", &cas), 1));
     say(&d, "lru_crawler metadump all\r\n");
     snprintf(want, sizeof want,
-             "OK\r\nkey=he%%20y exp=1750000100 la=1750000005 cas=%llu fetch=yes cls=1 size=31 "
+             "OK\r\nkey=he%%20y exp=1750000100 la=1750000000 cas=%llu fetch=yes cls=1 size=31 "
              "flags=7 \nEND\r\n", cas);
     cr_expect(eq(str, (char *)(uintptr_t)text_of(&d), want));
     say(&d, "lru_crawler mgdump all\r\n");

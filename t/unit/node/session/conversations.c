@@ -334,7 +334,7 @@ Test(conversations, meta_get)
           S "HD\r\nVA 3\r\nabc\r\nVA 3 s3 f5 kk t-1 Oop\r\nabc\r\n" },
         { "h and l tell of before", "set k 0 0 1\r\nx\r\n\f3\fmg k h l\r\n\f2\fmg k h l\r\n"
           "mg k h l v\r\n",
-          S "HD h0 l3\r\nHD h1 l2\r\nVA 1 h1 l0\r\nx\r\n" },
+          S "HD h0 l3\r\nHD h1 l5\r\nVA 1 h1 l0\r\nx\r\n" },
         { "u leaves no trace", "set k 0 0 1\r\nx\r\n\f3\fmg k u\r\nmg k h l\r\n", S "HD\r\n"
           "HD h0 l3\r\n" },
         { "T: the order matters", "set k 0 100 1\r\nx\r\nmg k t T30\r\nmg k T50 t\r\nmg k t\r\n",

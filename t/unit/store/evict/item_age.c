@@ -138,7 +138,7 @@ Test(item_age, short_stamp_tells_the_epochs_of_one_second_apart)
     engine_init(&e, &config);
     struct item_age_clock *age = &e.store->age;
     for (unsigned n = 0; n < PAIRS; n++) {
-        cr_assert(item_age_advance(age, LIMIT / ITEM_AGE_TURNOVER + 1, LIMIT, e.ctx->sec));
+        cr_assert(item_age_advance(age, LIMIT / ITEM_AGE_TURNOVER + 1, LIMIT, e.ctx->sec, e.now));
         pair_put(&e, n);
     }
     for (unsigned n = 0; n < PAIRS; n++) {

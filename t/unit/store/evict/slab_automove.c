@@ -254,7 +254,7 @@ Test(slab_automove, the_eager_rebalancer_asks_for_no_gap, LONG_ONLY)
         config.tuning.moves_eager = eager != 0;
         engine_init(&e, &config);
         for (; n < 60000; n++) {
-            (void)put_sized(&e, n, 130); /* tiny items would get their pages anyway */
+            (void)put_sized(&e, n, 130);
             (void)put_sized(&e, n + 1000000, 1500);
             if (n % 2000 == 0) {
                 engine_pass(&e, 1);

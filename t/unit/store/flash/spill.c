@@ -163,16 +163,20 @@ Test(spill, dead_values_are_freed_instead)
     cr_expect(engine_metric(e, M_CURR_ITEMS) < KEYS && engine_metric(e, M_EVICTIONS) == 0);
 }
 
-Test(spill, selective_pass_evicts_unread_values_and_offers_read_ones)
+Test(spill, selective_pass_evicts_only_old_unread_values)
 {
     fill(0, KEYS, LEN, 0);
     read_every_other();
     for (int i = 0; offered == 0; i++) {
         cr_assert(i < 20 && spill(MB, true));
     }
-    cr_expect_gt(engine_metric(e, M_EVICTIONS), KEYS / 4);
-    for (unsigned i = 0; i < KEYS; i++) {
-        cr_assert(i % 2 == 0 || offers[i] == 0);
+    cr_expect_gt(engine_metric(e, M_EVICTIONS), KEYS / 8);
+    for (unsigned i = 1; i < KEYS / 3; i += 2) {
+        cr_assert_eq(offers[i], 0);
+    }
+    cr_assert(spill(8 * MB, true));
+    for (unsigned i = KEYS / 2; i < KEYS; i++) {
+        cr_assert_eq(engine_look(e, name_of(i), &(struct store_hit){ 0 }), STORE_HIT, "%u", i);
     }
 }
 

@@ -19,8 +19,9 @@ Test(restart_items, items_of_all_sizes_come_back_with_all_their_fields)
         snprintf(key, sizeof key, "size-%u", sizes[i]);
         cr_assert(put_sized(&e, key, sizes[i], i % 3 == 0 ? 0 : 1000 + i, i % 2 ? i : i << 20));
         engine_pass(&e, 1);
-        cr_assert(is_whole(&e, key, &before[i])); /* fetched from now on */
-        cr_assert(is_whole(&e, key, &before[i]));
+        for (int reads = 0; reads < 3; reads++) { /* the second sets the time of access */
+            cr_assert(is_whole(&e, key, &before[i]));
+        }
     }
     int64_t bytes = engine_metric(&e, M_CURR_BYTES);
     struct store_adopted got = file_reopen(&e, &config, 0);

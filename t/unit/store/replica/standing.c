@@ -167,6 +167,66 @@ Test(standing, bulk_copies_of_hot_keys_do_not_evict_own_hot_keys)
     cr_expect(ge(uint, count_held("own", FITS / 2), FITS / 2 * 97 / 100));
 }
 
+Test(standing, only_copies_that_must_stay_age_other_items)
+{
+    receive("spare", FITS / 4, STORE_SPARE, 0, false);
+    receive("hot", FITS / 4, STORE_HOT, 3, false);
+    cr_expect(eq(u32, store_epoch_of_writes(e.store), 0));
+    receive("kept", FITS / 4, STORE_KEPT, 0, false);
+    cr_expect(lt(u32, 20, store_epoch_of_writes(e.store)));
+}
+
+/* Writes a share of the memory in a second. */
+static void
+write_for_a_second(const char *prefix, double share)
+{
+    for (unsigned i = 0; i < FITS * share; i++) {
+        engine_pass(&e, 1 / (FITS * share));
+        cr_assert(engine_put(&e, name(prefix, i), slice_of(value, sizeof value), 0, 0) != 0);
+    }
+}
+
+/* Large and unread, they would be the first to go. */
+Test(standing, bulk_record_is_within_the_window_if_it_was_just_written)
+{
+    static char large[3000];
+    uint64_t versions[2];
+
+    for (unsigned is_new = 0; is_new < 2; is_new++) {
+        write_for_a_second(is_new ? "second" : "first", 1);
+        versions[is_new] = store_last_version(e.ctx);
+    }
+    for (unsigned i = 0; i < 2 * 50; i++) {
+        struct store_record r = record(name(i % 2 ? "new" : "old", i / 2), STORE_MOVED, 0);
+
+        r.value = slice_of(large, sizeof large);
+        r.version = versions[i % 2];
+        r.is_bulk = true;
+        (void)store_merge(e.ctx, &r);
+    }
+    write_for_a_second("third", 0.35);
+    cr_expect(eq(uint, count_held("new", 50), 50));
+    cr_expect(lt(uint, count_held("old", 50), 25));
+}
+
+Test(standing, bulk_record_does_not_make_a_stored_item_older)
+{
+    struct store_record r;
+    struct store_hit hit;
+
+    write_for_a_second("own", 1);
+    r = record("k", STORE_WRITTEN, 0);
+    engine_pass(&e, 100);
+    write_for_a_second("more", 0.5);
+    cr_assert(eq(int, store_merge(e.ctx, &r), STORE_MERGED));
+    r.standing = STORE_HOT;
+    r.frequency = 3;
+    r.is_bulk = true;
+    cr_assert(eq(int, store_merge(e.ctx, &r), STORE_OLDER));
+    cr_assert(eq(int, engine_look(&e, "k", &hit), STORE_HIT));
+    cr_expect(eq(u32, hit.accessed, store_seconds(e.ctx)));
+}
+
 static bool
 keeps_by_prefix(void *arg, struct slice key, uint64_t hash)
 {

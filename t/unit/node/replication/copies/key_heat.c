@@ -83,15 +83,15 @@ count_hot(unsigned from, unsigned to)
     return hot;
 }
 
-Test(key_heat, skewed_reads_make_the_top_sixth_hot)
+Test(key_heat, skewed_reads_make_the_top_tenth_hot)
 {
     calibrate(0);
     read_keys(40 * STORED, 0, KEYS, 0.9);
     calibrate(0);
     cr_expect(ge(uint, count_hot(0, 200), 196));
     cr_expect(le(uint, count_hot(STORED / 2, STORED), STORED / 200));
-    cr_expect(ge(uint, count_hot(0, STORED), STORED * 12 / 100));
-    cr_expect(le(uint, count_hot(0, STORED), STORED * 18 / 100));
+    cr_expect(ge(uint, count_hot(0, STORED), STORED * 7 / 100));
+    cr_expect(le(uint, count_hot(0, STORED), STORED * 13 / 100));
 }
 
 Test(key_heat, free_memory_or_compression_makes_more_keys_hot)
@@ -116,10 +116,12 @@ Test(key_heat, even_reads_make_hardly_any_key_hot)
 
 Test(key_heat, larger_item_needs_more_reads)
 {
-    read_keys(20 * STORED, 0, KEYS, 0.9);
     calibrate(0);
-    cr_expect(ge(flt, key_heat_of(heat, hash_of(400), BYTES), 1));
-    cr_expect(lt(flt, key_heat_of(heat, hash_of(400), 100 * BYTES), 1));
+    read_keys(40 * STORED, 0, KEYS, 0.9);
+    calibrate(0);
+    cr_expect(ge(flt, key_heat_of(heat, hash_of(200), BYTES), 1));
+    cr_expect(lt(flt, key_heat_of(heat, hash_of(200), 100 * BYTES), 1));
+    key_heat_count(heat, hash_of(0), false);
     cr_expect(ge(flt, key_heat_of(heat, hash_of(0), 100 * BYTES), 1), "its counter is full");
 }
 

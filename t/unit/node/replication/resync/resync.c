@@ -185,6 +185,40 @@ Test(resync, recently_read_records_come_first)
     cr_expect(ge(uint, early, 95u), "%u of 100", early);
 }
 
+/* A first get does not renew the time of access, by which the last pass finds such records. */
+Test(resync, records_that_are_first_read_during_the_last_pass_are_sent)
+{
+    static unsigned seen[KEYS];
+    unsigned lacks = 0;
+    struct page p = { 0 };
+    struct drive client;
+    char key[32];
+
+    for (unsigned i = 0; i < KEYS; i++) {
+        snprintf(key, sizeof key, "k%u", i);
+        store(key, 200);
+    }
+    for (unsigned i = 0; i < 150; i++) {
+        mesh_wait(&m, 20 * USEC_PER_MSEC);
+    }
+    while (p.records == 0) {
+        p = ask(goal(), mesh_id(1), p.cursor, seen);
+    }
+    drive_init(&client, &m.node[0], SESSION_AUTO);
+    for (unsigned i = 0; i < KEYS; i++) {
+        drive_say(&client, key, (size_t)snprintf(key, sizeof key, "get k%u\r\n", i), DRIVE_ALL);
+    }
+    drive_fini(&client);
+    cr_assert(not(p.last));
+    while (!p.last) {
+        p = ask(goal(), mesh_id(1), p.cursor, seen);
+    }
+    for (unsigned i = 0; i < KEYS; i++) {
+        lacks += seen[i] == 0;
+    }
+    cr_expect(eq(uint, lacks, 0u));
+}
+
 /* Long values take their own way, and a page has not ended before they have. */
 Test(resync, long_values_come_in_parts)
 {

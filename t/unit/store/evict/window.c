@@ -1,0 +1,230 @@
+/*
+ * window.c - the promise of evict_rank.h: what was just written stays, and for how many seconds.
+ */
+#include "base/rng.h"
+#include "effort.h"
+#include "engine_load.h"
+#include "store/store_sizing.h"
+
+#include <math.h>
+
+#define LIMIT   (8 << 20)
+#define STEPS   64 /* in a turnover */
+#define PROMISE 24 /* steps */
+
+static struct engine e;
+static struct rng rng;
+
+static void
+setup(void)
+{
+    const struct store_config config = engine_config(LIMIT);
+
+    engine_init(&e, &config);
+    rng_init(&rng, 1);
+}
+
+static void
+teardown(void)
+{
+    engine_fini(&e);
+}
+
+TestSuite(window, .init = setup, .fini = teardown);
+
+/* Returns the seconds since the key's last access, or -1 if it is absent. It is no access. */
+static int
+idle_of(const char *text)
+{
+    struct slice key = engine_text(text);
+    struct store_hit hit;
+
+    return store_get(e.ctx, key, store_hash(key), STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT
+               ? (int)(store_seconds(e.ctx) - hit.accessed)
+               : -1;
+}
+
+/* The everyday load of a site. */
+struct site {
+    const char *name;
+    uint32_t size_min, size_max;
+    bool reads; /* by Zipf, and a miss is stored; otherwise each key is only written */
+    int64_t ttl;
+};
+
+/* Stores at least so many bytes. Returns how many. */
+static int
+site_run(const struct site *s, int bytes)
+{
+    static int next;
+    int written = 0;
+
+    while (written < bytes) {
+        int n = s->reads ? (int)pow(50000, (double)rng_below(&rng, 1000000) / 1e6) : next++;
+        uint32_t size = s->size_min + (uint32_t)n * 7919 % (s->size_max - s->size_min);
+        struct load_keys pages = { 'p', size, 0, n % 2 ? s->ttl : 0 };
+
+        written += load_get(&e, pages, n) ? 0 : (int)size;
+    }
+    return written;
+}
+
+/* In each step it stores one item of the kind, and reads it at once. Returns how many are lost. */
+static int
+probes_lost(const struct site *s, uint32_t size, int reads)
+{
+    struct load_keys probes = { 'q', size, 0, 0 };
+    int lost = 0, owed = 0;
+
+    for (int step = 0; step < (int)effort(2, 4) * STEPS; step++) {
+        load_set(&e, probes, step);
+        for (int i = 0; i < reads; i++) {
+            cr_assert(load_read(&e, probes, step));
+        }
+        owed += LIMIT / STEPS - (int)size;
+        owed -= site_run(s, owed);
+        lost += step >= PROMISE - 1 && idle_of(load_key(probes, step - (PROMISE - 1))) < 0;
+    }
+    cr_assert_gt(engine_metric(&e, M_EVICTIONS), 0);
+    return lost;
+}
+
+static const struct site sites[] = {
+    { "Zipf", 1000, 6000, true, 0 },
+    { "Zipf with expiring keys", 1000, 6000, true, 1 },
+    { "only writes of small values", 200, 600, false, 0 },
+    { "Zipf of large values", 20000, 90000, true, 0 },
+};
+
+Test(window, large_unread_items_stay_beside_small_hot_ones)
+{
+    cr_expect_eq(probes_lost(&sites[0], 40000, 0), 0);
+}
+
+Test(window, items_of_any_size_and_any_reads_stay_beside_any_load, LONG_ONLY)
+{
+    static const uint32_t sizes[] = { 10, 1000, 20000, 100000 };
+
+    for (int row = 0; row < 4 * 4 * 3; row++) {
+        const struct site *s = &sites[row % 4];
+
+        teardown();
+        setup();
+        int lost = probes_lost(s, sizes[row / 4 % 4], row / 16);
+        cr_expect_leq(lost, 2, "%s: %d of %u bytes with %d reads", s->name, lost,
+                      sizes[row / 4 % 4], row / 16);
+    }
+}
+
+Test(window, limit_on_items_evicts_the_old_ones_of_any_size)
+{
+    struct load_keys large = { 'l', 5000, 700, 0 };
+
+    store_tune(e.store, &(struct store_tuning){ .moves = true, .items_max = 2000 });
+    load_set_all(&e, (struct load_keys){ 's', 100, 3000, 0 });
+    load_set_all(&e, large);
+    cr_expect_eq(load_all(&e, large, load_read), 100);
+    cr_expect_leq(engine_metric(&e, M_CURR_ITEMS), 2000 + 16);
+}
+
+/* 10 bytes make a SHORT item, which has another kind of stamp. */
+Test(window, first_get_does_not_renew_the_age_and_every_other_access_does)
+{
+    for (uint32_t size = 10; size <= 100; size += 90) {
+        struct load_keys keys = { 'k', size, 3, 0 };
+        struct store_txn t;
+
+        load_set_all(&e, keys);
+        engine_pass(&e, 5);
+        cr_assert(load_read(&e, keys, 0));
+        cr_expect_eq(idle_of(load_key(keys, 0)), 5, "first get, %u bytes", size);
+        cr_assert(load_read(&e, keys, 0));
+        cr_expect_eq(idle_of(load_key(keys, 0)), 0, "second get, %u bytes", size);
+        for (int n = 1; n <= 2; n++) {
+            engine_begin(&e, load_key(keys, n), &t);
+            (n == 1 ? store_bump : store_use)(&t);
+            store_unlock(&t);
+            cr_expect_eq(idle_of(load_key(keys, n)), 0, "%s", n == 1 ? "touch" : "refused add");
+        }
+    }
+}
+
+Test(window, plain_lru_renews_at_the_first_get)
+{
+    struct load_keys keys = { 'k', 100, 1, 0 };
+
+    store_tune(e.store, &(struct store_tuning){ .flat = true });
+    load_set_all(&e, keys);
+    engine_pass(&e, 5);
+    cr_assert(load_read(&e, keys, 0));
+    cr_expect_eq(idle_of(load_key(keys, 0)), 0);
+}
+
+static double
+safe_seconds(void)
+{
+    usec_t time;
+
+    cr_assert(store_safe_time(e.store, e.now, &time));
+    return (double)time / USEC_PER_SEC;
+}
+
+/* Writes so many MB of new items, at that many a second. */
+static void
+write_at(char letter, double megabytes, double rate)
+{
+    struct load_keys keys = load_keys_of(letter, 8000, megabytes);
+
+    for (int n = 0; n < keys.count; n++) {
+        load_set(&e, keys, n);
+        engine_pass(&e, 0.008 * (1 / rate - 0.1));
+    }
+}
+
+Test(window, safe_time_follows_the_rate_of_writes_and_the_setting)
+{
+    const double window = 0.4 * LIMIT / LOAD_MB;
+
+    write_at('a', 12, 0.01);
+    cr_expect_float_eq(safe_seconds(), window / 0.01, 20, "%.1f s", safe_seconds());
+    write_at('b', 1.2, 1);
+    cr_expect_float_eq(safe_seconds(), window, 0.2, "a flood: %.1f s", safe_seconds());
+    store_tune(e.store, &(struct store_tuning){ .window_percent = 10 });
+    cr_expect_float_eq(safe_seconds(), window / 4, 0.1, "hot_lru_pct: %.1f s", safe_seconds());
+    engine_pass(&e, 1000);
+    cr_expect_gt(safe_seconds(), 500, "without writes it grows");
+    write_at('c', 0.25, 1);
+    cr_expect_lt(safe_seconds(), 1.5 * window / 4, "writes begin again: %.1f s", safe_seconds());
+}
+
+/* Items in use take four fifths of the memory, so new ones have less than the window. */
+Test(window, safe_time_is_true_when_the_window_does_not_fit)
+{
+    struct load_keys hot = load_keys_of('h', 8000, 6.5), new = load_keys_of('n', 8000, 8);
+    int oldest = 0;
+
+    load_set_all(&e, hot);
+    for (int n = 0; n < new.count; n++) {
+        load_set(&e, new, n);
+        for (int i = 0; i < 40; i++) {
+            (void)load_get(&e, hot, (n * 40 + i) % hot.count);
+        }
+    }
+    while (idle_of(load_key(new, new.count - 1 - oldest)) >= 0) {
+        oldest++;
+    }
+    double stayed = oldest * 8000 / (10.0 * LOAD_MB);
+    cr_expect_lt(stayed, 0.2, "the load does not test it");
+    cr_expect_float_eq(safe_seconds(), stayed, stayed / 4, "%.3f s, not %.3f", safe_seconds(),
+                       stayed);
+}
+
+Test(window, store_that_never_evicts_has_no_safe_time)
+{
+    struct store_config config = engine_config(LIMIT);
+
+    teardown();
+    config.evict = false;
+    engine_init(&e, &config);
+    cr_expect_not(store_safe_time(e.store, e.now, &(usec_t){ 0 }));
+}
