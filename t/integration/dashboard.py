@@ -247,6 +247,7 @@ def shows_a_full_node_alone(page, node):
     tap.ok(shows(page, "Memory is full.", "#verdict"), "full memory is the first line",
            page.value(VERDICT))
     tap.ok(shows(page, "is full and evicts", "#events"), "and an event")
+    tap.ok(shows(page, "new items safe for", '[aria-label="Evictions/s"]'), "the promise is shown")
     tap.is_(page.value("['#shares', '#of', 'td[data-name=Share]'].map((what) => "
                        "document.querySelector(what).checkVisibility())"), [False] * 3,
             "a node alone has no ring and no shares")
@@ -508,6 +509,9 @@ HISTORIES = [
      "rows.slice(-3).map((row) => row.reads)", [1, None, 1]),
     ("ages are weighted by evictions",
      [[["a", {1000: [5000, 0, 30, 100]}], ["b", {1000: [5000, 0, 10, 500]}]]], "last.idle", 200),
+    ("the shortest promise counts, of the nodes that have one",
+     [[["a", {1000: [5000, 0, 1, 1, 90]}], ["b", {1000: [5000, 0, 1, 1, 70]}],
+       ["c", {1000: [5000, 0, 0, 0, -1]}], ["d", {1000: [5000, 0, 1, 1]}]]], "last.safe", 70),
     ("an hour has 120 points", [[["a", {time: [5000, 5] for time in range(5, 7205, 5)}]]],
      "[rows.length, rows[0].time, rows[0].reads]", [120, 3630, 1]),
     ("a node that restarted has lost its past; one that joined has none",
@@ -523,7 +527,7 @@ HISTORIES = [
 
 ADD_UP = """(async () => {
     const history = new (await import("/page/history.js")).History();
-    const columns = "ms,reads,evictions,evicted_idle_seconds";
+    const columns = "ms,reads,evictions,evicted_idle_seconds,safe_seconds";
     for (const nodes of %s) {
         history.take(nodes.map(([node, all, events]) => ({ node, stats: { columns, events,
             samples: Object.fromEntries(Object.entries(all).map(([at, row]) => [at, `${row}`])) },

@@ -230,7 +230,8 @@ def two_releases_share_a_prometheus(_):
             tap.is_(values(dict(panels)["Nodes up"]), [count], "the nodes of %s" % selected)
             tap.is_({title for title, samples in panels if not samples},
                     {"Eviction age", "Hits that survive the loss of a node", "Latency",
-                     "Memory by slab class"}, "only the panels that need requests are empty")
+                     "Memory by slab class", "New items are safe for"},
+                    "only the panels that need requests are empty")
         shop.kill(2)
         wanted = {("MagpieNodeDown", "shop"), ("MagpieMemberDead", "shop")}
         tap.ok(wait_until(lambda: alerts() == wanted, 60), "a death alerts its namespace", alerts())

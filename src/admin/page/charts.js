@@ -88,15 +88,19 @@ export const CHARTS = [
         hint: "Unexpired items removed to free memory",
         format: count,
         top: DECIMAL,
+        note: (f) => (typeof f.safe === "number" ? `new items safe for ${roughly(f.safe)}` : ""),
         lines: [["items", (f) => f.evictions]],
     },
     {
         title: "Eviction age",
-        hint: "Mean time from the last use of an item to its eviction",
+        hint: "Mean time from the last use of an item to its eviction, and the least for a new one",
         format: roughly,
         top: TIMES,
         note: (f) => (f.evictions === 0 ? "no evictions" : ""),
-        lines: [["since last use", (f) => f.idle]],
+        lines: [
+            ["since last use", (f) => f.idle],
+            ["new items safe", (f) => (f.evictions > 0 ? f.safe : null)],
+        ],
     },
     {
         title: "CPU",

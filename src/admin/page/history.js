@@ -53,6 +53,12 @@ const meanIdle = (rows, name) =>
         ? sum(rows.map((row) => row[name] * row.evictions)) / total(rows, "evictions")
         : null;
 
+// The lowest value of a column.  A node that never evicts has -1, an older one none.
+const lowest = (rows, name) => {
+    const values = rows.map((row) => row[name] ?? -1).filter((value) => value >= 0);
+    return values.length > 0 ? Math.min(...values) : null;
+};
+
 // The figures of one node over some of its samples.  Rates are per second.
 function figuresOf(samples) {
     return {
@@ -60,6 +66,7 @@ function figuresOf(samples) {
         ...mapped(LEVELS, (name) => total(samples, name) / samples.length),
         ...mapped(WAITS, (name) => highest(samples, name)),
         idle: meanIdle(samples, "evicted_idle_seconds"),
+        safe: lowest(samples, "safe_seconds"),
     };
 }
 
@@ -73,6 +80,7 @@ export function combine(figures) {
             figures.filter(({ idle }) => typeof idle === "number"),
             "idle",
         ),
+        safe: lowest(figures, "safe"),
     };
 }
 

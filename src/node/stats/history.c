@@ -6,6 +6,7 @@
 #include "node/core/worker.h"
 #include "node/stats/flash_limit.h"
 #include "store/store_admin.h"
+#include "store/store_sizing.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +21,7 @@ enum column {
     MS, READS, HITS, WRITES, EVICTIONS, ERRORS, UNANSWERED, REJECTED, RECEIVED, SENT,
     FLASH_HITS, FLASH_READ, FLASH_WRITTEN, CPU,
     COUNTERS,
-    CONNECTIONS = COUNTERS, MEMORY, LIMIT, IDLE, P50, P99, P999, SAVED,
+    CONNECTIONS = COUNTERS, MEMORY, LIMIT, IDLE, P50, P99, P999, SAVED, SAFE,
     FLASH_USED, FLASH_SIZE, FLASH_P50, FLASH_P99,
     COLUMNS
 };
@@ -28,7 +29,7 @@ enum column {
 #define COLUMN_NAMES(flash_counters, flash_levels)                                            \
     "ms,reads,hits,writes,evictions,errors,unanswered,rejected,received_bytes,sent_bytes,"    \
     flash_counters "cpu_us,connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us," \
-    "p99_us,p999_us,saved_bytes" flash_levels
+    "p99_us,p999_us,saved_bytes,safe_seconds" flash_levels
 
 static const char column_names[] = COLUMN_NAMES("", "");
 static const char column_names_with_flash[] =
@@ -276,6 +277,7 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     struct store_stats store;
     struct metrics_sum m;
     const char *flash_limit;
+    usec_t safe;
 
     if (s.step == h->step) {
         return;
@@ -298,6 +300,9 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     s.value[SAVED] = (float)m.value[M_COMPRESSION_SAVED];
     s.value[LIMIT] = (float)store.limit;
     s.value[IDLE] = (float)metric_get(&n->maintenance, M_EVICTED_IDLE);
+    s.value[SAFE] = !settings_is_gateway(n->settings) && store_safe_time(n->store, now, &safe)
+                        ? (float)safe / USEC_PER_SEC
+                        : -1;
     if (is_first) {
         history_note(h, wall, "started", 0, "");
         return;

@@ -70,6 +70,18 @@ ratio_text(struct stats_sink *s, uint16_t ratio)
 }
 
 static const char *
+safe_text(struct stats_sink *s)
+{
+    const struct worker *w = s->worker;
+    usec_t time;
+
+    if ((w->view && w->view->is_gateway) || !store_safe_time(w->node->store, w->now, &time)) {
+        return "-";
+    }
+    return stats_decimal(s, 1, (double)time / USEC_PER_SEC);
+}
+
+static const char *
 state_text(const struct size_report *r, bool is_on)
 {
     for (unsigned i = 0; is_on && i < SIZE_REPORT_SIZES; i++) {
