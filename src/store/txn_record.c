@@ -89,6 +89,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .frequency = item_reads(it) & SEEN_FREQ_MASK,
         .standing = STORE_WRITTEN,
         .is_bulk = false,
+        .is_dated = false,
         .accessed = 0,
         .size = 0,
         .fetched = false,

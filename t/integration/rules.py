@@ -561,7 +561,8 @@ def panels_compute():
                                   (series(evicts_late()), age), (series(surviving(0.8)), share))
     tap.is_(float(kept.split()[-1]), 0.8, "with enough hits there is a surviving share")
     tap.is_([title for ((title, _), _), text in zip(lines, got) if text == "nil"],
-            ["Eviction age"], "all lines have data, but no age without evictions")
+            ["Eviction age", "New items are safe for"],
+            "all lines have data, but no age without evictions")
     tap.is_(float(evicted.split()[-1]), 540, "with evictions there is an age")
     tap.is_(set(PANELS) - {line for line, _ in lines}, set(), "the lines with known values exist")
     for (line, _), text in zip(lines, got):

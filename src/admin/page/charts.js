@@ -93,7 +93,7 @@ export const CHARTS = [
     },
     {
         title: "Eviction age",
-        hint: "Mean time from the last use of an item to its eviction, and the least for a new one",
+        hint: "Mean time from the last use of an item to its eviction",
         format: roughly,
         top: TIMES,
         note: (f) => (f.evictions === 0 ? "no evictions" : ""),

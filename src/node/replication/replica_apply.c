@@ -414,6 +414,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         from.request = r.request;
         here.standing = (uint8_t)copy_role_standing(w->node, w->view, &here, told);
         here.is_bulk = !told && in->kind != REPLICA_APPLY_SINGLE;
+        here.is_dated = copy_role_is_dated(w->view, &here, in->kind == REPLICA_APPLY_TAKEOVER);
         if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);
             *ret_refused = true;

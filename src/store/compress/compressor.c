@@ -28,8 +28,7 @@
 #define REST_MAX      16u   /* epochs */
 #define LARGE_WORK    1024u /* bytes of a large value that count as one small one */
 #define FAILURES_MAX  64u   /* of large values in a row; the pass then stops */
-#define TRIAL_VALUES  2u    /* that each call still tries, */
-#define TRIAL_PAGES   4096u /* within so many pages */
+#define TRIAL_PAGES   4096u /* within which each call still tries one */
 
 enum store_compression
 store_compression(const struct store *s)
@@ -363,9 +362,7 @@ large_trial(struct store_ctx *c)
         (z->large.pays && !store_compress_is_behind(c->store))) {
         z->kept_up = item_age_epoch(&c->store->age);
     }
-    for (unsigned i = 0; i < TRIAL_VALUES && !z->large.pays && !large_rests(c->store) &&
-                         (it = large_seek(c, TRIAL_PAGES)) != NULL;
-         i++) {
+    if (!z->large.pays && !large_rests(c->store) && (it = large_seek(c, TRIAL_PAGES)) != NULL) {
         (void)large_try(c, it, source_for(z, false));
     }
 }

@@ -106,7 +106,7 @@ bulk_age(const struct store_ctx *c, const struct store_record *r)
     if (r->standing == STORE_HOT || (r->frequency & SEEN_FREQ_MASK) < PROVEN_READS) {
         by_reads += window + 1;
     }
-    return by_write <= window && by_write < by_reads ? by_write : by_reads;
+    return r->is_dated && by_write <= window && by_write < by_reads ? by_write : by_reads;
 }
 
 uint32_t

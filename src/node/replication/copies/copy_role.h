@@ -25,6 +25,15 @@ bool copy_role_leads(const struct view *v, uint16_t index, struct slice key, uin
 enum store_standing copy_role_standing(const struct node *n, const struct view *v,
                                        const struct store_record *r, bool is_write);
 
+/* True if the store can tell a bulk record's age from its version. The clock of a node that was
+ * away has stood still, so all that was written meanwhile would seem new and evict its own items.
+ * is_takeover: the record's primary is about to stop. */
+static inline bool
+copy_role_is_dated(const struct view *v, const struct store_record *r, bool is_takeover)
+{
+    return v && !v->was_away && (is_takeover || v->next != v->ring || r->standing == STORE_KEPT);
+}
+
 /* What a primary knows of a replica. */
 struct copy_role_replica {
     bool is_full; /* it declines spare copies */

@@ -201,12 +201,25 @@ Test(standing, bulk_record_is_within_the_window_if_it_was_just_written)
 
         r.value = slice_of(large, sizeof large);
         r.version = versions[i % 2];
-        r.is_bulk = true;
+        r.is_bulk = r.is_dated = true;
         (void)store_merge(e.ctx, &r);
     }
     write_for_a_second("third", 0.35);
     cr_expect(eq(uint, count_held("new", 50), 50));
     cr_expect(lt(uint, count_held("old", 50), 25));
+}
+
+/* As on a node that was away: its clock of ages has stood still. */
+Test(standing, undated_bulk_records_do_not_evict_items_that_were_read)
+{
+    write_for_a_second("own", 1.1);
+    for (unsigned i = 0; i < FITS * 11 / 10; i++) {
+        (void)engine_look(&e, name("own", i), &(struct store_hit){ 0 });
+    }
+    unsigned held = count_held("own", 2 * FITS);
+    engine_pass(&e, 10);
+    receive("missed", FITS / 2, STORE_MOVED, 0, true);
+    cr_expect(le(uint, held * 9 / 10, count_held("own", 2 * FITS)));
 }
 
 Test(standing, bulk_record_does_not_make_a_stored_item_older)
