@@ -58,7 +58,7 @@ struct store_record {
     uint8_t frequency; /* reads so far, 0..3: only a hint for eviction */
     uint8_t standing;  /* enum store_standing; a scan reports STORE_SPARE or STORE_WRITTEN */
     bool is_bulk;      /* it comes with many others, and has not just been written or read */
-    bool is_dated;     /* such a one gets its age from its version: the node has missed no writes */
+    bool is_dated;     /* with is_bulk: its version tells its age, see copy_role_is_dated() */
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */
     uint32_t size;     /* bytes of header, key and value */

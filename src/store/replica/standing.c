@@ -5,8 +5,9 @@
  * store_standing). The standing only sets the item's `seen` word; eviction needs nothing else.
  *
  * A bulk transfer writes much memory in a moment, and does not advance the clock of ages. Its
- * records come without an age. They get one from their reads, or from their version if they were
- * just written. Old records with few reads, and mere copies, start beyond the window.
+ * records come without an age. They get one from their reads, or from their version if they are
+ * dated and were just written. Otherwise, STORE_HOT copies and records with few reads start beyond
+ * the window.
  *
  * Tested in t/unit/store/replica/standing.c.
  */
@@ -100,7 +101,7 @@ bulk_age(const struct store_ctx *c, const struct store_record *r)
 {
     uint32_t window = evict_rank_window(c->store), by_reads = evict_rank_bulk_age(r->frequency);
     usec_t written = c->now - (store_time_of(c->wall) - store_time_of(r->version));
-    /* The windows of two nodes do not fit into one. New records give way to hot ones. */
+    /* The age counts double, so that new records leave room for the hot items of both nodes. */
     uint32_t by_write = 2 * item_age_of_time(&c->store->age, written);
 
     if (r->standing == STORE_HOT || (r->frequency & SEEN_FREQ_MASK) < PROVEN_READS) {

@@ -22,7 +22,7 @@
 
 #define HOT_MIN       (ONE_READ + ONE_READ / 2) /* a single read proves nothing */
 #define WINDOW_SHARE  0.38f                     /* of the own items are new, however cold; */
-#define COLD_SHARE    0.25f                     /* so many more are the coldest */
+#define COLD_SHARE    0.25f                     /* of them are the next coldest */
 #define GRADE_STEP    1.5f                      /* ratio of the counts of two grades */
 #define MISSES_SPENT  0.1f                      /* copies may add this share to the misses, */
 #define HOT_SHARE_MIN 0.08f                     /* ... but get at least this share of the memory, */

@@ -74,7 +74,7 @@ page_end_frame(struct page *p, uint64_t cursor, bool last)
 static bool
 page_wants(const struct page *p, const struct store_record *r)
 {
-    /* By the hits of late. The first one must not change the pass: it does not renew `accessed`. */
+    /* By fetched and reads. A first get keeps the pass, because it does not renew `accessed`. */
     static const uint8_t pass_of[2][4] = { { 2, 1, 0, 0 }, { 2, 2, 1, 0 } };
     const struct worker *w = p->d->worker;
     unsigned pass = pass_of[r->fetched][r->frequency & 3];
