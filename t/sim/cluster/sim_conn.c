@@ -537,7 +537,9 @@ conn_tap(struct conn *c)
 {
     struct tcp_tap tap = { c, tap_run };
 
-    tcp_set_tap(c->tcp, &tap);
+    if (c->loop->host->ops->frame) {
+        tcp_set_tap(c->tcp, &tap);
+    }
 }
 
 /* Hands a connection to a worker after the handshake. */

@@ -55,7 +55,8 @@ struct host_ops {
     /* With flash: this host is about to give up the records that its clean stop had saved. */
     void (*discards)(void *arg, struct host *h);
     /* A complete frame is about to be sent on a data link (is_answer: by the serving side). The
-     * callback may change it in place, including the header. Returns how many times to send it. */
+     * callback may change it in place, including the header. Returns how many times to send it.
+     * May be NULL. */
     unsigned (*frame)(void *arg, struct host *h, unsigned to, bool is_answer, char *bytes,
                       size_t len);
 };
@@ -93,6 +94,7 @@ struct host {
     usec_t slow_period; /* not 0: instead, it stands still for that long in each such period */
     bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
+    bool compresses;   /* its maintenance runs the compressor */
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
     struct disk disk;

@@ -19,6 +19,7 @@ struct path {
     double duplicate; /* fraction of datagrams */
     double reorder;   /* fraction of datagrams that arrive out of order */
     unsigned blocks;  /* number of active faults that block the path */
+    bool rejects;     /* with blocks: a segment is answered by a reset, as a firewall may do */
     bool no_tcp;      /* streams that were opened this way lose all segments, in both directions */
 };
 

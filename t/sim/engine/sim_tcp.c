@@ -198,6 +198,15 @@ segment_take(struct tcp_end *from, struct tcp_end *to, struct segment s)
     end_call(to);
 }
 
+static void
+end_break(struct tcp_end *e)
+{
+    e->reset = true;
+    e->inbox.len = e->read = 0;
+    segments_drop(e);
+    end_call(e);
+}
+
 /* True if the first segment cannot arrive now; it is retransmitted later. */
 static bool
 segment_is_held(struct tcp_end *e, struct tcp_end *to, enum segment_kind kind)
@@ -212,6 +221,10 @@ segment_is_held(struct tcp_end *e, struct tcp_end *to, enum segment_kind kind)
     }
     if (e->gone && to->gone) {
         segments_drop(e); /* both ends are closed */
+        return true;
+    }
+    if (p->path[e->site][to->site].rejects && kind != SEGMENT_RESET) {
+        end_break(e);
         return true;
     }
     timer_set(p->world, &e->arrive,
@@ -465,12 +478,20 @@ tcp_break_any(struct sim_network *p, uint64_t pick)
     }
     sim_trace(p->world, "network: stream from %u to %u, port %d, reset", t->end[0].site,
               t->end[1].site, t->port);
-    for (int i = 0; i < 2; i++) {
-        struct tcp_end *e = &t->end[i];
+    end_break(&t->end[0]);
+    end_break(&t->end[1]);
+}
 
-        e->reset = true;
-        e->inbox.len = e->read = 0;
-        segments_drop(e);
-        end_call(e);
+void
+tcp_break_between(struct sim_network *p, unsigned a, unsigned b)
+{
+    for (struct tcp *t = p->streams; t; t = t->next) {
+        bool is_between = (t->end[0].site == a && t->end[1].site == b) ||
+                          (t->end[0].site == b && t->end[1].site == a);
+
+        if (is_between && t->end[0].open && !t->end[0].gone && !t->end[1].gone) {
+            end_break(&t->end[0]);
+            end_break(&t->end[1]);
+        }
     }
 }

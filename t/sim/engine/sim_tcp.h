@@ -55,5 +55,7 @@ void tcp_reset(struct tcp_end *e);
 void tcp_mute(struct tcp_end *e);
 /* Resets one stream, selected by the random number `pick`. */
 void tcp_break_any(struct sim_network *p, uint64_t pick);
+/* The same for all streams between two sites. */
+void tcp_break_between(struct sim_network *p, unsigned a, unsigned b);
 
 void tcp_free_all(struct sim_network *p);

@@ -1,0 +1,422 @@
+#include "judge.h"
+#include <stdlib.h>
+
+#define SECONDS(n)  ((n) * USEC_PER_SEC)
+#define UNSENT      SECONDS(1)  /* "in sync" covers only writes that are older */
+#define TTL_BLUR    SECONDS(2)  /* expiry times are whole seconds of two clocks */
+#define TOUCH_BLUR  SECONDS(2)  /* so is the order of touches on two sides */
+#define NOTICED     SECONDS(5)  /* from then on a minority knows that it is one */
+#define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
+#define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
+#define STALL       (150 * USEC_PER_MSEC)
+#define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
+
+/* -- the scenario ------------------------------------------------------------------------------ */
+
+typedef bool failure_test(enum failure f);
+
+static bool
+is_any(enum failure f)
+{
+    return f < FAILURES;
+}
+
+/* True if a node loses its memory, or does not hand all its rarely read keys over. */
+static bool
+loses_cold_keys(enum failure f)
+{
+    return !scenario_splits(f) && f != FAILURE_LOST_REPLIES;
+}
+
+static bool
+ends_a_process(enum failure f)
+{
+    return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES;
+}
+
+/* Returns such an episode that was not healed at some time between the two, or NULL. */
+static const struct episode *
+episode_find(const struct judge *j, failure_test *is, usec_t from, usec_t until)
+{
+    for (unsigned i = j->scenario->count; i-- > 0;) {
+        const struct episode *e = &j->scenario->episode[i];
+
+        if (is(e->failure) && e->began <= until && e->healed >= from) {
+            return e;
+        }
+    }
+    return NULL;
+}
+
+static const struct episode *
+episode_of(const struct judge *j, failure_test *is, const struct call *c)
+{
+    return episode_find(j, is, c->began, c->ended);
+}
+
+/* True if a reply has to show the effect of an earlier call. */
+static bool
+must_show(const struct judge *j, const struct call *earlier, const struct call *c)
+{
+    enum level level = ledger_level(c->key);
+    const struct episode *split = episode_of(j, scenario_splits, c), *end;
+
+    if (earlier->outcome != OUTCOME_OK || earlier->ended > c->began) {
+        return false;
+    }
+    /* The reply to a gat waits for the replicas only at quorum. */
+    level = earlier->verb == VERB_GAT && level == LEVEL_ALL ? LEVEL_ONE : level;
+    if (level == LEVEL_QUORUM) {
+        return true;
+    }
+    if (split != NULL && earlier->ended > split->began - (level == LEVEL_ONE ? UNSENT : 0)) {
+        return false;
+    }
+    end = episode_find(j, ends_a_process, earlier->began, earlier->ended + UNSENT);
+    return level == LEVEL_ALL || earlier->verb >= VERB_PREFIX || end == NULL ||
+           end->began < earlier->began || end->began > c->ended;
+}
+
+/* -- the calls of a key ------------------------------------------------------------------------ */
+
+static const struct call *
+call_before(const struct judge *j, const struct call *c)
+{
+    return c->previous != 0 ? &j->ledger->call[c->previous] : NULL;
+}
+
+static bool
+may_have_run(const struct call *c)
+{
+    return c->outcome == OUTCOME_OK || ledger_is_open(c);
+}
+
+static bool
+is_store(const struct call *c)
+{
+    return c->verb == VERB_SET || c->verb == VERB_ADD;
+}
+
+static bool
+is_touch(const struct call *c)
+{
+    return c->verb == VERB_TOUCH || c->verb == VERB_GAT;
+}
+
+/* True if a later incr or append need not have seen the write, and so may have replaced it. */
+static bool
+may_be_overwritten(const struct judge *j, const struct call *write, const struct call *c)
+{
+    for (const struct call *b = c; b != write; b = call_before(j, b)) {
+        if (b->verb == VERB_BUMP && may_have_run(b) && !must_show(j, write, b)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+is_binding(const struct judge *j, const struct call *write, const struct call *c)
+{
+    return must_show(j, write, c) && !may_be_overwritten(j, write, c);
+}
+
+/* -- flush_all and delete_prefix --------------------------------------------------------------- */
+
+static bool
+flush_was_refused(const struct judge *j, const struct call *f)
+{
+    const struct episode *e = episode_of(j, scenario_splits, f);
+
+    return f->outcome == OUTCOME_ERROR && e != NULL && e->failure != FAILURE_FREEZE &&
+           f->door == e->victim && f->began > e->began + NOTICED && f->ended < e->ended;
+}
+
+/* Returns the next flush before `after` that covers the key; with NULL, the last one. */
+static const struct call *
+flush_next(const struct judge *j, const struct call *after, unsigned key)
+{
+    uint32_t at = after != NULL ? after->previous : j->ledger->last[LEDGER_NO_KEY];
+
+    for (; at != 0; at = j->ledger->call[at].previous) {
+        const struct call *f = &j->ledger->call[at];
+
+        if (!flush_was_refused(j, f) &&
+            (f->verb == VERB_FLUSH || f->key == key - key % LEDGER_GROUP_KEYS)) {
+            return f;
+        }
+    }
+    return NULL;
+}
+
+static bool
+may_be_flushed(const struct judge *j, const struct call *write)
+{
+    for (const struct call *f = NULL; (f = flush_next(j, f, write->key)) != NULL;) {
+        if (f->ended >= write->began) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+must_be_flushed(const struct judge *j, const struct call *write, const struct call *c)
+{
+    for (const struct call *f = NULL; (f = flush_next(j, f, c->key)) != NULL;) {
+        bool is_bumped = false;
+
+        for (const struct call *b = c; b != write; b = call_before(j, b)) {
+            is_bumped |= b->verb == VERB_BUMP && may_have_run(b) && !must_show(j, f, b) &&
+                         (ledger_is_open(b) || b->ended >= f->began);
+        }
+        if (write->outcome == OUTCOME_OK && write->ended < f->began && must_show(j, f, c) &&
+            !is_bumped) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* -- a reply with a value ---------------------------------------------------------------------- */
+
+static const char *
+bumps_judge(const struct judge *j, const struct call *write, const struct call *c)
+{
+    bool is_exact = ledger_level(c->key) == LEVEL_QUORUM ||
+                    (episode_find(j, scenario_splits, write->began, c->ended) == NULL &&
+                     (ledger_level(c->key) == LEVEL_ALL ||
+                      episode_find(j, ends_a_process, write->began, c->ended) == NULL));
+    int least = 0, most = 0;
+
+    for (const struct call *b = c; b != NULL; b = call_before(j, b)) {
+        if (b->verb == VERB_BUMP) {
+            least += b > write && b->outcome == OUTCOME_OK;
+            most += b > write ? may_have_run(b) : ledger_is_open(b);
+        }
+    }
+    if (c->bumps > most) {
+        return "a command was executed twice";
+    }
+    return is_exact && write->outcome == OUTCOME_OK && c->bumps < least
+               ? "an acknowledged incr or append is lost"
+               : NULL;
+}
+
+static bool
+expiry_matches(const struct call *by, const struct call *c)
+{
+    usec_t last = ledger_is_open(by) ? c->ended : by->ended;
+
+    if (by->ttl == 0 || c->expires == INT64_MAX) {
+        return by->ttl == 0 && c->expires == INT64_MAX;
+    }
+    return c->expires >= by->began + SECONDS(by->ttl) - TTL_BLUR - (c->ended - c->began) &&
+           c->expires <= last + SECONDS(by->ttl) + TTL_BLUR + (c->ended - c->began);
+}
+
+/* True if the expiry time is that of the last touch, or of a call that may count as the last. */
+static bool
+expiry_is_right(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct call *binding = NULL;
+
+    for (const struct call *t = call_before(j, c); t != NULL; t = call_before(j, t)) {
+        bool is_open = ledger_is_open(t) || (t->verb == VERB_GAT && t->outcome == OUTCOME_MISS);
+        bool is_last = t >= write && (binding == NULL || (!must_show(j, t, binding) &&
+                                                          binding->began - t->ended < TOUCH_BLUR));
+
+        if ((t == write || is_touch(t)) && (is_open || (is_last && t->outcome == OUTCOME_OK)) &&
+            expiry_matches(t, c)) {
+            return true;
+        }
+        if (binding == NULL && is_touch(t) && t->value == c->value && is_binding(j, t, c)) {
+            binding = t;
+        }
+    }
+    return false;
+}
+
+static const char *
+value_judge(const struct judge *j, const struct call *c)
+{
+    const struct call *write = &j->ledger->call[c->value];
+    const char *wrong;
+
+    if (write >= c || write->key != c->key || !is_store(write) || !may_have_run(write)) {
+        return "no command has stored that value";
+    }
+    for (const struct call *w = call_before(j, c); w != write; w = call_before(j, w)) {
+        if ((is_store(w) || w->verb == VERB_DELETE) && write->outcome == OUTCOME_OK &&
+            is_binding(j, w, c)) {
+            return "an acknowledged write has replaced that value";
+        }
+    }
+    if (must_be_flushed(j, write, c)) {
+        return "that value was flushed";
+    }
+    if (c->bumps >= 0 && (wrong = bumps_judge(j, write, c)) != NULL) {
+        return wrong;
+    }
+    if (c->expires != 0 && !expiry_is_right(j, write, c)) {
+        return "the last touch or set has given the key another expiry time";
+    }
+    return NULL;
+}
+
+/* -- a miss ------------------------------------------------------------------------------------ */
+
+/* True if an audit has found the key, and no node has had a reason to evict since. */
+static bool
+is_witnessed(const struct judge *j, const struct call *c)
+{
+    const struct call *before = call_before(j, c);
+
+    while (before != NULL && before->is_audit && before->verb != VERB_LOOK) {
+        before = call_before(j, before);
+    }
+    /* With two replicas, other nodes take the keys of an absent one at once. */
+    return c->is_audit && before != NULL && before->is_audit && before->outcome == OUTCOME_OK &&
+           before->written == c->written && ledger_level(c->key) != LEVEL_ONE &&
+           j->scenario->replicas > 2;
+}
+
+/* A set, touch, incr or append starts the time again for which an item stays. */
+static bool
+may_be_evicted(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct call *last = call_before(j, c);
+
+    while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
+        last = call_before(j, last);
+    }
+    return j->ledger->written - last->written >= NODE_WINDOW && !is_witnessed(j, c);
+}
+
+/* True if a node that answers for the key may have no copy, or cannot read it. */
+static bool
+may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
+{
+    const struct episode *device = episode_of(j, scenario_is_of_device, c);
+
+    if ((c->verb == VERB_GET || c->verb == VERB_GAT) && device != NULL &&
+        (c->began < device->began + DEMOTED || device->failure == FAILURE_DEVICE_PAUSES)) {
+        return true;
+    }
+    if (ledger_level(c->key) == LEVEL_QUORUM) {
+        return false;
+    }
+    return episode_of(j, scenario_splits, c) != NULL ||
+           (ledger_level(c->key) == LEVEL_ONE &&
+            episode_find(j, loses_cold_keys, write->began - UNSENT, c->ended) != NULL);
+}
+
+static bool
+may_miss(const struct judge *j, const struct call *c)
+{
+    const struct call *write = NULL;
+    bool may_be_gone = false;
+
+    for (const struct call *w = call_before(j, c); w != NULL; w = call_before(j, w)) {
+        bool removes = w->verb == VERB_DELETE || is_store(w) || (is_touch(w) && w->ttl < 10);
+
+        /* A change that finds no key deletes its copies. A set that fails deletes the key. */
+        may_be_gone |= removes && ledger_is_open(w);
+        if (write == NULL) {
+            may_be_gone |= w->verb == VERB_DELETE || (w->ttl > 0 && w->ttl < 10 && may_have_run(w)) ||
+                           (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH &&
+                            (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
+            write = is_store(w) && is_binding(j, w, c) ? w : NULL;
+        }
+    }
+    return write == NULL || may_be_gone || may_be_flushed(j, write) ||
+           may_be_evicted(j, write, c) || may_be_out_of_reach(j, write, c);
+}
+
+/* -- errors and delays ------------------------------------------------------------------------- */
+
+static bool
+may_fail(const struct judge *j, const struct call *c)
+{
+    const struct episode *e = episode_of(j, is_any, c);
+    bool is_quorum = c->verb < VERB_PREFIX && ledger_level(c->key) == LEVEL_QUORUM;
+
+    if (c->verb < VERB_PREFIX && c->verb >= VERB_TOUCH && may_be_flushed(j, c)) {
+        return true;
+    }
+    if (e == NULL) {
+        return false;
+    }
+    if (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) {
+        return true;
+    }
+    /* If a repeated command finds nothing to change, its first attempt may be the reason. */
+    if (is_quorum && c->verb >= VERB_ADD && (ends_a_process(e->failure) || e->failure == FAILURE_FREEZE)) {
+        return true;
+    }
+    return c->door == e->victim || e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT ||
+           e->failure == FAILURE_LOST_REPLIES || (is_quorum && j->scenario->replicas == 2);
+}
+
+static const char *
+delay_judge(const struct judge *j, const struct call *c)
+{
+    const struct episode *e = episode_of(j, is_any, c);
+
+    if (e == NULL || e->failure != FAILURE_DEVICE_SLOW || c->is_audit || c->verb >= VERB_SET ||
+        c->ended - c->began < STALL) {
+        return NULL;
+    }
+    if (c->verb == VERB_LOOK || c->verb == VERB_TOUCH) {
+        return "a command that needs no value has waited for the device";
+    }
+    return c->began > e->began + DEMOTED && c->ended < e->ended
+               ? "a node with a slow device is still a primary"
+               : NULL;
+}
+
+static const char *
+status_judge(const struct judge *j, const struct call *c)
+{
+    const struct episode *e = episode_of(j, scenario_is_of_device, c);
+
+    return c->outcome == OUTCOME_OK && e != NULL && e->failure == FAILURE_DEVICE_FAILS &&
+                   c->began > e->began + PROBED && c->ended < e->ended
+               ? "a node says \"in sync\" while copies cannot be read"
+               : NULL;
+}
+
+const char *
+judge_call(struct judge *j, const struct call *c)
+{
+    const char *wrong = NULL;
+
+    if (c->verb == VERB_STATUS) {
+        return status_judge(j, c);
+    }
+    if (c->outcome == OUTCOME_LOST) {
+        const struct episode *e = episode_of(j, is_any, c);
+
+        return e != NULL && (e->victim == c->door || e->failure == FAILURE_DEVICE_PAUSES)
+                   ? NULL
+                   : "a command has got no reply";
+    }
+    if (c->outcome == OUTCOME_ERROR) {
+        return may_fail(j, c) ? NULL : "a command has failed";
+    }
+    if (c->verb == VERB_SET || c->verb >= VERB_PREFIX) {
+        return NULL;
+    }
+    bool must_exist = !may_miss(j, c);
+
+    j->reads++;
+    j->exact += must_exist;
+    if (must_exist && (c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
+                                           : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE)) {
+        return "a key is lost";
+    }
+    if (c->outcome == OUTCOME_OK && c->value != 0) {
+        wrong = value_judge(j, c);
+    }
+    return wrong != NULL ? wrong : delay_judge(j, c);
+}

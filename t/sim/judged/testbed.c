@@ -1,0 +1,154 @@
+#include "testbed.h"
+#include "../cluster/host_flash.h"
+#include "../cluster/sim_conn.h"
+#include "../engine/sim_tcp.h"
+
+#define STOP_MAX (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
+
+static void
+on_nothing(void *arg, struct host *h)
+{
+    (void)arg;
+    (void)h;
+}
+
+static void
+on_end(void *arg, struct host *h, bool in_peace)
+{
+    (void)in_peace;
+    on_nothing(arg, h);
+}
+
+/* The run watches no node. */
+static const struct host_ops no_ops = { .ring = on_nothing,
+                                        .end = on_end,
+                                        .saved = on_nothing,
+                                        .started = on_nothing,
+                                        .loaded = on_nothing,
+                                        .closed = on_nothing,
+                                        .discards = on_nothing };
+
+static void
+on_accept(void *arg, struct tcp_end *end, int port)
+{
+    (void)port;
+    host_accept(arg, end, HOST_PORT_CLIENT);
+}
+
+static void
+options_choose(struct testbed *t)
+{
+    const char **o = t->options;
+
+    *o++ = "join=unused.invalid"; /* seeds are given as addresses */
+    *o++ = "memory_limit=3m";
+    *o++ = "flash_path=flash:16m"; /* simulated by host_flash.h */
+    *o++ = "write_levels=a:=all,q:=quorum";
+    *o++ = "peer_error=error";
+    *o++ = t->scenario->replicas == 3 ? "replicas=3" : "replicas=2";
+    *o = t->scenario->has_disks ? "data_dir=disk" : NULL;
+}
+
+void
+testbed_run(struct testbed *t, usec_t time)
+{
+    for (usec_t until = t->world.now + time; sim_clock_step(&t->world, until);) {
+    }
+}
+
+void
+testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
+{
+    t->scenario = s;
+    sim_clock_init(&t->world, seed);
+    sim_network_init(&t->paths, &t->world, s->nodes + 2);
+    options_choose(t);
+    for (unsigned i = 0; i < s->nodes; i++) {
+        struct host *h = &t->host[i];
+
+        host_init(h, &t->world, &t->paths, i, &no_ops);
+        h->worker_count = s->workers;
+        h->options = t->options;
+        h->seeds = s->nodes;
+        h->weight = 1;
+        h->has_disk = s->has_disks;
+        h->compresses = true;
+        host_flash_new(h, SCENARIO_FLASH);
+        host_start(h);
+        testbed_run(t, 20 * USEC_PER_MSEC);
+    }
+    host_init_gateway(&t->gateway, &t->host[0], 0, &no_ops);
+    t->gateway.index = s->nodes;
+    t->paths.site[s->nodes] =
+        (struct site){ .powered = true, .accept_gateway = on_accept, .gateways = &t->gateway };
+    host_start(&t->gateway);
+}
+
+static void
+paths_set(struct testbed *t, const struct episode *e, bool fails)
+{
+    for (unsigned i = 0; i <= t->scenario->nodes; i++) {
+        struct path *in = &t->paths.path[i][e->victim], *out = &t->paths.path[e->victim][i];
+        bool splits = fails && i != e->victim && e->failure == FAILURE_SPLIT;
+
+        in->rejects = fails && i != e->victim && e->failure == FAILURE_REJECT;
+        in->blocks = splits || in->rejects;
+        out->blocks =
+            splits || (fails && i == t->scenario->nodes && e->failure == FAILURE_LOST_REPLIES);
+    }
+}
+
+static void
+device_set(struct host *h, unsigned faults)
+{
+    h->flash->device.faults = faults;
+    h->flash->device.share = 1;
+}
+
+void
+testbed_fail(struct testbed *t, const struct episode *e)
+{
+    struct host *h = &t->host[e->victim], *next = &t->host[(e->victim + 1) % t->scenario->nodes];
+
+    sim_trace(&t->world, "failure: %s of node %u", scenario_word(e->failure), e->victim);
+    paths_set(t, e, true);
+    if (e->failure == FAILURE_CRASH || e->failure == FAILURE_POWER) {
+        host_crash(h, e->failure == FAILURE_POWER);
+    } else if (e->failure == FAILURE_FREEZE) {
+        host_stop(h, true);
+    } else if (e->failure == FAILURE_DEVICE_PAUSES) {
+        host_crash(next, true);
+        testbed_run(t, 2 * USEC_PER_SEC);
+        device_set(h, DEVICE_HANGS);
+        host_start(next);
+    } else if (scenario_is_of_device(e->failure)) {
+        device_set(h, e->failure == FAILURE_DEVICE_SLOW ? DEVICE_DELAYS
+                                                        : DEVICE_FAILS_READS | DEVICE_FAILS_WRITES);
+    }
+    if (e->failure == FAILURE_RESTART || e->failure == FAILURE_DEVICE_DRAIN) {
+        host_leave(h, e->failure == FAILURE_DEVICE_DRAIN);
+    }
+}
+
+void
+testbed_mend(struct testbed *t, const struct episode *e)
+{
+    struct host *h = &t->host[e->victim];
+
+    while (h->running && h->leaving) {
+        if (t->world.now - h->leaving_at > STOP_MAX) {
+            sim_fail(&t->world, "the stop of node %u does not end", e->victim);
+        }
+        testbed_run(t, 100 * USEC_PER_MSEC);
+    }
+    sim_trace(&t->world, "failure: ends");
+    paths_set(t, e, false);
+    device_set(h, 0);
+    if (e->failure == FAILURE_LOST_REPLIES) {
+        tcp_break_between(&t->paths, e->victim, t->scenario->nodes);
+    } else if (e->failure == FAILURE_FREEZE) {
+        host_stop(h, false);
+    } else if (!h->running) {
+        host_start(h);
+    }
+}

@@ -1,0 +1,276 @@
+#include "workload.h"
+#include <stdio.h>
+
+#define TICK         (10 * USEC_PER_MSEC)
+#define STATUS_TICKS 50u
+#define KEY_PAUSE    (3 * USEC_PER_MSEC)  /* versions of two nodes are ordered by milliseconds */
+#define PATIENCE     (20 * USEC_PER_SEC)  /* for a reply */
+#define SYNC_MAX     (90 * USEC_PER_SEC) /* after a failure has ended */
+#define PAGE_BYTES   24000u
+#define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
+#define VERB_CHOICES 10u
+
+static const struct {
+    uint32_t size;
+    enum verb verb[VERB_CHOICES];
+} groups[GROUPS] = {
+    [GROUP_REGISTER] = { 200,
+                         { VERB_GET, VERB_GET, VERB_GET, VERB_LOOK, VERB_TOUCH, VERB_SET, VERB_SET,
+                           VERB_SET, VERB_ADD, VERB_DELETE } },
+    [GROUP_COUNTER] = { 8,
+                        { VERB_GET, VERB_GET, VERB_GET, VERB_BUMP, VERB_BUMP, VERB_BUMP, VERB_BUMP,
+                          VERB_BUMP, VERB_ADD, VERB_SET } },
+    [GROUP_LIST] = { 1500,
+                     { VERB_GET, VERB_GET, VERB_LOOK, VERB_LOOK, VERB_LOOK, VERB_TOUCH, VERB_BUMP,
+                       VERB_BUMP, VERB_BUMP, VERB_ADD } },
+    [GROUP_SESSION] = { 5000,
+                        { VERB_GET, VERB_LOOK, VERB_LOOK, VERB_LOOK, VERB_LOOK, VERB_TOUCH,
+                          VERB_TOUCH, VERB_TOUCH, VERB_GAT, VERB_ADD } },
+};
+
+static unsigned
+pick(struct workload *w, unsigned limit)
+{
+    return (unsigned)rng_below(&w->rng, limit);
+}
+
+static usec_t
+now_of(const struct workload *w)
+{
+    return w->testbed->world.now;
+}
+
+static void
+call_on_end(void *arg, uint32_t number)
+{
+    struct workload *w = arg;
+    const struct call *c = &w->ledger.call[number];
+    const char *wrong = judge_call(&w->judge, c);
+
+    if (wrong != NULL) {
+        ledger_print(&w->ledger, c->verb < VERB_FLUSH ? c->key : LEDGER_NO_KEY);
+        scenario_print(w->testbed->scenario);
+        sim_fail(&w->testbed->world, "%s: call %u, key %s", wrong, number,
+                 c->verb < VERB_FLUSH ? ledger_name(c->key) : "none");
+    }
+    if (c->verb == VERB_STATUS) {
+        w->in_sync_at[c->door] = c->outcome == OUTCOME_OK ? c->began : 0;
+    } else if (c->verb < VERB_PREFIX) {
+        w->free_at[c->key] = c->ended + KEY_PAUSE;
+    }
+}
+
+/* Does nothing if the key is in use. */
+static void
+key_call(struct workload *w, struct caller *by, unsigned key, enum verb verb)
+{
+    struct call c = { .verb = verb, .key = key, .is_audit = by == &w->auditor };
+    bool touches = verb == VERB_TOUCH || verb == VERB_GAT;
+
+    if (w->free_at[key] > now_of(w) || (touches && now_of(w) < w->touched_at[key])) {
+        return;
+    }
+    if (touches) {
+        w->touched_at[key] = now_of(w) + USEC_PER_SEC;
+        c.ttl = 1000 + 50 * pick(w, 20000);
+    } else if (verb == VERB_SET || verb == VERB_ADD) {
+        c.size = groups[ledger_group(key)].size;
+        c.ttl = ledger_group(key) == GROUP_REGISTER && pick(w, 4) == 0 ? 1 + pick(w, 3)
+                                                                       : pick(w, 2) * 900;
+    }
+    w->free_at[key] = INT64_MAX;
+    caller_send(by, c);
+}
+
+static void
+client_act(struct workload *w, struct caller *by)
+{
+    unsigned key = pick(w, LEDGER_KEYS);
+
+    if (pick(w, 2000) == 0) {
+        key = ledger_key(ledger_level(key), GROUP_REGISTER, 0);
+        caller_send(by, (struct call){ .verb = VERB_PREFIX, .key = key });
+    } else {
+        key_call(w, by, key, groups[ledger_group(key)].verb[pick(w, VERB_CHOICES)]);
+    }
+}
+
+static void
+filler_write(struct workload *w, struct caller *by, uint32_t size, unsigned ttl)
+{
+    char key[16];
+
+    snprintf(key, sizeof key, "f%u", w->fillers++);
+    caller_fill(by, key, size, ttl);
+}
+
+static void
+patience_check(struct workload *w, struct caller *c, unsigned count)
+{
+    for (unsigned i = 0; i < count; i++) {
+        if (caller_waits_since(&c[i]) < now_of(w) - PATIENCE) {
+            caller_hang_up(&c[i]);
+        }
+    }
+}
+
+static void
+workload_on_tick(void *arg)
+{
+    static const unsigned calls[] = {
+        [WORKLOAD_RESTS] = 0, [WORKLOAD_IDLES] = 1, [WORKLOAD_RUNS] = 2, [WORKLOAD_HURRIES] = 16
+    };
+    struct workload *w = arg;
+    struct caller *filler = &w->filler[pick(w, w->doors)];
+
+    timer_set(&w->testbed->world, &w->tick, now_of(w) + TICK);
+    if (++w->ticks % STATUS_TICKS == 0) {
+        patience_check(w, w->client, w->doors * WORKLOAD_CLIENTS);
+        patience_check(w, w->admin, w->doors);
+        patience_check(w, &w->auditor, 1);
+        patience_check(w, &w->flusher, 1);
+        for (unsigned i = 0; i < w->doors; i++) {
+            if (w->admin[i].count == 0) {
+                caller_send(&w->admin[i], (struct call){ .verb = VERB_STATUS });
+            }
+        }
+    }
+    if (w->pace == WORKLOAD_IDLES && w->ticks % 4 != 0) {
+        return;
+    }
+    for (unsigned i = 0; i < calls[w->pace]; i++) {
+        struct caller *by = &w->client[pick(w, w->doors * WORKLOAD_CLIENTS)];
+
+        if (by->count == 0) {
+            client_act(w, by);
+        }
+    }
+    if (w->pace != WORKLOAD_RESTS && filler->out.len < BACKLOG_MAX && w->ticks % 4 == 0) {
+        for (unsigned i = 0; i < 4 * calls[w->pace]; i++) {
+            filler_write(w, filler, 10, 1);
+        }
+        if (pick(w, 8) == 0) {
+            filler_write(w, filler, PAGE_BYTES, 0);
+        }
+    }
+}
+
+void
+workload_init(struct workload *w, struct testbed *t)
+{
+    *w = (struct workload){ .testbed = t, .doors = t->scenario->nodes + 1 };
+    w->judge = (struct judge){ .ledger = &w->ledger, .scenario = t->scenario };
+    w->config = (struct caller_config){ &t->paths, &w->ledger, t->scenario->nodes, call_on_end, w };
+    rng_init(&w->rng, t->world.seed ^ UINT64_C(0x6c6f6164));
+    for (unsigned i = 0; i < w->doors * WORKLOAD_CLIENTS; i++) {
+        caller_init(&w->client[i], &w->config, i % w->doors);
+    }
+    for (unsigned i = 0; i < w->doors; i++) {
+        caller_init(&w->filler[i], &w->config, i);
+        caller_init(&w->admin[i], &w->config, i);
+    }
+    caller_init(&w->auditor, &w->config, w->doors - 1);
+    caller_init(&w->flusher, &w->config, 0);
+    timer_init(&w->tick, workload_on_tick, w);
+    timer_set(&t->world, &w->tick, now_of(w) + TICK);
+}
+
+/* Keys are written at different times and read now and then, so that they have all ages. */
+void
+workload_fill(struct workload *w)
+{
+    const unsigned steps = 64, pages = 3 * (SCENARIO_MEMORY + SCENARIO_FLASH) / PAGE_BYTES;
+
+    for (unsigned step = 0; step < steps; step++) {
+        for (unsigned i = 0; i < pages / steps; i++) {
+            filler_write(w, &w->filler[pick(w, w->doors)], PAGE_BYTES, 0);
+        }
+        for (unsigned key = 0; key < LEDGER_KEYS; key++) {
+            bool is_large = ledger_group(key) >= GROUP_LIST;
+            unsigned due = is_large ? 2 * (key % LEDGER_GROUP_KEYS) : steps - 1 - key % 4;
+            struct caller *by = &w->client[pick(w, w->doors * WORKLOAD_CLIENTS)];
+
+            if (step == due || (step > due && pick(w, 8) == 0)) {
+                key_call(w, by, key, step == due ? VERB_SET : VERB_GET);
+            }
+        }
+        testbed_run(w->testbed, 2 * TICK);
+    }
+}
+
+static bool
+calls_are_pending(const struct workload *w)
+{
+    unsigned count = w->auditor.count + w->flusher.count;
+
+    for (unsigned i = 0; i < w->doors * WORKLOAD_CLIENTS; i++) {
+        count += w->client[i].count;
+    }
+    return count > 0;
+}
+
+void
+workload_rest(struct workload *w)
+{
+    w->pace = WORKLOAD_RESTS;
+    do {
+        testbed_run(w->testbed, TICK);
+    } while (calls_are_pending(w));
+}
+
+void
+workload_audit(struct workload *w, enum verb verb)
+{
+    for (unsigned key = 0; key < LEDGER_KEYS; key++) {
+        if (ledger_group(key) >= GROUP_LIST) {
+            key_call(w, &w->auditor, key, verb);
+        }
+        if (w->auditor.count == CALLER_DEPTH || key + 1 == LEDGER_KEYS) {
+            workload_rest(w);
+        }
+    }
+}
+
+void
+workload_await_sync(struct workload *w)
+{
+    usec_t began = now_of(w);
+
+    for (unsigned i = 0; i < w->doors; i++) {
+        if (w->in_sync_at[i] > began) {
+            continue;
+        }
+        if (now_of(w) - began > SYNC_MAX) {
+            scenario_print(w->testbed->scenario);
+            sim_fail(&w->testbed->world, "the cluster does not get in sync: door %u", i);
+        }
+        testbed_run(w->testbed, TICK);
+        i = UINT32_MAX;
+    }
+}
+
+void
+workload_flush(struct workload *w, unsigned door)
+{
+    w->flusher.door = door;
+    caller_send(&w->flusher, (struct call){ .verb = VERB_FLUSH });
+}
+
+void
+workload_burst(struct workload *w, unsigned door, unsigned writes)
+{
+    for (unsigned key = 0; key < LEDGER_KEYS; key++) {
+        struct caller *by = &w->client[w->doors - 1 + key % WORKLOAD_CLIENTS * w->doors];
+
+        if (ledger_group(key) == GROUP_COUNTER) {
+            key_call(w, by, key, VERB_BUMP);
+        }
+    }
+    testbed_run(w->testbed, TICK);
+    for (unsigned i = 0; i < writes; i++) {
+        char key[16];
+
+        snprintf(key, sizeof key, "b%u", i % 100);
+        caller_fill(&w->filler[door], key, 1, 0);
+    }
+}

@@ -1,0 +1,51 @@
+/*
+ * workload.h - plays the applications and the operator of t/sim/promises.
+ *
+ * Clients of every node and of the gateway use the keys of the ledger. Others write pages that keep
+ * memory and flash full, and keys that expire at once. The operator asks the nodes for their status.
+ * Each reply goes to the judge, and a broken promise ends the process.
+ */
+#pragma once
+#include "base/rng.h"
+#include "caller.h"
+#include "judge.h"
+#include "testbed.h"
+
+#define WORKLOAD_DOORS_MAX (SCENARIO_NODES_MAX + 1)
+#define WORKLOAD_CLIENTS   3u /* at each door */
+
+struct workload {
+    struct testbed *testbed;
+    struct ledger ledger;
+    struct judge judge;
+    struct caller_config config;
+    struct rng rng;
+    unsigned doors;
+    struct caller client[WORKLOAD_DOORS_MAX * WORKLOAD_CLIENTS];
+    struct caller filler[WORKLOAD_DOORS_MAX], admin[WORKLOAD_DOORS_MAX];
+    struct caller auditor, flusher;
+    usec_t free_at[LEDGER_KEYS];    /* when the next call on that key may begin */
+    usec_t touched_at[LEDGER_KEYS]; /* likewise for a touch */
+    usec_t in_sync_at[WORKLOAD_DOORS_MAX]; /* when the last status that said so was asked for */
+    unsigned fillers, ticks;
+    enum { WORKLOAD_RESTS, WORKLOAD_IDLES, WORKLOAD_RUNS, WORKLOAD_HURRIES } pace;
+    struct timer tick;
+};
+
+/* Begins at rest, in which only the operator asks. Stores t; it must outlive w. */
+void workload_init(struct workload *w, struct testbed *t);
+
+/* These let time pass until they are done. */
+/* Fills memory and flash of all nodes, and writes the keys of the ledger meanwhile. */
+void workload_fill(struct workload *w);
+/* Waits for the replies to all calls on keys. */
+void workload_rest(struct workload *w);
+/* Sends that verb for all sessions and lists through the gateway, while the workload rests. */
+void workload_audit(struct workload *w, enum verb verb);
+/* Waits until all nodes and the gateway say "in sync". */
+void workload_await_sync(struct workload *w);
+
+/* These return at once. */
+void workload_flush(struct workload *w, unsigned door);
+/* Lets the gateway's clients send a bump each, and then writes so many keys through that node. */
+void workload_burst(struct workload *w, unsigned door, unsigned writes);

@@ -1,0 +1,243 @@
+/*
+ * promises.c - checks whole simulated clusters against doc/guarantees.md, with all features on.
+ *
+ * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
+ * get, and the failures of the scenario.
+ *
+ * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--trace]
+ *
+ * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 200 more seeds. Each
+ * of several seeds runs in a process of its own, so that all failing ones are listed.
+ */
+#include "effort.h"
+#include "judged/workload.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#define SECONDS(n)    ((n) * USEC_PER_SEC)
+#define EXACT_PERCENT 30u /* of the reads of a batch at least, for which no miss was allowed */
+
+struct options {
+    uint64_t seed, seeds;
+    enum failure only;
+    bool traces;
+};
+
+struct totals {
+    uint64_t seeds, passed, reads, exact;
+};
+
+/* No value is written meanwhile, so no node has a reason to evict. */
+static void
+episode_audit(struct workload *w, struct episode *e)
+{
+    struct testbed *t = w->testbed;
+
+    workload_rest(w);
+    testbed_run(t, SECONDS(1));
+    workload_audit(w, VERB_LOOK);
+    e->began = t->world.now;
+    testbed_fail(t, e);
+    if (scenario_is_of_device(e->failure)) {
+        workload_audit(w, VERB_GET);
+    }
+    testbed_run(t, e->span);
+    workload_audit(w, VERB_LOOK);
+}
+
+static void
+episode_load(struct workload *w, struct episode *e)
+{
+    struct testbed *t = w->testbed;
+    unsigned other = (e->victim + 2) % t->scenario->nodes;
+    bool is_late = e->span > SECONDS(6) && scenario_splits(e->failure);
+    usec_t first = is_late ? SECONDS(5) + 500 * USEC_PER_MSEC : 0;
+
+    e->began = t->world.now;
+    testbed_fail(t, e);
+    if (e->failure == FAILURE_LOST_REPLIES) {
+        workload_burst(w, other, t->scenario->burst);
+    }
+    if (e->flushes && !is_late) {
+        workload_flush(w, e->span % 2000 == 0 ? other : t->scenario->nodes);
+    }
+    w->pace = WORKLOAD_HURRIES;
+    testbed_run(t, 200 * USEC_PER_MSEC);
+    w->pace = WORKLOAD_RUNS;
+    testbed_run(t, first);
+    if (e->flushes && is_late) {
+        workload_flush(w, e->victim);
+    }
+    testbed_run(t, e->span - first);
+}
+
+static void
+episode_run(struct workload *w, struct episode *e)
+{
+    w->pace = WORKLOAD_HURRIES;
+    testbed_run(w->testbed, 300 * USEC_PER_MSEC);
+    (e->is_audited ? episode_audit : episode_load)(w, e);
+    testbed_mend(w->testbed, e);
+    e->ended = w->testbed->world.now;
+    w->ledger.written++; /* an audit says nothing about later times */
+    w->pace = WORKLOAD_RUNS;
+    testbed_run(w->testbed, SECONDS(1));
+    w->pace = WORKLOAD_IDLES;
+    workload_await_sync(w);
+    e->healed = w->testbed->world.now;
+}
+
+/* The cluster that the seeds of a family start from. */
+static struct scenario scenario;
+static struct testbed testbed;
+static struct workload workload;
+
+static void
+seed_choose(const struct options *o, uint64_t seed)
+{
+    static char repeat[96];
+
+    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s", seed,
+             o->only != FAILURES ? " --only " : "",
+             o->only != FAILURES ? scenario_word(o->only) : "");
+    scenario_draw(&scenario, seed, o->only);
+    testbed.world.repeat = repeat;
+}
+
+static void
+family_begin(const struct options *o, uint64_t seed)
+{
+    seed_choose(o, seed);
+    testbed_start(&testbed, &scenario, seed / SCENARIO_FAMILY);
+    seed_choose(o, seed);
+    testbed.world.trace = o->traces;
+    workload_init(&workload, &testbed);
+    workload_await_sync(&workload);
+    workload_fill(&workload);
+    workload.judge.reads = workload.judge.exact = 0;
+}
+
+static void
+seed_run(const struct options *o, uint64_t seed, struct totals *sum)
+{
+    struct workload *w = &workload;
+
+    seed_choose(o, seed);
+    rng_init(&w->rng, seed);
+    for (unsigned i = 0; i < scenario.count; i++) {
+        episode_run(w, &scenario.episode[i]);
+    }
+    w->pace = WORKLOAD_HURRIES;
+    testbed_run(&testbed, 300 * USEC_PER_MSEC);
+    workload_rest(w);
+    workload_audit(w, VERB_LOOK);
+    sum->reads += w->judge.reads;
+    sum->exact += w->judge.exact;
+    sum->passed++;
+}
+
+/* Returns true in a new process, and false in this one when that has ended. */
+static bool
+process_forks(uint64_t seed)
+{
+    int status = 0;
+    pid_t child = fflush(NULL) == 0 ? fork() : -1;
+
+    sim_need(child == 0 || (child > 0 && waitpid(child, &status, 0) == child));
+    if (WIFSIGNALED(status)) {
+        fprintf(stderr, "promises: seed %" PRIu64 " ends by signal %d\n", seed, WTERMSIG(status));
+    }
+    return child == 0;
+}
+
+/* Runs the seeds of one family, each with every failure up to `last`. sum is in shared memory. */
+static void
+family_run(struct options o, enum failure last, struct totals *sum)
+{
+    sum->seeds += o.seeds * (last - o.only + 1);
+    if (!process_forks(o.seed)) {
+        return;
+    }
+    family_begin(&o, o.seed);
+    for (; o.only <= last; o.only++) {
+        for (uint64_t seed = o.seed; seed < o.seed + o.seeds; seed++) {
+            if (process_forks(seed)) {
+                seed_run(&o, seed, sum);
+                _exit(fflush(NULL) != 0);
+            }
+        }
+    }
+    _exit(0);
+}
+
+static void
+seeds_run(struct options o, struct totals *sum)
+{
+    for (uint64_t end = o.seed + o.seeds; o.seed < end; o.seed += o.seeds) {
+        o.seeds = SCENARIO_FAMILY - o.seed % SCENARIO_FAMILY;
+        o.seeds = o.seed + o.seeds < end ? o.seeds : end - o.seed;
+        family_run(o, o.only, sum);
+    }
+}
+
+static struct options
+options_parse(int argc, char **argv)
+{
+    struct options o = { .seed = 1, .seeds = 1, .only = FAILURES };
+
+    for (int i = 1; i < argc; i++) {
+        const char *name = argv[i], *value = i + 1 < argc ? argv[i + 1] : "";
+        unsigned failure = 0;
+
+        while (failure < FAILURES && strcmp(value, scenario_word((enum failure)failure)) != 0) {
+            failure++;
+        }
+        if (strcmp(name, "--trace") == 0) {
+            o.traces = true;
+            continue;
+        }
+        if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
+            *(name[6] == 's' ? &o.seeds : &o.seed) = strtoull(value, NULL, 10);
+        } else if (strcmp(name, "--only") == 0 && failure < FAILURES) {
+            o.only = (enum failure)failure;
+        } else {
+            fprintf(stderr, "promises: unknown option or value: %s %s\n", name, value);
+            exit(2);
+        }
+        i++;
+    }
+    return o;
+}
+
+int
+main(int argc, char **argv)
+{
+    struct options o = options_parse(argc, argv);
+    struct totals *sum =
+        mmap(NULL, sizeof *sum, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+
+    sim_need(sum != MAP_FAILED);
+    if (argc > 1 && o.seeds == 1) { /* in this process, for a debugger */
+        family_begin(&o, o.seed);
+        seed_run(&o, o.seed, sum);
+        return 0;
+    }
+    if (argc == 1) {
+        family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURES - 1, sum);
+        o.seeds = effort(0, 200);
+    }
+    seeds_run(o, sum);
+    printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64
+           " reads, of which %" PRIu64 " had to find their key\n",
+           sum->seeds, sum->seeds - sum->passed, sum->reads, sum->exact);
+    if (sum->exact * 100 < sum->reads * EXACT_PERCENT) {
+        printf("promises: that is less than %u %%, so the checks say too little\n", EXACT_PERCENT);
+        return 1;
+    }
+    return sum->passed < sum->seeds;
+}
