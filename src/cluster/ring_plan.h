@@ -10,7 +10,7 @@
 enum plan_state {
     PLAN_LIVE,
     PLAN_ABSENT, /* declared dead; it may run behind a partition */
-    PLAN_ENDED,  /* its process has ended, or an operator has given it up */
+    PLAN_ENDED,  /* it has announced its stop, or an operator has given it up */
 };
 
 struct plan_member {

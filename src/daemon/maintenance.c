@@ -7,7 +7,6 @@
 #include "daemon/os/heap.h"
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
-#include "node/replication/copies/copy_keep.h"
 #include "node/replication/resync/ownership.h"
 #include "node/stats/history.h"
 #include "node/stats/watch.h"
@@ -29,7 +28,6 @@ struct maintenance {
     struct worker_threads *workers;
     struct store_ctx      *ctx;
     struct ownership_cursor ownership;
-    struct copy_keeper     keeper;
     uint64_t               swept; /* last value signalled to the workers */
     int64_t                trainings; /* at the last heap_trim() */
     unsigned               trims_left;
@@ -48,7 +46,6 @@ maintenance_ownership(struct maintenance *u)
     if (v == NULL) {
         return false;
     }
-    copy_keep_attach(&u->keeper, n, v, u->ctx);
     if (atomic_exchange_explicit(&n->maintenance_seen, v->number, memory_order_release) !=
         v->number) {
         worker_threads_wake(u->workers, 1); /* that worker notifies the main thread */

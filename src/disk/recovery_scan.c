@@ -264,11 +264,17 @@ segment_take(struct recovery_scan *r, const struct file_list_file *f, const stru
     struct entry e;
 
     while (payload.len > 0 && entry_read(&payload, &e) == BLOCK_OK) {
-        if (!entry_bury(r, &e)) {
+        bool is_touch = !e.is_note && record_is_touch(&e.record);
+
+        if (!entry_bury(r, &e) ||
+            (is_touch && !touch_index_add(&r->touches,
+                                          hash_bytes(e.record.key.ptr, e.record.key.len),
+                                          &e.record))) {
             return out_of_memory(d);
         }
         version_see(r, e.is_note ? e.version : e.record.version);
-        r->sum.records += !only_gone && !e.is_note && !recovery_scan_is_over(r, &e.record);
+        r->sum.records += !only_gone && !e.is_note && !is_touch &&
+                          !recovery_scan_is_over(r, &e.record);
     }
     if ((payload.len > 0 &&
          !damage_add(losses, (struct damage){ w->offset, w->bytes, 0, false })) ||
@@ -521,6 +527,7 @@ recovery_scan_free(struct recovery_scan *r)
 {
     if (r) {
         tombstone_index_free(&r->tombstones);
+        touch_index_fini(&r->touches);
         tombstone_index_free(&r->prefixes);
         free(r->extents);
         file_list_free(&r->files);

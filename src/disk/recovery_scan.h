@@ -32,6 +32,8 @@ struct recovery_scan_config {
     int64_t now;          /* unix seconds, for expiry */
     /* Tombstones above this version are delivered even if they have expired; 0: none. */
     uint64_t keeps_deletions_above;
+    /* Touches are delivered too (record_is_touch()), for the values on flash. */
+    bool gives_touches;
     /* True if damage is an error, not only reported. Unsynced data does not count: a crash may
      * leave a segment torn or missing. */
     bool strict;

@@ -8,6 +8,7 @@
 #include "disk/file_list.h"
 #include "disk/recovery_scan.h"
 #include "disk/tombstone_index.h"
+#include "disk/touch_index.h"
 #include <stdatomic.h>
 
 /* Consecutive blocks: the unit of work of a thread. */
@@ -21,6 +22,7 @@ struct recovery_scan {
     struct file_list       files;
     struct extent         *extents;
     size_t                 extent_count, extent_cap;
+    struct touch_index touches;
     struct tombstone_index tombstones;
     /* The log's deletions by prefix. It may have more of them than a store remembers. */
     struct tombstone_index prefixes;
@@ -40,5 +42,6 @@ PRINTF(2, 3) void recovery_scan_report(const struct recovery_scan *r, const char
 static inline bool
 recovery_scan_is_over(const struct recovery_scan *r, const struct record *record)
 {
-    return record->tombstone || (record->expires != 0 && record->expires <= r->config.now);
+    return (record->tombstone && !record_is_touch(record)) ||
+           (record->expires != 0 && record->expires <= r->config.now);
 }

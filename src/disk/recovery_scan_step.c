@@ -91,6 +91,20 @@ record_has_expired(const struct recovery_scan *r, const struct record *record)
            !(record->tombstone && kept != 0 && record->version > kept);
 }
 
+/* Only a value on flash needs the touch itself; all others have got it from the index. */
+static void
+touch_give(const struct recovery_scan *r, struct record *touch, uint64_t hash,
+           recovery_scan_fn *each, void *arg)
+{
+    if (!r->config.gives_touches) {
+        return;
+    }
+    if (tombstone_index_covers(&r->tombstones, hash, touch->version, touch->touches)) {
+        touch->expires = 1;
+    }
+    each(arg, touch);
+}
+
 /* Calls each() for the possibly live records of a payload. Returns its highest version. */
 static uint64_t
 payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice payload,
@@ -102,7 +116,8 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
     l.count = 0;
     while (payload.len > 0 && entry_read(&payload, &l.entries[l.count]) == BLOCK_OK) {
         const struct entry *e = &l.entries[l.count];
-        const struct record *record = &e->record;
+        struct record *record = &l.entries[l.count].record;
+
         if (e->is_note && (kind == FILE_SNAPSHOT || e->removal.kind == REMOVAL_NOTE_PREFIX)) {
             removal_give(r, &e->removal);
             continue;
@@ -116,6 +131,11 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
             continue;
         }
         l.hashes[l.count] = hash_bytes(record->key.ptr, record->key.len);
+        touch_index_apply(&r->touches, l.hashes[l.count], record);
+        if (record_is_touch(record)) {
+            touch_give(r, record, l.hashes[l.count], each, arg);
+            continue;
+        }
         if (record->only_over || record_has_expired(r, record)) {
             key_give(r, l.hashes[l.count], record->version, record->touches);
             continue;

@@ -71,9 +71,6 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
         membership_majority_poll(c, now);
     }
-    if (ch->kind == SWIM_DIED && known) {
-        membership_quorum_died(c, m.info);
-    }
     if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && c->was_away) {
         /* The others may have dropped its entry, and with it their note of the missed updates. */
         membership_anti_entropy_request(c, false, now);
@@ -408,6 +405,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
     }
     c->unverified = work->unverified != 0;
     c->slow.verdict = (enum slow_judge_verdict)work->slow;
+    c->slow.device = (enum cluster_device)work->device;
     c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
     c->stop.unacked = work->unacked;
     c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
@@ -467,7 +465,6 @@ membership_peer_usable(struct membership *c, node_id id, usec_t now, struct memb
 void
 membership_peer_refused(struct membership *c, node_id id, usec_t now, struct membership_out *out)
 {
-    membership_quorum_refused(c, id, now);
     control_event(c, &(struct swim_event){ .kind = SWIM_CALL_REFUSED, .id = id }, now, out);
 }
 

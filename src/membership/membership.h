@@ -84,6 +84,7 @@ enum membership_slow_change {
     SLOW_PEER,           /* ahead: its round trip */
     SLOW_PEER_RECOVERED,
     SLOW_SELF,           /* this node begins to hand over; ahead: its round trip */
+    SLOW_DEVICE,         /* the same for its flash device; ahead: enum cluster_device */
     SLOW_STAYS_OUT,      /* its stalls keep costing it its entry */
     SLOW_DEMOTED,        /* it has; ahead: its pause */
     SLOW_NEEDED,         /* it returns early, because the ring cannot spare it */
@@ -251,6 +252,7 @@ struct membership_progress {
     uint64_t taken_over; /* nodes that have fetched what they take over from this one */
     uint64_t fetched_at; /* about the last time that one of them asked for more; 0: none has */
     uint64_t slow;       /* enum slow_judge_verdict on this node */
+    uint64_t device;     /* enum cluster_device */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
     uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };

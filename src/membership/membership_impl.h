@@ -282,17 +282,12 @@ bool membership_quorum_keeps_dead(const struct membership *c);
  * of quorum keys. A replaced node that has left counts as given up. leaves_orphans: some key has no
  * serving owner, which keeps every stopped node, whether it owns that key or not. */
 bool membership_quorum_keeps_stopped(const struct membership *c, node_id id, bool leaves_orphans);
-void membership_quorum_fini(struct membership *c);
 /* Tells the other nodes if this one has begun or ceased to use the level quorum. */
 void membership_quorum_announce(struct membership *c, usec_t now);
 /* Follows the version clock of a vote's sender. */
 void membership_quorum_on_version(struct membership *c, uint64_t version, usec_t now);
 /* Fills in what the report says about leases. */
 void membership_quorum_report(struct membership *c, struct consensus_report *report, usec_t now);
-/* A member has refused a connection. */
-void membership_quorum_refused(struct membership *c, node_id id, usec_t now);
-/* A member was declared dead. A voter probes it: only a refusal spares the wait for its lease. */
-void membership_quorum_died(struct membership *c, const struct member_info *m);
 /* The next view v makes this node the primary of keys that it has not copied. */
 void membership_quorum_on_uncopied(struct membership *c, struct view *v);
 /* Completes a view that is about to replace c->view. Returns false if out of memory. */
@@ -416,8 +411,9 @@ bool membership_takeover_heir_is_back(struct membership *c, usec_t now);
 bool membership_slow_step(struct membership *c, usec_t now);
 /* True while a demoted node must not take its keys back. */
 bool membership_slow_stays_out(struct membership *c, usec_t now);
-/* True if it is demoted, and quorum writes have not waited for it. It then needs a new resync. */
-bool membership_slow_lacks_quorum_writes(const struct membership *c);
+/* True if it is demoted, and quorum writes have not waited for it or its flash device has failed.
+ * It then needs a new resync. */
+bool membership_slow_needs_resync(const struct membership *c);
 
 /* -- membership_restore.c ---------------------------------------------------------------------- */
 

@@ -397,6 +397,17 @@ quorum_keys_need_entry(const struct membership *c)
            own->state != RING_JOINING && has_last_copies(c);
 }
 
+/* True if the new owners have to copy its keys from their other replicas, as after a death. */
+static bool
+drain_needs_replicas(const struct membership *c, const struct ring_entry *own)
+{
+    bool is_unfit = own->state == RING_LEAVING
+                        ? c->slow.device > CLUSTER_DEVICE_SLOW
+                        : own->state == RING_SYNCING && !c->stop.has_drained;
+
+    return is_unfit && membership_is_voted(c) && !c->view->minority && !has_last_copies(c);
+}
+
 /*
  * Takes a draining node off the ring once its keys are copied. While others still drain, it only
  * stops serving and leaves its removal to the remaining nodes: the removal would make the draining
@@ -411,6 +422,15 @@ drain_goes_on(struct membership *c, usec_t now)
     if (c->stop.stage != STOP_DRAINING || !own ||
         (drain_is_done(c) && membership_others_drain(c))) {
         return false;
+    }
+    if (drain_needs_replicas(c, own)) {
+        membership_self_propose(c, CHANGE_DRAINED, RING_REPLACED, now);
+        return true;
+    }
+    if (drain_is_done(c) &&
+        (membership_barrier_is_open(c) || c->view_stale || !membership_others_ready(c)) &&
+        transfer_awaits(c, UNFINISHED_COPY, now)) {
+        return true;
     }
     is_copied = own->state == RING_LEAVING && !membership_barrier_is_open(c) && !c->view_stale &&
                 membership_others_ready(c) && !membership_others_join(c) &&

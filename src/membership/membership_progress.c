@@ -21,6 +21,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .taken_over = atomic_load_explicit(&n->taken_over, memory_order_relaxed),
         .fetched_at = (uint64_t)(fetched_at - fetched_at % FETCHED_STEP),
         .slow = (uint64_t)atomic_load(&n->slow.verdict),
+        .device = (uint64_t)atomic_load(&n->slow.device),
         .uses_quorum = write_level_uses_quorum(n->settings),
         .votes_saved = atomic_load_explicit(&n->votes_saved, memory_order_acquire),
     };

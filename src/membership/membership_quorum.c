@@ -27,82 +27,16 @@
 #define SETTLE_WAIT  USEC_PER_SEC
 #define SETTLE_EVERY (20 * USEC_PER_MSEC)
 
-#define REFUSAL_LASTS USEC_PER_SEC /* a member declared dead within this time has ended */
 #define MEMBERS_EVERY USEC_PER_SEC /* without a lease: checks for unknown voters */
 #define UNKNOWN_WAIT  (30 * USEC_PER_SEC)
 
-struct refusal {
-    node_id id;
-    usec_t  at;
-};
-
 /* -- members ----------------------------------------------------------------------------------- */
 
-static struct refusal *
-refusal_find(const struct membership *c, node_id id)
-{
-    struct refusal *r = c->quorum.refusals.items;
-
-    for (size_t i = 0; i < c->quorum.refusals.count; i++) {
-        if (r[i].id == id) {
-            return &r[i];
-        }
-    }
-    return NULL;
-}
-
-void
-membership_quorum_refused(struct membership *c, node_id id, usec_t now)
-{
-    struct refusal *r = refusal_find(c, id);
-
-    if (!c->quorum.tracks) {
-        return;
-    }
-    c->view_stale |= !r;
-    r = r ? r : membership_list_add(c, &c->quorum.refusals, sizeof *r);
-    if (r) {
-        *r = (struct refusal){ .id = id, .at = now };
-    }
-}
-
-void
-membership_quorum_died(struct membership *c, const struct member_info *m)
-{
-    bool is_due = c->view->quorum.is_used && quorum_status_is_voter(c->view, c->self.id) &&
-                  !refusal_find(c, m->id);
-    struct swim_tcp *probe = is_due ? membership_list_add(c, &c->tcp, sizeof *probe) : NULL;
-
-    if (probe) {
-        *probe = (struct swim_tcp){ .id = m->id, .addr = m->addr };
-    }
-}
-
-/* Keeps the recent refusals, and those that explain a death. */
-static void
-refusals_sweep(struct membership *c, const struct view *v, usec_t now)
-{
-    struct refusal *r = c->quorum.refusals.items;
-    size_t kept = 0;
-
-    for (size_t i = 0; i < c->quorum.refusals.count; i++) {
-        uint16_t at = view_find(v, r[i].id);
-        const struct view_node *n = at != VIEW_NO_NODE ? &v->node[at] : NULL;
-
-        if (n && r[i].at + REFUSAL_LASTS >= (n->state == MEMBER_DEAD ? n->since : now)) {
-            r[kept++] = r[i];
-        }
-    }
-    c->quorum.refusals.count = kept;
-}
-
+/* A refused connection proves no end: a firewall may have sent the reset. */
 static enum plan_state
-node_state(const struct membership *c, const struct view_node *n)
+node_state(const struct view_node *n)
 {
-    if (n->state < MEMBER_DEAD) {
-        return PLAN_LIVE;
-    }
-    return n->state == MEMBER_LEFT || refusal_find(c, n->info.id) ? PLAN_ENDED : PLAN_ABSENT;
+    return n->state < MEMBER_DEAD ? PLAN_LIVE : n->state == MEMBER_LEFT ? PLAN_ENDED : PLAN_ABSENT;
 }
 
 /* Adds the voters that have left and are in no view any more, keeping the order of ids. Voters that
@@ -141,14 +75,13 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
     if (!all) {
         return false;
     }
-    refusals_sweep(c, v, now);
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         all[count++] = (struct plan_member){
             .id = n->info.id,
             .run = n->info.nonce,
             .voter_run = n->info.voter_run,
             .zone = hash_bytes(n->info.zone, strlen(n->info.zone)),
-            .state = node_state(c, n),
+            .state = node_state(n),
             .is_placed = n->in_ring && n->info.weight > 0 && n->place != RING_REPLACED,
             .is_given_up = n->state == MEMBER_LEFT && (!n->in_ring || n->place == RING_REPLACED),
             .is_stopping = n->info.phase >= PHASE_DRAINING,
@@ -178,7 +111,7 @@ node_may_have_records(const void *arg, uint16_t index)
     if (n->state == MEMBER_LEFT) { /* stopped; one that is forgotten or drained has no place */
         return has_disk && n->place != RING_REPLACED;
     }
-    return n->state == MEMBER_DEAD && (has_disk || node_state(a->c, n) == PLAN_ABSENT);
+    return n->state == MEMBER_DEAD;
 }
 
 /* -- version clocks ---------------------------------------------------------------------------- */
@@ -502,10 +435,4 @@ membership_quorum_keeps_stopped(const struct membership *c, node_id id, bool lea
     return v->quorum.is_used && v->quorum.has_leases && c->settings->disk.data_dir[0] != '\0' &&
            swim_member_find(c->swim, id, &m) && m.state == MEMBER_LEFT &&
            (leaves_orphans || view_quorum_awaits(v, node_is_at, &at));
-}
-
-void
-membership_quorum_fini(struct membership *c)
-{
-    free(c->quorum.refusals.items);
 }

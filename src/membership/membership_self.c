@@ -407,7 +407,7 @@ sync_step(struct membership *c, usec_t now)
         }
     } else if (membership_slow_stays_out(c, now)) {
         return;
-    } else if (membership_slow_lacks_quorum_writes(c)) {
+    } else if (membership_slow_needs_resync(c)) {
         entry_resync(c, now);
     } else if (!c->copied || membership_barrier_is_open(c) || c->applied_digest != c->digest ||
                !membership_others_ready(c) || c->view_stale ||

@@ -20,7 +20,8 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
-    c->self.features |= CLUSTER_REMOVALS | CLUSTER_COPIES | CLUSTER_WALKS;
+    c->self.features |= CLUSTER_REMOVALS | CLUSTER_COPIES | CLUSTER_WALKS | CLUSTER_TOUCHES |
+                        CLUSTER_EVICTIONS | CLUSTER_FLUSH_PROBES;
     c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
                         (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     c->self.features |= CLUSTER_IDENTITY | CLUSTER_GROUP_JOINS | CLUSTER_RELAYS | CLUSTER_VIEWS;
@@ -91,7 +92,6 @@ membership_free(struct membership *c)
     if (!c->view_given) {
         view_free(c->view);
     }
-    membership_quorum_fini(c);
     membership_complete_fini(c);
     membership_former_keys_forget(c);
     gossip_crypto_free(c->crypto);

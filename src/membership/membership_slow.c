@@ -1,5 +1,5 @@
 /*
- * membership_slow.c - gives up this node's keys while most peers find it slow.
+ * membership_slow.c - gives up this node's keys while it or its flash device is slow.
  *
  * The node hands over as at a stop, and then resyncs like a node that has returned. It stays a
  * replica and keeps its records, but does not take its keys back until it has seemed healthy for a
@@ -8,6 +8,9 @@
  * Its ring entry is RING_SYNCING with a mark (cluster_entry_is_demoted()). Writes do not wait for
  * such a node. The mark ends with the entry that precedes a takeover, so the barrier of that entry
  * proves that all primaries wait again, and that the node has their earlier writes.
+ *
+ * A device that fails is like a death, so the node then steps down whenever each key keeps another
+ * serving owner. Its resync replaces the values that it cannot read.
  *
  * With two replicas of quorum keys, a long stall costs a node its entry at once. If that keeps
  * happening, it does not join again for the same pause. CLUSTER_SLOW is its mark meanwhile.
@@ -114,6 +117,24 @@ ring_can_spare(const struct membership *c)
     return ring_is_agreed(c) && slow_judge_can_spare(ring_survey(c, &is_calm));
 }
 
+/* True if each key keeps a serving owner without this node. */
+static bool
+keys_have_other_owners(const struct membership *c)
+{
+    unsigned away = 0;
+
+    for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+        struct swim_member m;
+
+        if (op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
+            op->node != c->self.id) {
+            away += !cluster_entry_is_serving(op) || !membership_find_live(c, op->node, &m);
+        }
+    }
+    return ring_is_agreed(c) && away + 1 < membership_replicas(c) && membership_others_serve(c);
+}
+
 /* -- demotion ---------------------------------------------------------------------------------- */
 
 /* Returns NULL unless the ring has an entry of this process. */
@@ -129,16 +150,23 @@ entry_of_run(const struct membership *c)
 static bool
 demotion_is_due(const struct membership *c, usec_t now)
 {
-    const struct ring_entry *own = c->slow.verdict == SLOW_JUDGE_SLOW ? entry_of_run(c) : NULL;
+    const struct ring_entry *own = 
+        c->slow.verdict == SLOW_JUDGE_SLOW || c->slow.device != CLUSTER_DEVICE_OK ? entry_of_run(c)
+                                                                                  : NULL;
     bool is_calm;
 
     if (!own || own->weight == 0 || c->slow.is_demoted || c->stop.stage != STOP_NONE || c->taken ||
         own->state != (c->self.phase == PHASE_UP ? RING_UP : RING_SYNCING) ||
-        (c->slow.returned_at != 0 && now - c->slow.returned_at < SLOW_JUDGE_TIME)) {
+        !membership_majority_decides(c, now)) {
         return false;
     }
-    return ring_is_agreed(c) && membership_majority_decides(c, now) &&
-           slow_judge_can_spare(ring_survey(c, &is_calm)) && is_calm;
+    /* A resync that is under way mends a damage. */
+    if (c->slow.device > CLUSTER_DEVICE_SLOW) {
+        return (c->self.phase == PHASE_UP || c->slow.device == CLUSTER_DEVICE_FAILS) &&
+               keys_have_other_owners(c);
+    }
+    return (c->slow.returned_at == 0 || now - c->slow.returned_at >= SLOW_JUDGE_TIME) &&
+           ring_is_agreed(c) && slow_judge_can_spare(ring_survey(c, &is_calm)) && is_calm;
 }
 
 /* True if this node has been replaced after its stalls for 10 s, and is not to join yet. */
@@ -193,6 +221,7 @@ demotion_follow(struct membership *c, bool is_demoted, usec_t now)
         }
     }
     s->is_demoted = is_demoted;
+    s->is_for_device = is_demoted && (s->is_for_device || s->device != CLUSTER_DEVICE_OK);
     c->caught_up &= !is_demoted; /* only the barrier of an entry without the mark counts */
 }
 
@@ -206,7 +235,9 @@ handover_announce(struct membership *c, bool hands_over, usec_t now)
     if (hands_over) {
         membership_takeover_begin(c, now);
     }
-    if (hands_over && !c->slow.is_demoted) {
+    if (hands_over && !c->slow.is_demoted && c->slow.device != CLUSTER_DEVICE_OK) {
+        slow_note(c, SLOW_DEVICE, c->self.id, c->slow.device);
+    } else if (hands_over && !c->slow.is_demoted) {
         slow_note(c, SLOW_SELF, c->self.id, c->node ? atomic_load(&c->node->slow.round_trip) : 0);
     }
     c->self.features ^= CLUSTER_SLOW;
@@ -222,7 +253,8 @@ membership_slow_step(struct membership *c, usec_t now)
     if (c->node) {
         peers_note(c, &c->node->slow);
     }
-    if (c->slow.verdict != SLOW_JUDGE_NORMAL || membership_is_late(c, now)) {
+    if (c->slow.verdict != SLOW_JUDGE_NORMAL || membership_is_late(c, now) ||
+        c->slow.device == CLUSTER_DEVICE_SLOW || c->slow.device == CLUSTER_DEVICE_FAILS) {
         c->slow.slow_at = now;
     }
     c->slow.slow_at = c->paused > c->slow.slow_at ? c->paused : c->slow.slow_at;
@@ -236,7 +268,8 @@ membership_slow_step(struct membership *c, usec_t now)
     demotion_follow(c, is_out || cluster_entry_is_demoted(entry_of_run(c)), now);
     is_due = demotion_is_due(c, now);
     handover_announce(c, is_due || is_out, now);
-    if (!is_due || (c->self.phase == PHASE_UP && membership_takeover_is_due(c, now))) {
+    if (!is_due || (c->self.phase == PHASE_UP && c->slow.device == CLUSTER_DEVICE_OK &&
+                    membership_takeover_is_due(c, now))) {
         return is_out;
     }
     membership_self_propose(c, CHANGE_DEMOTE, RING_SYNCING, now);
@@ -253,12 +286,13 @@ membership_slow_stays_out(struct membership *c, usec_t now)
     if (membership_is_due(c, c->slow.slow_at + c->slow.pause, now)) {
         return false;
     }
-    c->slow.is_needed = !ring_can_spare(c);
+    c->slow.is_needed = !(c->slow.is_for_device ? keys_have_other_owners(c) : ring_can_spare(c));
     return !c->slow.is_needed;
 }
 
 bool
-membership_slow_lacks_quorum_writes(const struct membership *c)
+membership_slow_needs_resync(const struct membership *c)
 {
-    return c->slow.is_demoted && c->view->quorum.is_used && membership_replicas(c) > 2;
+    return c->slow.is_for_device ||
+           (c->slow.is_demoted && c->view->quorum.is_used && membership_replicas(c) > 2);
 }

@@ -241,7 +241,6 @@ struct membership_exchange {
 struct membership_quorum {
     bool                   tracks;     /* the groups of keys: a member has had some at quorum */
     bool                   has_begun;  /* it has reached most nodes, or had a lease */
-    struct membership_list refusals;   /* struct refusal */
     usec_t                 members_next;
     usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
     usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
@@ -268,6 +267,8 @@ struct membership_complete {
 /* See membership_slow.c. */
 struct membership_slow {
     enum slow_judge_verdict verdict;
+    enum cluster_device     device;
+    bool                    is_for_device; /* its device has had a fault during this demotion */
     bool                    is_demoted;  /* at the last step: by its entry, or it has none */
     bool                    is_needed;   /* it returns, or has returned, before its pause is over */
     usec_t                  pause;       /* of the last demotion; it counts from slow_at */

@@ -52,7 +52,6 @@ worker_free(struct worker *w)
         store_ctx_free(w->ctx);
     }
     free(w->login_state);
-    free(w->keeper);
     free(w->slow);
     free(w->clients);
     free(w->hotkeys);
@@ -81,10 +80,9 @@ worker_new(struct node *n, unsigned index)
     w->hotkeys = heavy_hitters_new(KEY_MAX);
     w->clients = heavy_hitters_new(CLIENT_LOAD_NAME_MAX);
     w->slow = calloc(1, sizeof *w->slow);
-    w->keeper = calloc(1, sizeof *w->keeper);
     w->login_state = n->auth ? calloc(1, sizeof *w->login_state) : NULL;
     if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->clients || !w->slow ||
-        !w->keeper || (n->auth && !w->login_state) || (n->flash && !flash_reader_init(w))) {
+        (n->auth && !w->login_state) || (n->flash && !flash_reader_init(w))) {
         worker_free(w);
         return NULL;
     }
@@ -238,7 +236,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->conns = conn_table_new();
     n->peer_rows = link_stats_new();
     n->gateways = gateway_table_new();
-    n->requests = request_dedup_new();
+    n->requests = request_dedup_new(n->settings->store.memory_limit);
     n->missed_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->heat = key_heat_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->kept = copy_keep_new();

@@ -63,7 +63,10 @@
  *             and a byte, 0 or 1 + the key's heat, as of the version in ring; id is the digest
  *   RESYNC    with FETCH, outside a resync: the hashes' records, or the next page of the keys that
  *             the requester takes over.  With LAST too: it has them all; no body and no reply
- *   RECORDS   may replicate a write without its value, after a MERGED with FULL
+ *   RECORDS   may replicate a write without its value, after a MERGED with FULL; or a touch, to a
+ *             node with CLUSTER_TOUCHES
+ *   LOOKUP    with GONE: the sender, their primary, lacks these keys as of the version in id.  No
+ *             reply
  *
  * The flags of COMMANDS, unless 0, are the binary logarithm of an allowance in bytes.  The receiver
  * holds back long values beyond it (PEER_ANSWER_HELD).  Releases up to 0.2.0 ignore the flags.
@@ -184,6 +187,8 @@ enum {
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
+    PEER_LACKS = 8,   /* of MERGED: the sender lacks a value that the frame has left out */
+    PEER_GONE = 8,    /* of LOOKUP */
     PEER_OWNED = 8,   /* with REPAIR: only the keys that the sender owns */
     PEER_FOREIGN = 8, /* of OFFER: the sender has brought its records from another cluster */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */
@@ -246,6 +251,7 @@ enum peer_value {
  * exceeds the margin, and the receiver has flushed only up to cas.  Nodes of 0.1.0 send no round,
  * know no margin and reply OK.
  */
+#define PEER_FLUSH_PROBE 5u /* as the round of a flush_all: only answer */
 #define PEER_FLUSH_AGAIN (UINT64_C(1) << 63)
 
 /* The tag of a conditional read without a copy. */

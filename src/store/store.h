@@ -316,10 +316,11 @@ struct store_txn {
 /* Locks the key's bucket and looks the key up. Removes an expired, flushed or corrupt item, and one
  * with its value on flash. */
 void store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
-/* The same for a change of the expiry. Returns false, with nothing locked, if the value is on flash
- * and the new expiry is no earlier: the item is then still right, and stays as it is. */
-MUST_CHECK bool store_lock_to_expire(struct store_ctx *c, struct slice key, uint64_t hash,
-                                     uint32_t expires, struct store_txn *t);
+/* The same for a change of the expiry. A value on flash stays there, and must not be fetched. */
+void store_lock_to_expire(struct store_ctx *c, struct slice key, uint64_t hash,
+                          struct store_txn *t);
+/* Returns the place of the item's value on flash; 0 if it is in memory, or there is no item. */
+uint64_t store_txn_place(const struct store_txn *t);
 /* Like store_lock() if the old value is replaced or removed, but not read; it may be on flash. */
 void store_lock_fields(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t);
 void store_unlock(struct store_txn *t);

@@ -5,12 +5,13 @@
  * need the device.  Moving a value is no change: nothing is logged or replicated.  The store does
  * no I/O; node/flash/ does that.
  *
- * store_get() reports a stub as STORE_ON_FLASH, and scans set store_record.place.  A stub's record
- * never changes.  store_lock() removes a stub, so a command that needs the value has to call
+ * store_get() reports a stub as STORE_ON_FLASH, and scans set store_record.place.  Only a touch
+ * changes a stub.  store_lock() removes it, so a command that needs the value has to call
  * store_stub_restore() first, and a path that forgets it causes a miss.
  *
  * A leftover is a stub from an earlier run that has missed an unknown number of writes.  It counts
- * as absent, and locking its key removes it.  Only store_verify() can make it an item again.
+ * as absent, and locking its key removes it.  Only store_verify() and store_merge_touch() can make
+ * it an item again.
  *
  * Tested in t/unit/store/flash/stub.c and spill.c.
  */
@@ -29,12 +30,22 @@ MUST_CHECK bool store_flash_attach(struct store *s, struct live_map *map, uint32
 /* While that flag is set, a lowered memory limit waits for store_spill() instead of evicting. */
 void store_flash_rely_on(struct store *s, const _Atomic bool *makes_room);
 
+/* Reports that a write-ahead log has all touches.  Otherwise a touch that shortens the life of a
+ * stub clears its bit in the live map, so that a crash loses the value. */
+void store_flash_logs_touches(struct store *s);
+
 /* What the stubs have in one region. */
 struct store_region_use {
     uint64_t values, bytes;
+    bool has_failed;
 };
 /* Any thread. */
 struct store_region_use store_region_use(const struct store *s, uint32_t region);
+/* Marks a region with a value that cannot be read, or ends that.  Its stubs stay, but no resync
+ * confirms them, so they are fetched again.  Any thread. */
+void store_region_fail(struct store *s, uint32_t region, bool has_failed);
+/* True while such a region has stubs.  Any thread. */
+bool store_has_unreadable(const struct store *s);
 
 /* -- making room ------------------------------------------------------------------------------- */
 
@@ -77,20 +88,30 @@ void store_note_lost(struct store_ctx *c, const struct store_record *record);
  * value.len suffices.  is_rewrite: only if it is a stub already.  Returns true if it has.
  */
 bool store_stub_link(struct store_ctx *c, const struct store_record *record, bool is_rewrite);
-/* Adds the stub of an earlier run, if its key is absent and there is free memory for it. */
+/* Adds the stub of an earlier run, if its key is absent and there is free memory for it.  A leftover
+ * may have expired: a touch may have prolonged its life. */
 bool store_stub_load(struct store_ctx *c, const struct store_record *record, bool is_leftover);
 
 enum store_stub {
     STORE_STUB_GONE,
     STORE_STUB_COLD,
-    STORE_STUB_READ, /* twice or more, and at least once since its value was written */
+    STORE_STUB_READ,    /* twice or more, and at least once since its value was written */
+    STORE_STUB_RENEWED, /* it was touched, and is in the window of eviction again */
 };
-/* Looks up the stub for that place. */
-enum store_stub store_stub_find(struct store_ctx *c, struct slice key, uint64_t place);
-/* These remove the stub for that place, and return false if there is none.  Only the first counts
- * as an eviction. */
-bool store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place);
+
+/* Looks up the stub for record->place, and gives the record its expiry time. */
+enum store_stub store_stub_find(struct store_ctx *c, struct store_record *record);
+
+enum store_eviction { STORE_EVICTION_ABSENT, STORE_EVICTION_DONE, STORE_EVICTION_KEPT };
+
+/* Evicts the stub for that place.  may_keep: unless the keeper wants it (store_set_keeper()). */
+enum store_eviction store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place,
+                                     bool may_keep);
+/* Removes it as unreadable.  Returns false if there is none. */
 bool store_stub_drop(struct store_ctx *c, uint64_t hash, uint64_t place);
+/* Reports that the file has the last touch of a scan's record, so a start may restore its stub. */
+void store_stub_note_saved(struct store_ctx *c, const struct store_record *record);
+
 /*
  * For a command that is about to need the key's value.  Returns true, and fills *ret like a hit on
  * flash, if the key has a live or unverified stub.  Otherwise its value does not become a stub

@@ -99,8 +99,6 @@ struct store_ctx {
     int32_t keys_delta;     /* not yet added to table.keys */
     uint32_t written;       /* bytes since evict_rank_flush() */
     uint64_t bulk_written;  /* bytes since the last of bulk_steps */
-    store_keep_fn *keeps;   /* may be NULL */
-    void *keeps_arg;
     bool recovers;          /* store_begin_recovery() */
     bool has_kept;          /* it has kept a victim since the last survey */
     unsigned surveyed;      /* class: alloc_survey_next() */
@@ -186,6 +184,8 @@ struct store {
     struct tuning tuning;
     struct sizing_feed *feed; /* a part of sizing */
     struct evict_ghosts ghosts;
+    _Atomic(store_keep_fn *) keeps; /* may be NULL */
+    _Atomic(void *) keeps_arg;
     _Atomic uint64_t feed_rate;   /* for sizing_feed_samples(); sizing.c sets it */
     _Atomic bool age_leads;       /* evict_rank_set_order() */
     _Atomic uint32_t flush_bytes; /* that a thread writes before evict_rank_flush() */
@@ -490,12 +490,32 @@ standing_note_loss(struct store *s)
 /* Notices that memory has become free. For store_tick(). */
 void standing_tick(struct store *s);
 bool standing_reprieve(struct store_ctx *c, const struct item_lock *g);
-/* True if the ctx's keeper wants a locked victim to stay; the item then gets younger. */
+/* True if the store's keeper wants a locked victim to stay; the item then gets younger. */
 static inline bool
 standing_keeps(struct store_ctx *c, const struct item_lock *g)
 {
-    return __builtin_expect(c->keeps != NULL, 0) && standing_reprieve(c, g);
+    return __builtin_expect(atomic_load_explicit(&c->store->keeps, memory_order_relaxed) != NULL,
+                            0) &&
+           standing_reprieve(c, g);
 }
+
+/* touch.c */
+
+/* Sets the expiry time and rank of t->raw, which may replace it. Returns false if out of memory. */
+bool touch_apply(struct store_txn *t, uint32_t expires, uint32_t touches);
+/* Does that if the record is a later touch of t->raw. Returns true if it has. */
+bool touch_merge(struct store_txn *t, const struct store_record *r);
+
+/* flash/stub.c */
+
+/* Replaces the stub t->raw by one with room for an expiry time. Returns false if out of memory. */
+bool stub_extend(struct store_txn *t);
+/* Call before the expiry time of any linked item changes. */
+void stub_note_expiry(struct store *s, const struct item *it, uint32_t was, uint32_t expires);
+/* True if the item is a stub for which that call has cleared the bit in the live map. */
+bool stub_is_unlisted(const struct store *s, const struct item *it);
+/* True if the item is a stub in a region that store_region_fail() has marked. */
+bool stub_is_unreadable(const struct store *s, const struct item *it);
 
 /* event.c */
 /* A relaxed load. */

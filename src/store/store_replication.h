@@ -59,6 +59,9 @@ struct store_record {
     uint8_t standing;  /* enum store_standing; a scan reports STORE_SPARE or STORE_WRITTEN */
     bool is_bulk;      /* it comes with many others, and has not just been written or read */
     bool is_dated;     /* with is_bulk: its version tells its age, see copy_role_is_dated() */
+    /* Its primary is of a release that takes no touch from an offer, so an unverified record of the
+     * same version gives way. */
+    bool outranks_touches;
     /* Ignored by store_merge(). */
     uint32_t accessed; /* store seconds of the last access */
     uint32_t size;     /* bytes of header, key and value */
@@ -124,9 +127,12 @@ void store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, u
  * record counts as absent, but older records do not replace it.
  */
 bool store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint64_t newest);
-/* Like store_merge(), but reuses the value of the unverified item with this version and
- * value.len. Returns STORE_MISSING if there is none; the full record is then needed. */
+/* Like store_merge(), but reuses the value of the item with this version and value.len, which may
+ * be unverified. Returns STORE_MISSING if there is none; the full record is then needed. */
 enum store_merged store_verify(struct store_ctx *c, const struct store_record *record);
+/* Gives the item of that version the record's expiry time, if that is of a later touch. Returns
+ * true if it has. */
+bool store_merge_touch(struct store_ctx *c, const struct store_record *record);
 /* Return the current and the cumulative number of unverified items. Any thread. */
 int64_t store_unverified(const struct store *s);
 uint64_t store_unverified_total(const struct store *s);
@@ -216,9 +222,9 @@ void store_recall_reads(struct store_txn *t, unsigned frequency);
 void store_note_spares(struct store *s);
 /* Returns true if an item must not be evicted now. Runs with a class and a bucket locked. */
 typedef bool store_keep_fn(void *arg, struct slice key, uint64_t hash);
-/* Makes this ctx ask before it evicts a live item that is not spare; NULL: it does not. An item
+/* Makes the store ask before it evicts a live item that is not spare; NULL: it does not. An item
  * that is kept gets younger. It is evicted anyway if there is no other way to make room. */
-void store_set_keeper(struct store_ctx *c, store_keep_fn *keeps, void *arg);
+void store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg);
 
 /* -- flushes and scans ------------------------------------------------------------------------- */
 

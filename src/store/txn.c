@@ -144,22 +144,21 @@ store_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_tx
     store_lock_value(t);
 }
 
-bool
-store_lock_to_expire(struct store_ctx *c, struct slice key, uint64_t hash, uint32_t expires,
-                     struct store_txn *t)
+void
+store_lock_to_expire(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t)
 {
     store_lock_fields(c, key, hash, t);
-    if (t->old == NULL || !(item_meta(t->old) & ITEM_COMPRESSED)) {
-        return true;
+    if (t->old != NULL && (item_meta(t->old) & ITEM_COMPRESSED) && store_txn_place(t) == 0) {
+        txn_decompress(t);
     }
-    if (item_is_stub(&c->store->slab, t->old, item_meta(t->old)) &&
-        (expires == 0 || (t->hit.expires != 0 && expires >= t->hit.expires))) {
-        metric_add(c->metrics, M_FLASH_MISSES, 1);
-        store_unlock(t);
-        return false;
-    }
-    txn_decompress(t);
-    return true;
+}
+
+uint64_t
+store_txn_place(const struct store_txn *t)
+{
+    uint32_t meta = t->old != NULL ? item_meta(t->old) : 0;
+
+    return item_is_stub(&t->ctx->store->slab, t->old, meta) ? stub_place(t->old, meta) : 0;
 }
 
 struct slice
@@ -492,38 +491,6 @@ store_remove(struct store_txn *t)
     }
     t->changed = true;
     t->found = STORE_MISS;
-}
-
-bool
-store_set_expiry(struct store_txn *t, uint32_t expires)
-{
-    assert(t->bucket != NULL && t->old != NULL);
-    if (expires == t->hit.expires) {
-        return true;
-    }
-    if (!txn_require(t, ITEM_HAS_EXT)) {
-        return false;
-    }
-    struct item_ext x = item_ext(t->old, item_meta(t->old));
-    if (x.touches ==
-        UINT16_MAX) { /* the order of records must not wrap: this touch is a new version */
-        if (!store_new_version(t, item_own_cas(t->old, item_meta(t->old)))) {
-            return false;
-        }
-        x.touches = 0;
-    } else {
-        x.touches++;
-    }
-    x.expires = expires;
-    item_set_ext(t->old, item_meta(t->old), x);
-    t->changed = true;
-    if ((item_meta(t->old) & ITEM_TEMP) && !evict_is_temporary(t->ctx, expires)) {
-        item_change_bits(t->old, ITEM_TEMP, 0);
-        tally_add(&t->ctx->tallies[t->hit.class_id].items_temp, -1);
-    }
-    reclaim_note(t->ctx->store, t->old, expires);
-    txn_set_old(t, t->old);
-    return true;
 }
 
 void

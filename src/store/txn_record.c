@@ -90,6 +90,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .standing = STORE_WRITTEN,
         .is_bulk = false,
         .is_dated = false,
+        .outranks_touches = false,
         .accessed = 0,
         .size = 0,
         .fetched = false,
@@ -100,7 +101,8 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         ret->value.ptr = NULL;
         ret->pinned = t->hit.pinned;
     } else if (meta & ITEM_COMPRESSED) {
-        ret->value = store_old_value(t);
+        ret->place = store_txn_place(t);
+        ret->value = ret->place != 0 ? slice_of(NULL, h->value_len) : store_old_value(t);
     }
     return true;
 }

@@ -74,11 +74,23 @@ enum cluster_gap {
 #define CLUSTER_GATEWAY      0x80000u /* it is a gateway, and no member: gateway/gateway.h */
 #define CLUSTER_VIEWS        0x100000u /* it sends PEER_VIEW to gateways */
 #define CLUSTER_WALKS        0x800000u /* it takes WALK_STEP, and notes of kind PREFIX */
+/* it applies the expiry time of a record without its value (node/replication/replicate.h) */
+#define CLUSTER_TOUCHES      0x1000000u
+#define CLUSTER_EVICTIONS    0x2000000u /* it takes LOOKUP with PEER_GONE */
+#define CLUSTER_FLUSH_PROBES 0x4000000u /* it knows PEER_FLUSH_PROBE */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 
 /* In member_info.ring_ops: the joining node is ready to take over from the ring of ring_digest. */
 #define CLUSTER_CAUGHT_UP (1u << 31)
+
+/* The state of a node's flash device, in rising order of severity. */
+enum cluster_device {
+    CLUSTER_DEVICE_OK,
+    CLUSTER_DEVICE_SLOW,
+    CLUSTER_DEVICE_DAMAGED, /* it works, but some values cannot be read */
+    CLUSTER_DEVICE_FAILS,   /* it returns errors, or hangs */
+};
 
 /* The seeds of a node, or those that an invitation requires. */
 enum {

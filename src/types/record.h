@@ -20,7 +20,7 @@ struct record {
     int64_t      expires;      /* unix seconds by the sender's clock, 0 never; of a tombstone: when
                                   it may be forgotten */
     uint32_t     client_flags;
-    uint16_t     touches;      /* how often its expiry was changed since this version */
+    uint16_t     touches;      /* rank of the last change of its expiry: store/touch.c */
     uint64_t     version;      /* 1..RECORD_VERSION_MAX */
     uint64_t     cas;          /* chosen by a client, else 0 */
     uint64_t     request;      /* id of the forwarded command that made it, 0: none */
@@ -32,3 +32,11 @@ struct record {
     bool         key_binary;   /* a client sent the key as base64 */
     bool         known;        /* the value is not sent: the receiver has it under this version */
 };
+
+/* In a file, a change of expiry alone is a record without a value that has these three marks.
+ * Releases up to 0.3.0 read it as the deletion of that version. */
+static inline bool
+record_is_touch(const struct record *r)
+{
+    return r->tombstone && r->only_over && r->stale;
+}

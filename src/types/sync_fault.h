@@ -8,7 +8,8 @@
 enum sync_fault {
     SYNC_FAULT_UNKNOWN, /* of another node: it has sent no report, or its release has none */
     SYNC_FAULT_NONE,
-    SYNC_FAULT_BUSY, /* a member is away, the ring changes, or the node compares records */
+    /* A member is away, the ring changes, or the node compares records or cannot read some. */
+    SYNC_FAULT_BUSY,
     /* The others concern one peer. */
     SYNC_FAULT_RELAYED, /* the link works only through a third node, which may die */
     SYNC_FAULT_WRITES,  /* it lacks writes that are older than a second */

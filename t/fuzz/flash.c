@@ -102,7 +102,8 @@ node_use(struct flash_rig *r, unsigned how)
     drive_fini(&d);
     r->read_error = how & HOW_READS_FAIL ? EIO : 0;
     for (unsigned i = 0; i < 50; i++) {
-        (void)flash_reclaim_step(&r->writer->reclaim, 4, how & HOW_REWRITES);
+        (void)flash_reclaim_step(&r->writer->reclaim, 4,
+                                 how & HOW_REWRITES ? FLASH_REWRITES_ALL : FLASH_REWRITES_NONE);
     }
     r->read_error = 0;
     flash_rig_audit(r);

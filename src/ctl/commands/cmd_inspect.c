@@ -70,7 +70,8 @@ entry_print(const struct entry *e, bool with_value)
                (unsigned long long)e->version);
         return;
     }
-    fputs(r->tombstone ? "deleted key=" : "record key=", stdout);
+    fputs(record_is_touch(r) ? "touched key=" : r->tombstone ? "deleted key=" : "record key=",
+          stdout);
     text_print(r->key);
     printf(" version=%llu touches=%u exp=%lld", (unsigned long long)r->version, r->touches,
            r->expires != 0 ? (long long)r->expires : -1);
@@ -102,7 +103,10 @@ entry_say(const struct entry *e, bool with_value)
         return output_end(&s, NULL);
     }
     stat_json_put_bytes(&s.json, "key", r->key);
-    json_put_bool(&s.json, "deleted", r->tombstone);
+    json_put_bool(&s.json, "deleted", r->tombstone && !record_is_touch(r));
+    if (record_is_touch(r)) {
+        json_put_bool(&s.json, "touched", true);
+    }
     json_put_int(&s.json, "touches", r->touches);
     json_put_int(&s.json, "expires", r->expires != 0 ? (int64_t)r->expires : -1);
     if (!r->tombstone) {

@@ -166,6 +166,8 @@ thread_has_news(struct thread *t)
                     ((uint64_t)w->unverified << 63) +
                     atomic_load_explicit(&w->node->swept, memory_order_relaxed) +
                     atomic_load_explicit(&w->node->maintenance_seen, memory_order_relaxed) +
+                    ((uint64_t)atomic_load_explicit(&w->node->slow.device, memory_order_relaxed)
+                     << 60) +
                     atomic_load_explicit(&w->node->gap, memory_order_relaxed);
     bool news = done != t->told;
 

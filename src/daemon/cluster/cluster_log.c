@@ -407,6 +407,10 @@ slow_log(const struct membership_event *n)
         log_line(LOG_LEVEL_WARNING, "cluster: most peers find this node slow, round trip %lld ms; "
                  "handing its keys over", ms);
         return;
+    case SLOW_DEVICE:
+        log_line(LOG_LEVEL_WARNING, "cluster: the flash device of this node %s; handing its keys "
+                 "over", n->ahead == CLUSTER_DEVICE_SLOW ? "is slow" : "has failed");
+        return;
     case SLOW_STAYS_OUT:
         log_line(LOG_LEVEL_WARNING, "cluster: this node keeps stalling and being replaced; it is "
                  "demoted, and stays out of the ring");

@@ -256,6 +256,7 @@ recovery_read(struct recovery *all)
         .now = store_wall(n->store, node_time(n, clock_now())) / USEC_PER_SEC,
         .keeps_deletions_above = store_version_of_time(all->config.whole_until),
         .strict = n->settings->disk.recovery == SETTINGS_RECOVERY_STRICT,
+        .gives_touches = n->flash != NULL,
         .report = recovery_report,
         .go_on = recovery_go_on,
         .soon = recovery_soon,

@@ -41,6 +41,10 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     enum store_merged merged;
     struct store_evicted gone;
 
+    if (record_is_touch(record)) {
+        (void)store_merge_touch(r->ctx, &here);
+        return false;
+    }
     /* The record was current at shutdown; removals apply only to replicated records. */
     here.as_of = UINT64_MAX;
     /* Reads that count as hints would make the other nodes copy these keys in place of hot ones. */

@@ -52,6 +52,12 @@ capture_record(void *arg, const struct store_record *r, uint8_t class_id)
     int spans = 0;
 
     (void)class_id;
+    if (!c->error && r->place != 0 && r->touches != 0) {
+        struct store_record touch = record_convert_to_touch(r);
+
+        out = record_convert_to_wire(store_of(c->ctx), &touch);
+        c->error = snapshot_add(c->out, &out, NULL, 0, &c->detail);
+    }
     if (!c->error && r->place != 0 && store_removal_of(store_of(c->ctx), r, &note)) {
         c->error = snapshot_add_removal(c->out, &note, &c->detail);
     }

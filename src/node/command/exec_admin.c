@@ -91,6 +91,10 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct reply *r)
         r->code = c->error;
         return;
     }
+    if (round->client_flags == PEER_FLUSH_PROBE) {
+        r->code = RPL_OK;
+        return;
+    }
     r->number = exec_flush_round(w, round);
     r->code = round->client_flags != 0 ? RPL_NUMBER : RPL_OK;
 }

@@ -53,28 +53,27 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
     struct store_txn t;
     uint8_t class_id = 0;
 
-    if (!store_lock_to_expire(w->ctx, c->key, c->hash, expires, &t)) {
-        r->code = c->op == OP_TOUCH ? RPL_NOT_FOUND : RPL_MISS;
-        exec_count_touch(w, STORE_MISS, 0);
-        return;
-    }
+    store_lock_to_expire(w->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
         if (!store_set_expiry(&t, expires)) {
             r->code = RPL_NO_MEMORY;
         } else {
-            if (c->op != OP_TOUCH) {
+            uint64_t place = c->op != OP_TOUCH && w->flash ? store_txn_place(&t) : 0;
+
+            if (c->op != OP_TOUCH && place == 0) {
                 store_fetch(&t);
             }
             hit_reply(&t.hit, r);
+            exec_reply_place(r, place);
         }
         store_bump(&t);
     } else {
         store_note_absent(&t, true);
         r->code = RPL_MISS;
     }
-    replicate_unlock(x, &t);
+    replicate_unlock_touched(x, &t);
     exec_count_touch(w, t.found, class_id);
     replica_heat_read(w, c, t.old ? t.hit.size : 0);
     if (c->op == OP_TOUCH) {

@@ -226,3 +226,14 @@ exec_forget(struct exec_ctx *x, const struct command *c)
 /* Has the daemon send "cluster ARGS" to a live member, because a gateway cannot carry it out.
  * Returns RPL_OK, or why it cannot be sent. */
 enum reply_code exec_relay_to_member(struct worker *w, struct slice args);
+
+/* Lets the value of a hit come from flash, unless place is 0.  It does not return to memory. */
+static inline void
+exec_reply_place(struct reply *r, uint64_t place)
+{
+    if (place != 0) {
+        r->code = RPL_ON_FLASH;
+        r->place = place;
+        r->is_hot = false;
+    }
+}

@@ -117,10 +117,13 @@ get_change(struct worker *w, const struct command *c, struct store_txn *t,
     if (!before && !exec_has(c, 'u')) {
         store_bump(t);
     }
-    if (get_shows_value(c, &t->hit)) {
+    uint64_t place = get_shows_value(c, &t->hit) ? store_txn_place(t) : 0;
+
+    if (get_shows_value(c, &t->hit) && place == 0) {
         store_fetch(t);
     }
     get_value(w, c, &t->hit, r);
+    exec_reply_place(r, place);
 }
 
 /* Fills the reply for a newly created item, which this client has won. */
@@ -147,13 +150,10 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     uint8_t class_id;
     bool created = false;
 
-    if (exec_has(c, 'N')) {
+    if (exec_has(c, 'R')) { /* a stub takes no mark */
         store_lock(w->ctx, c->key, c->hash, &t);
-    } else if (!store_lock_to_expire(w->ctx, c->key, c->hash,
-                                     exec_has(c, 'T') ? exec_expiry(w, c->meta.ttl) : 0, &t)) {
-        r->code = RPL_MISS;
-        exec_count_get(w, STORE_MISS, 0);
-        return;
+    } else {
+        store_lock_to_expire(w->ctx, c->key, c->hash, &t);
     }
     found = t.found;
     exec_saw(x, found, &t.hit);
@@ -169,7 +169,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
         r->code = RPL_NO_MEMORY_ITEM;
     }
     class_id = t.old ? t.hit.class_id : 0;
-    replicate_unlock(x, &t);
+    replicate_unlock_touched(x, &t);
     replica_heat_read(w, c, found == STORE_HIT && t.old ? t.hit.size : 0);
     if (created) {
         exec_count_gone(w, found);

@@ -6,6 +6,31 @@
 #include "node/replication/resync/ownership.h"
 #include "node/stats/hotkeys.h"
 #include "node/wal/wal_wait.h"
+#include "store/store_replication.h"
+
+#define SKEW_DEFAULT (10 * USEC_PER_SEC) /* between two clocks, without max_clock_ahead */
+
+/* True if the key has had a version since about that time, by the clock of any node. */
+static bool
+key_may_have_changed(struct worker *w, const struct command *c, usec_t since)
+{
+    usec_t skew = w->node->settings->cluster.max_clock_ahead;
+    uint64_t version = store_version_at(w->node->store, since - (skew > 0 ? skew : SKEW_DEFAULT));
+    struct store_record probe = { .key = c->key, .version = version > 0 ? version : 1 };
+
+    return store_decide_handoff(w->ctx, &probe) != STORE_MISSING;
+}
+
+/* True if the key's record may include an earlier attempt, of which this node has no id. */
+static bool
+retry_may_repeat(const struct exec_ctx *x, const struct command *c, usec_t tried_at)
+{
+    const struct request_dedup *ids = x->worker->node->requests;
+
+    return request_dedup_may_miss(ids, c->hash, tried_at) ||
+           (c->key.len > 0 && request_dedup_may_forget(ids, x->request, tried_at) &&
+            key_may_have_changed(x->worker, c, tried_at));
+}
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
@@ -27,12 +52,11 @@ owned_check(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
     if (x->request != 0 && execute_repeated(x, c, r)) {
         return false;
     }
-    if (is_unsure && request_dedup_may_miss(w->node->requests, c->hash, tried_at)) {
-        r->code = RPL_PEER_TIMEOUT; /* the record may include the first attempt */
+    if (is_unsure && retry_may_repeat(x, c, tried_at)) {
+        r->code = RPL_PEER_TIMEOUT;
         return false;
     }
-    if (w->flash && flash_admit_refuses(w, c)) {
-        r->code = RPL_NO_MEMORY;
+    if (w->flash && flash_admit_refuses(w, c, r)) {
         return false;
     }
     return !w->node->wal || !wal_wait_reject(w, c, r);

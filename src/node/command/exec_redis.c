@@ -42,17 +42,6 @@ expire_may(uint32_t options, uint32_t old, uint32_t fresh)
            !((options & RESP_IF_SOONER) && old != 0 && fresh >= old);
 }
 
-/* True if the options leave the key as it is. Only a node with flash has to know that early. */
-static bool
-expire_is_void(struct worker *w, const struct command *c, uint32_t expires)
-{
-    struct store_hit h;
-
-    return w->flash != NULL && c->opaque != 0 &&
-           store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h) == STORE_HIT &&
-           !expire_may(c->opaque, h.expires, expires);
-}
-
 void
 exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
@@ -62,11 +51,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
     uint8_t class_id = 0;
 
     r->code = RPL_NOT_FOUND;
-    if (!store_lock_to_expire(w->ctx, c->key, c->hash, expire_is_void(w, c, expires) ? 0 : expires,
-                              &t)) {
-        exec_count_touch(w, STORE_MISS, 0);
-        return;
-    }
+    store_lock_to_expire(w->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
@@ -79,7 +64,13 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
             }
         }
     }
-    exec_unlock_used(x, c, &t);
+    if (t.old) {
+        store_use(&t);
+    }
+    replicate_unlock_touched(x, &t);
+    if (t.old) {
+        replica_heat_read(w, c, t.hit.size);
+    }
     exec_count_touch(w, t.found, class_id);
 }
 

@@ -65,7 +65,7 @@ tell_again(struct exec_ctx *x, const struct command *c, uint64_t version)
     uint64_t request = x->request;
     struct store_txn t;
 
-    store_lock(x->worker->ctx, c->key, c->hash, &t);
+    store_lock_to_expire(x->worker->ctx, c->key, c->hash, &t);
     t.changed = t.old != NULL;
     /* Attach the request id only if the item has not changed since. */
     x->request = t.old && t.hit.version == version ? request : 0;

@@ -83,6 +83,7 @@ struct client {
     unsigned                 flush_round : 3;
     bool                     is_held_up : 1; /* a peer's input may be seconds old: peer_server.h */
     bool                     has_late_values : 1; /* a read from flash has timed out for it */
+    uint8_t                  flush_began; /* the second of its flush_all, modulo 256 */
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
     enum blocked_reason      blocked;
     enum client_resume_point begun;

@@ -17,6 +17,7 @@ struct slow_nodes {
     } peer[SLOW_NODES_MAX];        /* that this node sees as slow; each keeps its slot */
     _Atomic int verdict;           /* of its peers on this node: enum slow_judge_verdict */
     _Atomic(usec_t) round_trip;    /* that they see, unless the verdict is normal; else 0 */
+    _Atomic int device;            /* enum cluster_device; node/flash/flash_health.h writes it */
     _Atomic uint32_t cpu, traffic; /* its own struct slow_judge_load */
 };
 

@@ -91,7 +91,6 @@ struct worker {
     /* reads until the next sample for replica_heat.h; 0: off */
     uint32_t              hint_in;
     _Atomic uint32_t      lookup_interval; /* the least that this worker needs: replica_heat.c */
-    struct copy_keeper   *keeper;     /* node/replication/copies/copy_keep.h */
     struct worker_samplers samplers;
     uint32_t              done[LATENCY_TURN_KINDS]; /* commands of this loop iteration, by kind */
     struct latency       *latency;

@@ -43,6 +43,9 @@ flash_attach(struct node *n, struct live_map *map, uint32_t read_align, enum fla
         free(f);
         return false;
     }
+    if (n->settings->disk.data_dir[0] != '\0') {
+        store_flash_logs_touches(n->store);
+    }
     if (trust == FLASH_TRUST_CONFIRMED) {
         atomic_store(&map->has_leftovers, 1);
     }

@@ -10,6 +10,8 @@
  *   flash_reply.h    defers the reply to a get
  *   flash_admit.h    blocks a command that needs memory, or a value that is on flash
  *   flash_fetch.h    reads a value for replication
+ *   flash_loss.h     decides whether a value that cannot be read is gone
+ *   flash_health.h   probes the device, and tells membership when it is slow or fails
  *
  * None of them does I/O.  Any thread.  Tested in t/unit/node/flash/ and t/system/flash.py.
  */
@@ -45,6 +47,15 @@ struct flash {
     _Atomic uint64_t block_bytes; /* of the values in the block that makes room, or in the last */
     _Atomic usec_t grace_at;      /* from then on a wait may last FLASH_WRITER_GRACE */
     _Atomic bool drops_leftovers; /* the resync has confirmed all that it will */
+
+    _Atomic bool is_rationed;     /* flash_write_rate holds the writes back */
+
+    /* flash_health.c */
+    _Atomic bool is_slow;
+    _Atomic bool is_replicated;   /* flash_loss_has_replicas() */
+    _Atomic usec_t unwell_since;  /* 0: the device works */
+    _Atomic usec_t given_up_at;   /* last loss of a value that another node has; 0: it is reported */
+    usec_t hang_of, hang_seen_at; /* of the first worker: busy_since, and when it found it old */
 
     _Atomic usec_t busy_since; /* start of the flash thread's read or write; 0: there is none */
     _Atomic usec_t trouble_at[FLASH_TROUBLES]; /* last sign; 0: never; INT64_MAX: it lasts */

@@ -6,15 +6,19 @@
  * evicted while the file has room.  After FLASH_WRITER_WAIT without a block, writes evict instead.
  * Good devices pause now and then too, so one wait in ten seconds may last FLASH_WRITER_GRACE.
  *
- * A command that changes an item but keeps its value needs that value in memory.  Its client waits
- * for the read, and the unchanged command then runs.  If the value does not come, the command
- * misses, and removes the key unless it would only have prolonged its life.
+ * A command that builds on a value, such as append, needs it in memory.  Its client waits for the
+ * read, and the unchanged command then runs.  If the value does not come, the command fails while
+ * another node has a copy (flash_loss.h).  Otherwise it misses, and removes the key.
  *
  * All calls: the worker's thread, which has w->flash.  Tested in t/unit/node/flash/flash_reply.c.
  */
 #pragma once
 #include "node/core/client.h"
 #include "node/flash/flash.h"
+
+struct flash_read;
+struct reply;
+struct store_hit;
 
 #define FLASH_ADMIT_PIECE                                                                          \
     (512u << 10) /* bytes that a streamed value may take before it arrives                         \
@@ -30,14 +34,17 @@ void flash_admit_note_growth(struct worker *w, size_t bytes);
 /* True if the command has to wait for its key's value.  blocks: the client is then blocked;
  * otherwise the caller asks again later.  c->hash must be set. */
 bool flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks);
-/* The same whatever the command is. */
-bool flash_admit_waits_for_key(struct client *client, const struct command *c, bool blocks);
+/* The parts of that for a caller that reads by itself.  The first returns true, and fills *ret like
+ * a hit on flash, if the command needs a value that is there.  The second brings that value back to
+ * memory, and returns false if it is still on flash. */
+bool flash_admit_lacks_value(struct worker *w, const struct command *c, struct store_hit *ret);
+bool flash_admit_restore(struct worker *w, const struct flash_read *read, struct slice value);
 /* Reads the value for a later command of a client that has just become BLOCKED_FLASH_VALUE, so that
  * a pipeline waits for the device only once.  Returns false if it takes no more commands. */
 bool flash_admit_read_ahead(struct client *client, const struct command *c);
-/* True if an admitted command has to fail for lack of memory: its value is still on flash, and -M
- * forbids evicting it. */
-bool flash_admit_refuses(struct worker *w, const struct command *c);
+/* True, with the error in *r, if an admitted command has to fail because its value is still on
+ * flash. */
+bool flash_admit_refuses(struct worker *w, const struct command *c, struct reply *r);
 
 /* Ends the waits for room that are over.  Call it at the end of a loop iteration. */
 void flash_admit_poll(struct worker *w);

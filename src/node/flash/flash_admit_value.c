@@ -2,7 +2,9 @@
  * flash_admit_value.c - brings values back to memory for the commands that change their items.
  */
 #include "node/core/deferred.h"
+#include "cluster/view.h"
 #include "node/flash/flash_admit.h"
+#include "node/flash/flash_loss.h"
 #include "node/flash/flash_read_impl.h"
 #include "proto/resp.h"
 #include "store/store_flash.h"
@@ -32,6 +34,22 @@ recache_is_due(struct worker *w, const struct command *c)
            h.expires != 0 && h.expires < store_expiry(w->ctx, c->meta.recache_ttl);
 }
 
+/* True if the key has a replica of a release that takes a touch only with the value. */
+static bool
+replicas_need_value(const struct worker *w, const struct command *c)
+{
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    for (unsigned n = w->view ? view_replicas(w->view, c->key, c->hash, replica) : 0; n-- > 0;) {
+        const struct view_node *node = &w->view->node[replica[n]];
+
+        if (!view_node_is_out(node) && !(node->info.features & CLUSTER_TOUCHES)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if the command's handler may call store_lock(). */
 static bool
 command_needs_value(struct worker *w, const struct command *c)
@@ -41,6 +59,7 @@ command_needs_value(struct worker *w, const struct command *c)
     case OP_GATS:
     case OP_TOUCH:
     case OP_EXPIRE:
+        return replicas_need_value(w, c);
     case OP_APPEND:
     case OP_PREPEND:
     case OP_INCR:
@@ -49,7 +68,8 @@ command_needs_value(struct worker *w, const struct command *c)
     case OP_META_ARITH:
         return true;
     case OP_META_GET:
-        return meta_has(c, 'T') || (meta_has(c, 'R') && recache_is_due(w, c));
+        return meta_has(c, 'T') ? meta_has(c, 'R') || replicas_need_value(w, c)
+                                : meta_has(c, 'R') && recache_is_due(w, c);
     case OP_META_SET:
         return c->meta.mode == 'A' || c->meta.mode == 'P';
     case OP_META_DELETE:
@@ -60,13 +80,21 @@ command_needs_value(struct worker *w, const struct command *c)
     }
 }
 
-/* Returns false if the stub has to go, or its command would wait again and again. */
+bool
+flash_admit_restore(struct worker *w, const struct flash_read *read, struct slice value)
+{
+    struct store_hit h;
+
+    return flash_read_restore(w, read, value) || !store_stub_claim(w->ctx, read->hash, &h) ||
+           h.version != read->version;
+}
+
+/* Returns false if its command would wait again and again. */
 static bool
 value_restore(struct worker *w, const struct value_wait *wait, struct slice value)
 {
     if (!wait->is_ahead) {
-        return flash_read_restore(w, &wait->read, value) || !w->node->settings->store.evict ||
-               wait->deferred.client == NULL;
+        return flash_admit_restore(w, &wait->read, value);
     }
     if (flash_read_may_restore(w, value.len) && flash_read_restore(w, &wait->read, value)) {
         flash_admit_note_growth(w, value.len);
@@ -82,10 +110,9 @@ value_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         (struct value_wait *)(void *)((char *)read - offsetof(struct value_wait, read));
     struct client *client = wait->deferred.client;
 
-    if (how == FLASH_READ_DONE && !value_restore(w, wait, value)) {
-        (void)store_stub_drop(w->ctx, read->hash, read->place);
-    }
-    if (how == FLASH_READ_LATE && client != NULL) {
+    bool is_late = how == FLASH_READ_DONE ? !value_restore(w, wait, value) : how == FLASH_READ_LATE;
+
+    if (is_late && client != NULL) {
         client->has_late_values = true;
         w->flash->late_until = w->now + LATE_LASTS;
     }
@@ -143,18 +170,19 @@ value_wait_begin(struct client *client, const struct command *c, const struct st
 }
 
 bool
-flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks)
+flash_admit_lacks_value(struct worker *w, const struct command *c, struct store_hit *ret)
 {
-    return command_needs_value(client->worker, c) && flash_admit_waits_for_key(client, c, blocks);
+    return command_needs_value(w, c) && !(w->observed & WORKER_RECOVERING) &&
+           store_stub_claim(w->ctx, c->hash, ret);
 }
 
 bool
-flash_admit_waits_for_key(struct client *client, const struct command *c, bool blocks)
+flash_admit_waits_for_value(struct client *client, const struct command *c, bool blocks)
 {
     struct worker *w = client->worker;
     struct store_hit h;
 
-    if ((w->observed & WORKER_RECOVERING) || !store_stub_claim(w->ctx, c->hash, &h)) {
+    if (!flash_admit_lacks_value(w, c, &h)) {
         return false;
     }
     if (blocks && flash_admit_waits_for_room(client, h.value_len)) {
@@ -192,10 +220,15 @@ flash_admit_read_ahead(struct client *client, const struct command *c)
 }
 
 bool
-flash_admit_refuses(struct worker *w, const struct command *c)
+flash_admit_refuses(struct worker *w, const struct command *c, struct reply *r)
 {
+    bool evicts = w->node->settings->store.evict;
     struct store_hit h;
 
-    return !w->node->settings->store.evict && command_needs_value(w, c) &&
-           store_stub_claim(w->ctx, c->hash, &h);
+    if ((evicts && w->view == NULL) || !flash_admit_lacks_value(w, c, &h) ||
+        (evicts && !flash_loss_has_copy(w, c->key, c->hash))) {
+        return false;
+    }
+    r->code = evicts ? RPL_FLASH_UNREADABLE : RPL_NO_MEMORY;
+    return true;
 }

@@ -167,6 +167,18 @@ stubs_link(struct flash_block *b, struct flash_entries e, bool is_rewrite)
     metric_add(&b->regions->node->flash_metrics, M_FLASH_REWRITES, is_rewrite ? linked : 0);
 }
 
+void
+flash_block_write_empty(struct flash_block *b)
+{
+    if (flash_block_begin(b, FLASH_VALUES, 1) && flash_regions_room(b->regions) >= FLASH_ALIGN) {
+        memset(b->room, 0, FLASH_ALIGN);
+        flash_block_seal(&b->head, flash_regions_site(b->regions), b->room);
+        (void)!flash_regions_append(b->regions, slice_of(b->room, FLASH_ALIGN), 0);
+    } else {
+        flash_regions_close(b->regions);
+    }
+}
+
 bool
 flash_block_write(struct flash_block *b, bool is_rewrite)
 {

@@ -51,3 +51,5 @@ struct flash_entries flash_block_preview(const struct flash_block *b);
  * items are stubs.  Closes a region that is used up.  Returns false if the write has failed.
  */
 bool flash_block_write(struct flash_block *b, bool is_rewrite);
+/* Appends a block without values, to find out whether the device takes writes. */
+void flash_block_write_empty(struct flash_block *b);

@@ -1,4 +1,6 @@
 #include "node/flash/flash_fetch.h"
+#include "cluster/view.h"
+#include "node/flash/flash_loss.h"
 #include "store/store_flash.h"
 
 #include <stdlib.h>
@@ -7,21 +9,66 @@
 
 struct fetch {
     struct flash_read read;
+    struct worker *worker;
     struct store_record record;
     struct flash_fetch_note note;
     flash_fetch_fn *done;
+    bool was_primary;
+    enum { FETCH_IS_OVER, FETCH_GOES_ON, FETCH_IS_DELIVERED } found; /* by record_shown() */
     char key[];
 };
 
-/* The stub may have moved to another place since the read began. */
-static void
-record_lose(struct worker *w, const struct store_record *r)
+static bool
+self_is_primary(const struct fetch *f)
 {
-    uint64_t hash = store_hash(r->key);
+    const struct view *v = f->worker->view;
 
-    if (!store_stub_drop(w->ctx, hash, r->place)) {
-        store_drop_outdated(w->ctx, r->key, hash, r->version);
+    return v != NULL && view_primary(v, f->record.key, f->read.hash) == v->self;
+}
+
+/* A newer record has been replicated by itself. */
+static void
+record_shown(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct fetch *f = arg;
+    struct store_record now = *r;
+
+    (void)class_id;
+    if (r->version != f->record.version || r->tombstone || self_is_primary(f) != f->was_primary) {
+        return;
     }
+    now.key = f->record.key;
+    now.frequency = f->record.frequency;
+    if (r->place == 0) {
+        f->done(f->worker, &f->note, &now, FLASH_READ_DONE);
+        f->found = FETCH_IS_DELIVERED;
+    } else {
+        f->record = now;
+        f->read.place = r->place;
+        f->found = FETCH_GOES_ON;
+    }
+}
+
+static void
+fetch_begin(struct fetch *f)
+{
+    (flash_read_may_wait(f->worker) ? flash_read_start : flash_read_pause)(f->worker, &f->read);
+}
+
+/* Reads again what the store has now. */
+static void
+fetch_repeat(struct fetch *f)
+{
+    f->found = FETCH_IS_OVER;
+    store_show(f->worker->ctx, f->read.hash, STORE_ANY, record_shown, f);
+    if (f->found == FETCH_GOES_ON) {
+        fetch_begin(f);
+        return;
+    }
+    if (f->found == FETCH_IS_OVER) {
+        f->done(f->worker, &f->note, &f->record, FLASH_READ_LOST);
+    }
+    free(f);
 }
 
 static void
@@ -30,6 +77,17 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
 {
     struct fetch *f = (struct fetch *)read;
 
+    if (how == FLASH_READ_LATE) {
+        flash_read_pause(w, read);
+        return;
+    }
+    if (how == FLASH_READ_DUE) {
+        (void)flash_loss_decide(w, read, true);
+    }
+    if (how == FLASH_READ_DUE || how == FLASH_READ_LOST) {
+        fetch_repeat(f);
+        return;
+    }
     if (how == FLASH_READ_DONE) {
         f->record.place = 0;
         if (value.len > COPIED_MAX) {
@@ -37,8 +95,6 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         } else {
             f->record.value = value;
         }
-    } else if (how != FLASH_READ_CANCELLED) {
-        record_lose(w, &f->record);
     }
     f->done(w, &f->note, &f->record, how);
     if (f->record.pinned != NULL) {
@@ -51,10 +107,9 @@ bool
 flash_fetch(struct worker *w, const struct store_record *record, flash_fetch_fn *done,
             struct flash_fetch_note note)
 {
-    struct fetch *f = flash_read_may_wait(w) ? malloc(sizeof *f + record->key.len) : NULL;
+    struct fetch *f = malloc(sizeof *f + record->key.len);
 
     if (f == NULL) {
-        record_lose(w, record);
         return false;
     }
     f->read = (struct flash_read){ .hash = store_hash(record->key),
@@ -63,10 +118,12 @@ flash_fetch(struct worker *w, const struct store_record *record, flash_fetch_fn 
                                    .len = (uint32_t)record->value.len,
                                    .is_patient = true,
                                    .done = fetch_on_read };
+    f->worker = w;
     f->record = *record;
     f->record.key.ptr = memcpy(f->key, record->key.ptr, record->key.len);
     f->note = note;
     f->done = done;
-    flash_read_start(w, &f->read);
+    f->was_primary = self_is_primary(f);
+    fetch_begin(f);
     return true;
 }

@@ -1,9 +1,9 @@
 /*
  * flash_fetch.h - completes a scan's record with its value from flash, for replication.
  *
- * The record is passed on as it was at the call.  To its receiver that is a delay in transit, of
- * FLASH_READ_PATIENCE at most.  A value that cannot be read in that time counts as evicted.  The
- * node would otherwise keep a record that its replicas lack, and a drain would never end.
+ * To its receiver the read is a delay in transit, of FLASH_READ_PATIENCE at most.  A read that fails
+ * or is late is repeated with the current record.  That ends when the key has changed, has got
+ * another primary, or is gone (flash_loss.h).
  *
  * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_cluster.c.
  */
@@ -22,6 +22,6 @@ struct flash_fetch_note {
 typedef void flash_fetch_fn(struct worker *w, const struct flash_fetch_note *note,
                             const struct store_record *record, enum flash_read_end how);
 
-/* Calls done() later.  Returns false instead if the value cannot be read now. */
+/* Calls done() later.  Returns false instead if out of memory. */
 MUST_CHECK bool flash_fetch(struct worker *w, const struct store_record *record,
                             flash_fetch_fn *done, struct flash_fetch_note note);

@@ -97,13 +97,16 @@ stub_load(struct loader *l, const struct record *r, uint64_t place)
     struct store_record here = record_localize(l, r);
     bool is_trusted = l->load->trust == FLASH_TRUST_ALL;
 
+    bool has_expired = here.expires != 0 && here.expires <= store_seconds(ctx);
+
     here.place = place;
-    if (store_stub_load(ctx, &here, !is_trusted)) {
-        l->load->values++;
-        return;
+    bool is_loaded = store_stub_load(ctx, &here, !is_trusted || has_expired);
+
+    l->load->values += is_loaded && !has_expired;
+    if (!is_loaded) {
+        live_map_set(l->map, place, false);
     }
-    live_map_set(l->map, place, false);
-    if (is_trusted) {
+    if (is_trusted && (!is_loaded || has_expired)) {
         store_note_lost(ctx, &here);
     }
 }
@@ -150,6 +153,10 @@ record_load(struct loader *l, const struct record *r)
     struct store_ctx *ctx = l->writer->ctx;
     struct store_record here = record_localize(l, r);
 
+    if (record_is_touch(r)) {
+        (void)store_merge_touch(ctx, &here);
+        return;
+    }
     if (here.tombstone && here.expires <= store_seconds(ctx)) { /* an absent node still needs it */
         here.expires = store_tombstone_over(ctx, here.key, here.version).expires;
     }
@@ -162,26 +169,31 @@ record_load(struct loader *l, const struct record *r)
     }
 }
 
-static void
-saved_load(struct loader *l, uint32_t region)
+/* Returns false if the region has values instead. */
+static bool
+saved_load(struct loader *l, uint32_t region, bool only_touches)
 {
     struct entry e;
 
     flash_walk_begin(&l->walk, region);
     while (flash_walk_next(&l->walk, &l->writer->regions)) {
+        if (l->walk.head.kind == FLASH_VALUES && only_touches) {
+            return false;
+        }
         struct slice rest = l->walk.payload;
         bool has_entries =
             l->walk.head.kind == FLASH_RECORDS || l->walk.head.kind == FLASH_REMOVALS;
 
         while (has_entries && rest.len > 0 && entry_read(&rest, &e) == BLOCK_OK) {
-            if (e.is_note) {
+            if (e.is_note && !only_touches) {
                 store_resume_removal(l->writer->node->store, &e.removal, l->now);
-            } else {
+            } else if (!e.is_note && (!only_touches || record_is_touch(&e.record))) {
                 record_load(l, &e.record);
             }
         }
         l->saved_blocks += l->walk.head.kind == FLASH_RING || (has_entries && rest.len == 0);
     }
+    return true;
 }
 
 /* -- all of it --------------------------------------------------------------------------------- */
@@ -236,9 +248,14 @@ regions_load(struct loader *l, const struct used_region *used, uint32_t count)
     }
     for (uint32_t i = saved; i < count && load->trust == FLASH_TRUST_ALL && !is_stopped(load);
          i++) {
-        saved_load(l, used[i].index);
+        (void)saved_load(l, used[i].index, false);
     }
     load->is_damaged |= load->trust == FLASH_TRUST_ALL && l->saved_blocks != load->saved.blocks;
+    /* A stop that was killed may have set bits which count on its touches. */
+    while (load->saved.sequence == 0 && load->trust == FLASH_TRUST_ALL && count > 0 &&
+           saved_load(l, used[count - 1].index, true)) {
+        count--;
+    }
     return !is_stopped(load);
 }
 

@@ -1,4 +1,6 @@
 #include "node/flash/flash_read.h"
+#include "node/flash/flash_health.h"
+#include "node/flash/flash_loss.h"
 #include "node/flash/flash_read_impl.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/flash_codec.h"
@@ -13,6 +15,7 @@
 #define SPARE_LIFE  USEC_PER_SEC
 #define SLOW_BYTES  32 /* in a microsecond; a large read gets that much more time */
 #define PROBE_EVERY USEC_PER_SEC
+#define PAUSE       (250 * USEC_PER_MSEC)
 #define STARVED_FOR (20 * USEC_PER_MSEC)
 #define DEPTH_MIN   8.0
 #define DEPTH_STEP  0.25 /* for each read that ends in time */
@@ -217,6 +220,13 @@ flash_read_start(struct worker *w, struct flash_read *read)
     metric_add(&w->metrics, M_FLASH_READS_PENDING, 1);
 }
 
+void
+flash_read_pause(struct worker *w, struct flash_read *read)
+{
+    read->deadline = w->now + PAUSE;
+    queue_add(w->flash, &w->flash->paused, read);
+}
+
 static void
 read_finish(struct worker *w, struct flash_read *read, enum flash_read_end how, struct slice value)
 {
@@ -348,19 +358,22 @@ flash_read_restore(struct worker *w, const struct flash_read *read, struct slice
     return ret;
 }
 
-/* A wrong checksum is no fault if the stub has gone meanwhile, because the region may be in reuse.
- */
+/* A wrong checksum is no fault if the stub has gone meanwhile: the region may be in reuse. */
 static void
 read_fail(struct worker *w, struct flash_read *read, int error)
 {
-    bool was_there = store_stub_drop(w->ctx, read->hash, read->place);
+    enum flash_loss loss = flash_loss_decide(w, read, false);
 
-    if (error != 0 || was_there) {
+    if (error != 0 || loss != FLASH_LOSS_NONE) {
         flash_note_trouble(w->node->flash, error != 0 ? FLASH_READ_FAILS : FLASH_IS_DAMAGED, error,
                            w->now);
         metric_add(&w->metrics, error != 0 ? M_FLASH_READ_ERRORS : M_FLASH_BAD_CHECKSUMS, 1);
     }
-    read_finish(w, read, FLASH_READ_LOST, (struct slice){ 0 });
+    if (w->view != NULL) {
+        flash_health_update(w);
+    }
+    read_finish(w, read, loss == FLASH_LOSS_KEPT ? FLASH_READ_LATE : FLASH_READ_LOST,
+                (struct slice){ 0 });
 }
 
 /* By Little's law, the latency of a saturated device is proportional to the depth. */
@@ -455,6 +468,22 @@ busy_expire(struct worker *w, usec_t until, enum flash_read_end how)
     }
 }
 
+/* All pauses are equally long, so they end in order. */
+static void
+pauses_expire(struct worker *w, usec_t until, enum flash_read_end how)
+{
+    struct flash_queue *q = &w->flash->paused;
+
+    for (struct flash_read *read; (read = q->first) != NULL && read->deadline <= until;) {
+        q->first = read->next;
+        q->last = q->first != NULL ? q->last : NULL;
+        read->done(w, read, how == FLASH_READ_LATE ? FLASH_READ_DUE : how, (struct slice){ 0 });
+    }
+    if (q->first != NULL && q->first->deadline < w->flash->due) {
+        w->flash->due = q->first->deadline;
+    }
+}
+
 static void
 reads_expire(struct worker *w, usec_t until, enum flash_read_end how)
 {
@@ -464,6 +493,7 @@ reads_expire(struct worker *w, usec_t until, enum flash_read_end how)
         queue_expire(w, LANE_SMALL, i, until, how);
         queue_expire(w, LANE_LARGE, i, until, how);
     }
+    pauses_expire(w, until, how);
 }
 
 void

@@ -28,8 +28,9 @@
 enum flash_read_end {
     FLASH_READ_DONE,
     FLASH_READ_LOST,      /* the value is unreadable, and its stub is gone */
-    FLASH_READ_LATE,      /* the device or the memory has taken too long; the stub stays */
+    FLASH_READ_LATE,      /* the device has failed or taken too long, but the stub stays */
     FLASH_READ_CANCELLED, /* the client has closed, or the worker ends */
+    FLASH_READ_DUE,       /* the pause of flash_read_pause() is over */
 };
 
 struct flash_read;
@@ -44,6 +45,7 @@ struct flash_read {
     bool is_copied;  /* done() does not pin it, so it does not wait for slow clients' buffers */
     bool is_urgent;  /* it is its client's first read, or a connection is blocked for it */
     bool is_patient; /* it has FLASH_READ_PATIENCE */
+    bool is_harmless; /* its failure never removes the key */
     flash_read_fn *done;
     const struct deferred *owner; /* cancels the read if its client closes early; may be NULL */
 
@@ -75,6 +77,8 @@ MUST_CHECK bool flash_read_may_start(struct worker *w);
 MUST_CHECK bool flash_read_may_wait(struct worker *w);
 /* Queues a read after that; done() is called later. */
 void flash_read_start(struct worker *w, struct flash_read *read);
+/* Calls done() a moment later without reading. */
+void flash_read_pause(struct worker *w, struct flash_read *read);
 /* Within done(): returns the value as a pinned item, which may outlive the read.  At most once. */
 struct item *flash_read_pin(struct flash_read *read);
 /* True if a value that no command waits for may return to memory: that would evict nothing. */

@@ -23,6 +23,7 @@ struct flash_lane {
 struct flash_reader {
     /* flash_read.c */
     struct flash_lane lane[2];
+    struct flash_queue paused;
     struct flash_buffer *busy; /* list of those at the device */
     unsigned busy_count;
     unsigned overdue;  /* of those, with a read that has ended as late */

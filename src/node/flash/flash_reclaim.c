@@ -1,21 +1,36 @@
 #include "node/flash/flash_reclaim.h"
+#include "node/flash/flash_health.h"
 #include "node/wal/record_convert.h"
 #include "store/store_flash.h"
 
 #define SCAN_BUCKETS  4096u              /* of one step: some milliseconds */
 #define ORPHANS_SHARE 16u                /* of the regions; so many share one scan */
+#define DEBT_SHARE    2u                 /* of the file */
 #define JOIN_BYTES    (16 * FLASH_ALIGN) /* of values; a smaller block has too much padding */
 #define JOIN_BLOCKS   8u                 /* of the victim that one step reads at most */
 
-static void
-stub_evict(struct flash_reclaim *r, struct slice key, uint64_t place, size_t len)
+/* Returns false if the keeper wants the stub, and may_keep allows that. */
+static bool
+stub_evict(struct flash_reclaim *r, struct slice key, uint64_t place, size_t len, bool may_keep)
 {
     struct metrics *m = &r->block->regions->node->flash_metrics;
+    enum store_eviction result = store_stub_evict(r->block->ctx, key, place, may_keep);
 
-    if (store_stub_evict(r->block->ctx, key, place)) {
+    if (result == STORE_EVICTION_DONE) {
         metric_add(m, M_FLASH_OBJECTS_EVICTED, 1);
         metric_add(m, M_FLASH_BYTES_EVICTED, (int64_t)len);
     }
+    return result != STORE_EVICTION_KEPT;
+}
+
+/* True if the values of a region that has failed wait for a resync to replace them. */
+static bool
+failures_are_kept(const struct flash_regions *g)
+{
+    const struct flash *f = g->node->flash;
+
+    return atomic_load(&f->is_replicated) &&
+           !flash_health_is_overdue(f, g->device.now(g->device.arg));
 }
 
 /* -- the scan ---------------------------------------------------------------------------------- */
@@ -29,7 +44,7 @@ orphan_evict(void *arg, const struct store_record *record, uint8_t class_id)
     (void)class_id;
     if (record->place != 0 &&
         g->region[live_map_region(g->map, record->place)].state == FLASH_REGION_ORPHAN) {
-        stub_evict(r, record->key, record->place, record->value.len);
+        (void)stub_evict(r, record->key, record->place, record->value.len, false);
     }
 }
 
@@ -52,8 +67,10 @@ scan_step(struct flash_reclaim *r)
     bool has_orphans = g->count[FLASH_REGION_ORPHAN] > 0;
 
     if (r->cursor == 0) {
-        r->drops_leftovers = !has_orphans && atomic_load(&g->node->flash->drops_leftovers) &&
-                             atomic_load(&g->map->has_leftovers) != 0;
+        /* Without that flag they are expired values, which only the log can bring back. */
+        r->drops_leftovers = !has_orphans && (atomic_load(&g->map->has_leftovers) != 0
+                                                  ? atomic_load(&g->node->flash->drops_leftovers)
+                                                  : !atomic_load(&g->node->recovering));
     }
     if (r->drops_leftovers && store_leftover_version(g->node->store) == 0) {
         atomic_store(&g->map->has_leftovers, 0);
@@ -100,7 +117,8 @@ victim_begin(struct flash_reclaim *r, bool may_rewrite)
     double least = 0.5;
 
     for (uint32_t i = 0; i < g->map->shape.regions; i++) {
-        if (g->region[i].state != FLASH_REGION_FULL) {
+        if (g->region[i].state != FLASH_REGION_FULL ||
+            (store_region_use(g->node->store, i).has_failed && failures_are_kept(g))) {
             continue;
         }
         double fullness = region_fullness(g, i);
@@ -116,21 +134,31 @@ victim_begin(struct flash_reclaim *r, bool may_rewrite)
         return false;
     }
     r->state = compacts ? FLASH_RECLAIM_COMPACTS : FLASH_RECLAIM_EVICTS;
-    r->rewritable = g->map->shape.region_bytes / 2;
+    r->rewritable =
+        (r->rewritable < 0 ? r->rewritable : 0) + (int64_t)g->map->shape.region_bytes / 2;
+    r->is_unreadable = false;
     flash_walk_begin(&r->walk, emptiest != FLASH_NO_REGION ? emptiest : oldest);
     flash_regions_set(g, r->walk.region, FLASH_REGION_VICTIM);
     metric_add(&g->node->flash_metrics, M_FLASH_REGION_EVICTIONS, !compacts);
     return true;
 }
 
-static void
+static enum flash_reclaim_result
 victim_end(struct flash_reclaim *r)
 {
     struct flash_regions *g = r->block->regions;
-    bool is_empty = store_region_use(g->node->store, r->walk.region).values == 0;
+    uint32_t region = r->walk.region;
+    bool is_empty = store_region_use(g->node->store, region).values == 0;
 
-    flash_regions_set(g, r->walk.region, is_empty ? FLASH_REGION_FREE : FLASH_REGION_ORPHAN);
     r->state = FLASH_RECLAIM_IDLE;
+    if (!is_empty && (r->is_unreadable || r->walk.at < g->region[region].filled) &&
+        failures_are_kept(g)) {
+        store_region_fail(g->node->store, region, true);
+        flash_regions_set(g, region, FLASH_REGION_FULL);
+        return FLASH_RECLAIM_FAILED;
+    }
+    flash_regions_set(g, region, is_empty ? FLASH_REGION_FREE : FLASH_REGION_ORPHAN);
+    return FLASH_RECLAIM_MORE;
 }
 
 /* -- one block of it --------------------------------------------------------------------------- */
@@ -142,21 +170,28 @@ struct span {
     uint32_t kept;             /* bytes of values that the new block had before */
 };
 
+/* Returns false if it has evicted the value. */
 static bool
-value_is_rewritten(struct flash_reclaim *r, const struct record *entry, enum store_stub stub)
+value_stays(struct flash_reclaim *r, const struct store_record *value, enum store_stub stub,
+            enum flash_rewrites rewrites)
 {
-    uint64_t bytes = flash_value_bytes(entry->value.len);
+    const struct live_map_shape *shape = &r->block->regions->map->shape;
+    int64_t left = r->rewritable - (int64_t)flash_value_bytes(value->value.len);
+    bool may_owe = rewrites >= FLASH_REWRITES_PROMISED &&
+                   left >= -(int64_t)(shape->regions * shape->region_bytes / DEBT_SHARE);
 
-    if (r->state == FLASH_RECLAIM_COMPACTS) {
+    if (rewrites == FLASH_REWRITES_ALL &&
+        (r->state == FLASH_RECLAIM_COMPACTS || (stub == STORE_STUB_READ && left >= 0))) {
         return true;
     }
-    return stub == STORE_STUB_READ && bytes <= r->rewritable;
+    return (stub == STORE_STUB_RENEWED && may_owe) ||
+           !stub_evict(r, value->key, value->place, value->value.len, may_owe);
 }
 
-/* Evicts the block's values or adds them to the new block, until that is full.  can_write: the new
- * block has begun. */
+/* Evicts the block's values or adds them to the new block, until that is full.  The new block has
+ * begun, unless there are no rewrites. */
 static struct span
-entries_sort(struct flash_reclaim *r, bool can_write)
+entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
 {
     struct flash_block *b = r->block;
     struct live_map *map = b->regions->map;
@@ -166,16 +201,12 @@ entries_sort(struct flash_reclaim *r, bool can_write)
 
     for (uint64_t place; (place = flash_entries_next(&next, map->shape.records, &entry)) != 0;
          r->walk.entries = next) {
-        enum store_stub stub =
-            live_map_has(map, place) ? store_stub_find(b->ctx, entry.key, place) : STORE_STUB_GONE;
         struct store_record here = record_convert_to_store(store_of(b->ctx), &entry, 0);
 
         here.place = place;
-        if (stub == STORE_STUB_GONE) {
-            continue;
-        }
-        if (!can_write || !value_is_rewritten(r, &entry, stub)) {
-            stub_evict(r, entry.key, place, entry.value.len);
+        enum store_stub stub = store_stub_find(b->ctx, &here);
+
+        if (stub == STORE_STUB_GONE || !value_stays(r, &here, stub, rewrites)) {
             continue;
         }
         if (!flash_block_add(b, &here)) {
@@ -183,7 +214,9 @@ entries_sort(struct flash_reclaim *r, bool can_write)
         }
         span.from = span.end == 0 ? r->walk.entries : span.from;
         span.end = next.offset;
-        r->rewritable -= r->state == FLASH_RECLAIM_EVICTS ? flash_value_bytes(entry.value.len) : 0;
+        if (r->state == FLASH_RECLAIM_EVICTS) {
+            r->rewritable -= (int64_t)flash_value_bytes(entry.value.len);
+        }
     }
     r->walk.entries = next;
     return span;
@@ -224,12 +257,12 @@ span_copy(struct flash_block *b, struct span span)
 /* Fills the new block from the victim's current block, and from the next ones while it is tiny.
  * Returns false on failure. */
 static bool
-block_gather(struct flash_reclaim *r)
+block_gather(struct flash_reclaim *r, enum flash_rewrites rewrites)
 {
     struct flash_block *b = r->block;
 
     for (unsigned blocks = 1;; blocks++) {
-        struct span span = entries_sort(r, true);
+        struct span span = entries_sort(r, rewrites);
 
         if (span.end != 0 && !span_copy(b, span)) {
             return false;
@@ -243,51 +276,52 @@ block_gather(struct flash_reclaim *r)
 
 /* The stubs of values that cannot be rewritten stay, so that the victim becomes an orphan. */
 static enum flash_reclaim_result
-victim_step(struct flash_reclaim *r, bool may_rewrite)
+victim_step(struct flash_reclaim *r, enum flash_rewrites rewrites)
 {
     struct flash_block *b = r->block;
     struct flash_regions *g = b->regions;
 
     if (store_region_use(g->node->store, r->walk.region).values == 0 ||
         (r->walk.entries.rest.len == 0 && !flash_walk_next(&r->walk, g))) {
-        victim_end(r);
-        return FLASH_RECLAIM_MORE;
+        return victim_end(r);
     }
-    bool can_write = may_rewrite && flash_block_begin(b, FLASH_VALUES, 0);
+    bool can_write = rewrites >= FLASH_REWRITES_PROMISED && flash_block_begin(b, FLASH_VALUES, 0);
     if (!can_write && !g->node->settings->store.evict) {
         return FLASH_RECLAIM_DONE;
     }
     if (!can_write) {
-        (void)entries_sort(r, false);
+        (void)entries_sort(r, FLASH_REWRITES_NONE);
         return FLASH_RECLAIM_MORE;
     }
-    bool is_copied = block_gather(r);
+    bool is_copied = block_gather(r, rewrites);
     if (b->count == 0 && !b->is_cut && r->walk.entries.rest.len > 0) {
         return FLASH_RECLAIM_FAILED; /* no memory for a large value */
     }
     if (is_copied && flash_block_write(b, true)) {
         return FLASH_RECLAIM_MORE;
     }
+    r->is_unreadable = true;
     metric_add(&g->node->flash_metrics, M_FLASH_REWRITES_LOST, b->count);
     return is_copied ? FLASH_RECLAIM_FAILED : FLASH_RECLAIM_MORE;
 }
 
 enum flash_reclaim_result
-flash_reclaim_step(struct flash_reclaim *r, uint32_t wanted, bool may_rewrite)
+flash_reclaim_step(struct flash_reclaim *r, uint32_t wanted, enum flash_rewrites rewrites)
 {
     struct flash_regions *g = r->block->regions;
+    bool waits = rewrites == FLASH_REWRITES_LATER;
 
-    if (r->state == FLASH_RECLAIM_IDLE && g->count[FLASH_REGION_FREE] < wanted) {
+    if (r->state == FLASH_RECLAIM_IDLE && g->count[FLASH_REGION_FREE] < wanted && !waits) {
         flash_regions_free_empty(g);
         /* An orphan will be free after the scan, which takes as long for several. */
         uint32_t orphans = g->count[FLASH_REGION_ORPHAN];
         if (g->count[FLASH_REGION_FREE] < wanted &&
             (orphans == 0 || orphans < g->map->shape.regions / ORPHANS_SHARE)) {
-            (void)victim_begin(r, may_rewrite);
+            (void)victim_begin(r, rewrites == FLASH_REWRITES_ALL);
         }
     }
     enum flash_reclaim_result ret =
-        r->state != FLASH_RECLAIM_IDLE ? victim_step(r, may_rewrite) : FLASH_RECLAIM_DONE;
+        r->state != FLASH_RECLAIM_IDLE && !waits ? victim_step(r, rewrites) : FLASH_RECLAIM_DONE;
 
     return scan_step(r) && ret == FLASH_RECLAIM_DONE ? FLASH_RECLAIM_MORE : ret;
 }

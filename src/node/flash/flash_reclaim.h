@@ -3,10 +3,12 @@
  *
  * The victim is the emptiest region if less than half of it is live; its values are then rewritten.
  * Otherwise it is the oldest.  Its values are evicted, except for up to half a region of those that
- * clients read.  So the device gets at most two bytes for each that leaves memory.
+ * clients read.  Values that are promised to stay are rewritten beyond that half: copies at all and
+ * quorum, and items that a touch has renewed.  Later victims pay that back, so the device still gets
+ * at most two bytes for each that leaves memory.
  *
  * The victim's directories name its stubs.  If one is unreadable, a scan of the hash table finds
- * them; the same scan removes leftovers.
+ * them; the same scan removes leftovers.  A node with replicas marks the region as failed instead.
  *
  * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c.
  */
@@ -21,7 +23,8 @@ struct flash_reclaim {
     struct flash_block *block; /* empty between the calls */
     struct flash_walk walk;    /* of the victim */
     enum { FLASH_RECLAIM_IDLE, FLASH_RECLAIM_COMPACTS, FLASH_RECLAIM_EVICTS } state;
-    uint64_t rewritable;  /* bytes of the victim that may still be rewritten */
+    int64_t rewritable;   /* bytes that may still be rewritten; negative: a debt */
+    bool is_unreadable;   /* values of the victim could not be rewritten */
     uint64_t cursor;      /* of the scan */
     bool drops_leftovers; /* as of the start of the scan */
 };
@@ -29,10 +32,18 @@ struct flash_reclaim {
 enum flash_reclaim_result {
     FLASH_RECLAIM_DONE, /* there is nothing to do, or nothing that it may do */
     FLASH_RECLAIM_MORE,
-    FLASH_RECLAIM_FAILED, /* a write */
+    FLASH_RECLAIM_FAILED, /* a read or write */
 };
 
-/* Does a step toward so many free regions.  Without may_rewrite it only evicts. */
+/* Which values of a victim may be rewritten. */
+enum flash_rewrites {
+    FLASH_REWRITES_NONE,
+    FLASH_REWRITES_LATER, /* none now, so the victim waits */
+    FLASH_REWRITES_PROMISED,
+    FLASH_REWRITES_ALL,
+};
+
+/* Does a step toward so many free regions. */
 enum flash_reclaim_result flash_reclaim_step(struct flash_reclaim *r, uint32_t wanted,
-                                             bool may_rewrite);
+                                             enum flash_rewrites rewrites);
 void flash_reclaim_fini(struct flash_reclaim *r);

@@ -62,6 +62,7 @@ flash_regions_set(struct flash_regions *g, uint32_t region, enum flash_region_st
     if (state == FLASH_REGION_FREE) {
         assert(store_region_use(g->node->store, region).values == 0);
         atomic_store(live_map_sequence(g->map, region), 0);
+        store_region_fail(g->node->store, region, false);
         metric_add(&g->node->flash_metrics, M_FLASH_BYTES_FILLED,
                    -(int64_t)g->region[region].filled);
         g->region[region] = (struct flash_region){ .state = FLASH_REGION_FREE };
@@ -86,6 +87,9 @@ flash_regions_free_empty(struct flash_regions *g)
 bool
 flash_regions_open(struct flash_regions *g, uint32_t spare)
 {
+    if (g->open != FLASH_NO_REGION && store_region_use(g->node->store, g->open).has_failed) {
+        flash_regions_close(g);
+    }
     if (g->open != FLASH_NO_REGION || g->count[FLASH_REGION_FREE] <= spare) {
         return g->open != FLASH_NO_REGION;
     }
@@ -96,6 +100,7 @@ flash_regions_open(struct flash_regions *g, uint32_t spare)
     g->next = (g->next + 1) % g->map->shape.regions;
     g->number = 0;
     flash_regions_set(g, g->open, FLASH_REGION_OPEN);
+    store_region_fail(g->node->store, g->open, false); /* a late read may have marked it */
     atomic_store(live_map_sequence(g->map, g->open), atomic_fetch_add(&g->map->next_sequence, 1));
     metric_add(&g->node->flash_metrics, M_FLASH_REGION_ALLOCS, 1);
     return true;

@@ -1,11 +1,15 @@
 #include "node/flash/flash_reply.h"
 #include "node/core/bulkq.h"
+#include "node/flash/flash.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
 #include "proto/meta.h"
 #include "store/store_flash.h"
 
 #define RECACHE_MAX (2u << 20) /* bytes; copying more would make the worker's turn long */
+
+/* How a read counts in the statistics. */
+enum count { COUNT_GET, COUNT_TOUCH, COUNT_NONE };
 
 struct flash_reply {
     struct deferred deferred;
@@ -14,23 +18,33 @@ struct flash_reply {
     struct flash_reply *next; /* there */
     uint64_t pulled;          /* bytes that the other node has asked for; then it is being read */
     bool is_hot;
-    bool is_counted; /* as a get; the reads of a backup are not */
+    enum count count;
     uint16_t head_len, tail_len, miss_len;
     char text[]; /* those three */
 };
 _Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 <= DEFERRED_POOLED_BYTES,
                "the reply to a get needs no allocation");
 
+/* A touch has been counted by its command, and the reads of a backup are not. */
+static enum count
+count_of(const struct command *c)
+{
+    bool touches = op_has(c->op, CMD_WRITE) ||
+                   (c->op == OP_META_GET && (c->meta.has & META_BIT('T')) != 0);
+
+    return meta_is_backup_read(c) ? COUNT_NONE : touches ? COUNT_TOUCH : COUNT_GET;
+}
+
 static void
-get_count(struct worker *w, bool is_counted, enum flash_read_end how)
+get_count(struct worker *w, enum count count, enum flash_read_end how)
 {
     bool is_hit = how == FLASH_READ_DONE || how == FLASH_READ_CANCELLED;
 
-    if (!is_counted) {
+    if (count == COUNT_NONE) {
         return;
     }
-    metric_add(&w->metrics, M_CMD_GET, 1);
-    metric_add(&w->metrics, is_hit ? M_GET_HITS : M_GET_MISSES, 1);
+    metric_add(&w->metrics, M_CMD_GET, count == COUNT_GET);
+    metric_add(&w->metrics, is_hit ? M_GET_HITS : M_GET_MISSES, count == COUNT_GET);
     metric_add(&w->metrics, is_hit ? M_FLASH_HITS : M_FLASH_MISSES, 1);
     metric_add(&w->metrics, M_FLASH_ABORTED, how == FLASH_READ_CANCELLED);
 }
@@ -115,10 +129,11 @@ reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         held_remove(reply);
     }
     if (how == FLASH_READ_DONE && reply->is_hot && value.len <= RECACHE_MAX &&
+        !atomic_load(&w->node->flash->is_rationed) &&
         flash_read_may_restore(w, value.len) && flash_read_restore(w, read, value)) {
         flash_admit_note_growth(w, value.len);
     }
-    get_count(w, reply->is_counted, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
+    get_count(w, reply->count, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
     if (reply->deferred.client != NULL && reply->pulled > 0) {
         held_send(w, reply, how);
     } else if (reply->deferred.client != NULL) {
@@ -134,6 +149,7 @@ read_of(const struct command *c, const struct reply *r, const struct deferred *o
                                 .version = r->version,
                                 .place = r->place,
                                 .len = r->value_len,
+                                .is_harmless = meta_is_backup_read(c),
                                 .done = reply_on_read,
                                 .owner = owner };
 }
@@ -142,7 +158,7 @@ static bool
 reply_miss(struct worker *w, const struct command *c, struct reply *r)
 {
     *r = (struct reply){ .code = RPL_MISS, .key_binary = r->key_binary };
-    get_count(w, !meta_is_backup_read(c), FLASH_READ_LATE);
+    get_count(w, count_of(c), FLASH_READ_LATE);
     return false;
 }
 
@@ -156,17 +172,14 @@ client_expect(struct client *client, size_t len)
     client->expect = (uint32_t)(len > was ? len : was);
 }
 
-bool
-flash_reply_defer(struct client *client, const struct deferred_target *target,
-                  const struct command *c, struct reply *r)
+struct flash_reply *
+flash_reply_suspend(struct client *client, const struct deferred_target *target,
+                    const struct command *c, const struct reply *r)
 {
     struct worker *w = client->worker;
     struct reply hit = *r, miss = { .code = RPL_MISS, .key_binary = r->key_binary };
     char text[2 * PROTO_HEAD_MAX + PROTO_TAIL_MAX];
 
-    if (!flash_read_may_start(w)) {
-        return reply_miss(w, c, r);
-    }
     /* A link has the commands of many clients, each in frames of its own. */
     bool is_only = target != NULL && target->is_peer
                        ? target->index == 0
@@ -178,19 +191,43 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
     struct flash_reply *reply = deferred_new(client, DEFERRED_FLASH, target, sizeof *reply + len);
     if (reply == NULL) {
         metric_add(&w->metrics, M_FLASH_NO_MEMORY, 1);
-        return reply_miss(w, c, r);
+        return NULL;
     }
     reply->read = read_of(c, r, &reply->deferred);
     reply->read.is_urgent = is_only;
     reply->held = NULL;
     reply->pulled = 0;
     reply->is_hot = r->is_hot;
-    reply->is_counted = !meta_is_backup_read(c);
+    reply->count = count_of(c);
     reply->head_len = (uint16_t)head;
     reply->tail_len = (uint16_t)tail;
     reply->miss_len = (uint16_t)(len - head - tail);
     memcpy(reply->text, text, len);
     client_expect(client, r->value_len + head);
+    return reply;
+}
+
+void
+flash_reply_resume(struct worker *w, struct flash_reply *reply, bool is_hit)
+{
+    if (is_hit && flash_read_may_start(w)) {
+        flash_read_start(w, &reply->read);
+    } else {
+        reply_on_read(w, &reply->read, FLASH_READ_LATE, (struct slice){ 0 });
+    }
+}
+
+bool
+flash_reply_defer(struct client *client, const struct deferred_target *target,
+                  const struct command *c, struct reply *r)
+{
+    struct worker *w = client->worker;
+    struct flash_reply *reply =
+        flash_read_may_start(w) ? flash_reply_suspend(client, target, c, r) : NULL;
+
+    if (reply == NULL) {
+        return reply_miss(w, c, r);
+    }
     flash_read_start(w, &reply->read);
     return true;
 }
@@ -210,7 +247,7 @@ held_add(struct client *peer, struct flash_held *held, const struct deferred_tar
         reply->read.owner = &reply->deferred;
         reply->read.is_urgent = target->index == 0;
         reply->is_hot = like->is_hot;
-        reply->is_counted = like->is_counted;
+        reply->count = like->count;
         reply->pulled = 0;
         reply->held = held;
         reply->next = *bucket;
@@ -225,7 +262,7 @@ flash_reply_hold(struct client *peer, struct flash_held *held, const struct defe
 {
     const struct flash_reply like = { .read = read_of(c, r, NULL),
                                       .is_hot = r->is_hot,
-                                      .is_counted = !meta_is_backup_read(c) };
+                                      .count = count_of(c) };
 
     return held_add(peer, held, target, &like) || reply_miss(peer->worker, c, r);
 }
@@ -239,7 +276,7 @@ held_end(struct worker *w, struct flash_reply *reply, enum flash_read_end how)
         deferred_detach(&reply->deferred);
         return;
     }
-    get_count(w, reply->is_counted, how);
+    get_count(w, reply->count, how);
     deferred_free(w, &reply->deferred);
 }
 
@@ -260,7 +297,7 @@ flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer
         held_end(w, reply, FLASH_READ_CANCELLED);
     } else if (f->flags & PEER_SHARE) { /* a failure shows at its pull */
         (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = f->ring },
-                       &(struct flash_reply){ .read = reply->read, .is_counted = true });
+                       &(struct flash_reply){ .read = reply->read, .count = COUNT_GET });
     } else if (reply->pulled > 0) {
         return false; /* as for a value that is being sent */
     } else if (flash_read_may_start(w)) {

@@ -14,6 +14,7 @@ struct saver {
     bool is_open;    /* a block has begun */
     bool is_over;    /* time or room has run out, or a write has failed */
     bool has_failed; /* a block is missing */
+    bool has_unlisted; /* some stubs have no bit in the live map: store_flash_logs_touches() */
 };
 
 /* Evicts the oldest regions until so many are free.  Returns false if it may not. */
@@ -21,7 +22,7 @@ static bool
 regions_free(struct flash_writer *wr, uint32_t count)
 {
     while (wr->regions.count[FLASH_REGION_FREE] < count) {
-        if (flash_reclaim_step(&wr->reclaim, count, false) != FLASH_RECLAIM_MORE) {
+        if (flash_reclaim_step(&wr->reclaim, count, FLASH_REWRITES_NONE) != FLASH_RECLAIM_MORE) {
             return wr->regions.count[FLASH_REGION_FREE] >= count;
         }
     }
@@ -106,6 +107,13 @@ record_save(void *arg, const struct store_record *r, uint8_t class_id)
     char head[RECORD_CODEC_HEAD_MAX];
 
     (void)class_id;
+    if (r->place != 0 && r->touches != 0 && !s->is_over) {
+        struct store_record touch = record_convert_to_touch(r);
+
+        out = record_convert_to_wire(s->writer->node->store, &touch);
+        (void)bytes_add(s, slice_of(head, record_codec_write(&out, head)), (struct slice){ 0 });
+        s->has_unlisted |= !live_map_has(s->writer->regions.map, r->place);
+    }
     if (r->place != 0) {
         return;
     }
@@ -133,6 +141,15 @@ store_walk(struct saver *s, enum flash_block_kind kind, store_scan_fn *each)
                                   STORE_ANY | (s->is_over ? STORE_NO_VALUES : 0), each, s);
     }
     block_end(s);
+}
+
+static void
+stub_list(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    if (r->place != 0 && r->touches != 0) {
+        store_stub_note_saved(arg, r);
+    }
 }
 
 /* Returns false if not all of them were written. */
@@ -183,6 +200,10 @@ flash_save(struct flash_writer *wr, struct flash_save *save)
     bool ok = !save->in_cluster || bytes_add(&s, save->ring, (struct slice){ 0 });
     block_end(&s);
     store_walk(&s, FLASH_RECORDS, record_save);
+    for (uint64_t cursor = 0; s.has_unlisted && !s.is_over &&
+                              !store_scan_kinds(wr->ctx, &cursor, SCAN_BUCKETS,
+                                                STORE_ANY | STORE_NO_VALUES, stub_list, wr->ctx);) {
+    }
     if (save->in_cluster && (!ok || s.has_failed || !removals_save(&s) || s.has_failed)) {
         save->saved = (struct flash_saved){ 0 };
     }

@@ -104,7 +104,9 @@ block_spill(struct flash_writer *wr, bool is_selective)
                                  .take = value_take,
                                  .arg = &wr->block };
 
-    if (!flash_block_begin(&wr->block, FLASH_VALUES, FLASH_RECLAIM_FREE - 1)) {
+    /* Once the last region is open, it is for the rest of the victim. */
+    if ((wr->regions.count[FLASH_REGION_FREE] == 0 && wr->reclaim.state != FLASH_RECLAIM_IDLE) ||
+        !flash_block_begin(&wr->block, FLASH_VALUES, FLASH_RECLAIM_FREE - 1)) {
         return SPILL_NO_REGION;
     }
     if (!store_spill(wr->ctx, &spill)) {
@@ -170,7 +172,10 @@ regions_free(struct flash_writer *wr, enum budget budget)
     enum flash_reclaim_result result = FLASH_RECLAIM_MORE;
 
     for (int i = 0; i < 2 && result == FLASH_RECLAIM_MORE; i++) {
-        result = flash_reclaim_step(&wr->reclaim, FLASH_RECLAIM_FREE, budget == BUDGET_AMPLE);
+        result = flash_reclaim_step(&wr->reclaim, FLASH_RECLAIM_FREE,
+                                    budget == BUDGET_AMPLE ? FLASH_REWRITES_ALL
+                                    : budget == BUDGET_LOW ? FLASH_REWRITES_PROMISED
+                                                           : FLASH_REWRITES_LATER);
         if (i == 0 && result == FLASH_RECLAIM_DONE) {
             return false;
         }
@@ -190,6 +195,7 @@ flash_writer_step(struct flash_writer *wr, uint64_t *ret_wake)
     enum budget budget = budget_refill(wr, now);
 
     atomic_store(&f->is_asked, false);
+    atomic_store(&f->is_rationed, budget != BUDGET_AMPLE);
     if (now - wr->tidied_at >= IDLE) {
         wr->tidied_at = now;
         wr->block.target = block_target(wr->node);
@@ -203,6 +209,9 @@ flash_writer_step(struct flash_writer *wr, uint64_t *ret_wake)
         now = flash_writer_turn(wr);
         due = wr->retry_at > now ? wr->retry_at - now : room_make(wr, budget, now);
         due = reclaims && wr->retry_at <= now ? 0 : due;
+    }
+    if (atomic_load(&f->waiting) == 0) {
+        flash_health_probe(&wr->probe, &wr->block, flash_writer_turn(wr));
     }
     *ret_wake = atomic_exchange(&f->waiting, 0);
     return due;

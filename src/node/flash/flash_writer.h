@@ -8,6 +8,7 @@
  * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c.
  */
 #pragma once
+#include "node/flash/flash_health.h"
 #include "node/flash/flash_reclaim.h"
 
 /* Open to flash_load.c and flash_save.c. */
@@ -17,6 +18,7 @@ struct flash_writer {
     struct flash_regions regions;
     struct flash_block block;
     struct flash_reclaim reclaim;
+    struct flash_probe probe;
     usec_t refilled_at; /* of regions.budget */
     usec_t retry_at;    /* after a write error */
     usec_t tidied_at;

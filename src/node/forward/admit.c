@@ -2,7 +2,6 @@
 #include "encoding/tokenize.h"
 #include "node/core/upload.h"
 #include "node/peer/link_gateway.h"
-#include "node/replication/request_dedup.h"
 #include "settings/write_level.h"
 
 #define RING_NEW_TIME USEC_PER_SEC /* that a ring barrier normally takes at most */
@@ -111,22 +110,12 @@ admit_waits_for_reports(struct client *client, const struct command *c)
     return true;
 }
 
-/* A retry that was executed replicates the key's value again: execute_repeated(). */
 static bool
 waits_for_value(struct client *client, const struct command *c, enum admit_origin origin)
 {
-    uint64_t version, number;
-    bool is_repeated =
-        (origin == ADMIT_PEER || origin == ADMIT_RETRY) && c->request != 0 &&
-        !op_has(c->op, CMD_READ) &&
-        request_dedup_find(client->worker->node->requests, c->request, &version, &number);
-
     /* A retry must not overtake an earlier one that waits, because they may have the same key. */
-    if (origin == ADMIT_RETRY && client_find_deferred(client, DEFERRED_FLASH_VALUE) != NULL) {
-        return true;
-    }
-    return is_repeated ? flash_admit_waits_for_key(client, c, origin != ADMIT_RETRY)
-                       : flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY);
+    return (origin == ADMIT_RETRY && client_find_deferred(client, DEFERRED_FLASH_VALUE) != NULL) ||
+           flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY);
 }
 
 /* Returns the memory that the command takes now.  A streamed value gets it piece by piece. */

@@ -51,9 +51,8 @@ enum admit_origin {
     ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG | ADMIT_CHECK_MEMORY,
     ADMIT_UPLOAD_END =
         ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
-    /* another node's command, and the last chunk of its value */
-    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER | ADMIT_CHECK_MEMORY |
-                 ADMIT_CHECK_VALUE,
+    /* another node's command, and the last chunk of its value; see also peer_parked.h */
+    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER | ADMIT_CHECK_MEMORY,
     ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
     /* a forwarded command that needs another attempt */
     ADMIT_RETRY = ADMIT_CHECK_ROOM | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,

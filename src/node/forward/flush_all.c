@@ -4,13 +4,66 @@
 #include "node/core/worker.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
+#include "node/peer/peers.h"
+#include "proto/peer.h"
+
+#define PATIENCE_SECONDS 5u /* beyond peer_timeout: for a failover or a relay */
 
 enum flush_round {
     ROUND_FIRST = 1,
     ROUND_SECOND,    /* a clock was ahead, or the first round was slow */
     ROUND_UNLIMITED, /* a clock is beyond max_clock_ahead, or both rounds were slow */
     ROUND_LAST,
+    ROUND_PROBE = PEER_FLUSH_PROBE, /* comes before the others */
 };
+
+/* What the dead members mean for a flush. */
+enum reach {
+    REACH_ALL,      /* none is a primary; they get the flush when they resync */
+    REACH_SOON,     /* a failover is due */
+    REACH_PARTIAL,  /* with one replica there is none, and they may return with their old data */
+    REACH_MINORITY,
+};
+
+static enum reach
+reach_of(const struct view *v)
+{
+    unsigned alive = 0, dead = 0, undecided = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->in_ring && n->state != MEMBER_LEFT && n->place != RING_REPLACED) {
+            alive += n->state != MEMBER_DEAD;
+            dead += n->state == MEMBER_DEAD;
+            undecided += n->state == MEMBER_DEAD && n->place != RING_SYNCING;
+        }
+    }
+    if (undecided == 0) {
+        return REACH_ALL;
+    }
+    if (v->replicas == 1 && !v->quorum.is_used) {
+        return REACH_PARTIAL;
+    }
+    /* Either node of a cluster of two goes on alone, unless it has quorum keys. */
+    if (alive == dead && v->minority && !v->quorum.is_used) {
+        return REACH_ALL;
+    }
+    return alive < dead ? REACH_MINORITY : v->replicas == 1 ? REACH_PARTIAL : REACH_SOON;
+}
+
+static uint8_t
+second_of(const struct worker *w)
+{
+    return (uint8_t)(w->now / USEC_PER_SEC);
+}
+
+static bool
+flush_is_patient(const struct client *d)
+{
+    usec_t timeout = SETTINGS_LIVE(d->worker->node->settings->cluster.peer_timeout);
+    unsigned seconds = (uint8_t)(second_of(d->worker) - d->flush_began);
+
+    return seconds < PATIENCE_SECONDS + timeout / USEC_PER_SEC && seconds < UINT8_MAX / 2;
+}
 
 /* Returns by how many microseconds a node's own version may exceed the sender's. */
 static uint64_t
@@ -36,46 +89,88 @@ round_start(struct client *d, const struct command *c, enum flush_round round)
                              .cas = d->flush_version,
                              .delta = round_margin(d->worker, round),
                              .client_flags = round };
+    enum reach reach = reach_of(d->worker->view);
 
     d->flush_round = round & 7;
     d->flush_again = false;
+    d->flush_failed = reach == REACH_SOON || reach == REACH_MINORITY;
+    if (flush_is_patient(d) && (d->flush_failed || !forward_reaches_all(d->worker))) {
+        d->flush_failed = true;
+        return false;
+    }
     if (round == ROUND_LAST) {
         (void)exec_flush_round(d->worker, &plain);
     }
     if (forward_flush(d, &plain) == 0) {
-        d->flush_failed |= d->worker->view->is_gateway;
+        d->flush_failed |= d->worker->view->is_gateway && round != ROUND_PROBE;
         return false;
     }
-    if (round == ROUND_LAST && d->flush_failed) {
+    if (d->flush_failed) {
         forward_cancel(d); /* the error need not wait for a second timeout */
         return false;
     }
-    d->begun = BEGUN_FLUSH;
     blocked_begin(d, BLOCKED_REPLIES);
     return true;
+}
+
+/* Returns the round after one that has ended; 0 if there is none, with the reply in *r. */
+static unsigned
+round_next(struct client *d, const struct command *c, struct reply *r)
+{
+    if (d->flush_round == ROUND_PROBE && d->flush_failed) {
+        r->code = RPL_FLUSH_UNREACHED;
+        return 0;
+    }
+    if (d->flush_round == ROUND_PROBE) {
+        execute_keyless(d, c, r);
+        d->flush_version = r->number;
+        return r->code == RPL_OK ? ROUND_FIRST : 0;
+    }
+    if (d->flush_round != ROUND_LAST) {
+        return d->flush_again && !d->flush_failed ? d->flush_round + 1u : ROUND_LAST;
+    }
+    if (d->flush_failed || reach_of(d->worker->view) == REACH_PARTIAL) {
+        r->code = RPL_FLUSH_INCOMPLETE;
+    }
+    return 0;
+}
+
+/* True if the round has failed, and may succeed after a failover. */
+static bool
+round_is_repeated(const struct client *d)
+{
+    return d->flush_failed && flush_is_patient(d) &&
+           (d->flush_round != ROUND_PROBE || reach_of(d->worker->view) != REACH_MINORITY);
 }
 
 bool
 flush_all_run(struct client *d, const struct command *c)
 {
     struct reply r = { .code = RPL_OK };
-    enum flush_round next = ROUND_FIRST;
+    unsigned round;
 
-    if (d->begun == BEGUN_FLUSH) {
-        next = d->flush_again && !d->flush_failed ? d->flush_round + 1u : ROUND_LAST;
-    } else if (admit_waits_for_replies(d)) {
+    if (admit_waits_for_replies(d)) {
         return false;
-    } else {
-        execute_keyless(d, c, &r);
-        d->flush_version = r.number;
-        d->flush_round = 0;
-        d->flush_failed = false;
     }
-    if (r.code == RPL_OK && d->flush_round != ROUND_LAST && round_start(d, c, next)) {
-        return false;
+    if (d->begun != BEGUN_FLUSH) {
+        d->begun = BEGUN_FLUSH;
+        d->flush_began = second_of(d->worker);
+        d->flush_round = ROUND_PROBE;
+        /* A command that this node refuses needs no probe. */
+        d->flush_failed = d->worker->node->settings->admin.flush_enabled && c->error == 0 &&
+                          !(d->worker->observed & WORKER_RECOVERING);
+    }
+    for (round = round_is_repeated(d) ? d->flush_round : round_next(d, c, &r); round != 0;
+         round = round_next(d, c, &r)) {
+        if (round_start(d, c, (enum flush_round)round)) {
+            return false;
+        }
+        if (round_is_repeated(d)) {
+            peers_hold(d->worker->peers, d);
+            return false;
+        }
     }
     d->begun = BEGUN_NOTHING;
-    r.code = d->flush_failed ? RPL_FLUSH_INCOMPLETE : r.code;
     client_reply(d, c, &r);
     return true;
 }

@@ -131,6 +131,26 @@ forward_batch_end(struct worker *w)
     peers_finish(w->peers);
 }
 
+/* Returns the link to a member that takes part in a flush_all, or NULL. */
+static struct link *
+flush_link(const struct worker *w, uint16_t node)
+{
+    return w->view->node[node].state < MEMBER_DEAD ? peers_at(w->peers, node) : NULL;
+}
+
+bool
+forward_reaches_all(const struct worker *w)
+{
+    for (uint16_t i = 0; i < w->view->count; i++) {
+        const struct link *l = flush_link(w, i);
+
+        if (l && l->state != LINK_UP) {
+            return false;
+        }
+    }
+    return true;
+}
+
 unsigned
 forward_flush(struct client *d, const struct command *c)
 {
@@ -138,15 +158,10 @@ forward_flush(struct client *d, const struct command *c)
     unsigned told = 0;
 
     for (uint16_t i = 0; i < w->view->count; i++) {
-        const struct view_node *n = &w->view->node[i];
-        struct link *l = peers_at(w->peers, i);
+        struct link *l = flush_link(w, i);
 
-        if (!l || n->state == MEMBER_LEFT || (n->state == MEMBER_DEAD && !n->in_ring)) {
-            continue; /* its data is never read */
-        }
-        if (n->state == MEMBER_DEAD) {
-            /* It may return with its old data, unless it must resync, which delivers the flush. */
-            d->flush_failed |= n->place != RING_SYNCING && n->place != RING_REPLACED;
+        if (!l || (c->client_flags == PEER_FLUSH_PROBE &&
+                   !(w->view->node[i].info.features & CLUSTER_FLUSH_PROBES))) {
             continue;
         }
         link_finish(l);

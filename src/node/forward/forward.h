@@ -28,7 +28,9 @@ enum reply_code forward_command(struct client *d, uint16_t target, const struct 
                                 enum peer_value value, struct item *item);
 /* Finishes the frames of the batch. Requires w->peers. */
 void forward_batch_end(struct worker *w);
-/* Sends a round of flush_all (flush_all.h) to all other members and returns how many it was sent
+/* True if the links to all live members are up. */
+bool forward_reaches_all(const struct worker *w);
+/* Sends a round of flush_all (flush_all.h) to all live members and returns how many it was sent
  * to. Their replies update the flush fields of d. It then has DEFERRED_FORWARD replies. */
 unsigned forward_flush(struct client *d, const struct command *c);
 /* Fills *r with the miss or error for a failed forwarded command. */

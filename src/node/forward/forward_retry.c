@@ -4,6 +4,7 @@
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
+#include "node/forward/retry_order.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
@@ -205,6 +206,11 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
 
         if (admission.verdict == ADMIT_BLOCK) {
             return RETRY_WAIT;
+        }
+        if (admission.verdict == ADMIT_RUN && r->is_unsure &&
+            retry_order_is_overtaken_here(&k->c, r, i)) {
+            forward_fail_reply(client, r->slot[i], &k->c, RPL_PEER_BUSY);
+            return RETRY_DONE;
         }
         if (admission.verdict == ADMIT_RUN) {
             command_run_here(r, r->slot[i], k);

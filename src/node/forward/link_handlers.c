@@ -1,4 +1,6 @@
 #include "node/forward/link_handlers.h"
+#include "node/flash/flash_health.h"
+#include "node/flash/flash_loss.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
@@ -121,9 +123,21 @@ on_peers_init(struct peers *p)
 static void
 on_peers_fini(struct peers *p)
 {
+    copy_keep_attach(p->worker, NULL);
     forward_retry_drop(p);
     free(p->offers);
     free(p->heat);
+}
+
+static void
+device_watch(struct peers *p)
+{
+    flash_health_update(p->worker);
+    if (flash_loss_needs_offers(p->worker)) {
+        for (struct link *l = p->first; l; l = l->next) {
+            l->gap |= GAP_COMPARE;
+        }
+    }
 }
 
 static void
@@ -138,7 +152,10 @@ on_peers_tick(struct peers *p, usec_t now)
     gateway_server_step(p);
     resync_run(p, now);
     copy_fetch_run(p, now);
-    copy_keep_attach(w->keeper, w->node, w->view, w->ctx);
+    copy_keep_attach(w, w->view);
+    if (w->flash && w->index == 0) {
+        device_watch(p);
+    }
     replica_heat_run(p, now);
     key_lookup_run(p, now);
     replica_wait_step(w);

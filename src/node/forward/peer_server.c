@@ -9,7 +9,8 @@
 #include "node/forward/admit.h"
 #include "node/forward/gateway_server.h"
 #include "node/forward/peer_answers.h"
-#include "node/forward/peer_read_ahead.h"
+#include "node/forward/peer_parked.h"
+#include "node/forward/retry_order.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_fetch.h"
@@ -40,6 +41,7 @@ enum serve_end {
 struct peer_server {
     struct bulkq         bulk;
     struct flash_held    on_flash;
+    struct peer_parked   parked;
     struct replica_apply applier;   /* applies the peer's records */
     struct gateway_server gateway;
     struct upload       *receiving; /* chunked uploads, by frame id */
@@ -70,6 +72,7 @@ peer_server_free(struct worker *w, struct peer_server *s)
     }
     bulkq_drop(&s->bulk, w->ctx);
     flash_reply_drop_held(w, &s->on_flash);
+    peer_parked_drop(w, &s->parked);
     gateway_server_fini(w, &s->gateway);
     replica_apply_cancel(w, &s->applier);
     free(s);
@@ -145,7 +148,8 @@ serve_request_id(const struct peer_frame *f, unsigned i, const struct command *c
 }
 
 static void
-serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_value value)
+serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_value value,
+              usec_t heard)
 {
     struct worker *w = a->d->worker;
     struct reply r = { 0 };
@@ -158,7 +162,7 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
 
     from.request = serve_request_id(a->asked, i, c);
     if (__builtin_expect(a->asked->first != 0, 0) && c->request != 0) {
-        from.tried_at = a->d->serve->heard - (usec_t)a->asked->first * USEC_PER_MSEC;
+        from.tried_at = heard -  (usec_t)a->asked->first * USEC_PER_MSEC;
     }
     is_ready = exec_owned(&from, c, &r);
     if (from.admitted) {
@@ -173,10 +177,16 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
     }
 }
 
+/* What a frame says of a command beside that. */
+struct served {
+    enum peer_value value;
+    struct slice entry;
+};
+
 /* Parses the commands into the batch and prefetches their buckets. Returns false if malformed. */
 static bool
 serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
-            enum peer_value value[BATCH_MAX])
+            struct served ret[BATCH_MAX])
 {
     if (f->count == 0 || f->count > BATCH_MAX) {
         return false;
@@ -184,10 +194,12 @@ serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
     for (unsigned i = 0; i < f->count; i++) {
         struct command *c = &w->batch[i];
 
-        if (peer_read_command(&body, c, &value[i]) != PEER_OK ||
-            (value[i] == PEER_VALUE_PARTS && (f->count > 1 || c->value_len == 0))) {
+        ret[i].entry = body;
+        if (peer_read_command(&body, c, &ret[i].value) != PEER_OK ||
+            (ret[i].value == PEER_VALUE_PARTS && (f->count > 1 || c->value_len == 0))) {
             return false;
         }
+        ret[i].entry.len -= body.len;
         c->hash = store_hash(c->key);
         store_prefetch_add(w->node->store, &w->prefetch, c->hash);
         if (!op_has(c->op, CMD_READ)) {
@@ -197,6 +209,78 @@ serve_parse(struct worker *w, const struct peer_frame *f, struct slice body,
     return body.len == 0;
 }
 
+static bool
+frame_has_expired(const struct worker *w, const struct peer_frame *f, usec_t heard)
+{
+    return w->now - heard > (usec_t)f->deadline_ms * USEC_PER_MSEC;
+}
+
+/* Answers or parks the next command of the frame. Returns false if the link has to wait. */
+static inline bool
+serve_admitted(struct peer_answers *a, struct command *c, const struct served *e,
+               struct admission admission)
+{
+    struct client *d = a->d;
+    struct peer_server *s = d->serve;
+
+    if (frame_has_expired(d->worker, a->asked, s->heard) ||
+        (__builtin_expect(a->asked->first != 0, 0) && c->request != 0 &&
+         admission.verdict == ADMIT_RUN &&
+         retry_order_is_overtaken(d->worker, c, d->in.rest, s->executed))) {
+        peer_answers_refuse(a, s->executed, PEER_EXPIRED, 0);
+        return true;
+    }
+    if (__builtin_expect(d->worker->flash != NULL, 0) && route_has_key(c) &&
+        e->value != PEER_VALUE_PARTS) {
+        struct peer_parked_origin from = { *a->asked, s->heard, (uint16_t)s->executed };
+        enum peer_parked_result parked =
+            peer_parked_offer(d, &s->parked, c, admission.verdict == ADMIT_RUN, &from, e->entry);
+
+        if (parked != PEER_PARKED_NOT) {
+            return parked == PEER_PARKED_TAKEN;
+        }
+    }
+    if (admission.verdict == ADMIT_REFUSE) {
+        serve_redirect(a, s->executed, admission.node);
+    } else {
+        serve_command(a, s->executed, c, e->value, s->heard);
+    }
+    return true;
+}
+
+/* Executes the next parked command that has its value. Returns SERVE_FULL if it has to wait. */
+static enum serve_end
+serve_parked(struct client *d)
+{
+    struct peer_parked *list = &d->serve->parked;
+    const struct peer_parked_origin *from = &list->ready->from;
+    struct peer_answers a = { .d = d, .asked = &from->frame, .allowance = SIZE_MAX };
+    struct slice entry = slice_of(list->ready->entry, list->ready->len);
+    enum peer_value value;
+    struct command c;
+    enum peer_result read = peer_read_command(&entry, &c, &value);
+
+    assert(read == PEER_OK);
+    c.hash = store_hash(c.key);
+    struct admission admission = admit_command(d, &c, ADMIT_PEER, ROUTE_UNKNOWN);
+
+    if (admission.verdict == ADMIT_BLOCK || !time_slice_admit(&d->worker->time_slice, c.op)) {
+        return SERVE_FULL;
+    }
+    if (frame_has_expired(d->worker, &from->frame, from->heard)) {
+        peer_answers_refuse(&a, from->index, PEER_EXPIRED, 0);
+    } else if (admission.verdict == ADMIT_REFUSE) {
+        serve_redirect(&a, from->index, admission.node);
+    } else if (peer_parked_waits(d, list, &c)) {
+        return SERVE_GO;
+    } else {
+        serve_command(&a, from->index, &c, value, from->heard);
+    }
+    peer_answers_end(&a);
+    peer_parked_end(d, list);
+    return SERVE_GO;
+}
+
 /* Executes a frame of commands, or what is left of it. */
 static enum serve_end
 serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
@@ -204,14 +288,14 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
     struct worker *w = d->worker;
     struct peer_server *s = d->serve;
     struct peer_answers a = { .d = d, .asked = f, .allowance = s->allowance };
-    enum peer_value value[BATCH_MAX];
+    struct served served[BATCH_MAX];
     /* With the same ring, the sender has found the primary already. */
     uint16_t route = w->view && f->ring == w->view->ring_digest && view_is_serving(w->view) &&
                              !worker_is_blocked(w) && !w->uses_quorum
                          ? ROUTE_HERE
                          : ROUTE_UNKNOWN;
 
-    if (!serve_parse(w, f, body, value)) {
+    if (!serve_parse(w, f, body, served)) {
         d->closing = d->broken = true;
         return SERVE_GO;
     }
@@ -227,20 +311,11 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
         struct admission admission = admit_command(d, c, ADMIT_PEER, route);
 
         if (!reply_writer_has_room(w, &d->out) || s->bulk.bytes > BULK_MAX ||
-            admission.verdict == ADMIT_BLOCK || !time_slice_admit(&w->time_slice, c->op)) {
+            admission.verdict == ADMIT_BLOCK || !time_slice_admit(&w->time_slice, c->op) ||
+            !serve_admitted(&a, c, &served[s->executed], admission)) {
             peer_answers_end(&a);
             s->allowance = a.allowance;
-            if (d->blocked == BLOCKED_FLASH_VALUE) {
-                peer_read_ahead(d, s->executed + 1);
-            }
             return SERVE_FULL;
-        }
-        if (w->now - s->heard > (usec_t)f->deadline_ms * USEC_PER_MSEC) {
-            peer_answers_refuse(&a, s->executed, PEER_EXPIRED, 0);
-        } else if (admission.verdict == ADMIT_REFUSE) {
-            serve_redirect(&a, s->executed, admission.node);
-        } else {
-            serve_command(&a, s->executed, c, value[s->executed]);
         }
     }
     peer_answers_end(&a);
@@ -279,6 +354,11 @@ serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at
     *at = p->next;
     d->serve->receiving_count--;
     p->item = NULL;
+    /* Its sender tries again while the old value is read. */
+    if (admission.verdict == ADMIT_RUN && whole && w->flash &&
+        flash_admit_waits_for_value(d, &p->command, false)) {
+        admission = (struct admission){ .verdict = ADMIT_REFUSE, .node = ROUTE_NO_NODE };
+    }
     if (admission.verdict == ADMIT_REFUSE) {
         store_drop(w->ctx, item);
         serve_redirect(&a, 0, admission.node);
@@ -305,6 +385,7 @@ serve_merged(struct client *d, uint64_t id, bool refused)
                                  .id = id, .ring = d->serve->applier.floor };
 
     merged.flags |= store_is_full(w->node->store) ? PEER_FULL : 0;
+    merged.flags |= d->serve->applier.lacking == id + 1 ? PEER_LACKS : 0;
     d->serve->applier.floor = 0;
     peer_write_header(&merged, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER;
@@ -377,9 +458,6 @@ serve_part(struct client *d, const struct peer_frame *f, struct slice body)
     if (body.len > p->cursor.left || last != (body.len == p->cursor.left)) {
         d->closing = d->broken = true;
         return SERVE_GO;
-    }
-    if (last && d->worker->flash && flash_admit_waits_for_value(d, &p->command, true)) {
-        return SERVE_FULL;
     }
     if (!upload_write(d->worker, &p->cursor, &body)) {
         serve_value_end(d, f, at, false);
@@ -514,7 +592,7 @@ peer_server_run(struct client *d)
     int64_t budget = d->worker->node->settings->net.reqs_per_event, done = 0;
 
     d->waiting = false;
-    while (!d->closing && d->in.rest.len > 0) {
+    while (!d->closing && (d->in.rest.len > 0 || d->serve->parked.ready)) {
         enum serve_end end;
 
         if (!reply_writer_has_room(d->worker, &d->out)) {
@@ -528,7 +606,7 @@ peer_server_run(struct client *d)
         if (d->worker->node->wal && !wal_wait_admit(d, NULL)) {
             break;
         }
-        end = serve_frame(d);
+        end = d->serve->parked.ready ? serve_parked(d) : serve_frame(d);
         if (end == SERVE_FULL && d->blocked != BLOCKED_NONE) {
             break;
         }

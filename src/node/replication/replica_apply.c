@@ -243,8 +243,21 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
     enum store_merged verdict = store_verify(w->ctx, r);
     uint64_t hash = store_hash(r->key);
 
-    /* A primary leaves out the value of a cold key while this node is full. */
-    if (from->is_told && verdict != STORE_MERGED && verdict != STORE_OLDER) {
+    bool has_value = verdict == STORE_MERGED || verdict == STORE_OLDER;
+
+    if (has_value && r->touches != 0 && w->node->wal) {
+        struct store_record touch = record_convert_to_touch(r);
+
+        wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
+    }
+    /* An older value may be the last acknowledged one, so it stays until the new one comes. */
+    if (from->is_told && verdict == STORE_MISSING &&
+        write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
+        in->lacking = from->id + 1;
+        return;
+    }
+    /* A primary leaves out the value of a touch, and of a cold key while this node is full. */
+    if (from->is_told && !has_value) {
         record_lose(w, r);
         in->wanted_from = w->view ? view_primary(w->view, r->key, hash) : VIEW_NO_NODE;
     }
@@ -284,7 +297,7 @@ record_enter(struct worker *w, struct replica_apply *in, const struct source *fr
 
     /* If a chunked value breaks off, a retry must execute the command. */
     if (r->request != 0 && (!is_chunked || is_declined)) {
-        request_dedup_add(w->node->requests, r);
+        request_dedup_add(w->node->requests, r, w->now);
     }
     if (w->view && w->view->degraded_at != 0) {
         missed_writes_add_key(w, r, !from->is_told);
@@ -359,6 +372,16 @@ replica_apply_handoff(struct worker *w, struct replica_apply *in, const struct p
     return replica_apply_record(w, in, r);
 }
 
+static bool
+primary_ignores_touches(const struct worker *w, struct slice key)
+{
+    uint16_t primary = w->view && store_unverified(w->node->store) > 0
+                           ? view_primary(w->view, key, store_hash(key))
+                           : VIEW_NO_NODE;
+
+    return primary != VIEW_NO_NODE && !(w->view->node[primary].info.features & CLUSTER_TOUCHES);
+}
+
 /* Returns the version at which the records of a relay were current. Their primary has just judged
  * them, so older doubts must not keep them from its replicas. */
 static uint64_t
@@ -410,6 +433,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         }
         here = record_convert_to_store(w->node->store, &r, shift);
         here.as_of = page.as_of;
+        here.outranks_touches = primary_ignores_touches(w, r.key);
         from.number = (uint16_t)(f->first + i);
         from.request = r.request;
         here.standing = (uint8_t)copy_role_standing(w->node, w->view, &here, told);
@@ -459,7 +483,7 @@ value_end(struct worker *w, struct replica_apply *in, struct replica_apply_value
     if (whole && v->from.request != 0) {
         struct record done = { .request = v->from.request, .version = v->record.version };
 
-        request_dedup_add(w->node->requests, &done);
+        request_dedup_add(w->node->requests, &done, w->now);
     }
     if (whole && !record_take(w, in, &v->record)) {
         in->spoiled = v->from.id + 1;

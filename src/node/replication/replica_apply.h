@@ -28,6 +28,7 @@ struct replica_apply {
     uint64_t                    floor;   /* of a flush_all that refused a record; 0: none */
     /* 1 + id of the last frame with a value that was not stored; 0: none */
     uint64_t                    spoiled;
+    uint64_t                    lacking; /* likewise, with a touch of a value that is missing */
     usec_t                      timed_since; /* when the first frame came; 0: none has */
     int64_t                     least_ms;    /* smallest lead of this clock over a frame's time */
     int64_t                     sender_ms;   /* the sender's time of day in the last frame */

@@ -1,6 +1,7 @@
 #include "node/replication/replica_wait.h"
 #include "cluster/view.h"
 #include "node/core/deferred.h"
+#include "node/flash/flash_reply.h"
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"
 #include "node/replication/request_dedup.h"
@@ -23,6 +24,7 @@ struct held_reply {
         struct held_wait *next; /* among those that wait for one frame */
     } wait[VIEW_REPLICAS_MAX];
     struct item           *value;        /* pinned, sent on success; NULL: none */
+    struct flash_reply    *on_flash;     /* the reply in place of text[], or NULL */
     uint32_t               good_len, tail_len, bad_len;
     /* the success reply, of which tail_len bytes follow a pinned value, then the error reply */
     char                   text[];
@@ -60,6 +62,11 @@ held_end(struct worker *w, struct held_reply *held)
 {
     struct deferred_text text = { .head = slice_of(held->text + held->good_len, held->bad_len) };
 
+    if (held->on_flash) {
+        flash_reply_resume(w, held->on_flash, !held->failed);
+        deferred_free(w, &held->deferred);
+        return;
+    }
     if (held->deferred.client && !held->failed) {
         text.head = slice_of(held->text, held->good_len - held->tail_len);
         text.tail = slice_of(held->text + text.head.len, held->tail_len);
@@ -109,7 +116,8 @@ answer_waits(const struct exec_acks *t, const struct command *c, const struct re
 {
     /* A read that changed an expiry or took a token waits only at quorum. */
     return t->level != WRITE_LEVEL_ONE && (t->count > 0 || t->missed) &&
-           (r->code != RPL_HIT || op_kind(c->op) == KIND_STORE || t->level == WRITE_LEVEL_QUORUM);
+           ((r->code != RPL_HIT && r->code != RPL_ON_FLASH) || op_kind(c->op) == KIND_STORE ||
+            t->level == WRITE_LEVEL_QUORUM);
 }
 
 /* An error would break the reply to a gat of several keys. */
@@ -145,9 +153,27 @@ held_make(struct client *d, const struct deferred_target *target, const struct c
         memcpy(at + tail_len, bad_text, not_good);
         m->good_len = (uint32_t)(head_len + value_len + tail_len);
         m->bad_len = (uint32_t)not_good;
+        m->on_flash = NULL;
         m->value = r->code == RPL_HIT ? r->pinned : NULL;
         m->tail_len = m->value ? (uint32_t)tail_len : 0;
     }
+    return m;
+}
+
+/* The same for a value that is read from flash afterwards. */
+static struct held_reply *
+held_make_on_flash(struct client *d, const struct deferred_target *target, const struct command *c,
+                   struct reply *r)
+{
+    /* Like a peer's reply, it needs no reserved position. */
+    struct held_reply *m = deferred_new(d, DEFERRED_REPLICAS,
+                                        &(struct deferred_target){ .is_peer = true }, sizeof *m);
+
+    if (m && (m->on_flash = flash_reply_suspend(d, target, c, r)) == NULL) {
+        deferred_free(d->worker, &m->deferred);
+        return NULL;
+    }
+    r->code = RPL_NOTHING;
     return m;
 }
 
@@ -178,7 +204,9 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     if (!answer_waits(&x->acks, c, r)) {
         return false;
     }
-    held = x->acks.count > 0 ? held_make(x->client, target, c, r) : NULL;
+    held = x->acks.count == 0        ? NULL
+           : r->code == RPL_ON_FLASH ? held_make_on_flash(x->client, target, c, r)
+                                     : held_make(x->client, target, c, r);
     if (held) {
         held_start(x, held);
         return true;
@@ -189,6 +217,18 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     }
     *r = answer_failed(c);
     return false;
+}
+
+void
+replica_wait_move(struct request *from, struct request *to)
+{
+    while (from->held_replies) {
+        struct held_wait *wait = from->held_replies;
+
+        from->held_replies = wait->next;
+        wait->next = to->held_replies;
+        to->held_replies = wait;
+    }
 }
 
 void

@@ -30,6 +30,8 @@ enum replica_wait_end {
     REPLICA_FAILED, /* refused or timed out: the replica may lack the write */
     REPLICA_DEAD,   /* the replica is dead, and will resync if it returns */
 };
+/* Lets the replies that wait for one frame wait for another instead. */
+void replica_wait_move(struct request *from, struct request *to);
 /* Reports the outcome, and sends the replies that waited only for this frame. */
 void replica_wait_acked(struct request *r, enum replica_wait_end end);
 /* Sends the replies that no longer wait for a lease or an epoch; see quorum_write_check(). */

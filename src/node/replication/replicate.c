@@ -17,6 +17,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define TOUCH_VALUE_MIN   64u /* bytes; a shorter value goes with its touch */
 #define PREFERRED_READS   2u
 #define RELAYS_UNREAD_MAX 16u
 
@@ -176,6 +177,14 @@ frame_add(struct link *l, struct record *r, struct item *pinned)
            frame_open(l, replicate_record_bytes(r)) && replicate_frame_put(l->copying, r, pinned);
 }
 
+bool
+replicate_to_link(struct link *l, const struct store_record *record)
+{
+    struct record r = record_convert_to_wire(l->peers->worker->node->store, record);
+
+    return frame_add(l, &r, record->pinned);
+}
+
 /* Records a frame that the reply may have to wait for. */
 static void
 told_add(struct exec_ctx *x, struct request *frame)
@@ -224,7 +233,8 @@ demoted_is_skipped(const struct exec_ctx *x, struct slice key)
     return 2 * serving > v->replicas;
 }
 
-/* Sends the record to one current or future replica. */
+/* Sends the record to one current or future replica.  A known one has its value all the same,
+ * unless that is on flash. */
 static void
 send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *written,
                 struct item *pinned, bool is_next)
@@ -236,6 +246,10 @@ send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *writte
 
     if (!l) {
         return;
+    }
+    if (__builtin_expect(r.known, 0)) {
+        r.known = (n->info.features & CLUSTER_TOUCHES) != 0 || (!pinned && !r.value.ptr);
+        r.value.ptr = r.known ? NULL : r.value.ptr;
     }
     if (x->acks.level == WRITE_LEVEL_ONE && !r.tombstone &&
         (r.heat == RECORD_HEAT_MAX || l->is_full || (n->info.features & CLUSTER_PARTIAL))) {
@@ -254,7 +268,8 @@ send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *writte
 }
 
 static void
-send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct store_record *record)
+send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct store_record *record,
+                 bool is_touch)
 {
     struct worker *w = x->worker;
     struct record r = record_convert_to_wire(w->node->store, record);
@@ -262,8 +277,9 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
     unsigned n = view_replicas(w->view, t->key, t->hash, target);
 
     r.request = x->request;
+    r.known = is_touch;
     if (r.request != 0) {
-        request_dedup_add(w->node->requests, &r);
+        request_dedup_add(w->node->requests, &r, w->now);
     }
     if (w->view->stand_in.absent != 0) {
         stand_in_note_write(w, t->key, t->hash);
@@ -296,8 +312,9 @@ item_rank(const struct exec_ctx *x, struct store_txn *t)
     }
 }
 
-void
-replicate_change(struct exec_ctx *x, struct store_txn *t)
+/* only_expiry: the transaction has changed nothing else, unless the item has marks. */
+static inline void
+change_send(struct exec_ctx *x, struct store_txn *t, bool only_expiry)
 {
     struct worker *w = x->worker;
     struct wal_buffer *j = w->node->wal;
@@ -310,19 +327,38 @@ replicate_change(struct exec_ctx *x, struct store_txn *t)
         store_unlock(t);
         return;
     }
-    if (j) { /* under the lock, so that the log has a key's changes in order */
+    bool is_touch = r.place != 0 || (only_expiry && r.touches != 0 && !r.stale && !r.win_sent &&
+                                     r.value.len >= TOUCH_VALUE_MIN);
+
+    if (j && is_touch) { /* under the lock, so that the log has a key's changes in order */
+        struct store_record touch = record_convert_to_touch(&r);
+
+        wal_buffer_put(j, w->index, w->ctx, &touch);
+    } else if (j) {
         wal_buffer_put(j, w->index, w->ctx, &r);
     }
-    if (w->view && !r.pinned) {
-        send_to_replicas(x, t, &r); /* the value is valid only while the key is locked */
+    if (w->view && !r.pinned) { /* the value is valid only while the key is locked */
+        send_to_replicas(x, t, &r, is_touch);
     }
     store_unlock(t);
     if (r.pinned) {
         if (w->view) {
-            send_to_replicas(x, t, &r);
+            send_to_replicas(x, t, &r, is_touch);
         }
         store_unpin(w->ctx, r.pinned);
     }
+}
+
+void
+replicate_change(struct exec_ctx *x, struct store_txn *t)
+{
+    change_send(x, t, false);
+}
+
+void
+replicate_touch(struct exec_ctx *x, struct store_txn *t)
+{
+    change_send(x, t, true);
 }
 
 /* Deletes a key that is absent here. Only replicas that have it store a tombstone. */
@@ -337,7 +373,7 @@ replicate_absence(struct exec_ctx *x, struct store_txn *t)
             wal_buffer_put(w->node->wal, w->index, w->ctx, &r);
         }
         if (w->view) {
-            send_to_replicas(x, t, &r);
+            send_to_replicas(x, t, &r, false);
         }
     }
     store_unlock(t);
@@ -569,6 +605,9 @@ replicate_acked(struct link *l, const struct peer_frame *f)
         l->news_differs = true; /* the replica has ring entries that this node lacks */
         l->gap |= r->gap;
         missed_writes_add_frame(r, MISSED_WRITES_APART);
+    }
+    if ((f->flags & PEER_LACKS) != 0 && !refused) {
+        replicate_values_of(l, r);
     }
     link_take_off(l, r);
     frame_end(r, refused || r->is_emptied ? REPLICA_FAILED : REPLICA_ACKED);

@@ -7,6 +7,9 @@
  * updates (PEER_GAP), and the replica resyncs (resync.h). A full replica gets only the version of
  * a cold key at level one (copy_role.h).
  *
+ * A touch travels without its value. A replica at all or quorum that lacks the value says so, for
+ * example because the touch has overtaken the write. The reply then waits for the value too.
+ *
  * All calls: the worker's thread; replicate_change() with the key locked.
  */
 #pragma once
@@ -25,6 +28,8 @@ struct replyq_segment;
 
 /* Logs and replicates the change, and unlocks the key. */
 void replicate_change(struct exec_ctx *x, struct store_txn *t);
+/* The same if only its expiry time has changed, or its marks. */
+void replicate_touch(struct exec_ctx *x, struct store_txn *t);
 /* The same for deleting a key that is absent here, but may exist on replicas. */
 void replicate_delete(struct exec_ctx *x, struct store_txn *t);
 /* The same for a command that would have changed the key, had it been here. Its client takes the
@@ -42,10 +47,25 @@ replicate_unlock(struct exec_ctx *x, struct store_txn *t)
     }
 }
 
+/* The same for a command that changes only the expiry time, or marks. */
+static inline void
+replicate_unlock_touched(struct exec_ctx *x, struct store_txn *t)
+{
+    if (__builtin_expect(x->worker->replicates, 0) && t->changed) {
+        replicate_touch(x, t);
+    } else {
+        replicate_unlock(x, t);
+    }
+}
+
 /* Replicates a record that came from a handoff offer. skipped: a node's index, or VIEW_NO_NODE. */
 void replicate_relay(struct worker *w, const struct store_record *record, uint16_t skipped);
 /* The same for the record that the store has under that hash, if any. */
 void replicate_relay_stored(struct worker *w, uint64_t hash);
+/* Sends a record with its value to one replica. Returns false if the link has no room. */
+bool replicate_to_link(struct link *l, const struct store_record *record);
+/* Sends the values that a frame of the link has left out. Its replies wait for them instead. */
+void replicate_values_of(struct link *l, struct request *frame);
 /* True if so much waits for a replica that no more should be relayed now. */
 bool replicate_has_backlog(const struct worker *w);
 

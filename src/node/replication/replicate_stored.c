@@ -1,13 +1,17 @@
 /*
- * replicate_stored.c - relays a record of the store to its replicas, after reading it if it is on
+ * replicate_stored.c - sends a record of the store to its replicas, after reading it if it is on
  * flash.
  *
  * For the ring barrier, a record that is being read counts as in transit.
  * Tested in t/unit/node/flash/flash_cluster.c.
  */
 #include "node/flash/flash_fetch.h"
+#include "node/peer/link.h"
 #include "node/peer/peers.h"
+#include "node/replication/replica_wait.h"
 #include "node/replication/replicate.h"
+#include "proto/record_codec.h"
+#include "settings/write_level.h"
 
 /* Replicas take a relay as current, however long its read has taken. */
 static bool
@@ -59,4 +63,36 @@ void
 replicate_relay_stored(struct worker *w, uint64_t hash)
 {
     store_show(w->ctx, hash, STORE_VERIFIED, relay_shown, w);
+}
+
+static void
+value_shown(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct link *l = arg;
+
+    if (r->place != 0) {
+        relay_shown(l->peers->worker, r, class_id);
+    } else if (!replicate_to_link(l, r)) {
+        l->gap |= GAP_MISSED;
+    }
+}
+
+void
+replicate_values_of(struct link *l, struct request *frame)
+{
+    struct worker *w = l->peers->worker;
+    struct slice rest = request_records(frame);
+    struct record r;
+
+    for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
+        uint64_t hash = store_hash(r.key);
+
+        if (r.known && write_level_of_key(w->node->settings, r.key) != WRITE_LEVEL_ONE &&
+            view_primary(w->view, r.key, hash) == w->view->self) {
+            store_show(w->ctx, hash, STORE_VERIFIED, value_shown, l);
+        }
+    }
+    if (l->copying) {
+        replica_wait_move(frame, l->copying);
+    }
 }

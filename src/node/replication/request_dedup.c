@@ -5,8 +5,11 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#define SETS 16384u
+#define SETS_MIN     (1u << 14)
+#define SETS_MAX     (1u << 19)
+#define MEMORY_SHARE 128u /* of the memory limit, between those */
 #define WAYS 4u
+#define RECENT_MS  3600000u /* exceeds the age of any retry */
 #define MISS_SLOTS 4096u
 #define MISS_SLACK (250 * USEC_PER_MSEC) /* for the time that a retry is in transit */
 
@@ -17,18 +20,31 @@ struct entry {
 
 struct set {
     struct entry     entry[WAYS];
-    _Atomic uint32_t next; /* to be overwritten */
+    _Atomic uint32_t added_ms[WAYS]; /* wraps around */
+    _Atomic uint32_t next;           /* to be overwritten */
 };
 
 struct request_dedup {
-    struct set      set[SETS];
+    uint64_t        mask; /* of an id, for its set */
     _Atomic(usec_t) missed_at[MISS_SLOTS], all_missed_at;
+    struct set      set[];
 };
 
 struct request_dedup *
-request_dedup_new(void)
+request_dedup_new(uint64_t memory_bytes)
 {
-    return calloc(1, sizeof(struct request_dedup)); /* untouched pages take no memory */
+    uint64_t sets = SETS_MIN;
+
+    while (sets < SETS_MAX && 2 * sets * sizeof(struct set) <= memory_bytes / MEMORY_SHARE) {
+        sets *= 2;
+    }
+    /* Untouched pages take no memory. */
+    struct request_dedup *r = calloc(1, sizeof *r + sets * sizeof r->set[0]);
+
+    if (r) {
+        r->mask = sets - 1;
+    }
+    return r;
 }
 
 void
@@ -49,7 +65,7 @@ request_dedup_id(uint32_t origin, uint64_t id, unsigned index)
 void
 request_dedup_prefetch(const struct request_dedup *r, uint64_t id)
 {
-    const struct set *s = &r->set[id % SETS];
+    const struct set *s = &r->set[id & r->mask];
 
     __builtin_prefetch(s, 1);
     __builtin_prefetch(&s->entry[WAYS / 2], 1);
@@ -75,17 +91,20 @@ value_number(struct slice value)
 }
 
 void
-request_dedup_add(struct request_dedup *r, const struct record *record)
+request_dedup_add(struct request_dedup *r, const struct record *record, usec_t now)
 {
-    struct set *s = &r->set[record->request % SETS];
+    struct set *s = &r->set[record->request & r->mask];
     uint64_t number = record->value.ptr ? value_number(record->value) : 0;
     struct entry *e;
+    uint32_t way;
 
     if (record->only_over) {
         return; /* it changed nothing, so a retry may execute it again */
     }
-    e = &s->entry[atomic_fetch_add_explicit(&s->next, 1, memory_order_relaxed) % WAYS];
-    atomic_store_explicit(&e->id, 0, memory_order_relaxed);
+    way = atomic_fetch_add_explicit(&s->next, 1, memory_order_relaxed) % WAYS;
+    e = &s->entry[way];
+    atomic_store_explicit(&s->added_ms[way], (uint32_t)(now / USEC_PER_MSEC), memory_order_relaxed);
+    atomic_store_explicit(&e->id, 0, memory_order_release);
     atomic_thread_fence(memory_order_release);
     atomic_store_explicit(&e->version, record->version, memory_order_relaxed);
     atomic_store_explicit(&e->number, number, memory_order_relaxed);
@@ -96,7 +115,7 @@ bool
 request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_version,
                    uint64_t *ret_number)
 {
-    const struct set *s = &r->set[id % SETS];
+    const struct set *s = &r->set[id & r->mask];
 
     for (unsigned i = 0; i < WAYS; i++) {
         const struct entry *e = &s->entry[i];
@@ -109,6 +128,21 @@ request_dedup_find(const struct request_dedup *r, uint64_t id, uint64_t *ret_ver
         }
     }
     return false;
+}
+
+bool
+request_dedup_may_forget(const struct request_dedup *r, uint64_t id, usec_t tried_at)
+{
+    const struct set *s = &r->set[id & r->mask];
+    uint32_t since = (uint32_t)((tried_at - MISS_SLACK) / USEC_PER_MSEC);
+
+    /* Only later entries can have replaced it. */
+    for (unsigned i = 0; i < WAYS; i++) {
+        if (atomic_load_explicit(&s->added_ms[i], memory_order_acquire) - since > RECENT_MS) {
+            return false;
+        }
+    }
+    return atomic_load_explicit(&s->next, memory_order_relaxed) > WAYS;
 }
 
 void

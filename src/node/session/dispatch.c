@@ -206,12 +206,14 @@ static inline bool
 dispatch_with_flash(struct client *client, struct exec_ctx *x, const struct command *c,
                     const struct worker_mark *mark)
 {
+    struct reply refusal;
+
     if (c->op != OP_GET && admit_waits_for_flash(client, c, ADMIT_CLIENT)) {
         return false;
     }
     dispatch_watch(x, c, mark);
-    if (c->op != OP_GET && flash_admit_refuses(client->worker, c)) {
-        dispatch_refuse(client, c, RPL_NO_MEMORY);
+    if (c->op != OP_GET && flash_admit_refuses(client->worker, c, &refusal)) {
+        dispatch_refuse(client, c, refusal.code);
     } else {
         dispatch_local(client, x, c, true);
     }

@@ -43,7 +43,7 @@ worker_adopt(struct worker *w)
     if (w->flash && view_is_serving(v) && v->copies == 0) {
         flash_admit_end_leftovers(w);
     }
-    copy_keep_attach(w->keeper, w->node, v, w->ctx);
+    copy_keep_attach(w, v);
     atomic_store_explicit(&w->copied, 0, memory_order_relaxed); /* until resync has checked this
                                                                    view */
     peers_view(w->peers, v, w->now);

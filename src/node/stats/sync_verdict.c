@@ -75,7 +75,8 @@ records_judge(const struct node *n, const struct view *v, struct sync_verdict *s
     s->is_ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost && !s->copies &&
                   (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v));
     if (!s->is_ready || s->is_skewed || work.unverified != 0 || view_has_past(v) ||
-        (v->copies_all && !all) || !ring_is_whole(v)) {
+        (v->copies_all && !all) || !ring_is_whole(v) ||
+        (work.device > CLUSTER_DEVICE_SLOW && v->replicas > 1 && v->count > 1)) {
         fault_add(s, SYNC_FAULT_BUSY, 0);
     }
 }

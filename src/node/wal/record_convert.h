@@ -40,3 +40,16 @@ void record_convert_flushes(struct store *s, uint64_t *ret_floor, int64_t *ret_a
                             uint64_t *ret_version);
 /* Returns the head of a page or an offer. */
 struct peer_page record_convert_page(struct store *s, usec_t now, uint64_t as_of);
+
+/* Returns the record that a file gets for a change of expiry alone; see record_is_touch(). */
+static inline struct store_record
+record_convert_to_touch(const struct store_record *r)
+{
+    return (struct store_record){ .key = r->key,
+                                  .expires = r->expires,
+                                  .touches = r->touches,
+                                  .version = r->version,
+                                  .tombstone = true,
+                                  .only_over = true,
+                                  .stale = true };
+}

@@ -221,24 +221,25 @@ pass_offer(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
-/* Removes the item if it is dead, or if it is to be evicted. */
-static void
+/* Removes the item if it is dead, or if it is to be evicted.  Returns false if it has to stay. */
+static bool
 pass_remove(struct pass *p, struct item *it, bool evicts)
 {
     struct store_ctx *c = p->ctx;
     struct item_lock g;
 
     if (!item_lock_try(c->store, it, &g)) {
-        return;
+        return true;
     }
-    bool is_dead = item_is_dead(c, it);
-    if (item_lock_is_pinned(&g) || !(is_dead || evicts)) {
+    bool is_dead = item_is_dead(c, it), is_kept = evicts && !is_dead && standing_keeps(c, &g);
+    if (item_lock_is_pinned(&g) || !(is_dead || evicts) || is_kept) {
         item_unlock(&g);
-        return;
+        return !is_kept;
     }
     p->bytes += item_size(it, g.meta);
     item_lock_evict(c, &c->store->slab.classes[item_class(c->store, it)], &g,
                     is_dead ? REMOVE_DEAD_WRITER : REMOVE_EVICT);
+    return true;
 }
 
 /* Returns true if the page had a value up to that rank. */
@@ -267,11 +268,9 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
         }
         has_found = true;
         if (rank == EVICT_RANK_DEAD) {
-            pass_remove(p, it, false);
-        } else if (p->spill->is_selective && (item_reads(it) & SEEN_FREQ_MASK) == 0 &&
-                   !evict_rank_is_promised(evict_rank_worth(rank))) {
-            pass_remove(p, it, true);
-        } else {
+            (void)pass_remove(p, it, false);
+        } else if (!p->spill->is_selective || (item_reads(it) & SEEN_FREQ_MASK) != 0 ||
+                   evict_rank_is_promised(evict_rank_worth(rank)) || !pass_remove(p, it, true)) {
             store_show(p->ctx, hash, STORE_ANY, pass_offer, p);
         }
     }

@@ -3,11 +3,13 @@
  */
 #include "store/flash/stub.h"
 #include "store/compress/compressed_item.h"
+#include "store/evict/evict_rank.h"
 #include "store/item_lock.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
+#define STUB_UNKNOWN_EXPIRY UINT32_MAX /* of a leftover that only a touch can have kept alive */
 #define READS_KEPT 1u /* when a value is written, so that later reads can be told */
 
 static_assert(STORE_FLASH_VALUE_MIN > SHORT_VALUE_MAX, "a SHORT item never becomes a stub");
@@ -63,7 +65,66 @@ store_region_use(const struct store *s, uint32_t region)
     const struct stub_region *r = &s->flash->regions[region];
 
     return (struct store_region_use){ .values = (uint64_t)atomic_load(&r->values),
-                                      .bytes = (uint64_t)atomic_load(&r->bytes) };
+                                      .bytes = (uint64_t)atomic_load(&r->bytes),
+                                      .has_failed = atomic_load(&r->has_failed) };
+}
+
+void
+store_region_fail(struct store *s, uint32_t region, bool has_failed)
+{
+    if (atomic_exchange(&s->flash->regions[region].has_failed, has_failed) != has_failed) {
+        atomic_fetch_add(&s->flash->failed, has_failed ? 1 : UINT32_MAX);
+    }
+}
+
+bool
+store_has_unreadable(const struct store *s)
+{
+    const struct store_flash *f = s->flash;
+
+    for (uint32_t i = 0; atomic_load(&f->failed) != 0 && i < f->map->shape.regions; i++) {
+        if (atomic_load(&f->regions[i].has_failed) && atomic_load(&f->regions[i].values) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+stub_is_unreadable(const struct store *s, const struct item *it)
+{
+    uint32_t meta = item_meta(it);
+
+    return s->flash != NULL && item_is_stub(&s->slab, it, meta) &&
+           store_region_use(s, live_map_region(s->flash->map, stub_place(it, meta))).has_failed;
+}
+
+bool
+stub_is_unlisted(const struct store *s, const struct item *it)
+{
+    uint32_t meta = item_meta(it);
+
+    return s->flash != NULL && item_is_stub(&s->slab, it, meta) &&
+           !live_map_has(s->flash->map, stub_place(it, meta));
+}
+
+void
+store_flash_logs_touches(struct store *s)
+{
+    s->flash->logs_touches = true;
+}
+
+/* The file has the expiry time that the value was written with. After a crash, that must not let it
+ * live longer than a touch has said. */
+void
+stub_note_expiry(struct store *s, const struct item *it, uint32_t was, uint32_t expires)
+{
+    uint32_t meta = item_meta(it);
+
+    if (s->flash != NULL && !s->flash->logs_touches && item_is_stub(&s->slab, it, meta) &&
+        expires != 0 && (was == 0 || expires < was) && was != STUB_UNKNOWN_EXPIRY) {
+        live_map_set(s->flash->map, stub_place(it, meta), false);
+    }
 }
 
 void
@@ -110,7 +171,7 @@ stub_save_flush_locked(struct store *s)
 
 /* Returns a private stub, or NULL if out of memory. */
 static struct item *
-stub_make(struct store_ctx *c, const struct store_record *r, uint32_t marks)
+stub_make(struct store_ctx *c, const struct store_record *r, uint32_t marks, uint32_t layout)
 {
     const struct store_spec spec = { .key = r->key,
                                      .value_len = STUB_BYTES,
@@ -118,7 +179,8 @@ stub_make(struct store_ctx *c, const struct store_record *r, uint32_t marks)
                                      .expires = r->expires,
                                      .cas = r->cas,
                                      .key_binary = r->key_binary };
-    struct item *it = item_make(c, &spec, ITEM_COMPRESSED | (r->touches != 0 ? ITEM_HAS_EXT : 0));
+    struct item *it =
+        item_make(c, &spec, ITEM_COMPRESSED | (r->touches != 0 ? ITEM_HAS_EXT : layout));
     char bytes[STUB_BYTES];
 
     if (it == NULL) {
@@ -160,7 +222,7 @@ stub_is_claimed(const struct store_flash *f, uint64_t hash)
     return false;
 }
 
-/* True if the locked item has not changed since the record was taken from it. */
+/* True if the locked item still has the value that the record was taken from. */
 static bool
 raw_may_move(const struct store_txn *t, const struct store_record *r, bool is_rewrite)
 {
@@ -168,57 +230,91 @@ raw_may_move(const struct store_txn *t, const struct store_record *r, bool is_re
     uint32_t meta = item_meta(t->raw), marks = meta & ITEM_MARKS;
 
     return item_load_version(t->raw) == r->version &&
-           item_ext(t->raw, meta).touches == r->touches &&
            item_plain_size(&s->slab, t->raw, meta) == r->value.len &&
            (marks == 0 || marks == ITEM_UNVERIFIED || marks == ITEM_LEFTOVER) &&
            item_is_stub(&s->slab, t->raw, meta) == is_rewrite &&
            (is_rewrite || !stub_is_claimed(s->flash, t->hash));
 }
 
+/* Replaces t->raw by a stub for the record, with the item's own expiry time. */
+static bool
+raw_replace(struct store_txn *t, struct store_record r, uint32_t layout, uint32_t seen)
+{
+    struct store_ctx *c = t->ctx;
+    struct item_ext x = item_ext(t->raw, item_meta(t->raw));
+    struct item *it;
+
+    r.expires = x.expires;
+    r.touches = x.touches;
+    if ((it = stub_make(c, &r, item_meta(t->raw) & ITEM_MARKS, layout)) == NULL) {
+        return false;
+    }
+    slot_set_handle(t->slot, slab_handle(&c->store->slab, it));
+    item_count(c, t->raw, -1);
+    item_change_bits(t->raw, ITEM_IS_LINKED, 0);
+    item_release(c, t->raw);
+    stub_enter(c, it, seen);
+    t->old = t->old != NULL ? it : NULL;
+    t->raw = it;
+    return true;
+}
+
+bool
+stub_extend(struct store_txn *t)
+{
+    const struct store *s = t->ctx->store;
+    uint32_t meta = item_meta(t->raw);
+    struct store_record r;
+
+    store_describe(s, t->raw, &r);
+    r.key = t->key;
+    r.value.len = stub_value_len(&s->slab, t->raw, meta);
+    r.place = stub_place(t->raw, meta);
+    return raw_replace(t, r, ITEM_HAS_EXT, item_age_seen(&s->age, t->raw, meta));
+}
+
 bool
 store_stub_link(struct store_ctx *c, const struct store_record *record, bool is_rewrite)
 {
     struct store *s = c->store;
-    struct store_record same = *record;
-    struct item *it = NULL;
     struct store_txn t;
 
     store_lock_any(c, record->key, store_hash(record->key), &t);
-    if (t.raw != NULL && raw_may_move(&t, record, is_rewrite)) {
-        /* The record's time went through the time of day, which may have been set since. */
-        same.expires = item_ext(t.raw, item_meta(t.raw)).expires;
-        it = stub_make(c, &same, item_meta(t.raw) & ITEM_MARKS);
-    }
-    if (it != NULL) {
-        uint32_t seen = item_age_seen(&s->age, t.raw, item_meta(t.raw));
+    bool ret = t.raw != NULL && raw_may_move(&t, record, is_rewrite);
 
-        slot_set_handle(t.slot, slab_handle(&s->slab, it));
-        item_count(c, t.raw, -1);
-        item_change_bits(t.raw, ITEM_IS_LINKED, 0);
-        item_release(c, t.raw);
-        stub_enter(c, it,
-                   (seen & SEEN_FREQ_MASK) > READS_KEPT ? (seen & ~SEEN_FREQ_MASK) | READS_KEPT
-                                                        : seen);
+    if (ret) {
+        uint32_t seen = item_age_seen(&s->age, t.raw, item_meta(t.raw));
+        struct item_ext x = item_ext(t.raw, item_meta(t.raw));
+
+        seen = (seen & SEEN_FREQ_MASK) > READS_KEPT ? (seen & ~SEEN_FREQ_MASK) | READS_KEPT : seen;
+        ret = raw_replace(&t, *record, 0, seen);
+        if (ret && x.touches != record->touches) { /* while its block was written */
+            stub_note_expiry(s, t.raw, record->expires, x.expires);
+        }
     }
     store_unlock(&t);
-    return it != NULL;
+    return ret;
 }
 
 bool
 store_stub_load(struct store_ctx *c, const struct store_record *record, bool is_leftover)
 {
     struct store *s = c->store;
+    struct store_record r = *record;
     struct item *it = NULL;
     struct store_txn t;
 
-    if (item_judge(s, c->sec, record->version, record->expires, 0) != STORE_HIT ||
+    if (is_leftover && r.expires != 0 && r.expires <= c->sec) {
+        r.expires = STUB_UNKNOWN_EXPIRY;
+    }
+    if (item_judge(s, c->sec, r.version, r.expires, 0) != STORE_HIT ||
         prefix_rules_kill(&s->prefixes, record->key, record->version) ||
         store_room(s, 0) == STORE_ROOM_NONE) {
         return false;
     }
     store_lock_any(c, record->key, store_hash(record->key), &t);
     if (t.raw == NULL) {
-        it = stub_make(c, record, is_leftover ? ITEM_LEFTOVER : 0);
+        it = stub_make(c, &r, is_leftover ? ITEM_LEFTOVER : 0, 0);
     }
     if (it != NULL && !hashtable_insert(&s->table, t.bucket, t.hash, slab_handle(&s->slab, it))) {
         store_drop(c, it);
@@ -267,34 +363,63 @@ txn_lock_hash(struct store_ctx *c, uint64_t hash, uint64_t room[KEY_MAX / 8 + 3]
 }
 
 enum store_stub
-store_stub_find(struct store_ctx *c, struct slice key, uint64_t place)
+store_stub_find(struct store_ctx *c, struct store_record *record)
 {
+    const struct store *s = c->store;
     struct store_txn t;
     enum store_stub ret = STORE_STUB_GONE;
 
-    store_lock_any(c, key, store_hash(key), &t);
-    if (txn_has_place(&t, place)) {
-        ret = (item_reads(t.raw) & SEEN_FREQ_MASK) > READS_KEPT ? STORE_STUB_READ : STORE_STUB_COLD;
+    store_lock_any(c, record->key, store_hash(record->key), &t);
+    if (txn_has_place(&t, record->place)) {
+        uint32_t meta = item_meta(t.raw), seen = item_age_seen(&s->age, t.raw, meta);
+        struct item_ext x = item_ext(t.raw, meta);
+
+        if (x.touches != record->touches) {
+            record->touches = x.touches;
+            record->expires = x.expires;
+        }
+        ret = (seen & SEEN_FREQ_MASK) > READS_KEPT ? STORE_STUB_READ : STORE_STUB_COLD;
+        if (x.touches != 0 && !seen_is_spare(seen) &&
+            item_age_of(&s->age, seen, c->sec) <= evict_rank_window(s)) {
+            ret = STORE_STUB_RENEWED;
+        }
     }
     store_unlock(&t);
     return ret;
 }
 
-bool
-store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place)
+enum store_eviction
+store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place, bool may_keep)
 {
     struct store_txn t;
 
     store_lock_any(c, key, store_hash(key), &t);
     if (!txn_has_place(&t, place)) {
         store_unlock(&t);
-        return false;
+        return STORE_EVICTION_ABSENT;
     }
     struct item_lock g = {
         .bucket = t.bucket, .slot = t.slot, .it = t.raw, .hash = t.hash, .meta = item_meta(t.raw)
     };
+
+    if (standing_keeps(c, &g) && may_keep) {
+        store_unlock(&t);
+        return STORE_EVICTION_KEPT;
+    }
     item_lock_evict(c, &c->store->slab.classes[item_class(c->store, t.raw)], &g, REMOVE_EVICT);
-    return true;
+    return STORE_EVICTION_DONE;
+}
+
+void
+store_stub_note_saved(struct store_ctx *c, const struct store_record *record)
+{
+    struct store_txn t;
+
+    store_lock_any(c, record->key, store_hash(record->key), &t);
+    if (txn_has_place(&t, record->place)) {
+        live_map_set(c->store->flash->map, record->place, true);
+    }
+    store_unlock(&t);
 }
 
 bool

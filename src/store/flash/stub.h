@@ -11,6 +11,7 @@
 
 struct stub_region {
     _Atomic int64_t values, bytes;
+    _Atomic bool has_failed;
 };
 
 struct store_flash {
@@ -18,6 +19,8 @@ struct store_flash {
     struct stub_region *regions;    /* counts a stub from its allocation to its release */
     const _Atomic bool *makes_room; /* or NULL */
     uint32_t value_min;
+    bool logs_touches;
+    _Atomic uint32_t failed; /* regions */
     _Atomic int64_t leftovers;
     _Atomic uint64_t leftover_version;
     uint32_t *offered;          /* spill.c: a set of hashes */

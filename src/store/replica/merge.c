@@ -133,7 +133,12 @@ txn_judge_new(const struct store_txn *t, struct store_record *r)
         return STORE_OLDER; /* as if the key had a tombstone */
     }
     if (t->raw != NULL) {
-        return item_load_version(t->raw) > r->version ? STORE_OLDER : STORE_MERGED;
+        uint64_t have = item_load_version(t->raw);
+        bool is_touched = have == r->version && !r->outranks_touches && !r->tombstone &&
+                          !meta_is_deletion(item_meta(t->raw)) &&
+                          item_ext(t->raw, item_meta(t->raw)).touches > r->touches;
+
+        return have > r->version || is_touched ? STORE_OLDER : STORE_MERGED;
     }
     if (r->only_over) {
         tombstone_gc_note(c, t->hash, r->version, false);

@@ -210,10 +210,12 @@ store_note_spares(struct store *s)
 }
 
 void
-store_set_keeper(struct store_ctx *c, store_keep_fn *keeps, void *arg)
+store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg)
 {
-    c->keeps = keeps;
-    c->keeps_arg = arg;
+    if (atomic_load(&s->keeps) != keeps) {
+        atomic_store(&s->keeps_arg, arg);
+        atomic_store(&s->keeps, keeps);
+    }
 }
 
 bool
@@ -223,9 +225,13 @@ standing_reprieve(struct store_ctx *c, const struct item_lock *g)
     const struct item_age_clock *a = &c->store->age;
     uint32_t seen = item_age_seen(a, g->it, g->meta), len = meta_key_len(g->meta), age;
 
-    if (seen_is_spare(seen) || (g->meta & ITEM_TOMBSTONE) ||
-        !c->keeps(c->keeps_arg,
-                  slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len), g->hash)) {
+    store_keep_fn *keeps = atomic_load(&c->store->keeps);
+
+    /* An unverified copy is about to be confirmed. */
+    if (keeps == NULL || seen_is_spare(seen) || meta_is_deletion(g->meta) ||
+        meta_is_leftover(g->meta) ||
+        !keeps(atomic_load(&c->store->keeps_arg),
+               slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len), g->hash)) {
         return false;
     }
     /* An unread item of the primary has about this age too, and is evicted soon. */

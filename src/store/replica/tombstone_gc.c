@@ -186,8 +186,7 @@ note_is_of_stub(struct store *s, const struct removal_note *note)
     struct bucket *b = hashtable_lock(&s->table, note->hash);
     const struct item *it = store_find_hash(s, b, note->hash);
     bool ret = it != NULL && item_is_stub(&s->slab, it, item_meta(it)) &&
-               !meta_is_leftover(item_meta(it)) && item_load_version(it) == note->version &&
-               item_ext(it, item_meta(it)).touches == note->touches;
+               !meta_is_leftover(item_meta(it)) && item_load_version(it) == note->version;
 
     bucket_unlock(b);
     return ret;

@@ -17,9 +17,14 @@
 void
 verify_set_marks(struct store_ctx *c, struct item *it, uint32_t marks)
 {
+    bool is_unlisted = stub_is_unlisted(c->store, it);
+
     item_count(c, it, -1);
     item_change_bits(it, ITEM_MARKS, marks);
     item_count(c, it, 1);
+    if (is_unlisted) {
+        stub_note_expiry(c->store, it, 0, 1);
+    }
     slab_note_plain(&c->store->slab, it, item_meta(it)); /* the compressor skips unverified items */
 }
 
@@ -39,18 +44,21 @@ store_mark_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     return ret;
 }
 
-/* True if the unverified item matches the record in value, expiry and marks. Its expiry time is
- * too late if the clock was set back while this node was down. */
+/* True if the hidden item has the record's value and marks, and now its expiry time too. */
 static bool
-raw_is(const struct store_txn *t, const struct store_record *r)
+raw_takes(struct store_txn *t, const struct store_record *r)
 {
+    const struct store *s = t->ctx->store;
     uint32_t meta = item_meta(t->raw);
+    struct item_ext x = item_ext(t->raw, meta);
 
-    return item_load_version(t->raw) == r->version &&
-           item_ext(t->raw, meta).expires <= (uint64_t)r->expires + 1 &&
-           item_plain_size(&t->ctx->store->slab, t->raw, meta) == r->value.len &&
-           item_ext(t->raw, meta).touches == r->touches && merge_marks(r) == 0 &&
-           !meta_is_deletion(meta);
+    if (item_load_version(t->raw) != r->version || merge_marks(r) != 0 || meta_is_deletion(meta) ||
+        item_plain_size(&s->slab, t->raw, meta) != r->value.len || stub_is_unreadable(s, t->raw)) {
+        return false;
+    }
+    /* Two clocks may round an expiry time differently. */
+    return (x.touches == r->touches && x.expires - r->expires + 1 <= 2) ||
+           touch_apply(t, r->expires, r->touches);
 }
 
 /* Makes a leftover an item if the record would be stored and equals it.  Else removes it. */
@@ -60,7 +68,7 @@ leftover_confirm(struct store_txn *t, struct store_record *r)
     struct store_txn absent = *t;
 
     absent.raw = NULL;
-    if (!raw_is(t, r) || merge_decide(&absent, r) != STORE_MERGED || r->in_doubt) {
+    if (merge_decide(&absent, r) != STORE_MERGED || r->in_doubt || !raw_takes(t, r)) {
         store_forget(t);
         return false;
     }
@@ -77,6 +85,10 @@ txn_confirm(struct store_txn *t, struct store_record *r)
         return STORE_MERGED;
     }
     if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
+        if (touch_merge(t, r) && !r->is_bulk && r->standing != STORE_SPARE) {
+            item_age_set_seen(&t->ctx->store->age, t->raw, item_meta(t->raw),
+                              standing_seen(t->ctx, r));
+        }
         standing_raise(t, r);
         return merge_compare(t, r) >= 0 ? STORE_OLDER : STORE_MISSING;
     }
@@ -84,7 +96,7 @@ txn_confirm(struct store_txn *t, struct store_record *r)
     if (ret != STORE_MERGED) {
         return ret;
     }
-    if (t->raw == NULL || !raw_is(t, r)) {
+    if (t->raw == NULL || !raw_takes(t, r)) {
         return STORE_MISSING;
     }
     verify_set_marks(t->ctx, t->raw, 0);
@@ -169,7 +181,7 @@ store_keep_unverified(struct store_ctx *c, struct slice key, uint64_t hash, uint
     store_lock_fields(c, key, hash, &t);
     if (txn_is_unverified(&t) && item_load_version(t.raw) == version &&
         !meta_is_deletion(item_meta(t.raw))) {
-        if (txn_may_be_outdated(&t, UINT64_MAX)) {
+        if (txn_may_be_outdated(&t, UINT64_MAX) || stub_is_unreadable(c->store, t.raw)) {
             store_forget(&t);
         } else {
             verify_set_marks(c, t.raw, 0);

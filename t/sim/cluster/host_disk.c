@@ -26,6 +26,13 @@ write_record(void *arg, const struct store_record *r, uint8_t class_id)
     };
 
     (void)class_id;
+    if (r->place != 0 && r->touches != 0) {
+        struct store_record touch = record_convert_to_touch(r);
+
+        out = record_convert_to_wire(w->store, &touch);
+        sim_need(buf_reserve(w->out, RECORD_CODEC_HEAD_MAX));
+        w->out->len += record_codec_write(&out, w->out->ptr + w->out->len);
+    }
     if (r->place != 0) {
         sim_need(!store_removal_of(w->store, r, &note) || buf_add(w->notes, &note, sizeof note));
         return; /* the flash file keeps that one */
@@ -74,6 +81,10 @@ disk_read(const struct disk *d, struct store_ctx *c)
 
         assert(read == PEER_OK);
         struct store_record here = record_convert_to_store(store_of(c), &r, 0);
+        if (record_is_touch(&r)) {
+            (void)store_merge_touch(c, &here);
+            continue;
+        }
         if (r.tombstone) {
             here.expires = store_tombstone_over(c, r.key, r.version).expires;
         }

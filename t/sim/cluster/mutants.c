@@ -190,6 +190,15 @@ __wrap_replicate_change(struct exec_ctx *x, struct store_txn *t)
     key_probe_changed(x->worker->ctx, t->key);
 }
 
+__typeof__(replicate_touch) __real_replicate_touch, __wrap_replicate_touch;
+
+void
+__wrap_replicate_touch(struct exec_ctx *x, struct store_txn *t)
+{
+    __real_replicate_touch(x, t);
+    key_probe_changed(x->worker->ctx, t->key);
+}
+
 __typeof__(membership_self_step) __real_membership_self_step, __wrap_membership_self_step;
 
 void

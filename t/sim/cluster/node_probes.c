@@ -161,16 +161,16 @@ check_told(struct run *r, const struct record *record)
     }
 }
 
-void __real_request_dedup_add(struct request_dedup *q, const struct record *record);
-void __wrap_request_dedup_add(struct request_dedup *q, const struct record *record);
+void __real_request_dedup_add(struct request_dedup *q, const struct record *record, usec_t now);
+void __wrap_request_dedup_add(struct request_dedup *q, const struct record *record, usec_t now);
 
 /* Records that a node applied an operation, as its executor or as a replica. */
 void
-__wrap_request_dedup_add(struct request_dedup *q, const struct record *record)
+__wrap_request_dedup_add(struct request_dedup *q, const struct record *record, usec_t now)
 {
     struct run *r = run_current;
 
-    __real_request_dedup_add(q, record);
+    __real_request_dedup_add(q, record, now);
     if (r) {
         check_told(r, record);
     }

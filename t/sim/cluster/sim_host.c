@@ -574,7 +574,6 @@ host_on_upkeep(void *arg)
             h->ops->saved(h->ops->arg, h);
         }
         if (v) {
-            copy_keep_attach(&h->keeper, h->node, v, h->upkeep_ctx);
             atomic_store(&h->node->maintenance_seen, v->number);
             if (ownership_cleanup(h->node, v, h->upkeep_ctx, &h->strays, TICK_BUDGET)) {
                 next = 100;

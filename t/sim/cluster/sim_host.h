@@ -15,7 +15,6 @@
 #include "membership/membership.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
-#include "node/replication/copies/copy_keep.h"
 #include "node/replication/resync/ownership.h"
 #include "proto/peer.h"
 #include "settings/settings.h"
@@ -119,7 +118,6 @@ struct host {
     struct store_ctx *upkeep_ctx;
     struct timer maintenance, leave, votes_synced;
     struct ownership_cursor strays;
-    struct copy_keeper      keeper;
     struct membership_progress work; /* as last reported to membership */
     bool is_up;     /* it has finished joining and accepts clients */
     struct loop loop[1 + HOST_WORKERS_MAX];

@@ -36,13 +36,53 @@ key_lookup_add(struct link *l, enum key_lookup_kind kind, uint64_t hash)
 }
 
 static void
+state_set(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    *(char *)arg = (char)(r->tombstone ? 0 : 1 + r->frequency);
+}
+
+/* True if this node may say that it lacks keys. */
+static bool
+absence_is_certain(const struct worker *w)
+{
+    return !w->view->lacks && !worker_is_blocked(w);
+}
+
+/* Leaves out the keys that are there after all. Returns the version as of which the others are
+ * absent. */
+static uint64_t
+gone_confirm(struct worker *w, struct key_lookup *k)
+{
+    char *hashes = k->hashes[KEY_LOOKUP_GONE];
+    struct slice rest = slice_of(hashes, (size_t)k->count[KEY_LOOKUP_GONE] * PEER_HASH);
+    uint64_t as_of = store_settled_version(w->ctx), hash;
+
+    k->count[KEY_LOOKUP_GONE] = 0;
+    while (absence_is_certain(w)  &&
+           peer_read_hash(&rest, &hash) == PEER_OK) {
+        char state = 0;
+
+        store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);
+        if (state == 0) {
+            peer_write_hash(hash, hashes + (size_t)k->count[KEY_LOOKUP_GONE]++ * PEER_HASH);
+        }
+    }
+    return as_of;
+}
+
+static void
 batch_send(struct link *l, enum key_lookup_kind kind)
 {
     struct worker *w = l->peers->worker;
     struct key_lookup *k = l->lookups;
+    uint64_t as_of = kind == KEY_LOOKUP_GONE ? gone_confirm(w, k) : 0;
     struct peer_frame f = { .type = PEER_LOOKUP,
+                            .id = as_of,
                             .ring = w->view->ring_digest,
-                            .flags = kind == KEY_LOOKUP_KEPT ? PEER_EACH : 0,
+                            .flags = kind == KEY_LOOKUP_KEPT   ? PEER_EACH
+                                     : kind == KEY_LOOKUP_GONE ? PEER_GONE
+                                                               : 0,
                             .count = k->count[kind],
                             .body_len = k->count[kind] * PEER_HASH };
 
@@ -67,12 +107,13 @@ questions_queue(struct peers *p)
     unsigned count = copy_keep_take(p->worker->node->kept, some, BATCH_ROOM);
 
     for (unsigned i = 0; i < count; i++) {
-        struct link *l = peers_at(p, view_find(v, some[i].primary));
+        struct link *l = peers_at(p, view_find(v, some[i].node));
 
         if (l) {
-            key_lookup_add(l, KEY_LOOKUP_KEPT, some[i].hash);
+            key_lookup_add(l, some[i].is_gone ? KEY_LOOKUP_GONE : KEY_LOOKUP_KEPT, some[i].hash);
         }
     }
+    p->due = count == BATCH_ROOM ? p->worker->now : p->due;
     return count > 0;
 }
 
@@ -100,6 +141,9 @@ key_lookup_run(struct peers *p, usec_t now)
         }
         if (k) {
             batch_send(l, KEY_LOOKUP_KEPT);
+        }
+        if (k && k->count[KEY_LOOKUP_GONE] > 0) {
+            batch_send(l, KEY_LOOKUP_GONE);
         }
     }
 }
@@ -146,11 +190,15 @@ hot_serve(struct worker *w, const struct peer_frame *f, struct slice body)
     }
 }
 
+/* Under another ring the sender may no longer be the primary. */
 static void
-state_set(void *arg, const struct store_record *r, uint8_t class_id)
+gone_serve(struct worker *w, const struct peer_frame *f, struct slice body)
 {
-    (void)class_id;
-    *(char *)arg = (char)(r->tombstone ? 0 : 1 + r->frequency);
+    uint64_t hash;
+
+    while (f->ring == w->view->ring_digest && peer_read_hash(&body, &hash) == PEER_OK) {
+        store_set_standing(w->ctx, hash, f->id, STORE_SPARE, 0);
+    }
 }
 
 /* Writes the state of each key. A write that begins later has a version above reply->ring. */
@@ -198,8 +246,8 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
     if (!w->view) {
         return true;
     }
-    if (f->type == PEER_HOT) {
-        hot_serve(w, f, body);
+    if (f->type == PEER_HOT || (f->flags & PEER_GONE)) {
+        (f->type == PEER_HOT ? hot_serve : gone_serve)(w, f, body);
         return true;
     }
     if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * ANSWER) {
@@ -207,7 +255,7 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
     }
     if (!(f->flags & PEER_EACH)) {
         sample_serve(w, body, &reply);
-    } else if (f->ring == w->view->ring_digest && !w->view->lacks && !worker_is_blocked(w)) {
+    } else if (f->ring == w->view->ring_digest && absence_is_certain(w)) {
         kept_serve(w, body, &reply, w->tx + w->tx_used + PEER_HEADER);
     }
     peer_write_header(&reply, w->tx + w->tx_used);

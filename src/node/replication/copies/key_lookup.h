@@ -16,6 +16,7 @@ enum key_lookup_kind {
     KEY_LOOKUP_SAMPLE, /* to the next primary: does it have this key, which was hit? */
     KEY_LOOKUP_HOT,    /* to a replica: count a read of the key, and fetch it if it is missing */
     KEY_LOOKUP_KEPT,   /* to the primary: does it still have the key? (copy_keep.h) */
+    KEY_LOOKUP_GONE,   /* to a replica: this node has evicted the key (copy_keep.h) */
     KEY_LOOKUP_KINDS
 };
 

@@ -181,6 +181,24 @@ record_take(const struct offer *o, uint16_t number, struct store_record *r, uint
                : PEER_OFFER_DROP;
 }
 
+/* Returns true if the record is a later touch of this node's value. */
+static bool
+touch_take(struct worker *w, const struct store_record *r)
+{
+    struct store_record touch = record_convert_to_touch(r);
+    struct store_hit hit;
+
+    if (store_get(w->ctx, r->key, store_hash(r->key), STORE_PEEK | STORE_NO_VALUE, &hit) !=
+            STORE_HIT ||
+        !store_merge_touch(w->ctx, &touch)) {
+        return false;
+    }
+    if (w->node->wal) {
+        wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
+    }
+    return true;
+}
+
 static enum peer_offer_verdict
 verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 {
@@ -194,6 +212,10 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     handoff_revive(w, r->key, hash);
     if (r->version > store_version_limit(w->ctx)) {
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
+    }
+    if (!r->tombstone && r->touches != 0  && touch_take(w, &here)) {
+        replicate_relay_stored(w, hash);
+        return PEER_OFFER_KEEP;
     }
     here.as_of = r->tombstone ? 0 : o->head.page.as_of;
     here.ignores = (uint8_t)doubts_to_ignore(o, r, hash);

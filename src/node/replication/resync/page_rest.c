@@ -70,6 +70,7 @@ page_rest_add(struct page_rest **rest, struct client *peer, const struct store_r
         *rest = deferred_new(peer, DEFERRED_FLASH, &(struct deferred_target){ .is_peer = true },
                              sizeof **rest);
         if (!*rest) {
+            peer->lost = true; /* the page would lack the record */
             return;
         }
         (*rest)->missing = 0;
@@ -78,7 +79,10 @@ page_rest_add(struct page_rest **rest, struct client *peer, const struct store_r
     if (flash_fetch(peer->worker, &heated, rest_on_read,
                     (struct flash_fetch_note){ .arg = *rest })) {
         (*rest)->missing++;
-    } else if ((*rest)->missing == 0) {
+        return;
+    }
+    peer->lost = true;
+    if ((*rest)->missing == 0) {
         deferred_free(peer->worker, &(*rest)->deferred);
         *rest = NULL;
     }

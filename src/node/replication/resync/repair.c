@@ -15,6 +15,7 @@ struct listed {
     struct link *primary;
     struct slice key;
     uint64_t     version;
+    uint32_t     touches;
     bool         is_held; /* this node has a record of the key */
 };
 
@@ -119,6 +120,8 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
         tombstone_offer(theirs);
     } else if (r->version > theirs->version) {
         handoff_offer(theirs->primary, r, !is_large);
+    } else if (r->version == theirs->version && r->touches > theirs->touches) {
+        handoff_offer(theirs->primary, r, false);
     }
 }
 
@@ -211,7 +214,7 @@ repair_record(const struct link *l, const struct record *r)
     uint64_t hash = store_hash(r->key);
     uint16_t primary = view_primary(w->view, r->key, hash);
     struct listed theirs = { .primary = peers_at(l->peers, primary), .key = r->key,
-                             .version = r->version };
+                             .version = r->version, .touches = r->touches };
     struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
 
     if (r->tombstone || !theirs.primary || !node_takes_offers(w->view, primary)) {

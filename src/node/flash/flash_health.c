@@ -1,0 +1,153 @@
+#include "node/flash/flash_health.h"
+#include "node/core/node.h"
+#include "node/core/worker.h"
+#include "node/flash/flash.h"
+#include "node/flash/flash_loss.h"
+#include "store/store_flash.h"
+
+#define PROBE_EVERY  USEC_PER_SEC
+#define SLOW_LATENCY (100 * USEC_PER_MSEC)
+#define SLOW_TIME    (8 * USEC_PER_SEC) /* for which the probes have to be slow */
+#define SCORE_FALL   2                  /* times faster than it rises */
+#define BUSY_READS   1000               /* a second; or */
+#define BUSY_BYTES   (32 << 20)
+#define ERROR_LASTS  (3 * USEC_PER_SEC)
+#define HANG_SEEN    USEC_PER_SEC       /* until an I/O is watched, */
+#define HANG_TIME    (3 * USEC_PER_SEC) /* and then until it hangs; a pause is no such time */
+#define OVERDUE      (30 * USEC_PER_SEC)
+
+/* -- the probe --------------------------------------------------------------------------------- */
+
+static bool
+error_is_recent(const struct flash *f, enum flash_trouble what, usec_t now)
+{
+    usec_t at = atomic_load(&f->trouble_at[what]);
+
+    return at != 0 && at > now - ERROR_LASTS;
+}
+
+/* True if the device has done much since the last call.  The probe would then only add to that. */
+static bool
+device_is_busy(struct flash_probe *p, const struct node *n, usec_t elapsed)
+{
+    int64_t reads = 0, bytes = metric_get(&n->flash_metrics, M_FLASH_BYTES_WRITTEN);
+
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        reads += metric_get(&n->workers[i]->metrics, M_FLASH_OBJECTS_READ);
+        bytes += metric_get(&n->workers[i]->metrics, M_FLASH_BYTES_READ);
+    }
+    double seconds = (double)elapsed / USEC_PER_SEC;
+    bool is_busy = (double)(reads - p->reads) >= BUSY_READS * seconds ||
+                   (double)(bytes - p->bytes) >= BUSY_BYTES * seconds;
+
+    p->reads = reads;
+    p->bytes = bytes;
+    return is_busy;
+}
+
+/* Reads from a random place that has been written, if there is one. */
+static void
+device_read(struct flash_probe *p, struct flash_block *b, usec_t now)
+{
+    struct flash_regions *g = b->regions;
+    uint32_t regions = g->map->shape.regions, region = (uint32_t)rng_below(&p->rng, regions);
+    bool was_well = !error_is_recent(g->node->flash, FLASH_READ_FAILS, now);
+    char *room = flash_block_reserve(b, FLASH_ALIGN);
+
+    for (uint32_t i = 0; i < regions && g->region[region].filled == 0; i++) {
+        region = (region + 1) % regions;
+    }
+    uint64_t pages = g->region[region].filled / FLASH_ALIGN;
+    uint64_t offset = region * g->map->shape.region_bytes +
+                      (pages > 0 ? rng_below(&p->rng, pages) : 0) * FLASH_ALIGN;
+
+    /* Further errors are those of the whole device, and say nothing about their regions. */
+    if (room != NULL && !flash_regions_read(g, room, FLASH_ALIGN, offset) && was_well &&
+        pages > 0 && atomic_load(&g->node->flash->is_replicated)) {
+        store_region_fail(g->node->store, region, true);
+    }
+}
+
+void
+flash_health_probe(struct flash_probe *p, struct flash_block *b, usec_t now)
+{
+    const struct flash_device *device = &b->regions->device;
+    struct node *n = b->regions->node;
+    usec_t elapsed = now - p->ended_at;
+
+    if (atomic_load(&n->view) == NULL || elapsed < PROBE_EVERY) {
+        return;
+    }
+    if (p->ended_at == 0) {
+        rng_init(&p->rng, (uint64_t)now);
+    }
+    if (!device_is_busy(p, n, elapsed)) {
+        device_read(p, b, now);
+    }
+    usec_t took = device->now(device->arg) - now;
+
+    /* A demoted node may have nothing to write, and would never learn that it can again. */
+    if (atomic_load(&n->flash->trouble_at[FLASH_WRITE_FAILS]) == INT64_MAX) {
+        flash_block_write_empty(b);
+    }
+    elapsed = PROBE_EVERY + (took < PROBE_EVERY ? took : PROBE_EVERY);
+    p->score += took >= SLOW_LATENCY ? elapsed : -SCORE_FALL * elapsed;
+    p->score = p->score < 0 ? 0 : p->score < SLOW_TIME ? p->score : SLOW_TIME;
+    if (p->score == 0 || p->score == SLOW_TIME) {
+        atomic_store(&n->flash->is_slow, p->score != 0);
+    }
+    p->ended_at = device->now(device->arg);
+}
+
+/* -- the state --------------------------------------------------------------------------------- */
+
+static bool
+device_hangs(const struct worker *w)
+{
+    struct flash *f = w->node->flash;
+    usec_t busy = atomic_load(&f->busy_since);
+
+    if (busy == 0 || w->now - busy < HANG_SEEN) {
+        return false;
+    }
+    if (f->hang_of != busy) {
+        f->hang_of = busy;
+        f->hang_seen_at = w->now;
+    }
+    return w->now - f->hang_seen_at >= HANG_TIME;
+}
+
+void
+flash_health_update(struct worker *w)
+{
+    struct flash *f = w->node->flash;
+    enum cluster_device state = CLUSTER_DEVICE_OK;
+
+    if (error_is_recent(f, FLASH_READ_FAILS, w->now) ||
+        error_is_recent(f, FLASH_WRITE_FAILS, w->now) || (w->index == 0 && device_hangs(w))) {
+        state = CLUSTER_DEVICE_FAILS;
+    } else if (store_has_unreadable(w->node->store)) {
+        state = CLUSTER_DEVICE_DAMAGED;
+    } else if (atomic_load(&f->is_slow)) {
+        state = CLUSTER_DEVICE_SLOW;
+        flash_note_trouble(f, FLASH_READ_IS_SLOW, 0, w->now);
+    }
+    if (w->index != 0 && (int)state <= atomic_load(&w->node->slow.device)) {
+        return;
+    }
+    atomic_store(&w->node->slow.device, (int)state);
+    if ((state == CLUSTER_DEVICE_OK) != (atomic_load(&f->unwell_since) == 0)) {
+        atomic_store(&f->unwell_since, state == CLUSTER_DEVICE_OK ? 0 : w->now);
+    }
+    if (w->index == 0) {
+        atomic_store(&f->is_replicated, flash_loss_has_replicas(w->view));
+    }
+}
+
+bool
+flash_health_is_overdue(const struct flash *f, usec_t now)
+{
+    usec_t since = atomic_load(&f->unwell_since);
+
+    return since != 0 && now - since >= OVERDUE;
+}

@@ -1,0 +1,144 @@
+/*
+ * touch.c - changes the expiry time of an item, and orders such changes.
+ *
+ * A touch keeps the version, because that is the cas value. Its rank within the version is the
+ * item's age at that moment, so the later of two touches wins even if they met different replicas.
+ * The rank counts seconds for four hours, and then steps of about 1/4000 of the age. A touch within
+ * the same step takes the next rank.
+ *
+ * Tested in t/unit/store/touch.c.
+ */
+#include "store/flash/stub_layout.h"
+#include "store/compress/compressed_item.h"
+#include "store/store_impl.h"
+#include <assert.h>
+
+#define LINEAR_BITS   14 /* of the seconds that have a rank each */
+#define MANTISSA_BITS 12 /* of the ranks for each doubling beyond them */
+#define RANK_BY_AGE   0xe000u /* at most; the rest is left for counting */
+
+static uint32_t
+rank_of_age(const struct store_ctx *c, uint64_t version)
+{
+    usec_t age = store_time_of(c->wall) - store_time_of(version);
+    uint64_t seconds = age > 0 ? (uint64_t)(age / USEC_PER_SEC) : 0;
+
+    if (seconds >> LINEAR_BITS == 0) {
+        return (uint32_t)seconds;
+    }
+    int high = 63 - __builtin_clzll(seconds);
+    uint64_t rank = (1u << LINEAR_BITS) + ((uint64_t)(high - LINEAR_BITS) << MANTISSA_BITS) +
+                    (seconds >> (high - MANTISSA_BITS)) - (1u << MANTISSA_BITS);
+
+    return rank < RANK_BY_AGE ? (uint32_t)rank : RANK_BY_AGE;
+}
+
+/* Gives t->raw room for an expiry time. Returns false if out of memory, or if it is corrupt. */
+static bool
+raw_extend(struct store_txn *t)
+{
+    struct store_ctx *c = t->ctx;
+    uint32_t meta = item_meta(t->raw);
+    bool is_hidden = t->old == NULL, ret;
+
+    if (meta & ITEM_HAS_EXT) {
+        return true;
+    }
+    if (item_is_stub(&c->store->slab, t->raw, meta)) {
+        return stub_extend(t);
+    }
+    if ((meta & ITEM_COMPRESSED) && c->decoded != t->raw) {
+        c->decoded = compressed_item_decode_locked(c, t->raw, c->plain) ? t->raw : NULL;
+        if (c->decoded == NULL) {
+            return false;
+        }
+    }
+    t->old = t->raw;
+    store_fill_hit(c, t->old, &t->hit);
+    ret = store_reshape(t, store_old_value(t), ITEM_HAS_EXT);
+    t->old = is_hidden ? NULL : t->old;
+    return ret;
+}
+
+bool
+touch_apply(struct store_txn *t, uint32_t expires, uint32_t touches)
+{
+    struct store_ctx *c = t->ctx;
+    struct item_ext was = item_ext(t->raw, item_meta(t->raw));
+
+    if (was.expires == expires && was.touches == touches) {
+        return true;
+    }
+    if (!raw_extend(t)) {
+        return false;
+    }
+    struct item *it = t->raw;
+    struct item_ext x = item_ext(it, item_meta(it));
+
+    stub_note_expiry(c->store, it, x.expires, expires);
+    x.expires = expires;
+    x.touches = (uint16_t)touches;
+    item_set_ext(it, item_meta(it), x);
+    if ((item_meta(it) & ITEM_TEMP) && !evict_is_temporary(c, expires)) {
+        item_change_bits(it, ITEM_TEMP, 0);
+        tally_add(&c->tallies[item_class(c->store, it)].items_temp, -1);
+    }
+    reclaim_note(c->store, it, expires);
+    if (t->old != NULL) {
+        store_fill_hit(c, it, &t->hit);
+    }
+    return true;
+}
+
+bool
+store_set_expiry(struct store_txn *t, uint32_t expires)
+{
+    assert(t->bucket != NULL && t->old != NULL);
+    if (expires == t->hit.expires) {
+        return true;
+    }
+    uint32_t meta = item_meta(t->old), next = item_ext(t->old, meta).touches + 1u;
+    uint32_t rank = rank_of_age(t->ctx, t->hit.version);
+
+    rank = rank > next ? rank : next;
+    /* The rank must not wrap. A value on flash is bound to its version, so it keeps the last. */
+    if (rank > UINT16_MAX && store_txn_place(t) != 0) {
+        rank = UINT16_MAX;
+    } else if (rank > UINT16_MAX) {
+        if (!store_new_version(t, item_own_cas(t->old, meta))) {
+            return false;
+        }
+        rank = 0;
+    }
+    if (!touch_apply(t, expires, rank)) {
+        return false;
+    }
+    t->changed = true;
+    return true;
+}
+
+bool
+touch_merge(struct store_txn *t, const struct store_record *r)
+{
+    uint32_t meta = t->raw != NULL ? item_meta(t->raw) : 0;
+
+    return t->raw != NULL && !meta_is_deletion(meta) && item_load_version(t->raw) == r->version &&
+           (r->touches > item_ext(t->raw, meta).touches ||
+            (r->touches == UINT16_MAX && r->expires > item_ext(t->raw, meta).expires + 1)) &&
+           touch_apply(t, r->expires, r->touches);
+}
+
+bool
+store_merge_touch(struct store_ctx *c, const struct store_record *record)
+{
+    struct store_txn t;
+
+    store_lock_any(c, record->key, store_hash(record->key), &t);
+    bool ret = touch_merge(&t, record);
+
+    if (ret && meta_is_leftover(item_meta(t.raw))) {
+        verify_set_marks(c, t.raw, 0);
+    }
+    store_unlock(&t);
+    return ret;
+}
