@@ -2,6 +2,8 @@
 #include "node/core/bulkq.h"
 #include "proto/peer.h"
 
+#include <assert.h>
+
 #define SPARE_MAX 4096u /* states per worker: 2.3 MiB */
 
 struct replyq_segment *
@@ -126,6 +128,13 @@ deferred_send(struct client *client, const struct deferred_target *target,
     blocked_wake(client);
 }
 
+/* True if the client does not wait for any bytes of this command. */
+static bool
+reply_may_be_empty(const struct command *c)
+{
+    return c->quiet || (c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last);
+}
+
 void
 deferred_reply(struct client *client, const struct deferred_target *target, const struct command *c,
                const struct reply *r)
@@ -137,7 +146,11 @@ deferred_reply(struct client *client, const struct deferred_target *target, cons
         text.pinned = r->pinned;
         text.value = r->pinned ? text.value : r->value;
         text.tail = slice_of(tail, reply_writer_tail(c, r, tail));
+    } else if (r->code == RPL_BLOB) {
+        text.value = r->value;
     }
+    /* A missing reply would make the client take each later one for that of another command. */
+    assert(text.head.len + text.value.len > 0 || reply_may_be_empty(c));
     deferred_send(client, target, &text);
 }
 
