@@ -533,6 +533,9 @@ text_write_head(const struct command *c, const struct reply *r, char *out)
         break;
     default:
         assert(reply_text(r->code));
+        if (op_has(c->op, CMD_MULTIGET) && !c->last) {
+            break; /* an error ends the reply to the whole line, so only the last key may send it */
+        }
         if (r->code == RPL_HTTP && c->error == RPL_HTTP) {
             p = EMIT(p, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n");
         }

@@ -22,12 +22,14 @@ struct exec_origin {
     bool                     admitted; /* out: it was no duplicate and passed the checks */
 };
 
-/* True if a get found no quorum. Like a get with an unreachable primary it becomes a miss or an
- * error, at the end of its line: see forward_error_reply(). */
+/* True if a get found no quorum, or a key within a multiget has failed. Like a get with an
+ * unreachable primary it becomes a miss or an error, at the end of its line: see
+ * forward_error_reply(). */
 static inline bool
 exec_owned_is_failed_get(const struct command *c, const struct reply *r)
 {
-    return __builtin_expect(r->code == RPL_NO_QUORUM, 0) && op_kind(c->op) == KIND_RETRIEVE;
+    return __builtin_expect(reply_is_error(r->code), 0) && op_kind(c->op) == KIND_RETRIEVE &&
+           (r->code == RPL_NO_QUORUM || (c->protocol == PROTO_TEXT && !c->last));
 }
 
 /*

@@ -198,6 +198,7 @@ dispatch_refuse(struct client *client, const struct command *c, enum reply_code 
 {
     client->begun = BEGUN_NOTHING;
     client->line_reports_error = client->line_reports_error && !c->last;
+    client->line_failed = true; /* the end of a multiget reports it */
     client_reply(client, c, &(struct reply){ .code = error });
 }
 
