@@ -25,10 +25,6 @@ struct item *exec_store_reserve(struct exec_ctx *x, const struct command *c, str
 struct item *exec_store_hold(struct worker *w, const struct command *c);
 void exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 
-/* exec_redis.c */
-/* For a duplicate Redis command: sets an error if the original reply cannot be rebuilt. */
-void exec_redis_repeated(const struct command *c, struct reply *r);
-
 /* exec_cluster.c */
 #define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
 /* True if cluster_commands lets the client change the cluster or the settings. */
@@ -213,6 +209,7 @@ exec_forget(struct exec_ctx *x, const struct command *c)
 {
     struct store_txn t;
 
+    x->request = 0; /* a retry must not be answered with STORED */
     store_lock_fields(x->worker->ctx, c->key, c->hash, &t);
     exec_count_gone(x->worker, t.found);
     if (!t.old) {

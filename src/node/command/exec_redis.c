@@ -73,13 +73,3 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     exec_count_touch(w, t.found, class_id);
 }
-
-void
-exec_redis_repeated(const struct command *c, struct reply *r)
-{
-    /* These replies depend on the old value. */
-    if (op_kind(c->op) == KIND_STORE &&
-        (c->op == OP_APPEND || (c->opaque & RESP_RETURN) != 0)) {
-        r->code = RPL_ANSWER_LOST;
-    }
-}

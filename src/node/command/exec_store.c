@@ -394,8 +394,11 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
         r->cas = t.hit.cas;
         r->value_len = t.hit.value_len;
         r->client_flags = t.hit.client_flags;
-    } else if (code == RPL_NO_MEMORY && p->clears) {
-        store_remove(&t);
+    } else if (code == RPL_NO_MEMORY && (p->clears || !t.old)) {
+        x->request = 0; /* as in exec_forget() */
+        if (p->clears) {
+            store_remove(&t);
+        }
     }
     class_id = t.old ? t.hit.class_id : class_id;
     if (uses) {

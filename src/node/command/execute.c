@@ -2,6 +2,7 @@
 #include "node/command/exec_impl.h"
 #include "node/core/route.h"
 #include "node/replication/request_dedup.h"
+#include "proto/resp.h"
 #include "types/tracepoints.h"
 
 #include <assert.h>
@@ -77,40 +78,86 @@ tell_again(struct exec_ctx *x, const struct command *c, uint64_t version)
     x->request = request;
 }
 
-bool
-execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r)
+/* Returns the reply to a write that has succeeded. */
+static enum reply_code
+repeated_code(const struct command *c)
 {
-    uint64_t version, number;
-
-    if (op_has(c->op, CMD_READ) ||
-        !request_dedup_find(x->worker->node->requests, x->request, &version, &number)) {
-        return false;
-    }
-    r->has_item = true;
-    r->cas = version;
-    r->number = number;
     switch (c->op) {
     case OP_DELETE:
     case OP_META_DELETE:
-        r->code = RPL_DELETED;
-        break;
+        return RPL_DELETED;
     case OP_INCR:
     case OP_DECR:
     case OP_COUNT:
-        r->code = RPL_NUMBER;
-        break;
+        return RPL_NUMBER;
     case OP_META_ARITH:
-        r->code = exec_has(c, 'v') ? RPL_NUMBER : RPL_DONE;
-        break;
+        return exec_has(c, 'v') ? RPL_NUMBER : RPL_DONE;
     case OP_TOUCH:
-        r->code = RPL_TOUCHED;
-        break;
+    case OP_EXPIRE:
+        return RPL_TOUCHED;
     default:
-        r->code = RPL_STORED;
-        break;
+        return op_has(c->op, CMD_VALUE) ? RPL_STORED : RPL_ANSWER_LOST;
     }
+}
+
+/* True if the reply shows the item as it was before the command. */
+static bool
+reply_shows_old_item(const struct command *c)
+{
     if (c->protocol == PROTO_RESP) {
-        exec_redis_repeated(c, r);
+        return op_kind(c->op) == KIND_STORE && (c->opaque & RESP_RETURN) != 0;
+    }
+    return c->op == OP_META_ARITH && exec_has(c, 't') &&
+           (c->meta.at_t < c->meta.at_T || c->meta.at_t < c->meta.at_N);
+}
+
+/* True if the reply shows more of the changed item than its version and its number. */
+static bool
+reply_shows_new_item(const struct command *c)
+{
+    if (c->op == OP_META_SET || c->op == OP_META_ARITH) {
+        return exec_has(c, c->op == OP_META_SET ? 's' : 't') ||
+               (exec_has(c, 'c') && exec_has(c, 'E'));
+    }
+    return (c->protocol == PROTO_BINARY && c->op == OP_TOUCH) ||
+           (c->protocol == PROTO_RESP && c->op == OP_APPEND);
+}
+
+bool
+execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct worker *w = x->worker;
+    bool may_have_won = c->op == OP_META_GET && c->request != 0;
+    uint64_t version, number;
+    struct store_hit h;
+
+    if ((op_has(c->op, CMD_READ) && !may_have_won) ||
+        !request_dedup_find(w->node->requests, x->request, &version, &number)) {
+        return false;
+    }
+    bool is_current =
+        store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h) == STORE_HIT &&
+        h.version == version;
+
+    if (may_have_won) {
+        if (!is_current || !h.win_sent) {
+            return false;
+        }
+        r->code = RPL_ANSWER_LOST; /* a second read would say Z to the client that has won */
+        return true;
+    }
+    *r = (struct reply){ .code = repeated_code(c),
+                         .has_item = true,
+                         .key_binary = c->key_binary,
+                         .cas = version,
+                         .number = number };
+    if (reply_shows_old_item(c) || (reply_shows_new_item(c) && !is_current)) {
+        r->code = RPL_ANSWER_LOST;
+    } else if (is_current) {
+        r->cas = h.cas;
+        r->client_flags = h.client_flags;
+        r->value_len = h.value_len;
+        r->ttl = exec_ttl(w, h.expires);
     }
     if (x->acks.level != WRITE_LEVEL_ONE) {
         tell_again(x, c, version);

@@ -31,7 +31,8 @@ execute_keyless(struct client *d, const struct command *c, struct reply *r)
 uint64_t exec_flush_round(struct worker *w, const struct command *c);
 
 /* True if a retried command has already taken effect, here or on the previous primary; *r is
- * then the original reply. Reads are always executed again. */
+ * then the original reply, or RPL_ANSWER_LOST if that cannot be rebuilt. Reads are executed again,
+ * except an mg that may have won the right to recache its item. */
 bool execute_repeated(struct exec_ctx *x, const struct command *c, struct reply *r);
 
 /*
