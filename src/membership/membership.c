@@ -71,7 +71,7 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
     if (ch->kind == SWIM_SUSPECTED || ch->kind == SWIM_DIED) {
         membership_majority_poll(c, now);
     }
-    if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && c->was_away) {
+    if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && membership_anti_entropy_was_away(c)) {
         /* The others may have dropped its entry, and with it their note of the missed updates. */
         membership_anti_entropy_request(c, false, now);
     }
@@ -210,7 +210,7 @@ ring_steps_run(struct membership *c, usec_t now)
         membership_announce(c, now);
     }
     if (!c->is_routine) {
-        membership_anti_entropy_step(c, now);
+        membership_coverage_step(c, now);
         membership_stand_in_step(c);
     }
     membership_quorum_announce(c, now);
@@ -322,7 +322,7 @@ membership_datagram(struct membership *c, const struct addr *from, struct slice 
     metric_add(c->metrics, M_GOSSIP_IN, 1);
     metric_add(c->metrics, M_GOSSIP_IN_BYTES, (int64_t)bytes.len);
     membership_begin(c);
-    membership_contact(c, now);
+    membership_anti_entropy_on_packet(c, now);
     /* The other steps read all members, and a voter gets datagrams from all of them. */
     if (membership_packet_take(c, source, bytes, now) == MEMBERSHIP_PACKET_VOTE &&
         c->digest == digest && now < c->due && membership_majority_decides(c, now)) {
@@ -355,7 +355,7 @@ membership_on_state(struct membership *c, bool calls, bool secret, const struct 
         membership_finish(c, now, out); /* it gets the full state, and is no sign of a member */
         return;
     }
-    membership_contact(c, now);
+    membership_anti_entropy_on_packet(c, now);
     result = membership_packet_take(c, source, bytes, now);
     c->exchange.is_refused = result == MEMBERSHIP_PACKET_STRANGER;
     if (calls && result != MEMBERSHIP_PACKET_REJECTED) {
@@ -390,20 +390,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
     if (work->adopted >= c->view->number) {
         c->applied_digest = c->view_ring_digest;
     }
-    if (work->copied == c->view->copies && c->view->copies == c->copy_round &&
-        c->view->copies != 0 && !c->copied && work->seen >= c->view->ring_number) {
-        c->view_stale = true;
-        c->copied = true;
-        c->misses_some = false;
-        c->self.ready = c->view->next_ring_id;
-        membership_ring_announce(c, now);
-    }
-    if (work->gap != 0) {
-        /* it may be taking over the keys that missed updates */
-        membership_anti_entropy_request(c, membership_barrier_is_open(c), now);
-        c->had_gap |= (work->gap & GAP_MISSED) != 0;
-    }
-    c->unverified = work->unverified != 0;
+    membership_anti_entropy_on_progress(c, work, now);
     c->slow.verdict = (enum slow_judge_verdict)work->slow;
     c->slow.device = (enum cluster_device)work->device;
     c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
@@ -416,7 +403,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
         c->view_stale = true;
         membership_announce(c, now);
     }
-    if (work->swept == c->view->held_number && view_has_past(c->view) && !c->ring_missed) {
+    if (membership_anti_entropy_is_swept(c, work->swept)) {
         v = view_copy(c->view, c->view->number + 1);
     }
     if (v) {

@@ -5,30 +5,208 @@
  * Otherwise it compares: it marks its replicas unverified (ownership.h), reads the primaries'
  * versions (resync.h) and offers records that they lack (handoff.h). It serves its own keys
  * meanwhile. If these may be incomplete, all other nodes compare too.
+ *
+ * Only this file and membership_coverage.c see what the node may have missed. The other files
+ * report events, and ask questions.
  */
+#include "membership/membership_anti_entropy_impl.h"
 #include "membership/membership_impl.h"
-#include "node/core/node.h"
-#include "store/store_replication.h"
 
-#define KEEP_AFTER (60 * USEC_PER_SEC) /* for the other nodes to finish their offers */
+/* For the profile "lan"; see membership_scale(). */
+#define SILENCE (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
+#define NOTICED (30 * USEC_PER_SEC) /* missed updates are detected within this time */
+
+/* -- start and contact ------------------------------------------------------------------------- */
+
+bool
+membership_anti_entropy_init(struct membership *c)
+{
+    c->anti_entropy = calloc(1, sizeof *c->anti_entropy);
+    return c->anti_entropy != NULL;
+}
+
+void
+membership_anti_entropy_on_start(struct membership *c, usec_t now)
+{
+    c->anti_entropy->heard = now;
+    membership_anti_entropy_on_records(c, 0, now, now);
+}
+
+void
+membership_anti_entropy_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
+                                   usec_t covered_at)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+
+    s->sure_until = sure_until;
+    s->degraded.clear_at = whole_at;
+    s->uncovered.clear_at = covered_at;
+    s->clustered_at = 0; /* the next step finds it from the saved ring */
+}
+
+bool
+membership_anti_entropy_message(const struct membership *c, struct gossip_message *ret)
+{
+    const struct membership_anti_entropy *s = c->anti_entropy;
+
+    *ret = (struct gossip_message){
+        .kind = GOSSIP_DIGEST,
+        .digest = (uint64_t)membership_clock_past(c, s->degraded.clear_at),
+        .ring_digest = s->uncovered.is_open
+                           ? (uint64_t)membership_clock_past(c, s->uncovered.clear_at)
+                           : INT64_MAX,
+    };
+    return s->degraded.is_open;
+}
+
+void
+membership_anti_entropy_on_packet(struct membership *c, usec_t now)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+
+    if (now - s->heard > membership_scale(c, SILENCE)) {
+        s->silence = s->heard;
+        s->silence_end = now;
+    }
+    s->heard = now;
+}
+
+/* Too early an estimate costs extra values in the resync, too late a one an extra request. */
+void
+membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+    bool was_cut_off = now - s->silence_end < membership_scale(c, NOTICED);
+    usec_t until = (was_cut_off ? s->silence : now) - membership_scale(c, VIEW_SURE_MARGIN);
+
+    s->sure_until = until > 0 ? until : 0;
+}
+
+/* -- rounds ------------------------------------------------------------------------------------ */
 
 void
 membership_anti_entropy_request(struct membership *c, bool all, usec_t now)
 {
+    struct membership_anti_entropy *s = c->anti_entropy;
+
     if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
         return;
     }
     if (c->self.phase != PHASE_SYNCING) {
-        membership_contact_lost(c, now);
-        c->misses_some = true;
-        c->compare_round += all;
+        membership_anti_entropy_on_contact_lost(c, now);
+        s->misses_some = true;
+        s->compare_round += all;
     }
-    c->copy_round++;
+    s->copy_round++;
     c->tell_ready |= c->self.ready != 0;
     c->self.ready = 0;
-    c->copied = c->caught_up = false;
-    c->ring_missed = c->view_stale = true;
+    s->copied = s->caught_up = false;
+    s->ring_missed = c->view_stale = true;
 }
+
+void
+membership_anti_entropy_ask_others(struct membership *c)
+{
+    c->anti_entropy->compare_round++;
+    c->view_stale = true;
+}
+
+void
+membership_anti_entropy_on_resync(struct membership *c, usec_t now)
+{
+    c->anti_entropy->misses_some = false;
+    membership_anti_entropy_request(c, false, now);
+}
+
+void
+membership_anti_entropy_on_catch_up(struct membership *c)
+{
+    c->anti_entropy->caught_up = c->anti_entropy->copied;
+}
+
+void
+membership_anti_entropy_on_demoted(struct membership *c)
+{
+    c->anti_entropy->caught_up = false; /* only the barrier of an entry without the mark counts */
+}
+
+void
+membership_anti_entropy_on_progress(struct membership *c, const struct membership_progress *work,
+                                    usec_t now)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+
+    if (work->copied == c->view->copies && c->view->copies == s->copy_round &&
+        c->view->copies != 0 && !s->copied && work->seen >= c->view->ring_number) {
+        c->view_stale = true;
+        s->copied = true;
+        s->misses_some = false;
+        c->self.ready = c->view->next_ring_id;
+        membership_ring_announce(c, now);
+    }
+    if (work->gap != 0) {
+        /* it may be taking over the keys that missed updates */
+        membership_anti_entropy_request(c, membership_barrier_is_open(c), now);
+        s->had_gap |= (work->gap & GAP_MISSED) != 0;
+    }
+    s->unverified = work->unverified != 0;
+}
+
+/* -- questions --------------------------------------------------------------------------------- */
+
+bool
+membership_anti_entropy_has_copied(const struct membership *c)
+{
+    return c->anti_entropy->copied;
+}
+
+bool
+membership_anti_entropy_has_caught_up(const struct membership *c)
+{
+    return c->anti_entropy->caught_up;
+}
+
+bool
+membership_anti_entropy_is_comparing(const struct membership *c)
+{
+    return c->anti_entropy->misses_some;
+}
+
+bool
+membership_anti_entropy_was_away(const struct membership *c)
+{
+    return c->anti_entropy->was_away;
+}
+
+bool
+membership_anti_entropy_has_unverified(const struct membership *c)
+{
+    return c->anti_entropy->unverified;
+}
+
+bool
+membership_anti_entropy_is_verified(const struct membership *c)
+{
+    const struct membership_anti_entropy *s = c->anti_entropy;
+
+    return !s->misses_some && !s->ring_missed && !view_has_past(c->view) && !s->unverified;
+}
+
+bool
+membership_anti_entropy_may_lack_writes(const struct membership *c)
+{
+    const struct membership_anti_entropy *s = c->anti_entropy;
+
+    return s->misses_some || s->ring_missed || c->view->past_lost || (s->was_away && s->unverified);
+}
+
+bool
+membership_anti_entropy_is_swept(const struct membership *c, uint64_t swept)
+{
+    return swept == c->view->held_number && view_has_past(c->view) && !c->anti_entropy->ring_missed;
+}
+
+/* -- ring entries and views -------------------------------------------------------------------- */
 
 /* True if a primary that fails may have sent a write to this node and not to the next primary. */
 static bool
@@ -50,10 +228,11 @@ void
 membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                  const struct ring_entry *is, usec_t now)
 {
+    struct membership_anti_entropy *s = c->anti_entropy;
     /* A node that knows of no primary serves with the lowest stamp. Voters would refuse that. In a
      * merge, gossip can also replay a resync that the node has made within the other cluster. */
     bool is_unaware = c->facts.in_use && !cluster_entry_is_serving(was) &&
-                      (is->stamp == was->stamp + 1 || c->merges);
+                      (is->stamp == was->stamp + 1 || s->merges);
     /* A node that serves without a visible resync comes from another cluster or an outage. */
     bool uncopied = cluster_entry_is_serving(is) && is->weight > 0 &&
                     (was->kind != RING_ENTRY_MEMBER || was->run != is->run ||
@@ -67,12 +246,12 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
     /* A member that is away may have flushed since; that must not count as the new node's. */
     if (was->kind == 0 && is->kind == RING_ENTRY_MEMBER && is->node != c->self.id &&
         c->self.phase >= PHASE_UP) {
-        c->grown_at = c->informed ? now : c->informed_until;
+        s->grown_at = s->informed ? now : s->informed_until;
     }
     if (is->node != c->self.id && (uncopied || failed)) {
         bool merges = uncopied && was->kind != RING_ENTRY_MEMBER;
 
-        c->merges |= merges && c->self.phase != PHASE_JOINING;
+        s->merges |= merges && c->self.phase != PHASE_JOINING;
         /* The other cluster may have seen this node's entries in an order that looks regular. */
         membership_anti_entropy_request(c, merges, now);
     }
@@ -85,7 +264,7 @@ node_known_as(const struct membership *c, node_id id)
     const struct ring_entry *saved = ring_entries_find(c->restore.saved.used, id);
     uint16_t at = view_find(c->view, id);
 
-    if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->was_away)) {
+    if (c->self.phase == PHASE_JOINING || (at == VIEW_NO_NODE && c->anti_entropy->was_away)) {
         return cluster_entry_is_serving(saved) && !c->restore.owes_repair
                    ? saved->run + (uint64_t)saved->stamp
                    : 0;
@@ -114,7 +293,7 @@ repair_is_owed(const struct membership *c, const struct view_node *n)
     if (!view_is_serving(c->view)) {
         return node_returns_beside(c->view, n);
     }
-    return c->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_behind;
+    return c->anti_entropy->misses_some && at != VIEW_NO_NODE && c->view->node[at].is_behind;
 }
 
 /* Returns has_stayed of the node so far. */
@@ -133,7 +312,9 @@ node_has_stayed(const struct membership *c, const struct view *v, const struct v
 static void
 lag_mark(const struct membership *c, struct view *v)
 {
-    bool serves = view_is_serving(v), gets_in_sync = !c->uncovered && c->view->degraded_at != 0;
+    const struct membership_lapse *uncovered = &c->anti_entropy->uncovered;
+    bool serves = view_is_serving(v);
+    bool gets_in_sync = !uncovered->is_open && c->view->degraded_at != 0;
 
     for (struct view_node *n = v->node; n < v->node + v->count; n++) {
         uint64_t is = n->info.nonce + (uint64_t)n->entry_stamp;
@@ -146,7 +327,7 @@ lag_mark(const struct membership *c, struct view *v)
         n->is_behind = n->known_as != is && (!serves || repair_is_owed(c, n));
         /* A node that has been dead since before this one left has handed nothing over. */
         if (n->is_behind && n->info.id != c->self.id && n->info.weight > 0 &&
-            (n->state < MEMBER_DEAD || n->since > c->covered_at)) {
+            (n->state < MEMBER_DEAD || n->since > uncovered->clear_at)) {
             lag = n->has_stayed ? VIEW_LAG_NOTED : VIEW_LAG_ANY;
             v->lag = lag > v->lag ? lag : v->lag;
             v->lags_since_split |= n->known_as == 0 && !n->has_stayed;
@@ -159,11 +340,12 @@ lag_mark(const struct membership *c, struct view *v)
 static bool
 orphans_track(struct membership *c, const struct view *v)
 {
+    struct membership_anti_entropy *s = c->anti_entropy;
     const struct view *before = c->view;
     bool is_back = false, is_away = false;
 
-    c->owns_orphans |= before->orphans && v->ring_id != before->ring_id && view_gains(before);
-    for (uint16_t i = 0; c->owns_orphans && i < before->count; i++) {
+    s->owns_orphans |= before->orphans && v->ring_id != before->ring_id && view_gains(before);
+    for (uint16_t i = 0; s->owns_orphans && i < before->count; i++) {
         uint16_t at = view_find(v, before->node[i].info.id);
 
         if (at != VIEW_NO_NODE && i != before->self && before->node[i].place == RING_SYNCING) {
@@ -171,7 +353,7 @@ orphans_track(struct membership *c, const struct view *v)
             is_away |= !v->node[at].serving;
         }
     }
-    c->owns_orphans = is_away;
+    s->owns_orphans = is_away;
     return is_back;
 }
 
@@ -188,6 +370,7 @@ resync_falls_short(const struct membership *c, const struct view *v)
 void
 membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
 {
+    struct membership_anti_entropy *s = c->anti_entropy;
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
     bool skipped_is_back = orphans_track(c, v);
@@ -208,14 +391,14 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
         failed |= at != VIEW_NO_NODE && stop_has_failed(&before->node[i], &v->node[at]);
         /* A resync that is still running includes the new primary by itself. */
         is_unread |= serving && node_returns_beside(before, &v->node[at]) &&
-                     (c->copied || view_is_serving(v));
+                     (s->copied || view_is_serving(v));
         /* This node has copied its future keys while some had no primary to read them from. */
         is_unread |= serving && before->node[i].place == RING_SYNCING && before->orphans &&
                      view_is_serving(before) && view_gains(before);
     }
     if (view_is_serving(v) && v->count > 1 && v->ring_digest != before->ring_digest) {
         bool copied =
-            c->self.ready == before->next_ring_id && (c->copied || view_is_serving(before));
+            c->self.ready == before->next_ring_id && (s->copied || view_is_serving(before));
 
         uncopied = view_under_replicated(v, before, copied);
     }
@@ -228,104 +411,51 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
                                         now);
     }
     lag_mark(c, v);
-    c->copy_round += primary_went; /* its keys may have moved to a node that was read already */
-}
-
-/* True if all members are alive and serve, and this node has read what it missed. With
- * `but_replaced`, a minority of them may have been replaced. */
-static bool
-node_is_informed(const struct membership *c, bool but_replaced)
-{
-    const struct view *v = c->view;
-    unsigned replaced = 0;
-
-    for (uint16_t i = 0; i < v->count; i++) {
-        if (but_replaced && view_node_is_replaced(&v->node[i])) {
-            replaced++;
-        } else if (v->node[i].state != MEMBER_ALIVE || !v->node[i].serving) {
-            return false;
-        }
+    s->copy_round += primary_went; /* its keys may have moved to a node that was read already */
+    if (s->ring_missed) {
+        view_lose_past(v);
     }
-    return 2 * replaced < v->count && (c->joined || c->settings->cluster.join[0] == '\0') &&
-           !membership_barrier_is_open(c) && !c->misses_some;
+    s->ring_missed = false;
 }
 
-/* Tracks since when this node may have missed writes of the keys that it has. A replaced member
- * stays listed for days, but brings its own writes if it returns. */
+/* A node with nothing to resync is ready for the next ring. */
 static void
-coverage_step(struct membership *c, bool late, usec_t now)
+resync_instruct(struct membership *c, struct view *v)
 {
-    bool uncovered = late || !node_is_informed(c, true) || c->unverified || view_has_past(c->view);
+    struct membership_anti_entropy *s = c->anti_entropy;
 
-    c->covered_at = !late && !c->uncovered && c->uncovered_last != 0 ? now : c->covered_at;
-    c->uncovered_last = uncovered ? now : c->uncovered_last;
-    /* A report of missed updates may be in flight. */
-    uncovered |= c->uncovered &&
-                 now - c->uncovered_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH);
-    c->covered_at = uncovered ? c->covered_at : now;
-    c->in_sync_at = c->uncovered && !uncovered ? now : c->in_sync_at;
-    if (!uncovered) {
-        membership_former_keys_forget(c);
+    if (c->self.phase != PHASE_SYNCING && !s->misses_some &&
+        !(view_is_serving(v) && view_gains(v))) {
+        c->self.ready = v->next_ring_id;
     }
-    c->view_stale |= uncovered != c->uncovered;
-    c->uncovered = uncovered;
-}
-
-/* Returns since when this node is part of a cluster, or has seeds that name one; INT64_MAX: it is
- * on its own. */
-static usec_t
-clustered_since(const struct membership *c, usec_t now)
-{
-    unsigned saved = ring_plan_size(c->restore.saved.used);
-
-    if (saved > 1) {
-        return 1;
+    s->copy_round += c->view->next_ring_id != v->next_ring_id;
+    v->lacks = c->self.ready != v->next_ring_id;
+    v->copies = v->lacks && !membership_barrier_is_open(c) && !view_has_past(v) ? s->copy_round : 0;
+    v->copies_all = s->misses_some;
+    if (v->lacks) {
+        /* If the ring change is reverted, the data for the old ring has missed updates. */
+        s->copied = false;
+        c->self.ready = 0;
     }
-    if (!c->joined && c->settings->cluster.join[0] == '\0') {
-        return INT64_MAX;
-    }
-    /* A whole_at of 1 is that of a standalone node's data directory. */
-    return saved == 1 && c->whole_at > 1 ? c->whole_at : now;
 }
 
 void
-membership_anti_entropy_step(struct membership *c, usec_t now)
+membership_anti_entropy_instruct(struct membership *c, struct view *v)
 {
-    bool late = membership_is_late(c, now), informed = !late && node_is_informed(c, false);
-    bool degraded = !informed || c->unverified || view_has_past(c->view), keeps;
+    const struct membership_anti_entropy *s = c->anti_entropy;
+    usec_t whole_at = s->degraded.clear_at;
 
-    coverage_step(c, late, now);
-    c->informed_until = c->informed && !late ? now : c->informed_until;
-    c->whole_at = c->informed && !late && !c->degraded ? now : c->whole_at;
-    c->informed = informed;
-    if (c->clustered_at == 0 || c->clustered_at == INT64_MAX) {
-        c->clustered_at = clustered_since(c, now);
-    }
-    if (c->self.phase < PHASE_UP) {
-        c->was_away = true;
-    } else if (c->was_away && view_is_serving(c->view) && !view_has_past(c->view) &&
-               !c->unverified) {
-        c->was_away = false;
-        c->view_stale = true;
-    }
-    if (c->had_gap && !c->misses_some && !c->ring_missed && !view_has_past(c->view) &&
-        !c->unverified) {
-        c->had_gap = false;
-        c->view_stale = true;
-    }
-    if (degraded) {
-        c->degraded_last = now;
-    } else if (c->degraded && now - c->degraded_last < membership_scale(c, MEMBERSHIP_NEWS_FRESH)) {
-        degraded = true; /* a report of missed updates may be in flight */
-    } else {
-        c->whole_at = now;
-        c->merges = false;
-    }
-    keeps = now - c->degraded_last < KEEP_AFTER;
-    c->view_stale |= degraded != c->degraded || keeps != c->keeps_deletions;
-    c->degraded = degraded;
-    c->keeps_deletions = keeps;
-    if (!keeps && c->node) {
-        store_none_away_at(c->node->store, store_version_at(c->node->store, now));
-    }
+    v->degraded_at = s->uncovered.is_open ? s->uncovered.clear_at : 0;
+    v->in_sync_at = s->in_sync_at;
+    v->split_at = !s->degraded.is_open         ? 0
+                  : s->clustered_at > whole_at ? s->clustered_at
+                                               : whole_at;
+    v->unflushed_at = s->merges ? s->clustered_at : v->split_at;
+    v->grown_at = s->grown_at;
+    v->was_away = s->was_away;
+    v->has_missed = s->was_away || s->had_gap;
+    v->keeps_deletions = s->keeps_deletions;
+    v->compare_round = s->compare_round;
+    v->sure_until = s->sure_until;
+    resync_instruct(c, v);
 }

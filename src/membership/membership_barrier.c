@@ -110,7 +110,8 @@ must_confirm(const struct membership *c, const struct swim_member *m)
 {
     /* After an outage, a node that still seems to be starting may have begun to serve as well. */
     return m->state < MEMBER_DEAD &&
-           (m->info->phase != PHASE_JOINING || (c->restore.is_told && c->was_away)) &&
+           (m->info->phase != PHASE_JOINING ||
+            (c->restore.is_told && membership_anti_entropy_was_away(c))) &&
            m->info->phase != PHASE_LEFT && !joins_beside(c, m->info);
 }
 

@@ -64,8 +64,8 @@ offers_are_done(const struct membership *c)
     const struct ring_entry *own = membership_self_entry(c);
 
     return cluster_entry_is_serving(own) && own->run == c->self.nonce && !c->view_stale &&
-           membership_is_settled(c) && !c->was_away && !c->misses_some && !view_has_past(c->view) &&
-           !c->unverified;
+           membership_is_settled(c) && !membership_anti_entropy_was_away(c) &&
+           membership_anti_entropy_is_verified(c);
 }
 
 void

@@ -303,14 +303,59 @@ bool membership_quorum_votes(const struct membership *c, node_id id);
 
 /* -- membership_anti_entropy.c ----------------------------------------------------------------- */
 
+/* Returns false if out of memory. Free c->anti_entropy with free(). */
+MUST_CHECK bool membership_anti_entropy_init(struct membership *c);
 /* Compares this node's replicas with their primaries. all: the other nodes do so too. */
 void membership_anti_entropy_request(struct membership *c, bool all, usec_t now);
+/* Makes only the other nodes compare. */
+void membership_anti_entropy_ask_others(struct membership *c);
+/* Tells the workers of a view, about to replace c->view, what to resync and what may be missing. */
+void membership_anti_entropy_instruct(struct membership *c, struct view *v);
+/* Makes the GOSSIP_DIGEST for the saved ring. Returns false unless the cluster is degraded. */
+bool membership_anti_entropy_message(const struct membership *c, struct gossip_message *ret);
+
+/* Events. This node begins to join, without records. */
+void membership_anti_entropy_on_start(struct membership *c, usec_t now);
+/* It has loaded or discarded the records of its last run. They have all writes up to sure_until.
+ * All members were last present at whole_at, and all but replaced ones at covered_at. */
+void membership_anti_entropy_on_records(struct membership *c, usec_t sure_until, usec_t whole_at,
+                                        usec_t covered_at);
+/* A packet has arrived from any node. */
+void membership_anti_entropy_on_packet(struct membership *c, usec_t now);
+/* It has served so far, and may have missed updates lately. The resync omits older values. */
+void membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now);
+/* Its own entry has begun a resync; has begun the barrier after that; marks it as demoted. */
+void membership_anti_entropy_on_resync(struct membership *c, usec_t now);
+void membership_anti_entropy_on_catch_up(struct membership *c);
+void membership_anti_entropy_on_demoted(struct membership *c);
+/* The workers may have ended the resync, or found a gap. */
+void membership_anti_entropy_on_progress(struct membership *c,
+                                         const struct membership_progress *work, usec_t now);
 /* Compares if a ring entry, or a view that is about to replace c->view, requires it. */
 void membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *was,
                                       const struct ring_entry *is, usec_t now);
 void membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now);
+
+/* Questions. True if the resync for c->view is complete; if the barrier after it has begun. */
+bool membership_anti_entropy_has_copied(const struct membership *c);
+bool membership_anti_entropy_has_caught_up(const struct membership *c);
+/* True from a request until the end of that comparison. A resync does not count. */
+bool membership_anti_entropy_is_comparing(const struct membership *c);
+/* True from a join or resync until this node serves, and has verified its earlier records. */
+bool membership_anti_entropy_was_away(const struct membership *c);
+/* True if the store has unverified records. */
+bool membership_anti_entropy_has_unverified(const struct membership *c);
+/* True if it has none, and no comparison or ownership walk is due or running. */
+bool membership_anti_entropy_is_verified(const struct membership *c);
+/* True until it has compared after missed updates, or verified its records after an absence. */
+bool membership_anti_entropy_may_lack_writes(const struct membership *c);
+/* True if c->view has a past, and membership_progress.swept says that no walk needs it any more. */
+bool membership_anti_entropy_is_swept(const struct membership *c, uint64_t swept);
+
+/* -- membership_coverage.c --------------------------------------------------------------------- */
+
 /* Tracks whether the cluster is degraded. */
-void membership_anti_entropy_step(struct membership *c, usec_t now);
+void membership_coverage_step(struct membership *c, usec_t now);
 
 /* -- membership_unreachable.c ------------------------------------------------------------------ */
 
@@ -417,11 +462,6 @@ bool membership_slow_needs_resync(const struct membership *c);
 
 /* -- membership_restore.c ---------------------------------------------------------------------- */
 
-/* Records that a packet arrived. */
-void membership_contact(struct membership *c, usec_t now);
-/* Estimates sure_until after missed updates. The resync omits older values. Too early an
- * estimate costs extra values, too late a one an extra request. */
-void membership_contact_lost(struct membership *c, usec_t now);
 /* Takes the state of the last run; the arguments are those of membership_has_data(). */
 void membership_restore_read(struct membership *c, usec_t until, struct slice saved_ring,
                              usec_t now);

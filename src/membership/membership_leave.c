@@ -217,8 +217,8 @@ entry_is_kept(const struct membership *c)
 static bool
 offers_are_due(const struct membership *c)
 {
-    return c->unverified && membership_self_entry(c) && membership_others_serve(c) &&
-           (c->stop.stage == STOP_DRAINING || !keeps_records(c));
+    return membership_anti_entropy_has_unverified(c) && membership_self_entry(c) &&
+           membership_others_serve(c) && (c->stop.stage == STOP_DRAINING || !keeps_records(c));
 }
 
 /* True if other nodes still need its records, as after a restart that was not awaited. */
@@ -327,7 +327,8 @@ last_offers_are_due(struct membership *c, usec_t now)
         c->stop.offers_last = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->stop.offers_last && c->misses_some && transfer_awaits(c, UNFINISHED_OFFERS, now);
+    return c->stop.offers_last && membership_anti_entropy_is_comparing(c) &&
+           transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
 /* True while it offers writes that a replica has missed, and may not have fetched in time. */
@@ -342,7 +343,8 @@ dropped_offers_are_due(struct membership *c, usec_t now)
         c->stop.offers_dropped = true;
         membership_anti_entropy_request(c, false, now);
     }
-    return c->stop.offers_dropped && c->misses_some && transfer_awaits(c, UNFINISHED_OFFERS, now);
+    return c->stop.offers_dropped && membership_anti_entropy_is_comparing(c) &&
+           transfer_awaits(c, UNFINISHED_OFFERS, now);
 }
 
 /* True if another node stops and may yet drain.  The next ring would then change again, and its
@@ -503,8 +505,7 @@ leave_end(struct membership *c, usec_t now)
     }
     if (c->stop.unacked > 0 && (membership_replicas(c) > 2 || c->stop.stage == STOP_DRAINING)) {
         /* Another replica may have writes that the next primary lacks. */
-        c->compare_round++;
-        c->view_stale = true;
+        membership_anti_entropy_ask_others(c);
     }
     c->stop.is_done = true;
     if (quorum_keys_need_entry(c)) {

@@ -45,8 +45,7 @@ last_run_forget(struct membership *c, usec_t now)
     c->restore.has_records = c->restore.owes_repair = false;
     membership_data_is_damaged(c);
     membership_former_keys_forget(c);
-    c->whole_at = c->covered_at = now;
-    c->sure_until = c->clustered_at = 0;
+    membership_anti_entropy_on_records(c, 0, now, now);
     c->view_stale = true;
     c->view_next = now;
     return true;

@@ -211,8 +211,7 @@ quorum_is_used(const struct view *v)
 static bool
 self_is_settled(const struct membership *c)
 {
-    return c->self.phase != PHASE_JOINING && !c->misses_some && !c->ring_missed &&
-           !c->view->past_lost && !(c->was_away && c->unverified);
+    return c->self.phase != PHASE_JOINING && !membership_anti_entropy_may_lack_writes(c);
 }
 
 bool

@@ -25,31 +25,6 @@
 #define LAST_WAIT    (3 * USEC_PER_SEC)  /* once all are back: for one to start serving */
 #define MERGE_WAIT   USEC_PER_SEC        /* for the rings of the others that are back */
 #define ASK_EVERY    (USEC_PER_SEC / 2) /* between requests for a running node's ring */
-#define SILENCE      (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
-#define NOTICED      (30 * USEC_PER_SEC) /* missed updates are detected within this time */
-
-/* -- after lost contact ------------------------------------------------------------------------ */
-
-void
-membership_contact(struct membership *c, usec_t now)
-{
-    if (now - c->heard > membership_scale(c, SILENCE)) {
-        c->silence = c->heard;
-        c->silence_end = now;
-    }
-    c->heard = now;
-}
-
-void
-membership_contact_lost(struct membership *c, usec_t now)
-{
-    bool was_cut_off = now - c->silence_end < membership_scale(c, NOTICED);
-    usec_t until = (was_cut_off ? c->silence : now) - membership_scale(c, VIEW_SURE_MARGIN);
-
-    c->sure_until = until > 0 ? until : 0;
-}
-
-/* -- after a restart --------------------------------------------------------------------------- */
 
 /* A saved time of 0 means none. */
 static void
@@ -60,12 +35,14 @@ time_lower(usec_t *time, uint64_t saved)
 
 /* Parses the saved ring. Ignores malformed data. */
 static void
-former_read(struct membership *c, struct slice saved_ring)
+former_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t now)
 {
     struct gossip_codec_reader r;
     struct gossip_message m;
     enum gossip_codec_result result = gossip_codec_open(&r, saved_ring, c->label);
-    usec_t last_record = c->whole_at, complete = 0;
+    /* the clock may be behind */
+    usec_t last_record = saved_ring.len == 0 ? 1 : until < now ? until : now;
+    usec_t whole_at = last_record, covered_at = last_record, complete = 0;
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
         if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST ||
@@ -77,8 +54,8 @@ former_read(struct membership *c, struct slice saved_ring)
         } else if (m.digest == MEMBERSHIP_OWES_REPAIR) {
             c->restore.owes_repair = true;
         } else if (m.digest != 0) {
-            time_lower(&c->whole_at, m.digest);
-            time_lower(&c->covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
+            time_lower(&whole_at, m.digest);
+            time_lower(&covered_at, m.ring_digest != 0 ? m.ring_digest : m.digest);
         } else if (m.ring_digest != 0) {
             complete = last_record;
             time_lower(&complete, m.ring_digest);
@@ -86,6 +63,7 @@ former_read(struct membership *c, struct slice saved_ring)
             c->complete.came_from = UINT64_MAX; /* the file does not name that cluster */
         }
     }
+    membership_anti_entropy_on_records(c, until, whole_at, covered_at);
     if (complete != 0) {
         membership_complete_restore(c, complete);
     }
@@ -112,10 +90,7 @@ membership_restore_read(struct membership *c, usec_t until, struct slice saved_r
     assert(c->due == 0 && until > 0);
     membership_self_init(c, now); /* loading the records may have taken long */
     c->restore.has_records = true;
-    c->whole_at = saved_ring.len == 0 ? 1 : until < now ? until : now; /* the clock may be behind */
-    c->covered_at = c->whole_at;
-    c->sure_until = until;
-    former_read(c, saved_ring);
+    former_read(c, until, saved_ring, now);
 }
 
 void

@@ -241,7 +241,7 @@ void
 membership_self_step_down(struct membership *c, usec_t now)
 {
     if (c->self.phase == PHASE_UP) {
-        membership_contact_lost(c, now);
+        membership_anti_entropy_on_contact_lost(c, now);
     }
     c->self.phase = PHASE_SYNCING;
 }
@@ -254,18 +254,17 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
 
     if ((change == CHANGE_RESYNC || change == CHANGE_DEMOTE) && !is_stopping) {
         membership_self_step_down(c, now);
-        c->misses_some = false;
-        membership_anti_entropy_request(c, false, now);
+        membership_anti_entropy_on_resync(c, now);
         c->told_from = membership_self_entry(c)->stamp;
     } else if (change == CHANGE_GIVE_UP) {
         membership_leave_allow_transfer(c, now);
     } else if (change == CHANGE_CATCH_UP) {
-        c->caught_up = c->copied;
+        membership_anti_entropy_on_catch_up(c);
     } else if (change == CHANGE_SERVE || change == CHANGE_TAKE_OVER) {
         c->defend_next = c->self.phase == PHASE_UP ? now + membership_scale(c, DEFEND_EVERY) : 0;
         c->self.phase = is_stopping ? PHASE_DRAINING : PHASE_UP;
     }
-    if (change == CHANGE_TAKE_OVER && !c->caught_up) {
+    if (change == CHANGE_TAKE_OVER && !membership_anti_entropy_has_caught_up(c)) {
         membership_anti_entropy_request(c, true, now); /* it has missed updates meanwhile */
     }
     c->stop.has_drained |= change == CHANGE_DRAINED;
@@ -409,12 +408,12 @@ sync_step(struct membership *c, usec_t now)
         return;
     } else if (membership_slow_needs_resync(c)) {
         entry_resync(c, now);
-    } else if (!c->copied || membership_barrier_is_open(c) || c->applied_digest != c->digest ||
-               !membership_others_ready(c) || c->view_stale ||
+    } else if (!membership_anti_entropy_has_copied(c) || membership_barrier_is_open(c) ||
+               c->applied_digest != c->digest || !membership_others_ready(c) || c->view_stale ||
                (own->state == RING_JOINING &&
                 (c->majority.state != MAJORITY_YES || c->quorum.holds_ring))) {
         return;
-    } else if (!c->caught_up) {
+    } else if (!membership_anti_entropy_has_caught_up(c)) {
         /* One more barrier: a node that confirms it has replicated all earlier writes. */
         membership_self_propose(c, CHANGE_CATCH_UP, (enum ring_state)own->state, now);
     } else if (!membership_quorum_delays_takeover(c, now) && !membership_group_take_over(c, now)) {
@@ -518,5 +517,5 @@ void
 membership_self_init(struct membership *c, usec_t now)
 {
     c->join_until = now + JOIN_WAIT;
-    c->heard = c->whole_at = c->covered_at = now;
+    membership_anti_entropy_on_start(c, now);
 }

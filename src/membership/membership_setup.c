@@ -69,7 +69,8 @@ membership_new(const struct membership_config *config, usec_t now)
     c->label = gossip_codec_label(c->settings->cluster.cluster_name);
     c->ops = ring_entries_new();
     if (c->ops && membership_rings_init(&c->restore.saved) && membership_rings_init(&c->rings) &&
-        membership_rings_init(&c->disk.votes) && membership_keys_init(c, config)) {
+        membership_rings_init(&c->disk.votes) && membership_anti_entropy_init(c) &&
+        membership_keys_init(c, config)) {
         self_init(c, &config->self, now);
         c->swim = swim_make(c, now);
     }
@@ -103,6 +104,7 @@ membership_free(struct membership *c)
     buf_free(&c->disk.bytes);
     consensus_free(c->votes.consensus);
     buf_free(&c->bytes);
+    free(c->anti_entropy);
     free(c->absent.items);
     free(c->given_up.items);
     free(c->superseded.deaths.items);

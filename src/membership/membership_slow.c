@@ -222,7 +222,9 @@ demotion_follow(struct membership *c, bool is_demoted, usec_t now)
     }
     s->is_demoted = is_demoted;
     s->is_for_device = is_demoted && (s->is_for_device || s->device != CLUSTER_DEVICE_OK);
-    c->caught_up &= !is_demoted; /* only the barrier of an entry without the mark counts */
+    if (is_demoted) {
+        membership_anti_entropy_on_demoted(c);
+    }
 }
 
 /* Tells full nodes to fetch the keys that they take over, or that this is over. */

@@ -40,8 +40,8 @@ ring_is_complete(const struct membership *c)
 {
     const struct view *v = c->view;
 
-    return !v->minority && !v->waits && !v->lacks && !view_has_past(v) && !c->ring_missed &&
-           !c->misses_some && !c->unverified && c->applied_digest == c->digest && all_serve(v);
+    return !v->minority && !v->waits && !v->lacks && membership_anti_entropy_is_verified(c) &&
+           c->applied_digest == c->digest && all_serve(v);
 }
 
 void

@@ -323,6 +323,7 @@ struct membership {
                                             id */
     bool                    taken;       /* now < taken_until */
     /* Each of these belongs to one file. */
+    struct membership_anti_entropy *anti_entropy; /* opaque */
     struct membership_barrier  barrier;
     struct membership_change   change;
     struct membership_clock    clock;
@@ -346,36 +347,11 @@ struct membership {
     usec_t ring_changed_at, resync_next, forget_next, defend_next;
     usec_t forget_spread;
     usec_t due;         /* the last wake_at given to the driver */
-    bool   ring_missed; /* the next view marks all replicas as unverified */
     struct membership_list absent;   /* struct absent */
     struct membership_list given_up; /* node_id: by an operator, but still in the ring */
-    /* Whether records may be missing or old. */
-    usec_t whole_at;                 /* when all members were last there, and this node in sync */
-    usec_t degraded_last;            /* when that was last not so */
-    usec_t covered_at, uncovered_last; /* the same two, apart from replaced members */
-    bool   uncovered;
-    usec_t in_sync_at; /* struct view */
-    usec_t informed_until;           /* it has got every flush_all up to this time, */
-    bool   informed;                 /* ... or up to now */
-    usec_t clustered_at; /* since when it has seeds or members; INT64_MAX: it has neither */
-    bool   merges;       /* it has met another cluster, and is not in sync with it yet */
-    usec_t grown_at; /* struct view */
-    bool   degraded, keeps_deletions, was_away; /* struct view */
-    bool   had_gap;                  /* its unverified records may predate missed updates */
-    bool   unverified;               /* the store has such records */
-    bool   owns_orphans;             /* only a resyncing node may have some of its keys */
-    uint64_t compare_round;
     /* This node's ring entry. */
     usec_t slept_until;   /* after a pause of the process: being declared dead is justified */
     usec_t told_from;     /* stamp of the ring entry that began the resync */
-    usec_t heard;         /* time of the last packet from any node */
-    usec_t silence;       /* start of the last long period without packets */
-    usec_t silence_end;
-    usec_t sure_until;    /* it has received all writes up to this time */
-    uint64_t copy_round;  /* incremented to restart the resync */
-    bool   copied;        /* the resync for the current view is complete */
-    bool   caught_up;     /* the barrier after the resync has begun; it drains writes in flight */
-    bool   misses_some;   /* it serves, but its replicas have missed updates */
     /* Keys. */
     struct gossip_crypto *crypto;    /* NULL: nothing is encrypted */
     /* id of the key that decrypted the current packet; 0: plaintext */

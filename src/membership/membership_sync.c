@@ -199,18 +199,15 @@ state_open(struct membership *c, uint64_t run, struct buf *out)
 bool
 membership_write_ring(struct membership *c, struct buf *out)
 {
-    struct gossip_message degraded = {
-        .kind = GOSSIP_DIGEST,
-        .digest = (uint64_t)membership_clock_past(c, c->whole_at),
-        .ring_digest = c->uncovered ? (uint64_t)membership_clock_past(c, c->covered_at) : INT64_MAX,
-    };
+    struct gossip_message degraded;
     struct gossip_message complete = { .kind = GOSSIP_DIGEST,
                                        .ring_digest = membership_complete_saved(c) };
     struct gossip_message owes = { .kind = GOSSIP_DIGEST, .digest = MEMBERSHIP_OWES_REPAIR };
     struct ring_entries *ops = membership_majority_entries(c, c->swim_now);
     bool ok = ops && state_open(c, c->self.nonce, out) && state_add_ring(c, ops, out) &&
               (!view_owes_repair(c->view) || gossip_codec_append(&owes, out)) &&
-              (!c->degraded || gossip_codec_append(&degraded, out)) &&
+              (!membership_anti_entropy_message(c, &degraded) ||
+               gossip_codec_append(&degraded, out)) &&
               ((complete.ring_digest == 0 && c->complete.came_from == 0) ||
                gossip_codec_append(&complete, out));
 

@@ -72,44 +72,19 @@ view_make(struct membership *c, const struct ring_entries *ops)
     return v;
 }
 
-/* Sets the view's instructions: wait for the barrier, resync. A node with nothing to resync is
- * ready for the next ring. */
+/* Sets the view's instructions: wait for the barrier, resync. */
 static void
 view_instruct(struct membership *c, struct view *v)
 {
-    bool serving = v->self != VIEW_NO_NODE && v->node[v->self].serving;
-    bool lacks = c->self.phase == PHASE_SYNCING || c->misses_some || (serving && view_gains(v));
-
-    v->waits = serving && (membership_barrier_is_open(c) || c->self.phase < PHASE_UP);
+    v->waits = view_is_serving(v) && (membership_barrier_is_open(c) || c->self.phase < PHASE_UP);
     if (v->waits && c->barrier.state == BARRIER_TAKES_OVER) {
         view_take_over(v, c->view->before ? c->view->before : c->view);
     }
     v->told_from = c->told_from;
     v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
-    v->degraded_at = c->uncovered ? c->covered_at : 0;
-    v->in_sync_at = c->in_sync_at;
-    v->split_at = !c->degraded ? 0 : c->clustered_at > c->whole_at ? c->clustered_at : c->whole_at;
-    v->unflushed_at = c->merges ? c->clustered_at : v->split_at;
-    v->grown_at = c->grown_at;
-    v->was_away = c->was_away;
-    v->has_missed = c->was_away || c->had_gap;
     v->is_foreign = c->complete.came_from != 0;
-    v->keeps_deletions = c->keeps_deletions;
     v->will_return = membership_takeover_will_return(c);
-    v->compare_round = c->compare_round;
-    v->sure_until = c->sure_until;
-    if (!lacks) {
-        c->self.ready = v->next_ring_id;
-    }
-    c->copy_round += !c->view || c->view->next_ring_id != v->next_ring_id;
-    v->lacks = c->self.ready != v->next_ring_id;
-    v->copies = v->lacks && !membership_barrier_is_open(c) && !view_has_past(v) ? c->copy_round : 0;
-    v->copies_all = c->misses_some;
-    if (v->lacks) {
-        /* If the ring change is reverted, the data for the old ring has missed updates. */
-        c->copied = false;
-        c->self.ready = 0;
-    }
+    membership_anti_entropy_instruct(c, v);
 }
 
 static void
@@ -207,10 +182,6 @@ membership_view_step(struct membership *c, usec_t now)
     membership_former_keys_on_view(c, v);
     membership_stand_in_on_view(c, v, now);
     membership_superseded_on_view(c, v, now);
-    if (c->ring_missed) {
-        view_lose_past(v);
-    }
-    c->ring_missed = false;
     c->view_ring_digest = c->digest;
     membership_view_take(c, v);
     c->view_stale = false;

@@ -142,9 +142,10 @@ put_ring(struct paper *p, uint64_t epoch, const struct ring_entries *entries)
 static void
 put_control(struct paper *p, const struct membership *c, const struct swim *s)
 {
+    const struct membership_anti_entropy *a = c->anti_entropy;
     const bool flags[] = {
-        c->joined, c->ring_missed, c->copied, c->caught_up, c->view_stale, c->misses_some,
-        c->had_gap, c->stop.is_done, c->stop.has_drained, c->stop.offers_last,
+        c->joined, a->ring_missed, a->copied, a->caught_up, c->view_stale, a->misses_some,
+        a->had_gap, c->stop.is_done, c->stop.has_drained, c->stop.offers_last,
         c->stop.offers_dropped,
     };
 
@@ -211,9 +212,9 @@ put_node(struct paper *p, int i, const struct node *n)
     put(p, (uint64_t)n->purged << 8 | n->learned);
     put(p, (uint64_t)n->missed_live << 8 | n->missed);
     put(p, n->offered == n->lives[0]->view->copies);
-    put(p, n->lives[0]->view->compare_round == n->control.compare_round);
+    put(p, n->lives[0]->view->compare_round == n->anti_entropy.compare_round);
     put_control(p, &n->control, &n->swim);
-    put_rank(p, ROUNDS + (unsigned)i, n->control.copy_round);
+    put_rank(p, ROUNDS + (unsigned)i, n->anti_entropy.copy_round);
     put_view(p, i, n->made->view);
     put_rank(p, VIEWS + (unsigned)i, n->swept);
     for (unsigned k = 0; k < model.workers; k++) {

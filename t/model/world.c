@@ -245,7 +245,7 @@ node_control(struct world *w, int i)
         uint64_t digest = c->digest;
         const struct view *view = c->view;
         enum member_phase phase = (enum member_phase)c->self.phase;
-        bool agreed = !membership_barrier_is_open(c), copied = c->copied;
+        bool agreed = !membership_barrier_is_open(c), copied = n->anti_entropy.copied;
         struct membership_out out;
         usec_t now = world_time(w);
 
@@ -255,7 +255,8 @@ node_control(struct world *w, int i)
         control_break(c);
         control_obey(w, i, &out);
         if (digest == c->digest && view == c->view && phase == c->self.phase &&
-            agreed == !membership_barrier_is_open(c) && copied == c->copied && !c->view_stale) {
+            agreed == !membership_barrier_is_open(c) && copied == n->anti_entropy.copied &&
+            !c->view_stale) {
             break;
         }
     }
@@ -332,6 +333,9 @@ node_start(struct world *w, int i, bool alone)
     n->consensus = *c->votes.consensus;
     n->control.votes.consensus = &n->consensus;
     consensus_free(c->votes.consensus);
+    n->anti_entropy = *c->anti_entropy;
+    n->control.anti_entropy = &n->anti_entropy;
+    free(c->anti_entropy);
     n->swim = *c->swim;
     n->control.swim = &n->swim;
     n->control.join_until = LATER;
@@ -413,6 +417,7 @@ node_copy(const struct node *was)
         return n;
     }
     c = &n->control;
+    c->anti_entropy = &n->anti_entropy;
     c->swim = &n->swim;
     c->bytes = (struct buf){ 0 };
     c->absent = c->send = c->sync = c->tcp = c->note = c->message = c->info =

@@ -6,6 +6,7 @@
  */
 #pragma once
 #include "consensus_model.h"
+#include "membership/membership_anti_entropy_impl.h"
 #include "membership/membership_impl.h"
 #include "swim_model.h"
 #include <stdio.h>
@@ -48,6 +49,7 @@ struct node {
     bool          runs;
     uint8_t       run;
     struct membership control; /* owns its lists */
+    struct membership_anti_entropy anti_entropy;
     struct swim   swim;
     struct consensus consensus;
     struct sight *made;              /* the newest view */
