@@ -72,8 +72,7 @@ change_take(struct membership *c, const struct swim_change *ch, usec_t now)
         membership_majority_poll(c, now);
     }
     if (ch->kind == SWIM_SELF_REFUTED && ch->is_dead && membership_anti_entropy_was_away(c)) {
-        /* The others may have dropped its entry, and with it their note of the missed updates. */
-        membership_anti_entropy_request(c, false, now);
+        membership_anti_entropy_request(c, REASON_DECLARED_DEAD, now);
     }
     if (known) {
         membership_facts_on_member(c, &m);

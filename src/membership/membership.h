@@ -57,6 +57,7 @@ enum membership_event_kind {
                                      last run (on), or no other node serves (!on) */
     MEMBERSHIP_DRAINS,            /* this node's stop becomes a drain: too many others are away */
     MEMBERSHIP_SLOW,              /* of member info; change: enum membership_slow_change */
+    MEMBERSHIP_COMPARES,          /* a comparison begins; change: enum membership_reason */
     MEMBERSHIP_UNFINISHED,        /* its stop gives up a step; change: enum membership_unfinished */
     /* the ring's placement or replica count differs from this node's settings */
     MEMBERSHIP_PLACEMENT,
@@ -72,6 +73,14 @@ enum membership_event_kind {
     MEMBERSHIP_FUTURE,   /* records were refused because the sender's clock is ahead; ahead is 0:
                             their resync starts */
 };
+enum membership_reason {
+#define REASON(name, nodes, text) REASON_##name,
+#include "membership/membership_reasons.def"
+#undef REASON
+    MEMBERSHIP_REASONS
+};
+/* Returns the reason as a clause for the log. */
+const char *membership_anti_entropy_reason_text(enum membership_reason reason);
 enum membership_unfinished {
     UNFINISHED_COPY,   /* node info has not copied its records; id 0: no single node is the cause */
     UNFINISHED_OFFERS, /* it has records that their primaries may lack */

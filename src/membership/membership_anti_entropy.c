@@ -84,38 +84,55 @@ membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now)
 
 /* -- rounds ------------------------------------------------------------------------------------ */
 
-void
-membership_anti_entropy_request(struct membership *c, bool all, usec_t now)
-{
-    struct membership_anti_entropy *s = c->anti_entropy;
+static const struct {
+    enum { NODES_SELF, NODES_ALL, NODES_OTHERS } nodes;
+    const char *text;
+} reasons[] = {
+#define REASON(name, nodes, text) { NODES_##nodes, text },
+#include "membership/membership_reasons.def"
+#undef REASON
+};
 
-    if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
-        return;
-    }
-    if (c->self.phase != PHASE_SYNCING) {
-        membership_anti_entropy_on_contact_lost(c, now);
-        s->misses_some = true;
-        s->compare_round += all;
-    }
-    s->copy_round++;
-    c->tell_ready |= c->self.ready != 0;
-    c->self.ready = 0;
-    s->copied = s->caught_up = false;
-    s->ring_missed = c->view_stale = true;
+const char *
+membership_anti_entropy_reason_text(enum membership_reason reason)
+{
+    return reasons[reason].text;
 }
 
 void
-membership_anti_entropy_ask_others(struct membership *c)
+membership_anti_entropy_request(struct membership *c, enum membership_reason reason, usec_t now)
 {
-    c->anti_entropy->compare_round++;
+    struct membership_anti_entropy *s = c->anti_entropy;
+    struct membership_event *n;
+
+    if (reasons[reason].nodes == NODES_OTHERS) {
+        s->compare_round++;
+    } else if (c->self.phase == PHASE_JOINING || c->self.weight == 0) {
+        return;
+    } else {
+        if (c->self.phase != PHASE_SYNCING) {
+            membership_anti_entropy_on_contact_lost(c, now);
+            s->misses_some = true;
+            s->compare_round += reasons[reason].nodes == NODES_ALL;
+        }
+        s->copy_round++;
+        c->tell_ready |= c->self.ready != 0;
+        c->self.ready = 0;
+        s->copied = s->caught_up = false;
+        s->ring_missed = true;
+    }
     c->view_stale = true;
+    n = membership_note_add(c, MEMBERSHIP_COMPARES);
+    if (n) {
+        n->change = (int)reason;
+    }
 }
 
 void
 membership_anti_entropy_on_resync(struct membership *c, usec_t now)
 {
     c->anti_entropy->misses_some = false;
-    membership_anti_entropy_request(c, false, now);
+    membership_anti_entropy_request(c, REASON_RESYNC, now);
 }
 
 void
@@ -145,9 +162,13 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
         membership_ring_announce(c, now);
     }
     if (work->gap != 0) {
-        /* it may be taking over the keys that missed updates */
-        membership_anti_entropy_request(c, membership_barrier_is_open(c), now);
-        s->had_gap |= (work->gap & GAP_MISSED) != 0;
+        bool has_missed = (work->gap & GAP_MISSED) != 0;
+        enum membership_reason reason = membership_barrier_is_open(c) ? REASON_GAP_IN_BARRIER
+                                        : has_missed                  ? REASON_MISSED_WRITES
+                                                                      : REASON_OTHER_LACKS;
+
+        membership_anti_entropy_request(c, reason, now);
+        s->had_gap |= has_missed;
     }
     s->unverified = work->unverified != 0;
 }
@@ -250,10 +271,12 @@ membership_anti_entropy_on_entry(struct membership *c, const struct ring_entry *
     }
     if (is->node != c->self.id && (uncopied || failed)) {
         bool merges = uncopied && was->kind != RING_ENTRY_MEMBER;
+        enum membership_reason reason = merges     ? REASON_MERGE
+                                        : uncopied ? REASON_OTHER_UNCOPIED
+                                                   : REASON_PRIMARY_FAILED;
 
         s->merges |= merges && c->self.phase != PHASE_JOINING;
-        /* The other cluster may have seen this node's entries in an order that looks regular. */
-        membership_anti_entropy_request(c, merges, now);
+        membership_anti_entropy_request(c, reason, now);
     }
 }
 
@@ -367,10 +390,11 @@ resync_falls_short(const struct membership *c, const struct view *v)
            view_under_replicated(v, c->view, true) != VIEW_UNCOPIED_NONE;
 }
 
-void
-membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
+/* Requests a comparison if the view requires one. Returns true if a primary has gone. */
+static bool
+view_request(struct membership *c, struct view *v, usec_t now)
 {
-    struct membership_anti_entropy *s = c->anti_entropy;
+    const struct membership_anti_entropy *s = c->anti_entropy;
     const struct view *before = c->view;
     enum view_under_replicated uncopied = VIEW_UNCOPIED_NONE;
     bool skipped_is_back = orphans_track(c, v);
@@ -405,11 +429,29 @@ membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now
     if (uncopied == VIEW_UNCOPIED_PRIMARY) {
         membership_quorum_on_uncopied(c, v);
     }
-    if (skipped_is_back || is_unread || resync_falls_short(c, v) ||
-        uncopied != VIEW_UNCOPIED_NONE || (failed && replicas_may_differ(c))) {
-        membership_anti_entropy_request(c, skipped_is_back || uncopied == VIEW_UNCOPIED_PRIMARY,
-                                        now);
+    /* The reasons that make all nodes compare come first. */
+    if (skipped_is_back) {
+        membership_anti_entropy_request(c, REASON_SKIPPED_IS_BACK, now);
+    } else if (uncopied == VIEW_UNCOPIED_PRIMARY) {
+        membership_anti_entropy_request(c, REASON_UNCOPIED_PRIMARY, now);
+    } else if (uncopied != VIEW_UNCOPIED_NONE) {
+        membership_anti_entropy_request(c, REASON_UNCOPIED_REPLICA, now);
+    } else if (is_unread) {
+        membership_anti_entropy_request(c, REASON_PRIMARY_UNREAD, now);
+    } else if (resync_falls_short(c, v)) {
+        membership_anti_entropy_request(c, REASON_RESYNC_SHORT, now);
+    } else if (failed && replicas_may_differ(c)) {
+        membership_anti_entropy_request(c, REASON_STOP_FAILED, now);
     }
+    return primary_went;
+}
+
+void
+membership_anti_entropy_on_view(struct membership *c, struct view *v, usec_t now)
+{
+    struct membership_anti_entropy *s = c->anti_entropy;
+    bool primary_went = view_request(c, v, now);
+
     lag_mark(c, v);
     s->copy_round += primary_went; /* its keys may have moved to a node that was read already */
     if (s->ring_missed) {

@@ -331,7 +331,7 @@ membership_barrier_step(struct membership *c, usec_t now)
         metric_add(c->metrics, M_CLUSTER_DISAGREED, !all);
         if (rival && c->self.phase == PHASE_UP) {
             /* two nodes may serve a key for a while */
-            membership_anti_entropy_request(c, true, now);
+            membership_anti_entropy_request(c, REASON_BARRIER_TIMEOUT, now);
         }
     }
 }

@@ -201,6 +201,6 @@ membership_entries_replace(struct membership *c, struct ring_entries *next, usec
     }
     if (goes_back) {
         /* The two rings have different histories: other nodes have served the same keys. */
-        membership_anti_entropy_request(c, true, now);
+        membership_anti_entropy_request(c, REASON_RING_REPLACED, now);
     }
 }

@@ -305,10 +305,9 @@ bool membership_quorum_votes(const struct membership *c, node_id id);
 
 /* Returns false if out of memory. Free c->anti_entropy with free(). */
 MUST_CHECK bool membership_anti_entropy_init(struct membership *c);
-/* Compares this node's replicas with their primaries. all: the other nodes do so too. */
-void membership_anti_entropy_request(struct membership *c, bool all, usec_t now);
-/* Makes only the other nodes compare. */
-void membership_anti_entropy_ask_others(struct membership *c);
+/* Makes the nodes that the reason names compare their replicas with the primaries; reports that. */
+void membership_anti_entropy_request(struct membership *c, enum membership_reason reason,
+                                     usec_t now);
 /* Tells the workers of a view, about to replace c->view, what to resync and what may be missing. */
 void membership_anti_entropy_instruct(struct membership *c, struct view *v);
 /* Makes the GOSSIP_DIGEST for the saved ring. Returns false unless the cluster is degraded. */

@@ -325,7 +325,7 @@ last_offers_are_due(struct membership *c, usec_t now)
     if ((c->stop.stage == STOP_DRAINING || c->view->orphans) && !c->stop.offers_last &&
         transfer_may_go_on(c, now)) {
         c->stop.offers_last = true;
-        membership_anti_entropy_request(c, false, now);
+        membership_anti_entropy_request(c, REASON_STOP_LAST_COPIES, now);
     }
     return c->stop.offers_last && membership_anti_entropy_is_comparing(c) &&
            transfer_awaits(c, UNFINISHED_OFFERS, now);
@@ -341,7 +341,7 @@ dropped_offers_are_due(struct membership *c, usec_t now)
     if (!c->stop.offers_dropped && now - c->stop.dropped_at < DROP_NOTICED &&
         transfer_may_go_on(c, now)) {
         c->stop.offers_dropped = true;
-        membership_anti_entropy_request(c, false, now);
+        membership_anti_entropy_request(c, REASON_STOP_DROPPED, now);
     }
     return c->stop.offers_dropped && membership_anti_entropy_is_comparing(c) &&
            transfer_awaits(c, UNFINISHED_OFFERS, now);
@@ -504,8 +504,7 @@ leave_end(struct membership *c, usec_t now)
         unfinished_note(c, UNFINISHED_RING, NULL); /* the others treat it like a crash */
     }
     if (c->stop.unacked > 0 && (membership_replicas(c) > 2 || c->stop.stage == STOP_DRAINING)) {
-        /* Another replica may have writes that the next primary lacks. */
-        membership_anti_entropy_ask_others(c);
+        membership_anti_entropy_request(c, REASON_STOP_UNACKED, now);
     }
     c->stop.is_done = true;
     if (quorum_keys_need_entry(c)) {

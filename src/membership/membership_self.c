@@ -265,7 +265,7 @@ change_apply(struct membership *c, enum change_kind change, usec_t now)
         c->self.phase = is_stopping ? PHASE_DRAINING : PHASE_UP;
     }
     if (change == CHANGE_TAKE_OVER && !membership_anti_entropy_has_caught_up(c)) {
-        membership_anti_entropy_request(c, true, now); /* it has missed updates meanwhile */
+        membership_anti_entropy_request(c, REASON_EARLY_TAKEOVER, now);
     }
     c->stop.has_drained |= change == CHANGE_DRAINED;
 }
@@ -492,7 +492,7 @@ membership_self_step(struct membership *c, usec_t now)
             membership_barrier_begin(c, c->self.id, false, now);
             c->view_stale = true;
         } else if (c->self.phase == PHASE_SYNCING) {
-            membership_anti_entropy_request(c, false, now); /* it may have missed updates */
+            membership_anti_entropy_request(c, REASON_PAUSED, now);
         }
     }
     if (membership_slow_step(c, now)) {

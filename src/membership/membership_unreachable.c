@@ -131,7 +131,7 @@ self_return(struct membership *c, usec_t now)
     c->unreachable.state = UNREACHABLE_NO;
     c->unreachable.reports.count = 0;
     c->self.features &= ~(uint64_t)CLUSTER_UNREACHABLE;
-    membership_anti_entropy_request(c, false, now); /* no node has replicated to it */
+    membership_anti_entropy_request(c, REASON_REACHABLE, now);
     membership_announce(c, now);
     (void)membership_note(c, MEMBERSHIP_UNREACHABLE, false);
 }

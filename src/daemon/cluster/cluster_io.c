@@ -122,6 +122,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         struct watch_from here = { n->watches, &n->shared, node_time(n, g->config.loop->now) };
 
         cluster_log_event(g->membership, &out->note[i]);
+        cluster_log_comparison(&g->reasons, &out->note[i], g->config.loop->now);
         cluster_log_tell(g->membership, &here, &out->note[i]);
         cluster_log_keep(g->membership, n->history, &out->note[i]);
         if (out->note[i].kind == MEMBERSHIP_AWAITS) {

@@ -41,6 +41,7 @@ struct cluster_io {
     struct membership_progress work; /* of other threads, as last reported */
     struct view_reclaim        views;
     struct cluster_log_dead    dead;
+    struct cluster_log_reasons reasons;
     struct sync_log            sync_log;
     uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;

@@ -10,6 +10,7 @@
 
 #define NAME_MAX_BYTES 160
 #define DEAD_EVERY     (3600 * USEC_PER_SEC) /* between two reminders of dead members */
+#define REASON_EVERY   (60 * USEC_PER_SEC)   /* between two lines with one reason to compare */
 
 /* Tells more than the name does: the client address, or the ID if the address is the name. */
 static const char *
@@ -504,7 +505,25 @@ cluster_log_event(const struct membership *c, const struct membership_event *n)
         log_line(LOG_LEVEL_INFO, "cluster: keys changed%s; encrypting with key %016llx",
                  n->on ? " by another node" : "", (unsigned long long)n->key);
         return;
+    case MEMBERSHIP_COMPARES:
+        return; /* see cluster_log_comparison() */
     }
+}
+
+void
+cluster_log_comparison(struct cluster_log_reasons *last, const struct membership_event *n,
+                       usec_t now)
+{
+    enum membership_reason reason = (enum membership_reason)n->change;
+
+    if (n->kind != MEMBERSHIP_COMPARES || now < last->next[reason]) {
+        return;
+    }
+    last->next[reason] = now + REASON_EVERY;
+    /* The ring entry of a resync has its own line. */
+    log_line(reason == REASON_RESYNC ? LOG_LEVEL_INFO : LOG_LEVEL_NOTICE,
+             "cluster: comparing replicas with their primaries, %s",
+             membership_anti_entropy_reason_text(reason));
 }
 
 /* Returns the replaced member that died last and is not superseded, or NULL. */

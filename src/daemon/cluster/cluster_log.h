@@ -22,6 +22,14 @@ struct cluster_log_dead {
 /* Warns of dead members without a ring entry: after each ring change, and once an hour. */
 void cluster_log_dead_members(struct cluster_log_dead *last, const struct view *v, usec_t now);
 
+/* When each reason may be logged again.  Starts zeroed. */
+struct cluster_log_reasons {
+    usec_t next[MEMBERSHIP_REASONS];
+};
+/* Logs the reason of a MEMBERSHIP_COMPARES, at most once a minute. Ignores other events. */
+void cluster_log_comparison(struct cluster_log_reasons *last, const struct membership_event *n,
+                            usec_t now);
+
 struct history;
 /* Records a change of a member or of its ring entry for "stats history". */
 void cluster_log_keep(const struct membership *c, struct history *h,
