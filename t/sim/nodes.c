@@ -22,6 +22,7 @@
  *              [--plan] [--trace] [--watch KEY] [--crowd N] [--shrink | --hunt [--mixed] |
  *              --seconds N | --failover | --full | --planted [--page FILE]]
  *
+ * A failure lists each node's last three reasons to compare replicas; --trace shows all of them.
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
  * cluster; it has no effect beside --basic, --cuts, --quorum or --upgrade.
  * --links adds a long fault of one link or of a node's TCP, and checks the service (link_faults.c).

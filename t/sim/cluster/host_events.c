@@ -67,6 +67,10 @@ host_take_note(struct host *h, const struct membership_event *n)
     case MEMBERSHIP_UNFINISHED:
         sim_trace(h->world, "node %u: its stop gives up step %d", h->index, n->change);
         break;
+    case MEMBERSHIP_COMPARES:
+        sim_trace_reason(h->world, h->index,
+                         membership_anti_entropy_reason_text((enum membership_reason)n->change));
+        break;
     case MEMBERSHIP_SLOW:
         sim_trace(h->world, "node %u: slow node %u, change %d, %" PRId64 " us", h->index,
                   site_of(&n->info.addr), n->change, n->ahead);

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 void
 sim_clock_init(struct sim_clock *w, uint64_t seed)
@@ -174,6 +175,34 @@ sim_trace(struct sim_clock *w, const char *fmt, ...)
 }
 
 void
+sim_trace_reason(struct sim_clock *w, unsigned node, const char *text)
+{
+    struct sim_reason *r = w->reason[node];
+
+    assert(node < SIM_REASON_NODES);
+    if (r[SIM_REASONS - 1].text != text) {
+        memmove(r, r + 1, (SIM_REASONS - 1) * sizeof *r);
+    }
+    r[SIM_REASONS - 1] = (struct sim_reason){ w->now, text };
+    if (w->trace) {
+        printf("%11.6f  node %u: compares: %s\n", (double)w->now / 1e6, node, text);
+    }
+}
+
+static void
+reasons_print(const struct sim_clock *w)
+{
+    for (unsigned node = 0; node < SIM_REASON_NODES; node++) {
+        for (const struct sim_reason *r = w->reason[node]; r < w->reason[node] + SIM_REASONS; r++) {
+            if (r->text) {
+                fprintf(stderr, "  node %u compared at %.6f s: %s\n", node, (double)r->at / 1e6,
+                        r->text);
+            }
+        }
+    }
+}
+
+void
 sim_fail(const struct sim_clock *w, const char *fmt, ...)
 {
     va_list args;
@@ -183,6 +212,8 @@ sim_fail(const struct sim_clock *w, const char *fmt, ...)
     va_start(args, fmt);
     vfprintf(stderr, fmt, args);
     va_end(args);
-    fprintf(stderr, "\nrepeat with: %s\n", w->repeat ? w->repeat : "the same seed");
+    fputc('\n', stderr);
+    reasons_print(w);
+    fprintf(stderr, "repeat with: %s\n", w->repeat ? w->repeat : "the same seed");
     exit(1);
 }

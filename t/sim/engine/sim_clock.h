@@ -19,6 +19,14 @@ struct timer {
     void *arg;
 };
 
+#define SIM_REASON_NODES 12u /* as many as sim_network.h has */
+#define SIM_REASONS      3u
+
+struct sim_reason {
+    usec_t at;
+    const char *text; /* NULL: none */
+};
+
 struct sim_clock {
     usec_t now; /* since the start */
     uint64_t seed;
@@ -29,6 +37,7 @@ struct sim_clock {
     struct timer **heap;
     size_t count, cap;
     uint64_t order;
+    struct sim_reason reason[SIM_REASON_NODES][SIM_REASONS]; /* the latest last */
 };
 
 void sim_clock_init(struct sim_clock *w, uint64_t seed);
@@ -48,6 +57,9 @@ bool sim_clock_step(struct sim_clock *w, usec_t until);
 
 /* Adds an event to the hash, and prints it if tracing is on. */
 void __attribute__((format(printf, 2, 3))) sim_trace(struct sim_clock *w, const char *fmt, ...);
+/* Notes why a node compares replicas: for the trace and for sim_fail(), but not for the hash.
+ * Stores the pointer. */
+void sim_trace_reason(struct sim_clock *w, unsigned node, const char *text);
 /* Adds transmitted bytes to the hash only. */
 void sim_trace_bytes(struct sim_clock *w, struct slice bytes);
 /* Reports a violated invariant and how to repeat the run, then exits. */
