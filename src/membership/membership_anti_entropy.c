@@ -11,6 +11,7 @@
  */
 #include "membership/membership_anti_entropy_impl.h"
 #include "membership/membership_impl.h"
+#include <assert.h>
 
 /* For the profile "lan"; see membership_scale(). */
 #define SILENCE (3 * USEC_PER_SEC)  /* without packets: this node is cut off */
@@ -38,6 +39,7 @@ membership_anti_entropy_on_records(struct membership *c, usec_t sure_until, usec
 {
     struct membership_anti_entropy *s = c->anti_entropy;
 
+    assert(c->self.phase == PHASE_JOINING);
     s->sure_until = sure_until;
     s->degraded.clear_at = whole_at;
     s->uncovered.clear_at = covered_at;
@@ -83,6 +85,19 @@ membership_anti_entropy_on_contact_lost(struct membership *c, usec_t now)
 }
 
 /* -- rounds ------------------------------------------------------------------------------------ */
+
+static void
+invariants_check(const struct membership *c)
+{
+    const struct membership_anti_entropy *s = c->anti_entropy;
+
+    /* A comparison withdraws the results of the last resync until it ends. */
+    assert(!s->misses_some || (!s->copied && !s->caught_up && c->self.ready == 0));
+    assert(!s->misses_some || (c->self.phase != PHASE_JOINING && c->self.weight > 0));
+    /* Each request reaches the workers, with a number that they have not had. */
+    assert(!s->ring_missed || c->view_stale);
+    assert(c->view->copies <= s->copy_round && c->view->compare_round <= s->compare_round);
+}
 
 static const struct {
     enum { NODES_SELF, NODES_ALL, NODES_OTHERS } nodes;
@@ -131,6 +146,7 @@ membership_anti_entropy_request(struct membership *c, enum membership_reason rea
 void
 membership_anti_entropy_on_resync(struct membership *c, usec_t now)
 {
+    assert(c->self.phase == PHASE_SYNCING);
     c->anti_entropy->misses_some = false;
     membership_anti_entropy_request(c, REASON_RESYNC, now);
 }
@@ -171,6 +187,7 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
         s->had_gap |= has_missed;
     }
     s->unverified = work->unverified != 0;
+    invariants_check(c);
 }
 
 /* -- questions --------------------------------------------------------------------------------- */
@@ -500,4 +517,5 @@ membership_anti_entropy_instruct(struct membership *c, struct view *v)
     v->compare_round = s->compare_round;
     v->sure_until = s->sure_until;
     resync_instruct(c, v);
+    invariants_check(c);
 }

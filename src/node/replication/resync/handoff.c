@@ -9,6 +9,8 @@
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
+#include <assert.h>
+
 #define STEP_BUCKETS 512u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
@@ -130,6 +132,7 @@ frame_free(struct request *r)
 {
     struct peers *p = r->peers;
 
+    assert(r->kind == REQUEST_OFFER && p->offers->flight > 0);
     p->offers->flight--;
     p->due = p->worker->now;
     peers_request_free(p, r);
@@ -153,6 +156,7 @@ value_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
 {
     struct peers *p = w->peers;
 
+    assert(p->offers->flight > 0);
     p->offers->flight--;
     p->due = w->now;
     if (how == FLASH_READ_CANCELLED) {
@@ -260,8 +264,8 @@ handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
     struct request *r = peers_request(l->peers, f->id);
     bool refused = (f->flags & PEER_REFUSED) != 0;
 
-    if (!r || r->link != l || r->kind != REQUEST_OFFER) {
-        return true;
+    if (!r || r->link != l || r->kind != REQUEST_OFFER || r == l->offering) {
+        return true; /* no such offer has been sent */
     }
     if (!refused && body.len != r->count) {
         return false;
@@ -371,6 +375,7 @@ walk_step(struct peers *p, usec_t now)
 {
     struct handoff *o = p->offers;
 
+    assert(p->worker->index == 0 && (o->stage != HANDOFF_EARLY || o->selects));
     if (o->state == HANDOFF_ENDING && o->stage == HANDOFF_EARLY && !o->failed) {
         o->state = HANDOFF_IDLE;
         o->stage = HANDOFF_MAIN;

@@ -5,6 +5,8 @@
 #include "store/store.h"
 #include "store/store_replication.h"
 
+#include <assert.h>
+
 struct sweep {
     struct node       *node;
     const struct view *view;
@@ -122,6 +124,7 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     if (!ring_is_adopted(n, v)) {
         return true; /* the workers have been woken */
     }
+    assert(walk->held_number <= v->held_number); /* a walk never returns to an older view */
     if (walk->held_number != v->held_number) {
         walk->held_number = v->held_number;
         walk->cursor = 0;

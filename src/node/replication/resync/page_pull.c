@@ -5,6 +5,8 @@
 #include "node/wal/wal_buffer.h"
 #include "store/store_admin.h"
 
+#include <assert.h>
+
 #define COMPRESS_LOOK USEC_PER_MSEC
 #define COMPRESS_WAIT (25 * USEC_PER_MSEC) /* for each page at most: clients may keep it busy */
 
@@ -29,6 +31,7 @@ page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
 void
 page_pull_sent(struct page_pull *p, bool is_sent, uint64_t id, usec_t now)
 {
+    assert(p->id == 0 && id != 0); /* one request at a time */
     if (is_sent) {
         p->id = id;
         p->asked = now;
@@ -57,6 +60,7 @@ page_pull_ask(struct link *l, struct page_pull *p, uint64_t id, uint8_t flags, u
                             .body_len = PEER_RESYNC_HEAD + names * PEER_HASH };
     char body[PEER_RESYNC_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
 
+    assert(names <= REPLICA_APPLY_WANTED_MAX);
     peer_write_resync(&resync, body);
     for (unsigned i = 0; i < names; i++) {
         peer_write_hash(p->applier.wanted[i], body + PEER_RESYNC_HEAD + (size_t)i * PEER_HASH);
@@ -160,6 +164,7 @@ page_pull_on_part(struct link *l, struct page_pull *p, const struct peer_frame *
 bool
 page_pull_advance(struct link *l, struct page_pull *p, usec_t now)
 {
+    assert(page_pull_has_reply(p));
     p->next = page_pull_pause(l, p, p->bytes, now);
     p->is_page = false;
     p->bytes = 0;

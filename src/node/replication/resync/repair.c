@@ -8,6 +8,8 @@
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
+#include <assert.h>
+
 #define SAME_MOMENT USEC_PER_SEC /* nodes that went down this close have seen the same writes */
 
 /* A value of the listed node. */
@@ -70,6 +72,7 @@ repair_needs_records(const struct worker *w)
 bool
 repair_needs_record(const struct worker *w, const struct store_record *r, uint64_t hash)
 {
+    assert(w->view->lag != VIEW_LAG_NONE);
     /* A touch keeps the version. */
     return (r->version >= lag_from(w) || r->touches > 0) &&
            (w->view->lag != VIEW_LAG_NOTED || missed_writes_has_key(w, hash));
@@ -168,6 +171,7 @@ repair_declines(const struct worker *w, const struct record *r)
     struct store_record probe = { .key = r->key, .version = r->version, .touches = r->touches };
     uint64_t hash = store_hash(r->key);
 
+    assert(w->view->lag != VIEW_LAG_NONE);
     if (r->tombstone || !value_may_lag(w, r, hash)) {
         return false;
     }

@@ -12,6 +12,7 @@
 #include "store/store_flash.h"
 #include "types/record.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* The state of the resync from one node. */
@@ -100,6 +101,7 @@ repair_page_end(struct link *l)
 {
     struct resync *r = l->resync;
 
+    assert(!r->pushes); /* the removals come before the pages */
     if (r->losses == l->peers->offers->losses) {
         r->pull.cursor = r->pull.is_last ? 0 : r->pull.after;
         r->repair_until = r->pull.is_last ? 0 : r->repair_until;
@@ -124,7 +126,9 @@ resync_link(struct link *l, uint64_t round, usec_t now)
         l->resync->repair_until = repair_until(l);
         l->resync->pushes = l->resync->repair_until != 0 && invalidation_is_welcome(l);
     }
+    assert(!l->resync->pushes || l->resync->repair_until != 0);
     if (l->resync->done) {
+        assert(l->resync->repair_until == 0 && l->resync->pull.id == 0);
         return true;
     }
     if (l->resync->repair_until != 0 && l->resync->pull.is_page &&
