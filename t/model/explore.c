@@ -90,12 +90,10 @@ move_is_one(struct transition m, unsigned workers)
     case MOVE_ADOPT:
         return m.j == 0 && m.w < workers;
     case MOVE_SWEEP:
-    case MOVE_OFFER:
-    case MOVE_VERDICT:
+    case MOVE_HAND_OFF:
     case MOVE_VOTE:
     case MOVE_FOLLOW:
     case MOVE_TIMEOUT:
-    case MOVE_EVICT:
     case MOVE_EXIT:
     case MOVE_KILL:
     case MOVE_START:
@@ -128,7 +126,6 @@ initial_state_build(const struct initial_state *c)
     model.all = c->all;
     model.gaps = (c->left.drops > 0 && c->left.starts + c->left.burials + c->left.rests > 0) ||
                  (c->left.burials > 1 && !c->all);
-    model.merges = c->left.kills + c->left.rests == 0;
     model.exits_whole = c->left.rests == 1 && c->left.kills + c->left.burials == 0;
     if (built_for != c || built_facts != model.facts) {
         enum rule without = model.without;
@@ -306,34 +303,17 @@ static const struct initial_state scenes[] = {
       { .writes = 2, .starts = 1, .drops = 1 } },
     { "both replicas stop or leave", 3, 0, 1, 0, 1, true, { .writes = 1, .rests = 2 } },
     /* 25 */
-    { "evictions while a node is declared dead", 2, 0, 1, 0, 1, false,
-      { .writes = 1, .burials = 1, .evictions = 2 } },
-    { "evictions while a node joins", 2, 0, 1, 2, 1, true,
-      { .writes = 1, .starts = 1, .evictions = 2 } },
-    { "evictions while one of three is declared dead and one crashes", 3, 0, 1, 0, 1, true,
-      { .writes = 1, .burials = 1, .kills = 1, .evictions = 3 } },
-    { "an eviction while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
-      { .writes = 1, .starts = 1, .drops = 1, .evictions = 1 } },
-    { "evictions while a node that is declared dead leaves", 3, 0, 1, 0, 1, true,
-      { .writes = 1, .burials = 1, .rests = 1, .evictions = 3 } },
-    /* 30 */
+    { "one of three is declared dead and one crashes", 3, 0, 1, 0, 1, true,
+      { .writes = 1, .burials = 1, .kills = 1 } },
     { "a node that is declared dead leaves", 3, 0, 1, 0, 1, true,
       { .writes = 2, .burials = 1, .rests = 1 } },
-    { "an eviction while a node is declared dead and the other crashes", 2, 0, 1, 0, 1, false,
-      { .writes = 1, .burials = 1, .kills = 1, .evictions = 1 } },
-    { "an eviction while records are dropped and a node crashes", 2, 0, 1, 0, 1, false,
-      { .writes = 1, .drops = 1, .kills = 1, .evictions = 1 } },
-    { "two evictions while records are dropped and a node joins", 2, 0, 1, 2, 1, false,
-      { .writes = 1, .starts = 1, .drops = 1, .evictions = 2 } },
-    { "evictions while records are dropped and a node stops", 2, 0, 1, 0, 1, false,
-      { .writes = 1, .drops = 1, .rests = 1, .evictions = 2 } },
-    /* 35 */
-    { "evictions while records are dropped and a node is declared dead", 2, 0, 1, 0, 1, false,
-      { .writes = 1, .drops = 1, .burials = 1, .evictions = 2 } },
-    { "evictions while one of three is declared dead", 3, 0, 1, 0, 1, false,
-      { .writes = 2, .burials = 1, .evictions = 2 } },
-    { "evictions while records are dropped twice and a node joins", 2, 0, 1, 2, 1, false,
-      { .writes = 2, .starts = 1, .drops = 2, .evictions = 3 } },
+    { "a node is declared dead and the other crashes", 2, 0, 1, 0, 1, false,
+      { .writes = 1, .burials = 1, .kills = 1 } },
+    { "a node crashes while records are dropped", 2, 0, 1, 0, 1, false,
+      { .writes = 1, .drops = 1, .kills = 1 } },
+    { "a node is declared dead while records are dropped", 2, 0, 1, 0, 1, false,
+      { .writes = 1, .drops = 1, .burials = 1 } },
+    /* 30 */
     { "a node stops while records are dropped", 2, 0, 1, 0, 1, false,
       { .writes = 2, .drops = 1, .rests = 1 } },
 };
@@ -348,19 +328,12 @@ look_without(void)
         unsigned    scene;
         uint64_t    seed; /* of a walk that has detected it; the search goes on from there */
     } rule[RULES] = {
-        [RULE_AGREE] = { "no ring barrier", 2, 96 },
-        [RULE_COPY] = { "a node declared dead continues without a resync", 2, 33 },
-        [RULE_REFUSE] = { "records from a former primary are accepted", 2, 550 },
-        [RULE_TOLD] = { "a page is read before all workers replicate to the requester", 6, 6686 },
-        [RULE_TOMBSTONES] = { "deletions leave no tombstone", 3, 1 },
-        [RULE_OFFERS] = { "unverified records are dropped without offers", 3, 101 },
-        [RULE_FLOORS] = { "an eviction leaves no floor", 25, 1 },
-        [RULE_COVERS] = { "a floor does not apply to records in transit", 26, 5855 },
-        [RULE_LEARN] = { "a resync brings no floors", 31, 4114 },
-        [RULE_MISSED] = { "floors spare a node that has only missed updates", 32, 1345 },
-        [RULE_REPAIR] = { "a new primary is not repaired after missed writes", 33, 1657 },
-        [RULE_REPAIR_NEWER] = { "a missed write waits for the handoff", 25, 269 },
-        [RULE_REPAIR_AWAY] = { "a node that rejoins repairs no primary", 25, 21 },
+        [RULE_AGREE] = { "no ring barrier", 2, 364 },
+        [RULE_COPY] = { "a node declared dead continues without a resync", 2, 26 },
+        [RULE_REFUSE] = { "records from a former primary are accepted", 2, 246 },
+        [RULE_TOLD] = { "a page is read before all workers replicate to the requester", 6, 3628 },
+        [RULE_TOMBSTONES] = { "deletions leave no tombstone", 3, 30 },
+        [RULE_HANDOFF] = { "unverified records are dropped without a handoff", 3, 27 },
     };
     bool good = true;
 

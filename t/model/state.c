@@ -193,14 +193,12 @@ put_node(struct paper *p, int i, const struct node *n)
 
             put(p, (uint64_t)t->flights << 13 | (uint64_t)t->gap << 11 | (uint64_t)t->done << 10 |
                        (uint64_t)t->paged << 9 | t->page);
-            put(p, (uint64_t)t->checked << 8 | t->floor);
             put_rank(p, ROUNDS + (unsigned)i, t->round);
             for (unsigned f = 0; f < t->flights; f++) {
                 put_digest(p, t->flight[f].ring);
                 put_rank(p, VIEWS + (unsigned)i, t->flight[f].facts);
                 put_rank(p, STAMPS + (unsigned)j, (uint64_t)t->flight[f].entry_stamp);
-                put(p, (uint64_t)t->flight[f].gap << 9 | (uint64_t)t->flight[f].relay << 8 |
-                           t->flight[f].version);
+                put(p, (uint64_t)t->flight[f].gap << 8 | t->flight[f].version);
             }
         }
     }
@@ -208,9 +206,7 @@ put_node(struct paper *p, int i, const struct node *n)
         return;
     }
     put(p, (uint64_t)n->record << 8 | n->told);
-    put(p, (uint64_t)n->hidden << 8 | n->drop);
-    put(p, (uint64_t)n->purged << 8 | n->learned);
-    put(p, (uint64_t)n->missed_live << 8 | n->missed);
+    put(p, (uint64_t)n->hidden << 1 | n->missed_live);
     put(p, n->offered == n->lives[0]->view->copies);
     put(p, n->lives[0]->view->compare_round == n->anti_entropy.compare_round);
     put_control(p, &n->control, &n->swim);
@@ -242,7 +238,6 @@ world_hash(const struct world *w)
     put(&p, (uint64_t)w->left.writes << 12 | (uint64_t)w->left.kills << 9 |
                 (uint64_t)w->left.starts << 6 | (uint64_t)w->left.burials << 3 | w->left.rests);
     put(&p, (uint64_t)w->left.timeouts << 8 | w->left.drops);
-    put(&p, (uint64_t)w->left.evictions << 8 | w->evicted);
     put(&p, w->forgets);
     put(&p, (uint64_t)w->version << 8 | w->floor);
     put(&p, (uint64_t)w->cut_off[0] << 2 | (uint64_t)w->cut_off[1] << 1 | w->cut_off[2]);
@@ -278,7 +273,7 @@ world_check(const struct world *w)
         const struct node *n = w->node[i];
 
         for (unsigned k = 0; n->runs && k < model.workers; k++) {
-            uint8_t seen = record_visible(n, k);
+            uint8_t seen = n->record;
 
             if (!worker_serves(n, k)) {
                 continue;
@@ -312,9 +307,6 @@ check_record(const struct world *w, int i)
     if (n->hidden) {
         wrong("(5) node %d keeps an unverified record forever", i);
     }
-    if (newest != 0 && w->evicted >= newest) {
-        return; /* a miss is right, and world_check_end() looks for a stale value */
-    }
     if (n->record != newest && ((n->record | newest) & 1)) { /* deletions are all alike */
         wrong("(6) in the end node %d has version %u instead of %u", i, n->record, newest);
     }
@@ -345,9 +337,6 @@ world_check_end(const struct world *w)
         if ((n->record & 1) && n->record < w->floor &&
             view_holds(n->made->view, model_key, model.hash)) {
             wrong("(%d) node %d keeps a stale value that it may serve later", model.all ? 1 : 2, i);
-        }
-        if ((n->record & 1) && n->record < w->evicted && model.merges) {
-            wrong("(6) node %d keeps a value older than an evicted one", i);
         }
         if (!view_is_serving(n->made->view) || n->made->view->lacks) {
             wrong("(5) node %d never finishes its resync", i);
@@ -405,13 +394,11 @@ transition_print(struct transition m, FILE *out)
         [MOVE_EXIT] = { " exits after leaving" },
         [MOVE_MISS] = { " detects that ", " is dead" },
         [MOVE_GAP] = { " reports that ", " missed updates" },
-        [MOVE_OFFER] = { " offers or revives its unverified records" },
-        [MOVE_VERDICT] = { " gets the verdict DROP" },
+        [MOVE_HAND_OFF] = { " hands off or revives its unverified record" },
         [MOVE_PONG] = { " answers the poll of ", "" },
         [MOVE_VOTE] = { "'s request is decided" },
         [MOVE_FOLLOW] = { " learns of the latest ring" },
         [MOVE_TIMEOUT] = { "'s poll times out" },
-        [MOVE_EVICT] = { " evicts its record" },
         [MOVE_KILL] = { " crashes" },
         [MOVE_START] = { " restarts" },
         [MOVE_BURY] = { " wrongly declares ", " dead" },
@@ -450,9 +437,6 @@ world_print(const struct world *w, FILE *out)
         fprintf(out, "      %d: %s%s,%s record %u of %u;", i, phase[n->control.self.phase],
                 membership_barrier_is_open(&n->control) ? " waits" : "",
                 n->hidden ? " hidden" : "", n->record, w->floor);
-        if (n->purged != 0 || n->learned != 0) {
-            fprintf(out, " floors %u, learned %u;", n->purged, n->learned);
-        }
         for (size_t k = 0; k < ring_entries_count(n->control.ops); k++) {
             const struct ring_entry *op = ring_entries_at(n->control.ops, k);
 

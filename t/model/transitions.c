@@ -164,7 +164,7 @@ do_start(struct world *w, int i)
             struct track *t = &world_own(w, j)->track[k][i];
 
             t->paged = false;
-            t->page = t->floor = 0;
+            t->page = 0;
             t->gap = 0; /* link_up() */
         }
     }
@@ -259,10 +259,8 @@ transition_apply(struct world *w, struct transition m)
         return both == false && n->runs && w->node[m.j]->run > 0 && do_bury(w, m.i, m.j);
     case MOVE_GAP:
         return both && worker_tell_gap(w, m.i, m.j, m.w);
-    case MOVE_OFFER:
-        return n->runs && worker_offer(w, m.i);
-    case MOVE_VERDICT:
-        return n->runs && worker_verdict(w, m.i);
+    case MOVE_HAND_OFF:
+        return n->runs && worker_hand_off(w, m.i);
     case MOVE_PONG:
         return both && do_pong(w, m.i, m.j);
     case MOVE_VOTE:
@@ -285,8 +283,6 @@ transition_apply(struct world *w, struct transition m)
     case MOVE_DROP:
         return both && w->left.drops > 0 && n->track[m.w][m.j].flights > 0 &&
                (w->left.drops--, worker_drop(w, m.i, m.j, m.w), true);
-    case MOVE_EVICT:
-        return n->runs && worker_evict(w, m.i);
     case MOVES:
         break;
     }

@@ -1,8 +1,7 @@
 /*
  * workers.c - implements the worker model for one key.
  *
- * Almost no time passes, so tombstones and version floors never expire, and as_of is below all
- * versions. A tombstone can be evicted like a value.
+ * Memory never fills and almost no time passes, so values and tombstones stay until replaced.
  */
 #include "workers.h"
 #include "cluster/view.h"
@@ -55,7 +54,6 @@ world_forget(struct world *w, int but)
 
         if (i != but && n->runs) {
             newest = n->record > newest ? n->record : newest;
-            newest = record_floor(n) > newest ? record_floor(n) : newest;
         }
     }
     w->floor = newest < w->floor ? newest : w->floor;
@@ -101,44 +99,12 @@ doubt_look(struct world *w, int i)
 
 /* -- records ----------------------------------------------------------------------------------- */
 
-/* tombstone_gc_note_item(). The first version has replaced nothing, so its eviction is left out. */
-bool
-worker_evict(struct world *w, int i)
-{
-    struct node *n;
-    uint8_t floor;
-
-    if (w->left.evictions == 0 || w->node[i]->record <= FIRST_VERSION) {
-        return false;
-    }
-    n = world_own(w, i);
-    floor = (uint8_t)(n->record - (n->hidden && IS_SET(n->record)));
-    w->left.evictions--;
-    w->evicted = n->record > w->evicted ? n->record : w->evicted;
-    n->purged = floor > n->purged ? floor : n->purged;
-    n->record = 0;
-    n->hidden = false;
-    node_control(w, i);
-    return true;
-}
-
-/* tombstone_gc_floor() */
-uint8_t
-record_floor(const struct node *n)
-{
-    return n->purged > n->learned ? n->purged : n->learned;
-}
-
 /* store_merge() */
 void
 record_merge(struct node *n, uint8_t version)
 {
     if (version == 0 || version < n->record) {
         return;
-    }
-    if (n->record == 0 && version <= n->purged && model.without != RULE_COVERS &&
-        model.without != RULE_FLOORS) {
-        return; /* tombstone_gc_covers() */
     }
     n->record = version;
     n->hidden = false;
@@ -169,14 +135,11 @@ wait_heard(struct world *w, uint8_t version, bool merged)
     }
 }
 
-/* missed_writes_add() */
+/* missed_writes_add(), for membership_progress.dropped_at only. */
 static void
 missed_note(struct node *n, unsigned k, uint8_t version, bool is_live)
 {
-    if (n->runs && version != 0) {
-        n->missed = version > n->missed ? version : n->missed;
-        n->missed_live |= is_live || n->lives[k]->view->minority;
-    }
+    n->missed_live |= n->runs && version != 0 && (is_live || n->lives[k]->view->minority);
 }
 
 /* replicate_flush() */
@@ -226,8 +189,7 @@ record_relay(struct node *n, unsigned k)
 
     for (unsigned h = 0; h < count; h++) {
         if (place[h] != v->self) {
-            (void)tell(n, k, place[h], (struct effect){ .version = n->record, .relay = true },
-                       &waits);
+            (void)tell(n, k, place[h], (struct effect){ .version = n->record }, &waits);
         }
     }
 }
@@ -243,7 +205,7 @@ worker_serves(const struct node *n, unsigned k)
             (v->before && view_primary(v->before, model_key, model.hash) == v->before->self));
 }
 
-/* True if most other nodes do not serve in the writer's view. Only offers then spread the write. */
+/* True if most other nodes do not serve in the writer's view. Only a handoff spreads the write. */
 static bool
 write_is_vain(const struct world *w, int i, unsigned k)
 {
@@ -278,7 +240,7 @@ worker_write(struct world *w, int i, unsigned k, bool set)
     w->version = e.version;
     /* Treats the write as an incr. After a false death the later write wins, even if based on a
      * stale value; but no replica may acknowledge it. */
-    wait.forgets = record_visible(n, k) != 0 && n->record < w->floor;
+    wait.forgets = n->record != 0 && n->record < w->floor;
     w->forgets |= (wait.forgets && !w->cut_off[i]) << WHEN(e.version);
     record_merge(n, e.version);
     count = view_replicas(n->lives[k]->view, model_key, model.hash, place);
@@ -379,7 +341,7 @@ worker_drop(struct world *w, int i, int j, unsigned k)
     }
 }
 
-/* node_is_out(), and its connection is closed. */
+/* view_node_is_out(), and its connection is closed. */
 static bool
 link_is_lost(const struct world *w, int i, int j, unsigned k)
 {
@@ -454,7 +416,7 @@ worker_has_pulled(const struct node *n, unsigned k)
     return true;
 }
 
-/* resync_run(), without the request and the offers. */
+/* resync_run(), without the request and the handoff. */
 static void
 pull_look(struct node *n, unsigned k)
 {
@@ -466,8 +428,7 @@ pull_look(struct node *n, unsigned k)
         if (worker_reads(v, k, p) && t->round != v->copies) {
             t->round = v->copies;
             t->done = t->paged = false;
-            t->checked = !repair_is_needed(n, k, p);
-            t->page = t->floor = 0;
+            t->page = 0;
         }
     }
     n->copied[k] = worker_has_pulled(n, k) && (k > 0 || n->offered == v->copies) ? v->copies : 0;
@@ -510,12 +471,8 @@ worker_pull(struct world *w, int i, int j, unsigned k)
     if (!is_told(from, k, v->ring_digest, place)) {
         return false;
     }
-    if (!t->checked) {
-        return repair_run(w, i, j, k);
-    }
     mine = &world_own(w, i)->track[k][j];
     mine->paged = true;
-    mine->floor = record_floor(from); /* floors_write() */
     if (view_primary(theirs, model_key, model.hash) == theirs->self &&
         view_lacks(theirs, place, model_key, model.hash, v->copies_all)) {
         mine->page = from->hidden ? 0 : from->record;
@@ -542,9 +499,8 @@ worker_page(struct world *w, int i, int j, unsigned k)
         snprintf(model.wrong, sizeof model.wrong, "(4) node %d resyncs version %u after it had %u",
                  i, t->page, n->told);
     }
-    n->learned = t->floor > n->learned ? t->floor : n->learned; /* resync_floors() */
     t->paged = false;
-    t->page = t->floor = 0;
+    t->page = 0;
     t->done = true;
     pull_look(n, k);
     node_control(w, i);
@@ -566,9 +522,6 @@ worker_look(struct world *w, int i, unsigned k)
         return false;
     }
     n = world_own(w, i);
-    if (k == 0 && new_facts) {
-        n->drop = 0; /* handoff_on_reply() */
-    }
     sight_use(&n->lives[k], n->made);
     for (int j = 0; new_facts && j < MODEL_NODES; j++) {
         gap_hand_over(n, k, j);

@@ -20,20 +20,11 @@ bool worker_pull(struct world *w, int i, int j, unsigned k);
 bool worker_page(struct world *w, int i, int j, unsigned k);
 /* The maintenance thread's sweep. */
 bool worker_sweep(struct world *w, int i);
-/* The first worker offers or revives an unverified record; then receives the verdict DROP. */
-bool worker_offer(struct world *w, int i);
-bool worker_verdict(struct world *w, int i);
-/* Evicts the value or tombstone. */
-bool worker_evict(struct world *w, int i);
+/* The first worker hands an unverified record off, or revives it. */
+bool worker_hand_off(struct world *w, int i);
 
 /* True if the worker has read all pages of its resync round. */
 bool worker_has_pulled(const struct node *n, unsigned k);
-/* True if the worker's resync from the node at that place begins with a repair pass. */
-bool repair_is_needed(const struct node *n, unsigned k, uint16_t place);
-/* Runs that pass. */
-bool repair_run(struct world *w, int i, int j, unsigned k);
-/* Returns the higher of its own and its learned version floor. */
-uint8_t record_floor(const struct node *n);
 void record_merge(struct node *n, uint8_t version);
 /* Worker k sends the node's record to the other replicas. */
 void record_relay(struct node *n, unsigned k);

@@ -354,7 +354,7 @@ node_start(struct world *w, int i, bool alone)
     n->swept = n->offered = 0;
     n->gap = 0;
     n->hidden = false;
-    n->record = n->told = n->drop = n->purged = n->learned = n->missed = 0;
+    n->record = n->told = 0;
     n->missed_live = false;
     node_control(w, i);
     if (alone) {

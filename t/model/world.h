@@ -27,7 +27,6 @@ struct effect {
     uint64_t facts;       /* ring_number of the sender's view */
     usec_t   entry_stamp; /* stamp of the receiver's ring entry */
     uint8_t  version;     /* of the record: even for a deletion */
-    bool     relay;       /* it comes from an offer */
     uint8_t  gap;         /* enum cluster_gap, as in a track and a node */
 };
 
@@ -37,11 +36,9 @@ struct track {
     uint8_t       flights;
     uint8_t       gap;
     uint64_t      round;  /* resync round on this link */
-    bool          checked; /* the repair pass of that round is over, or not needed */
     bool          done;
     bool          paged;  /* a page is in flight to this node, */
     uint8_t       page;   /* with this version of the record; 0: none */
-    uint8_t       floor;  /* ... and the sender's version floor */
 };
 
 struct node {
@@ -57,15 +54,11 @@ struct node {
     struct track  track[WORKERS_MAX][MODEL_NODES];
     uint64_t      copied[WORKERS_MAX], swept;
     uint8_t       gap;
-    uint64_t      offered; /* the last resync round with all offers answered */
+    uint64_t      offered; /* the last resync round with a complete handoff */
     uint8_t       record;  /* the version that is in the store; 0: none */
     bool          hidden;  /* it is unverified */
-    uint8_t       drop;    /* a verdict DROP for this version is in flight; 0: none */
-    uint8_t       told;    /* the newest version that the store has had in this run */
-    uint8_t       purged;  /* the version floor of its own evictions */
-    uint8_t       learned; /* ... and the one that resyncs have brought */
-    uint8_t       missed;  /* its newest write that a replica may have missed */
-    bool          missed_live; /* ... and a replica was not out, or this node in a minority */
+    uint8_t       told;    /* the newest version that the store has had, and not handed off */
+    bool          missed_live; /* a live replica may have missed a write, or any in a minority */
 };
 
 /* A write at level all that awaits acknowledgement. */
@@ -78,7 +71,7 @@ struct commit_wait {
 
 /* How many writes and faults of each kind remain. */
 struct budget {
-    uint8_t writes, kills, starts, burials, rests, drops, timeouts, evictions;
+    uint8_t writes, kills, starts, burials, rests, drops, timeouts;
 };
 
 struct world {
@@ -88,7 +81,6 @@ struct world {
     struct budget      left;
     uint8_t            version;  /* the latest version written */
     uint8_t            floor;    /* older versions must not be served */
-    uint8_t            evicted;  /* the newest version that any node has evicted */
     struct commit_wait wait[2];
     uint16_t           forgets;  /* a bit for each write based on a stale value */
     bool               cut_off[MODEL_NODES]; /* declared dead, but still serving */
@@ -104,14 +96,7 @@ enum rule {
     RULE_REFUSE,     /* replication from a former primary is refused */
     RULE_TOLD,       /* a page is read only once all workers replicate to the requester */
     RULE_TOMBSTONES, /* deletions leave a tombstone */
-    RULE_OFFERS,     /* an unverified record is offered before it is removed */
-    RULE_FLOORS,     /* an eviction leaves a version floor */
-    RULE_COVERS,     /* ... which also rejects records in transit */
-    RULE_LEARN,      /* a resync brings the floors of other nodes */
-    RULE_MISSED,     /* ... which apply to a node that was present, but has missed updates */
-    RULE_REPAIR,     /* a primary loses a value if it missed a newer one that is evicted */
-    RULE_REPAIR_NEWER, /* ... and gets the newer one at once if that is not evicted yet */
-    RULE_REPAIR_AWAY,  /* ... also from a node that rejoins */
+    RULE_HANDOFF,    /* an unverified record reaches its primary before it is removed */
     RULES
 };
 
@@ -120,7 +105,6 @@ struct model {
     bool        all;     /* write_level all; else one */
     bool        facts;   /* the nodes act as release 0.1.0, without voters */
     bool        gaps;    /* a primary may have missed writes: only the final state is checked */
-    bool        merges;  /* no node ends, so the latest write wins even if it is evicted */
     bool        exits_whole; /* one node stops, and none fails */
     enum rule   without;
     uint64_t    hash;    /* of the key */
@@ -131,11 +115,9 @@ extern struct model model;
 enum move_kind {
     /* Spontaneous transitions. */
     MOVE_TALK, MOVE_ASK, MOVE_AGREED, MOVE_ADOPT, MOVE_SWEEP, MOVE_EFFECT, MOVE_GIVE_UP, MOVE_PULL,
-    MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP, MOVE_OFFER, MOVE_VERDICT, MOVE_PONG,
-    MOVE_VOTE, MOVE_FOLLOW,
+    MOVE_PAGE, MOVE_EXIT, MOVE_MISS, MOVE_GAP, MOVE_HAND_OFF, MOVE_PONG, MOVE_VOTE, MOVE_FOLLOW,
     /* Transitions limited by the budget. */
-    MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT, MOVE_EVICT,
-    MOVES
+    MOVE_WRITE, MOVE_KILL, MOVE_START, MOVE_BURY, MOVE_REST, MOVE_DROP, MOVE_TIMEOUT, MOVES
 };
 
 struct transition {
@@ -183,6 +165,4 @@ node_of(const struct view *v, uint16_t place)
 }
 /* True if the worker executes commands on the key. */
 bool worker_serves(const struct node *n, unsigned worker);
-/* Returns the version that a command on the primary finds; 0: none. */
-uint8_t record_visible(const struct node *n, unsigned worker);
 extern const struct slice model_key;
