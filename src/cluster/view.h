@@ -25,10 +25,13 @@ struct view_node {
     usec_t             entry_stamp; /* stamp of its ring entry; 0: none */
     uint64_t           known_as;    /* its run and stamp when it last served beside this node;
                                        0: it was out */
+    uint64_t           complete_as; /* its run, stamp and ring in this node's last complete ring
+                                       (membership_stand_in.c) */
     bool               is_behind;   /* they differ now, so it may lack what this node knew then,
                                        and this node's return has yet to repair that */
     bool               has_stayed;  /* since they were last in sync, neither has restarted, and
                                        this node has served in one ring */
+    bool               is_unchanged; /* they are still those of complete_as */
     bool               is_superseded; /* it is dead and off the ring, and another node has brought
                                          its capacity back. Only for reports */
 };

@@ -51,7 +51,10 @@ membership_stand_in_step(struct membership *c)
     if (c->digest != c->view_ring_digest) {
         return;
     }
+    bool was_complete = c->stand_in.is_complete;
+
     c->stand_in.is_complete = ring_is_complete(c);
+    c->view_stale |= c->stand_in.is_complete && !was_complete; /* for is_unchanged */
     if (c->stand_in.is_complete) {
         c->stand_in.last_ring = ring_name(c->view);
     }
@@ -83,6 +86,25 @@ absent_find(const struct view *v)
     return 0;
 }
 
+static uint64_t
+node_digest(const struct view *v, const struct view_node *n)
+{
+    return n->info.nonce + (uint64_t)n->entry_stamp + v->ring_id;
+}
+
+static void
+unchanged_mark(const struct membership *c, struct view *v)
+{
+    for (struct view_node *n = v->node; n < v->node + v->count; n++) {
+        uint16_t at = view_find(c->view, n->info.id);
+
+        n->complete_as = at == VIEW_NO_NODE        ? 0
+                         : c->stand_in.is_complete ? node_digest(c->view, &c->view->node[at])
+                                                   : c->view->node[at].complete_as;
+        n->is_unchanged = n->place == RING_UP && n->complete_as == node_digest(v, n);
+    }
+}
+
 void
 membership_stand_in_on_view(struct membership *c, struct view *v, usec_t now)
 {
@@ -96,6 +118,7 @@ membership_stand_in_on_view(struct membership *c, struct view *v, usec_t now)
             v->stand_in = (struct view_stand_in){ absent, c->stand_in.last_ring, now };
         }
     }
+    unchanged_mark(c, v);
     c->stand_in.is_complete &= v->ring_digest == before->ring_digest;
     v->complete_ring = c->stand_in.last_ring;
 }

@@ -187,7 +187,8 @@ Test(membership, few_views_for_one_newcomer)
     seeds(5, 0, 1);
     pass(20 * SEC);
     agree(6, 6);
-    cr_expect(le(uint, world.node[0].views - views, 9), "one says that the cluster is whole");
+    cr_expect(le(uint, world.node[0].views - views, 10),
+              "two say that the ring is complete, and the cluster whole");
 }
 
 /* The profiles are what they say: a death is known sooner or later. */

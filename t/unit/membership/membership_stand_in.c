@@ -207,3 +207,20 @@ Test(membership_stand_in, stand_in_ends_when_the_node_serves)
     cr_assert(serving(ABSENT));
     cr_expect(zero(u64, world.node[STAND_IN].view->stand_in.absent));
 }
+
+/* The values of such a node need no repair by the one that returns. */
+Test(membership_stand_in, node_that_was_cut_off_knows_which_others_have_served_throughout)
+{
+    cluster_with_copies(COUNT);
+    for (int i = 0; i < COUNT; i++) {
+        report(i);
+    }
+    pass(SEC);
+    cut_off();
+    partition("aaaaaa");
+    for (int i = 0; i < 1000 && shown(ABSENT, ABSENT)->place == RING_UP; i++) {
+        pass(20 * MSEC);
+    }
+    cr_expect(shown(ABSENT, STAND_IN)->is_unchanged);
+    cr_expect_not(shown(STAND_IN, ABSENT)->is_unchanged);
+}

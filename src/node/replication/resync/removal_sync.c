@@ -179,7 +179,7 @@ removal_sync_push(struct link *l, uint64_t id, uint64_t *cursor, bool *ret_is_la
     struct peer_frame f = { .type = PEER_REMOVALS,
                             .id = id,
                             .ring = w->view->ring_digest,
-                            .origin = (uint32_t)w->view->node[w->view->self].info.id };
+                            .origin = stand_in_origin(w, view_find(w->view, l->node)) };
     char body[NOTES_MAX * BLOCK_NOTE];
 
     *ret_is_last = body_fill(w, &f, body, cursor, INVALIDATION_KEYS_MAX);

@@ -128,11 +128,29 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
+/* True if the key's primary has had every write of it that this node has got from other nodes. */
+static bool
+primary_has_judged(const struct worker *w, struct slice key, uint64_t hash)
+{
+    const struct view *v = w->view;
+    enum write_level level = write_level_of_key(w->node->settings, key);
+    uint16_t primary = view_primary(v, key, hash);
+
+    if (primary == VIEW_NO_NODE || primary == v->self || v->next != v->ring) {
+        return false;
+    }
+    if (v->node[primary].is_unchanged && ring_owner(v->ring, key, hash) == primary) {
+        return level != WRITE_LEVEL_QUORUM;
+    }
+    return level == WRITE_LEVEL_ALL && !v->node[primary].is_behind &&
+           view_lacks(v, primary, key, hash, true);
+}
+
 /* True if a node that is behind may have brought the value, and this node may have seen a later. */
 static bool
 value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
 {
-    if (r->version > lag_until(w)) {
+    if (r->version > lag_until(w) || primary_has_judged(w, r->key, hash)) {
         return false;
     }
     if (w->view->lag == VIEW_LAG_NOTED) {

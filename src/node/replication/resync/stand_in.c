@@ -1,8 +1,10 @@
 #include "node/replication/resync/stand_in.h"
 #include "cluster/view.h"
 #include "node/core/worker.h"
+#include "node/replication/missed_writes.h"
 #include "node/replication/resync/key_filter.h"
 #include "store/store_raise.h"
+#include "store/store_replication.h"
 
 static bool
 key_is_of_absent_node(const struct view *v, struct slice key, uint64_t hash)
@@ -23,6 +25,24 @@ stand_in_note_write(struct worker *w, struct slice key, uint64_t hash)
     }
 }
 
+static bool
+knowledge_has_ended(const struct worker *w)
+{
+    return atomic_load_explicit(&w->node->stand_in_ended, memory_order_relaxed) >=
+           (uint64_t)w->view->stand_in.since;
+}
+
+uint32_t
+stand_in_origin(const struct worker *w, uint16_t receiver)
+{
+    const struct view *v = w->view;
+    bool adds_nothing =
+        v->stand_in.absent != 0 && !knowledge_has_ended(w) &&
+        missed_writes_until(w, receiver) < store_version_at(w->node->store, v->stand_in.since);
+
+    return (uint32_t)(adds_nothing ? v->stand_in.absent : v->node[v->self].info.id);
+}
+
 void
 stand_in_note_removals(struct worker *w, uint32_t sender)
 {
@@ -40,7 +60,5 @@ stand_in_saw_no_write(const struct worker *w, node_id sender, uint32_t ring, str
     const struct view_stand_in *s = &w->view->stand_in;
 
     return s->absent == sender && s->ring == ring && key_is_of_absent_node(w->view, key, hash) &&
-           atomic_load_explicit(&w->node->stand_in_ended, memory_order_relaxed) <
-               (uint64_t)s->since &&
-           !key_filter_has(w->node->stand_in_keys, hash, s->since);
+           !knowledge_has_ended(w) && !key_filter_has(w->node->stand_in_keys, hash, s->since);
 }

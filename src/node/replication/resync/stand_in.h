@@ -8,7 +8,8 @@
  * A stand-in (membership/membership_stand_in.c) knows better. Every newer record of such a key has
  * come through this node: as a command, or as the offer of a third node. It notes those keys in a
  * filter (key_filter.h). Doubts about all other keys are false. A third node that brings removals
- * ends that knowledge, because they may stand for writes that this node has never seen.
+ * ends that knowledge, because they may stand for writes that this node has never seen. Another
+ * stand-in of the same node has no such writes, unless its own replication has failed.
  *
  * All calls: a worker's thread, with a view. Tested in t/unit/node/replication/resync/stand_in.c.
  */
@@ -20,7 +21,9 @@ struct worker;
 
 /* Notes a write of the key, if its first owner is the absent node. */
 void stand_in_note_write(struct worker *w, struct slice key, uint64_t hash);
-/* Reports that a node brings its removals. sender: the low half of its id; 0: unknown. */
+/* Returns the sender to name when this node brings its removals to the node at that index. */
+uint32_t stand_in_origin(const struct worker *w, uint16_t receiver);
+/* Reports that a node brings its removals. sender: the low half of an id; 0: unknown. */
 void stand_in_note_removals(struct worker *w, uint32_t sender);
 /* True if no other node has written the key since `sender` stopped serving, and `sender` had its
  * newest record then. ring: view->complete_ring of `sender`. */

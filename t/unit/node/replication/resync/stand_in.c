@@ -3,6 +3,7 @@
  *
  * ABSENT is the first owner of the key, and STAND_IN the second. STAND_IN has evicted its copy.
  */
+#include "node/replication/resync/stand_in.h"
 #include "mesh.h"
 #include "node/replication/resync/removal_sync.h"
 #include "store/store.h"
@@ -182,8 +183,15 @@ removals_come_from(unsigned i)
 }
 
 static void
+other_stand_in_brings_removals(void)
+{
+    removals_come_from(THIRD);
+}
+
+static void
 third_node_brings_removals(void)
 {
+    stand_in_note_removals(m.node[THIRD].worker, 0);
     removals_come_from(THIRD);
 }
 
@@ -232,6 +240,7 @@ Test(stand_in, doubt_is_ignored_only_if_no_other_node_can_have_written_the_key)
         { one, nothing, true, "only its own copy was evicted" },
         { "write_level=all", nothing, true, "the same at level all" },
         { one, absent_node_brings_removals, true, "its own removals do not outdate its records" },
+        { one, other_stand_in_brings_removals, true, "it has had no write of the key" },
         { one, client_writes, false, "the key was written" },
         { one, third_node_offers, false, "a newer record has arrived" },
         { one, third_node_brings_removals, false, "they may be of newer records" },
