@@ -10,7 +10,8 @@
  * proves that all primaries wait again, and that the node has their earlier writes.
  *
  * A device that fails is like a death, so the node then steps down whenever each key keeps another
- * serving owner. Its resync replaces the values that it cannot read.
+ * serving owner. Its resync replaces the values that it cannot read. After rereplicate_after it
+ * gives up its entry, until the device works.
  *
  * With two replicas of quorum keys, a long stall costs a node its entry at once. If that keeps
  * happening, it does not join again for the same pause. CLUSTER_SLOW is its mark meanwhile.
@@ -150,7 +151,7 @@ entry_of_run(const struct membership *c)
 static bool
 demotion_is_due(const struct membership *c, usec_t now)
 {
-    const struct ring_entry *own = 
+    const struct ring_entry *own =
         c->slow.verdict == SLOW_JUDGE_SLOW || c->slow.device != CLUSTER_DEVICE_OK ? entry_of_run(c)
                                                                                   : NULL;
     bool is_calm;
@@ -169,7 +170,22 @@ demotion_is_due(const struct membership *c, usec_t now)
            ring_is_agreed(c) && slow_judge_can_spare(ring_survey(c, &is_calm)) && is_calm;
 }
 
-/* True if this node has been replaced after its stalls for 10 s, and is not to join yet. */
+/* True if its device has failed for as long as a dead node keeps its place, and other nodes can
+ * take its copies. */
+static bool
+replacement_is_due(struct membership *c, usec_t now)
+{
+    usec_t after = SETTINGS_LIVE(c->settings->cluster.rereplicate_after);
+    bool is_calm;
+
+    return c->slow.device == CLUSTER_DEVICE_FAILS && cluster_entry_is_demoted(entry_of_run(c)) &&
+           c->stop.stage == STOP_NONE && !c->taken && after != 0 &&
+           membership_is_due(c, c->slow.worked_at + after, now) && keys_have_other_owners(c) &&
+           ring_survey(c, &is_calm).nodes > membership_replicas(c) &&
+           view_quorum_orphaned_count(c->view) == 0;
+}
+
+/* True if this node has been replaced for its stalls or its device, and is not to join yet. */
 static bool
 join_is_put_off(struct membership *c, usec_t now)
 {
@@ -184,9 +200,12 @@ join_is_put_off(struct membership *c, usec_t now)
     }
     if ((own && own->state != RING_REPLACED) || c->self.weight == 0 ||
         c->self.phase == PHASE_JOINING || c->stop.stage != STOP_NONE || c->taken ||
-        !c->view->quorum.is_used || view_quorum_orphaned_count(c->view) > 0 ||
+        !(c->view->quorum.is_used || s->is_for_device) || view_quorum_orphaned_count(c->view) > 0 ||
         !membership_others_serve(c)) {
         return false;
+    }
+    if (s->is_for_device && s->device == CLUSTER_DEVICE_FAILS) {
+        return true;
     }
     if (s->is_demoted) {
         /* It has no vote meanwhile, and two voters cannot do without either. */
@@ -260,6 +279,7 @@ membership_slow_step(struct membership *c, usec_t now)
         c->slow.slow_at = now;
     }
     c->slow.slow_at = c->paused > c->slow.slow_at ? c->paused : c->slow.slow_at;
+    c->slow.worked_at = c->slow.device != CLUSTER_DEVICE_FAILS ? now : c->slow.worked_at;
     is_out = join_is_put_off(c, now);
     if (is_out && !c->slow.is_demoted) {
         slow_note(c, SLOW_STAYS_OUT, c->self.id, 0);
@@ -270,6 +290,10 @@ membership_slow_step(struct membership *c, usec_t now)
     demotion_follow(c, is_out || cluster_entry_is_demoted(entry_of_run(c)), now);
     is_due = demotion_is_due(c, now);
     handover_announce(c, is_due || is_out, now);
+    if (replacement_is_due(c, now)) {
+        membership_self_propose(c, CHANGE_DEMOTE, RING_REPLACED, now);
+        return true;
+    }
     if (!is_due || (c->self.phase == PHASE_UP && c->slow.device == CLUSTER_DEVICE_OK &&
                     membership_takeover_is_due(c, now))) {
         return is_out;

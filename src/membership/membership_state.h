@@ -273,6 +273,7 @@ struct membership_slow {
     bool                    is_needed;   /* it returns, or has returned, before its pause is over */
     usec_t                  pause;       /* of the last demotion; it counts from slow_at */
     usec_t                  slow_at;     /* when it last seemed slow */
+    usec_t                  worked_at;   /* when its device last did not fail */
     usec_t                  returned_at; /* 0: never */
     usec_t                  replaced_at, replaced_since; /* the last and first stall of a series */
     node_id                 noted[SLOW_NODES_MAX]; /* the slow peers that it has reported */

@@ -47,9 +47,9 @@
  *
  *   REMOVALS  count notes on removed records (entry_write_removal() of block.h).  Either in place
  *             of FLOORS, before each of the last pages of a RESYNC with WITH_REMOVALS.  Or a
- *             request: ring is the sender's digest, origin 0 or the low half of its id, and LATER
- *             or an empty page is the reply.  Or, with RELAYED, for the node with the id in ring:
- *             another node passes it on, no reply
+ *             request: ring is the sender's digest, origin 0 or that of stand_in_origin(), and
+ *             LATER or an empty page is the reply.  Or, with RELAYED, for the node with the id in
+ *             ring: another node passes it on, no reply
  *
  * Only between nodes with CLUSTER_WALKS:
  *
@@ -251,7 +251,8 @@ enum peer_value {
  * exceeds the margin, and the receiver has flushed only up to cas.  Nodes of 0.1.0 send no round,
  * know no margin and reply OK.
  */
-#define PEER_FLUSH_PROBE 5u /* as the round of a flush_all: only answer */
+#define PEER_FLUSH_LAST  4u /* as the round of a flush_all */
+#define PEER_FLUSH_PROBE 5u /* likewise: only answer */
 #define PEER_FLUSH_AGAIN (UINT64_C(1) << 63)
 
 /* The tag of a conditional read without a copy. */

@@ -42,7 +42,8 @@ enum {
     IN_PARTS = 1 << 10, /* the value is sent in PARTs */
     HEAT_SHIFT = 11,
     IS_KNOWN = 1 << 13, /* the receiver already has the value */
-    FLAGS_END = 1 << 14,
+    IS_NEW = 1 << 14,
+    FLAGS_END = 1 << 15,
 
     IS_ELSEWHERE = IN_PARTS | IS_KNOWN,
 };
@@ -60,7 +61,8 @@ record_flags(const struct record *r)
 {
     unsigned marks = r->tombstone * IS_TOMBSTONE | r->only_over * IS_ONLY_OVER |
                      r->stale * IS_STALE | r->win_sent * IS_WIN_SENT |
-                     r->key_binary * IS_KEY_BINARY | (unsigned)r->heat << HEAT_SHIFT;
+                     r->key_binary * IS_KEY_BINARY | (unsigned)r->heat << HEAT_SHIFT |
+                     r->is_new * IS_NEW;
 
     if (r->value.ptr == NULL && r->value.len > 0) {
         marks |= r->known ? IS_KNOWN : IN_PARTS;
@@ -175,6 +177,7 @@ record_codec_read(struct slice *body, struct record *ret)
         .stale = (head.flags & IS_STALE) != 0,
         .win_sent = (head.flags & IS_WIN_SENT) != 0,
         .key_binary = (head.flags & IS_KEY_BINARY) != 0,
+        .is_new = (head.flags & IS_NEW) != 0,
         .known = (head.flags & IS_KNOWN) != 0,
     };
     if ((head.flags & HAS_FIELDS) && !fields_take(&rest, ret, head.flags)) {

@@ -88,15 +88,15 @@ void store_note_lost(struct store_ctx *c, const struct store_record *record);
  * value.len suffices.  is_rewrite: only if it is a stub already.  Returns true if it has.
  */
 bool store_stub_link(struct store_ctx *c, const struct store_record *record, bool is_rewrite);
-/* Adds the stub of an earlier run, if its key is absent and there is free memory for it.  A leftover
- * may have expired: a touch may have prolonged its life. */
+/* Adds the stub of an earlier run, if its key is absent and there is free memory for it.  A
+ * leftover may have expired: a touch may have prolonged its life. */
 bool store_stub_load(struct store_ctx *c, const struct store_record *record, bool is_leftover);
 
 enum store_stub {
     STORE_STUB_GONE,
     STORE_STUB_COLD,
     STORE_STUB_READ,    /* twice or more, and at least once since its value was written */
-    STORE_STUB_RENEWED, /* it was touched, and is in the window of eviction again */
+    STORE_STUB_RENEWED, /* a touch or a resync has put it into the window of eviction */
 };
 
 /* Looks up the stub for record->place, and gives the record its expiry time. */

@@ -4,17 +4,17 @@
  * A touch keeps the version, because that is the cas value. Its rank within the version is the
  * item's age at that moment, so the later of two touches wins even if they met different replicas.
  * The rank counts seconds for four hours, and then steps of about 1/4000 of the age. A touch within
- * the same step takes the next rank.
+ * the same step takes the next rank, so ranks run ahead of the clock while touches come faster.
  *
  * Tested in t/unit/store/touch.c.
  */
-#include "store/flash/stub_layout.h"
 #include "store/compress/compressed_item.h"
+#include "store/flash/stub_layout.h"
 #include "store/store_impl.h"
 #include <assert.h>
 
-#define LINEAR_BITS   14 /* of the seconds that have a rank each */
-#define MANTISSA_BITS 12 /* of the ranks for each doubling beyond them */
+#define LINEAR_BITS   14      /* of the seconds that have a rank each */
+#define MANTISSA_BITS 12      /* of the ranks for each doubling beyond them */
 #define RANK_BY_AGE   0xe000u /* at most; the rest is left for counting */
 
 static uint32_t
@@ -94,10 +94,13 @@ bool
 store_set_expiry(struct store_txn *t, uint32_t expires)
 {
     assert(t->bucket != NULL && t->old != NULL);
-    if (expires == t->hit.expires) {
+    uint32_t meta = item_meta(t->old), next = item_ext(t->old, meta).touches + 1u;
+    bool is_apart = atomic_load_explicit(&t->ctx->store->kept_since, memory_order_relaxed) != 0;
+
+    /* A node that is out of reach may have given the item another expiry time meanwhile. */
+    if (expires == t->hit.expires && (!is_apart || rank_of_age(t->ctx, t->hit.version) < next)) {
         return true;
     }
-    uint32_t meta = item_meta(t->old), next = item_ext(t->old, meta).touches + 1u;
     uint32_t rank = rank_of_age(t->ctx, t->hit.version);
 
     rank = rank > next ? rank : next;
@@ -138,6 +141,9 @@ store_merge_touch(struct store_ctx *c, const struct store_record *record)
 
     if (ret && meta_is_leftover(item_meta(t.raw))) {
         verify_set_marks(c, t.raw, 0);
+    }
+    if (ret && record->is_new) {
+        standing_raise(&t, &(struct store_record){ .standing = STORE_KEPT, .is_new = true });
     }
     store_unlock(&t);
     return ret;

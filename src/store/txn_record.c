@@ -1,6 +1,7 @@
 /*
  * txn_record.c - describes the result of a transaction as a record for replication.
  */
+#include "store/evict/evict_rank.h"
 #include "store/store_impl.h"
 
 #include <assert.h>
@@ -9,6 +10,7 @@ void
 store_describe(const struct store *s, const struct item *it, struct store_record *ret)
 {
     uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta);
+    uint32_t now = atomic_load_explicit(&s->now, memory_order_relaxed);
     struct item_ext x = item_ext(it, meta);
 
     *ret = (struct store_record){
@@ -21,10 +23,11 @@ store_describe(const struct store *s, const struct item *it, struct store_record
         .stale = (meta & ITEM_STALE) != 0,
         .win_sent = (meta & ITEM_WIN_SENT) != 0,
         .key_binary = (meta & ITEM_KEY_BINARY) != 0,
-        .accessed = item_age_second(seen, atomic_load_explicit(&s->now, memory_order_relaxed)),
+        .accessed = item_age_second(seen, now),
         .fetched = seen_is_fetched(seen),
         .standing = seen_is_spare(seen) ? STORE_SPARE : STORE_WRITTEN,
         .frequency = seen & SEEN_FREQ_MASK,
+        .is_new = !seen_is_spare(seen) && item_age_of(&s->age, seen, now) <= evict_rank_window(s),
         .size = item_total_bytes(s, it),
     };
 }
@@ -90,6 +93,7 @@ store_txn_record(struct store_txn *t, struct store_record *ret)
         .standing = STORE_WRITTEN,
         .is_bulk = false,
         .is_dated = false,
+        .is_new = false,
         .outranks_touches = false,
         .accessed = 0,
         .size = 0,

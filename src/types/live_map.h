@@ -3,7 +3,8 @@
  *
  * The file is a row of equal regions.  A place names a value by its offset in that row and by its
  * number in its region.  The bit of a place is set while a stub in the store points to it, and is
- * cleared before any client can see the stub's replacement, or an earlier expiry time that no log has.
+ * cleared before any client can see the stub's replacement, or an earlier expiry time that no log
+ * has.
  *
  * The map lies in shared memory, so it outlives a killed process; a clean stop copies it into the
  * file.  It is therefore a part of the file's format (proto/flash_codec.h).  Any thread.

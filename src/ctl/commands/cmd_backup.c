@@ -159,8 +159,10 @@ batch_save(struct backup *b, struct err_detail *d)
     }
     return b->complaint.text[0] != '\0'
                ? err_set(d, ERR_IO, "%s", b->complaint.text)
-               : err_set(d, ERR_IO, "%s does not return the values of %u keys; check its log for "
-                         "errors of flash", s->link->address, s->count);
+               : err_set(d, ERR_IO,
+                         "%s does not return the values of %u keys; check its log for "
+                         "errors of flash",
+                         s->link->address, s->count);
 }
 
 /* -- the whole backup -------------------------------------------------------------------------- */

@@ -410,7 +410,7 @@ slow_log(const struct membership_event *n)
         return;
     case SLOW_DEVICE:
         log_line(LOG_LEVEL_WARNING, "cluster: the flash device of this node %s; handing its keys "
-                 "over", n->ahead == CLUSTER_DEVICE_SLOW ? "is slow" : "has failed");
+                 "over", n->ahead == CLUSTER_DEVICE_SLOW ? "is slow" : "fails or hangs");
         return;
     case SLOW_STAYS_OUT:
         log_line(LOG_LEVEL_WARNING, "cluster: this node keeps stalling and being replaced; it is "

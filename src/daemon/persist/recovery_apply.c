@@ -41,8 +41,11 @@ recovery_apply_record(struct recovery_apply *r, const struct record *record)
     enum store_merged merged;
     struct store_evicted gone;
 
-    if (record_is_touch(record)) {
+    /* Otherwise the record would outrank its own value on flash, and bring it back to memory. */
+    if (record_is_touch(record) || (record->touches != 0 && !record->tombstone)) {
         (void)store_merge_touch(r->ctx, &here);
+    }
+    if (record_is_touch(record)) {
         return false;
     }
     /* The record was current at shutdown; removals apply only to replicated records. */

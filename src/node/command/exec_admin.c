@@ -8,6 +8,7 @@
 #include "encoding/tokenize.h"
 #include "node/auth/login_check.h"
 #include "node/command/exec_impl.h"
+#include "node/replication/quorum.h"
 #include "node/stats/stats.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/peer.h"
@@ -97,6 +98,9 @@ exec_flush(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     r->number = exec_flush_round(w, round);
     r->code = round->client_flags != 0 ? RPL_NUMBER : RPL_OK;
+    if (round->client_flags == PEER_FLUSH_LAST && quorum_may_have_rival(w)) {
+        r->code = RPL_FLUSH_INCOMPLETE;
+    }
 }
 
 void

@@ -101,7 +101,7 @@ get_change(struct worker *w, const struct command *c, struct store_txn *t,
         r->fetched = before->fetched;
         r->idle = now > before->accessed ? now - before->accessed : 0;
     }
-    r->won = get_wins(w, c, &t->hit);
+    r->won = get_wins(w, c, &t->hit) && store_txn_place(t) == 0; /* a stub takes no mark */
     if (exec_has(c, 'T')) {
         if (!store_set_expiry(t, exec_expiry(w, c->meta.ttl))) {
             r->code = RPL_NO_MEMORY;
@@ -150,11 +150,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     uint8_t class_id;
     bool created = false;
 
-    if (exec_has(c, 'R')) { /* a stub takes no mark */
-        store_lock(w->ctx, c->key, c->hash, &t);
-    } else {
-        store_lock_to_expire(w->ctx, c->key, c->hash, &t);
-    }
+    store_lock_to_expire(w->ctx, c->key, c->hash, &t);
     found = t.found;
     exec_saw(x, found, &t.hit);
     if (t.old) {

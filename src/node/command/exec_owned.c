@@ -27,16 +27,19 @@ retry_may_repeat(const struct exec_ctx *x, const struct command *c, usec_t tried
 {
     const struct request_dedup *ids = x->worker->node->requests;
 
-    return request_dedup_may_miss(ids, c->hash, tried_at) ||
-           (c->key.len > 0 && request_dedup_may_forget(ids, x->request, tried_at) &&
-            key_may_have_changed(x->worker, c, tried_at));
+    return c->key.len > 0 &&
+           (request_dedup_may_miss(ids, c->hash, tried_at) ||
+            request_dedup_may_forget(ids, x->request, tried_at)) &&
+           key_may_have_changed(x->worker, c, tried_at);
 }
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
 static bool
-owned_check(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct reply *r)
+owned_check(struct exec_ctx *x, const struct command *c, const struct exec_origin *from,
+            struct reply *r)
 {
     struct worker *w = x->worker;
+    usec_t tried_at = from->tried_at;
     bool is_unsure = tried_at != 0 && !op_has(c->op, CMD_READ);
 
     if (w->view && !replica_wait_begin(x, c)) {
@@ -56,7 +59,8 @@ owned_check(struct exec_ctx *x, const struct command *c, usec_t tried_at, struct
         r->code = RPL_PEER_TIMEOUT;
         return false;
     }
-    if (w->flash && flash_admit_refuses(w, c, r)) {
+    /* A chunked command gets the key's old value when its own has arrived. */
+    if (w->flash && from->value != PEER_VALUE_PARTS && flash_admit_refuses(w, c, r)) {
         return false;
     }
     return !w->node->wal || !wal_wait_reject(w, c, r);
@@ -107,7 +111,7 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
     exec_ctx_init(&x, from->client);
     x.request = from->request;
     from->item = NULL;
-    from->admitted = owned_check(&x, c, from->tried_at, r);
+    from->admitted = owned_check(&x, c, from, r);
     if (from->admitted) {
         if (from->value == PEER_VALUE_PARTS) {
             from->item = execute_reserve(&x, c, r);

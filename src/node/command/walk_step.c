@@ -2,6 +2,7 @@
 #include "encoding/glob.h"
 #include "node/core/worker.h"
 #include "node/replication/prefix_sync.h"
+#include "node/replication/quorum.h"
 #include "node/replication/resync/handoff.h"
 #include "node/wal/wal_buffer.h"
 
@@ -121,6 +122,9 @@ step_admit(const struct worker *w, const struct walk_step *step)
     }
     /* Only a node that serves has to agree on the ring. That proves that the sender knows it. */
     if (w->view && (reads || view_is_serving(w->view)) && step->ring != w->view->ring_digest) {
+        return WALK_LATER;
+    }
+    if (!reads && quorum_may_have_rival(w)) {
         return WALK_LATER;
     }
     return reads && (worker_is_blocked(w) || (w->observed & WORKER_RECOVERING)) ? WALK_LATER

@@ -48,13 +48,14 @@ struct flash {
     _Atomic usec_t grace_at;      /* from then on a wait may last FLASH_WRITER_GRACE */
     _Atomic bool drops_leftovers; /* the resync has confirmed all that it will */
 
-    _Atomic bool is_rationed;     /* flash_write_rate holds the writes back */
+    _Atomic bool is_rationed; /* flash_write_rate holds the writes back */
 
     /* flash_health.c */
     _Atomic bool is_slow;
+    _Atomic usec_t stalled_until; /* flash_health_note_stall() */
     _Atomic bool is_replicated;   /* flash_loss_has_replicas() */
     _Atomic usec_t unwell_since;  /* 0: the device works */
-    _Atomic usec_t given_up_at;   /* last loss of a value that another node has; 0: it is reported */
+    _Atomic usec_t given_up_at; /* last loss of a value that another node has; 0: it is reported */
     usec_t hang_of, hang_seen_at; /* of the first worker: busy_since, and when it found it old */
 
     _Atomic usec_t busy_since; /* start of the flash thread's read or write; 0: there is none */

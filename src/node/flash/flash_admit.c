@@ -1,5 +1,8 @@
 #include "node/flash/flash_admit.h"
+#include "cluster/view.h"
+#include "node/flash/flash_health.h"
 #include "node/flash/flash_read_impl.h"
+#include "settings/write_level.h"
 #include "store/store_flash.h"
 
 #define CREDIT_BYTES (128 << 10) /* of all workers; far below what STORE_ROOM_NONE leaves */
@@ -32,6 +35,26 @@ credit_renew(struct worker *w)
     w->flash->credit = own < CREDIT_MAX ? own : CREDIT_MAX;
 }
 
+/* Its resync will replace what it evicts, and its links must not wait for a bad device. */
+static bool
+self_is_demoted(const struct worker *w)
+{
+    int device = atomic_load(&w->node->slow.device);
+
+    return (device == CLUSTER_DEVICE_SLOW || device == CLUSTER_DEVICE_FAILS) &&
+           !view_is_serving(w->view);
+}
+
+/* True if an eviction would also remove copies that are to outlive this machine. */
+static bool
+copies_are_at_stake(const struct worker *w)
+{
+    const struct settings_cluster *set = &w->node->settings->cluster;
+
+    return atomic_load(&w->node->flash->is_replicated) && view_is_serving(w->view) &&
+           (set->write_levels[0] != '\0' || SETTINGS_LIVE(set->write_level) != WRITE_LEVEL_ONE);
+}
+
 bool
 flash_admit_is_short(struct worker *w, size_t bytes)
 {
@@ -46,7 +69,8 @@ flash_admit_is_short(struct worker *w, size_t bytes)
     if (room != STORE_ROOM_AMPLE) {
         thread_ask(w);
     }
-    if (room == STORE_ROOM_NONE && atomic_load(&w->node->flash->makes_room)) {
+    if (room == STORE_ROOM_NONE && atomic_load(&w->node->flash->makes_room) &&
+        !self_is_demoted(w)) {
         return true;
     }
     credit_renew(w);
@@ -76,7 +100,8 @@ flash_admit_waits_for_room(struct client *client, size_t bytes)
     if (worker_first_blocked(w, BLOCKED_FLASH_ROOM) == NULL) {
         w->flash->progress = progress;
         w->flash->waits_since = w->now;
-        w->flash->is_patient = w->now >= atomic_load(&f->grace_at);
+        w->flash->is_patient = w->now >= atomic_load(&f->grace_at) || copies_are_at_stake(w);
+        w->flash->steps_down = false;
     }
     metric_add(&w->metrics, M_FLASH_WRITER_WAITS, 1);
     blocked_begin(client, BLOCKED_FLASH_ROOM);
@@ -90,11 +115,13 @@ wait_end(const struct worker *w)
     usec_t part = SETTINGS_LIVE(w->node->settings->cluster.peer_timeout) / 4;
 
     grace = w->view != NULL && part < grace ? part : grace;
-    return w->flash->waits_since + (w->flash->is_patient && grace > time ? grace : time);
+    time = w->flash->is_patient && grace > time ? grace : time;
+    return w->flash->waits_since + time + (w->flash->steps_down ? grace : 0);
 }
 
-/* The device is to blame for the evictions if the flash thread has been waiting for it. */
-static void
+/* The device is to blame for the evictions if the flash thread has been waiting for it.  Returns
+ * false if the writers wait on, so that the node hands its keys over before it evicts any. */
+static bool
 writers_give_up(struct worker *w)
 {
     struct flash *f = w->node->flash;
@@ -102,8 +129,14 @@ writers_give_up(struct worker *w)
 
     if (busy != 0 && w->now - busy >= flash_patience(f)) {
         flash_note_trouble(f, FLASH_WRITE_IS_SLOW, 0, w->now);
+        if (!w->flash->steps_down && copies_are_at_stake(w)) {
+            w->flash->steps_down = true;
+            flash_health_note_stall(w);
+            return false;
+        }
     }
     atomic_store(&f->makes_room, false);
+    return true;
 }
 
 void
@@ -116,10 +149,9 @@ flash_admit_poll(struct worker *w)
     }
     atomic_fetch_or(&f->waiting, UINT64_C(1) << w->index); /* before it looks at the progress */
     if (atomic_load(&f->progress) == w->flash->progress && atomic_load(&f->makes_room)) {
-        if (w->now < wait_end(w)) {
+        if ((w->now < wait_end(w) && !self_is_demoted(w)) || !writers_give_up(w)) {
             return;
         }
-        writers_give_up(w);
     }
     if (w->flash->is_patient && w->now - w->flash->waits_since >= flash_patience(f)) {
         atomic_store(&f->grace_at, w->now + GRACE_EVERY);

@@ -5,6 +5,7 @@
  * A write waits for the flash thread while free memory is nearly used up, so that nothing is
  * evicted while the file has room.  After FLASH_WRITER_WAIT without a block, writes evict instead.
  * Good devices pause now and then too, so one wait in ten seconds may last FLASH_WRITER_GRACE.
+ * With copies at all or quorum each wait may, and the node then steps down before it evicts.
  *
  * A command that builds on a value, such as append, needs it in memory.  Its client waits for the
  * read, and the unchanged command then runs.  If the value does not come, the command fails while

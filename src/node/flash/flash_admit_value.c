@@ -1,8 +1,8 @@
 /*
  * flash_admit_value.c - brings values back to memory for the commands that change their items.
  */
-#include "node/core/deferred.h"
 #include "cluster/view.h"
+#include "node/core/deferred.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_loss.h"
 #include "node/flash/flash_read_impl.h"

@@ -39,6 +39,7 @@ record_shown(void *arg, const struct store_record *r, uint8_t class_id)
     }
     now.key = f->record.key;
     now.frequency = f->record.frequency;
+    now.is_new = f->record.is_new;
     if (r->place == 0) {
         f->done(f->worker, &f->note, &now, FLASH_READ_DONE);
         f->found = FETCH_IS_DELIVERED;
@@ -60,7 +61,9 @@ static void
 fetch_repeat(struct fetch *f)
 {
     f->found = FETCH_IS_OVER;
-    store_show(f->worker->ctx, f->read.hash, STORE_ANY, record_shown, f);
+    if (f->note.ring_number == 0 || f->note.ring_number == f->worker->view->ring_number) {
+        store_show(f->worker->ctx, f->read.hash, STORE_ANY, record_shown, f);
+    }
     if (f->found == FETCH_GOES_ON) {
         fetch_begin(f);
         return;
@@ -82,7 +85,10 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         return;
     }
     if (how == FLASH_READ_DUE) {
-        (void)flash_loss_decide(w, read, true);
+        (void)flash_loss_decide(w, &(struct flash_loss_read){ .hash = read->hash,
+                                                              .place = read->place,
+                                                              .is_late = true,
+                                                              .is_for_peer = true });
     }
     if (how == FLASH_READ_DUE || how == FLASH_READ_LOST) {
         fetch_repeat(f);
@@ -117,6 +123,7 @@ flash_fetch(struct worker *w, const struct store_record *record, flash_fetch_fn 
                                    .place = record->place,
                                    .len = (uint32_t)record->value.len,
                                    .is_patient = true,
+                                   .is_urgent = note.ring_number != 0,
                                    .done = fetch_on_read };
     f->worker = w;
     f->record = *record;

@@ -1,9 +1,9 @@
 /*
  * flash_fetch.h - completes a scan's record with its value from flash, for replication.
  *
- * To its receiver the read is a delay in transit, of FLASH_READ_PATIENCE at most.  A read that fails
- * or is late is repeated with the current record.  That ends when the key has changed, has got
- * another primary, or is gone (flash_loss.h).
+ * To its receiver the read is a delay in transit, of FLASH_READ_PATIENCE at most.  A read that
+ * fails or is late is repeated with the current record.  That ends when the key has changed, has
+ * got another primary, or is gone (flash_loss.h).
  *
  * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_cluster.c.
  */
@@ -14,7 +14,7 @@
 /* What the caller needs afterwards. */
 struct flash_fetch_note {
     void *arg;
-    uint64_t ring_number;
+    uint64_t ring_number; /* not 0: a ring barrier may wait for it */
     node_id node;
 };
 

@@ -7,14 +7,14 @@
 
 #define PROBE_EVERY  USEC_PER_SEC
 #define SLOW_LATENCY (100 * USEC_PER_MSEC)
-#define SLOW_TIME    (8 * USEC_PER_SEC) /* for which the probes have to be slow */
-#define SCORE_FALL   2                  /* times faster than it rises */
-#define BUSY_READS   1000               /* a second; or */
+#define SLOW_TIME    (6 * USEC_PER_SEC) /* for which the probes have to be slow */
+#define STEP_MAX     (3 * USEC_PER_SEC) /* that one probe counts for */
+#define SCORE_FALL   2    /* times slower than it rises; as much faster while the device is slow */
+#define BUSY_READS   1000 /* a second; or */
 #define BUSY_BYTES   (32 << 20)
 #define ERROR_LASTS  (3 * USEC_PER_SEC)
 #define HANG_SEEN    USEC_PER_SEC       /* until an I/O is watched, */
 #define HANG_TIME    (3 * USEC_PER_SEC) /* and then until it hangs; a pause is no such time */
-#define OVERDUE      (30 * USEC_PER_SEC)
 
 /* -- the probe --------------------------------------------------------------------------------- */
 
@@ -24,6 +24,34 @@ error_is_recent(const struct flash *f, enum flash_trouble what, usec_t now)
     usec_t at = atomic_load(&f->trouble_at[what]);
 
     return at != 0 && at > now - ERROR_LASTS;
+}
+
+/* Returns false if the region has values, and its first directory is unreadable or damaged. */
+static bool
+region_is_intact(struct flash_probe *p, struct flash_regions *g, uint32_t region)
+{
+    struct store_region_use use = store_region_use(g->node->store, region);
+
+    flash_walk_begin(&p->walk, region);
+    return use.values == 0 || use.has_failed || flash_walk_next(&p->walk, g) ||
+           p->walk.room == NULL;
+}
+
+/* Damage is seldom confined to one region, and one resync is to mend all of it. */
+static void
+regions_check(struct flash_probe *p, struct flash_regions *g, uint32_t sample, usec_t now)
+{
+    struct flash *f = g->node->flash;
+
+    if (region_is_intact(p, g, sample)) {
+        return;
+    }
+    for (uint32_t i = 0; i < g->map->shape.regions; i++) {
+        if (!error_is_recent(f, FLASH_READ_FAILS, now) && !region_is_intact(p, g, i)) {
+            store_region_fail(g->node->store, i, true);
+            flash_note_trouble(f, FLASH_IS_DAMAGED, 0, now);
+        }
+    }
 }
 
 /* True if the device has done much since the last call.  The probe would then only add to that. */
@@ -45,8 +73,8 @@ device_is_busy(struct flash_probe *p, const struct node *n, usec_t elapsed)
     return is_busy;
 }
 
-/* Reads from a random place that has been written, if there is one. */
-static void
+/* Reads from a random place that has been written, if there is one.  Returns its region. */
+static uint32_t
 device_read(struct flash_probe *p, struct flash_block *b, usec_t now)
 {
     struct flash_regions *g = b->regions;
@@ -66,6 +94,7 @@ device_read(struct flash_probe *p, struct flash_block *b, usec_t now)
         pages > 0 && atomic_load(&g->node->flash->is_replicated)) {
         store_region_fail(g->node->store, region, true);
     }
+    return region;
 }
 
 void
@@ -75,23 +104,34 @@ flash_health_probe(struct flash_probe *p, struct flash_block *b, usec_t now)
     struct node *n = b->regions->node;
     usec_t elapsed = now - p->ended_at;
 
-    if (atomic_load(&n->view) == NULL || elapsed < PROBE_EVERY) {
+    if (atomic_load(&n->view) == NULL ||
+        elapsed < (atomic_load(&n->flash->waiting) != 0 ? 2 : 1) * PROBE_EVERY) {
         return;
     }
     if (p->ended_at == 0) {
         rng_init(&p->rng, (uint64_t)now);
     }
-    if (!device_is_busy(p, n, elapsed)) {
-        device_read(p, b, now);
-    }
+    bool is_busy = device_is_busy(p, n, elapsed);
+    uint32_t region = is_busy ? FLASH_NO_REGION : device_read(p, b, now);
     usec_t took = device->now(device->arg) - now;
+    /* Writers have waited long since the last probe; see flash_admit_poll(). */
+    usec_t grace_at = atomic_load(&n->flash->grace_at);
+    bool is_slow = took >= SLOW_LATENCY || (!is_busy && grace_at != p->grace_at);
 
+    p->grace_at = grace_at;
+    if (!is_busy && !is_slow && atomic_load(&n->flash->is_replicated) &&
+        !error_is_recent(n->flash, FLASH_READ_FAILS, now)) {
+        regions_check(p, b->regions, region, now);
+    }
     /* A demoted node may have nothing to write, and would never learn that it can again. */
     if (atomic_load(&n->flash->trouble_at[FLASH_WRITE_FAILS]) == INT64_MAX) {
         flash_block_write_empty(b);
     }
-    elapsed = PROBE_EVERY + (took < PROBE_EVERY ? took : PROBE_EVERY);
-    p->score += took >= SLOW_LATENCY ? elapsed : -SCORE_FALL * elapsed;
+    usec_t step = elapsed + took < STEP_MAX ? elapsed + took : STEP_MAX;
+
+    p->score += is_slow                           ? step
+                : atomic_load(&n->flash->is_slow) ? -step * SCORE_FALL
+                                                  : -step / SCORE_FALL;
     p->score = p->score < 0 ? 0 : p->score < SLOW_TIME ? p->score : SLOW_TIME;
     if (p->score == 0 || p->score == SLOW_TIME) {
         atomic_store(&n->flash->is_slow, p->score != 0);
@@ -123,7 +163,7 @@ flash_health_update(struct worker *w)
     struct flash *f = w->node->flash;
     enum cluster_device state = CLUSTER_DEVICE_OK;
 
-    if (error_is_recent(f, FLASH_READ_FAILS, w->now) ||
+    if (w->now < atomic_load(&f->stalled_until) || error_is_recent(f, FLASH_READ_FAILS, w->now) ||
         error_is_recent(f, FLASH_WRITE_FAILS, w->now) || (w->index == 0 && device_hangs(w))) {
         state = CLUSTER_DEVICE_FAILS;
     } else if (store_has_unreadable(w->node->store)) {
@@ -144,10 +184,9 @@ flash_health_update(struct worker *w)
     }
 }
 
-bool
-flash_health_is_overdue(const struct flash *f, usec_t now)
+void
+flash_health_note_stall(struct worker *w)
 {
-    usec_t since = atomic_load(&f->unwell_since);
-
-    return since != 0 && now - since >= OVERDUE;
+    atomic_store(&w->node->flash->stalled_until, w->now + ERROR_LASTS);
+    flash_health_update(w);
 }

@@ -1,16 +1,17 @@
 #include "node/flash/flash_loss.h"
 #include "cluster/view.h"
 #include "node/core/node.h"
+#include "node/core/worker.h"
 #include "node/flash/flash.h"
-#include "node/flash/flash_health.h"
 #include "store/store_flash.h"
 
+#define OVERDUE    (30 * USEC_PER_SEC)
 #define LOSSES_GAP (2 * USEC_PER_SEC) /* without one; each report starts the comparisons anew */
 
 /* What the store has for a read. */
 struct stub_search {
     struct worker *worker;
-    const struct flash_read *read;
+    const struct flash_loss_read *read;
     bool is_found, has_copy;
 };
 
@@ -37,6 +38,14 @@ flash_loss_has_copy(const struct worker *w, struct slice key, uint64_t hash)
     return false;
 }
 
+bool
+flash_loss_is_overdue(const struct flash *f, usec_t now)
+{
+    usec_t since = atomic_load(&f->unwell_since);
+
+    return since != 0 && now - since >= OVERDUE;
+}
+
 static void
 stub_shown(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -48,13 +57,13 @@ stub_shown(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 enum flash_loss
-flash_loss_decide(struct worker *w, const struct flash_read *read, bool is_late)
+flash_loss_decide(struct worker *w, const struct flash_loss_read *read)
 {
     struct flash *f = w->node->flash;
     struct stub_search s = { .worker = w, .read = read };
 
     store_show(w->ctx, read->hash, STORE_VERIFIED | STORE_NO_VALUES, stub_shown, &s);
-    bool is_offer = !s.is_found && read->is_patient, has_copy = s.is_found && s.has_copy;
+    bool is_offer = !s.is_found && read->is_for_peer, has_copy = s.is_found && s.has_copy;
 
     if (!s.is_found) {
         store_show(w->ctx, read->hash, STORE_ANY | STORE_NO_VALUES, stub_shown, &s);
@@ -63,10 +72,10 @@ flash_loss_decide(struct worker *w, const struct flash_read *read, bool is_late)
     if (!s.is_found) {
         return FLASH_LOSS_NONE;
     }
-    if (has_copy && !is_late) {
+    if (has_copy && !read->is_late) {
         store_region_fail(w->node->store, live_map_region(f->map, read->place), true);
     }
-    if (read->is_harmless || ((has_copy || is_late) && !flash_health_is_overdue(f, w->now))) {
+    if (read->is_harmless || ((has_copy || read->is_late) && !flash_loss_is_overdue(f, w->now))) {
         return FLASH_LOSS_KEPT;
     }
     if (has_copy) {

@@ -11,13 +11,23 @@
  *
  * A read that is merely late loses the value only in the last case.
  *
- * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_faults.c.
+ * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_cluster.c.
  */
 #pragma once
+#include "base/clock.h"
 #include "base/slice.h"
-#include "node/flash/flash_read.h"
 
+struct flash;
 struct view;
+struct worker;
+
+/* A read that has failed, or is late. */
+struct flash_loss_read {
+    uint64_t hash, place;
+    bool is_late;
+    bool is_for_peer; /* it was to replicate the value */
+    bool is_harmless; /* its failure never removes the key */
+};
 
 enum flash_loss {
     FLASH_LOSS_NONE, /* the key has no stub for that place any more */
@@ -25,8 +35,10 @@ enum flash_loss {
     FLASH_LOSS_GONE, /* the stub has been removed */
 };
 
-/* For a read that has failed, or is late. */
-enum flash_loss flash_loss_decide(struct worker *w, const struct flash_read *read, bool is_late);
+enum flash_loss flash_loss_decide(struct worker *w, const struct flash_loss_read *read);
+/* True if the device has been slow or failing for so long that no handover is to be expected.  Any
+ * thread. */
+bool flash_loss_is_overdue(const struct flash *f, usec_t now);
 /* True if a node can hand keys over to replicas.  v may be NULL. */
 bool flash_loss_has_replicas(const struct view *v);
 /* True if it can for this key. */

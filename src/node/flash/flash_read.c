@@ -164,7 +164,8 @@ client_timeout(const struct worker *w)
 static usec_t
 read_timeout(const struct worker *w, const struct flash_read *read)
 {
-    return (read->is_patient ? FLASH_READ_PATIENCE : client_timeout(w)) + read->len / SLOW_BYTES;
+    return (read->is_patient && !read->is_urgent ? FLASH_READ_PATIENCE : client_timeout(w)) +
+           read->len / SLOW_BYTES;
 }
 
 static void
@@ -362,7 +363,11 @@ flash_read_restore(struct worker *w, const struct flash_read *read, struct slice
 static void
 read_fail(struct worker *w, struct flash_read *read, int error)
 {
-    enum flash_loss loss = flash_loss_decide(w, read, false);
+    enum flash_loss loss =
+        flash_loss_decide(w, &(struct flash_loss_read){ .hash = read->hash,
+                                                        .place = read->place,
+                                                        .is_for_peer = read->is_patient,
+                                                        .is_harmless = read->is_harmless });
 
     if (error != 0 || loss != FLASH_LOSS_NONE) {
         flash_note_trouble(w->node->flash, error != 0 ? FLASH_READ_FAILS : FLASH_IS_DAMAGED, error,

@@ -42,9 +42,9 @@ typedef void flash_read_fn(struct worker *w, struct flash_read *read, enum flash
 struct flash_read {
     uint64_t hash, version, place;
     uint32_t len;
-    bool is_copied;  /* done() does not pin it, so it does not wait for slow clients' buffers */
-    bool is_urgent;  /* it is its client's first read, or a connection is blocked for it */
-    bool is_patient; /* it has FLASH_READ_PATIENCE */
+    bool is_copied;   /* done() does not pin it, so it does not wait for slow clients' buffers */
+    bool is_urgent;   /* it is its client's first read, or a connection is blocked for it */
+    bool is_patient;  /* it is for replication, and has FLASH_READ_PATIENCE unless it is urgent */
     bool is_harmless; /* its failure never removes the key */
     flash_read_fn *done;
     const struct deferred *owner; /* cancels the read if its client closes early; may be NULL */

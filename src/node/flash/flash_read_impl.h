@@ -45,6 +45,7 @@ struct flash_reader {
     uint64_t progress;  /* flash.progress when the first client blocked, */
     usec_t waits_since; /* and the time; */
     bool is_patient;    /* that wait may last FLASH_WRITER_GRACE */
+    bool steps_down;    /* they also wait for the node to hand its keys over */
 
     /* flash_admit_value.c */
     usec_t late_until; /* client.has_late_values holds until then */

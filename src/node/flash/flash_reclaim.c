@@ -1,5 +1,5 @@
 #include "node/flash/flash_reclaim.h"
-#include "node/flash/flash_health.h"
+#include "node/flash/flash_loss.h"
 #include "node/wal/record_convert.h"
 #include "store/store_flash.h"
 
@@ -30,7 +30,7 @@ failures_are_kept(const struct flash_regions *g)
     const struct flash *f = g->node->flash;
 
     return atomic_load(&f->is_replicated) &&
-           !flash_health_is_overdue(f, g->device.now(g->device.arg));
+           !flash_loss_is_overdue(f, g->device.now(g->device.arg));
 }
 
 /* -- the scan ---------------------------------------------------------------------------------- */

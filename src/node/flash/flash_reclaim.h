@@ -4,8 +4,8 @@
  * The victim is the emptiest region if less than half of it is live; its values are then rewritten.
  * Otherwise it is the oldest.  Its values are evicted, except for up to half a region of those that
  * clients read.  Values that are promised to stay are rewritten beyond that half: copies at all and
- * quorum, and items that a touch has renewed.  Later victims pay that back, so the device still gets
- * at most two bytes for each that leaves memory.
+ * quorum, and items that a touch has renewed.  Later victims pay that back, so the device still
+ * gets at most two bytes for each that leaves memory.
  *
  * The victim's directories name its stubs.  If one is unreadable, a scan of the hash table finds
  * them; the same scan removes leftovers.  A node with replicas marks the region as failed instead.

@@ -29,8 +29,8 @@ _Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 <= DEFERRED_POOLED_BYTE
 static enum count
 count_of(const struct command *c)
 {
-    bool touches = op_has(c->op, CMD_WRITE) ||
-                   (c->op == OP_META_GET && (c->meta.has & META_BIT('T')) != 0);
+    bool touches =
+        op_has(c->op, CMD_WRITE) || (c->op == OP_META_GET && (c->meta.has & META_BIT('T')) != 0);
 
     return meta_is_backup_read(c) ? COUNT_NONE : touches ? COUNT_TOUCH : COUNT_GET;
 }
@@ -129,8 +129,8 @@ reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         held_remove(reply);
     }
     if (how == FLASH_READ_DONE && reply->is_hot && value.len <= RECACHE_MAX &&
-        !atomic_load(&w->node->flash->is_rationed) &&
-        flash_read_may_restore(w, value.len) && flash_read_restore(w, read, value)) {
+        !atomic_load(&w->node->flash->is_rationed) && flash_read_may_restore(w, value.len) &&
+        flash_read_restore(w, read, value)) {
         flash_admit_note_growth(w, value.len);
     }
     get_count(w, reply->count, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);

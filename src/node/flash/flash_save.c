@@ -11,9 +11,9 @@ struct saver {
     struct flash_writer *writer;
     struct flash_save *save;
     enum flash_block_kind kind;
-    bool is_open;    /* a block has begun */
-    bool is_over;    /* time or room has run out, or a write has failed */
-    bool has_failed; /* a block is missing */
+    bool is_open;      /* a block has begun */
+    bool is_over;      /* time or room has run out, or a write has failed */
+    bool has_failed;   /* a block is missing */
     bool has_unlisted; /* some stubs have no bit in the live map: store_flash_logs_touches() */
 };
 

@@ -47,6 +47,7 @@ flash_writer_free(struct flash_writer *wr)
 {
     if (wr != NULL) {
         flash_reclaim_fini(&wr->reclaim);
+        flash_walk_fini(&wr->probe.walk);
         flash_block_fini(&wr->block);
         flash_regions_fini(&wr->regions);
         store_ctx_free(wr->ctx);
@@ -210,9 +211,7 @@ flash_writer_step(struct flash_writer *wr, uint64_t *ret_wake)
         due = wr->retry_at > now ? wr->retry_at - now : room_make(wr, budget, now);
         due = reclaims && wr->retry_at <= now ? 0 : due;
     }
-    if (atomic_load(&f->waiting) == 0) {
-        flash_health_probe(&wr->probe, &wr->block, flash_writer_turn(wr));
-    }
+    flash_health_probe(&wr->probe, &wr->block, flash_writer_turn(wr));
     *ret_wake = atomic_exchange(&f->waiting, 0);
     return due;
 }

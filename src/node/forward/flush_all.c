@@ -5,6 +5,7 @@
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/peer/peers.h"
+#include "node/replication/quorum.h"
 #include "proto/peer.h"
 
 #define PATIENCE_SECONDS 5u /* beyond peer_timeout: for a failover or a relay */
@@ -13,7 +14,7 @@ enum flush_round {
     ROUND_FIRST = 1,
     ROUND_SECOND,    /* a clock was ahead, or the first round was slow */
     ROUND_UNLIMITED, /* a clock is beyond max_clock_ahead, or both rounds were slow */
-    ROUND_LAST,
+    ROUND_LAST = PEER_FLUSH_LAST,
     ROUND_PROBE = PEER_FLUSH_PROBE, /* comes before the others */
 };
 
@@ -40,14 +41,13 @@ reach_of(const struct view *v)
     if (undecided == 0) {
         return REACH_ALL;
     }
-    if (v->replicas == 1 && !v->quorum.is_used) {
-        return REACH_PARTIAL;
-    }
     /* Either node of a cluster of two goes on alone, unless it has quorum keys. */
-    if (alive == dead && v->minority && !v->quorum.is_used) {
-        return REACH_ALL;
+    bool is_smaller = alive < dead || (alive == dead && v->minority);
+
+    if (is_smaller && (alive + dead > 2 || v->quorum.is_used)) {
+        return REACH_MINORITY;
     }
-    return alive < dead ? REACH_MINORITY : v->replicas == 1 ? REACH_PARTIAL : REACH_SOON;
+    return v->replicas == 1 ? REACH_PARTIAL : is_smaller ? REACH_ALL : REACH_SOON;
 }
 
 static uint8_t
@@ -93,7 +93,8 @@ round_start(struct client *d, const struct command *c, enum flush_round round)
 
     d->flush_round = round & 7;
     d->flush_again = false;
-    d->flush_failed = reach == REACH_SOON || reach == REACH_MINORITY;
+    d->flush_failed = reach == REACH_SOON || reach == REACH_MINORITY ||
+                      (round == ROUND_LAST && quorum_may_have_rival(d->worker));
     if (flush_is_patient(d) && (d->flush_failed || !forward_reaches_all(d->worker))) {
         d->flush_failed = true;
         return false;

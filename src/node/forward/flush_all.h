@@ -1,8 +1,8 @@
 /*
  * flush_all.h - runs a client's flush_all on all nodes, so that they end with one version floor.
  *
- * A probe comes first, which changes nothing. The command is refused unless all nodes answer it that
- * are not failed over. Any round that fails is repeated for some seconds.
+ * A probe comes first, which changes nothing. The command is refused unless all nodes answer it,
+ * except those that have failed over. Any round that fails is repeated for some seconds.
  *
  * The first round carries this node's version. Each node flushes up to its own version if that is
  * higher, because its clock may be ahead, and reports it. The last round gives the highest version

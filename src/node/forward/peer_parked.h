@@ -5,7 +5,7 @@
  * So it goes on while that value is read.  Its later commands on the same key are parked too, which
  * keeps their order.
  *
- * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_faults.c.
+ * All calls: the worker's thread.  Tested in t/unit/node/flash/flash_cluster.c.
  */
 #pragma once
 #include "node/core/deferred.h"

@@ -162,7 +162,7 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
 
     from.request = serve_request_id(a->asked, i, c);
     if (__builtin_expect(a->asked->first != 0, 0) && c->request != 0) {
-        from.tried_at = heard -  (usec_t)a->asked->first * USEC_PER_MSEC;
+        from.tried_at = heard - (usec_t)a->asked->first * USEC_PER_MSEC;
     }
     is_ready = exec_owned(&from, c, &r);
     if (from.admitted) {

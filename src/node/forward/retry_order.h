@@ -5,8 +5,8 @@
  * A later write of the same pipeline may have one, and is then not repeated.  "delete k, set k"
  * would so end with the delete.  The earlier command fails instead, and a read misses.
  *
- * Both functions look at the next 1,024 commands that have arrived.  The worker's thread.  Tested in
- * t/unit/node/forward/forward_retry.c.
+ * Both functions look at the next 1,024 commands that have arrived.  The worker's thread.  Tested
+ * in t/unit/node/forward/forward_retry.c.
  */
 #pragma once
 #include "base/slice.h"

@@ -108,8 +108,13 @@ peers_link(struct peers *p, const struct view_node *n, struct before *was, usec_
             l->next = p->first;
             p->first = l;
         }
-    } else if (l->state == LINK_DOWN && l->expected != n->info.nonce) {
-        l->dial_at = p->due = now; /* the new process may have answered already */
+    } else if (l->state != LINK_UP && l->expected != n->info.nonce) {
+        /* The new process may take its keys before a dial is repeated, so requests wait for it. */
+        l->is_bad |= l->state == LINK_DIALING && l->expected != 0 && l->failures > 0;
+        l->failures = l->failures > 0;
+        l->lost = l->failures > 0 ? now : l->lost;
+        l->dial_at = l->state == LINK_DOWN ? now : l->dial_at;
+        p->due = now;
     }
     if (l) {
         l->expected = n->info.nonce;

@@ -144,6 +144,15 @@ quorum_was_complete(const struct worker *w, struct slice key, uint64_t hash, uin
 }
 
 bool
+quorum_may_have_rival(const struct worker *w)
+{
+    const struct view *v = w->view;
+
+    return v && v->quorum.is_used && v->quorum.has_leases && !v->quorum.is_agreed &&
+           view_is_serving(v) && view_dead_count(v) > 0;
+}
+
+bool
 quorum_is_pending(const struct worker *w, const struct command *c)
 {
     return c->op != OP_FLUSH_ALL &&

@@ -114,13 +114,13 @@ replica_apply_page(struct worker *w, struct replica_apply *in, const struct peer
     return shift;
 }
 
-/* A doubt never removes a quorum key. */
+/* A doubt never removes a copy at all or quorum. */
 static enum store_merged
 record_merge(struct worker *w, struct store_record *r)
 {
     struct wal_buffer *j = w->node->wal;
 
-    if (w->uses_quorum && write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_QUORUM) {
+    if (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
         r->ignores = STORE_DOUBTS_ALL;
     }
     enum store_merged merged =
@@ -251,7 +251,7 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
         wal_buffer_put(w->node->wal, w->index, w->ctx, &touch);
     }
     /* An older value may be the last acknowledged one, so it stays until the new one comes. */
-    if (from->is_told && verdict == STORE_MISSING &&
+    if (from->is_told && (verdict == STORE_MISSING || verdict == STORE_PURGED) &&
         write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
         in->lacking = from->id + 1;
         return;
@@ -419,13 +419,11 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
             repair_flush(w);
             return REPLICA_APPLY_BAD;
         }
-        if (told && record_is_late(w, f, &r)) {
+        bool is_late = told && record_is_late(w, f, &r);
+
+        if (is_late || (r.version > limit && !clock_skew_admits(w, &r, page.now_ms, !told))) {
             *ret_refused = true;
-            metric_add(&w->metrics, M_COPIES_REFUSED, 1);
-            continue;
-        }
-        if (r.version > limit && !clock_skew_admits(w, &r, page.now_ms, !told)) {
-            *ret_refused = true;
+            metric_add(&w->metrics, M_COPIES_REFUSED, is_late);
             continue;
         }
         if (told && record_lacks_ids(w, f, &r)) {

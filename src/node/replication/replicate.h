@@ -8,7 +8,8 @@
  * a cold key at level one (copy_role.h).
  *
  * A touch travels without its value. A replica at all or quorum that lacks the value says so, for
- * example because the touch has overtaken the write. The reply then waits for the value too.
+ * example because the touch has overtaken the write. The value follows, and the reply waits for it
+ * too, unless it has to be read from flash.
  *
  * All calls: the worker's thread; replicate_change() with the key locked.
  */

@@ -24,7 +24,21 @@ record_is_current(struct worker *w, const struct store_record *r)
            hit.version == r->version;
 }
 
-/* Without the value, the replicas must at least lose their older ones. */
+static void
+replicas_note_gap(struct worker *w, struct slice key)
+{
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    for (unsigned n = view_replicas(w->view, key, store_hash(key), replica); n-- > 0;) {
+        struct link *l = peers_at(w->peers, replica[n]);
+
+        if (l) {
+            l->gap |= GAP_MISSED;
+        }
+    }
+}
+
+/* Without the value, the replicas must at least lose their older ones, and fetch it later. */
 static void
 relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
               enum flash_read_end how)
@@ -36,6 +50,9 @@ relay_on_read(struct worker *w, const struct flash_fetch_note *note, const struc
 
         absence.only_over = true;
         replicate_relay(w, &absence, VIEW_NO_NODE);
+        if (record_is_current(w, r)) {
+            replicas_note_gap(w, r->key);
+        }
     }
     if (note->arg) {
         peers_finish(w->peers);

@@ -5,8 +5,8 @@
  * previous primary. It holds the last 65,000 to 2 million, by the size of the node. Any thread.
  *
  * Ids come only with replication. A record from a resync or an offer may include a command that is
- * being retried, so such a retry fails instead. So does one that may have been pushed out of the
- * table, if its key has changed.
+ * being retried, and an id may have been pushed out of the table. Such a retry fails instead if its
+ * key has changed.
  */
 #pragma once
 #include "base/clock.h"

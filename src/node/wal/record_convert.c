@@ -28,6 +28,7 @@ record_convert_to_store(const struct store *s, const struct record *record, int6
         .win_sent = record->win_sent,
         .key_binary = record->key_binary,
         .frequency = record->heat,
+        .is_new = record->is_new,
     };
 }
 

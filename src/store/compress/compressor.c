@@ -231,12 +231,16 @@ pass_seek(struct store *s)
     return NULL;
 }
 
+/* While values move to flash, that makes the room, and an eviction would lose one needlessly. */
 static enum compressor_source
-source_for(const struct compressor *z, bool reserve_is_low)
+source_for(const struct store *s, bool reserve_is_low)
 {
-    return !atomic_load_explicit(&z->overflowed, memory_order_relaxed) ? COMPRESSOR_FROM_FREE
-           : z->exhausted && reserve_is_low                            ? COMPRESSOR_FROM_EVICTED
-                                                                       : COMPRESSOR_FROM_ANY;
+    const struct compressor *z = &s->compressor;
+
+    if (!atomic_load_explicit(&z->overflowed, memory_order_relaxed) || spill_makes_room(s)) {
+        return COMPRESSOR_FROM_FREE;
+    }
+    return z->exhausted && reserve_is_low ? COMPRESSOR_FROM_EVICTED : COMPRESSOR_FROM_ANY;
 }
 
 /* Returns true if the budget has ended the work. */
@@ -266,7 +270,7 @@ reserve_fill(struct store_ctx *c, unsigned budget)
             pass_end(s);
             continue;
         }
-        int tried = page_sweep(c, z->page++, kind, source_for(z, free_bytes < reserve / 2));
+        int tried = page_sweep(c, z->page++, kind, source_for(s, free_bytes < reserve / 2));
         if (tried < 0) {
             return false;
         }
@@ -363,7 +367,7 @@ large_trial(struct store_ctx *c)
         z->kept_up = item_age_epoch(&c->store->age);
     }
     if (!z->large.pays && !large_rests(c->store) && (it = large_seek(c, TRIAL_PAGES)) != NULL) {
-        (void)large_try(c, it, source_for(z, false));
+        (void)large_try(c, it, source_for(c->store, false));
     }
 }
 
@@ -387,7 +391,7 @@ large_fill(struct store_ctx *c, unsigned budget)
             continue;
         }
         spent += item_size(it, ITEM_IS_BIG) / LARGE_WORK + 1;
-        if (large_try(c, it, source_for(z, free_bytes < reserve / 2)) == COMPRESSOR_NO_ROOM) {
+        if (large_try(c, it, source_for(s, free_bytes < reserve / 2)) == COMPRESSOR_NO_ROOM) {
             return false;
         }
     }
@@ -412,7 +416,7 @@ compress_locked(struct store_ctx *c, unsigned budget)
     int64_t free_bytes = on ? slab_free_bytes(&s->slab) : INT64_MAX;
     bool is_short = free_bytes < share_of_limit(s, TRAIN_SHARE) || free_bytes < reserve_bytes(s);
     /* A dictionary must not cause the first eviction. */
-    bool affordable = free_bytes > RESERVE_MIN / 2 || source_for(z, false) != COMPRESSOR_FROM_FREE;
+    bool affordable = free_bytes > RESERVE_MIN / 2 || source_for(s, false) != COMPRESSOR_FROM_FREE;
     bool more = is_short && affordable && compressor_train(c);
 
     for (unsigned i = 0; i < COMPRESSOR_KINDS; i++) {

@@ -295,7 +295,8 @@ survey_sweep(struct pass *p, const struct survey *v)
 
 /* -- small items ------------------------------------------------------------------------------- */
 
-/* Evicts a page's worth of stubs or small items, unless the lowest value is worth less. */
+/* Evicts a page's worth of stubs or small items, unless the lowest value is worth less.  Those in
+ * the window stay. */
 static bool
 small_items_evict(struct store_ctx *c, const struct survey *v)
 {
@@ -316,7 +317,7 @@ small_items_evict(struct store_ctx *c, const struct survey *v)
                          evict_rank_worth(v->lowest[v->count - 1].rank)) {
         return false;
     }
-    while (count < k->per_page && evict_one(c, k)) {
+    while (count < k->per_page && evict_old(c, k)) {
         count++;
     }
     evict_survey_expire(s, k);

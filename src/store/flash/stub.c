@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #define STUB_UNKNOWN_EXPIRY UINT32_MAX /* of a leftover that only a touch can have kept alive */
-#define READS_KEPT 1u /* when a value is written, so that later reads can be told */
+#define READS_KEPT          1u /* when a value is written, so that later reads can be told */
 
 static_assert(STORE_FLASH_VALUE_MIN > SHORT_VALUE_MAX, "a SHORT item never becomes a stub");
 
@@ -379,8 +379,8 @@ store_stub_find(struct store_ctx *c, struct store_record *record)
             record->expires = x.expires;
         }
         ret = (seen & SEEN_FREQ_MASK) > READS_KEPT ? STORE_STUB_READ : STORE_STUB_COLD;
-        if (x.touches != 0 && !seen_is_spare(seen) &&
-            item_age_of(&s->age, seen, c->sec) <= evict_rank_window(s)) {
+        if (!seen_is_spare(seen) && item_age_of(&s->age, seen, c->sec) <= evict_rank_window(s) &&
+            (x.touches != 0 || atomic_load(&s->keeps) != NULL)) {
             ret = STORE_STUB_RENEWED;
         }
     }

@@ -7,7 +7,7 @@
  * A bulk transfer writes much memory in a moment, and does not advance the clock of ages. Its
  * records come without an age. They get one from their reads, or from their version if they are
  * dated and were just written. Otherwise, STORE_HOT copies and records with few reads start beyond
- * the window.
+ * the window. A record at all or quorum is new if it was so on its primary.
  *
  * Tested in t/unit/store/replica/standing.c.
  */
@@ -115,8 +115,8 @@ standing_seen(const struct store_ctx *c, const struct store_record *r)
 {
     const struct item_age_clock *a = &c->store->age;
 
-    return (r->is_bulk ? item_age_stamp_before(a, bulk_age(c, r), c->sec)
-                       : item_age_stamp(a, c->sec)) |
+    return (r->is_bulk && !r->is_new ? item_age_stamp_before(a, bulk_age(c, r), c->sec)
+                                     : item_age_stamp(a, c->sec)) |
            standing_reads(r->standing, r->frequency);
 }
 
@@ -128,7 +128,8 @@ standing_raise(struct store_txn *t, const struct store_record *r)
     uint32_t meta = item_meta(t->raw), had = item_age_seen(a, t->raw, meta);
 
     if (r->standing == STORE_WRITTEN || r->standing == STORE_SPARE || (meta & ITEM_TOMBSTONE) ||
-        (!seen_is_spare(had) && (had & SEEN_FREQ_MASK) >= (r->frequency & SEEN_FREQ_MASK))) {
+        (!seen_is_spare(had) && (had & SEEN_FREQ_MASK) >= (r->frequency & SEEN_FREQ_MASK) &&
+         !r->is_new)) {
         return;
     }
     uint32_t seen = standing_seen(c, r);

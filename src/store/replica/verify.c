@@ -85,7 +85,8 @@ txn_confirm(struct store_txn *t, struct store_record *r)
         return STORE_MERGED;
     }
     if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
-        if (touch_merge(t, r) && !r->is_bulk && r->standing != STORE_SPARE) {
+        if ((item_meta(t->raw) & ITEM_MARKS) == merge_marks(r) && touch_merge(t, r) &&
+            !r->is_bulk && r->standing != STORE_SPARE) {
             item_age_set_seen(&t->ctx->store->age, t->raw, item_meta(t->raw),
                               standing_seen(t->ctx, r));
         }

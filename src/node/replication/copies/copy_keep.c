@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-#define QUESTIONS_MAX 16384u  /* a further copy stays, and is asked about at its next turn */
+#define QUESTIONS_MAX 16384u /* a further copy stays, and is asked about at its next turn */
 #define OWN_SHARE_MIN 0.5f   /* of the even share of the memory, that is left for own keys */
 #define NEW_WEIGHT    0.125f /* of one sample, which a few large items can distort */
 

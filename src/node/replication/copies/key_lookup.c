@@ -59,8 +59,7 @@ gone_confirm(struct worker *w, struct key_lookup *k)
     uint64_t as_of = store_settled_version(w->ctx), hash;
 
     k->count[KEY_LOOKUP_GONE] = 0;
-    while (absence_is_certain(w)  &&
-           peer_read_hash(&rest, &hash) == PEER_OK) {
+    while (absence_is_certain(w) && peer_read_hash(&rest, &hash) == PEER_OK) {
         char state = 0;
 
         store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);

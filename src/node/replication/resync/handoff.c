@@ -111,8 +111,12 @@ frame_open(struct link *l, size_t n)
 static bool
 frame_add(struct link *l, const struct store_record *record, bool with_value)
 {
+    const struct view *v = l->peers->worker->view;
     struct record r = record_convert_to_wire(l->peers->worker->node->store, record);
+    uint16_t to = r.touches != 0 && record->is_new ? view_find(v, l->node) : VIEW_NO_NODE;
 
+    /* Its version does not tell that a touch has renewed it. */
+    r.is_new = to != VIEW_NO_NODE && (v->node[to].info.features & CLUSTER_AGES) != 0;
     if (!with_value && r.value.len > 0) {
         r.value.ptr = NULL;
         r.known = true;

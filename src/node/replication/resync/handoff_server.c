@@ -188,6 +188,7 @@ touch_take(struct worker *w, const struct store_record *r)
     struct store_record touch = record_convert_to_touch(r);
     struct store_hit hit;
 
+    touch.is_new = r->is_new;
     if (store_get(w->ctx, r->key, store_hash(r->key), STORE_PEEK | STORE_NO_VALUE, &hit) !=
             STORE_HIT ||
         !store_merge_touch(w->ctx, &touch)) {
@@ -213,7 +214,7 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
     if (r->version > store_version_limit(w->ctx)) {
         store_accept(w->node->store, r->version, w->now); /* it may be the only copy */
     }
-    if (!r->tombstone && r->touches != 0  && touch_take(w, &here)) {
+    if (!r->tombstone && r->touches != 0 && touch_take(w, &here)) {
         replicate_relay_stored(w, hash);
         return PEER_OFFER_KEEP;
     }

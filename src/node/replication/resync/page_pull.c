@@ -17,9 +17,10 @@ page_pull_is_due(struct link *l, const struct page_pull *p, usec_t now)
     usec_t next = p->next;
 
     /* Records arrive plain.  Too many at once would evict those that came before. */
-    if (next <= now && p->id == 0 && now < p->asked + COMPRESS_WAIT &&
-        (store_compress_is_behind(w->node->store) ||
-         (w->flash && flash_admit_is_short(w, FLASH_ADMIT_PIECE)))) {
+    if (next <= now && p->id == 0 &&
+        ((now < p->asked + COMPRESS_WAIT && store_compress_is_behind(w->node->store)) ||
+         (now < p->asked + FLASH_WRITER_GRACE && w->flash &&
+          flash_admit_is_short(w, FLASH_ADMIT_PIECE)))) {
         next = now + COMPRESS_LOOK;
     }
     if (p->id == 0 && next > now && next < l->peers->due) {

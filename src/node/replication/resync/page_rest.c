@@ -24,6 +24,7 @@ frame_send(struct client *peer, struct peer_frame f, const struct store_record *
     if (r) {
         struct record out = record_convert_to_wire(w->node->store, r);
 
+        out.is_new = r->is_new;
         len += record_codec_write(&out, head + len);
     }
     if (r && r->pinned) {
@@ -61,11 +62,8 @@ rest_on_read(struct worker *w, const struct flash_fetch_note *note, const struct
 }
 
 void
-page_rest_add(struct page_rest **rest, struct client *peer, const struct store_record *r,
-              uint8_t heat)
+page_rest_add(struct page_rest **rest, struct client *peer, const struct store_record *r)
 {
-    struct store_record heated = *r;
-
     if (!*rest) {
         *rest = deferred_new(peer, DEFERRED_FLASH, &(struct deferred_target){ .is_peer = true },
                              sizeof **rest);
@@ -75,9 +73,7 @@ page_rest_add(struct page_rest **rest, struct client *peer, const struct store_r
         }
         (*rest)->missing = 0;
     }
-    heated.frequency = heat;
-    if (flash_fetch(peer->worker, &heated, rest_on_read,
-                    (struct flash_fetch_note){ .arg = *rest })) {
+    if (flash_fetch(peer->worker, r, rest_on_read, (struct flash_fetch_note){ .arg = *rest })) {
         (*rest)->missing++;
         return;
     }

@@ -125,6 +125,16 @@ page_heat(const struct page *p, const struct store_record *r)
     return r->frequency < RECORD_HEAT_MAX ? r->frequency : RECORD_HEAT_MAX - 1;
 }
 
+/* At level one, the new keys of all primaries together would displace the hot ones. */
+static bool
+page_marks_new(const struct page *p, const struct store_record *r)
+{
+    const struct worker *w = p->d->worker;
+
+    return r->is_new && (w->view->node[p->target].info.features & CLUSTER_AGES) != 0 &&
+           write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE;
+}
+
 static void
 page_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -139,7 +149,11 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
         return;
     }
     if (inlined > 0 && r->place != 0) {
-        page_rest_add(&p->rest, p->d, r, page_heat(p, r));
+        struct store_record heated = *r;
+
+        heated.frequency = page_heat(p, r);
+        heated.is_new = page_marks_new(p, r);
+        page_rest_add(&p->rest, p->d, &heated);
         p->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
         return;
     }
@@ -148,6 +162,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
         return;
     }
     out.heat = page_heat(p, r);
+    out.is_new = page_marks_new(p, r);
     if (known) {
         out.value.ptr = NULL;
         out.known = true;
