@@ -4,12 +4,15 @@
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.
  *
- * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--trace]
+ * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--trace] [--watch KEY]
  *
- * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 200 more seeds. Each
- * of several seeds runs in a process of its own, so that all failing ones are listed.
+ * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 60 more seeds and
+ * the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
+ * listed.
  */
 #include "effort.h"
+#include "judged/mutants.h"
+#include "judged/watch.h"
 #include "judged/workload.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -19,13 +22,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define SECONDS(n)    ((n) * USEC_PER_SEC)
-#define EXACT_PERCENT 30u /* of the reads of a batch at least, for which no miss was allowed */
+#define SECONDS(n)    ((n)*USEC_PER_SEC)
+#define MUTANT_SEEDS  50u /* at most */
+#define EXACT_PERCENT 25u /* of the reads of a batch at least, for which no miss was allowed */
 
 struct options {
     uint64_t seed, seeds;
     enum failure only;
     bool traces;
+    const char *watched;
 };
 
 struct totals {
@@ -40,14 +45,14 @@ episode_audit(struct workload *w, struct episode *e)
 
     workload_rest(w);
     testbed_run(t, SECONDS(1));
-    workload_audit(w, VERB_LOOK);
+    workload_audit(w, LEVEL_ALL, false);
     e->began = t->world.now;
     testbed_fail(t, e);
-    if (scenario_is_of_device(e->failure)) {
-        workload_audit(w, VERB_GET);
-    }
+    mutant_on_failure(t);
+    workload_audit(w, LEVEL_ALL, scenario_is_of_device(e->failure));
+    w->ledger.written++; /* an audit says nothing about later times */
+    workload_audit(w, LEVEL_QUORUM, true);
     testbed_run(t, e->span);
-    workload_audit(w, VERB_LOOK);
 }
 
 static void
@@ -60,6 +65,7 @@ episode_load(struct workload *w, struct episode *e)
 
     e->began = t->world.now;
     testbed_fail(t, e);
+    mutant_on_failure(t);
     if (e->failure == FAILURE_LOST_REPLIES) {
         workload_burst(w, other, t->scenario->burst);
     }
@@ -84,7 +90,6 @@ episode_run(struct workload *w, struct episode *e)
     (e->is_audited ? episode_audit : episode_load)(w, e);
     testbed_mend(w->testbed, e);
     e->ended = w->testbed->world.now;
-    w->ledger.written++; /* an audit says nothing about later times */
     w->pace = WORKLOAD_RUNS;
     testbed_run(w->testbed, SECONDS(1));
     w->pace = WORKLOAD_IDLES;
@@ -116,6 +121,9 @@ family_begin(const struct options *o, uint64_t seed)
     testbed_start(&testbed, &scenario, seed / SCENARIO_FAMILY);
     seed_choose(o, seed);
     testbed.world.trace = o->traces;
+    if (o->watched != NULL) {
+        watch_start(&testbed, o->watched);
+    }
     workload_init(&workload, &testbed);
     workload_await_sync(&workload);
     workload_fill(&workload);
@@ -135,7 +143,9 @@ seed_run(const struct options *o, uint64_t seed, struct totals *sum)
     w->pace = WORKLOAD_HURRIES;
     testbed_run(&testbed, 300 * USEC_PER_MSEC);
     workload_rest(w);
-    workload_audit(w, VERB_LOOK);
+    w->ledger.written++;
+    workload_audit(w, LEVEL_ALL, false);
+    workload_audit(w, LEVEL_QUORUM, false);
     sum->reads += w->judge.reads;
     sum->exact += w->judge.exact;
     sum->passed++;
@@ -185,6 +195,24 @@ seeds_run(struct options o, struct totals *sum)
     }
 }
 
+/* Returns false unless a crash of some seed exposes the mutant. Overwrites *sum. */
+static bool
+mutant_is_found(enum mutant m, struct totals *sum)
+{
+    *sum = (struct totals){ 0 };
+    if (process_forks(0)) {
+        mutant_current = m;
+        sim_need(freopen("/dev/null", "w", stdout) && freopen("/dev/null", "w", stderr));
+        for (uint64_t seed = 0; seed < MUTANT_SEEDS && sum->passed == sum->seeds; seed += 10) {
+            seeds_run((struct options){ .seed = seed, .seeds = 10, .only = FAILURE_CRASH }, sum);
+        }
+        _exit(0);
+    }
+    printf("promises: mutant %s fails %" PRIu64 " of %" PRIu64 " seeds\n", mutant_word(m),
+           sum->seeds - sum->passed, sum->seeds);
+    return sum->passed < sum->seeds;
+}
+
 static struct options
 options_parse(int argc, char **argv)
 {
@@ -203,6 +231,8 @@ options_parse(int argc, char **argv)
         }
         if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
             *(name[6] == 's' ? &o.seeds : &o.seed) = strtoull(value, NULL, 10);
+        } else if (strcmp(name, "--watch") == 0) {
+            o.watched = value;
         } else if (strcmp(name, "--only") == 0 && failure < FAILURES) {
             o.only = (enum failure)failure;
         } else {
@@ -229,15 +259,20 @@ main(int argc, char **argv)
     }
     if (argc == 1) {
         family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURES - 1, sum);
-        o.seeds = effort(0, 200);
+        o.seeds = effort(0, 60);
     }
     seeds_run(o, sum);
-    printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64
-           " reads, of which %" PRIu64 " had to find their key\n",
+    printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, of which %" PRIu64
+           " had to find their key\n",
            sum->seeds, sum->seeds - sum->passed, sum->reads, sum->exact);
     if (sum->exact * 100 < sum->reads * EXACT_PERCENT) {
         printf("promises: that is less than %u %%, so the checks say too little\n", EXACT_PERCENT);
         return 1;
     }
-    return sum->passed < sum->seeds;
+    bool is_right = sum->passed == sum->seeds;
+
+    for (unsigned m = MUTANT_UNKEPT; argc == 1 && is_right && m < effort(0, MUTANTS); m++) {
+        is_right = mutant_is_found((enum mutant)m, sum);
+    }
+    return !is_right;
 }

@@ -147,8 +147,9 @@ orphans_lose_writes(const struct run *r)
     bool loses = r->plan.forgets || r->plan.auto_forget > 0;
 
     for (unsigned i = 0; i < r->host_count; i++) {
-        loses |= r->host[i].runs > 0 &&
-                 (!r->host[i].running || (r->host[i].runs > 1 && !r->place[i].served));
+        const struct host *h = &r->host[i];
+
+        loses |= h->runs > 0 && (h->running ? h->runs > 1 && !r->place[i].served : !h->has_disk);
     }
     return loses;
 }

@@ -99,6 +99,13 @@ check_host(struct run *r, const struct trial *t, struct host *h)
     }
 }
 
+/* Keys at quorum wait until the lease of their primary has ended. */
+static usec_t
+wait_max_of(const struct run *r, const struct row *row)
+{
+    return r->plan.level == WRITE_LEVEL_QUORUM ? 850 * MSEC : row->wait_max;
+}
+
 /* True for a conditional write at quorum that was in flight during the failover. Its retry cannot
  * tell whether the former primary has executed it, unless the retry succeeds. */
 static bool
@@ -108,7 +115,7 @@ op_may_fail(const struct run *r, const struct row *row, const struct operation *
 
     return r->plan.level == WRITE_LEVEL_QUORUM && o->kind >= REQ_TOUCH && o->kind != REQ_SET &&
            o->kind != REQ_DELETE && o->failed_at >= fault_at &&
-           o->failed_at <= fault_at + row->wait_max + 50 * MSEC;
+           o->failed_at <= fault_at + wait_max_of(r, row) + 50 * MSEC;
 }
 
 static void
@@ -154,10 +161,12 @@ on_end(struct run *r, void *arg)
         if (o->done == DONE_UNKNOWN || !host_counts(r, t->row, o->host)) {
             continue; /* noreply */
         }
-        if (waited > t->row->wait_max) {
+        if (waited > wait_max_of(r, t->row)) {
             sim_fail(&r->world, "operation %u has waited for %" PRId64 " us", i, waited);
         }
-        t->waited = waited > t->waited ? waited : t->waited;
+        if (r->plan.level != WRITE_LEVEL_QUORUM && waited > t->waited) {
+            t->waited = waited;
+        }
     }
 }
 

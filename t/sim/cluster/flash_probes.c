@@ -333,7 +333,8 @@ run_flash_on_saved(struct run *r, struct host *h)
     }
 }
 
-/* A clock that is set back revives an expired record. A leftover may have been flushed. */
+/* A clock that is set back revives an expired record. A leftover may have been flushed. Touches
+ * come later, from the log or a replica. */
 static void
 record_check(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -343,7 +344,7 @@ record_check(void *arg, const struct store_record *r, uint8_t class_id)
     bool is_leftover = h->flash->load.trust != FLASH_TRUST_ALL;
 
     (void)class_id;
-    if (had ? had->version != r->version || had->touches != r->touches
+    if (had ? had->version != r->version || had->touches < r->touches
             : r->expires == 0 && !(is_leftover && r->version <= past->floor)) {
         sim_fail(h->world, "node %u restores a value of %.*s that it had %s", h->index,
                  (int)r->key.len, r->key.ptr, had ? "replaced" : "removed");

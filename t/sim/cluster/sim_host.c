@@ -566,10 +566,10 @@ host_on_upkeep(void *arg)
         (void)store_tick(h->upkeep_ctx, 1000);
         if (h->compresses) {
             (void)store_compress(h->upkeep_ctx, TICK_BUDGET);
-            next = next / 10 + 1;
+            next = next / 5 + 1;
         }
         if (h->has_disk && h->world->now >= h->disk_next) {
-            h->disk_next = h->world->now + DISK_EVERY;
+            h->disk_next = h->world->now + (h->disk_every != 0 ? h->disk_every : DISK_EVERY);
             disk_write(&h->disk, h->upkeep_ctx, host_now(h));
             h->ops->saved(h->ops->arg, h);
         }

@@ -100,6 +100,7 @@ struct host {
     struct host_flash *flash; /* NULL: it has no flash file */
     bool may_die_twice;       /* it may be killed while it saves or loads that file */
     struct keyring keys; /* its keyring file; count 0: no encryption */
+    usec_t disk_every; /* between two snapshots; 0: a second */
     usec_t disk_next;  /* time of the next snapshot */
     bool disk_is_whole; /* it also writes a snapshot when it ends */
     bool running;

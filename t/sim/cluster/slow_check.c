@@ -26,6 +26,17 @@ host_may_be_slow(const struct plan *p, unsigned host)
 }
 
 static bool
+device_may_be_bad(const struct plan *p, unsigned host)
+{
+    for (const struct fault *t = p->fault; t < p->fault + p->faults; t++) {
+        if (!t->skip && t->kind == FAULT_DEVICE && t->a == host) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
 all_are_slow(const struct plan *p)
 {
     bool all = p->slow == PLAN_SLOW_ALL;
@@ -45,7 +56,7 @@ run_check_demoted(struct run *r, const struct host *h)
     for (unsigned i = 0; i < r->host_count; i++) {
         uint16_t at = view_find(v, host_id(i));
 
-        if (at == VIEW_NO_NODE || !v->node[at].is_demoted) {
+        if (at == VIEW_NO_NODE || !v->node[at].is_demoted || device_may_be_bad(&r->plan, i)) {
             continue;
         }
         if (!host_may_be_slow(&r->plan, i) || all_are_slow(&r->plan)) {

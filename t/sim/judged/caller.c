@@ -1,6 +1,6 @@
 #include "caller.h"
-#include "base/rng.h"
 #include "../cluster/sim_host.h"
+#include "base/rng.h"
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>

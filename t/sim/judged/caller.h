@@ -5,9 +5,9 @@
  * with wrong bytes, fails the run.
  */
 #pragma once
+#include "../engine/sim_tcp.h"
 #include "base/buf.h"
 #include "ledger.h"
-#include "../engine/sim_tcp.h"
 
 #define CALLER_DEPTH 128u
 

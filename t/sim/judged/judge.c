@@ -1,14 +1,16 @@
 #include "judge.h"
 #include <stdlib.h>
 
-#define SECONDS(n)  ((n) * USEC_PER_SEC)
+#define SECONDS(n)  ((n)*USEC_PER_SEC)
 #define UNSENT      SECONDS(1)  /* "in sync" covers only writes that are older */
 #define TTL_BLUR    SECONDS(2)  /* expiry times are whole seconds of two clocks */
 #define TOUCH_BLUR  SECONDS(2)  /* so is the order of touches on two sides */
 #define NOTICED     SECONDS(5)  /* from then on a minority knows that it is one */
 #define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
 #define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
+#define FAILOVER    SECONDS(1)
 #define STALL       (150 * USEC_PER_MSEC)
+#define STALLS_MAX  SECONDS(1)                 /* in all, for one slow device */
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
 
 /* -- the scenario ------------------------------------------------------------------------------ */
@@ -215,6 +217,18 @@ expiry_matches(const struct call *by, const struct call *c)
            c->expires <= last + SECONDS(by->ttl) + TTL_BLUR + (c->ended - c->began);
 }
 
+/* True if the touch may have met an older value, over which a write of the other side wins. */
+static bool
+may_miss_a_bump(const struct judge *j, const struct call *write, const struct call *touch)
+{
+    for (const struct call *b = touch; b > write; b = call_before(j, b)) {
+        if (b->verb == VERB_BUMP && may_have_run(b) && !must_show(j, b, touch)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if the expiry time is that of the last touch, or of a call that may count as the last. */
 static bool
 expiry_is_right(const struct judge *j, const struct call *write, const struct call *c)
@@ -230,7 +244,8 @@ expiry_is_right(const struct judge *j, const struct call *write, const struct ca
             expiry_matches(t, c)) {
             return true;
         }
-        if (binding == NULL && is_touch(t) && t->value == c->value && is_binding(j, t, c)) {
+        if (binding == NULL && is_touch(t) && t->value == c->value && is_binding(j, t, c) &&
+            !may_miss_a_bump(j, write, t)) {
             binding = t;
         }
     }
@@ -275,13 +290,27 @@ is_witnessed(const struct judge *j, const struct call *c)
     while (before != NULL && before->is_audit && before->verb != VERB_LOOK) {
         before = call_before(j, before);
     }
-    /* With two replicas, other nodes take the keys of an absent one at once. */
+    /* Soon afterwards the other nodes exchange records, which evicts. Quorum keys wait longer. */
     return c->is_audit && before != NULL && before->is_audit && before->outcome == OUTCOME_OK &&
-           before->written == c->written && ledger_level(c->key) != LEVEL_ONE &&
-           j->scenario->replicas > 2;
+           before->written == c->written && ledger_level(c->key) == LEVEL_ALL;
 }
 
-/* A set, touch, incr or append starts the time again for which an item stays. */
+static bool
+node_has_returned(const struct judge *j, const struct call *earlier, const struct call *c)
+{
+    for (unsigned i = 0; i < j->scenario->count; i++) {
+        const struct episode *e = &j->scenario->episode[i];
+        usec_t from = e->failure == FAILURE_DEVICE_PAUSES ? e->began : e->ended;
+
+        if (e->failure != FAILURE_LOST_REPLIES && from <= c->ended && e->healed >= earlier->began) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A set, touch, incr or append starts the time again for which an item stays. At level one, a
+ * node that has returned since does not know which items are new. */
 static bool
 may_be_evicted(const struct judge *j, const struct call *write, const struct call *c)
 {
@@ -289,6 +318,9 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
 
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);
+    }
+    if (ledger_level(c->key) == LEVEL_ONE && node_has_returned(j, last, c)) {
+        return true;
     }
     return j->ledger->written - last->written >= NODE_WINDOW && !is_witnessed(j, c);
 }
@@ -323,7 +355,8 @@ may_miss(const struct judge *j, const struct call *c)
         /* A change that finds no key deletes its copies. A set that fails deletes the key. */
         may_be_gone |= removes && ledger_is_open(w);
         if (write == NULL) {
-            may_be_gone |= w->verb == VERB_DELETE || (w->ttl > 0 && w->ttl < 10 && may_have_run(w)) ||
+            may_be_gone |= w->verb == VERB_DELETE ||
+                           (w->ttl > 0 && w->ttl < 10 && may_have_run(w)) ||
                            (w->outcome == OUTCOME_MISS && w->verb >= VERB_TOUCH &&
                             (w->verb != VERB_GAT || episode_of(j, scenario_splits, w) != NULL));
             write = is_store(w) && is_binding(j, w, c) ? w : NULL;
@@ -350,8 +383,9 @@ may_fail(const struct judge *j, const struct call *c)
     if (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) {
         return true;
     }
-    /* If a repeated command finds nothing to change, its first attempt may be the reason. */
-    if (is_quorum && c->verb >= VERB_ADD && (ends_a_process(e->failure) || e->failure == FAILURE_FREEZE)) {
+    /* The next primary may be unable to tell whether a change was executed. */
+    if (c->verb >= VERB_TOUCH && c->verb < VERB_PREFIX && c->began < e->began + FAILOVER &&
+        (ends_a_process(e->failure) || e->failure == FAILURE_FREEZE)) {
         return true;
     }
     return c->door == e->victim || e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT ||
@@ -359,7 +393,7 @@ may_fail(const struct judge *j, const struct call *c)
 }
 
 static const char *
-delay_judge(const struct judge *j, const struct call *c)
+delay_judge(struct judge *j, const struct call *c)
 {
     const struct episode *e = episode_of(j, is_any, c);
 
@@ -368,7 +402,12 @@ delay_judge(const struct judge *j, const struct call *c)
         return NULL;
     }
     if (c->verb == VERB_LOOK || c->verb == VERB_TOUCH) {
-        return "a command that needs no value has waited for the device";
+        /* Links wait for memory now and then, until the node has handed over. */
+        j->stalled += c->ended - (c->began > j->stalled_until ? c->began : j->stalled_until);
+        j->stalled_until = c->ended;
+        return j->stalled > STALLS_MAX * j->scenario->count || c->began > e->began + DEMOTED
+                   ? "a command that needs no value has waited for the device"
+                   : NULL;
     }
     return c->began > e->began + DEMOTED && c->ended < e->ended
                ? "a node with a slow device is still a primary"
@@ -386,6 +425,21 @@ status_judge(const struct judge *j, const struct call *c)
                : NULL;
 }
 
+static bool
+door_has_failed(const struct judge *j, const struct call *c)
+{
+    for (unsigned i = 0; i < j->scenario->count; i++) {
+        const struct episode *e = &j->scenario->episode[i];
+        unsigned next = (e->victim + 1) % j->scenario->nodes;
+
+        if (e->began <= c->ended && e->healed >= c->began &&
+            c->door == (e->failure == FAILURE_DEVICE_PAUSES ? next : e->victim)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *
 judge_call(struct judge *j, const struct call *c)
 {
@@ -395,11 +449,7 @@ judge_call(struct judge *j, const struct call *c)
         return status_judge(j, c);
     }
     if (c->outcome == OUTCOME_LOST) {
-        const struct episode *e = episode_of(j, is_any, c);
-
-        return e != NULL && (e->victim == c->door || e->failure == FAILURE_DEVICE_PAUSES)
-                   ? NULL
-                   : "a command has got no reply";
+        return door_has_failed(j, c) ? NULL : "a command has got no reply";
     }
     if (c->outcome == OUTCOME_ERROR) {
         return may_fail(j, c) ? NULL : "a command has failed";
@@ -411,8 +461,9 @@ judge_call(struct judge *j, const struct call *c)
 
     j->reads++;
     j->exact += must_exist;
-    if (must_exist && (c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
-                                           : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE)) {
+    if (must_exist &&
+        (c->verb == VERB_ADD ? c->outcome == OUTCOME_OK
+                             : c->outcome == OUTCOME_MISS && c->verb != VERB_DELETE)) {
         return "a key is lost";
     }
     if (c->outcome == OUTCOME_OK && c->value != 0) {

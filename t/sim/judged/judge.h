@@ -1,9 +1,9 @@
 /*
  * judge.h - checks each reply against doc/guarantees.md.
  *
- * It knows the ledger and the scenario, and nothing of the nodes. Each case in which it lets a reply
- * pass that a single memcached would not give is a sentence of the manual; t/sim/README.md lists
- * them.
+ * It knows the ledger and the scenario, and nothing of the nodes. Each case in which it lets a
+ * reply pass that a single memcached would not give is a sentence of the manual; t/sim/README.md
+ * lists them.
  */
 #pragma once
 #include "ledger.h"
@@ -14,6 +14,7 @@ struct judge {
     const struct scenario *scenario;
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
+    usec_t stalled, stalled_until; /* for how long some command has waited needlessly, until when */
 };
 
 /* Checks a call that has just ended. Returns the broken promise as a static text, or NULL. */

@@ -1,9 +1,9 @@
 /*
  * ledger.h - records what the clients of t/sim/promises have sent, and what they have got.
  *
- * A key has one command under way at most, so its calls have an order. Each stored value carries the
- * number of its call in its client flags, and each touch has an expiry time of its own. So a reply
- * tells which set and which touch it shows.
+ * A key has one command under way at most, so its calls have an order. Each stored value carries
+ * the number of its call in its client flags, and each touch has an expiry time of its own. So a
+ * reply tells which set and which touch it shows.
  */
 #pragma once
 #include "base/clock.h"

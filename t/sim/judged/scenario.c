@@ -12,12 +12,12 @@ static const struct {
     [FAILURE_POWER] = { "power", 1500, 4000 },
     [FAILURE_FREEZE] = { "freeze", 300, 4000 },
     [FAILURE_RESTART] = { "restart", 100, 2000 },
-    [FAILURE_SPLIT] = { "split", 2000, 12000 },
-    [FAILURE_REJECT] = { "reject", 1000, 8000 },
+    [FAILURE_SPLIT] = { "split", 1000, 8000 },
+    [FAILURE_REJECT] = { "reject", 500, 7000 },
     [FAILURE_LOST_REPLIES] = { "lost-replies", 200, 500 },
-    [FAILURE_DEVICE_FAILS] = { "device-fails", 500, 6000 },
-    [FAILURE_DEVICE_SLOW] = { "device-slow", 2000, 22000 },
-    [FAILURE_DEVICE_PAUSES] = { "device-pauses", 6000, 8000 },
+    [FAILURE_DEVICE_FAILS] = { "device-fails", 500, 5000 },
+    [FAILURE_DEVICE_SLOW] = { "device-slow", 1000, 18000 },
+    [FAILURE_DEVICE_PAUSES] = { "device-pauses", 300, 8000 },
     [FAILURE_DEVICE_DRAIN] = { "device-drain", 100, 1000 },
 };
 
@@ -54,7 +54,7 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
     s->has_disks = rng_below(&r, 2) == 0;
     rng_init(&r, seed ^ UINT64_C(0x657069736f6465));
     s->burst = rng_below(&r, 8) == 0 ? BURST_LARGE : 1000;
-    s->count = 1 + (rng_below(&r, 3) == 0);
+    s->count = 1 + (rng_below(&r, 5) == 0);
     for (unsigned i = 0; i < s->count; i++) {
         s->episode[i] = episode_draw(s, &r, only);
     }
@@ -75,7 +75,10 @@ scenario_print(const struct scenario *s)
         const usec_t at[] = { e->began, e->ended, e->healed };
 
         for (unsigned i = 0; i < 3 && at[i] != INT64_MAX; i++) {
-            fprintf(stderr, ", %s %.3f", i == 0 ? "from" : i == 1 ? "to" : "in sync at",
+            fprintf(stderr, ", %s %.3f",
+                    i == 0   ? "from"
+                    : i == 1 ? "to"
+                             : "in sync at",
                     (double)at[i] / 1e6);
         }
         fputc('\n', stderr);

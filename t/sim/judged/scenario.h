@@ -17,11 +17,11 @@
 
 enum failure {
     FAILURE_CRASH,
-    FAILURE_POWER,   /* the machine vanishes, and returns without its flash */
+    FAILURE_POWER, /* the machine vanishes, and returns without its flash */
     FAILURE_FREEZE,
-    FAILURE_RESTART, /* a planned stop */
-    FAILURE_SPLIT,   /* its packets are dropped */
-    FAILURE_REJECT,  /* a firewall rejects what is sent to it */
+    FAILURE_RESTART,      /* a planned stop */
+    FAILURE_SPLIT,        /* its packets are dropped */
+    FAILURE_REJECT,       /* a firewall rejects what is sent to it */
     FAILURE_LOST_REPLIES, /* its links to the gateway stall and are reset, during many writes */
     FAILURE_DEVICE_FAILS,
     FAILURE_DEVICE_SLOW,

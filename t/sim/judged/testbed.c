@@ -72,6 +72,7 @@ testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
         h->seeds = s->nodes;
         h->weight = 1;
         h->has_disk = s->has_disks;
+        h->disk_every = 8 * USEC_PER_SEC;
         h->compresses = true;
         host_flash_new(h, SCENARIO_FLASH);
         host_start(h);

@@ -5,8 +5,8 @@
  * own, which stays with the majority.
  */
 #pragma once
-#include "scenario.h"
 #include "../cluster/sim_host.h"
+#include "scenario.h"
 
 struct testbed {
     struct sim_clock world;

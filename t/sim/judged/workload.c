@@ -3,8 +3,8 @@
 
 #define TICK         (10 * USEC_PER_MSEC)
 #define STATUS_TICKS 50u
-#define KEY_PAUSE    (3 * USEC_PER_MSEC)  /* versions of two nodes are ordered by milliseconds */
-#define PATIENCE     (20 * USEC_PER_SEC)  /* for a reply */
+#define KEY_PAUSE    (3 * USEC_PER_MSEC) /* versions of two nodes are ordered by milliseconds */
+#define PATIENCE     (20 * USEC_PER_SEC) /* for a reply */
 #define SYNC_MAX     (90 * USEC_PER_SEC) /* after a failure has ended */
 #define PAGE_BYTES   24000u
 #define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
@@ -135,7 +135,7 @@ workload_on_tick(void *arg)
             }
         }
     }
-    if (w->pace == WORKLOAD_IDLES && w->ticks % 4 != 0) {
+    if (w->pace == WORKLOAD_IDLES && w->ticks % 8 != 0) {
         return;
     }
     for (unsigned i = 0; i < calls[w->pace]; i++) {
@@ -219,15 +219,15 @@ workload_rest(struct workload *w)
 }
 
 void
-workload_audit(struct workload *w, enum verb verb)
+workload_audit(struct workload *w, enum level level, bool reads_first)
 {
-    for (unsigned key = 0; key < LEDGER_KEYS; key++) {
-        if (ledger_group(key) >= GROUP_LIST) {
-            key_call(w, &w->auditor, key, verb);
+    for (unsigned round = !reads_first; round < 2; round++) {
+        for (unsigned i = 0; i < 2 * LEDGER_GROUP_KEYS; i++) {
+            key_call(w, &w->auditor, ledger_key(level, GROUP_LIST, i),
+                     round == 0 ? VERB_GET : VERB_LOOK);
         }
-        if (w->auditor.count == CALLER_DEPTH || key + 1 == LEDGER_KEYS) {
-            workload_rest(w);
-        }
+        workload_rest(w);
+        testbed_run(w->testbed, KEY_PAUSE);
     }
 }
 

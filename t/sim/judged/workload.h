@@ -2,8 +2,8 @@
  * workload.h - plays the applications and the operator of t/sim/promises.
  *
  * Clients of every node and of the gateway use the keys of the ledger. Others write pages that keep
- * memory and flash full, and keys that expire at once. The operator asks the nodes for their status.
- * Each reply goes to the judge, and a broken promise ends the process.
+ * memory and flash full, and keys that expire at once. The operator asks the nodes for their
+ * status. Each reply goes to the judge, and a broken promise ends the process.
  */
 #pragma once
 #include "base/rng.h"
@@ -24,8 +24,8 @@ struct workload {
     struct caller client[WORKLOAD_DOORS_MAX * WORKLOAD_CLIENTS];
     struct caller filler[WORKLOAD_DOORS_MAX], admin[WORKLOAD_DOORS_MAX];
     struct caller auditor, flusher;
-    usec_t free_at[LEDGER_KEYS];    /* when the next call on that key may begin */
-    usec_t touched_at[LEDGER_KEYS]; /* likewise for a touch */
+    usec_t free_at[LEDGER_KEYS];           /* when the next call on that key may begin */
+    usec_t touched_at[LEDGER_KEYS];        /* likewise for a touch */
     usec_t in_sync_at[WORKLOAD_DOORS_MAX]; /* when the last status that said so was asked for */
     unsigned fillers, ticks;
     enum { WORKLOAD_RESTS, WORKLOAD_IDLES, WORKLOAD_RUNS, WORKLOAD_HURRIES } pace;
@@ -40,8 +40,8 @@ void workload_init(struct workload *w, struct testbed *t);
 void workload_fill(struct workload *w);
 /* Waits for the replies to all calls on keys. */
 void workload_rest(struct workload *w);
-/* Sends that verb for all sessions and lists through the gateway, while the workload rests. */
-void workload_audit(struct workload *w, enum verb verb);
+/* Looks up the sessions and lists of a level through the gateway, while the workload rests. */
+void workload_audit(struct workload *w, enum level level, bool reads_first);
 /* Waits until all nodes and the gateway say "in sync". */
 void workload_await_sync(struct workload *w);
 

@@ -1,0 +1,58 @@
+#include "mutants.h"
+#include "ledger.h"
+#include "store/store_replication.h"
+#include <string.h>
+
+#define SHY_TIME (100 * USEC_PER_MSEC)
+
+enum mutant mutant_current;
+static const struct sim_clock *world; /* NULL until the first failure */
+static usec_t failed_at;
+
+const char *
+mutant_word(enum mutant m)
+{
+    static const char *const word[MUTANTS] = { "none", "unkept", "shy", "heedless" };
+
+    return word[m];
+}
+
+__typeof__(store_set_keeper) __real_store_set_keeper, __wrap_store_set_keeper;
+
+void
+__wrap_store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg)
+{
+    __real_store_set_keeper(s, mutant_current == MUTANT_UNKEPT ? NULL : keeps, arg);
+}
+
+__typeof__(store_get) __real_store_get, __wrap_store_get;
+
+enum store_found
+__wrap_store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options,
+                 struct store_hit *ret)
+{
+    if (mutant_current == MUTANT_SHY && world != NULL && world->now < failed_at + SHY_TIME &&
+        key.ptr[0] == 'a') {
+        return STORE_MISS;
+    }
+    return __real_store_get(c, key, hash, options, ret);
+}
+
+void
+mutant_on_failure(struct testbed *t)
+{
+    world = &t->world;
+    failed_at = world->now;
+    for (unsigned i = 0; mutant_current == MUTANT_HEEDLESS && i < t->scenario->nodes; i++) {
+        for (unsigned key = 0; t->host[i].running && key < LEDGER_KEYS; key++) {
+            struct slice name = slice_of(ledger_name(key), strlen(ledger_name(key)));
+            struct store_ctx *ctx = t->host[i].upkeep_ctx;
+            struct store_hit hit = { 0 };
+
+            if (ledger_level(key) == LEVEL_QUORUM) {
+                (void)store_get(ctx, name, store_hash(name), STORE_PEEK | STORE_NO_VALUE, &hit);
+                store_drop_outdated(ctx, name, store_hash(name), hit.version);
+            }
+        }
+    }
+}
