@@ -439,7 +439,7 @@ flash_rig_place(struct flash_rig *r, struct slice key)
 
 struct audit {
     struct live_map *map;
-    uint64_t values, bytes;
+    uint64_t values, listed, bytes;
 };
 
 static void
@@ -449,7 +449,10 @@ stub_audit(void *arg, const struct store_record *record, uint8_t class_id)
 
     (void)class_id;
     if (record->place != 0) {
-        rig_need(live_map_has(a->map, record->place), "a stub without its bit");
+        bool is_listed = live_map_has(a->map, record->place);
+
+        rig_need(is_listed || record->touches != 0, "a stub without its bit");
+        a->listed += is_listed;
         rig_need(*live_map_sequence(a->map, live_map_region(a->map, record->place)) != 0,
                  "a stub in a free region");
         a->values++;
@@ -474,7 +477,7 @@ flash_rig_audit(struct flash_rig *r)
             bits += (uint64_t)__builtin_popcountll(live_map_bits(r->map, i)[k]);
         }
     }
-    rig_need(bits == a.values, "a bit without a stub");
+    rig_need(bits == a.listed, "a bit without a stub");
     rig_need(all.values == a.values && all.bytes == a.bytes, "wrong counts of the regions");
     rig_need(drive_metric(r->n, M_FLASH_OBJECTS) == (int64_t)a.values &&
                  drive_metric(r->n, M_FLASH_BYTES) == (int64_t)a.bytes,

@@ -63,6 +63,7 @@ struct one {
     usec_t         fetched_at;  /* ... and when one last asked */
     bool           offers_late; /* it keeps unverified records */
     unsigned       slow;        /* enum slow_judge_verdict of its peers */
+    unsigned       device;      /* enum cluster_device */
     unsigned            views;
     unsigned            spins; /* turns since it last wanted to sleep */
     unsigned            noted[MEMBERSHIP_MALFORMED_PACKET + 1];
@@ -297,6 +298,7 @@ work(int i, struct membership_out *out)
                                         .was_full = n->was_full,
                                         .taken_over = n->taken_over,
                                         .slow = n->slow,
+                                        .device = n->device,
                                         .fetched_at = (uint64_t)n->fetched_at,
                                         .votes_saved = n->votes_saved };
 

@@ -72,8 +72,9 @@ def full_heals():
         tap.ok(wait_until(lambda: state(s) == "ok"), "it heals by itself", s.stderr())
         tap.is_(c.set(b"first", b"2"), STORED, "writes go on")
         crash(s)
-        with start(disk) as again, again.conn() as d:
-            tap.is_(d.get(b"first"), b"2", "and a crash loses nothing")
+        # The last log may have taken the rest of the disk, so the next one can fail at once.
+        with Server("--data-dir", disk.path) as again, again.conn() as d:
+            tap.ok(wait_until(lambda: d.get(b"first") == b"2"), "and a crash loses nothing")
 
     full("continue", check, fsync="always")
 

@@ -63,7 +63,7 @@ def both_sides_of_a_partition_write_except_at_quorum() -> None:
 
 
 def flush_on_either_side_of_a_partition_holds() -> None:
-    """The minority cannot confirm its flush, which takes effect nevertheless."""
+    """The flush of the majority holds, and the one that the minority refuses has no effect."""
     with Machines(3, replicas=3, **LEVELS) as c:
         for index in A, C:
             ready(c)
@@ -75,13 +75,14 @@ def flush_on_either_side_of_a_partition_holds() -> None:
                 c.expect(at(values, b"one:", b"all:"), "C still has the old values", [C])
             else:
                 tap.is_(c.node(C).once(b"flush_all\r\n"),
-                        b"SERVER_ERROR not every node has flushed\r\n", "the minority reports it")
+                        b"SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n",
+                        "the minority refuses it")
                 c.expect(at(values, b"one:", b"all:"), "A and B still have the values", [A, B])
             later = put(c, A, each_level(b"later%d" % index))
             c.heal()
             c.synced()
-            holds(c, {**dict.fromkeys(values), **later},
-                  "the flush through node %d removes the earlier keys only" % index)
+            holds(c, {**(dict.fromkeys(values) if index == A else values), **later},
+                  "the earlier keys go by the majority's flush, and stay otherwise")
 
 
 def crash_in_a_full_cache_loses_only_keys_at_level_one() -> None:

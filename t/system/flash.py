@@ -5,6 +5,7 @@ import os
 import resource
 import shutil
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -75,6 +76,27 @@ def stop_keeps_everything_and_a_kill_what_is_on_flash():
         crash(s)
         with start(files) as s:
             tap.is_(served(s, values), set(), "flush_all holds across a kill")
+
+
+def touches_outlive_a_stop_and_with_a_data_directory_a_kill():
+    """Neither the log nor the file gets a value again."""
+    values = some(200)
+    with Files() as files, tempfile.TemporaryDirectory() as data:
+        options = ("--data-dir=" + data, "--fsync=always")
+        put_on_flash(files, values, *options)
+        for ttl, end in ((9000, crash), (500, Server.stop), (7000, crash), (0, Server.stop)):
+            s = start(files, *options)
+            with s.conn() as c:
+                replies = {c.ask(b"touch %s %d\r\n" % (key, ttl)) for key in values}
+            tap.is_((replies, stat(s, "extstore_objects_read")), ({b"TOUCHED\r\n"}, 0),
+                    "a touch reads no value")
+            end(s)
+            with start(files, *options) as s, s.conn() as c:
+                left = {int(c.ask(b"mg %s t\r\n" % key)[4:] or -9) for key in values}
+                tap.ok(all(ttl - 100 < n <= ttl + 1 if ttl else n == -1 for n in left),
+                       "a TTL of %d holds after %s" % (ttl, end.__name__), str(left))
+        with start(files, *options) as s:
+            tap.is_(served(s, values), live(values), "all values are still served")
 
 
 def kill_without_the_live_map_starts_empty():
@@ -156,6 +178,7 @@ tap.run([
     every_command_works_on_flash,
     values_are_sent_with_tls,
     stop_keeps_everything_and_a_kill_what_is_on_flash,
+    touches_outlive_a_stop_and_with_a_data_directory_a_kill,
     kill_without_the_live_map_starts_empty,
     file_in_use_is_refused,
     damage_costs_only_the_damaged_values,

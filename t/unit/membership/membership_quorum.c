@@ -151,31 +151,8 @@ Test(membership_quorum, change_pauses_only_the_keys_of_that_node)
     cr_expect(is_ready(0));
 }
 
-Test(membership_quorum, voter_that_only_hears_of_a_death_tries_the_node_itself)
-{
-    usec_t began;
-
-    quorum_cluster(6, "3");
-    world.refuses = true;
-    stop(5);
-    began = world.now;
-    world.deaf[0] = world.deaf[1] = world.deaf[2] = true; /* they miss the call to try it */
-    for (int i = 3; i < 5; i++) {
-        struct membership_out out;
-
-        membership_peer_refused(world.node[i].control, id_of(5), world.now, &out);
-        obey(i, &out);
-    }
-    pass(2 * MSEC);
-    cr_assert(state_at(3, 5) == MEMBER_DEAD && state_at(0, 5) == MEMBER_ALIVE);
-    memset(world.deaf, 0, sizeof world.deaf);
-    while (!is_ready(0) || shown(0, 5)->serving) {
-        pass(MSEC);
-    }
-    cr_expect(lt(i64, world.now - began, LEASE_TIME / 2), "its lease is not awaited");
-}
-
-Test(membership_quorum, ended_process_is_not_waited_for)
+/* A firewall may refuse connections to a node that still serves. */
+Test(membership_quorum, lease_of_a_node_that_refuses_connections_is_waited_for)
 {
     quorum_cluster(3, "3");
     world.refuses = true;
@@ -186,7 +163,10 @@ Test(membership_quorum, ended_process_is_not_waited_for)
         membership_peer_refused(world.node[i].control, id_of(0), world.now, &out);
         obey(i, &out);
     }
-    pass(30 * MSEC);
+    pass(LEASE_TIME / 2);
+    cr_expect(state_at(1, 0) == MEMBER_DEAD);
+    cr_expect(shown(1, 0)->serving || !is_ready(1));
+    pass(LEASE_TIME);
     cr_expect(not(shown(1, 0)->serving));
     cr_expect(is_ready(1) && is_ready(2));
 }

@@ -63,6 +63,26 @@ Test(membership_slow, node_stays_out_while_slow_and_returns_with_a_growing_pause
     }
 }
 
+Test(membership_slow, node_with_a_failing_device_is_replaced_and_joins_when_that_works)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "rereplicate_after", "10s");
+    }
+    cluster_of(3, "2");
+    world.node[0].device = CLUSTER_DEVICE_FAILS;
+    cr_expect(lt(i64, time_until_serving(false, 15 * SEC), SEC));
+    pass(8 * SEC);
+    cr_expect(shown(1, 0)->is_demoted);
+    for (int i = 0; i < 20; i++) {
+        pass(3 * SEC);
+        cr_assert(eq(int, shown(1, 0)->place, RING_REPLACED), "round %d", i);
+    }
+    world.node[0].device = CLUSTER_DEVICE_OK;
+    cr_expect(lt(i64, time_until_serving(true, 30 * SEC), 30 * SEC));
+    pass(SEC);
+    agree(3, 3);
+}
+
 Test(membership_slow, busy_node_keeps_its_keys)
 {
     cluster_of(3, "2");

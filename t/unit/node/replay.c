@@ -76,7 +76,11 @@ copy_entries(struct copy *c, struct slice payload)
             continue;
         }
         r = record_convert_to_store(c->e.store, &entry.record, 0);
-        cr_assert(ne(int, store_merge(c->e.ctx, &r), STORE_FUTURE));
+        if (record_is_touch(&entry.record)) {
+            (void)store_merge_touch(c->e.ctx, &r);
+        } else {
+            cr_assert(ne(int, store_merge(c->e.ctx, &r), STORE_FUTURE));
+        }
     }
 }
 

@@ -192,8 +192,8 @@ Test(record_codec, invalid_records_are_refused)
     cr_expect(eq(int, READ("\0\0\1\0\1\0\0\0" "\xff\xff\xff\xff\xff\xff\xff\x7f" "kv"), PEER_OK));
     cr_expect(eq(int, READ("\0\0\1\0\1\0\0\0" "\0\0\0\0\0\0\0\x80" "kv"), PEER_MALFORMED),
               "the version behind the last");
-    cr_expect(eq(int, READ("\0\x40\1\0\1\0\0\0" V1 "kv"), PEER_MALFORMED), "an unknown flag");
-    cr_expect(eq(int, READ("\0\x80\1\0\1\0\0\0" V1 "kv"), PEER_MALFORMED));
+    cr_expect(eq(int, READ("\0\x40\1\0\1\0\0\0" V1 "kv"), PEER_OK), "the last flag");
+    cr_expect(eq(int, READ("\0\x80\1\0\1\0\0\0" V1 "kv"), PEER_MALFORMED), "an unknown flag");
     cr_expect(eq(int, READ("\0\4\1\0\0\0\0\x40" V1 "k"), PEER_OK), "as long as a value may be");
     cr_expect(eq(int, READ("\0\4\1\0\1\0\0\x40" V1 "k"), PEER_MALFORMED), "and a byte more");
     cr_expect(eq(int, READ("\0\4\1\0\0\0\0\0" V1 "k"), PEER_MALFORMED), "PARTs of nothing");

@@ -224,8 +224,64 @@ Test(flash_cluster, hanging_device_is_a_miss_before_the_link_times_out)
 Test(flash_cluster, forwarded_change_reads_the_value_and_replicates_it)
 {
     put(PRIMARY, key, 100000);
-    cr_expect_str_eq(say("touch %s 50\r\nmg %s t\r\n"), "TOUCHED\r\nHD t50\r\n");
+    cr_expect_str_eq(say("md %s I T50\r\nmg %s t\r\n"), "HD\r\nHD t50 X W\r\n");
     cr_expect(holds(PRIMARY, key, 100000) && holds(REPLICA, key, 100000));
+}
+
+static uint32_t
+ttl_at(unsigned i)
+{
+    struct store_hit h = { 0 };
+
+    (void)store_get(m.node[i].worker->ctx, key, store_hash(key), STORE_PEEK | STORE_NO_VALUE, &h);
+    return h.expires != 0 ? h.expires - store_seconds(m.node[i].worker->ctx) : 0;
+}
+
+Test(flash_cluster, touch_reaches_the_replica_without_the_value)
+{
+    put(PRIMARY, key, 100000);
+    put(REPLICA, key, 100000);
+    rig[PRIMARY].holds_reads = rig[REPLICA].holds_reads = true;
+    cr_expect_str_eq(say("touch %s 50\r\n"), "TOUCHED\r\n");
+    for (unsigned i = PRIMARY; i <= REPLICA; i++) {
+        cr_expect(ttl_at(i) >= 49 && ttl_at(i) <= 51, "node %u: %u s", i, ttl_at(i));
+        cr_expect(flash_rig_place(&rig[i], key) != 0 && rig[i].held == NULL, "node %u", i);
+    }
+}
+
+Test(flash_cluster, touch_brings_the_value_to_a_replica_that_lacks_it)
+{
+    put(PRIMARY, key, 100000);
+    cr_expect_str_eq(say("touch %s 50\r\n"), "TOUCHED\r\n");
+    pass(50 * MSEC);
+    cr_expect(holds(REPLICA, key, 100000) && ttl_at(REPLICA) > 0);
+}
+
+Test(flash_cluster, replica_of_an_older_release_gets_a_touch_with_the_value)
+{
+    m.no_copies[REPLICA] = true;
+    mesh_settle(&m);
+    put(PRIMARY, key, 100000);
+    cr_expect_str_eq(say("touch %s 50\r\n"), "TOUCHED\r\n");
+    cr_expect(holds(REPLICA, key, 100000) && ttl_at(REPLICA) > 0);
+}
+
+Test(flash_cluster, link_does_not_wait_for_the_value_of_another_key)
+{
+    struct drive waits;
+
+    put(PRIMARY, key, 200);
+    rig[PRIMARY].holds_reads = true;
+    mesh_client(&m, OTHER, &waits);
+    send_line(&waits, "append %s 0 0 1\r\nx\r\nmg %s s\r\n");
+    pump();
+    mesh_key(&m, PRIMARY, "session", 0, name);
+    cr_expect_str_eq(say("set %s 0 0 1\r\nx\r\nmg %s v\r\n"), "STORED\r\nVA 1\r\nx\r\n");
+    cr_expect_eq(waits.got.len, 0);
+    rig[PRIMARY].holds_reads = false;
+    pump();
+    cr_expect(slice_is(slice_of(waits.got.ptr, waits.got.len), "STORED\r\nHD s201\r\n"));
+    drive_fini(&waits);
 }
 
 Test(flash_cluster, link_reads_the_values_of_several_clients_together)
@@ -237,14 +293,14 @@ Test(flash_cluster, link_reads_the_values_of_several_clients_together)
         mesh_key(&m, PRIMARY, "session", i, name);
         put(PRIMARY, slice_of(name, strlen(name)), 200);
         mesh_client(&m, OTHER, &other[i]);
-        send_line(&other[i], "touch %s 50\r\n");
+        send_line(&other[i], "append %s 0 0 1\r\nx\r\n");
     }
     pump();
     cr_expect_eq(drive_metric(&m.node[PRIMARY], M_FLASH_READS_PENDING), 3);
     rig[PRIMARY].holds_reads = false;
     pump();
     for (unsigned i = 0; i < 3; i++) {
-        cr_expect(slice_is(slice_of(other[i].got.ptr, other[i].got.len), "TOUCHED\r\n"));
+        cr_expect(slice_is(slice_of(other[i].got.ptr, other[i].got.len), "STORED\r\n"));
         drive_fini(&other[i]);
     }
 }
@@ -253,6 +309,8 @@ Test(flash_cluster, chunked_append_waits_for_the_old_value)
 {
     struct buf in = { 0 };
 
+    m.quorum.has_leases = true; /* a value that does not come is then an error */
+    mesh_settle(&m);
     put(PRIMARY, key, 100000);
     cr_assert(buf_printf(&in, "append %s 0 0 200000\r\n%200000d\r\n", name, 7));
     mesh_say(&m, &d, in.ptr, in.len, DRIVE_ALL);
@@ -262,7 +320,7 @@ Test(flash_cluster, chunked_append_waits_for_the_old_value)
     flash_rig_end_read(&rig[PRIMARY]);
     flash_rig_move(&rig[PRIMARY], key); /* before the command runs again */
     rig[PRIMARY].holds_reads = false;
-    pump();
+    pass(100 * MSEC);
     cr_expect_str_eq(received(), "STORED\r\n");
     cr_expect_str_eq(say("mg %s s\r\n"), "HD s300000\r\n");
     buf_free(&in);
@@ -417,6 +475,18 @@ Test(flash_cluster, relay_of_an_unreadable_value_removes_older_copies_only)
     }
 }
 
+/* For longer than a node waits for a handover. */
+static void
+device_hangs(unsigned i)
+{
+    rig[i].holds_writer = true;
+    atomic_store(&m.node[i].node->flash->busy_since, m.node[i].now);
+    for (int step = 0; step < 400; step++) {
+        mesh_wait(&m, 100 * MSEC);
+        pump();
+    }
+}
+
 static void
 offer(uint32_t len)
 {
@@ -427,7 +497,7 @@ offer(uint32_t len)
     pass(SEC);
     if (rig[OTHER].holds_reads) {
         cr_expect_eq(store_unverified(m.node[OTHER].node->store), 1, "a short stall loses nothing");
-        pass(FLASH_READ_PATIENCE);
+        device_hangs(OTHER);
     }
     cr_expect_eq(store_unverified(m.node[OTHER].node->store), 0, "%u bytes", len);
 }
@@ -524,4 +594,93 @@ Test(flash_cluster, resync_confirms_leftovers_without_a_read)
     mesh_settle(&m);
     flash_rig_settle(&rig[REPLICA]);
     cr_expect_eq(drive_metric(&m.node[REPLICA], M_FLASH_OBJECTS), wanted);
+}
+
+/* -- a bad device ------------------------------------------------------------------------------ */
+
+static void
+value_becomes_unreadable(void)
+{
+    m.quorum.has_leases = true;
+    mesh_settle(&m);
+    put(PRIMARY, key, 5000);
+    put(REPLICA, key, 5000);
+    rig[PRIMARY].read_error = EIO;
+    cr_expect_str_eq(say("get %s\r\n"), "END\r\n");
+}
+
+Test(flash_cluster, unreadable_value_is_not_a_removed_one)
+{
+    value_becomes_unreadable();
+    cr_expect_eq(atomic_load(&m.node[PRIMARY].node->slow.device), CLUSTER_DEVICE_FAILS);
+    cr_expect_str_eq(say("add %s 0 0 1\r\nx\r\n"), "NOT_STORED\r\n");
+    cr_expect_str_eq(say("append %s 0 0 1\r\nx\r\n"),
+                     "SERVER_ERROR cannot read the value from flash\r\n");
+    m.place[PRIMARY] = RING_SYNCING;
+    mesh_settle(&m);
+    pass(40 * MSEC);
+    (void)say("get %s\r\n");
+    cr_expect(has_values(&d, 1, 5000));
+}
+
+Test(flash_cluster, resync_replaces_the_values_of_a_region_that_has_failed)
+{
+    value_becomes_unreadable();
+    rig[PRIMARY].read_error = 0;
+    cr_expect(store_has_unreadable(m.node[PRIMARY].node->store));
+    m.place[PRIMARY] = RING_SYNCING;
+    m.copies++;
+    cr_assert(store_mark_unverified(m.node[PRIMARY].worker->ctx, key, store_hash(key), UINT64_MAX));
+    mesh_settle(&m);
+    pass(SEC);
+    cr_expect(holds(PRIMARY, key, 5000));
+    cr_expect(!store_has_unreadable(m.node[PRIMARY].node->store));
+}
+
+Test(flash_cluster, probe_finds_damage_that_no_client_reads)
+{
+    m.quorum.has_leases = true;
+    mesh_settle(&m);
+    put(REPLICA, key, 5000);
+    memset(rig[REPLICA].bytes, 0, rig[REPLICA].layout.regions * rig[REPLICA].layout.region_bytes);
+    for (int i = 0; i < 3; i++) {
+        pass(SEC);
+        flash_rig_settle(&rig[REPLICA]);
+    }
+    cr_expect_eq(atomic_load(&m.node[REPLICA].node->slow.device), CLUSTER_DEVICE_DAMAGED);
+}
+
+Test(flash_cluster, node_steps_down_before_a_pause_of_its_device_evicts_keys_at_level_all)
+{
+    struct drive_node *n = &m.node[PRIMARY];
+    struct drive writer;
+    struct buf set = { 0 };
+
+    end();
+    level = "write_level=all";
+    begin();
+    m.quorum.has_leases = true;
+    mesh_settle(&m);
+    pass(SEC);
+    flash_rig_settle(&rig[PRIMARY]);
+    rig[PRIMARY].holds_writer = true;
+    atomic_store(&n->node->flash->busy_since, n->now);
+    mesh_client(&m, PRIMARY, &writer);
+    for (unsigned i = 0; drive_metric(n, M_FLASH_WRITER_WAITS) == 0; i++) {
+        cr_assert_lt(i, 1000);
+        mesh_key(&m, PRIMARY, "more", i, name);
+        set.len = 0;
+        cr_assert(buf_printf(&set, "set %s 0 0 60000\r\n%60000d\r\n", name, 7));
+        (void)drive_turn(&writer, set.ptr, set.len, DRIVE_ALL, DRIVE_ALL);
+        pump();
+    }
+    pass(100 * MSEC);
+    cr_expect_eq(atomic_load(&n->node->slow.device), CLUSTER_DEVICE_FAILS);
+    cr_expect(atomic_load(&n->node->flash->makes_room), "no write evicts while it is a primary");
+    m.place[PRIMARY] = RING_SYNCING;
+    mesh_settle(&m);
+    pass(5 * MSEC);
+    cr_expect(!atomic_load(&n->node->flash->makes_room));
+    drive_fini(&writer);
+    buf_free(&set);
 }

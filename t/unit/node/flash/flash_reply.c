@@ -159,7 +159,7 @@ Test(flash_reply, hanging_device_costs_one_timeout_and_then_none)
 
 Test(flash_reply, client_may_close_while_it_waits)
 {
-    static const char *const request[] = { "get k0 k1\r\n", "touch k0 5\r\n", "touch k1 5\r\n" };
+    static const char *const request[] = { "get k0 k1\r\n", "md k0 I\r\n", "md k1 I\r\n" };
 
     put_on_flash(0, LEN);
     put_on_flash(1, 100000);
@@ -237,10 +237,10 @@ Test(flash_reply, change_of_an_unreadable_value_finds_no_key)
     cr_expect_str_eq(say("append k0 0 0 1\r\nx\r\nmg k0\r\n"), "NOT_STORED\r\nEN\r\n");
     r.read_error = 0;
     r.holds_reads = true;
-    cr_expect_str_eq(say("touch k1 -1\r\nmn\r\n"), "");
+    cr_expect_str_eq(say("incr k1 1\r\nmn\r\n"), "");
     flash_rig_pass(&r, FLASH_READ_TIMEOUT + MSEC);
     cr_expect_str_eq(say(""), "NOT_FOUND\r\nMN\r\n");
-    cr_expect_str_eq(say("mg k1\r\n"), "EN\r\n", "the value does not outlive its new expiry");
+    cr_expect_str_eq(say("mg k1\r\n"), "EN\r\n", "the outdated value is gone");
 }
 
 Test(flash_reply, hanging_device_removes_only_keys_that_a_command_outdates)
@@ -249,13 +249,7 @@ Test(flash_reply, hanging_device_removes_only_keys_that_a_command_outdates)
         const char *request, *reply;
         bool stays;
     } row[] = {
-        { "touch k0 2000\r\n", "NOT_FOUND\r\n", true },
-        { "touch k0 0\r\n", "NOT_FOUND\r\n", true },
-        { "gat 1000 k0\r\n", "END\r\n", true },
-        { "mg k0 v T2000\r\n", "EN\r\n", true },
         { "mg k0 v R2000\r\n", "EN\r\n", true },
-        { "touch k0 500\r\n", "NOT_FOUND\r\n", false },
-        { "mg k0 v T500\r\n", "EN\r\n", false },
         { "append k0 0 0 1\r\nx\r\n", "NOT_STORED\r\n", false },
         { "md k0 I\r\n", "NF\r\n", false },
     };
@@ -284,47 +278,44 @@ Test(flash_reply, pipeline_of_changes_reads_its_values_together)
         put_on_flash(i, LEN);
     }
     r.holds_reads = true;
-    cr_expect_str_eq(say("touch k0 9\r\nmg k1 T9\r\nmd k2\r\nappend k3 0 0 1\r\nx\r\n"), "");
+    cr_expect_str_eq(say("md k0 I\r\nmd k1 I\r\nmd k2\r\nappend k3 0 0 1\r\nx\r\n"), "");
     cr_expect_eq(metric(M_FLASH_READS_PENDING), 3);
     r.holds_reads = false;
-    cr_expect_str_eq(say(""), "TOUCHED\r\nHD\r\nHD\r\nSTORED\r\n");
+    cr_expect_str_eq(say(""), "HD\r\nHD\r\nHD\r\nSTORED\r\n");
     cr_expect_eq(metric(M_FLASH_OBJECTS_READ), 3);
 }
 
-Test(flash_reply, hanging_device_keeps_a_key_whose_expiry_the_options_protect)
+Test(flash_reply, change_of_expiry_moves_no_value)
 {
-    static const struct {
-        const char *request;
-        bool stays;
-    } row[] = {
-        { "EXPIRE k0 2000\r\n", true },   { "PERSIST k0\r\n", true },
-        { "EXPIRE k0 10 GT\r\n", true },  { "EXPIRE k0 10 NX\r\n", true },
-        { "EXPIRE k0 10 XX\r\n", false },
-    };
+    drive_fini(&d);
+    flash_rig_kill(&r);
+    r.has_log = true;
+    cr_assert(flash_rig_start(&r, options, (struct flash_load){ 0 }));
+    drive_init(&d, &n, SESSION_AUTO);
+    put_on_flash(0, LEN);
+    uint64_t place = flash_rig_place(&r, SLICE("k0")), logged = wal_buffer_position(n.node->wal, 0);
 
+    r.holds_reads = true;
+    cr_expect_str_eq(say("touch k0 50\r\nmg k0 t\r\nmg k0 T900 t\r\n"),
+                     "TOUCHED\r\nHD t50\r\nHD t900\r\n");
     drive_fini(&d);
     drive_init(&d, &n, SESSION_RESP);
-    r.ttl = 1000;
-    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        put_on_flash(0, LEN);
-        r.holds_reads = true;
-        cr_expect_str_eq(say(row[i].request), "");
-        flash_rig_pass(&r, FLASH_READ_TIMEOUT + MSEC);
-        cr_expect_str_eq(say(""), ":0\r\n");
-        cr_expect_eq(flash_rig_place(&r, SLICE("k0")) != 0, row[i].stays, "%s", row[i].request);
-        r.holds_reads = false;
-        flash_rig_pass(&r, USEC_PER_SEC);
-        (void)say("");
-    }
+    cr_expect_str_eq(say("EXPIRE k0 10 GT\r\nEXPIRE k0 20\r\nTTL k0\r\nPERSIST k0\r\n"),
+                     ":0\r\n:1\r\n:20\r\n:1\r\n");
+    cr_expect_null(r.held);
+    cr_expect_eq(flash_rig_place(&r, SLICE("k0")), place);
+    cr_expect_gt(wal_buffer_position(n.node->wal, 0), logged);
+    cr_expect_lt(wal_buffer_position(n.node->wal, 0), logged + 500);
 }
 
 Test(flash_reply, late_value_of_one_client_lets_another_wait_for_its_own)
 {
+    r.ttl = 1000;
     put_on_flash(0, LEN);
     r.holds_reads = true;
-    (void)say("touch k0 0\r\n");
+    (void)say("mg k0 v R2000\r\n");
     flash_rig_pass(&r, FLASH_READ_TIMEOUT + MSEC);
-    cr_expect_str_eq(say(""), "NOT_FOUND\r\n");
+    cr_expect_str_eq(say(""), "EN\r\n");
     r.holds_reads = false;
     (void)say("");
     drive_fini(&d);
@@ -341,8 +332,7 @@ Test(flash_reply, nothing_is_read_ahead_that_memory_has_no_room_for)
     atomic_store(&n.node->flash->makes_room, false);
     flash_rig_put(&r, 3, 1100, LEN);
     cr_assert_eq(store_room(n.node->store, LEN), STORE_ROOM_NONE);
-    cr_expect_str_eq(say("touch k0 9\r\ntouch k1 9\r\ntouch k2 9\r\n"),
-                     "TOUCHED\r\nTOUCHED\r\nTOUCHED\r\n");
+    cr_expect_str_eq(say("md k0 I\r\nmd k1 I\r\nmd k2 I\r\n"), "HD\r\nHD\r\nHD\r\n");
     cr_expect_eq(metric(M_FLASH_OBJECTS_READ), 3);
 }
 
@@ -387,7 +377,7 @@ Test(flash_reply, change_does_not_wait_for_the_buffers_of_slow_readers)
         }
     }
     cr_assert_gt(metric(M_FLASH_READS_PENDING), 0, "the buffers are used up");
-    cr_expect_str_eq(say("touch k0 0\r\n"), "TOUCHED\r\n");
+    cr_expect_str_eq(say("md k0 I\r\n"), "HD\r\n");
     for (size_t i = 0; i < sizeof slow / sizeof slow[0]; i++) {
         drive_fini(&slow[i]);
     }
@@ -401,7 +391,8 @@ Test(flash_reply, change_fails_if_memory_is_full_and_evictions_are_off)
     uint32_t stored = flash_rig_put(&r, 0, 4000, LEN);
 
     cr_assert_neq(flash_rig_place(&r, SLICE("k0")), 0);
-    cr_expect_str_eq(say("touch k0 100\r\n"), "SERVER_ERROR out of memory storing object\r\n");
+    cr_expect_str_eq(say("append k0 0 0 1\r\nx\r\n"),
+                     "SERVER_ERROR out of memory storing object\r\n");
     cr_expect_str_eq(say("md k0 I\r\n"), "SERVER_ERROR out of memory storing object\r\n");
     cr_expect_eq(flash_rig_count(&r, 0, 4000), stored);
 }

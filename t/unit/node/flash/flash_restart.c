@@ -117,8 +117,46 @@ Test(flash_restart, stub_keeps_its_version_and_its_time_of_expiry)
     cr_expect_eq(store_epoch(n.node->store) + fields_of(0).expires, expires);
     kill_and_start(50 * SEC);
     cr_expect_eq(flash_rig_count(&r, 0, 1), 0);
+    flash_rig_settle(&r);
     kill_and_start(-60 * SEC);
     cr_expect_eq(flash_rig_count(&r, 0, 1), 0, "it does not return when the clock is set back");
+}
+
+static void
+touch(uint32_t number, int64_t ttl)
+{
+    struct slice key = flash_rig_key(&r, number);
+    struct store_txn t;
+
+    store_lock_to_expire(n.worker->ctx, key, store_hash(key), &t);
+    cr_assert(store_set_expiry(&t, store_expiry(n.worker->ctx, ttl)));
+    store_unlock(&t);
+}
+
+Test(flash_restart, stop_keeps_the_touches_of_values_on_flash)
+{
+    r.ttl = 100;
+    flash_rig_put(&r, 0, 2, LEN);
+    for (uint32_t i = 0; i < 2; i++) {
+        flash_rig_move(&r, flash_rig_key(&r, i));
+        touch(i, i == 0 ? 1000 : 50);
+    }
+    stop_and_start();
+    cr_expect_eq(flash_rig_count(&r, 0, 2), 2);
+    flash_rig_pass(&r, 70 * SEC);
+    cr_expect_eq(flash_rig_count(&r, 1, 1), 0);
+    flash_rig_pass(&r, 70 * SEC);
+    stop_and_start();
+    cr_expect_eq(flash_rig_count(&r, 0, 1), 1, "its own record says that it has expired");
+}
+
+Test(flash_restart, kill_does_not_undo_a_touch_that_shortens_a_life)
+{
+    uint32_t number = stub_from(0);
+
+    touch(number, 50);
+    kill_and_start(60 * SEC);
+    cr_expect_eq(flash_rig_count(&r, number, 1), 0);
 }
 
 Test(flash_restart, versions_go_on_after_the_clock_was_set_back)

@@ -138,21 +138,86 @@ Test(flush_all, node_with_a_wrong_clock_flushes_and_does_not_raise_other_floors)
     cr_expect_leq(store_time_of(floor_of(2)), store_wall(m.node[2].node->store, m.node[2].now));
 }
 
+/* Begins a flush, and holds node i's answer to the probe. */
+static void
+probe_passes(unsigned i)
+{
+    m.mute[0][i] = true;
+    say(0, "flush_all\r\n");
+}
+
+Test(flush_all, refused_flush_has_no_effect)
+{
+    for (unsigned i = 0; i < NODES; i++) {
+        put(i);
+    }
+    m.held[0][1] = true;
+    say(0, "flush_all\r\n");
+    pass(8 * SEC);
+    cr_expect(got(0, "SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n"));
+    m.held[0][1] = false;
+    pass(2 * SEC);
+    for (unsigned i = 0; i < NODES; i++) {
+        cr_expect(has(i) && floor_of(i) == 0, "node %u", i);
+    }
+}
+
+Test(flush_all, flush_that_misses_a_node_after_its_probe_says_so)
+{
+    probe_passes(1);
+    m.deaf[0][1] = true;
+    m.mute[0][1] = false;
+    pass(8 * SEC);
+    cr_expect(got(0, INCOMPLETE));
+}
+
+Test(flush_all, minority_flushes_nothing_with_any_replicas)
+{
+    put(0);
+    m.dead[1] = m.dead[2] = m.minority = true;
+    for (m.replicas = 1; m.replicas <= 2; m.replicas++) {
+        mesh_view(&m, 0, (const bool[MESH_MAX]){ true, true, true });
+        say(0, "flush_all\r\n");
+        cr_expect(got(0, "SERVER_ERROR too few nodes can be reached; nothing was flushed\r\n"));
+        cr_expect_eq(floor_of(0), 0);
+    }
+}
+
+Test(flush_all, flush_that_meets_a_death_is_repeated)
+{
+    m.replicas = 2;
+    mesh_settle(&m);
+    put(2);
+    m.cut[0][1] = true;
+    mesh_break(&m, 0, 1);
+    say(0, "flush_all\r\n");
+    pass(SEC);
+    cr_expect(got(0, ""));
+    m.dead[1] = true;
+    m.place[1] = RING_SYNCING;
+    mesh_settle(&m);
+    pass(SEC);
+    cr_expect(got(0, "OK\r\n") && !has(2));
+}
+
 Test(flush_all, late_frame_removes_only_earlier_writes)
 {
     char first[64];
 
     put(1);
-    m.held[0][1] = true;
-    say(0, "flush_all\r\n");
+    probe_passes(1);
+    m.deaf[0][1] = true;
+    m.mute[0][1] = false;
+    pass(SEC / 10);
+    drive_fini(&client[0]); /* so that the flush is not repeated */
+    mesh_client(&m, 0, &client[0]);
     pass(2 * SEC);
-    cr_assert(got(0, INCOMPLETE));
     strcpy(first, key[1]);
     mesh_key(&m, 1, "key", 1, key[1]);
     put(1);
-    m.held[0][1] = false;
+    m.deaf[0][1] = false;
     mesh_pump(&m);
-    cr_expect(has(1), "written after the error");
+    cr_expect(has(1), "written while the frame was late");
     strcpy(key[1], first);
     cr_expect(!has(1), "written before the flush");
 }
@@ -162,11 +227,12 @@ Test(flush_all, counter_of_a_fast_clock_is_flushed_although_it_changes_between_r
 {
     clock_set(1, 3 * SEC);
     put(1);
-    m.held[0][2] = true;
-    say(0, "flush_all\r\n");
+    probe_passes(2);
+    m.deaf[0][2] = true;
+    m.mute[0][2] = false;
     pass(50 * USEC_PER_MSEC);
     cr_assert(on_key(1, "incr", " 1", "2\r\n"));
-    m.held[0][2] = false;
+    m.deaf[0][2] = false;
     mesh_pump(&m);
     cr_expect(got(0, "OK\r\n") && !has(1));
 }

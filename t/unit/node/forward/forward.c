@@ -256,12 +256,6 @@ Test(forward, flush_all_reaches_every_node)
          keyed("STORED\r\nSTORED\r\nSTORED\r\nOK\r\nEND\r\nSTORED\r\n"
                "VALUE %n 0 1\r\nN\r\nEND\r\n"));
     says(keyed("flush_all noreply\r\nget %n\r\n"), "END\r\n");
-    /* One that is not there has not flushed. */
-    m.cut[0][1] = true;
-    mesh_break(&m, 0, 1);
-    mesh_pump(&m);
-    mesh_wait(&m, USEC_PER_SEC);
-    says("flush_all\r\n", "SERVER_ERROR not every node has flushed\r\n");
     end();
 }
 

@@ -5,6 +5,7 @@
 #include "node/forward/forward_retry.h"
 #include "mesh.h"
 #include "node/replication/replicate.h"
+#include "node/replication/request_dedup.h"
 #include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -147,6 +148,45 @@ Test(forward_retry, retry_does_not_execute_twice)
             snprintf(want, sizeof want, "END\r\n");
         }
         EXPECT_TEXT(say("get", "\r\n"), want, "%s", row[i].before);
+        end();
+        begin();
+    }
+}
+
+Test(forward_retry, retry_fails_if_other_writes_have_pushed_its_id_out)
+{
+    EXPECT_TEXT(say("set", " 0 0 2\r\n10\r\n"), "STORED\r\n", "on node 1");
+    m.mute[0][1] = true;
+    EXPECT_TEXT(say("incr", " 5\r\n"), "", "its reply is lost");
+    for (unsigned i = 0; i < 600000; i++) {
+        struct record other = { .version = 1, .request = request_dedup_id(9, i, 0) };
+
+        request_dedup_add(m.node[1].node->requests, &other, m.node[1].now);
+    }
+    m.mute[0][1] = false;
+    mesh_break(&m, 0, 1);
+    mesh_wait(&m, 100 * USEC_PER_MSEC);
+    mesh_wait(&m, 100 * USEC_PER_MSEC);
+    EXPECT_TEXT(answer(), "SERVER_ERROR the owner of the key did not answer in time\r\n", "%s",
+                answer());
+    EXPECT_TEXT(say("mg", " v\r\n"), "VA 2\r\n15\r\n", "counted once");
+}
+
+/* The first command has changed nothing, and so has left no id. */
+Test(forward_retry, retry_does_not_undo_a_later_command_of_its_pipeline)
+{
+    for (unsigned door = 0; door < 3; door += 2) { /* one of them is the next primary */
+        char rest[128];
+
+        drive_fini(&d);
+        mesh_client(&m, door, &d);
+        snprintf(rest, sizeof rest, " 0 0 1\r\nx\r\nset %s 0 0 1\r\ny\r\n", key);
+        m.mute[door][1] = true;
+        EXPECT_TEXT(say("replace", rest), "", "the replies are lost");
+        kill_it();
+        depose_it();
+        cr_expect(strstr(answer(), "\r\nSTORED\r\n") != NULL, "%s", answer());
+        EXPECT_TEXT(say("mg", " v\r\n"), "VA 1\r\ny\r\n", "through node %u", door);
         end();
         begin();
     }

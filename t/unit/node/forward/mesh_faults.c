@@ -25,6 +25,8 @@
  * at the next step. */
 #define PATIENCE  (2 * 250 * USEC_PER_MSEC + 2 * STEP_MAX)
 
+#define FLUSH_REPEATS (6 * USEC_PER_SEC) /* for which a flush is tried again */
+
 enum what { GET, GETS, MG, SET, SET_QUIET, DELETE, INCR, FLUSH, MN, WHATS };
 
 struct ask {
@@ -172,7 +174,7 @@ say_one(struct trial *t, struct client *c, struct ask *a)
 static void
 ask(struct trial *t, struct client *c)
 {
-    unsigned waits = 1;
+    unsigned flushes = 0, waits = 1;
 
     c->in.len = c->said = 0;
     c->next = 0;
@@ -183,8 +185,9 @@ ask(struct trial *t, struct client *c)
         say_one(t, c, a);
         /* A long value, a long line and a flush wait; a value that comes is not late. */
         waits += a->what == GETS || a->what == FLUSH || a->key < LONG_KEYS;
+        flushes += a->what == FLUSH;
     }
-    c->late = t->mesh.node[0].now + waits * PATIENCE;
+    c->late = t->mesh.node[0].now + waits * PATIENCE + flushes * FLUSH_REPEATS;
 }
 
 /* -- answers --------------------------------------------------------------------------------------

@@ -3,11 +3,13 @@
 #include <criterion/new/assert.h>
 
 static struct request_dedup *r;
+static usec_t now;
 
 static void
 begin(void)
 {
-    r = request_dedup_new();
+    r = request_dedup_new(0);
+    now = 100 * USEC_PER_SEC;
     cr_assert(ne(ptr, r, NULL));
 }
 
@@ -23,7 +25,7 @@ static void
 learn(uint64_t id, uint64_t version, struct slice value)
 {
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .value = value, .version = version,
-                                           .request = id });
+                                           .request = id }, now);
 }
 
 static bool
@@ -82,9 +84,9 @@ Test(request_dedup, executed_request_keeps_its_version_and_number)
 Test(request_dedup, request_that_missed_is_executed_again)
 {
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 7, .request = 5,
-                                           .tombstone = true });
+                                           .tombstone = true }, now);
     request_dedup_add(r, &(struct record){ .key = SLICE("k"), .version = 8, .request = 6,
-                                           .tombstone = true, .only_over = true });
+                                           .tombstone = true, .only_over = true }, now);
     cr_expect(knows(5));
     cr_expect(not(knows(6)));
 }
@@ -122,4 +124,39 @@ Test(request_dedup, tens_of_thousands_are_kept)
         lost += !knows(request_dedup_id(1, i, 0));
     }
     cr_expect(lt(uint, lost, 400u), "%u of 20000 are lost", lost);
+}
+
+/* Otherwise its retry would be executed again. */
+Test(request_dedup, request_that_was_pushed_out_is_known_to_be_uncertain)
+{
+    usec_t sent_at = now;
+    unsigned pushed_out = 0;
+
+    for (unsigned i = 0; i < 300000; i++, now++) {
+        learn(request_dedup_id(1, i, 0), i + 1, SLICE("1"));
+    }
+    for (unsigned i = 0; i < 300000; i++) {
+        uint64_t id = request_dedup_id(1, i, 0);
+
+        pushed_out += !knows(id);
+        cr_assert(knows(id) || request_dedup_may_forget(r, id, sent_at + i), "request %u", i);
+    }
+    cr_expect(ge(uint, pushed_out, 200000u));
+    cr_expect(not(request_dedup_may_forget(r, request_dedup_id(2, 0, 0), now + USEC_PER_SEC)),
+              "all entries are older than that request");
+}
+
+Test(request_dedup, large_node_keeps_more)
+{
+    unsigned lost = 0;
+
+    request_dedup_free(r);
+    cr_assert(ne(ptr, (r = request_dedup_new(UINT64_C(16) << 30)), NULL));
+    for (unsigned i = 0; i < 300000; i++) {
+        learn(request_dedup_id(1, i, 0), i + 1, SLICE("1"));
+    }
+    for (unsigned i = 0; i < 300000; i++) {
+        lost += !knows(request_dedup_id(1, i, 0));
+    }
+    cr_expect(lt(uint, lost, 600u), "%u of 300000 are lost", lost);
 }

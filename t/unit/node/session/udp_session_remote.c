@@ -307,7 +307,9 @@ Test(udp_session_remote, flush_all_reaches_every_node)
     /* One node does not reply. */
     m.held[0][1] = true;
     ask("flush_all\r\nmn\r\n", 15);
-    mesh_wait(&m, 300 * USEC_PER_MSEC);
+    for (int i = 0; i < 30; i++) {
+        mesh_wait(&m, 300 * USEC_PER_MSEC);
+    }
     cr_assert(eq(u32, sent_count, 2));
     cr_expect(eq(int, strncmp(sent[0].data, "SERVER_ERROR", 12), 0), "%s", sent[0].data);
 }

@@ -140,7 +140,7 @@ Test(stub, length_of_any_value_fits)
 
 Test(stub, item_that_has_changed_gets_no_stub)
 {
-    for (int change = 0; change < 5; change++) {
+    for (int change = 0; change < 4; change++) {
         struct store_txn t;
 
         cr_assert(engine_flash_put(&f, "key", LEN, 0));
@@ -148,16 +148,31 @@ Test(stub, item_that_has_changed_gets_no_stub)
         engine_begin(e, "key", &t);
         if (change == 0) {
             store_remove(&t);
-        } else if (change <= 2) {
-            cr_assert(change == 1 ? store_new_version(&t, 0) : store_set_expiry(&t, 100));
+        } else if (change == 1) {
+            cr_assert(store_new_version(&t, 0));
         } else {
-            store_mark(&t, change == 3, change == 4);
+            store_mark(&t, change == 2, change == 3);
         }
         store_unlock(&t);
         r.place = engine_flash_place(&f);
         cr_expect(!store_stub_link(e->ctx, &r, false), "change %d", change);
     }
     cr_expect_eq(engine_flash_stubs(&f), 0);
+}
+
+Test(stub, item_that_was_touched_meanwhile_gets_a_stub_with_its_new_expiry)
+{
+    struct store_txn t;
+    struct store_hit h;
+
+    cr_assert(engine_flash_put(&f, "key", LEN, 50));
+    struct store_record r = record_of(key);
+    engine_begin(e, "key", &t);
+    cr_assert(store_set_expiry(&t, 1000));
+    store_unlock(&t);
+    r.place = engine_flash_place(&f);
+    cr_assert(store_stub_link(e->ctx, &r, false));
+    cr_expect(engine_look(e, "key", &h) == STORE_ON_FLASH && h.expires == 1000);
 }
 
 Test(stub, rewrite_moves_only_a_stub)
@@ -168,8 +183,8 @@ Test(stub, rewrite_moves_only_a_stub)
     cr_expect(!store_stub_link(e->ctx, &second, false));
     cr_assert(store_stub_link(e->ctx, &second, true));
     cr_expect(live_map_has(f.map, second.place) && engine_flash_stubs(&f) == 1);
-    cr_expect_eq(store_stub_find(e->ctx, key, first.place), STORE_STUB_GONE);
-    cr_expect(!store_stub_evict(e->ctx, key, first.place));
+    cr_expect_eq(store_stub_find(e->ctx, &first), STORE_STUB_GONE);
+    cr_expect_eq(store_stub_evict(e->ctx, key, first.place, false), STORE_EVICTION_ABSENT);
     cr_expect(!store_stub_drop(e->ctx, hash, first.place));
 
     cr_expect(!store_stub_restore(e->ctx, hash, first.version + 1, slice_of(value, LEN), NULL));

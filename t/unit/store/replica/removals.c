@@ -227,7 +227,7 @@ Test(removals, touch_that_made_a_key_expire_outdates_the_untouched_record)
     r.as_of = now(&e);
     engine_pass(&e, 3);
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_PURGED);
-    r.touches = 2;
+    r.touches = 502; /* its age, in seconds */
     cr_expect_eq(store_decide_handoff(e.ctx, &r), STORE_MISSING, "a later touch has extended it");
     engine_fini(&e);
 }

@@ -251,7 +251,7 @@ Test(standing, keeper_holds_its_copies_until_they_are_spare)
 {
     unsigned asked = 0;
 
-    store_set_keeper(e.ctx, keeps_by_prefix, &asked);
+    store_set_keeper(store_of(e.ctx), keeps_by_prefix, &asked);
     receive("kept", 500, STORE_KEPT, 0, false);
     write_own("own", 5 * FITS);
     cr_expect(eq(uint, count_held("kept", 500), 500));
@@ -272,7 +272,7 @@ keeps_all(void *arg, struct slice key, uint64_t hash)
 
 Test(standing, write_succeeds_when_the_keeper_keeps_everything)
 {
-    store_set_keeper(e.ctx, keeps_all, NULL);
+    store_set_keeper(store_of(e.ctx), keeps_all, NULL);
     write_own("own", FITS + 500);
     cr_expect(lt(uint, FITS / 2, count_held("own", FITS + 500)));
 }

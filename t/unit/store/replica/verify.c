@@ -173,15 +173,13 @@ Test(verify, verification_compares_the_full_state)
     struct store_record r = { .key = engine_text("k"), .value = slice_of(NULL, 5), .version = v,
                               .touches = 1, .expires = store_seconds(e.ctx) + 500 };
     cr_assert(doubt(&e, "k"));
-    cr_expect_eq(store_verify(e.ctx, &r), STORE_MISSING, "touched");
-    r.touches = 0;
     r.stale = true;
     cr_expect_eq(store_verify(e.ctx, &r), STORE_MISSING, "marked");
     r.stale = false;
     cr_expect_eq(store_verify(e.ctx, &r), STORE_MERGED);
     cr_expect_eq(engine_look(&e, "k", &hit), STORE_HIT);
-    cr_expect_eq(hit.expires, store_seconds(e.ctx) + 100);
-    engine_pass(&e, 101);
+    cr_expect_eq(hit.expires, store_seconds(e.ctx) + 500, "a touch needs no value");
+    engine_pass(&e, 501);
     cr_assert_not(doubt(&e, "k"), "it has expired");
     engine_fini(&e);
 }
@@ -323,6 +321,7 @@ history(const char *key, unsigned n, uint64_t base)
                                   .value = slice_of(value + version % 20, version % 4 ? 30 : 0),
                                   .expires = n % 3 != 0 ? 5000 + n : version % 2 ? 4000 : 0,
                                   .touches = n % 3,
+                                  .outranks_touches = true,
                                   .version = base + version * 256,
                                   .as_of = UINT64_MAX >> 1, /* the sender knows the current state */
                                   .stale = version % 4 && n % 5 == 0,
@@ -384,7 +383,7 @@ Test(verify, unverified_record_counts_as_absent_except_for_older_versions)
 }
 
 /* The clock was set back while the node was down, so its item would outlive the primary's. */
-Test(verify, item_that_expires_later_than_the_record_is_not_confirmed)
+Test(verify, item_that_expires_later_than_the_record_takes_its_time)
 {
     struct store_config config = replica_config();
     struct store_record r = { .key = engine_text("k"), .value = slice_of(NULL, 1) };
@@ -394,8 +393,8 @@ Test(verify, item_that_expires_later_than_the_record_is_not_confirmed)
     r.version = engine_put(&e, "k", engine_text("v"), 100, 0);
     cr_assert(doubt(&e, "k"));
     r.expires = store_expiry(e.ctx, 90);
-    cr_expect_eq(store_verify(e.ctx, &r), STORE_MISSING);
-    r.expires = store_expiry(e.ctx, 99); /* seconds are rounded */
     cr_expect_eq(store_verify(e.ctx, &r), STORE_MERGED);
+    engine_pass(&e, 91);
+    cr_expect_not(engine_holds(&e, "k", "v"));
     engine_fini(&e);
 }
