@@ -37,4 +37,12 @@ write_level_uses_one(const struct settings *s)
            strstr(s->cluster.write_levels, "=one");
 }
 
+/* False only if all keys have the level one. Any thread. */
+static inline bool
+write_level_may_exceed_one(const struct settings *s)
+{
+    return s->cluster.write_levels[0] != '\0' ||
+           SETTINGS_LIVE(s->cluster.write_level) != WRITE_LEVEL_ONE;
+}
+
 MUST_CHECK err_t write_level_check(const char *rules, struct err_detail *d);

@@ -49,10 +49,8 @@ self_is_demoted(const struct worker *w)
 static bool
 copies_are_at_stake(const struct worker *w)
 {
-    const struct settings_cluster *set = &w->node->settings->cluster;
-
     return atomic_load(&w->node->flash->is_replicated) && view_is_serving(w->view) &&
-           (set->write_levels[0] != '\0' || SETTINGS_LIVE(set->write_level) != WRITE_LEVEL_ONE);
+           write_level_may_exceed_one(w->node->settings);
 }
 
 bool

@@ -77,10 +77,8 @@ void
 copy_keep_attach(const struct worker *w, const struct view *v)
 {
     struct node *n = w->node;
-    const struct settings_cluster *set = &n->settings->cluster;
-    bool applies =
-        v && v->self != VIEW_NO_NODE && !v->is_gateway && v->replicas > 1 &&
-        (set->write_levels[0] != '\0' || SETTINGS_LIVE(set->write_level) != WRITE_LEVEL_ONE);
+    bool applies = v && v->self != VIEW_NO_NODE && !v->is_gateway && v->replicas > 1 &&
+                   write_level_may_exceed_one(n->settings);
 
     if (w->index != 0 || n->kept->view == (applies ? v : NULL)) {
         return;
