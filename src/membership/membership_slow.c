@@ -161,7 +161,7 @@ demotion_is_due(const struct membership *c, usec_t now)
         !membership_majority_decides(c, now)) {
         return false;
     }
-    /* A resync that is under way mends a damage. */
+    /* A resync that is under way already replaces the damaged values. */
     if (c->slow.device > CLUSTER_DEVICE_SLOW) {
         return (c->self.phase == PHASE_UP || c->slow.device == CLUSTER_DEVICE_FAILS) &&
                keys_have_other_owners(c);

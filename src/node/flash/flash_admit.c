@@ -35,7 +35,8 @@ credit_renew(struct worker *w)
     w->flash->credit = own < CREDIT_MAX ? own : CREDIT_MAX;
 }
 
-/* Its resync will replace what it evicts, and its links must not wait for a bad device. */
+/* True if this node has stepped down for its device.  Writers then evict instead of waiting,
+ * because its resync fetches those keys again. */
 static bool
 self_is_demoted(const struct worker *w)
 {

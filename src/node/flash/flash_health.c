@@ -7,14 +7,18 @@
 
 #define PROBE_EVERY  USEC_PER_SEC
 #define SLOW_LATENCY (100 * USEC_PER_MSEC)
-#define SLOW_TIME    (6 * USEC_PER_SEC) /* for which the probes have to be slow */
-#define STEP_MAX     (3 * USEC_PER_SEC) /* that one probe counts for */
-#define SCORE_FALL   2    /* times slower than it rises; as much faster while the device is slow */
-#define BUSY_READS   1000 /* a second; or */
+#define SLOW_TIME    (6 * USEC_PER_SEC) /* score at which the device counts as slow */
+#define STEP_MAX     (3 * USEC_PER_SEC) /* most that one probe adds to the score */
+/* A quick probe lowers the score by its time divided by this, or times this on a slow device. */
+#define SCORE_FALL   2
+/* A device is busy from so many reads a second, or so many bytes a second. */
+#define BUSY_READS   1000
 #define BUSY_BYTES   (32 << 20)
 #define ERROR_LASTS  (3 * USEC_PER_SEC)
-#define HANG_SEEN    USEC_PER_SEC       /* until an I/O is watched, */
-#define HANG_TIME    (3 * USEC_PER_SEC) /* and then until it hangs; a pause is no such time */
+/* An I/O hangs if it is HANG_SEEN old, and then lasts for HANG_TIME more. The two steps keep a
+ * pause of the process from counting as a hang. */
+#define HANG_SEEN    USEC_PER_SEC
+#define HANG_TIME    (3 * USEC_PER_SEC)
 
 /* -- the probe --------------------------------------------------------------------------------- */
 
