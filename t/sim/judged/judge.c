@@ -229,6 +229,15 @@ may_miss_a_bump(const struct judge *j, const struct call *write, const struct ca
     return false;
 }
 
+/* True if a crash may have cost the key, and flash has instead brought it back to expire early. */
+static bool
+may_expire_early(const struct judge *j, const struct call *touch, const struct call *c)
+{
+    return ledger_level(c->key) == LEVEL_ONE &&
+           episode_find(j, ends_a_process, touch->began, c->ended) != NULL &&
+           c->expires < (touch->ttl == 0 ? INT64_MAX : touch->began + SECONDS(touch->ttl));
+}
+
 /* True if the expiry time is that of the last touch, or of a call that may count as the last. */
 static bool
 expiry_is_right(const struct judge *j, const struct call *write, const struct call *c)
@@ -245,7 +254,7 @@ expiry_is_right(const struct judge *j, const struct call *write, const struct ca
             return true;
         }
         if (binding == NULL && is_touch(t) && t->value == c->value && is_binding(j, t, c) &&
-            !may_miss_a_bump(j, write, t)) {
+            !may_miss_a_bump(j, write, t) && !may_expire_early(j, t, c)) {
             binding = t;
         }
     }

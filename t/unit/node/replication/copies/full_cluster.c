@@ -364,6 +364,22 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
     cr_expect(le(uint, keys_on(&idle, 1), 10));
 }
 
+Test(full_cluster, stand_in_keeps_keys_at_level_all_until_their_owner_has_resynced)
+{
+    static struct keys session;
+
+    begin(2, "write_levels=s:=all");
+    keys_set(&session, "s:", 100);
+    m.place[0] = RING_SYNCING;
+    mesh_settle(&m);
+    fill(8 * FITS);
+    cr_expect(eq(uint, keys_on(&session, 1), session.count));
+    m.is_demoted[0] = true; /* it will not take them over */
+    mesh_settle(&m);
+    fill(8 * FITS);
+    cr_expect(le(uint, keys_on(&session, 1), 10));
+}
+
 Test(full_cluster, unread_key_with_a_level_of_its_own_outlives_other_unread_keys)
 {
     static struct keys session, other;
