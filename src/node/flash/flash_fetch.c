@@ -56,12 +56,18 @@ fetch_begin(struct fetch *f)
     (flash_read_may_wait(f->worker) ? flash_read_start : flash_read_pause)(f->worker, &f->read);
 }
 
+static bool
+ring_has_changed(const struct fetch *f)
+{
+    return f->note.ring_number != 0 && f->note.ring_number != f->worker->view->ring_number;
+}
+
 /* Reads again what the store has now. */
 static void
 fetch_repeat(struct fetch *f)
 {
     f->found = FETCH_IS_OVER;
-    if (f->note.ring_number == 0 || f->note.ring_number == f->worker->view->ring_number) {
+    if (!ring_has_changed(f)) {
         store_show(f->worker->ctx, f->read.hash, STORE_ANY, record_shown, f);
     }
     if (f->found == FETCH_GOES_ON) {
@@ -80,7 +86,7 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
 {
     struct fetch *f = (struct fetch *)read;
 
-    if (how == FLASH_READ_LATE) {
+    if (how == FLASH_READ_LATE && !ring_has_changed(f)) {
         flash_read_pause(w, read);
         return;
     }
@@ -90,7 +96,7 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
                                                               .is_late = true,
                                                               .is_for_peer = true });
     }
-    if (how == FLASH_READ_DUE || how == FLASH_READ_LOST) {
+    if (how != FLASH_READ_DONE && how != FLASH_READ_CANCELLED) {
         fetch_repeat(f);
         return;
     }

@@ -1,4 +1,5 @@
 #include "node/flash/flash_read.h"
+#include "cluster/view.h"
 #include "node/flash/flash_health.h"
 #include "node/flash/flash_loss.h"
 #include "node/flash/flash_read_impl.h"
@@ -16,6 +17,7 @@
 #define SLOW_BYTES  32 /* in a microsecond; a large read gets that much more time */
 #define PROBE_EVERY USEC_PER_SEC
 #define PAUSE       (250 * USEC_PER_MSEC)
+#define HURRY       (150 * USEC_PER_MSEC) /* that a read may hold up a ring change */
 #define STARVED_FOR (20 * USEC_PER_MSEC)
 #define DEPTH_MIN   8.0
 #define DEPTH_STEP  0.25 /* for each read that ends in time */
@@ -501,10 +503,46 @@ reads_expire(struct worker *w, usec_t until, enum flash_read_end how)
     pauses_expire(w, until, how);
 }
 
+static void
+deadline_cut(struct worker *w, struct flash_read *read)
+{
+    read->deadline = read->deadline < w->now + HURRY ? read->deadline : w->now + HURRY;
+    w->flash->due = read->deadline < w->flash->due ? read->deadline : w->flash->due;
+}
+
+/* The ring barrier waits for urgent reads of replication, and the commands of the next primary wait
+ * for the barrier.  The device may be the reason for the change. */
+static void
+reads_hurry(struct worker *w)
+{
+    struct flash_reader *r = w->flash;
+
+    for (struct flash_buffer *b = r->busy; b != NULL; b = b->next) {
+        if (b->read != NULL && b->read->is_patient && b->read->is_urgent) {
+            deadline_cut(w, b->read);
+        }
+    }
+    for (unsigned i = LANE_SMALL; i <= LANE_LARGE; i++) {
+        for (struct flash_read *read = r->lane[i].queue[true].first; read; read = read->next) {
+            if (read->is_patient) {
+                deadline_cut(w, read);
+            }
+        }
+    }
+    for (struct flash_read *read = r->paused.first; read != NULL; read = read->next) {
+        deadline_cut(w, read);
+    }
+}
+
 void
 flash_read_poll(struct worker *w)
 {
     struct flash_reader *r = w->flash;
+
+    if (w->view != NULL && w->view->ring_number != r->ring_number) {
+        r->ring_number = w->view->ring_number;
+        reads_hurry(w);
+    }
 
     if (w->now >= r->due) {
         reads_expire(w, w->now, FLASH_READ_LATE);

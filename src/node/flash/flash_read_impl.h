@@ -31,6 +31,7 @@ struct flash_reader {
     usec_t stalled_at; /* start of the first such I/O */
     usec_t probe_at;   /* of the next read while it is */
     usec_t due;        /* not later than any deadline */
+    uint64_t ring_number; /* of the view, at the last poll */
     usec_t used_at;    /* of the last buffer */
     double depth;      /* the current limit of busy_count */
     usec_t latency;    /* of the device; a moving average */

@@ -36,6 +36,13 @@ ends_a_process(enum failure f)
     return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES;
 }
 
+/* True if the other nodes store records from the first moment on, and so evict. */
+static bool
+hands_keys_over(enum failure f)
+{
+    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN;
+}
+
 /* Returns such an episode that was not healed at some time between the two, or NULL. */
 static const struct episode *
 episode_find(const struct judge *j, failure_test *is, usec_t from, usec_t until)
@@ -296,6 +303,9 @@ is_witnessed(const struct judge *j, const struct call *c)
 {
     const struct call *before = call_before(j, c);
 
+    if (episode_of(j, hands_keys_over, c) != NULL) {
+        return false;
+    }
     while (before != NULL && before->is_audit && before->verb != VERB_LOOK) {
         before = call_before(j, before);
     }

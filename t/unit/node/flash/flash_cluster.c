@@ -460,6 +460,21 @@ Test(flash_cluster, relay_reads_the_value_and_holds_the_ring_barrier)
     }
 }
 
+Test(flash_cluster, relay_from_a_hanging_device_holds_the_ring_barrier_briefly)
+{
+    struct worker *w = m.node[PRIMARY].worker;
+
+    put(PRIMARY, key, 200);
+    rig[PRIMARY].holds_reads = true;
+    replicate_relay_stored(w, store_hash(key));
+    m.place[OTHER] = RING_SYNCING;
+    mesh_settle(&m);
+    pass(200 * MSEC);
+    cr_expect_eq(atomic_load(&w->applied_view), w->view->number);
+    rig[PRIMARY].holds_reads = false;
+    pump();
+}
+
 Test(flash_cluster, relay_of_an_unreadable_value_removes_older_copies_only)
 {
     for (int is_older = 0; is_older < 2; is_older++) {
