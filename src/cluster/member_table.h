@@ -20,7 +20,8 @@ struct member {
     uint16_t                  broadcast; /* slot in the broadcast queue, if any */
     uint8_t                   state;     /* enum member_state */
     uint8_t                   skips;     /* probes skipped because of recent traffic */
-    uint8_t                   in_round;  /* bool */
+    bool                      in_round : 1;
+    bool                      was_cut : 1; /* it has returned from dead without a restart */
     uint8_t                   reported;  /* bool: already dead or left when first seen */
 };
 

@@ -259,6 +259,9 @@ member_renew(struct swim *s, uint16_t index, const struct member_info *kept)
     bool              same = info_equal(m->info, kept);
 
     swim_refusals_void(s, m, kept, same);
+    if (was != MEMBER_ALIVE) {
+        m->was_cut = was == MEMBER_DEAD && kept->nonce == m->info->nonce;
+    }
     member_lift(s, m);
     member_table_release(&s->table, m->info);
     m->info = kept;
@@ -451,6 +454,22 @@ member_die(struct swim *s, uint16_t index, node_id from)
     }
 }
 
+/* True if the node is cut off, or was until a moment ago. It has then taken all others for dead,
+ * and may still be spreading that. */
+static bool
+judge_was_cut_off(const struct swim *s, node_id id)
+{
+    uint16_t index = member_table_find(&s->table, id);
+
+    if (index == 0 || index == MEMBER_TABLE_NONE) {
+        return false;
+    }
+    const struct member *m = &s->table.at[index];
+
+    return m->state == MEMBER_DEAD ||
+           (m->was_cut && s->now - m->since < s->config.alpha * s->config.probe_interval);
+}
+
 void
 swim_update_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 {
@@ -459,6 +478,10 @@ swim_update_dead(struct swim *s, node_id id, uint64_t incarnation, node_id from)
 
     if (index == 0) {
         self_refute(s, incarnation, from, true);
+        return;
+    }
+    if (from != id && judge_was_cut_off(s, from)) {
+        swim_update_suspect(s, id, incarnation, from);
         return;
     }
     if (index == MEMBER_TABLE_NONE || m->state == MEMBER_LEFT ||

@@ -696,6 +696,27 @@ Test(swim, absurd_incarnations_are_ignored)
     world_end();
 }
 
+Test(swim, death_declared_by_a_node_that_was_cut_off_is_only_a_suspicion)
+{
+    struct gossip_message dead = { .kind = GOSSIP_DEAD, .incarnation = 1000, .from = id_of(1) };
+
+    alone_begin(4, 11);
+    feed(2, (struct gossip_message){ .kind = GOSSIP_DEAD, .id = id_of(1), .incarnation = 1000,
+                                     .from = id_of(2) });
+    dead.id = id_of(2);
+    feed(1, dead);
+    cr_expect(eq(int, held(0, 2), MEMBER_SUSPECT), "before its return is known");
+    feed_alive(1, 1001);
+    dead.id = id_of(3);
+    feed(1, dead);
+    cr_expect(eq(int, held(0, 3), MEMBER_SUSPECT), "just after it");
+    world.now += 5 * SEC;
+    dead.id = id_of(4);
+    feed(1, dead);
+    cr_expect(eq(int, held(0, 4), MEMBER_DEAD));
+    world_end();
+}
+
 /* -- awareness --------------------------------------------------------------------------------- */
 
 /* Probes that fail without any nack from helpers make a node slower, and answers quicker again. */
