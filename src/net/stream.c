@@ -297,6 +297,13 @@ stream_turn(struct stream *s, int events)
             /* Flush first: pending replies would block resume(). */
             enum stream_flushed flushed = stream_flush(s);
 
+            if (flushed == STREAM_LEFT && (events & EV_READ) != 0 && !s->eof &&
+                s->ops->wants_more(s->arg)) {
+                if (stream_read(s)) { /* the peer may read only when it has written all */
+                    stream_turn_end(s);
+                }
+                return;
+            }
             if (flushed != STREAM_EMPTY) {
                 stream_settle(s, flushed);
                 return;

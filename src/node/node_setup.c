@@ -48,6 +48,9 @@ worker_free(struct worker *w)
     replyq_pool_fini(&w->replyq);
     flash_reader_fini(w);
     buf_free(&w->blob);
+    for (size_t i = 0; i < sizeof w->scratch / sizeof w->scratch[0]; i++) {
+        buf_free(&w->scratch[i]);
+    }
     if (w->ctx) {
         store_ctx_free(w->ctx);
     }

@@ -144,8 +144,9 @@ argument_check(const struct resp_env *env, enum redis_verb verb, uint32_t i, siz
                size_t len_before)
 {
     if (verb != REDIS_MSET || i % 2 == 0) {
-        return len == 0 || len > KEY_MAX ? RESP_BAD_KEY : RESP_REFUSALS;
+        return len == 0 ? RESP_BAD_KEY : len > env->word_max ? RESP_TOO_LONG : RESP_REFUSALS;
     }
+    len_before = len_before < KEY_MAX ? len_before : KEY_MAX;
     return len > env->word_max || (env->fits && !env->fits(env->arg, len_before, len))
                ? RESP_TOO_LONG
                : RESP_REFUSALS;

@@ -19,6 +19,8 @@
 #define RESP_BULK_MAX   (512u << 20) /* bytes of a bulk string; more is a protocol error */
 #define RESP_COUNT_MAX  (1u << 20)   /* words of a command */
 #define RESP_PART_MAX   1            /* bytes of a part's result */
+#define RESP_MULTI_BYTES (16u << 20) /* of the commands after MULTI, on top of the longest one */
+#define RESP_DIGEST_BYTES 16u        /* of a value's XXH3 in hexadecimal */
 
 enum redis_verb {
 #define REDIS(id, ...) REDIS_##id,
@@ -44,7 +46,8 @@ enum resp_bar {
 struct resp_parser {
     uint8_t  verb;      /* in_keys: the command */
     bool     in_keys;   /* the input starts with the rest of a multi-key command */
-    bool     is_inline; /* that command is inline */
+    bool     is_inline : 1; /* that command is inline */
+    bool     at_queue : 1;  /* the input starts with the queue of an EXEC; set by its handler */
     bool     line_end;  /* the previous argument's CRLF is not yet consumed */
     bool     three;     /* RESP3; set by the HELLO handler */
     bool     is_refused; /* the command is being skipped, and is refused at its end */
@@ -67,13 +70,16 @@ enum resp_shape {
     RESP_PTTL = 7,   /* the same in ms */
     RESP_LIST = 8,   /* header of an array of command.delta replies */
     RESP_PONG = 9,
+    RESP_RAW = 10,  /* the value is the reply */
+    RESP_TYPE = 11, /* string or none */
+    RESP_TIME = 12, /* command.delta, in ms */
     RESP_SHAPES = 15, /* a mask */
     RESP_THREE = 16, /* a bit: reply in RESP3 */
 };
 
 /* command.opaque: bits that change what a command does. */
 enum resp_option {
-    RESP_RETURN = 1,   /* set: return the old value */
+    RESP_RETURN = 1,   /* set, delete: return the old value; transaction: it reads that */
     RESP_KEEP_TTL = 2, /* set */
     RESP_IF_NEVER = 4, /* expire: only if the key has no expiry (NX) */
     RESP_IF_TIMED = 8, /* only if it has one (XX) */
@@ -81,6 +87,10 @@ enum resp_option {
     RESP_IF_SOONER = 32,
     RESP_ALL_KEYS = 64, /* OP_SCAN_KEYS: KEYS. The pattern is in args, the cursor in cas, and
                            COUNT in delta */
+    RESP_IF_EQUAL = 128, /* set, delete: only if the value is command.args */
+    RESP_IF_UNEQUAL = 256,
+    RESP_BY_DIGEST = 512, /* command.args is the digest of a value */
+    RESP_COMPOUND = 1024, /* only a transaction executes it: resp_transaction.h */
 };
 
 /* command.opaque of OP_ERROR with RPL_REDIS_REFUSED: the message; %s stands for command.args. */
@@ -106,6 +116,9 @@ enum resp_refusal {
     RESP_DISCARD_ALONE,
     RESP_EXEC_ABORTED,
     RESP_OTHER_DATABASE,
+    RESP_BAD_CONDITION,
+    RESP_BAD_DIGEST,
+    RESP_DELEX_ARITY,
     RESP_WRONG_COUNT, /* this and the following close the connection */
     RESP_WRONG_BULK,
     RESP_WRONG_SIGIL,
@@ -150,7 +163,8 @@ struct resp_words {
  * Parses at most one command.  in is not empty and starts with the bytes not yet consumed.
  *
  * Sets all members of *ret before meta; a value is in ret->value, with has_value.  Slices point
- * into in or env->room.  Invalid input yields OP_ERROR with its reply.
+ * into in, env->room or ret->key_room, which holds a key that was longer than KEY_MAX: its start
+ * and a digest of the whole.  Invalid input yields OP_ERROR with its reply.
  */
 enum resp_result resp_parse(struct resp_parser *p, const struct resp_env *env, struct slice in,
                             struct resp_words *words, struct command *ret, size_t *used,

@@ -5,11 +5,16 @@
  */
 #include "proto/resp.h"
 #include "base/num.h"
+#include "crypto/hmac.h"
+#include "encoding/base64.h"
 #include <assert.h>
 #include <strings.h>
 
 #define NAME_MAX_BYTES 16 /* bytes; no command has a longer name */
 #define SCAN_COUNT     10 /* without COUNT */
+/* A shortened key has so many bytes of the original, "#", and 240 bits of a digest in base64. */
+#define KEY_DIGEST     30u
+#define KEY_KEPT       (KEY_MAX - 1 - BASE64_TEXT_LEN(KEY_DIGEST))
 
 static const struct resp_row rows[] = {
 #define REDIS(id, name, arity, first, last, step, access, help) \
@@ -192,7 +197,7 @@ build_set(const struct resp_env *env, const struct resp_words *w, struct command
 {
     enum lifetime life = LIFE_UNSAID, said;
     struct slice number = { 0 };
-    bool nx = false, xx = false, get = false, good = w->count <= RESP_WORDS_MAX;
+    bool nx = false, xx = false, get = false, ifeq = false, good = w->count <= RESP_WORDS_MAX;
 
     for (uint32_t i = 3; good && i < w->count; i++) {
         said = lifetime_word(w->word[i]);
@@ -202,6 +207,10 @@ build_set(const struct resp_env *env, const struct resp_words *w, struct command
         if (said != LIFE_UNSAID) {
             good = life == LIFE_UNSAID || life == said;
             life = said;
+        } else if (resp_is(w->word[i], "ifeq")) {
+            good = !ifeq && ++i < w->count;
+            c->args = good ? w->word[i] : c->args;
+            ifeq = true;
         } else {
             good = resp_is(w->word[i], "nx") || resp_is(w->word[i], "xx") ||
                    resp_is(w->word[i], "get");
@@ -211,7 +220,7 @@ build_set(const struct resp_env *env, const struct resp_words *w, struct command
             number = good ? w->word[i] : number;
         }
     }
-    if (!good || (nx && xx)) {
+    if (!good || nx + xx + ifeq > 1) {
         resp_refuse(c, RESP_SYNTAX, SLICE(""));
         return;
     }
@@ -222,7 +231,8 @@ build_set(const struct resp_env *env, const struct resp_words *w, struct command
     }
     build_store(c, nx ? OP_ADD : xx ? OP_REPLACE : OP_SET, w->word[2],
                 get ? RESP_VALUE : RESP_STATUS);
-    c->opaque = (get ? RESP_RETURN : 0u) | (life == LIFE_KEEP ? RESP_KEEP_TTL : 0u);
+    c->opaque = (get ? RESP_RETURN : 0u) | (life == LIFE_KEEP ? RESP_KEEP_TTL : 0u) |
+                (ifeq ? RESP_IF_EQUAL | RESP_COMPOUND : 0u);
 }
 
 /* -- other commands ---------------------------------------------------------------------------- */
@@ -253,6 +263,62 @@ build_plain(struct command *c, enum op op, enum resp_shape shape)
 {
     c->op = op;
     c->opcode = (uint8_t)shape;
+}
+
+static void
+build_getex(const struct resp_env *env, const struct resp_words *w, struct command *c)
+{
+    enum lifetime life = LIFE_UNSAID; /* LIFE_KEEP stands for PERSIST */
+    struct slice number = { 0 };
+    bool good = w->count <= RESP_WORDS_MAX;
+
+    for (uint32_t i = 2; good && i < w->count; i++) {
+        bool persists = resp_is(w->word[i], "persist");
+        enum lifetime said = persists ? LIFE_KEEP : lifetime_word(w->word[i]);
+
+        good = (life == LIFE_UNSAID || life == said) &&
+               (persists || (said > LIFE_KEEP && ++i < w->count));
+        number = good ? w->word[i] : number;
+        life = said;
+    }
+    if (!good) {
+        resp_refuse(c, RESP_SYNTAX, SLICE(""));
+    } else if (life <= LIFE_KEEP ||
+               lifetime_read(env, REDIS_GETEX, number, life == LIFE_EX || life == LIFE_EXAT,
+                             life == LIFE_EXAT || life == LIFE_PXAT, c)) {
+        build_plain(c, life == LIFE_UNSAID ? OP_GET : OP_GAT, RESP_VALUE);
+        c->has_exptime = life > LIFE_KEEP;
+    }
+}
+
+/* Builds a deletion that depends on the value. */
+static void
+build_delete_if(struct command *c, uint32_t condition, struct slice value)
+{
+    build_plain(c, OP_DELETE, RESP_FLAG);
+    c->opaque = condition | RESP_COMPOUND;
+    c->args = value;
+}
+
+static void
+build_delex(const struct resp_words *w, struct command *c)
+{
+    struct slice word = w->count == 4 ? w->word[2] : SLICE("");
+    uint32_t condition = resp_is(word, "ifeq")    ? RESP_IF_EQUAL
+                         : resp_is(word, "ifne")  ? RESP_IF_UNEQUAL
+                         : resp_is(word, "ifdeq") ? RESP_IF_EQUAL | RESP_BY_DIGEST
+                         : resp_is(word, "ifdne") ? RESP_IF_UNEQUAL | RESP_BY_DIGEST
+                                                  : 0u;
+
+    if (w->count == 2) {
+        build_plain(c, OP_DELETE, RESP_FLAG);
+    } else if (condition == 0) {
+        resp_refuse(c, w->count == 4 ? RESP_BAD_CONDITION : RESP_DELEX_ARITY, SLICE(""));
+    } else if ((condition & RESP_BY_DIGEST) && w->word[3].len != RESP_DIGEST_BYTES) {
+        resp_refuse(c, RESP_BAD_DIGEST, SLICE(""));
+    } else {
+        build_delete_if(c, condition, w->word[3]);
+    }
 }
 
 static void
@@ -301,7 +367,8 @@ build_scan(const struct resp_words *w, struct command *c)
 
 /* False if the caller must handle the command. */
 static bool
-build_keyless(enum redis_verb verb, const struct resp_words *w, struct command *c)
+build_keyless(enum redis_verb verb, const struct resp_env *env, const struct resp_words *w,
+              struct command *c)
 {
     int64_t number;
 
@@ -313,6 +380,10 @@ build_keyless(enum redis_verb verb, const struct resp_words *w, struct command *
         }
         build_plain(c, OP_NOOP, RESP_PONG);
         return w->count == 1;
+    case REDIS_TIME:
+        build_plain(c, OP_NOOP, RESP_TIME);
+        c->delta = (uint64_t)env->now_ms;
+        return true;
     case REDIS_QUIT:
         build_plain(c, OP_NOOP, RESP_STATUS);
         c->close_after = true;
@@ -351,15 +422,18 @@ static const struct {
     bool listed;
     enum op op;
     enum resp_shape reply;
+    uint32_t options;
 } key_only[REDIS_VERBS] = {
-    [REDIS_GET] = { true, OP_GET, RESP_VALUE },
-    [REDIS_MGET] = { true, OP_GET, RESP_VALUE },
-    [REDIS_DEL] = { true, OP_DELETE, RESP_FLAG },
-    [REDIS_UNLINK] = { true, OP_DELETE, RESP_FLAG },
-    [REDIS_EXISTS] = { true, OP_LOOK, RESP_FLAG },
-    [REDIS_STRLEN] = { true, OP_LOOK, RESP_LENGTH },
-    [REDIS_TTL] = { true, OP_LOOK, RESP_TTL },
-    [REDIS_PTTL] = { true, OP_LOOK, RESP_PTTL },
+    [REDIS_GET] = { true, OP_GET, RESP_VALUE, 0 },
+    [REDIS_MGET] = { true, OP_GET, RESP_VALUE, 0 },
+    [REDIS_DEL] = { true, OP_DELETE, RESP_FLAG, 0 },
+    [REDIS_UNLINK] = { true, OP_DELETE, RESP_FLAG, 0 },
+    [REDIS_EXISTS] = { true, OP_LOOK, RESP_FLAG, 0 },
+    [REDIS_STRLEN] = { true, OP_LOOK, RESP_LENGTH, 0 },
+    [REDIS_TTL] = { true, OP_LOOK, RESP_TTL, 0 },
+    [REDIS_PTTL] = { true, OP_LOOK, RESP_PTTL, 0 },
+    [REDIS_TYPE] = { true, OP_LOOK, RESP_TYPE, RESP_COMPOUND },
+    [REDIS_GETDEL] = { true, OP_DELETE, RESP_VALUE, RESP_RETURN | RESP_COMPOUND },
 };
 
 /* Commands with one key; c->key is already set. */
@@ -369,6 +443,7 @@ build_keyed(enum redis_verb verb, const struct resp_env *env, const struct resp_
 {
     if (key_only[verb].listed) {
         build_plain(c, key_only[verb].op, key_only[verb].reply);
+        c->opaque = key_only[verb].options;
         return;
     }
     switch ((int)verb) {
@@ -394,6 +469,15 @@ build_keyed(enum redis_verb verb, const struct resp_env *env, const struct resp_
     case REDIS_APPEND:
         build_store(c, OP_APPEND, w->word[2], RESP_LENGTH);
         break;
+    case REDIS_GETEX:
+        build_getex(env, w, c);
+        break;
+    case REDIS_DELIFEQ:
+        build_delete_if(c, RESP_IF_EQUAL, w->word[2]);
+        break;
+    case REDIS_DELEX:
+        build_delex(w, c);
+        break;
     case REDIS_PERSIST:
         build_plain(c, OP_EXPIRE, RESP_FLAG);
         c->opaque = RESP_IF_TIMED;
@@ -410,17 +494,36 @@ build_keyed(enum redis_verb verb, const struct resp_env *env, const struct resp_
     }
 }
 
+/* The result is part of what is stored, and must never change. */
+static __attribute__((cold, noinline)) void
+key_shorten(struct command *c)
+{
+    uint8_t digest[HMAC_BYTES];
+    size_t len = 0;
+
+    hmac_bytes(SLICE("magpie key"), c->key, digest);
+    memcpy(c->key_room, c->key.ptr, KEY_KEPT);
+    c->key_room[KEY_KEPT] = '#';
+    (void)base64_encode(slice_of((const char *)digest, KEY_DIGEST), c->key_room + KEY_KEPT + 1,
+                        KEY_MAX - KEY_KEPT - 1, &len);
+    c->key = slice_of(c->key_room, KEY_KEPT + 1 + len);
+}
+
 bool
 resp_build(enum redis_verb verb, const struct resp_env *env, const struct resp_words *words,
            struct command *ret)
 {
     if (resp_row(verb)->first == 0) {
-        return build_keyless(verb, words, ret);
+        return build_keyless(verb, env, words, ret);
     }
     ret->key = words->word[1];
     build_keyed(verb, env, words, ret);
     if (ret->op != OP_ERROR && ret->key.len - 1 >= KEY_MAX) { /* length 0 wraps around */
-        resp_refuse(ret, RESP_BAD_KEY, SLICE(""));
+        if (ret->key.len == 0) {
+            resp_refuse(ret, RESP_BAD_KEY, SLICE(""));
+        } else {
+            key_shorten(ret);
+        }
     }
     return true;
 }

@@ -2,6 +2,7 @@
  * resp_reply.c - writes replies in the Redis protocol. Tested in t/unit/proto/resp.c.
  */
 #include "proto/emit.h"
+#include "base/num.h"
 #include "proto/resp.h"
 #include <assert.h>
 
@@ -17,7 +18,7 @@ static const char *const refusals[RESP_REFUSALS] = {
     [RESP_BAD_OPTION] = "ERR Unsupported option %s",
     [RESP_OPTIONS_NX] = "ERR NX and XX, GT or LT options at the same time are not compatible",
     [RESP_OPTIONS_GT] = "ERR GT and LT options at the same time are not compatible",
-    [RESP_BAD_KEY] = "ERR a key must have 1 to 250 bytes",
+    [RESP_BAD_KEY] = "ERR a key must not be empty",
     [RESP_TOO_LONG] = "ERR the value is larger than item_size_max",
     [RESP_UNAUTH] = "NOAUTH Authentication required.",
     [RESP_BAD_CURSOR] = "ERR invalid cursor",
@@ -29,6 +30,9 @@ static const char *const refusals[RESP_REFUSALS] = {
     [RESP_DISCARD_ALONE] = "ERR DISCARD without MULTI",
     [RESP_EXEC_ABORTED] = "EXECABORT Transaction discarded because of previous errors.",
     [RESP_OTHER_DATABASE] = "ERR only database 0 exists; commands are refused until SELECT 0",
+    [RESP_BAD_CONDITION] = "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE",
+    [RESP_BAD_DIGEST] = "ERR must be exactly 16 hexadecimal characters",
+    [RESP_DELEX_ARITY] = "ERR wrong number of arguments for 'delex' command",
     [RESP_WRONG_COUNT] = "ERR Protocol error: invalid multibulk length",
     [RESP_WRONG_BULK] = "ERR Protocol error: invalid bulk length",
     [RESP_WRONG_SIGIL] = "ERR Protocol error: expected '$', got '%s'",
@@ -193,6 +197,23 @@ code_is_no(enum reply_code code)
 }
 
 static char *
+emit_time(char *p, uint64_t ms)
+{
+    p = EMIT(p, "*2\r\n");
+    for (unsigned i = 0; i < 2; i++) {
+        char digits[NUM_PRINT_MAX];
+        size_t n = (size_t)(emit_u64(digits, i == 0 ? ms / 1000 : ms % 1000 * 1000) - digits);
+
+        *p++ = '$';
+        p = emit_u64(p, n);
+        p = EMIT(p, "\r\n");
+        p = emit_bytes(p, digits, n);
+        p = EMIT(p, "\r\n");
+    }
+    return p;
+}
+
+static char *
 emit_answer(char *p, const struct command *c, const struct reply *r)
 {
     bool no = code_is_no(r->code);
@@ -221,6 +242,12 @@ emit_answer(char *p, const struct command *c, const struct reply *r)
         return EMIT(p, "\r\n");
     case RESP_PONG:
         return EMIT(p, "+PONG\r\n");
+    case RESP_RAW: /* only a node that is still loading has a miss in place of the reply */
+        return emit_error(p, RPL_RECOVERING);
+    case RESP_TYPE:
+        return no ? EMIT(p, "+none\r\n") : EMIT(p, "+string\r\n");
+    case RESP_TIME:
+        return emit_time(p, c->delta);
     default:
         return emit_none(p, c);
     }
@@ -232,6 +259,9 @@ resp_write_head(const struct command *c, const struct reply *r, char *out)
     char *p = out;
 
     if (r->code == RPL_HIT) {
+        if ((c->opcode & RESP_SHAPES) == RESP_RAW) {
+            return 0;
+        }
         *p++ = '$';
         p = emit_u64(p, r->value_len);
         p = EMIT(p, "\r\n");
@@ -252,7 +282,6 @@ resp_write_head(const struct command *c, const struct reply *r, char *out)
 size_t
 resp_write_tail(const struct command *c, const struct reply *r, char *out)
 {
-    (void)c;
     (void)r;
-    return (size_t)(EMIT(out, "\r\n") - out);
+    return (c->opcode & RESP_SHAPES) == RESP_RAW ? 0 : (size_t)(EMIT(out, "\r\n") - out);
 }

@@ -79,6 +79,7 @@ enum cluster_gap {
 #define CLUSTER_EVICTIONS    0x2000000u /* it takes LOOKUP with PEER_GONE */
 #define CLUSTER_FLUSH_PROBES 0x4000000u /* it knows PEER_FLUSH_PROBE */
 #define CLUSTER_AGES         0x8000000u /* it takes records that are marked as new */
+#define CLUSTER_TRANSACTIONS 0x10000000u /* it takes commands with CMD_TRANSACTION */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 

@@ -31,6 +31,7 @@ enum command_flag {
     CMD_RESP_ONLY = 64, /* other nodes may forward it only for Redis clients */
     CMD_MAY_MISS = 128, /* a miss is a valid reply if its primary cannot be asked */
     CMD_PAYLOAD = 256,  /* only between nodes: it has no key, and its arguments are its value */
+    CMD_TRANSACTION = 512, /* its value holds Redis commands: proto/resp_transaction.h */
 };
 
 /* The columns of commands.def that need no higher layer. */
@@ -84,7 +85,8 @@ struct meta_args {
 };
 
 /* The slices are valid until the parser's input moves; a decoded base64 key is in key_room.
- * Unused fields are zero, but meta and key_room are undefined unless protocol is PROTO_META. */
+ * Unused fields are zero, but meta and key_room are undefined unless protocol is PROTO_META or key is
+ * in key_room. */
 struct command {
     enum op         op;
     enum protocol   protocol;
@@ -105,7 +107,7 @@ struct command {
     bool            has_exptime;  /* flush_all, gat, touch; binary incr: false = do not create */
     uint64_t        cas;          /* compare with this: OP_CAS, meta C; binary: any, 0 is none */
     uint64_t        delta;        /* incr, decr, ma; level of "verbosity", MB of "cache_memlimit";
-                                     OP_COUNT: signed */
+                                     OP_COUNT: signed; a transaction: replies to EXEC, or 0 */
     union {
         uint64_t    initial;      /* binary incr/decr and ma J */
         uint64_t    tag;          /* a forwarded read: see peer_may_have_tag() */
@@ -117,5 +119,5 @@ struct command {
     struct slice    args;         /* ADMIN: the line after the command name, including noreply;
                                      binary stat: the key; SASL: mechanism in key, data in value */
     struct meta_args meta;
-    char            key_room[KEY_MAX]; /* a decoded base64 key */
+    char            key_room[KEY_MAX]; /* a decoded base64 key, or a shortened one */
 };

@@ -2,7 +2,8 @@
 """Clients of Redis: redis-cli, redis-benchmark, redis-py, lines typed by hand; and the same random
 commands given to a real redis-server and to us, alone and as three nodes, compared byte by byte.
 
-RESP_SEED makes another run, RESP_CASES a longer one.  What may differ is in allowed().
+RESP_SEED makes another run, RESP_CASES a longer one.  REDIS names another server, such as
+Valkey for DELIFEQ or Redis 8.4 for DELEX.  What may differ is in allowed().
 """
 
 import os
@@ -32,11 +33,14 @@ CASES = int(os.environ.get("RESP_CASES", "150"))
 # -- the same commands to both ---------------------------------------------------------------------
 
 KEYS = [b"a", b"b", b"c", b"counter", b"d" * 250, b"key with blanks", b"\x00\r\n\xff", b"e", b"f"]
+LONG_KEYS = [b"l" * 300 + b"1", b"l" * 300 + b"2"]  # KEYS would list them shortened
+PEER_HAS = set()  # the newer commands that the other server knows
 VALUES = [b"", b"x", b"value", b"0", b"1", b"-1", b"10", b"9223372036854775807", b"+1", b"007",
           b"-0", b"1.5", b" 1", b"-9223372036854775808", b"\r\n$5\r\n", bytes(range(256)),
           b"v" * 5000, b"w" * 70000]
 NUMBERS = [b"1", b"-1", b"0", b"5", b"100", b"-100", b"9223372036854775807", b"x", b"", b"1.0",
            b"-9223372036854775808", b"9223372036854775808", b"+3"]
+DIGEST_OF_X = b"eaf06c6480b2cd11"  # XXH3
 PATTERNS = [b"*", b"?", b"[a-c]*", b"[^a]", b"*e*", b"key\\ w*s", b"d*d*d", b"[c-a", b"", b"**?"]
 # No key may expire during a run, even if its time is in milliseconds.
 TIMES = [b"2000000", b"3000000", b"5000000", b"0", b"-1", b"x", b"9223372036854775807", b"1e3"]
@@ -54,27 +58,42 @@ def lifetime(rng):
     return [word, number] if rng.random() < .95 else [word]
 
 
-def set_command(rng):
+def set_command(rng, names):
     """SET with any options in any order."""
     options = []
     if rng.random() < .5:
         options.append(lifetime(rng))
     options += [[w] for w in (b"NX", b"XX", b"GET", b"nx", b"bad") if rng.random() < .12]
+    if b"delifeq" in PEER_HAS and rng.random() < .3:
+        options.append([b"IFEQ", rng.choice(VALUES[:6])])
     rng.shuffle(options)
-    return [b"SET", rng.choice(KEYS), rng.choice(VALUES)] + [w for o in options for w in o]
+    return [b"SET", rng.choice(names), rng.choice(VALUES)] + [w for o in options for w in o]
 
 
-def command(rng):
+def delete_if(rng, key):
+    """DELIFEQ or DELEX, as far as the other server has them."""
+    value = rng.choice(VALUES[:6])
+    if b"delex" in PEER_HAS:
+        return [b"DELEX", key] + rng.choice([[], [b"IFEQ", value], [b"ifne", value],
+                                             [b"IFDEQ", DIGEST_OF_X], [b"IFDNE", DIGEST_OF_X]])
+    return [b"DELIFEQ", key, value] if b"delifeq" in PEER_HAS else [b"DEL", key]
+
+
+def command(rng, names):
     """One command by chance; some are wrong."""
-    key, keys = rng.choice(KEYS), [rng.choice(KEYS) for _ in range(rng.randrange(1, 9))]
+    key, keys = rng.choice(names), [rng.choice(names) for _ in range(rng.randrange(1, 9))]
     options = [w for w in (b"NX", b"XX", b"GT", b"LT", b"FOO") if rng.random() < .1]
     seconds = rng.choice(TIMES)
     if b"GT" in options or b"LT" in options:
         seconds = b"%d" % rng.randrange(10 ** 4, 10 ** 7)  # of two in one second none is the later
     made = rng.choice([
         lambda: [b"GET", key],
-        lambda: set_command(rng),
-        lambda: set_command(rng),
+        lambda: set_command(rng, names),
+        lambda: set_command(rng, names),
+        lambda: [rng.choice([b"GETDEL", b"TYPE", b"GETEX"]), key],
+        lambda: [b"GETEX", key] + rng.choice([[b"PERSIST"], [b"EX", b"2000000"], [b"EXAT", b"5"],
+                                              [b"PX", b"3000000000"], [b"KEEPTTL"], [b"EX"]]),
+        lambda: delete_if(rng, key),
         lambda: [rng.choice([b"DEL", b"UNLINK", b"EXISTS", b"MGET"])] + keys,
         lambda: [b"MSET"] + [w for k in keys for w in (k, rng.choice(VALUES))],
         lambda: [rng.choice([b"INCR", b"DECR"]), rng.choice([key, b"counter"])],
@@ -107,10 +126,11 @@ def command(rng):
 def batch(rng):
     """MULTI, some commands and mostly EXEC. Left out are the replies that allowed() has to judge,
     and the subcommands, which Redis checks earlier."""
-    inner = [words for words in (command(rng) for _ in range(rng.randrange(6)))
+    names = rng.choice([KEYS, [rng.choice(KEYS)], [b"counter"]])  # one key is a transaction
+    inner = [words for words in (command(rng, names) for _ in range(rng.randrange(9)))
              if words[0].upper() not in (b"TTL", b"PTTL", b"CLIENT", b"FLUSHALL", b"PING") and
              (words[0].upper() != b"MSET" or len(words) % 2 == 1)]
-    inner += [[b"MULTI"]] * (rng.random() < .1)
+    inner += [[b"MULTI"]] * (rng.random() < .1 and b"delifeq" not in PEER_HAS)  # Valkey aborts
     rng.shuffle(inner)
     return [[b"MULTI"], *inner, [rng.choice([b"EXEC"] * 5 + [b"DISCARD"])]]
 
@@ -133,7 +153,8 @@ def compare(theirs, ours, rng, three, flushes, durations):
     """One case: commands sent together in random pieces.  What differed, or None.  Adds its
     seconds to durations."""
     began = time.monotonic()
-    commands = [command(rng) for _ in range(rng.randrange(1, 25))]
+    commands = [command(rng, KEYS + LONG_KEYS) for _ in range(rng.randrange(1, 25))]
+    commands.append([b"DEL", *LONG_KEYS])
     commands = [words for words in commands if flushes or words[0].upper() != b"FLUSHALL"]
     commands += batch(rng) + [[b"KEYS", rng.choice(PATTERNS)], [rng.choice([b"EXEC", b"DISCARD"])]]
     data = b"".join(resp.encode(*words) for words in commands)
@@ -159,6 +180,9 @@ def compare(theirs, ours, rng, three, flushes, durations):
 def compared(theirs, ports, name, flushes=True):
     """All cases, each through one of our ports."""
     found, durations = None, []
+    with connect(theirs) as conn:
+        PEER_HAS.update(name for name in (b"delifeq", b"delex")
+                        if b"arguments for" in resp.ask(conn, name))
     for case in range(CASES):
         rng = random.Random(SEED * 1000003 + case)
         found = compare(theirs, rng.choice(ports), rng, case % 4 == 3, flushes, durations)

@@ -90,6 +90,7 @@ CASES = [
     _binary("append", lambda key: packets.packet("append", key, LONG.encode())),
     _redis("STRLEN K |EXISTS K |GET K |MGET K none K "),
     _redis("GETDEL K |GET K "),
+    _redis("GETEX K EX 5000|TYPE K |DELEX K IFNE x|GET K "),
     _redis("EXPIRE K 5000|PERSIST K |TTL K |GET K "),
     _redis("SET K new GET|GET K "),
     _redis("EXPIRE K 5000|GET K "),

@@ -2,8 +2,12 @@
 """The Redis protocol: limits, errors and expiry.  t/integration/resp_redis.py compares with Redis.
 """
 
+import base64
+import contextlib
+import hmac
 import os
 import sys
+import tempfile
 import time
 
 sys.dont_write_bytecode = True
@@ -18,10 +22,10 @@ from server import Server, program_exists, wait_until  # noqa: E402
 def test_limits():
     """Where we are not Redis: keys, and large values."""
     with Server(PORT) as s, connect(port_of(s)) as c:
-        key = b"-ERR a key must have 1 to 250 bytes\r\n"
+        key = b"-ERR a key must not be empty\r\n"
         large = b"-ERR the value is larger than item_size_max\r\n"
-        for words in ([b"GET", b"k" * 251], [b"SET", b"", b"v"], [b"DEL", b"a", b"k" * 251],
-                      [b"MSET", b"a", b"1", b"k" * 251, b"2"]):
+        for words in ([b"GET", b""], [b"SET", b"", b"v"], [b"DEL", b"a", b""],
+                      [b"MSET", b"a", b"1", b"", b"2"]):
             tap.is_(resp.ask(c, *words), key, "%s of a wrong key" % words[0].decode())
         tap.is_(resp.ask(c, b"SET", b"k", b"old"), b"+OK\r\n", "a value")
         for size in (1 << 20, (1 << 20) + 100000, 5 << 20):
@@ -29,7 +33,7 @@ def test_limits():
             tap.is_(resp.ask(c, b"MSET", b"j", b"1", b"k", bytes(size), b"l", b"2"), large,
                     "and among others")
             tap.is_(resp.ask(c, b"APPEND", b"k", bytes(size)), large, "and appended")
-        for line in (b"DEL k " + b"k" * 251, b"MSET k new '' 2"):
+        for line in (b"DEL k ''",  b"MSET k new '' 2"):
             c.send(line + b"\r\n")
             tap.is_(resp.answer(c), key, "inline %s of a wrong key" % line[:4].decode())
         tap.is_(resp.ask(c, b"UNLINK", b"k", b""), key, "UNLINK of a wrong key")
@@ -37,6 +41,57 @@ def test_limits():
                 "options beyond the words that are kept")
         tap.is_(resp.ask(c, b"MGET", b"a", b"j", b"k", b"l"),
                 b"*4\r\n$-1\r\n$-1\r\n$3\r\nold\r\n$-1\r\n", "nothing is changed")
+
+
+def test_long_keys():
+    """They are stored under a shorter key with the same start."""
+    with Server(PORT) as s, connect(port_of(s)) as c:
+        one, other = b"page:" + b"x" * 2000 + b"1", b"page:" + b"x" * 2000 + b"2"
+        tap.is_(resp.ask(c, b"MSET", one, b"1", other, b"2"), b"+OK\r\n", "two long keys are set")
+        tap.is_(resp.ask(c, b"MGET", one, other, one[:250]), b"*3\r\n$1\r\n1\r\n$1\r\n2\r\n$-1\r\n",
+                "and stay apart")
+        listed = resp.ask(c, b"KEYS", b"page:*").split(b"\r\n")[2::2]
+        digest = hmac.digest(b"magpie key", one, "sha256")[:30]
+        tap.ok(one[:209] + b"#" + base64.b64encode(digest) in listed, "the stored key is as "
+               "documented", listed)
+        tap.is_(resp.ask(c, b"DEL", *listed), b":2\r\n", "the listed keys can be deleted")
+
+
+def test_pipeline_before_any_read():
+    """The client reads only when it has written all, as redis-py does."""
+    request = resp.encode(b"GETSET", b"k", bytes(10000))
+    with Server(PORT) as s:
+        with connect(port_of(s)) as c:
+            c.send(request * 700)
+            tap.is_(sum(len(resp.answer(c)) > 10000 for _ in range(700)), 699, "7 MB are answered")
+        for cause, data in (("an error", request * 500 + b"*x\r\n" + request * 1500),
+                            ("a lack of buffers", request * 5000)):
+            with connect(port_of(s)) as c, contextlib.suppress(ConnectionError):
+                c.send(data)  # a timeout fails the test
+            tap.is_(said(port_of(s), b"QUIT\n"), b"+OK\r\n", cause + " leaves no client hanging")
+        tap.ok(wait_until(lambda: "out of buffer memory" in s.stderr()), "the log says why")
+
+
+def test_scripts_are_logged():
+    """Libraries hide the error."""
+    with Server(PORT) as s, connect(port_of(s)) as c:
+        for _ in range(3):
+            resp.ask(c, "EVALSHA", "0" * 40, "0")
+        tap.ok(wait_until(lambda: "refused a script from client tcp:127." in s.stderr()), "with the "
+               "client's address")
+        resp.ask(c, "PING")
+        tap.is_(s.stderr().count("DELIFEQ"), 1, "once")
+
+
+def test_reset_logs_out():
+    """The rest of a pipeline needs a login too."""
+    with tempfile.NamedTemporaryFile("w") as users:
+        print("app:secret", file=users, flush=True)
+        with Server(PORT, "-Y", users.name) as s:
+            tap.is_(said(port_of(s), b"AUTH app secret\nGET k\nRESET\nGET k\nRESET\n"
+                         b"AUTH app secret\nGET k\nQUIT\n"),
+                    b"+OK\r\n$-1\r\n+RESET\r\n-NOAUTH Authentication required.\r\n+RESET\r\n"
+                    b"+OK\r\n$-1\r\n+OK\r\n", "RESET ends a login")
 
 
 WRITES = [["SET", "k", "new"], ["MSET", "k", "new", "j", "new"], ["DEL", "k", "j"], ["INCR", "j"],
@@ -47,7 +102,7 @@ IGNORED_ERRORS = [  # what comes before the writes, what follows them, and the l
     (["multi", "eval x 0"], ["exec"], b"-EXECABORT"),
     (["WATCH k", "MULTI", "MULTI", "SELECT 0"], ["EXEC"], b"-EXECABORT"),
     (["SELECT 1"], ["SELECT 0"], b"+OK"),
-    (["SELECT 15", "SELECT x", "RESET", "HELLO 4", "MULTI", "SELECT 0", "DISCARD"], ["SELECT 0"],
+    (["SELECT 15", "SELECT x", "NOSUCH", "HELLO 4", "MULTI", "SELECT 0", "DISCARD"], ["SELECT 0"],
      b"+OK"),
     (["SELECT 1", "MULTI", "SELECT 0", "NOSUCH", "EXEC"], ["SELECT 0"], b"+OK"),
     (["MULTI", "SELECT 1", "EXEC"], ["SELECT 0"], b"+OK"),
@@ -132,4 +187,5 @@ def test_expiry():
 if __name__ == "__main__":
     program_exists()
     tap.run((test_limits, test_ignored_errors, test_web_page, test_half_closed, test_shared,
-             test_expiry))
+             test_expiry, test_long_keys, test_pipeline_before_any_read, test_scripts_are_logged,
+             test_reset_logs_out))

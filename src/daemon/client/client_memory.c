@@ -8,13 +8,15 @@
 #define LOOK_SECONDS   0.5
 #define FLASH_LOOK     (20 * USEC_PER_MSEC)
 #define FLASH_STALL    (250 * USEC_PER_MSEC) /* exceeds the first retransmission timeout */
-#define HOLDS_MUCH     (64u << 10)           /* bytes; such holders are closed first */
+#define WRITER_STALL   FLASH_STALL
+#define HOLDS_MUCH     (64u << 10) /* bytes; such holders are closed first */
 
 /* A slow reader wakes the worker rarely, so the kernel is asked too. */
 static bool
 reader_is_stalled(const struct client_conn *c)
 {
-    return session_tx_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX &&
+    return (session_tx_stalled_for(c->session) > CLIENT_MEMORY_STALL_MAX ||
+            session_only_writes(c->session)) &&
            stream_stalled_for(&c->stream) > CLIENT_MEMORY_STALL_MAX * USEC_PER_SEC;
 }
 
@@ -95,7 +97,22 @@ buffers_shed(struct client_conns *all, size_t least, enum buffer_level level)
     return closed;
 }
 
-/* Looks for stalled clients while buffers are scarce. */
+/* Resumes reading from the clients that have turned out to write before they read. */
+static void
+writers_resume(struct client_conns *all)
+{
+    struct client_conn *next;
+
+    for (struct client_conn *c = all->first; c != NULL; c = next) {
+        next = c->next;
+        if (c->phase == CLIENT_STREAM && (c->stream.io.events & EV_WRITE) != 0 &&
+            stream_stalled_for(&c->stream) > WRITER_STALL && session_note_stall(c->session)) {
+            stream_push(&c->stream);
+        }
+    }
+}
+
+/* Looks for stalled clients while many buffers are used. */
 static void
 memory_on_look(struct ev_loop *ev, struct ev_timer *w, int events)
 {
@@ -109,7 +126,8 @@ memory_on_look(struct ev_loop *ev, struct ev_timer *w, int events)
     closed += buffers_shed(all, HOLDS_MUCH, BUFFER_CRITICAL);
     closed += buffers_shed(all, 1, BUFFER_CRITICAL);
     closed_report(all, closed, "buffer");
-    if (all->worker->buffers.level == BUFFER_AMPLE) {
+    writers_resume(all);
+    if (!all->worker->buffers.is_large) {
         ev_timer_stop(ev, w);
     }
 }
@@ -147,7 +165,7 @@ client_memory_step(struct client_conns *all)
     if (worker_first_blocked(all->worker, BLOCKED_BUFFER) && !ev_is_active(&all->resume)) {
         ev_timer_again(all->loop->ev, &all->resume);
     }
-    if (u->level == BUFFER_AMPLE || ev_is_active(&all->look)) {
+    if (!u->is_large || ev_is_active(&all->look)) {
         return false;
     }
     ev_timer_again(all->loop->ev, &all->look);

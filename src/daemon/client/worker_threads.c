@@ -186,6 +186,25 @@ thread_ask_users(struct thread *t)
     }
 }
 
+/* Logs a refused Redis script, once a minute for all threads. */
+static void
+script_log(struct thread *t)
+{
+    static _Atomic usec_t next;
+    usec_t due = atomic_load(&next);
+    char from[140];
+
+    t->worker->has_script = false;
+    if (t->loop.now >= due &&
+        atomic_compare_exchange_strong(&next, &due, t->loop.now + 60 * USEC_PER_SEC)) {
+        conn_addr_print(&t->worker->script_client, from, sizeof from);
+        log_line(LOG_LEVEL_WARNING,
+                 "redis: refused a script from client %s, because there are no scripts; release "
+                 "locks with DELIFEQ, renew them with SET IFEQ, and count with MULTI on one key",
+                 from);
+    }
+}
+
 /* Sheds stalled clients in all workers when a write finds no memory despite eviction, because
  * connections hold it.  Does the same when buffers are scarce. */
 static void
@@ -205,6 +224,9 @@ thread_relieve(struct thread *t)
     if (at != t->short_seen) {
         t->short_seen = at;
         client_memory_shed_items(&t->clients);
+    }
+    if (t->worker->has_script) {
+        script_log(t);
     }
     if (t->worker->buffers.needs_driver && client_memory_step(&t->clients)) {
         worker_threads_wake(all, UINT64_MAX >> (NODE_WORKERS_MAX - all->config.count));

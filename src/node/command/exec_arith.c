@@ -286,36 +286,22 @@ exec_arith_run(struct exec_ctx *x, const struct command *c, struct reply *r)
 
 /* -- signed ------------------------------------------------------------------------------------ */
 
-/* Parses a signed value. Allows the trailing blanks of a padded memcached counter. */
-static bool
-signed_read(struct store_txn *t, int64_t *ret)
-{
-    char room[NUMBER_ROOM];
-    uint32_t len = t->hit.value_len;
-
-    if (len > sizeof room || !store_copy_value(t, room)) {
-        return false;
-    }
-    while (len > 0 && room[len - 1] == ' ') {
-        len--;
-    }
-    return resp_integer(slice_of(room, len), ret);
-}
-
 /* Adds to the counter; a missing one starts at 0. */
 static enum reply_code
 signed_run(struct worker *w, const struct command *c, struct store_txn *t, int64_t *number)
 {
-    char digits[NUM_PRINT_MAX];
+    char room[NUMBER_ROOM], digits[NUM_PRINT_MAX];
     struct store_spec spec = { .expires = exec_expiry(w, 0) };
-    struct slice text;
+    struct slice text = slice_of(room, t->old ? t->hit.value_len : 0);
+    enum reply_code code;
 
     *number = 0;
-    if (t->old && !signed_read(t, number)) {
+    if (t->old && (text.len > sizeof room || !store_copy_value(t, room))) {
         return RPL_NON_NUMERIC;
     }
-    if (__builtin_add_overflow(*number, (int64_t)c->delta, number)) {
-        return RPL_OVERFLOW;
+    code = exec_count_add(t->old ? &text : NULL, c->delta, number);
+    if (code != RPL_NUMBER) {
+        return code;
     }
     text = slice_of(digits, num_print_i64(digits, *number));
     if (t->old && text.len == t->hit.value_len && store_rewrite(t, text, 0)) {

@@ -49,7 +49,7 @@ void
 exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
-    uint32_t expires = exec_expiry(w, c->exptime);
+    uint32_t expires = exec_touch_expiry(w, c);
     struct store_txn t;
     uint8_t class_id = 0;
 

@@ -25,6 +25,17 @@ struct item *exec_store_reserve(struct exec_ctx *x, const struct command *c, str
 struct item *exec_store_hold(struct worker *w, const struct command *c);
 void exec_store_starved(struct exec_ctx *x, const struct command *c, struct reply *r);
 
+/* exec_redis.c */
+/* Returns the remaining TTL in milliseconds; -1: no expiry. */
+int64_t exec_ms_left(const struct worker *w, uint32_t expires);
+/* True if the options allow changing the expiry from old (0: never) to fresh. */
+bool exec_expire_may(uint32_t options, uint32_t old, uint32_t fresh);
+/* Adds a signed delta to a counter, which is 0 if value is NULL. Returns RPL_NUMBER or the error. */
+enum reply_code exec_count_add(const struct slice *value, uint64_t delta, int64_t *ret);
+
+/* exec_transaction.c: returns the most bytes of a transaction, and of its reply. */
+size_t exec_transaction_max(const struct worker *w);
+
 /* exec_cluster.c */
 #define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
 /* True if cluster_commands lets the client change the cluster or the settings. */
@@ -78,6 +89,13 @@ exec_expiry(const struct worker *w, int64_t exptime)
         return ttl == 0 ? 0 : store_seconds(w->ctx) + (uint32_t)(ttl / USEC_PER_SEC);
     }
     return store_expiry(w->ctx, exptime);
+}
+
+/* The same for a command that changes only the expiry. PERSIST has no time. */
+static inline uint32_t
+exec_touch_expiry(const struct worker *w, const struct command *c)
+{
+    return c->protocol != PROTO_RESP || c->has_exptime ? exec_expiry(w, c->exptime) : 0;
 }
 
 static inline bool

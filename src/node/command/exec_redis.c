@@ -4,9 +4,8 @@
 #include "node/command/exec_impl.h"
 #include "proto/resp.h"
 
-/* Returns the remaining TTL in milliseconds; -1: no expiry. */
-static int64_t
-ms_left(const struct worker *w, uint32_t expires)
+int64_t
+exec_ms_left(const struct worker *w, uint32_t expires)
 {
     int64_t end = (int64_t)expires * 1000;
     int64_t now = (int64_t)store_seconds(w->ctx) * 1000 + w->now / USEC_PER_MSEC % 1000;
@@ -30,12 +29,26 @@ exec_look(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     r->code = RPL_DONE;
     r->value_len = h.value_len;
-    r->ttl = ms_left(w, h.expires);
+    r->ttl = exec_ms_left(w, h.expires);
 }
 
-/* True if the options allow changing the expiry from old (0: never) to fresh. */
-static bool
-expire_may(uint32_t options, uint32_t old, uint32_t fresh)
+enum reply_code
+exec_count_add(const struct slice *value, uint64_t delta, int64_t *ret)
+{
+    struct slice digits = value ? *value : SLICE("0");
+
+    while (digits.len > 0 && digits.ptr[digits.len - 1] == ' ') { /* memcached pads a counter */
+        digits.len--;
+    }
+    *ret = 0;
+    if (!resp_integer(digits, ret)) {
+        return RPL_NON_NUMERIC;
+    }
+    return __builtin_add_overflow(*ret, (int64_t)delta, ret) ? RPL_OVERFLOW : RPL_NUMBER;
+}
+
+bool
+exec_expire_may(uint32_t options, uint32_t old, uint32_t fresh)
 {
     return !((options & RESP_IF_NEVER) && old != 0) && !((options & RESP_IF_TIMED) && old == 0) &&
            !((options & RESP_IF_LATER) && (old == 0 || fresh <= old)) &&
@@ -46,7 +59,7 @@ void
 exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
-    uint32_t expires = c->has_exptime ? exec_expiry(w, c->exptime) : 0;
+    uint32_t expires = exec_touch_expiry(w, c);
     struct store_txn t;
     uint8_t class_id = 0;
 
@@ -55,7 +68,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
     exec_saw(x, t.found, &t.hit);
     if (t.old) {
         class_id = t.hit.class_id;
-        if (expire_may(c->opaque, t.hit.expires, expires)) {
+        if (exec_expire_may(c->opaque, t.hit.expires, expires)) {
             r->code = RPL_TOUCHED;
             if (c->exptime < 0) {
                 store_remove(&t); /* already expired */

@@ -155,6 +155,14 @@ put_refuse(struct exec_ctx *x, const struct command *c, const struct put *p, enu
     }
 }
 
+/* A transaction travels in an item, which is never stored. */
+static inline bool
+put_fits(const struct worker *w, const struct command *c, const struct store_spec *spec)
+{
+    return store_fits(w->node->store, spec) ||
+           (op_has(c->op, CMD_TRANSACTION) && c->value_len <= exec_transaction_max(w));
+}
+
 /* Allocates a private item for the value, or calls put_refuse() and returns NULL. streamed: the
  * value arrives later. */
 static struct item *
@@ -166,7 +174,7 @@ put_reserve(struct exec_ctx *x, const struct command *c, const struct put *p, bo
     struct item *item;
 
     put_spec(w, c, p, &spec);
-    if (!store_fits(w->node->store, &spec)) {
+    if (!put_fits(w, c, &spec)) {
         put_refuse(x, c, p, RPL_TOO_LARGE, r);
         return NULL;
     }
@@ -199,7 +207,7 @@ exec_store_hold(struct worker *w, const struct command *c)
         return NULL;
     }
     put_spec(w, c, &p, &spec);
-    return store_fits(w->node->store, &spec) ? store_begin(w->ctx, &spec) : NULL;
+    return put_fits(w, c, &spec) ? store_begin(w->ctx, &spec) : NULL;
 }
 
 void

@@ -32,7 +32,7 @@ detail_count(const struct worker *w, const struct command *c, const struct reply
         (c->op == OP_TOUCH && c->protocol == PROTO_BINARY)) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter,
                            hit ? STATS_PREFIX_HIT : STATS_PREFIX_GET);
-    } else if (op_has(c->op, CMD_VALUE)) {
+    } else if (op_has(c->op, CMD_VALUE) && op_has(c->op, CMD_WRITE)) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter, STATS_PREFIX_SET);
     } else if (c->op == OP_DELETE || c->op == OP_META_DELETE) {
         stats_prefix_count(w->node->prefixes, c->key, delimiter, STATS_PREFIX_DELETE);
@@ -93,7 +93,7 @@ notify_watchers(struct exec_ctx *x, const struct command *c, const struct reply 
         watch_store(&from, c->key, status_word(sight->status), sight->command, sight->ttl,
                     sight->new_class, fd, sight->new_len);
     }
-    if (r->code == RPL_DELETED && (w->observed & WATCH_DELETIONS)) {
+    if ((r->code == RPL_DELETED || sight->deleted) && (w->observed & WATCH_DELETIONS)) {
         watch_delete(&from, c->key, c->op == OP_META_DELETE ? "md" : "delete", sight->class_id,
                      sight->value_len);
     }

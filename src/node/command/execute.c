@@ -95,6 +95,8 @@ repeated_code(const struct command *c)
     case OP_TOUCH:
     case OP_EXPIRE:
         return RPL_TOUCHED;
+    case OP_TRANSACT:
+        return RPL_ANSWER_LOST;
     default:
         return op_has(c->op, CMD_VALUE) ? RPL_STORED : RPL_ANSWER_LOST;
     }

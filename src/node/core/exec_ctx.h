@@ -16,6 +16,7 @@ struct exec_trace {
     enum store_found found;
     uint8_t          class_id;
     uint32_t         value_len;
+    bool             deleted;    /* a transaction has removed the key */
     bool             stored;     /* a storage command: the fields below are valid */
     enum reply_code  status;
     const char      *command;    /* memcached's name of the command */

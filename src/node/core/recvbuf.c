@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #define OWN_ROOM (16u << 10) /* bytes; minimum room for a read into own */
+#define OWN_STEP (2u << 20)  /* bytes by which it grows at most, so that it stays within the budget */
 
 /* Makes the capacity exactly cap bytes. Doubling would waste up to half of the node's budget. */
 static bool
@@ -45,19 +46,21 @@ recvbuf_space(struct recvbuf *in, char *rx, size_t size)
         }
         return (struct iovec){ .iov_base = rx + in->rest.len, .iov_len = size - in->rest.len };
     }
-    if (!in->is_own) {
-        if (!rest_copy(in)) {
-            return (struct iovec){ 0 };
-        }
-    } else {
-        buf_shift(&in->own, (size_t)(in->rest.ptr - in->own.ptr));
-    }
-    if (in->own.cap - in->own.len < OWN_ROOM &&
-        !own_resize(&in->own, in->own.len + in->own.len / 4 + OWN_ROOM)) {
-        in->rest.ptr = in->own.ptr;
+    if (!in->is_own && !rest_copy(in)) {
         return (struct iovec){ 0 };
     }
-    in->rest.ptr = in->own.ptr;
+    /* Moving a long remainder after each command would take quadratic time. */
+    if (in->own.len - in->rest.len >= in->rest.len / 4) {
+        buf_shift(&in->own, in->own.len - in->rest.len);
+    }
+    size_t step = in->own.len / 4 < OWN_STEP ? in->own.len / 4 : OWN_STEP;
+    bool has_room = in->own.cap - in->own.len >= OWN_ROOM ||
+                    own_resize(&in->own, in->own.len + step + OWN_ROOM);
+
+    in->rest.ptr = in->own.ptr + (in->own.len - in->rest.len);
+    if (!has_room) {
+        return (struct iovec){ 0 };
+    }
     return (struct iovec){ .iov_base = in->own.ptr + in->own.len,
                            .iov_len = in->own.cap - in->own.len };
 }
@@ -66,7 +69,7 @@ void
 recvbuf_received(struct recvbuf *in, char *rx, size_t n)
 {
     if (in->rest.len > RECVBUF_GATHER_MAX) {
-        assert(in->is_own && in->rest.len == in->own.len && n <= in->own.cap - in->own.len);
+        assert(in->is_own && in->rest.len <= in->own.len && n <= in->own.cap - in->own.len);
         in->own.len += n;
         in->rest.len += n;
         return;

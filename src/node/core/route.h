@@ -33,3 +33,11 @@ route_command(const struct worker *w, const struct command *c)
     target = view_primary(w->view, c->key, c->hash);
     return target == w->view->self ? ROUTE_HERE : target;
 }
+
+/* False if the node at that index is of a release that does not know the command. */
+static inline bool
+route_is_understood(const struct worker *w, const struct command *c, uint16_t node)
+{
+    return !op_has(c->op, CMD_TRANSACTION) || node >= w->view->count ||
+           (w->view->node[node].info.features & CLUSTER_TRANSACTIONS) != 0;
+}

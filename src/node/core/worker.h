@@ -19,6 +19,7 @@
 #include "proto/text.h"
 #include "settings/write_level.h"
 #include "store/store.h"
+#include "types/client_addr.h"
 #include "types/command.h"
 #include "types/reply.h"
 
@@ -119,6 +120,9 @@ struct worker {
     struct worker_mark marks[BATCH_MAX]; /* of the batch */
     struct store_prefetch prefetch;      /* keys that are about to be used */
     struct buf            blob;       /* RPL_BLOB replies are built here; the sender takes it */
+    struct buf            scratch[3]; /* of exec_transaction.c */
+    struct conn_addr      script_client; /* the last one that has sent a Redis script, */
+    bool                  has_script;    /* ... until the driver has logged it */
     struct replyq_pool    replyq;     /* spare segments of reply queues */
     struct freelist       upload_spare;
     struct freelist       deferred_spare;

@@ -75,7 +75,7 @@ command_needs_value(struct worker *w, const struct command *c)
     case OP_META_DELETE:
         return meta_has(c, 'I');
     default:
-        return c->protocol == PROTO_RESP && op_kind(c->op) == KIND_STORE &&
+        return c->protocol == PROTO_RESP && op_has(c->op, CMD_VALUE) &&
                (c->opaque & RESP_RETURN) != 0;
     }
 }

@@ -26,16 +26,16 @@ struct flash_reader {
     struct flash_queue paused;
     struct flash_buffer *busy; /* list of those at the device */
     unsigned busy_count;
-    unsigned overdue;  /* of those, with a read that has ended as late */
-    bool is_stalled;   /* no I/O has ended since then */
-    usec_t stalled_at; /* start of the first such I/O */
-    usec_t probe_at;   /* of the next read while it is */
-    usec_t due;        /* not later than any deadline */
+    unsigned overdue;     /* of those, with a read that has ended as late */
+    bool is_stalled;      /* no I/O has ended since then */
+    usec_t stalled_at;    /* start of the first such I/O */
+    usec_t probe_at;      /* of the next read while it is */
+    usec_t due;           /* not later than any deadline */
     uint64_t ring_number; /* of the view, at the last poll */
-    usec_t used_at;    /* of the last buffer */
-    double depth;      /* the current limit of busy_count */
-    usec_t latency;    /* of the device; a moving average */
-    size_t unsent;     /* bytes of the buffers that only replies hold */
+    usec_t used_at;       /* of the last buffer */
+    double depth;         /* the current limit of busy_count */
+    usec_t latency;       /* of the device; a moving average */
+    size_t unsent;        /* bytes of the buffers that only replies hold */
     struct freelist spare[FLASH_BUFFER_CLASSES];
     size_t spare_bytes;
 

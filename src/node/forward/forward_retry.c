@@ -222,7 +222,8 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
     if (!l || !link_allow(l, w->now)) {
         return peers_expect_failover(w->peers) ? RETRY_WAIT : RETRY_NO_NODE;
     }
-    if (r->item && r->is_unsure && !link_has_long_ids(l)) {
+    if ((r->item && r->is_unsure && !link_has_long_ids(l)) ||
+        !route_is_understood(w, &k->c, view_find(w->view, l->node))) {
         return RETRY_NO_NODE;
     }
     return command_add(r, i, k, l, named != NULL) ? RETRY_DONE : RETRY_WAIT;

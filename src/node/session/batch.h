@@ -24,7 +24,7 @@ enum batch_end {
     BATCH_MORE,   /* the input ends within a command */
     BATCH_STREAM, /* the value of the last command is to be streamed, or discarded */
     BATCH_CLOSE,  /* unrecoverable protocol error */
-    BATCH_LOGIN,  /* an authenticated client logs in again */
+    BATCH_LOGIN,  /* an authenticated client logs in again, or has logged out */
 };
 
 /* Attaches the value to a command if it has fully arrived. A text value that does not end in
@@ -139,7 +139,7 @@ batch_parse_redis(struct client *d, unsigned most, enum batch_end *ret_end)
     bool more;
     unsigned n = redis_session_batch(d, most, &more);
 
-    *ret_end = more ? BATCH_MORE : BATCH_GO;
+    *ret_end = more ? BATCH_MORE : d->protocol == CLIENT_RESP ? BATCH_GO : BATCH_LOGIN;
     return n;
 }
 

@@ -362,7 +362,9 @@ dispatch_has_answered(struct client *d, enum batch_end end)
 static void
 dispatch_relogin(struct client *d)
 {
-    if (!admit_waits_for_replies(d)) {
+    if (d->redis) { /* RESET has logged it out already */
+        d->work = d->in.rest.len > 0;
+    } else if (!admit_waits_for_replies(d)) {
         d->protocol = CLIENT_BINARY_LOGIN;
         d->active = d->worker->now;
         d->work = true;

@@ -164,7 +164,7 @@ redis_answer(struct client *d, struct command *c, const struct resp_words *words
     struct reply r = { 0 };
 
     if (c->op == OP_REDIS && (c->opcode == REDIS_AUTH || c->opcode == REDIS_HELLO ||
-                              c->opcode == REDIS_VERBS)) {
+                              c->opcode == REDIS_RESET || c->opcode == REDIS_VERBS)) {
         redis_server_command(d, c, words);
         return;
     }

@@ -5,7 +5,8 @@
  * and its bytes stay where they are. EXEC goes back to the first one, and all then run as usual.
  * So a queue counts against the buffer budget like any incomplete request.
  *
- * A batch is not isolated: other clients' commands run in between. In a cluster, each command
+ * A queue on one key becomes one command for the key's primary (proto/resp_transaction.h). Any
+ * other is not isolated: other clients' commands run in between. In a cluster, each of its commands
  * waits for the replies to the earlier ones, so that no client sees their effects out of order.
  *
  * As in Redis, a command that is refused while it is queued aborts the EXEC. So does a refused
@@ -13,7 +14,9 @@
  *
  * Tested in t/unit/node/session/redis_multi.c and t/fuzz/redis.c.
  */
+#include "node/core/route.h"
 #include "node/session/redis_session.h"
+#include "proto/resp_transaction.h"
 
 static void
 text_send(struct client *d, struct slice text)
@@ -69,6 +72,36 @@ redis_multi_command(struct client *d, enum redis_verb verb)
     }
 }
 
+/* True if no replica that may get the command is of an older release. */
+static bool
+replicas_take(const struct worker *w, const struct command *c)
+{
+    uint16_t replica[VIEW_REPLICAS_MAX];
+    unsigned count = w->view ? view_replicas(w->view, c->key, store_hash(c->key), replica) : 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (w->view->node[replica[i]].state < MEMBER_DEAD &&
+            !route_is_understood(w, c, replica[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+size_t
+redis_multi_begin(struct client *d, const struct resp_env *env, struct command *ret)
+{
+    d->parser.resp.at_queue = false;
+    size_t used = resp_transaction_read(&d->parser.resp, env, d->in.rest, ret);
+
+    if (used == 0 || !replicas_take(d->worker, ret)) {
+        *ret = (struct command){ .op = OP_NOOP, .protocol = PROTO_RESP, .opcode = RESP_LIST };
+        used = 0;
+    }
+    ret->delta = d->redis->multi.commands;
+    return used;
+}
+
 /* -- queuing ----------------------------------------------------------------------------------- */
 
 /* Drops the queue. Later commands are dropped as they are read. */
@@ -95,9 +128,7 @@ queue_exec(struct client *d)
     }
     m->state = REDIS_MULTI_RUNNING;
     d->parser.resp.barred = m->barred;
-    client_reply(
-        d, &(struct command){ .protocol = PROTO_RESP, .opcode = RESP_LIST, .delta = m->commands },
-        &(struct reply){ .code = RPL_OK });
+    d->parser.resp.at_queue = true;
 }
 
 /* Answers a command that is not queued. Returns false for all others. */
@@ -121,6 +152,7 @@ own_answer(struct client *d, const struct command *c, const struct resp_words *w
         queue_abort(d);
         refusal_send(d, RESP_NO_WATCH);
         return true;
+    case REDIS_RESET:
     case REDIS_VERBS:
         queue_abort(d);
         redis_server_command(d, c, words);
@@ -143,6 +175,9 @@ error_is_queued(const struct command *c)
     case RESP_OPTIONS_NX:
     case RESP_OPTIONS_GT:
     case RESP_BAD_CURSOR:
+    case RESP_BAD_CONDITION:
+    case RESP_BAD_DIGEST:
+    case RESP_DELEX_ARITY:
         return true;
     default:
         return false;
@@ -211,9 +246,9 @@ redis_multi_read(struct client *d, const struct resp_env *env, size_t *ret_room)
         command_fail(d, p->in_keys ? (enum resp_refusal)c->opaque : RESP_SYNTAX);
     } else if (p->is_refused || p->skip > 0) { /* skipped bytes cannot stay in the input */
         command_fail(d, p->is_refused ? (enum resp_refusal)p->refusal : RESP_SYNTAX);
-    } else if (m->bytes > REDIS_MULTI_BYTES + env->word_max && is_blank) {
+    } else if (m->bytes > RESP_MULTI_BYTES + env->word_max && is_blank) {
         queue_abort(d);
-    } else if (m->bytes > REDIS_MULTI_BYTES + env->word_max &&
+    } else if (m->bytes > RESP_MULTI_BYTES + env->word_max &&
                !(what == RESP_OWN && (c->opcode == REDIS_EXEC || c->opcode == REDIS_DISCARD))) {
         command_fail(d, RESP_MULTI_LONG);
     }

@@ -251,6 +251,18 @@ own_hello(struct own *o)
     SAY(o, "*0\r\n");
 }
 
+static void
+own_reset(struct own *o)
+{
+    struct client *d = o->d;
+
+    d->parser.resp = (struct resp_parser){ 0 };
+    d->redis->multi = (struct redis_multi){ 0 };
+    d->redis->name_len = 0;
+    d->protocol = d->worker->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
+    SAY(o, "+RESET\r\n");
+}
+
 /* -- COMMAND ----------------------------------------------------------------------------------- */
 
 static void
@@ -447,6 +459,22 @@ own_dbsize(struct own *o)
     SAY(o, ":%" PRId64 "\r\n", m.value[M_CURR_ITEMS]);
 }
 
+/* Libraries swallow the refusal of a script, so the driver logs it. */
+static void
+script_note(const struct own *o)
+{
+    static const char *const names[] = { "eval",   "evalsha", "eval_ro", "evalsha_ro",
+                                         "script", "fcall",   "fcall_ro" };
+    const struct conn_addr *from = client_address(o->d);
+
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (from && o->d->protocol == CLIENT_RESP && resp_is(word_at(o, 0), names[i])) {
+            o->d->worker->script_client = *from;
+            o->d->worker->has_script = true;
+        }
+    }
+}
+
 static void
 own_unknown(struct own *o)
 {
@@ -504,10 +532,14 @@ redis_server_command(struct client *d, const struct command *c, const struct res
     case REDIS_HELLO:
         own_hello(&o);
         break;
+    case REDIS_RESET:
+        own_reset(&o);
+        break;
     case REDIS_DBSIZE:
         own_dbsize(&o);
         break;
     default:
+        script_note(&o);
         own_unknown(&o);
         break;
     }

@@ -5,6 +5,7 @@
 #include "node/forward/forward.h"
 #include "node/peer/peers.h"
 #include "node/session/login.h"
+#include "proto/resp_transaction.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -173,6 +174,9 @@ batch_add(struct client *d, const struct resp_env *env, unsigned n)
     if (n == 0 && command_is_part(c) && !sum_open(d)) {
         return STEP_STOP;
     }
+    if (__builtin_expect(c->opaque & RESP_COMPOUND, 0)) {
+        resp_transaction_wrap(c, slice_of(d->in.rest.ptr, used));
+    }
     d->in.rest = slice_from(d->in.rest, used);
     command_place(w, c, &w->marks[n]);
     return STEP_ADDED;
@@ -194,6 +198,19 @@ multi_read(struct client *d, const struct resp_env *env)
     return what == RESP_SKIP || d->closing ? STEP_STOP : STEP_TAKEN;
 }
 
+/* Adds the first command of an EXEC, as the first of the batch. */
+static enum step
+queue_add(struct client *d, const struct resp_env *env)
+{
+    struct worker *w = d->worker;
+
+    w->marks[0] = (struct worker_mark){ .in = d->in.rest, .parser = d->parser,
+                                        .target = ROUTE_HERE };
+    d->in.rest = slice_from(d->in.rest, redis_multi_begin(d, env, &w->batch[0]));
+    command_place(w, &w->batch[0], &w->marks[0]);
+    return STEP_ADDED;
+}
+
 /* Precedes batch_add() from MULTI to the end of its batch. *ret_parses: that is to be called. */
 static __attribute__((noinline)) enum step
 multi_add(struct client *d, const struct resp_env *env, unsigned n, bool *ret_parses)
@@ -201,6 +218,9 @@ multi_add(struct client *d, const struct resp_env *env, unsigned n, bool *ret_pa
     *ret_parses = false;
     if (redis_multi_is_open(&d->redis->multi)) {
         return multi_read(d, env);
+    }
+    if (d->parser.resp.at_queue) {
+        return admit_waits_for_replies(d) ? STEP_STOP : queue_add(d, env);
     }
     /* The next command may have another primary, and must not overtake the earlier ones. */
     *ret_parses =
@@ -246,7 +266,8 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
         }
         step = parses ? batch_add(d, &env, n) : step;
         n += step == STEP_ADDED;
-        if (step == STEP_TAKEN && n == 0 && !time_slice_admit(&w->time_slice, OP_REDIS)) {
+        if (step == STEP_TAKEN && n == 0 &&
+            (d->protocol != CLIENT_RESP || !time_slice_admit(&w->time_slice, OP_REDIS))) {
             break;
         }
     }

@@ -15,8 +15,6 @@
 
 #define REDIS_SESSION_NAME_MAX 128 /* bytes of a client name */
 
-#define REDIS_MULTI_BYTES (16u << 20) /* of a queue, on top of the longest command */
-
 enum redis_multi_state {
     REDIS_MULTI_OFF,
     REDIS_MULTI_QUEUING,
@@ -69,5 +67,8 @@ redis_multi_is_open(const struct redis_multi *m)
 /* While it is open: reads on behind the queue. Returns the parser's result, of which the caller
  * handles RESP_MORE, and RESP_ROOM with *ret_room bytes. RESP_SKIP has set d->discard. */
 enum resp_result redis_multi_read(struct client *d, const struct resp_env *env, size_t *ret_room);
+/* At the start of the queue of an EXEC: makes *ret its first command, and returns the bytes that
+ * this takes. That is a transaction with the whole queue, or the header of the replies. */
+size_t redis_multi_begin(struct client *d, const struct resp_env *env, struct command *ret);
 /* Otherwise: answers MULTI, EXEC, DISCARD, WATCH and UNWATCH. Returns false for other verbs. */
 bool redis_multi_command(struct client *d, enum redis_verb verb);

@@ -252,7 +252,7 @@ session_settle(struct session *s)
         dispatch_reap(d);
     }
     session_account(s);
-    if (session_must_wait(s) && session_wants_more(s)) {
+    if (session_must_wait(s) && session_takes_commands(s)) {
         blocked_begin(d, BLOCKED_BUFFER);
         d->worker->buffers.needs_driver = true;
     }
@@ -371,13 +371,43 @@ session_item_space(struct session *s)
     return (struct iovec){ .iov_base = room, .iov_len = n < most ? n : most };
 }
 
+/* True if it accepts input that it cannot execute before the client has read replies. */
+static bool
+session_reads_ahead(const struct session *s)
+{
+    const struct client *d = &s->client_state;
+    const struct worker *w = d->worker;
+    struct iovec first;
+
+    if (d->protocol != CLIENT_RESP || s->ended ||
+        (!d->work && replyq_iov(&d->out, &w->replyq, &first, 1) == 0)) {
+        return false;
+    }
+    /* A client that does read is rather slowed down. At the end, the driver closes one that does
+     * not. */
+    return d->closing ||
+           (s->only_writes ? w->buffers.level < BUFFER_CRITICAL : !w->buffers.is_large);
+}
+
+bool
+session_note_stall(struct session *s)
+{
+    s->only_writes = s->client_state.protocol == CLIENT_RESP;
+    return s->only_writes;
+}
+
+bool
+session_only_writes(const struct session *s)
+{
+    return s->only_writes;
+}
+
 bool
 session_wants_more(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return !d->closing && !s->ended && !d->work && d->blocked == BLOCKED_NONE &&
-           d->out.bytes < d->worker->owes_max;
+    return session_takes_commands(s) || (d->redis && session_reads_ahead(s));
 }
 
 struct iovec
@@ -419,7 +449,10 @@ session_rx(struct session *s, size_t n, usec_t now)
     if (n == 0) {
         return;
     }
-    assert(!d->closing && !s->ended && (!worker_session(w) || worker_session(w) == s));
+    if (__builtin_expect(d->closing, 0)) { /* so that the client gets to read the last replies */
+        return;
+    }
+    assert(!s->ended && (!worker_session(w) || worker_session(w) == s));
     worker_set_session(w, s);
     metric_add(&w->metrics, M_BYTES_READ, (int64_t)n);
     if (d->pending && n > d->pending->cursor.left % PROGRESS_BYTES) {
@@ -494,7 +527,7 @@ session_tx_done(struct session *s, size_t n)
     } else {
         replyq_sent(out, &w->replyq, n);
     }
-    s->tx_waits = false;
+    s->tx_waits = s->only_writes = false;
     metric_add(&w->metrics, M_BYTES_WRITTEN, (int64_t)n);
     client_load_bytes(&s->client_state, w, n);
     if (out->lent_bytes == 0 && worker_session(w) == s) {

@@ -64,6 +64,11 @@ struct iovec session_rx_space(struct session *s);
 /* True if the session accepts input. It does so up to a limit of unsent replies, because a
  * client may write a long pipeline before it reads. */
 bool session_wants_more(const struct session *s);
+/* Many Redis clients write all of it first, so their input is buffered beyond that limit. Once a
+ * quarter of the buffers is used, that needs the driver's report that the client takes no replies.
+ * The first function returns true if the report matters, the second while it holds. */
+bool session_note_stall(struct session *s);
+bool session_only_writes(const struct session *s);
 
 /* Reports n bytes read into that space, and executes the complete commands. */
 void session_rx(struct session *s, size_t n, usec_t now);

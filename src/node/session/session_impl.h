@@ -23,9 +23,10 @@ struct session {
     uint32_t out_counted;          /* ... of RESP_BUF_BYTES */
     uint16_t rx_mark;              /* the length of the request at rx_since, in steps of progress */
     enum rx_target rx_target;
-    bool ended;     /* the peer sends no more */
-    bool tx_waits;  /* tx_since is valid */
-    bool has_claim; /* buffer_budget_claim() */
+    bool ended;       /* the peer sends no more */
+    bool tx_waits;    /* tx_since is valid */
+    bool only_writes; /* session_note_stall(), until the next byte is sent */
+    bool has_claim;   /* buffer_budget_claim() */
 };
 _Static_assert(sizeof(struct session) <= 328, "an idle connection is small");
 
@@ -34,6 +35,16 @@ void session_account(struct session *s);
 
 /* Wakes the sessions that may continue a long request. */
 void session_memory_poll(struct worker *w);
+
+/* True if it would execute further input at once. */
+static inline bool
+session_takes_commands(const struct session *s)
+{
+    const struct client *d = &s->client_state;
+
+    return !d->closing && !s->ended && !d->work && d->blocked == BLOCKED_NONE &&
+           d->out.bytes < d->worker->owes_max;
+}
 
 /* True if session_account() has anything to do. */
 static inline bool

@@ -90,7 +90,7 @@ session_request_stalled_for(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return d->in.rest.len > RECVBUF_GATHER_MAX && session_wants_more(s)
+    return d->in.rest.len > RECVBUF_GATHER_MAX && session_takes_commands(s)
                ? store_seconds(d->worker->ctx) - s->rx_since
                : 0;
 }

@@ -145,7 +145,7 @@ static const struct {
     { " set  k\tv \r\nPING\r\n", "SET/1 k=v; NOOP/9; " },
     { "SET k \"a b\\x41\\n\\\"\"\n", "SET/1 k=a bA\\0a\"; " },
     { "SET k 'a \\' \\n'\n", "SET/1 k=a ' \\n; " },
-    { "SET \"\" a\n", "-ERR a key must have 1 to 250 bytes; " },
+    { "SET \"\" a\n", "-ERR a key must not be empty; " },
     { "EXISTS a 'b c' d\nPING\n", "sum; LOOK/3 a; LOOK/3 b c; LOOK/3 d; total; NOOP/9; " },
     { "MSET a 'x y' b 2\n", "sum; SET/3 a=x y; SET/3 b=2; total; " },
     { "SET k \"open\nPING\n", "-ERR Protocol error: unbalanced quotes in request; " },
@@ -182,7 +182,7 @@ static const struct {
       "-ERR value is not an integer or out of range; "
       "-ERR value is not an integer or out of range; " },
     /* for the connection */
-    { "NOSUCH a\nPING x\n", "own -1 of 2; own 24 of 2; " },
+    { "NOSUCH a\nPING x\n", "own -1 of 2; own 29 of 2; " },
     { "QUIT\nPING\n", "NOOP/1; " },
     /* what cannot be followed */
     { "*x\r\nPING\r\n", "-ERR Protocol error: invalid multibulk length; " },
@@ -329,8 +329,8 @@ Test(resp, parts_are_summed)
     } row[] = {
         { "", ":0\r\n", "+OK\r\n" },
         { "10110", ":3\r\n", "+OK\r\n" },
-        { "1k!1", "-ERR a key must have 1 to 250 bytes\r\n",
-          "-ERR a key must have 1 to 250 bytes\r\n" },
+        { "1k!1", "-ERR a key must not be empty\r\n",
+          "-ERR a key must not be empty\r\n" },
         { "1v", "-ERR the value is larger than item_size_max\r\n",
           "-ERR the value is larger than item_size_max\r\n" },
     };

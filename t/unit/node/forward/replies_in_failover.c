@@ -26,6 +26,7 @@ enum trait {
     MAY_BE_LOST = 2, /* the reply to an executed command cannot always be rebuilt */
     VARIES = 4,      /* numbers in the reply depend on the time or on the node */
     SILENT = 8,      /* noreply hides errors too */
+    ATOMIC = 16,     /* one error may stand for the whole reply to EXEC */
 };
 
 /*
@@ -117,6 +118,15 @@ static const struct row redis_rows[] = {
     { "scan 0 match %k count 1000", 0 },
     { "keys %k", 0 },
     { "multi|incr %k|mget %o %o|exec", MAY_MISS },
+    { "multi|set %k %v nx|incr %k|persist %k|get %k|exec", MAY_BE_LOST | ATOMIC },
+    { "multi|get %k|strlen %k|exec", ATOMIC },
+    { "getex %k ex 100", MAY_MISS },
+    { "getdel %k", MAY_BE_LOST },
+    { "set %k %v ifeq %v", MAY_BE_LOST },
+    { "delifeq %k %v", MAY_BE_LOST },
+    { "delex %k ifne %v", MAY_BE_LOST },
+    { "type %k", 0 },
+    { "incr %k|time|reset", VARIES },
     { "hello 3|get %k", MAY_MISS | VARIES },
     { "incr %k|ping|echo a|select 0|dbsize|multi|discard|watch a|unwatch", VARIES },
     { "incr %k|info none|command count|config get save|client getname|auth a", 0 },
@@ -475,6 +485,9 @@ reply_is_failure(const struct test_case *c, struct slice got)
         bool has_failed =
             part_is_error(c, part) || ((c->row.traits & MAY_MISS) && part_is_miss(c, part));
 
+        if ((c->row.traits & ATOMIC) && starts_with(wanted, "*") && has_failed) {
+            return rest.len == 0;
+        }
         if (slice_eq(wanted, part) ||
             (has_failed && !starts_with(wanted, "VALUE ") && !starts_with(wanted, "*"))) {
             got = rest;

@@ -30,7 +30,7 @@ Test(redis_multi, replies_do_not_depend_on_how_the_input_is_cut)
           OK QUEUED "-ERR wrong number of arguments for 'get' command\r\n" QUEUED ABORTED NIL,
           "an error while queuing aborts" },
         { "MULTI\nSET k v\nMGET a '' b\nEXEC\nGET k\n",
-          OK QUEUED "-ERR a key must have 1 to 250 bytes\r\n" ABORTED NIL, "so does a bad key" },
+          OK QUEUED "-ERR a key must not be empty\r\n" ABORTED NIL, "so does a bad key" },
         { "MULTI\nMULTI\nINCR n\nEXEC\n",
           OK "-ERR MULTI calls can not be nested\r\n" QUEUED "*1\r\n:1\r\n", "a nested MULTI" },
         { "EXEC\nDISCARD\n", "-ERR EXEC without MULTI\r\n-ERR DISCARD without MULTI\r\n", "alone" },
@@ -38,6 +38,19 @@ Test(redis_multi, replies_do_not_depend_on_how_the_input_is_cut)
           NO_WATCH OK QUEUED ABORTED OK QUEUED "*1\r\n" NIL, "WATCH aborts one batch" },
         { "WATCH k\nUNWATCH\nMULTI\nEXEC\n", NO_WATCH OK OK "*0\r\n", "UNWATCH" },
         { "MULTI\nQUIT\nPING\n", OK OK, "QUIT is not queued" },
+        { "MULTI\nSET k v\nRESET\nGET k\n", OK QUEUED "+RESET\r\n" NIL, "nor is RESET" },
+        { "MULTI\nSET 'a b' 0 EX 9 NX\nINCR 'a b'\nECHO x\nAPPEND 'a b' 0\nMGET 'a b'\nEXEC\nTTL "
+          "x\n",
+          OK QUEUED QUEUED QUEUED QUEUED QUEUED "*5\r\n" OK
+                                                ":1\r\n$1\r\nx\r\n:2\r\n*1\r\n$2\r\n10\r\n:-2\r\n",
+          "the commands of one key see each other" },
+        { "SET k v\nMULTI\nDEL k k\nTYPE k\nSET k w\nEXPIRE k 0\nEXEC\nGET k\n",
+          OK OK QUEUED QUEUED QUEUED QUEUED "*4\r\n:1\r\n+none\r\n" OK ":1\r\n" NIL,
+          "one key ends up deleted" },
+        { "SET k a\nSET k b IFEQ x\nSET k b IFEQ a GET\nDELIFEQ k a\nDELEX k IFNE b\nDELIFEQ k b\n",
+          OK NIL "$1\r\na\r\n:0\r\n:0\r\n:1\r\n", "a lock is renewed and released by its value" },
+        { "SET k a EX 9\nGETEX k PERSIST\nTTL k\nTYPE k\nGETDEL k\nGETDEL k\n",
+          OK "$1\r\na\r\n:-1\r\n+string\r\n$1\r\na\r\n" NIL, "GETEX, TYPE and GETDEL" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -83,7 +96,7 @@ batch_ends_with(unsigned count, size_t value_len, const char *text)
 
 Test(redis_multi, queue_beyond_its_limit_or_with_an_oversized_value_runs_nothing)
 {
-    cr_expect(batch_ends_with(REDIS_MULTI_BYTES / 60100, 60000, OK ":60000\r\n"));
-    cr_expect(batch_ends_with(REDIS_MULTI_BYTES / 59000, 60000, ABORTED ":0\r\n"));
+    cr_expect(batch_ends_with(RESP_MULTI_BYTES / 60100, 60000, OK ":60000\r\n"));
+    cr_expect(batch_ends_with(RESP_MULTI_BYTES / 59000, 60000, ABORTED ":0\r\n"));
     cr_expect(batch_ends_with(2, 200000, "item_size_max\r\n" ABORTED ":0\r\n"));
 }
