@@ -113,9 +113,12 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
 {
     const struct view *v = l->peers->worker->view;
     struct record r = record_convert_to_wire(l->peers->worker->node->store, record);
-    uint16_t to = r.touches != 0 && record->is_new ? view_find(v, l->node) : VIEW_NO_NODE;
+    bool is_wanted = r.touches != 0 || write_level_of_key(l->peers->worker->node->settings,
+                                                          r.key) != WRITE_LEVEL_ONE;
+    uint16_t to = is_wanted && record->is_new ? view_find(v, l->node) : VIEW_NO_NODE;
 
-    /* Its version does not tell that a touch has renewed it. */
+    /* The primary ranks other offers as old. At level one, the new keys of a node that has been
+     * away would displace the hot ones. */
     r.is_new = to != VIEW_NO_NODE && (v->node[to].info.features & CLUSTER_AGES) != 0;
     if (!with_value && r.value.len > 0) {
         r.value.ptr = NULL;
