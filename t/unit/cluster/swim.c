@@ -699,6 +699,7 @@ Test(swim, absurd_incarnations_are_ignored)
 Test(swim, death_declared_by_a_node_that_was_cut_off_is_only_a_suspicion)
 {
     struct gossip_message dead = { .kind = GOSSIP_DEAD, .incarnation = 1000, .from = id_of(1) };
+    struct member_info info;
 
     alone_begin(4, 11);
     feed(2, (struct gossip_message){ .kind = GOSSIP_DEAD, .id = id_of(1), .incarnation = 1000,
@@ -706,7 +707,9 @@ Test(swim, death_declared_by_a_node_that_was_cut_off_is_only_a_suspicion)
     dead.id = id_of(2);
     feed(1, dead);
     cr_expect(eq(int, held(0, 2), MEMBER_SUSPECT), "before its return is known");
-    feed_alive(1, 1001);
+    info = info_of(1, 1001);
+    info.nonce = info_of(1, 1000).nonce;
+    feed(1, (struct gossip_message){ .kind = GOSSIP_ALIVE, .info = &info });
     dead.id = id_of(3);
     feed(1, dead);
     cr_expect(eq(int, held(0, 3), MEMBER_SUSPECT), "just after it");

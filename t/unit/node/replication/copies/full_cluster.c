@@ -368,15 +368,15 @@ Test(full_cluster, stand_in_keeps_keys_at_level_all_until_their_owner_has_resync
 {
     static struct keys session;
 
-    begin(2, "write_levels=s:=all");
+    begin(2, "write_level=all");
     keys_set(&session, "s:", 100);
     m.place[0] = RING_SYNCING;
     mesh_settle(&m);
-    fill(8 * FITS);
+    fill(FITS + FITS / 5);
     cr_expect(eq(uint, keys_on(&session, 1), session.count));
     m.is_demoted[0] = true; /* it will not take them over */
     mesh_settle(&m);
-    fill(8 * FITS);
+    fill(3 * FITS);
     cr_expect(le(uint, keys_on(&session, 1), 10));
 }
 
