@@ -42,6 +42,7 @@
  * t/sim/seeds, and the mutants with their known seeds.
  */
 #include "cluster/failover_times.h"
+#include "cluster/exemptions.h"
 #include "cluster/full_cache.h"
 #include "cluster/gateway_crowd.h"
 #include "cluster/seed_search.h"
@@ -159,6 +160,9 @@ figures_print(const struct run_figures *f, uint64_t seeds, double took)
         (double)f->talked / 1e6);
     printf("nodes: %" PRIu64 " records left with a returning node, %" PRIu64 " doubts overruled\n",
            f->left, f->unchanged);
+    if (seeds >= MIXED_SEEDS) {
+        exemptions_print();
+    }
     if (f->flash.written > 0) {
         printf("nodes: flash: %" PRIu64 " values written, %" PRIu64 " rewritten, %" PRIu64
                " regions freed; %" PRIu64 " hits, %" PRIu64 " misses; %" PRIu64

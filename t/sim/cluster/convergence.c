@@ -3,6 +3,7 @@
  */
 #include "flush_floor.h"
 #include "cluster/view_quorum.h"
+#include "exemptions.h"
 #include "history_check.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -202,7 +203,7 @@ look_for_two_clusters(struct run *r)
         const struct view *v = run_view(r, i);
 
         if (v && v->orphans) {
-            key_probe_orphans(r, i, v, orphans_lose_writes(r));
+            key_probe_orphans(r, i, v, exempts(EXEMPT_ORPHANS, orphans_lose_writes(r)));
         }
         if (v && view_is_serving(v) && v->orphans && v->replicas > 1) {
             partition_log_unsettle(&r->history.sides, r->world.now);
@@ -214,7 +215,7 @@ look_for_two_clusters(struct run *r)
             if (!other || !view_is_serving(other) || host_is_there(v, j)) {
                 continue;
             }
-            if (stall_splits(v, &r->host[j])) {
+            if (exempts(EXEMPT_STALL_SPLITS, stall_splits(v, &r->host[j]))) {
                 times_add(&r->history.cut, r->world.now,
                           r->world.now + host_quota_wait(&r->host[j]));
             }
@@ -223,7 +224,8 @@ look_for_two_clusters(struct run *r)
             if (is_alone || !host_is_there(other, i) || stall_splits(v, &r->host[j])) {
                 partition_log_part(&r->history.sides, r->world.now, i, j);
             }
-            if (is_unknown && !run_is_known(other, v) && r->world.now < r->history.exact_until) {
+            if (is_unknown && !run_is_known(other, v) &&
+                exempts(EXEMPT_TWO_CLUSTERS, r->world.now < r->history.exact_until)) {
                 r->history.exact_until = r->world.now;
             }
         }
@@ -376,7 +378,8 @@ run_on_look(void *arg)
     for (unsigned i = 0; r->talking && i < r->plan.users; i++) {
         usec_t since = user_waits_since(&r->user[i]);
 
-        if (since > 0 && now - since > patience && now > r->lenient_until) {
+        if (since > 0 && now - since > patience &&
+            !exempts(EXEMPT_LATE_REPLY, now <= r->lenient_until)) {
             const struct user *u = &r->user[i];
 
             sim_fail(&r->world, "client %u: node %u has not replied to operation %u for %.3f s", i,
@@ -466,7 +469,7 @@ run_awaits_host(const struct run *r)
 static const char *
 run_unsettled(struct run *r)
 {
-    if (run_awaits_host(r)) {
+    if (exempts(EXEMPT_AWAITS_HOST, run_awaits_host(r))) {
         return NULL;
     }
     if (!run_sides_agree(r)) {
@@ -596,8 +599,8 @@ run_compare(struct run *r)
         for (unsigned i = 0; i < r->host_count; i++) {
             version = r->host[i].running ? copy_version(&r->host[i], name) : 1;
             if (version != 1 && version != newest &&
-                (version != 0 || !(copy_is_flushed(r, i, key, newest) ||
-                                   key_log_was_evicted(log, newest, 0, r->world.now)))) {
+                (version != 0 || !(exempts(EXEMPT_REPLICAS_FLUSHED, copy_is_flushed(r, i, key, newest)) ||
+                                   exempts(EXEMPT_REPLICAS_EVICTED, key_log_was_evicted(log, newest, 0, r->world.now))))) {
                 history_check_print(&r->history, key);
                 sim_fail(&r->world,
                          "key %u: replicas differ after convergence: node %u has version %" PRIx64

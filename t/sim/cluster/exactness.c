@@ -1,5 +1,6 @@
 #include "exactness.h"
 #include "../engine/sim_clock.h"
+#include "exemptions.h"
 #include "history_check.h"
 #include "partition_check.h"
 #include <inttypes.h>
@@ -77,7 +78,7 @@ exactness_until(const struct history *h, unsigned key)
         bool counts = g->key == key && g->at < until && !g->is_of_host;
         usec_t at = counts ? gone_exact_until(h, g) : HISTORY_NEVER;
 
-        until = at < until ? at : until;
+        until = exempts(EXEMPT_QUORUM_COPIES_LOST, at < until) ? at : until;
     }
     return until;
 }
@@ -107,7 +108,7 @@ counter_check(struct history *h, uint32_t number)
     uint64_t least = 0, most = 0, sum = r->got.value % COUNTER_STEP - COUNTER_BASE;
     bool was_added = false;
 
-    if (key_log_was_evicted(&h->key[r->key].log, 0, 0, r->ended)) {
+    if (exempts(EXEMPT_COUNTER_EVICTED, key_log_was_evicted(&h->key[r->key].log, 0, 0, r->ended))) {
         return;
     }
     for (uint32_t i = h->key_first[r->key]; i; i = h->key_next[i]) {

@@ -1,6 +1,7 @@
 #include "history_check.h"
 #include "../engine/sim_clock.h"
 #include "exactness.h"
+#include "exemptions.h"
 #include "linearizability.h"
 #include "partition_check.h"
 #include <inttypes.h>
@@ -122,13 +123,14 @@ check_level(const struct history *h, uint32_t number)
     uint32_t lack = o->owed_to & ~o->had_by;
 
     /* Exempts nodes that were dropped or cut off meanwhile: they resync the write. */
-    lack = times_touch(&h->cut, o->began, o->ended) ? 0 : lack;
+    lack = exempts(EXEMPT_ACK_AFTER_CUT, lack != 0 && times_touch(&h->cut, o->began, o->ended)) ? 0 : lack;
     for (size_t i = 0; lack != 0 && i < h->losses; i++) {
-        if ((h->loss[i].era == o->era || h->loss[i].at < o->ended) && h->loss[i].at > o->began) {
+        if (exempts(EXEMPT_ACK_AFTER_LOSS, (lack >> h->loss[i].host & 1) && h->loss[i].at > o->began &&
+                    (h->loss[i].era == o->era || h->loss[i].at < o->ended))) {
             lack &= ~(1u << h->loss[i].host);
         }
-        if (h->loss[i].host == o->executor && h->loss[i].at > o->began &&
-            h->loss[i].at < o->ended && o->forwards > 0) {
+        if (exempts(EXEMPT_ACK_OF_RETRY, h->loss[i].host == o->executor && h->loss[i].at > o->began &&
+                                             h->loss[i].at < o->ended && o->forwards > 0)) {
             lack = 0; /* the next primary has answered the retry, by its own view */
         }
     }

@@ -1,5 +1,6 @@
 #include "linear_steps.h"
 #include "../engine/sim_clock.h"
+#include "exemptions.h"
 #include "partition_check.h"
 #include <stdlib.h>
 
@@ -99,11 +100,11 @@ op_may_miss(const struct selection *s, const struct operation *r)
         const struct operation *f = &h->op[i];
 
         if (f->began <= r->ended && history_flush_covers(f, s->key) && !flush_is_whole(h, f) &&
-            partition_check_flush_end(h, f) >= set_at) {
+            exempts(EXEMPT_PARTIAL_FLUSH, partition_check_flush_end(h, f) >= set_at)) {
             return true;
         }
     }
-    return key_log_was_evicted(s->log, 0, set_at, r->ended);
+    return exempts(EXEMPT_EVICTED, key_log_was_evicted(s->log, 0, set_at, r->ended));
 }
 
 /* -- the operations ---------------------------------------------------------------------------- */
@@ -167,11 +168,11 @@ op_add(struct selection *s, uint32_t number)
         }
         return;
     }
-    if ((reads || o->done != DONE_OK) && times_touch(&s->undone, o->began, o->ended)) {
+    if ((reads || o->done != DONE_OK) && exempts(EXEMPT_UNDONE, times_touch(&s->undone, o->began, o->ended))) {
         return;
     }
     if (reads && o->done == DONE_MISS && !s->is_strict &&
-        key_log_count(s->log, KEY_MISSED, o->began, o->ended) == 0) {
+        exempts(EXEMPT_REFUSED_READ, key_log_count(s->log, KEY_MISSED, o->began, o->ended) == 0)) {
         return;
     }
     step_add(s, &step);

@@ -1,5 +1,6 @@
 #include "linearizability.h"
 #include "../engine/sim_clock.h"
+#include "exemptions.h"
 #include "linear_steps.h"
 #include <stdlib.h>
 
@@ -278,7 +279,7 @@ search_run(struct search *s)
         if (e->at == HISTORY_NEVER) {
             return true; /* all completed operations are linearized */
         }
-        if (s->tried.count > SEARCH_MAX) {
+        if (exempts(EXEMPT_UNDECIDED, s->tried.count > SEARCH_MAX)) {
             s->h->undecided++;
             return true;
         }

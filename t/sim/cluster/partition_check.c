@@ -1,5 +1,6 @@
 #include "partition_check.h"
 #include "../engine/sim_clock.h"
+#include "exemptions.h"
 #include "history_check.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -208,7 +209,8 @@ bool
 partition_check_may_lack(const struct history *h, const struct operation *r,
                          const struct operation *o)
 {
-    return read_is_apart(h, r, o) || op_is_gone(h, o, r);
+    return exempts(EXEMPT_READ_APART, read_is_apart(h, r, o)) ||
+           exempts(EXEMPT_READ_GONE, op_is_gone(h, o, r));
 }
 
 /* -- invariants -------------------------------------------------------------------------------- */
@@ -226,7 +228,7 @@ read_is_stale(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
-            !ops_are_apart(h, w, o) && !partition_check_may_lack(h, r, o)) {
+            !exempts(EXEMPT_WRITES_APART, ops_are_apart(h, w, o)) && !partition_check_may_lack(h, r, o)) {
             return i;
         }
     }
@@ -313,17 +315,18 @@ op_is_outdated(const struct history *h, const struct operation *o)
     }
     for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
         if (g->key == o->key && !g->for_now && g->left > version &&
-            !version_was_written(l, g->left) && version_was_written(l, g->left - 1)) {
+            !version_was_written(l, g->left) &&
+            exempts(EXEMPT_LAST_BY_TOMBSTONE, version_was_written(l, g->left - 1))) {
             return true;
         }
     }
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
-        if (e->kind == KEY_VOIDED && e->at <= o->began && e->version > version) {
+        if (e->kind == KEY_VOIDED && e->at <= o->began && exempts(EXEMPT_LAST_VOIDED, e->version > version)) {
             return true;
         }
     }
-    return key_log_has(l, KEY_INVALIDATED, version + 1) ||
-           key_log_was_evicted(l, version + 1, 0, o->began);
+    return exempts(EXEMPT_LAST_INVALIDATED, key_log_has(l, KEY_INVALIDATED, version + 1)) ||
+           exempts(EXEMPT_LAST_NEWER_EVICTED, key_log_was_evicted(l, version + 1, 0, o->began));
 }
 
 /* True if the node gave up its place after o, to resync and offer its records. */
@@ -403,9 +406,10 @@ op_is_too_old_to_restore(const struct history *h, const struct operation *o)
 static bool
 op_is_in_doubt(const struct history *h, const struct operation *o)
 {
-    return op_is_too_old_to_restore(h, o) ||
+    return exempts(EXEMPT_LAST_TOO_OLD_TO_RESTORE, op_is_too_old_to_restore(h, o)) ||
            (h->key[o->key].level != WRITE_LEVEL_QUORUM &&
-            (op_is_too_old_to_merge(h, o) || op_is_like_a_removal(h, o)));
+            (exempts(EXEMPT_LAST_TOO_OLD_TO_MERGE, op_is_too_old_to_merge(h, o)) ||
+             exempts(EXEMPT_LAST_LIKE_A_REMOVAL, op_is_like_a_removal(h, o))));
 }
 
 /* The write whose value the final read r should have found, or 0. */
@@ -421,8 +425,8 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !op_is_gone(h, o, r) && !op_is_outdated(h, o) && !op_is_in_doubt(h, o) &&
-            !key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended)) {
+            !exempts(EXEMPT_LAST_GONE, op_is_gone(h, o, r)) && !op_is_outdated(h, o) && !op_is_in_doubt(h, o) &&
+            !exempts(EXEMPT_LAST_EVICTED, key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended))) {
             found = i;
         }
     }
