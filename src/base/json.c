@@ -62,24 +62,24 @@ json_close(struct json *j, char bracket)
     j->position = JSON_AFTER_VALUE;
 }
 
-/* Writes the escape sequence of a byte; returns its length. */
+/* Writes the first character as an escape sequence; returns how many bytes it has read. */
 static size_t
-escape(unsigned char byte, char out[6])
+put_escaped(struct json *j, struct slice text)
 {
-    static const char hex[] = "0123456789abcdef";
     static const char brief[] = "\"\"\\\\\nn\rr\tt";
+    char form[JSON_ESCAPE_LEN] = "\\";
+    size_t len;
 
-    out[0] = '\\';
     for (size_t i = 0; i < sizeof brief - 1; i += 2) {
-        if ((unsigned char)brief[i] == byte) {
-            out[1] = brief[i + 1];
-            return 2;
+        if (brief[i] == text.ptr[0]) {
+            form[1] = brief[i + 1];
+            add(j, form, 2);
+            return 1;
         }
     }
-    memcpy(out + 1, "u00", 3);
-    out[4] = hex[byte >> 4];
-    out[5] = hex[byte & 15];
-    return 6;
+    len = json_escape_character(text, form);
+    add(j, form, sizeof form);
+    return len;
 }
 
 static void
@@ -89,15 +89,16 @@ put_string(struct json *j, struct slice text)
 
     text = json_valid_text(text) ? text : SLICE("(not text)");
     add(j, "\"", 1);
-    for (size_t i = 0; i < text.len; i++) {
-        unsigned char byte = (unsigned char)text.ptr[i];
-        char form[6];
+    for (size_t i = 0; i < text.len;) {
+        bool is_special = text.ptr[i] == '"' || text.ptr[i] == '\\';
+        size_t len = is_special ? 0 : json_printable_len(slice_from(text, i));
 
-        if (byte < ' ' || byte == '"' || byte == '\\' || byte == 0x7f) {
+        if (len == 0) {
             add(j, text.ptr + from, i - from);
-            add(j, form, escape(byte, form));
-            from = i + 1;
+            len = put_escaped(j, slice_from(text, i));
+            from = i + len;
         }
+        i += len;
     }
     if (from < text.len) {
         add(j, text.ptr + from, text.len - from);
@@ -188,6 +189,48 @@ json_character_len(struct slice bytes)
         code = code << 6 | (p[i] & 0x3fu);
     }
     return code < least[len] || code > 0x10ffff || (code >= 0xd800 && code < 0xe000) ? 0 : len;
+}
+
+/* len: that of the character; 0 for an invalid byte, which stands for itself. */
+static uint32_t
+code_of(const char *bytes, size_t len)
+{
+    const unsigned char *p = (const unsigned char *)bytes;
+    uint32_t code = len > 1 ? p[0] & (0x7fu >> len) : p[0];
+
+    for (size_t i = 1; i < len; i++) {
+        code = code << 6 | (p[i] & 0x3fu);
+    }
+    return code;
+}
+
+size_t
+json_printable_len(struct slice bytes)
+{
+    if (bytes.ptr[0] >= ' ' && bytes.ptr[0] <= '~') {
+        return 1;
+    }
+    size_t len = json_character_len(bytes);
+    uint32_t code = code_of(bytes.ptr, len);
+    bool is_format = (code >= 0x200b && code <= 0x200f) || (code >= 0x2028 && code <= 0x202e) ||
+                     (code >= 0x2066 && code <= 0x2069);
+
+    return code < 0xa0 || is_format ? 0 : len;
+}
+
+size_t
+json_escape_character(struct slice bytes, char out[JSON_ESCAPE_LEN])
+{
+    static const char hex[] = "0123456789abcdef";
+    size_t len = json_character_len(bytes);
+    uint32_t code = code_of(bytes.ptr, len);
+
+    out[0] = '\\';
+    out[1] = 'u';
+    for (unsigned i = 0; i < 4; i++) {
+        out[2 + i] = hex[code >> (12 - 4 * i) & 15];
+    }
+    return len > 0 ? len : 1;
 }
 
 bool

@@ -12,6 +12,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define JSON_ESCAPE_LEN 6 /* bytes */
+
 #define JSON_SIX_DIGITS (-1) /* in place of a number of decimals */
 
 struct json {
@@ -47,6 +49,12 @@ void json_put_raw(struct json *j, const char *name, struct slice value);
 
 /* Returns the length of the first UTF-8 character, or 0 if invalid.  bytes must not be empty. */
 size_t json_character_len(struct slice bytes);
+/* The same, but also 0 for a character that a terminal does not show as text: a control character,
+ * or one that is invisible or changes the direction of text. */
+size_t json_printable_len(struct slice bytes);
+/* Writes the first character as "\uXXXX", and an invalid byte as the character of that number.
+ * Returns how many bytes it has read.  Only for bytes of which json_printable_len() is 0. */
+size_t json_escape_character(struct slice bytes, char out[JSON_ESCAPE_LEN]);
 /* True if the bytes are valid UTF-8, without surrogates and overlong forms. */
 bool json_valid_text(struct slice bytes);
 /* True if the text is a JSON number without an exponent. */

@@ -136,14 +136,14 @@ line_string(struct line *l, struct slice text)
     *l->at++ = '"';
     while (text.len > 0 && l->end - l->at > 7) {
         unsigned char byte = (unsigned char)text.ptr[0];
-        size_t        n = json_character_len(text);
+        size_t        n = json_printable_len(text);
 
         if (byte == '"' || byte == '\\') {
             *l->at++ = '\\';
         }
-        if (n == 0 || byte < 0x20 || byte == 0x7f) {
-            line_print(l, "\\u%04x", byte);
-            n = 1;
+        if (n == 0) {
+            n = json_escape_character(text, l->at);
+            l->at += JSON_ESCAPE_LEN;
         } else {
             memcpy(l->at, text.ptr, n);
             l->at += n;

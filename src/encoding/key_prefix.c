@@ -140,30 +140,6 @@ key_prefix_split(struct slice key, struct key_prefix_end ret[KEY_PREFIX_DEPTH])
     return count;
 }
 
-/* True for the three bytes of a character that is invisible, or changes the direction of text. */
-static bool
-is_format_character(const unsigned char *p)
-{
-    unsigned code = (p[0] & 0xfu) << 12 | (p[1] & 0x3fu) << 6 | (p[2] & 0x3fu);
-
-    return (code >= 0x200b && code <= 0x200f) || (code >= 0x2028 && code <= 0x202e) ||
-           (code >= 0x2066 && code <= 0x2069);
-}
-
-/* Returns the length of the first character, or 0 if its first byte is to be encoded. */
-static size_t
-printable_len(struct slice bytes)
-{
-    unsigned char first = (unsigned char)bytes.ptr[0];
-    size_t len = json_character_len(bytes);
-
-    if (first < ' ' || first == '%' || first == 0x7f ||
-        (len == 3 && is_format_character((const unsigned char *)bytes.ptr))) {
-        return 0;
-    }
-    return len == 2 && first == 0xc2 && (unsigned char)bytes.ptr[1] < 0xa0 ? 0 : len;
-}
-
 const char *
 key_prefix_print(struct slice bytes, char *out)
 {
@@ -173,7 +149,8 @@ key_prefix_print(struct slice bytes, char *out)
         return memcpy(out, "(other)", sizeof "(other)");
     }
     while (bytes.len > 0) {
-        size_t len = used == 0 && bytes.ptr[0] == '(' ? 0 : printable_len(bytes);
+        bool is_reserved = bytes.ptr[0] == '%' || (used == 0 && bytes.ptr[0] == '(');
+        size_t len = is_reserved ? 0 : json_printable_len(bytes);
 
         if (len > 0) {
             memcpy(out + used, bytes.ptr, len);

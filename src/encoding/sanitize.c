@@ -1,15 +1,28 @@
 #include "encoding/sanitize.h"
+#include "base/json.h"
+
+/* Tab and line feed lay out text.  Some scripts and emoji need the joiners U+200C and U+200D. */
+static bool
+is_harmless(struct slice character)
+{
+    return slice_is(character, "\t") || slice_is(character, "\n") ||
+           slice_is(character, "\xe2\x80\x8c") || slice_is(character, "\xe2\x80\x8d");
+}
 
 void
 sanitize_text(char *text, size_t len)
 {
-    for (size_t i = 0; i < len; i++) {
-        unsigned char c = (unsigned char)text[i];
+    for (size_t i = 0, n; i < len; i += n) {
+        struct slice rest = slice_of(text + i, len - i);
 
-        if ((c < ' ' && c != '\n' && c != '\t') || c == 0x7f) {
-            text[i] = '?';
-        } else if (c == 0xc2 && i + 1 < len && ((unsigned char)text[i + 1] & 0xe0) == 0x80) {
-            text[i] = text[i + 1] = '?'; /* U+0080 to U+009F are control characters, too */
+        n = json_printable_len(rest);
+        if (n > 0) {
+            continue;
+        }
+        n = json_character_len(rest);
+        n += n == 0;
+        if (!is_harmless(slice_of(rest.ptr, n))) {
+            memset(text + i, '?', n);
         }
     }
 }

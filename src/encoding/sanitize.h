@@ -6,5 +6,6 @@
 #pragma once
 #include <stddef.h>
 
-/* Replaces control characters other than tab and line feed with '?'.  Valid UTF-8 stays valid. */
+/* Replaces with '?' each byte of invalid UTF-8, of a control character other than tab and line
+ * feed, and of a character that hides or reorders text. */
 void sanitize_text(char *text, size_t len);

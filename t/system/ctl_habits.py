@@ -1,8 +1,10 @@
 #!/usr/bin/python3
 """magpiectl does what users of similar tools try first, and its help fits a terminal."""
 
+import contextlib
 import json
 import os
+import pty
 import re
 import subprocess
 import sys
@@ -131,6 +133,34 @@ def remove_node_drains_or_forgets(c):
            "is forgotten")
 
 
+def on_terminal(server, *words):
+    """The bytes that the tool writes to a terminal."""
+    ours, its = pty.openpty()
+    shown = b""
+    with subprocess.Popen([CTL, "-s", "127.0.0.1:%d" % server.port, *words], stdout=its):
+        os.close(its)
+        with contextlib.suppress(OSError):  # the end of the output
+            while part := os.read(ours, 4096):
+                shown += part
+    os.close(ours)
+    return shown
+
+
+def keys_stay_text_on_a_terminal():
+    controls = (b"\x1b", b"\x9b", "\u009b".encode(), "\u202e".encode())
+    with Server() as s, s.conn() as c:
+        c.ask(b"stats detail on\r\n")
+        for control in controls:
+            c.set(b"odd" + control + b"2J:key", b"x")
+        for words in (["keys"], ["stats", "detail", "dump"], ["prefixes"]):
+            for form in [], ["--json"]:
+                shown = re.sub(rb"\x1b\[[\d;]*m", b"", on_terminal(s, *words, *form))
+                tap.ok(b"odd" in shown and not any(control in shown for control in controls),
+                       " ".join(words + form), shown)
+        listed = json.loads(on_terminal(s, "keys", "--json"))["keys"]
+        tap.ok({"key": "odd\u202e2J:key"} in listed, "JSON keeps the key", listed)
+
+
 def in_a_cluster():
     """One cluster for the functions above."""
     with Cluster(3, node_id=LONG, write_level="all") as c:
@@ -140,4 +170,4 @@ def in_a_cluster():
 
 program_exists()
 tap.run([help_fits_and_is_complete, mistakes_get_a_suggestion, words_of_other_tools_work,
-         in_a_cluster])
+         keys_stay_text_on_a_terminal, in_a_cluster])

@@ -2,6 +2,7 @@
 #include "ctl/cli/subcommand.h"
 #include "base/num.h"
 #include "ctl/cli/server_request.h"
+#include "encoding/sanitize.h"
 #include "proto/login_request.h"
 #include <getopt.h>
 #include <stdio.h>
@@ -276,6 +277,7 @@ subcommand_run(const struct subcommand *table, struct subcommand_session *s, int
     }
     e = verb_run(verb, &call, &status, &d);
     if (e) {
+        sanitize_text(d.text, strlen(d.text)); /* it may quote a reply or a key */
         fprintf(stderr, "magpiectl: %s\n", d.text);
         return e == ERR_INVALID ? SUBCOMMAND_USAGE : SUBCOMMAND_FAILED;
     }

@@ -60,6 +60,7 @@ lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, s
 
         rest = slice_from(rest, line.len + 1);
         line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r';
+        sanitize_text(come->ptr + (line.ptr - come->ptr), line.len);
         e = line_print(c, line, d);
         *left -= *left < UINT32_MAX;
     }
@@ -121,9 +122,6 @@ cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
         e = text_client_some(&c->link, TEXT_CLIENT_LINE_MAX, &part, d);
         if (!e && !buf_add(&come, part.ptr, part.len)) {
             e = err_set(d, ERR_NOMEM, "out of memory for a line");
-        }
-        if (!e) {
-            sanitize_text(come.ptr + come.len - part.len, part.len);
         }
         e = e ? e : lines_print(c, &come, &left, d);
     }

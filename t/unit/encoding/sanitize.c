@@ -25,5 +25,7 @@ Test(sanitize, terminal_control_codes_are_removed)
     cr_expect(eq(str, tame("a\033[2Jb"), "a?[2Jb"));
     cr_expect(eq(str, tame("ok\rno\b\x7f"), "ok?no??"));
     cr_expect(eq(str, tame("\xc2\x9b""2J"), "??2J"));
-    cr_expect(eq(str, tame("cut \xc2"), "cut \xc2"));
+    cr_expect(eq(str, tame("cut \xc2"), "cut ?"));
+    cr_expect(eq(str, tame("a\x9b""2J"), "a?2J"));
+    cr_expect(eq(str, tame("a\xe2\x80\xaez"), "a???z"));
 }
