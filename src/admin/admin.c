@@ -263,7 +263,8 @@ admin_answer(const struct admin *a, const struct admin_request *q, struct admin_
     struct call c = { .admin = a, .request = q, .response = ret };
 
     *ret = (struct admin_response){ .status = 200, .type = "application/json" };
-    if (call_route(&c) && client_may(a, q, c.route, ret) && admin_query_fits(&c)) {
+    if (call_route(&c) && client_may(a, q, c.route, ret) && admin_query_fits(&c) &&
+        admin_body_fits(&c)) {
         c.route->run(&c);
     }
 }

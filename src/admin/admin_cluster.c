@@ -91,6 +91,17 @@ slice_of_buf(const struct buf *b)
     return slice_of(b->ptr, b->len);
 }
 
+/* Tells why a gateway cannot serve. */
+static void
+put_problem(struct json *j, struct slice cluster)
+{
+    struct slice problem = stat_rows_find(cluster, "problem");
+
+    if (problem.len > 0) {
+        admin_json_text(j, "problem", problem);
+    }
+}
+
 /* A bad device costs only misses. Failing a probe for it would cost the hits in memory too. */
 static void
 put_flash(struct call *c, struct json *j)
@@ -132,6 +143,7 @@ admin_health(struct call *c)
             stat_json_put(&j, "progress",
                           stat_rows_find(slice_of_buf(&persist), "recovery_progress"));
         }
+        put_problem(&j, slice_of_buf(&cluster));
         put_flash(c, &j);
         admin_json_end(c, &j);
     }
@@ -283,8 +295,8 @@ admin_drain(struct call *c)
 static void
 tell_member(struct call *c, const char *word, const char *member)
 {
-    struct slice text = c->request->body, value = SLICE("");
-    json_t *body = json_loadb(text.len > 0 ? text.ptr : "", text.len, JSON_REJECT_DUPLICATES, NULL);
+    struct slice value = SLICE("");
+    json_t *body = admin_body_object(c);
     json_t *found = json_object_get(body, member);
     bool good =
         json_is_string(found) && json_string_length(found) > 0 && json_string_length(found) <= 1024;
@@ -297,7 +309,7 @@ tell_member(struct call *c, const char *word, const char *member)
     }
     if (good) {
         tell_node(c, word, value);
-    } else {
+    } else if (body) {
         admin_refuse(c->response, 400,
                      "the body must be {\"%s\": \"...\"}, without blanks", member);
     }

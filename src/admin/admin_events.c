@@ -188,7 +188,9 @@ admin_events_line(struct admin_events *e, struct slice line, struct buf *out)
     char room[KEY_MAX];
     const char *event = NULL;
 
-    if (text.len > 0 && uri_decode(text, room, sizeof room, &key.len)) {
+    if (text.len > 0 && e->admin->hides_keys) {
+        key = SLICE("(hidden)"); /* as this node's own watcher writes it */
+    } else if (text.len > 0 && uri_decode(text, room, sizeof room, &key.len)) {
         key.ptr = room;
     }
     if (slice_is(type, "member")) {

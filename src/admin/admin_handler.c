@@ -2,8 +2,11 @@
  * admin_handler.c - parses queries, sends commands to nodes and converts replies to JSON.
  */
 #include "admin/admin_handler.h"
+#include "encoding/tokenize.h"
 #include "encoding/uri.h"
 #include "types/reply.h"
+
+#include <jansson.h>
 
 /* -- the query --------------------------------------------------------------------------------- */
 
@@ -93,6 +96,59 @@ admin_query_fits(struct call *c)
     return true;
 }
 
+/* -- the body ---------------------------------------------------------------------------------- */
+
+bool
+admin_body_fits(struct call *c)
+{
+    const struct admin_route *r = c->route;
+
+    if (c->request->body.len == 0 || r->body || r->raw_body) {
+        return true;
+    }
+    admin_refuse(c->response, 400, "this path takes no body%s",
+                 r->query[0].name ? "; put its parameters into the query" : "");
+    return false;
+}
+
+static bool
+member_is_known(const struct admin_route *r, const char *name)
+{
+    struct slice rest = slice_of(r->body, strlen(r->body)), word;
+
+    while ((word = token_next(&rest)).len > 0) {
+        if (slice_is(word, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *
+admin_body_object(struct call *c)
+{
+    struct slice text = c->request->body;
+    json_error_t why;
+    json_t *member, *body = json_loadb(text.len > 0 ? text.ptr : "", text.len,
+                                       JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
+    const char *name;
+
+    if (!json_is_object(body)) {
+        admin_refuse(c->response, 400, "the body is not a JSON object%s%s", body ? "" : ": ",
+                     body ? "" : why.text);
+        json_decref(body);
+        return NULL;
+    }
+    json_object_foreach(body, name, member) {
+        if (!member_is_known(c->route, name)) {
+            admin_refuse(c->response, 400, "unknown member \"%.64s\"", name);
+            json_decref(body);
+            return NULL;
+        }
+    }
+    return body;
+}
+
 /* -- commands ---------------------------------------------------------------------------------- */
 
 bool
@@ -113,6 +169,38 @@ admin_ask(struct call *c, const char *address, const struct slice *part, size_t 
     return !e;
 }
 
+static bool
+row_is_key(struct slice name)
+{
+    return name.len > 4 && slice_is(slice_from(name, name.len - 4), ":key");
+}
+
+/* Rewrites another node's reply as a node with -X gives it. Returns false if out of memory. */
+static bool
+rows_hide_keys(const char *command, struct buf *rows)
+{
+    bool is_by_key = !strcmp(command, "stats hotkeys") || !strcmp(command, "stats prefixes");
+    struct slice rest = slice_of(rows->ptr, rows->len), name, value;
+    struct buf kept = { 0 };
+    bool ok = true;
+
+    while (ok && stat_rows_next(&rest, &name, &value)) {
+        if (is_by_key && memchr(name.ptr, ':', name.len)) {
+            continue;
+        }
+        if (row_is_key(name)) {
+            value = SLICE("-");
+        } else if (is_by_key && slice_is(name, "hidden")) {
+            value = SLICE("yes");
+        }
+        ok = buf_printf(&kept, "STAT %.*s %.*s\r\n", (int)name.len, name.ptr, (int)value.len,
+                        value.ptr);
+    }
+    buf_free(rows);
+    *rows = kept;
+    return ok && buf_printf(rows, "END\r\n");
+}
+
 bool
 admin_ask_rows(struct call *c, const char *address, const char *command, struct buf *ret)
 {
@@ -123,6 +211,10 @@ admin_ask_rows(struct call *c, const char *address, const char *command, struct 
     }
     if (ret->len < 5 || memcmp(ret->ptr + ret->len - 5, "END\r\n", 5) != 0) {
         admin_complain(c, slice_of(ret->ptr, ret->len));
+        return false;
+    }
+    if (address && c->admin->hides_keys && !rows_hide_keys(command, ret)) {
+        admin_refuse(c->response, 500, "out of memory");
         return false;
     }
     return true;

@@ -41,7 +41,8 @@ struct admin_route {
     const char *path;
     const char *key; /* name of the trailing path parameter, or NULL */
     enum admin_route_kind does;
-    bool open; /* needs no token */
+    bool open;     /* needs no token */
+    bool raw_body; /* takes any bytes as its body */
     void (*run)(struct call *c);
     const char *body;   /* JSON members of the request, each followed by a blank; or NULL */
     const char *answer; /* media type of success */
@@ -66,6 +67,16 @@ enum query_found admin_query(struct call *c, const char *name, char *out, size_t
 /* Returns false with an error response if a parameter is unknown or repeated. Otherwise
  * "&tll=60" would store a value without expiry. Read-only routes are not checked. */
 bool admin_query_fits(struct call *c);
+
+/* -- the body ---------------------------------------------------------------------------------- */
+
+struct json_t;
+
+/* Returns false with an error response if the request has a body, and the route takes none. */
+bool admin_body_fits(struct call *c);
+/* Parses the body. Returns NULL with an error response unless it is a JSON object with only the
+ * route's members: an ignored "tll" would disable expiry. The caller calls json_decref(). */
+struct json_t *admin_body_object(struct call *c);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 

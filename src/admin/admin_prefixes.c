@@ -23,7 +23,8 @@ report_add(const struct call *c, const char *place, struct prefix_report *report
     } else if (prefix_report_add(report, slice_of(rows.ptr, rows.len))) {
         why = "its reply cannot be read";
     } else if (report->hidden > hidden) {
-        why = "it hides its keys (-X)";
+        why = place && c->admin->hides_keys ? "the server of this request hides keys (-X)"
+                                            : "it hides its keys (-X)";
     }
     buf_free(&failure.body);
     buf_free(&rows);

@@ -34,6 +34,7 @@ const struct admin_route admin_routes[] = {
     { .method = "POST",
       .path = "/set",
       .does = ADMIN_ROUTE_WRITES,
+      .raw_body = true,
       .run = admin_set,
       .answer = JSON_TYPE,
       .help = "Stores the value parameter or the request body.",

@@ -191,35 +191,12 @@ member_number(json_t *body, const char *name, int64_t *ret)
     return !member || json_is_integer(member);
 }
 
-/* Returns the first unknown member, or NULL. An ignored typo like "tll" would disable expiry. */
-static const char *
-member_unknown(json_t *body)
-{
-    static const char *const known[] = { "key",          "key_base64", "value",
-                                         "value_base64", "ttl",        "flags" };
-    const char *name;
-    json_t *member;
-
-    json_object_foreach(body, name, member) {
-        size_t i = 0;
-
-        while (i < sizeof known / sizeof known[0] && strcmp(name, known[i]) != 0) {
-            i++;
-        }
-        if (i == sizeof known / sizeof known[0]) {
-            return name;
-        }
-    }
-    return NULL;
-}
-
 static void
 put_object(struct call *c, json_t *body)
 {
     json_t *coded = json_object_get(body, "value_base64");
     size_t room_len = json_is_string(coded) ? json_string_length(coded) : 0;
     char *room = malloc(room_len + 1);
-    const char *unknown = member_unknown(body);
     int64_t ttl = 0, flags = 0;
     struct entry e = { .flags = 0 };
     struct slice key;
@@ -227,8 +204,6 @@ put_object(struct call *c, json_t *body)
 
     if (!room) {
         admin_refuse(c->response, 500, "out of memory");
-    } else if (unknown) {
-        admin_refuse(c->response, 400, "unknown member \"%.64s\"", unknown);
     } else if (!member_bytes(body, "key", "key_base64", k.room, sizeof k.room, &key)) {
         admin_refuse(c->response, 400, "\"key\" (text) or \"key_base64\" is missing or wrong");
     } else if (!member_bytes(body, "value", "value_base64", room, room_len, &e.value)) {
@@ -247,15 +222,9 @@ put_object(struct call *c, json_t *body)
 void
 admin_put(struct call *c)
 {
-    struct slice text = c->request->body;
-    json_error_t why;
-    json_t *body = json_loadb(text.len > 0 ? text.ptr : "", text.len,
-                              JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &why);
+    json_t *body = admin_body_object(c);
 
-    if (!json_is_object(body)) {
-        admin_refuse(c->response, 400, "the body is not a JSON object%s%s", body ? "" : ": ",
-                     body ? "" : why.text);
-    } else {
+    if (body) {
         put_object(c, body);
     }
     json_decref(body);

@@ -137,6 +137,18 @@ def views(s):
     tap.is_((code, answer.getheader("Allow")), (405, "GET, HEAD"), "another method")
 
 
+def ignored_bodies(s):
+    status(s, "POST", "/set?key=stays&value=1")
+    for method, target, body in (("DELETE", "/keys?prefix=stays", {"dry_run": True}),
+                                 ("DELETE", "/delete/stays", {"version": "1"}),
+                                 ("DELETE", "/delete?key=stays", iter([b"chunked"])),
+                                 ("GET", "/stats", {"of": "slabs"}),
+                                 ("POST", "/cluster/drain", {"node": "other"}),
+                                 ("POST", "/cluster/forget", {"node": "a", "dry_run": True})):
+        tap.is_(status(s, method, target, body), 400, "%s %s refuses its body" % (method, target))
+    tap.is_(status(s, "DELETE", "/delete/stays", b""), 200, "the key has stayed")
+
+
 def described(s):
     """Every path of openapi.json is there: none is answered 404 or 405 for want of a route."""
     paths = ask(s, "GET", "/openapi.json")[2]["paths"]
@@ -367,8 +379,8 @@ def main():
     if REFERENCE:
         tap.skip_all("memcached has no HTTP")
     with Server("--http=" + HERE) as s:
-        for function in (keys, any_byte, sizes, views, described, metrics, connections, foreign,
-                         too_many):
+        for function in (keys, any_byte, sizes, views, ignored_bodies, described, metrics,
+                         connections, foreign, too_many):
             tap.guarded(function, s)
     with Server("--http=" + HERE, "-m", "8") as s:
         tap.guarded(events, s)

@@ -476,6 +476,7 @@ http_describe(struct http *h)
     h->admin.token = s->admin.http_token;
     h->admin.logins = h->config.node->auth != NULL;
     h->admin.clustered = h->config.clustered;
+    h->admin.hides_keys = !s->admin.dump_enabled;
     h->admin.fits = http_fits;
     h->admin.fits_arg = h->config.node;
     h->admin.commands = (enum settings_commands)s->admin.cluster_commands;
