@@ -176,8 +176,10 @@ memfile_take_up(struct memfile *m, struct node *n)
 void
 memfile_abandon(struct memfile *m, struct process_info *facts)
 {
-    if (ftruncate(m->fd, 0) < 0) { /* its items will be outdated */
-        (void)unlink(m->path);
+    if (ftruncate(m->fd, 0) < 0 && unlink(m->path) < 0) { /* its items will be outdated */
+        log_line(LOG_LEVEL_ERROR,
+                 "memory file: cannot empty or remove %s: %s; remove it before the next start",
+                 m->path, strerror(errno));
     }
     memfile_close(m);
     facts->in_file = false;

@@ -27,13 +27,16 @@ socket_enable(int fd, int level, int name, struct err_detail *d, const char *wha
     return setsockopt(fd, level, name, &on, sizeof on) < 0 ? socket_fail(-1, d, what) : ERR_OK;
 }
 
-void
-socket_keep_alive(int fd, int seconds)
+err_t
+socket_keep_alive(int fd, int seconds, struct err_detail *d)
 {
-    int on = 1, probes = 4, interval = (seconds + probes - 1) / probes;
+    int probes = 4, interval = (seconds + probes - 1) / probes, total_msec = 2000 * seconds;
 
-    (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval);
-    (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+    if (setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds) < 0 ||
+        setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval) < 0 ||
+        setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes) < 0 ||
+        setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &total_msec, sizeof total_msec) < 0) {
+        return socket_fail(-1, d, "setsockopt() of the keepalive times");
+    }
+    return socket_enable(fd, SOL_SOCKET, SO_KEEPALIVE, d, "setsockopt(SO_KEEPALIVE)");
 }

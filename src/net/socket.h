@@ -10,5 +10,5 @@ err_t socket_fail(int fd, struct err_detail *d, const char *what);
 /* Turns a boolean option on.  fd stays open on failure. */
 MUST_CHECK err_t socket_enable(int fd, int level, int name, struct err_detail *d, const char *what);
 /* Makes the kernel probe a TCP connection that is silent for so many seconds, and close it after as
- * many more without an answer.  A failure leaves the system's times. */
-void socket_keep_alive(int fd, int seconds);
+ * many more without an answer.  Unacknowledged data has the same total time. */
+MUST_CHECK err_t socket_keep_alive(int fd, int seconds, struct err_detail *d);

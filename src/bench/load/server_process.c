@@ -8,6 +8,7 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -239,11 +240,13 @@ child_run(const char *line, const struct cpu_affinity *cores, int said, pid_t pa
     if (getppid() != parent) {
         _exit(127); /* the parent died before prctl() */
     }
-    if (cores) {
-        cpu_affinity_stay_on(cores);
+    if (dup2(said, STDOUT_FILENO) < 0 || dup2(said, STDERR_FILENO) < 0) {
+        _exit(127);
     }
-    dup2(said, STDOUT_FILENO);
-    dup2(said, STDERR_FILENO);
+    if (cores && !cpu_affinity_stay_on(cores)) { /* it would compete with the load for CPUs */
+        dprintf(said, "cannot bind the server to its CPUs: %s\n", strerror(errno));
+        _exit(127);
+    }
     execl("/bin/sh", "sh", "-c", line, (char *)NULL);
     _exit(127);
 }

@@ -82,17 +82,20 @@ child_become(const char *program, int program_fd, char *const *words, const stru
 {
     int none = open("/dev/null", O_RDONLY);
 
-    setsid(); /* Ctrl-C reaches only magpiectl, which stops the nodes */
-    dup2(none, STDIN_FILENO);
-    dup2(log, STDOUT_FILENO);
-    dup2(log, STDERR_FILENO);
+    /* In a session of its own, Ctrl-C reaches only magpiectl, which stops the nodes. */
+    if (setsid() < 0 || dup2(none, STDIN_FILENO) < 0 || dup2(log, STDOUT_FILENO) < 0 ||
+        dup2(log, STDERR_FILENO) < 0) {
+        dprintf(log, "cannot detach %s: %s\n", program, strerror(errno));
+        _exit(1);
+    }
     if (user && (setgroups(0, NULL) != 0 || setgid(user->pw_gid) != 0 ||
                  setuid(user->pw_uid) != 0)) {
         fprintf(stderr, "cannot execute %s: %s\n", user->pw_name, strerror(errno));
         _exit(1);
     }
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() == parent) {
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0) {
+        dprintf(STDERR_FILENO, "prctl(): %s\n", strerror(errno));
+    } else if (getppid() == parent) {
         execv(program, words);
         fexecve(program_fd, words, environ); /* the path may be accessible only to root */
         dprintf(STDERR_FILENO, "%s: %s\n", program, strerror(errno));
@@ -111,13 +114,12 @@ spawn_start(struct spawn *s, const char *program, char *const *words, struct err
         fclose(s->log);
     }
     *s = (struct spawn){ .log = tmpfile() };
-    if (!s->log || program_fd < 0) {
+    if (!s->log || program_fd < 0 || fcntl(fileno(s->log), F_SETFL, O_APPEND) < 0) {
         if (program_fd >= 0) {
             close(program_fd);
         }
         return err_set(d, ERR_IO, "%s: %s", program, strerror(errno));
     }
-    fcntl(fileno(s->log), F_SETFL, O_APPEND);
     fflush(NULL);
     pid = fork();
     if (pid == 0) {

@@ -22,6 +22,17 @@
 #define GATEWAY_KEEP_ALIVE 60 /* seconds; its machine may vanish, and no gossip reports that */
 
 static void
+gateway_keep_alive(struct cluster_io *g, int fd)
+{
+    struct err_detail d;
+
+    if (socket_keep_alive(fd, GATEWAY_KEEP_ALIVE, &d) && cluster_io_may_log(g, &g->gateways_next)) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster: %s; a gateway that vanishes may stay connected for hours", d.text);
+    }
+}
+
+static void
 gossip_on_linked(void *arg, const struct channel *channel, const struct addr *from,
                  const struct peer_hello *h)
 {
@@ -37,6 +48,9 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
         channel_drop_tls(&taken);
         worker_threads_relay(g->workers, h->worker % n->worker_count, taken.fd, h->target);
         return;
+    }
+    if ((h->features & CLUSTER_GATEWAY) != 0) {
+        gateway_keep_alive(g, taken.fd);
     }
     (void)sockaddr_of(from, &sa);
     (void)getsockname(taken.fd, (struct sockaddr *)&own, &len);
@@ -54,7 +68,6 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
         client_set_source(c, h->from, h->nonce, h->worker);
     }
     if (h->purpose == PEER_DATA && (h->features & CLUSTER_GATEWAY) != 0) {
-        socket_keep_alive(taken.fd, GATEWAY_KEEP_ALIVE);
         client_set_gateway(n, c);
     }
     if (!worker_threads_assign_to(g->workers, h->worker % n->worker_count, &c)) {

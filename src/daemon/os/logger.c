@@ -59,8 +59,13 @@ file_open(struct file *f)
         return false;
     }
     if (f->fd >= 0) { /* Keep the descriptor number: the crash handler writes to it. */
-        (void)dup3(fd, f->fd, O_CLOEXEC);
+        int error = dup3(fd, f->fd, O_CLOEXEC) < 0 ? errno : 0;
+
         (void)close(fd);
+        if (error != 0) {
+            errno = error;
+            return false;
+        }
     } else {
         f->fd = fd;
     }

@@ -154,13 +154,13 @@ process_ready(int ready, bool close_streams, bool change_dir)
     if (close_streams) {
         int null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
-        if (null >= 0) {
-            (void)dup2(null, STDIN_FILENO);
-            (void)dup2(null, STDOUT_FILENO);
-            (void)dup2(null, STDERR_FILENO);
-            if (null > STDERR_FILENO) {
-                (void)close(null);
-            }
+        if (null < 0 || dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0 ||
+            dup2(null, STDERR_FILENO) < 0) {
+            log_line(LOG_LEVEL_WARNING, "process: cannot redirect its streams to /dev/null: %s",
+                     strerror(errno));
+        }
+        if (null > STDERR_FILENO) {
+            (void)close(null);
         }
     }
     do {

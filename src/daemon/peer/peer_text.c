@@ -70,8 +70,11 @@ peer_text_open(const struct peer_text *e, const char *address, usec_t timeout, s
         loop_run(&a.loop);
     }
     loop_fini(&a.loop);
+    if (!a.error && fcntl(a.channel.fd, F_SETFL, 0) < 0) { /* blocking */
+        a.error = err_set(d, ERR_IO, "%s: fcntl(): %s", address, strerror(errno));
+        channel_close(&a.channel);
+    }
     if (!a.error) {
-        (void)fcntl(a.channel.fd, F_SETFL, 0); /* blocking */
         connector_limit(&a.channel, timeout);
         *ret = a.channel;
     }
