@@ -12,6 +12,8 @@
 #define SEARCH_MAX   USEC_PER_SEC
 #define SEARCH_WIDTH 2u /* calls to seeds in the first round; that doubles too */
 
+#define SEEDS_CHECK (30 * USEC_PER_SEC) /* between calls to seeds that are no members */
+
 /* A node that lags by a few milliseconds corrects its state by itself. */
 #define CANDIDATE_ASK  (200 * USEC_PER_MSEC)
 #define CANDIDATE_WAIT USEC_PER_SEC
@@ -37,6 +39,7 @@ struct gateway {
     size_t seed_count, seed_next;
     unsigned rounds;
     usec_t search_at;
+    usec_t check_at; /* of the seeds, while nodes answer */
     /* Keys. */
     struct keyring keys;
     bool has_new_keys;
@@ -122,15 +125,50 @@ lost_at(const struct gateway *g)
     return (answered_at > g->found_at ? answered_at : g->found_at) + LOST_AFTER;
 }
 
+static bool
+is_member(const struct gateway *g, const struct addr *addr)
+{
+    for (size_t i = 0; i < g->state.count; i++) {
+        const struct view_node *n = &g->state.node[i];
+
+        if (member_is_any(g, n) && memcmp(&n->info.addr, addr, sizeof *addr) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Calls the next seeds that are no members. The gateway wakes often enough for this anyway. */
+static void
+seeds_check(struct gateway *g, usec_t now, struct gateway_out *out)
+{
+    if (now < g->check_at) {
+        return;
+    }
+    g->check_at = now + SEEDS_CHECK;
+    for (size_t i = 0, first = g->seed_next, calls = 0; i < g->seed_count && calls < SEARCH_WIDTH;
+         i++) {
+        const struct addr *seed = &g->seed[(first + i) % g->seed_count];
+
+        if (!is_member(g, seed)) {
+            call(seed, out);
+            calls++;
+            g->seed_next = first + i + 1;
+        }
+    }
+}
+
 static void
 search_step(struct gateway *g, usec_t now, struct gateway_out *out)
 {
     out->is_lost = now >= lost_at(g);
     if (has_ring(g) && !out->is_lost) {
         g->rounds = 0;
+        seeds_check(g, now, out);
         wake_by(out, lost_at(g));
         return;
     }
+    g->check_at = now + SEEDS_CHECK;
     if (now >= g->search_at) {
         size_t width = (size_t)SEARCH_WIDTH << g->rounds;
         usec_t pause = SEARCH_FIRST << g->rounds;
@@ -292,7 +330,8 @@ candidate_step(struct gateway *g, usec_t now, struct gateway_out *out)
         return;
     }
     if (now - g->candidate_since >= CANDIDATE_WAIT) {
-        g->found_at = state_is_related(g, &g->candidate) ? g->found_at : now;
+        out->has_switched = !state_is_related(g, &g->candidate);
+        g->found_at = out->has_switched ? now : g->found_at;
         state_adopt(g, &g->candidate);
         gateway_state_fini(&g->candidate);
         return;
@@ -305,22 +344,46 @@ candidate_step(struct gateway *g, usec_t now, struct gateway_out *out)
     wake_by(out, g->candidate_ask_at);
 }
 
+/* True if the state answers seeds_check(). The data links keep the view current meanwhile. */
+static bool
+is_check(const struct gateway *g, const struct addr *from, usec_t now)
+{
+    return from && has_ring(g) && now < lost_at(g) && !is_member(g, from);
+}
+
 /* from is NULL if a data link has brought the state; that link has checked the process. */
-static void
-state_judge(struct gateway *g, struct gateway_state *s, const struct addr *from, usec_t now,
-            struct gateway_out *out)
+static enum gateway_answer
+state_classify(const struct gateway *g, const struct gateway_state *s, const struct addr *from,
+               usec_t now)
 {
     uint64_t own = gossip_codec_installation(g->config.settings->cluster.installation);
     bool is_related = state_is_related(g, s);
 
-    if ((own != 0 && s->installation != 0 && s->installation != own) ||
-        (!is_related && !is_seed(g, from))) {
-        metric_add(g->config.metrics, M_GOSSIP_STRANGERS, 1);
-        out->is_stranger = from != NULL;
-        return;
+    if (own != 0 && s->installation != 0 && s->installation != own) {
+        return GATEWAY_ANSWER_INSTALLATION;
+    }
+    if (!is_related && !is_seed(g, from)) {
+        return GATEWAY_ANSWER_STRANGER;
     }
     if (!ring_entries_find(s->entries, 0)) {
-        return; /* that node has not joined yet */
+        return GATEWAY_ANSWER_EARLY;
+    }
+    return !is_related && is_check(g, from, now) ? GATEWAY_ANSWER_SEED_MOVED : GATEWAY_ANSWER_RING;
+}
+
+static void
+state_judge(struct gateway *g, struct gateway_state *s, const struct addr *from, usec_t now,
+            struct gateway_out *out)
+{
+    bool is_related = state_is_related(g, s);
+
+    out->answer = state_classify(g, s, from, now);
+    if (out->answer != GATEWAY_ANSWER_RING) {
+        metric_add(g->config.metrics, M_GOSSIP_STRANGERS, out->answer != GATEWAY_ANSWER_EARLY);
+        return;
+    }
+    if (is_check(g, from, now)) {
+        return;
     }
     keys_hear(g, s);
     s->keys = (struct slice){ 0 };
@@ -330,6 +393,7 @@ state_judge(struct gateway *g, struct gateway_state *s, const struct addr *from,
     }
     gateway_state_fini(&g->candidate);
     g->found_at = is_related ? g->found_at : now;
+    out->has_switched = out->has_switched || (!is_related && has_ring(g));
     if (!is_related || s->digest != g->state.digest || s->digest == 0) {
         state_adopt(g, s);
     }
@@ -424,7 +488,7 @@ gateway_on_seeds(struct gateway *g, const struct addr *addr, size_t count, usec_
         g->seed = copy;
         g->seed_count = count;
         g->rounds = 0;
-        g->search_at = now;
+        g->search_at = g->check_at = now;
     }
     output_finish(g, now, out);
 }

@@ -11,6 +11,10 @@
  * only a candidate. It takes effect if no member offers a better one within a second. The state of
  * another cluster is a candidate only if it comes from a seed.
  *
+ * The data links show when a member's address goes to another cluster. A seed at any other address
+ * is asked when the seeds change, and twice a minute. The gateway only reports such a seed of
+ * another cluster, as long as its own cluster answers.
+ *
  * Uses no socket or clock. All calls: the main thread. Tested in t/unit/gateway/gateway.c and by
  * t/sim/nodes.
  */
@@ -37,6 +41,16 @@ struct gateway_config {
     uint64_t seed;              /* must differ between processes; its id follows from it */
 };
 
+/* What the reply to a push/pull was. */
+enum gateway_answer {
+    GATEWAY_ANSWER_NONE,         /* there was none, or it was malformed */
+    GATEWAY_ANSWER_RING,         /* a state that the gateway may use */
+    GATEWAY_ANSWER_EARLY,        /* its sender has not joined a cluster yet */
+    GATEWAY_ANSWER_INSTALLATION, /* of another installation */
+    GATEWAY_ANSWER_STRANGER,     /* of another cluster, at the address of a member */
+    GATEWAY_ANSWER_SEED_MOVED,   /* of another cluster, from a seed, while the own one answers */
+};
+
 /* Actions for the driver. Valid until the next call, except for the view. */
 struct gateway_out {
     struct view *view; /* a new view, owned by the driver, or NULL */
@@ -44,7 +58,8 @@ struct gateway_out {
     struct addr call[GATEWAY_CALLS_MAX];
     size_t call_count;
     const struct keyring *keys; /* a new key ring to save, or NULL */
-    bool is_stranger;           /* the state was of another cluster or installation */
+    enum gateway_answer answer; /* of gateway_on_state() */
+    bool has_switched;          /* the view is of another cluster than the one before */
     bool is_lost;               /* no node has answered for some seconds */
     usec_t wake_at;
 };

@@ -254,6 +254,8 @@ MUST_CHECK err_t settings_check(const struct settings *s, struct err_detail *d);
 MUST_CHECK err_t settings_refuse(const struct settings *s, struct err_detail *d);
 /* Returns warning number which (from 0) about valid but dubious settings; NULL after the last. */
 const char *settings_warning(const struct settings *s, unsigned which);
+/* True if logins or TLS protect the clients' ports, but the cluster port needs no key. */
+bool settings_has_unprotected_cluster(const struct settings *s);
 /* Returns the warning that other settings turn compression off, or NULL.  Any thread. */
 const char *settings_warning_of_compression(const struct settings *s);
 

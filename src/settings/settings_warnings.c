@@ -120,6 +120,16 @@ blank_pick(const struct settings *s, unsigned *which)
     return row_pick(row, sizeof row / sizeof *row, which);
 }
 
+bool
+settings_has_unprotected_cluster(const struct settings *s)
+{
+    const struct settings_cluster *c = &s->cluster;
+
+    return (c->cluster || c->join[0] != '\0') &&
+           (s->auth.auth_file[0] != '\0' || s->auth.sasl || settings_has_tls(s)) &&
+           (c->cluster_keys[0] == '\0' || c->cluster_encrypt != SETTINGS_ENCRYPT_REQUIRE);
+}
+
 static const char *
 risk_pick(const struct settings *s, unsigned *which)
 {
@@ -154,6 +164,9 @@ risk_pick(const struct settings *s, unsigned *which)
           "listen: loopback only; the remote nodes in join cannot reach this node" },
         { !is_member && c->cluster_keys[0] != '\0',
           "cluster_keys has no effect without join or cluster=yes; the file is not read" },
+        { !has_keys && settings_has_unprotected_cluster(s),
+          "cluster_keys is not set: logins and TLS do not protect the nodes' cluster port; any "
+          "host that reaches it can read and change all data" },
         { has_keys && c->cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT,
           "cluster_encrypt=accept: traffic is unencrypted and nodes without a key can join; "
           "continue with prefer, then require" },

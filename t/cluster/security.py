@@ -25,6 +25,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import certs  # noqa: E402
 import cluster  # noqa: E402
 import tap  # noqa: E402
+import web  # noqa: E402
 from cluster import AGREE, PATIENT, Cluster, Node  # noqa: E402
 from server import DEADLINE, NotStarted, program_exists, wait_until  # noqa: E402
 
@@ -341,9 +342,29 @@ def links_anew(*words):
                     "no node was declared dead")
 
 
+def logins_without_a_cluster_key_cause_warnings():
+    with tempfile.TemporaryDirectory() as folder:
+        users, config = os.path.join(folder, "users"), os.path.join(folder, "magpie.conf")
+        for name, text in (users, "app:secret\n"), (config, "cluster=yes\nauth_file=%s\n" % users):
+            with open(name, "w") as file:
+                file.write(text)
+        with Node(0, "--config=" + config, "--cluster-port=%d" % cluster.free_ports(1)[0],
+                  "--http=127.0.0.1:0", env={"MAGPIE_HTTP_TOKEN": "t"}) as node:
+            tap.ok(node.logs("cluster_keys is not set"), "the log", node.stderr())
+            code, text = node.ctl("config", "check", config)
+            tap.ok(code == 0 and "cluster_keys is not set" in text, "config check", text)
+            with open(config, "w") as file:
+                file.write("secret\n")
+            login = ("--user", "app", "--password-file", config)
+            tap.ok(wait_until(lambda: "bypasses logins" in node.ctl(*login, "status")[1]), "status")
+            answer = web.ask(node, "GET", "/cluster", headers={"Authorization": "Bearer t"})[2]
+            tap.is_(answer.get("unprotected"), True, "the dashboard's data")
+
+
 if __name__ == "__main__":
     program_exists()
     certs.program_exists()
     overheard()  # starts a node, which may take longer than another waits for a greeting
     tap.run([plaintext_is_refused_with_keys, node_without_the_key_cannot_join,
-             peer_certificates_are_verified, removing_a_key_resets_its_links])
+             peer_certificates_are_verified, removing_a_key_resets_its_links,
+             logins_without_a_cluster_key_cause_warnings])

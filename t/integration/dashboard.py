@@ -373,6 +373,8 @@ FLASH = ("nodes[1].isFull = true; nodes[1].lists.flash = { now: { flash: true, s
 # What is changed in a cluster that is well, and the level and the key of what is then told first.
 FINDINGS = [
     ("", "good", "good"),
+    ("nodes[1].lists.cluster.now.unprotected = true", "warn", "unprotected"),
+    ("view.cluster.problem = 'the gateway reaches no node'", "bad", "gateway"),
     ("nodes[1].member.state = 'dead'", "warn", "dead"),
     ("nodes[1].member.state = nodes[2].member.state = 'dead'", "bad", "dead"),
     ("nodes[1].member.state = 'dead'; view.cluster.replicas = 1", "bad", "dead"),

@@ -103,10 +103,38 @@ def without_nodes_reads_miss_and_writes_fail():
 
 def another_installation_is_refused():
     with Cluster(2, installation="production") as c, \
-            c.gateway("--installation=staging") as gateway:
+            c.gateway("--installation=staging", "--peer-timeout=100ms") as gateway:
         store(c.node(0), VALUES)
-        tap.ok(gateway.logs("another cluster or installation"), "the log says why")
+        tap.ok(gateway.logs("another value of the setting installation"), "the log says why")
         tap.is_(set(read(gateway, VALUES).values()), {None}, "nothing is read")
+        tap.ok(gateway.logs("differ in installation; reads miss"), "and why it cannot serve")
+        for request in b"flush_all\r\n", b"scan_keys 0 10\r\n":
+            tap.ok(b"differ in installation" in gateway.once(request), "so do other commands")
+        tap.ok("no node answers" not in gateway.stderr(), "no other cause", gateway.stderr())
+
+
+def seeds_that_move_to_another_cluster_are_logged():
+    def point_at(cluster):
+        with open(path("moving"), "w") as seeds:
+            seeds.write(cluster.seeds(None) + "\n")
+
+    with Cluster(1, join=None) as old, Cluster(1, join=None) as new:
+        point_at(old)
+        with old.gateway("--join=file:" + path("moving")) as gateway:
+            tap.ok(forwards(gateway), "the gateway forwards")
+            point_at(new)
+            tap.ok(gateway.logs("another cluster than the one in use"), "the log", gateway.stderr())
+            tap.is_(read(gateway, VALUES), VALUES, "it stays with its cluster")
+            old.power_off()
+            tap.ok(gateway.logs("now using the other"), "until that ends", gateway.stderr())
+            tap.ok(forwards(gateway) and read(new.node(0), VALUES) == VALUES, "then it follows")
+
+
+def unreachable_addresses_in_the_ring_are_named():
+    """The node listens on 127.0.0.1 only."""
+    with Cluster(1, join=None, host="127.0.0.2") as c, c.gateway() as gateway:
+        tap.ok(gateway.logs("no link to the addresses"), "the log says why", gateway.stderr())
+        tap.ok("no node answers" not in gateway.stderr(), "no other cause", gateway.stderr())
 
 
 def gateways_leave_descriptors_to_clients():
@@ -127,4 +155,5 @@ if __name__ == "__main__":
     tap.run([gateways_come_and_go_without_a_trace, clients_notice_no_frozen_node,
              rotation_names_a_frozen_gateway, idle_gateway_takes_under_10_mb,
              refusal_of_a_node_is_logged, without_nodes_reads_miss_and_writes_fail,
-             another_installation_is_refused, gateways_leave_descriptors_to_clients])
+             another_installation_is_refused, unreachable_addresses_in_the_ring_are_named,
+             seeds_that_move_to_another_cluster_are_logged, gateways_leave_descriptors_to_clients])

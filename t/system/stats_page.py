@@ -25,6 +25,7 @@ GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "item
           "clients", "slow", "sizing", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
+NEED_FAULT = {"problem"}  # of a gateway; t/cluster/gateways.py has it
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
              *('magpie_slab_%s{class="N"}' % name for name in (
                  "compressed_items", "compression_ratio", "compression_saved_bytes"))}
@@ -120,7 +121,7 @@ def page_matches_running_nodes():
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
     metrics += collect_survival() + collect_flash(shown) + (more or "")
-    absent = NEED_TLS if more else NEED_TLS | NEED_ZSTD
+    absent = NEED_TLS | NEED_FAULT | (set() if more else NEED_ZSTD)
     text = page("statistics.md")
     sections = dict(part.split("\n", 1) for part in text.split("\n## "))
     shown["settings"] -= set(re.findall(r"^\| `.* `(\w+)` \|$", page("settings.md"), re.M))

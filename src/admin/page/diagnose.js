@@ -139,6 +139,31 @@ function* keys({ nodes }) {
     }
 }
 
+function* unprotected({ nodes, cluster }) {
+    if (cluster.unprotected || nodes.some((node) => node.lists.cluster?.now.unprotected)) {
+        yield {
+            level: "warn",
+            key: "unprotected",
+            what:
+                "The cluster port bypasses logins and TLS. Any host that reaches it can read and " +
+                "change all data.",
+            todo: "Set cluster_keys on all nodes and gateways, with cluster_encrypt = require.",
+        };
+    }
+}
+
+// The page is that of a gateway which cannot serve.
+function* stranded({ cluster }) {
+    if (cluster.problem) {
+        yield {
+            level: "bad",
+            key: "gateway",
+            what: `${capital(cluster.problem)}. Its clients see misses and errors.`,
+            todo: "The gateway's log has the details.",
+        };
+    }
+}
+
 function* clocks({ nodes }) {
     const skew = (node) => Math.abs(node.error ? 0 : (node.lists.cluster?.now.clock_skew ?? 0));
     const worst = Math.max(...nodes.map(skew));
@@ -506,6 +531,7 @@ function* fragile(view) {
 }
 
 const CHECKS = [
+    stranded,
     minority,
     orphaned,
     quorum,
@@ -522,6 +548,7 @@ const CHECKS = [
     disks,
     flashDevices,
     replaced,
+    unprotected,
     starting,
     copying,
     suspects,

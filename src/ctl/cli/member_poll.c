@@ -117,6 +117,20 @@ member_poll_run(struct member_poll *p, struct err_detail *d)
     return ERR_OK;
 }
 
+err_t
+member_poll_check_asked(const struct member_poll *p, struct err_detail *d)
+{
+    struct slice problem = stat_rows_find(p->cluster, "problem");
+
+    for (size_t i = 0; i < p->count; i++) {
+        if (!p->reply[i].is_skipped) {
+            return ERR_OK;
+        }
+    }
+    problem = problem.len > 0 ? problem : SLICE("it knows no node that serves");
+    return err_set(d, ERR_IO, "%s: %.*s", p->link->address, (int)problem.len, problem.ptr);
+}
+
 void
 member_poll_fini(struct member_poll *p)
 {

@@ -40,5 +40,7 @@ bool member_poll_is_idle(const struct member_reply *r);
 /* Returns when all members have replied or failed.  Fails if out of memory, and with the error of
  * ask() if there is no cluster.  The caller calls member_poll_fini() in any case. */
 MUST_CHECK err_t member_poll_run(struct member_poll *p, struct err_detail *d);
+/* Fails if the poll had no member to ask, so that an empty result would mean nothing. */
+MUST_CHECK err_t member_poll_check_asked(const struct member_poll *p, struct err_detail *d);
 /* Frees the replies.  The poll may then run again. */
 void member_poll_fini(struct member_poll *p);

@@ -63,6 +63,7 @@ listing_ask(struct listing *s, struct subcommand_call *c, struct slice cluster,
                                 .skips = member_poll_is_idle, .ask = member_ask, .arg = s };
     err_t e = member_poll_run(&poll, d);
 
+    e = e ? e : member_poll_check_asked(&poll, d);
     for (size_t i = 0; !e && i < poll.count; i++) {
         struct member_reply *r = &poll.reply[i];
 

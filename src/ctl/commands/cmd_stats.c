@@ -174,6 +174,7 @@ cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     e = cmd_cluster_rows(&c->link, &cluster, d);
     all.cluster = stat_query_of(&cluster);
     e = e ? e : member_poll_run(&all, d);
+    e = e ? e : member_poll_check_asked(&all, d);
     all_drop_skipped(&all);
     e = e ? e : (c->given & SUBCOMMAND_JSON) != 0 ? all_say(&all, d) : all_list(&all, d);
     for (size_t i = 0; !e && i < all.count; i++) {

@@ -8,6 +8,7 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
+#include "encoding/sanitize.h"
 
 #include <stdio.h>
 
@@ -24,17 +25,20 @@ static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
     struct slice line;
-    err_t e = server_request_line(l, &line, &r->why, "stats detail dump");
+    const struct subcommand_call *c = p->arg;
+    err_t e = text_client_send(l, SLICE("stats detail dump\r\n"), &r->why);
 
-    (void)p;
-    while (!e && slice_is(server_request_word(line, 0), "PREFIX")) {
+    while (!e && !(e = text_client_line(l, &line, &r->why)) &&
+           slice_is(server_request_word(line, 0), "PREFIX")) {
         if (r->first.len > ANSWER_MAX) {
             return err_set(&r->why, ERR_CORRUPT, "%s: unterminated reply", l->address);
         }
         if (!buf_add(&r->first, line.ptr, line.len) || !buf_add(&r->first, "\n", 1)) {
             return err_set(&r->why, ERR_NOMEM, "out of memory for the answer");
         }
-        e = text_client_text(l, &line, &r->why);
+    }
+    if ((c->given & SUBCOMMAND_JSON) == 0) { /* JSON has escapes, and keeps the bytes */
+        sanitize_text(r->first.ptr, r->first.len);
     }
     return e || slice_is(line, "END") ? e : server_request_refuse(l, line, &r->why);
 }
@@ -111,12 +115,14 @@ cmd_stats_detail_dump(struct subcommand_call *c, enum subcommand_exit *ret, stru
                                 .connector = &c->members,
                                 .timeout = c->link.timeout,
                                 .skips = member_is_down,
-                                .ask = member_ask };
+                                .ask = member_ask,
+                                .arg = c };
     struct buf cluster = { 0 };
     err_t e = (c->given & SUBCOMMAND_ALL) != 0 ? cmd_cluster_rows(&c->link, &cluster, d) : ERR_OK;
 
     poll.cluster = stat_query_of(&cluster);
     e = e ? e : member_poll_run(&poll, d);
+    e = e ? e : member_poll_check_asked(&poll, d);
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = dump_say(&poll, d);
     } else if (!e && dump_show(&poll, NULL) == 0) {

@@ -64,13 +64,17 @@ status_print_items(struct slice rows)
 static void
 status_print_gateway(struct slice cluster)
 {
+    struct slice problem = stat_rows_find(cluster, "problem");
     bool is_ready = slice_is(stat_rows_find(cluster, "ready"), "yes");
     uint64_t failed =
         stat_query_number(cluster, "forward_misses") + stat_query_number(cluster, "forward_errors");
 
     printf("gateway      %llu commands forwarded, %llu failed%s\n",
            (unsigned long long)stat_query_number(cluster, "forwarded"), (unsigned long long)failed,
-           is_ready ? "" : "; it reaches no node");
+           is_ready || problem.len > 0 ? "" : "; it reaches no node");
+    if (problem.len > 0) {
+        printf("warning      %.*s\n", (int)problem.len, problem.ptr);
+    }
 }
 
 static void
@@ -301,6 +305,9 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     enum copies_text_keys keys = copies_text_parse(stat_rows_find(rows, "partial_copies"));
     char copies[COPIES_TEXT_MAX], text[PREFIX_POLL_TEXT_MAX];
 
+    if (slice_is(stat_rows_find(rows, "unprotected"), "yes")) {
+        puts("warning      the cluster port bypasses logins and TLS; require cluster_keys");
+    }
     if (slice_is(phase, "joining")) { /* the node may know only itself */
         printf("cluster      %.*s: not joined yet\nphase        joining\n", (int)name.len,
                name.ptr);
@@ -413,7 +420,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     };
     static const char *const of_cluster[] = {
         "self", "name", "phase", "in_sync", "ready", "partial_copies", "surviving_hits",
-        "worst_node", "gateway", "gateways",
+        "worst_node", "gateway", "gateways", "problem", "unprotected",
     };
     static const char *const counts[] = { "alive", "members", "replicas" };
     struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self),

@@ -173,7 +173,7 @@ warm_persist(struct warm *w, err_t (*step)(struct warm *w, struct err_detail *d)
     }
 }
 
-/* Fails if the source has listed no key because it is a gateway. */
+/* Fails if the source has listed no key because it is a gateway of an older release. */
 static err_t
 source_check(struct warm *w, struct err_detail *d)
 {

@@ -213,7 +213,8 @@ cluster_io_failure_text(const struct view *v, const struct cluster_conns_result 
     static const char *const refusal[] = {
         [PEER_LABEL] = "belongs to another cluster (cluster_name)",
         [PEER_VERSION] = "uses an incompatible protocol version",
-        [PEER_PLAIN] = "requires encryption, but this node has no cluster_keys",
+        [PEER_PLAIN] = "requires encryption, but this node has no cluster_keys, or sends plain "
+                       "traffic (cluster_encrypt)",
         [PEER_KEY] = "has none of this node's keys (cluster_keys)",
     };
 
@@ -221,7 +222,8 @@ cluster_io_failure_text(const struct view *v, const struct cluster_conns_result 
     case CLUSTER_CONNS_DONE:
         break;
     case CLUSTER_CONNS_FAILED:
-        return r->error != 0 ? strerror(r->error) : "connection lost";
+        return r->error != 0 ? strerror(r->error)
+                             : "connection lost (the node stops, or it is a TLS port for clients)";
     case CLUSTER_CONNS_FOREIGN:
         return "is not a cluster port (by default the client port plus 10000)";
     case CLUSTER_CONNS_SILENT:

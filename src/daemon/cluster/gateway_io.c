@@ -18,6 +18,8 @@
 #define FIRST_WAIT  USEC_PER_SEC /* of clients, for the first ring */
 #define SEEDS_EVERY (10 * USEC_PER_SEC)
 #define LOG_EVERY   (60 * USEC_PER_SEC)
+#define CAUSE_LASTS (5 * USEC_PER_SEC) /* after the answer that has shown it */
+#define LINKS_WAIT  (3 * USEC_PER_SEC) /* from a ring to the first pong, at most */
 
 struct gateway_io {
     struct cluster_io_config config;
@@ -30,9 +32,14 @@ struct gateway_io {
     struct ev_async news;     /* signals new seeds, or a doubt */
     _Atomic(node_id) doubted; /* the latest; 0: none */
     usec_t up_at;             /* when config.up() is due at the latest; 0: it has been called */
-    usec_t refresh_at, failure_log_at, stranger_log_at;
-    unsigned serving; /* primaries, as last logged */
-    bool is_lost;     /* likewise */
+    usec_t refresh_at, down_log_at, refusal_log_at, stranger_log_at;
+    size_t seed_count;
+    enum reply_code cause; /* the problem that the latest answer of a node has shown */
+    usec_t cause_until;
+    usec_t ring_at;         /* of the first push/pull with a ring since the last pong; 0: none */
+    unsigned serving;       /* primaries, as last logged */
+    enum reply_code logged; /* the problem, likewise; RPL_OK: none */
+    usec_t logged_until;
 };
 
 static const struct view *
@@ -41,29 +48,132 @@ view_of(const struct gateway_io *g)
     return atomic_load_explicit(&g->config.node->view, memory_order_relaxed);
 }
 
-/* -- actions ----------------------------------------------------------------------------------- */
+/* -- problems ---------------------------------------------------------------------------------- */
 
 static void
-status_log(struct gateway_io *g, bool is_lost)
+cause_note(struct gateway_io *g, enum reply_code cause)
+{
+    g->cause = cause;
+    g->cause_until = g->config.loop->now + CAUSE_LASTS;
+}
+
+/* Returns why the gateway cannot serve. */
+static enum reply_code
+cause_find(const struct gateway_io *g)
+{
+    usec_t now = g->config.loop->now;
+
+    if (now < g->cause_until && (g->cause != RPL_GATEWAY_LINKS || now - g->ring_at >= LINKS_WAIT)) {
+        return g->cause;
+    }
+    return g->seed_count == 0 ? RPL_GATEWAY_SEEDS : RPL_GATEWAY_LOST;
+}
+
+static void
+problem_log(struct gateway_io *g, enum reply_code problem)
+{
+    const char *join = g->config.node->settings->cluster.join;
+
+    if (problem == RPL_GATEWAY_LOST) {
+        log_line(LOG_LEVEL_WARNING,
+                 "gateway: no node answers at \"%.100s\" (join) or elsewhere; reads miss and "
+                 "writes fail, retrying",
+                 join);
+    } else {
+        log_line(LOG_LEVEL_WARNING,
+                 "gateway: cannot use \"%.100s\": %s; reads miss and writes fail, retrying", join,
+                 strchr(reply_text(problem), ' ') + 1);
+    }
+}
+
+/* Tells the workers and the log whether the gateway can serve. */
+static void
+status_publish(struct gateway_io *g, bool is_lost)
 {
     const struct view *v = view_of(g);
+    struct gateway_inbox *inbox = &g->config.node->inbox;
+    bool was_lost = g->logged != RPL_OK;
+    enum reply_code problem;
     unsigned serving = 0;
 
     for (uint16_t i = 0; i < v->count; i++) {
         serving += v->node[i].serving;
     }
-    if (is_lost && !g->is_lost) {
-        log_line(LOG_LEVEL_WARNING,
-                 "gateway: no node answers at \"%.100s\" (join) or elsewhere; reads miss and "
-                 "writes fail, retrying",
-                 g->config.node->settings->cluster.join);
-    } else if (!is_lost && (g->is_lost || serving != g->serving)) {
-        log_line(g->is_lost ? LOG_LEVEL_NOTICE : LOG_LEVEL_INFO,
-                 "gateway: forwarding to %u of %u nodes", serving, v->count - 1U);
+    if (g->ring_at != 0 && atomic_load(&inbox->answered_at) >= g->ring_at) {
+        g->ring_at = g->cause_until = 0;
     }
-    g->is_lost = is_lost;
+    problem = is_lost || v->ring_ops == 0 ? cause_find(g) : RPL_OK;
+    atomic_store(&inbox->problem, problem);
+    if (!is_lost) {
+        if (was_lost || serving != g->serving) {
+            log_line(was_lost ? LOG_LEVEL_NOTICE : LOG_LEVEL_INFO,
+                     "gateway: forwarding to %u of %u nodes", serving, v->count - 1U);
+        }
+        g->logged = RPL_OK;
+        g->logged_until = 0;
+    } else if (problem != g->logged && loop_is_due(g->config.loop, &g->logged_until, LOG_EVERY)) {
+        problem_log(g, problem);
+        g->logged = problem;
+    }
     g->serving = serving;
 }
+
+/* Notes and logs what the reply to a push/pull has shown. */
+static void
+answer_note(struct gateway_io *g, const struct addr *from, enum gateway_answer answer)
+{
+    const char *what = NULL;
+    char place[ADDR_TEXT_MAX];
+
+    switch (answer) {
+    case GATEWAY_ANSWER_NONE:
+        break;
+    case GATEWAY_ANSWER_RING:
+        g->ring_at = g->ring_at != 0 ? g->ring_at : g->config.loop->now;
+        cause_note(g, RPL_GATEWAY_LINKS);
+        break;
+    case GATEWAY_ANSWER_EARLY:
+        cause_note(g, RPL_GATEWAY_EARLY);
+        break;
+    case GATEWAY_ANSWER_INSTALLATION:
+        cause_note(g, RPL_GATEWAY_INSTALLATION);
+        what = "has another value of the setting installation; ignored";
+        break;
+    case GATEWAY_ANSWER_STRANGER:
+        what = "is of another cluster, and is no seed; ignored";
+        break;
+    case GATEWAY_ANSWER_SEED_MOVED:
+        what = "is a seed (join), but of another cluster than the one in use; restart the gateway "
+               "to use that cluster";
+        break;
+    }
+    if (what != NULL && loop_is_due(g->config.loop, &g->stranger_log_at, LOG_EVERY)) {
+        log_line(LOG_LEVEL_WARNING, "gateway: the node at %s %s", addr_print(from, place), what);
+    }
+}
+
+/* Returns the problem that a failed push/pull shows; RPL_GATEWAY_LOST if the node may be down. */
+static enum reply_code
+failure_cause(const struct cluster_conns_result *r)
+{
+    static const enum reply_code refusal[] = {
+        [PEER_WELCOME] = RPL_GATEWAY_LOST,    [PEER_LABEL] = RPL_GATEWAY_NAME,
+        [PEER_VERSION] = RPL_GATEWAY_VERSION, [PEER_BUSY] = RPL_GATEWAY_LOST,
+        [PEER_SELF] = RPL_GATEWAY_LOST,       [PEER_PLAIN] = RPL_GATEWAY_PLAIN,
+        [PEER_KEY] = RPL_GATEWAY_KEYS,
+    };
+
+    if (r->end == CLUSTER_CONNS_REFUSED) {
+        return refusal[r->hello.verdict];
+    }
+    if (r->end == CLUSTER_CONNS_FOREIGN) {
+        return RPL_GATEWAY_PORT;
+    }
+    return r->end == CLUSTER_CONNS_UNTRUSTED && r->error == EPROTO ? RPL_GATEWAY_KEYS
+                                                                   : RPL_GATEWAY_LOST;
+}
+
+/* -- actions ----------------------------------------------------------------------------------- */
 
 static void
 wake_at(struct gateway_io *g, usec_t at)
@@ -96,7 +206,13 @@ apply(struct gateway_io *g, const struct gateway_out *out)
     for (size_t i = 0; i < out->call_count; i++) {
         cluster_conns_call(&g->conns, PEER_SYNC, &out->call[i], 0);
     }
-    status_log(g, out->is_lost);
+    if (out->has_switched) {
+        log_line(LOG_LEVEL_WARNING,
+                 "gateway: its cluster no longer answers; now using the other or restarted cluster "
+                 "at \"%.100s\" (join)",
+                 n->settings->cluster.join);
+    }
+    status_publish(g, out->is_lost);
     if (g->up_at != 0 && (view_of(g)->ring_ops > 0 || g->config.loop->now >= g->up_at)) {
         g->up_at = 0;
         g->config.up(g->config.arg);
@@ -139,6 +255,7 @@ on_news(struct ev_loop *ev, struct ev_async *w, int events)
     }
     count = seeds_get(g->seeds, addr, &is_new);
     if (is_new) {
+        g->seed_count = count;
         gateway_on_seeds(g->core, addr, count, g->config.loop->now, &out);
         apply(g, &out);
     }
@@ -183,16 +300,11 @@ static void
 on_synced(void *arg, bool calls, bool secret, const struct addr *from, struct slice bytes)
 {
     struct gateway_io *g = arg;
-    char place[ADDR_TEXT_MAX];
     struct gateway_out out;
 
     (void)calls;
     gateway_on_state(g->core, from, secret, bytes, g->config.loop->now, &out);
-    if (out.is_stranger && loop_is_due(g->config.loop, &g->stranger_log_at, LOG_EVERY)) {
-        log_line(LOG_LEVEL_WARNING,
-                 "gateway: the node at %s is of another cluster or installation; ignored",
-                 addr_print(from, place));
-    }
+    answer_note(g, from, out.answer);
     apply(g, &out);
     if (secret) {
         secret_wipe_stack(); /* it held keys */
@@ -217,12 +329,17 @@ on_ended(void *arg, const struct cluster_conns_result *r)
     struct gateway_io *g = arg;
     char place[ADDR_TEXT_MAX];
     bool is_down = r->end == CLUSTER_CONNS_FAILED;
+    enum reply_code cause = failure_cause(r);
 
     if (r->end == CLUSTER_CONNS_DONE) {
         return;
     }
     metric_add(&g->config.node->shared, M_CLUSTER_SYNC_FAILS, 1);
-    if ((g->is_lost || !is_down) && loop_is_due(g->config.loop, &g->failure_log_at, LOG_EVERY)) {
+    if (cause != RPL_GATEWAY_LOST) {
+        cause_note(g, cause);
+    }
+    if ((g->logged != RPL_OK || !is_down) &&
+        loop_is_due(g->config.loop, is_down ? &g->down_log_at : &g->refusal_log_at, LOG_EVERY)) {
         log_line(LOG_LEVEL_WARNING, "gateway: cannot get the ring from %s: %s%s; retrying",
                  addr_print(&r->addr, place), is_down ? "" : "it ",
                  cluster_io_failure_text(view_of(g), r));
@@ -307,6 +424,7 @@ gateway_io_new(const struct cluster_io_config *config, struct gateway_io **ret,
     }
     g->config = *config;
     g->views.node = config->node;
+    g->logged = RPL_OK;
     ev_timer_init(&g->wake, on_wake, 0., 0.);
     ev_async_init(&g->news, on_news);
     g->wake.data = g->news.data = g;

@@ -334,9 +334,13 @@ peer_auth_error_text(const struct peer_auth *t, const struct tls *tls, int error
     if (error != EPROTO) { /* a peer without TLS may just close */
         return "closed the connection during the TLS handshake (check its cluster_keys)";
     }
+    if (t->settings->peer_cert[0] == '\0' && tls_peer_is_unverified(tls)) {
+        return "uses a certificate, but this node has no peer_cert; or it is a port for clients";
+    }
     if (t->settings->peer_cert[0] == '\0') {
         return "has none of this node's keys (cluster_keys), or another cluster_name";
     }
-    snprintf(out, PEER_AUTH_TEXT, "failed the TLS handshake: %.120s", tls_error(tls, why));
+    snprintf(out, PEER_AUTH_TEXT, "failed the TLS handshake: %.96s (peer_cert, peer_ca, peer_name)",
+             tls_error(tls, why));
     return out;
 }

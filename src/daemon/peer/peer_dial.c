@@ -85,6 +85,10 @@ call_break(struct peer_dial *c, int error)
     char why[PEER_AUTH_TEXT];
 
     c->error = error;
+    if (c->channel.tls != NULL && error == EPROTO && tls_peer_is_plain(c->channel.tls)) {
+        call_fail(c, NULL, PEER_FAULT_MALFORMED);
+        return;
+    }
     if (c->channel.tls != NULL && c->got == 0) {
         c->why = peer_auth_error_text(c->peer_auth, c->channel.tls, error, why);
         call_fail(c, NULL, PEER_FAULT_UNTRUSTED);

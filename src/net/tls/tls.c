@@ -478,6 +478,18 @@ tls_handshake(struct tls *t)
     return tls_settle(t, SSL_do_handshake(t->ssl));
 }
 
+bool
+tls_peer_is_plain(const struct tls *t)
+{
+    return ERR_GET_REASON(t->error) == SSL_R_WRONG_VERSION_NUMBER;
+}
+
+bool
+tls_peer_is_unverified(const struct tls *t)
+{
+    return SSL_get_verify_result(t->ssl) != X509_V_OK;
+}
+
 const char *
 tls_error(const struct tls *t, char out[TLS_ERROR_TEXT])
 {

@@ -110,6 +110,10 @@ void tls_add_key(struct tls *t, uint64_t id);
 bool tls_is_resumed(const struct tls *t);
 /* Continues the handshake.  Returns 1 if done, 0 at EOF, or -1 and errno as tls_recv(). */
 int tls_handshake(struct tls *t);
+/* True if the handshake has failed because the peer sent bytes that are not TLS. */
+bool tls_peer_is_plain(const struct tls *t);
+/* True if the handshake has failed because the peer's certificate was not accepted. */
+bool tls_peer_is_unverified(const struct tls *t);
 /* Writes the reason for the failure into out.  Returns out. */
 const char *tls_error(const struct tls *t, char out[TLS_ERROR_TEXT]);
 

@@ -103,7 +103,7 @@ enum reply_code
 exec_relay_to_member(struct worker *w, struct slice args)
 {
     struct node_config_relay *relay = relay_new(w->view, SLICE(""));
-    enum reply_code code = RPL_PEER_DOWN;
+    enum reply_code code = gateway_inbox_explain(&w->node->inbox, RPL_GATEWAY_LOST);
 
     if (!relay) {
         return RPL_NO_MEMORY;

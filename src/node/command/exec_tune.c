@@ -267,6 +267,9 @@ crawler_dump(struct exec_ctx *x, enum metadump_kind kind, struct slice list)
     if (!x->worker->node->settings->admin.dump_enabled) {
         return meta ? RPL_METADUMP_REFUSED : RPL_MGDUMP_REFUSED;
     }
+    if (settings_is_gateway(x->worker->node->settings)) {
+        return RPL_GATEWAY_DUMP;
+    }
     if (client_owes(x->client)) {
         return meta ? RPL_METADUMP_PIPELINED : RPL_MGDUMP_PIPELINED;
     }

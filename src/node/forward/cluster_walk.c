@@ -190,7 +190,7 @@ status_is_good(struct client *d)
     if (walk->status != WALK_LATER) {
         key_walk_fail(d, status_errors[walk->status]);
     } else if (!d->worker->peers || d->worker->now >= walk->patient_until) {
-        key_walk_fail(d, RPL_WALK_INCOMPLETE);
+        key_walk_fail(d, gateway_inbox_explain(&d->worker->node->inbox, RPL_WALK_INCOMPLETE));
     } else {
         peers_hold(d->worker->peers, d);
     }

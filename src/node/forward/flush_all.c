@@ -171,6 +171,9 @@ flush_all_run(struct client *d, const struct command *c)
             return false;
         }
     }
+    if (r.code == RPL_FLUSH_UNREACHED || r.code == RPL_FLUSH_INCOMPLETE) {
+        r.code = gateway_inbox_explain(&d->worker->node->inbox, r.code);
+    }
     d->begun = BEGUN_NOTHING;
     client_reply(d, c, &r);
     return true;

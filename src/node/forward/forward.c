@@ -39,6 +39,7 @@ forward_error_reply(struct worker *w, const struct command *c, enum reply_code w
 {
     bool loud = forward_reports_error(w, c);
 
+    why = why == RPL_PEER_DOWN ? gateway_inbox_explain(&w->node->inbox, why) : why;
     *r = (struct reply){ .code = loud ? why : RPL_MISS };
     metric_add(&w->metrics, loud ? M_FORWARD_ERRORS : M_FORWARD_MISSES, 1);
 }

@@ -365,6 +365,8 @@ stats_detail(struct client *d, const struct command *c, const struct words *word
         (void)client_tune(d, "detail_enabled", slice_is(what, "on") ? "yes" : "no");
         watch_refresh(w); /* other workers refresh in their next loop iteration */
         r->code = RPL_OK;
+    } else if (slice_is(what, "dump") && settings_is_gateway(w->node->settings)) {
+        r->code = RPL_GATEWAY_DUMP;
     } else if (slice_is(what, "dump")) {
         detail_dump(w, c, r);
     } else {
@@ -382,6 +384,10 @@ stats_dump(struct exec_ctx *x, const struct words *words, struct reply *r)
 
     if (!x->worker->node->settings->admin.dump_enabled) {
         r->code = RPL_DUMP_REFUSED;
+        return;
+    }
+    if (settings_is_gateway(x->worker->node->settings)) {
+        r->code = RPL_GATEWAY_DUMP;
         return;
     }
     if (words->count < 3) {

@@ -148,6 +148,15 @@ cluster_emit_member(struct stats_sink *s, const struct view *v, uint16_t i)
 #include "node/stats/stats_rows.def"
 }
 
+/* Returns the gateway's error reply without its first word, or NULL if it has none. */
+static const char *
+problem_text(const struct node *n)
+{
+    enum reply_code problem = gateway_inbox_explain(&n->inbox, RPL_OK);
+
+    return reply_is_error(problem) ? strchr(reply_text(problem), ' ') + 1 : NULL;
+}
+
 /* Also fills s->members.  s->hits must be filled. */
 static void
 cluster_emit_totals(struct stats_sink *s, const struct view *v)
@@ -157,6 +166,7 @@ cluster_emit_totals(struct stats_sink *s, const struct view *v)
     struct sync_verdict own = sync_verdict_of_worker(s->worker, s->members);
     struct quorum_status quorum = quorum_status_of(v);
     struct survival survival = survival_of(v, s->hits);
+    const char *problem = problem_text(n);
     int64_t in_state[MEMBER_LEFT + 1] = { 0 }, acting = 0, superseded = 0;
     struct metrics_sum counts;
 

@@ -179,12 +179,31 @@ Test(gateway, another_cluster_counts_only_from_a_seed)
     pull((struct states_spec){ .epoch = 5 });
     pass(5 * SEC, false);
     pull((struct states_spec){ .from = 1, .epoch = 1, .run = 1, .dead = 4 });
-    cr_assert(out.is_stranger);
+    cr_assert_eq(out.answer, GATEWAY_ANSWER_STRANGER);
     push((struct states_spec){ .epoch = 1, .run = 1, .dead = 4 });
     pass(5 * SEC, false);
     cr_assert(alive() == ALL && metric_get(&metrics, M_GOSSIP_STRANGERS) == 2);
     pull((struct states_spec){ .epoch = 1, .run = 1, .dead = 4 });
     cr_assert_eq(alive(), 3);
+}
+
+Test(gateway, a_seed_that_is_no_member_is_checked_twice_a_minute)
+{
+    struct buf state = states_write((struct states_spec){ .epoch = 9, .run = 1, .dead = 4 }, now);
+    struct addr seed = states_addr(0);
+
+    pull((struct states_spec){ .epoch = 1 });
+    seed.ip[15] ^= 0x80;
+    called[0] = 0;
+    gateway_on_seeds(g, &seed, 1, now, &out);
+    obey();
+    cr_assert_eq(called[0], 1);
+    gateway_on_state(g, &seed, false, slice_of(state.ptr, state.len), now, &out);
+    obey();
+    cr_assert_eq(out.answer, GATEWAY_ANSWER_SEED_MOVED);
+    pass(70 * SEC, true);
+    cr_assert(called[0] == 3 && alive() == ALL, "%u calls", called[0]);
+    buf_free(&state);
 }
 
 Test(gateway, asks_the_members_when_its_links_are_silent)

@@ -94,6 +94,9 @@ Test(settings_tls, risky_settings_cause_warnings)
         { "listen=127.0.0.1 join=127.0.0.1:11211,localhost:11212,file:seeds", NULL },
         { "cluster_keys=k", "cluster_keys has no effect" },
         { "cluster=yes cluster_keys=k", NULL },
+        { "cluster=yes cluster_keys=k auth_file=u", NULL },
+        { "cluster=yes auth_file=u", "cluster_keys is not set" },
+        { "join=a weight=0 tls=yes tls_cert=a", "cluster_keys is not set" },
         { "cluster=yes cluster_encrypt=accept", NULL }, /* no keys: that is said elsewhere */
         { "cluster=yes cluster_keys=k cluster_encrypt=accept", "cluster_encrypt=accept" },
         { "join=a cluster_keys=k cluster_encrypt=prefer", "cluster_encrypt=prefer" },
