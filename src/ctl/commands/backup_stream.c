@@ -2,13 +2,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define TEMPORARY_SUFFIX ".part-XXXXXX"
 #define PARTIAL_SUFFIX   ".partial"
+#define LINKS_MAX        40 /* in a row, as in Linux */
 
 static err_t
 errno_report(const char *verb, const char *name, struct err_detail *d)
@@ -49,19 +52,46 @@ backup_stream_open(struct backup_stream *s, const char *path, struct err_detail 
                : ERR_OK;
 }
 
-/* A symbolic link stays, and the file that it names is replaced. */
+enum target {
+    TARGET_NAME,       /* s->path is no link, and need not exist */
+    TARGET_DESCRIPTOR, /* a link in /proc, as behind /dev/stdout; its text may name no file */
+    TARGET_ERROR,      /* in errno */
+};
+
+/* Follows symbolic links from s->name, and sets s->path and s->folder. */
+static enum target
+target_find(struct backup_stream *s)
+{
+    char text[PATH_MAX];
+    struct statfs fs;
+    size_t kept = 0;
+    int len = snprintf(text, sizeof text, "%s", s->name);
+
+    for (int i = 0; i <= LINKS_MAX && kept + (size_t)len < sizeof s->path; i++) {
+        memcpy(s->path + kept, text, (size_t)len);
+        s->path[kept + (size_t)len] = '\0';
+        const char *slash = strrchr(s->path, '/');
+
+        kept = slash ? (size_t)(slash - s->path) + 1 : 0;
+        snprintf(s->folder, sizeof s->folder, "%.*s", slash ? (int)kept : 1, slash ? s->path : ".");
+        len = (int)readlink(s->path, text, sizeof text);
+        if (len <= 0) {
+            return errno == EINVAL || errno == ENOENT ? TARGET_NAME : TARGET_ERROR;
+        }
+        if (statfs(s->folder, &fs) == 0 && fs.f_type == PROC_SUPER_MAGIC) {
+            return TARGET_DESCRIPTOR;
+        }
+        kept = text[0] == '/' ? 0 : kept;
+    }
+    errno = ENAMETOOLONG;
+    return TARGET_ERROR;
+}
+
 static err_t
 temporary_create(struct backup_stream *s, struct err_detail *d)
 {
     char name[PATH_MAX];
 
-    if (!realpath(s->name, s->path)) {
-        snprintf(s->path, sizeof s->path, "%s", s->name);
-    }
-    const char *slash = strrchr(s->path, '/');
-
-    snprintf(s->folder, sizeof s->folder, "%.*s", slash ? (int)(slash - s->path) + 1 : 1,
-             slash ? s->path : ".");
     errno = ENAMETOOLONG;
     int fd = snprintf(name, sizeof name, "%s" TEMPORARY_SUFFIX, s->path) < (int)sizeof name
                  ? mkstemp(name)
@@ -84,7 +114,7 @@ err_t
 backup_stream_create(struct backup_stream *s, const char *path, struct err_detail *d)
 {
     bool is_dash = strcmp(path, "-") == 0;
-    struct stat st, out;
+    struct stat st = { 0 }, out;
 
     s->name = is_dash ? "standard output" : path;
     if (*path == '\0') {
@@ -93,7 +123,12 @@ backup_stream_create(struct backup_stream *s, const char *path, struct err_detai
     bool exists = !is_dash && stat(path, &st) == 0;
 
     if (!is_dash && (!exists || S_ISREG(st.st_mode))) {
-        return temporary_create(s, d);
+        /* The kernel may refuse a link: a loop, or that of another user in /tmp. */
+        enum target target = exists || errno == ENOENT ? target_find(s) : TARGET_ERROR;
+
+        if (target != TARGET_DESCRIPTOR) {
+            return target == TARGET_NAME ? temporary_create(s, d) : errno_report("create", path, d);
+        }
     }
     /* /dev/null is no pipe, and the summary may go there too. */
     s->is_standard = is_dash || (!S_ISCHR(st.st_mode) && fstat(STDOUT_FILENO, &out) == 0 &&

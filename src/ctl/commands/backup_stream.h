@@ -29,7 +29,8 @@ bool backup_stream_is_missing(const char *path);
 MUST_CHECK err_t backup_stream_open(struct backup_stream *s, const char *path,
                                     struct err_detail *d);
 /* Opens a backup for writing. Stores the pointer. A regular file gets mode 0600, and an earlier
- * file of that name stays until backup_stream_commit(). */
+ * file of that name stays until backup_stream_commit(). Symbolic links are followed, and stay. An
+ * open descriptor, such as /dev/stdout or /dev/fd/3, is written directly. */
 MUST_CHECK err_t backup_stream_create(struct backup_stream *s, const char *path,
                                       struct err_detail *d);
 /* Appends ".partial" to s->path if a file with content has that name, so that it is not replaced.
