@@ -3,6 +3,7 @@
 #include "encoding/base64.h"
 #include "encoding/tokenize.h"
 #include "proto/emit.h"
+#include "types/record.h"
 #include <assert.h>
 
 #define VALUE_LEN_MAX 2147483645 /* bytes that an ms line may announce: 2^31 - 3 */
@@ -18,6 +19,20 @@ meta_has(const struct command *c, char letter)
 }
 
 /* -- reading ----------------------------------------------------------------------------------- */
+
+bool
+meta_parse_restore(struct slice word, struct command *c)
+{
+    const struct slice start = SLICE(META_RESTORE_WORD);
+    uint64_t exptime;
+
+    if (word.len < start.len || !slice_eq(slice_of(word.ptr, start.len), start) ||
+        !num_token_u64(slice_from(word, start.len), &exptime) || exptime > RECORD_EXPIRES_MAX) {
+        return false;
+    }
+    c->exptime = (int64_t)exptime;
+    return true;
+}
 
 /* Parses a flag's argument; returns RPL_OK or an error.  place: the flag's position, from 1. */
 static enum reply_code
@@ -104,6 +119,8 @@ meta_flag(struct slice token, uint8_t place, struct command *c)
     m->has |= META_BIT(letter);
     if (RETURNED & META_BIT(letter)) {
         m->returned[m->returned_count++] = letter;
+    } else if (letter == 'L' && c->op == OP_META_SET && meta_parse_restore(token, c)) {
+        m->has |= META_RESTORE;
     }
     return meta_argument(letter, slice_from(token, 1), place, c);
 }
@@ -249,7 +266,7 @@ meta_parse(struct slice rest, struct command *ret)
     }
     code = meta_read(rest, ret);
     ret->quiet = meta_has(ret, 'q');
-    ret->exptime = ret->meta.ttl;
+    ret->exptime = ret->meta.has & META_RESTORE ? ret->exptime : ret->meta.ttl;
     ret->has_exptime = meta_has(ret, 'T');
     if (code != RPL_OK) {
         ret->op = OP_ERROR;

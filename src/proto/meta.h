@@ -23,6 +23,25 @@ meta_is_backup_read(const struct command *c)
     return c->op == OP_META_GET && c->meta.mode == 'B';
 }
 
+/*
+ * "Lrestore=EXPTIME" is a Magpie extension for restores: a flag of "ms", or the last word of "add".
+ * Its EXPTIME replaces the command's own, may lie beyond 2038, and gets no default_ttl if it is 0.
+ * A refused "ms" with it and ME keeps the old value.  memcached and older releases ignore the word.
+ */
+#define META_RESTORE_WORD "Lrestore="
+#define META_RESTORE      META_BIT('[') /* in meta.has; no flag has that letter */
+
+/* If the word is that one, stores its time in c->exptime and returns true. */
+bool meta_parse_restore(struct slice word, struct command *c);
+
+/* True if a storage command has that word. */
+static inline bool
+meta_is_restore(const struct command *c)
+{
+    return c->op == OP_META_SET ? (c->meta.has & META_RESTORE) != 0
+                                : c->op == OP_ADD && c->protocol == PROTO_TEXT && c->has_exptime;
+}
+
 /* True if the key needs no base64 in a text line. */
 bool meta_key_plain(struct slice key);
 

@@ -184,6 +184,8 @@ text_store(struct slice rest, struct command *c)
            (c->op != OP_CAS || num_token_u64(unique, &c->cas));
     if (!good) {
         text_fail(c, RPL_BAD_FORMAT);
+    } else if (c->op == OP_ADD) {
+        c->has_exptime = meta_parse_restore(token_next(&rest), c);
     }
 }
 

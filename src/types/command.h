@@ -104,7 +104,8 @@ struct command {
     uint32_t        value_len;    /* bytes */
     int64_t         exptime;      /* as sent: 0 never, < 0 expired, <= 30 days relative, else
                                      unix */
-    bool            has_exptime;  /* flush_all, gat, touch; binary incr: false = do not create */
+    bool            has_exptime;  /* flush_all, gat, touch; binary incr: false = do not create;
+                                     text add: see meta_is_restore() */
     uint64_t        cas;          /* compare with this: OP_CAS, meta C; binary: any, 0 is none */
     uint64_t        delta;        /* incr, decr, ma; level of "verbosity", MB of "cache_memlimit";
                                      OP_COUNT: signed; a transaction: replies to EXEC, or 0 */

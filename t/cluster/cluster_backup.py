@@ -50,6 +50,19 @@ def replicated_cluster_is_saved_and_restored():
                 "beside a dead node, the replicas have all keys", answer)
 
 
+def expiries_are_restored_through_a_gateway():
+    ttls = {b"%s%d" % (start, ttl): ttl for start in (b"plain", b"with blank")
+            for ttl in (-1, 1000, 100 * 365 * 86400)}
+    with Cluster(2, "-t", 1, default_ttl="1h") as c, c.gateway() as gateway, \
+            Server("--resp-port=-1") as source, backups.path() as name:
+        backups.store_with_ttls(source, ttls)
+        ctl(source, "backup", name)
+        c.serves()
+        wait_until(lambda: gateway.cluster().get("ready") == "yes")
+        tap.is_((ctl(gateway, "restore", name)[0], backups.wrong_ttls(gateway, ttls)), (DONE, {}),
+                "each expiry arrives at the primary, and no default_ttl is added")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([replicated_cluster_is_saved_and_restored])
+    tap.run([replicated_cluster_is_saved_and_restored, expiries_are_restored_through_a_gateway])

@@ -6,10 +6,12 @@ import json
 import os
 import random
 import re
+import socket
 import subprocess
 import tempfile
 
 import packets
+from server import Conn
 
 CTL = os.path.abspath(os.environ.get("MAGPIECTL", "./magpiectl"))
 DONE, NO, USAGE, FAILED = range(4)
@@ -70,6 +72,24 @@ def store(server, items, flags=0, ttl=0):
         answer = packets.read(c)
         if answer.status != 0:
             raise AssertionError(f"a set is answered {answer!r}")
+
+
+def store_with_ttls(server, ttls):
+    """Stores the keys of {key: seconds or -1} through the Redis port."""
+    port = next(ports[0] for kind, ports in server.ports.items() if kind.startswith("RESP"))
+    with Conn(socket.create_connection((server.host, port), PATIENCE)) as c:
+        for key, ttl in ttls.items():
+            reply = c.ask(b'SET "%s" x%s\r\n' % (key, b" EX %d" % ttl if ttl > 0 else b""))
+            if reply != b"+OK\r\n":
+                raise AssertionError(f"a SET is answered {reply!r}")
+
+
+def wrong_ttls(server, ttls):
+    """Returns {key: TTL or None} for the keys that do not have about their TTL."""
+    with server.conn() as c:
+        found = {key: (item(c, key) or [None])[-1] for key in ttls}
+    return {key: ttl for key, ttl in found.items()
+            if ttl is None or abs(ttl - ttls[key]) > (PATIENCE if ttls[key] > 0 else 0)}
 
 
 def item(conn, key):

@@ -9,6 +9,7 @@ import resource
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 
 sys.dont_write_bytecode = True
@@ -25,6 +26,7 @@ from server import Server, program_exists, wait_until  # noqa: E402
 
 FLAGS = 0xfffffffe
 DAY = 86400
+YEAR = 365 * DAY
 
 
 def restore_undoes_a_flush_and_keeps_newer_values():
@@ -123,11 +125,52 @@ def refused_items_leave_newer_values():
         tap.is_(figures(ctl(small, "warm-from", f"127.0.0.1:{s.port}"), "too_large"), (FAILED, 2),
                 "and so does warm-from")
         tap.is_((wrong(small, newer), c.stats()["store_too_large"]), ([], "0"), "nothing is sent")
-        for mode in (b"ME", b"MV E5"):
+        for mode, lost in ((b"ME Lrestore=0", []), (b"MV E5", []), (b"ME", list(newer))):
             store(small, newer)
             reply = c.ask(b"ms YmlnIGtleQ== 100000 b %s\r\n%s\r\n" % (mode, bytes(100000)))
-            tap.is_((b"too large" in reply, wrong(small, newer)), (True, []),
-                    f"the server keeps the value if it refuses {mode.decode()}")
+            tap.is_((b"too large" in reply, wrong(small, newer)), (True, lost),
+                    f"a refused {mode.decode()} {'removes' if lost else 'keeps'} the value")
+
+
+def every_expiry_is_carried():
+    """Only the Redis port makes TTLs that end after 2038."""
+    ttls = {b"%s%d" % (start, ttl): ttl for start in (b"plain", b"with blank")
+            for ttl in (-1, 1000, 20 * YEAR, 2**31 - 1, 100 * YEAR)}
+    with backups.path() as name, Server("--default-ttl=1h") as target:
+        folder = name + ".data"
+        with Server("--data-dir", folder, "--resp-port=-1") as s:
+            backups.store_with_ttls(s, ttls)
+            tap.is_(figures(ctl(s, "backup", name), "saved"), (DONE, len(ttls)), "all are saved")
+            for words in (("restore", name), ("warm-from", f"127.0.0.1:{s.port}")):
+                target.once(b"flush_all\r\n")
+                tap.is_((ctl(target, *words)[0], backups.wrong_ttls(target, ttls)), (DONE, {}),
+                        words[0] + " keeps each expiry, and adds no default_ttl")
+        with Server("--default-ttl=1h") as other:
+            tap.is_((ctl(other, "restore", folder)[0], backups.wrong_ttls(other, ttls)), (DONE, {}),
+                    "so does the restore of a data directory")
+
+
+def links_are_followed_and_stay():
+    with Server() as s, backups.path() as name:
+        store(s, {b"a": b"1"})
+        os.symlink("second", name)
+        os.symlink("file", os.path.join(os.path.dirname(name), "second"))
+        for state in ("absent", "present"):
+            tap.is_((ctl(s, "backup", name)[0], os.path.islink(name), ctl(s, "inspect", name)[0]),
+                    (DONE, True, DONE), f"two links to a file that is {state}")
+        link = name + ".link"
+        os.symlink(link, link)
+        tap.is_((ctl(s, "backup", link)[0], os.path.islink(link)), (FAILED, True), "a loop fails")
+        for is_stdout in (True, False):
+            with tempfile.TemporaryFile() as out:
+                os.remove(link)
+                os.symlink(f"/dev/fd/{1 if is_stdout else out.fileno()}", link)
+                subprocess.run(backups.command(s, "backup", link), pass_fds=[out.fileno()],
+                               stdout=out if is_stdout else subprocess.DEVNULL,
+                               stderr=subprocess.DEVNULL, check=True)
+                out.seek(0)
+                tap.is_((ctl(s, "inspect", "-", stdin=out)[0], os.path.islink(link)), (DONE, True),
+                        f"a link to {os.readlink(link)}, which is a file without a name")
 
 
 def mistakes_are_explained():
@@ -216,4 +259,4 @@ if __name__ == "__main__":
              failed_backup_leaves_the_earlier_file, values_on_flash_are_saved,
              empty_backup_leaves_the_earlier_file, refused_items_leave_newer_values,
              mistakes_are_explained, tls_and_logins_work, terminal_gets_progress_but_no_backup,
-             sample_of_format_1_is_restored])
+             sample_of_format_1_is_restored, every_expiry_is_carried, links_are_followed_and_stay])

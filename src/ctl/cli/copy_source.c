@@ -139,6 +139,14 @@ flags_parse(struct slice rest, bool has_size, struct reply_flags *ret)
     return ok && ret->size <= VALUE_MAX && ret->key.len <= KEYLIST_TEXT_MAX;
 }
 
+/* memcached prints -1 or -2 as unsigned if the item expires during the request. No TTL of Magpie is
+ * that long. */
+static bool
+ttl_is_over(int64_t ttl)
+{
+    return ttl == 0 || ttl == UINT32_MAX || ttl == UINT32_MAX - 1;
+}
+
 /*
  * Stale items are invalid, and an empty locked item is a recache placeholder. At a server that
  * ignores the mode B, the first reader of a stale item wins the right to recache it. If that is
@@ -154,10 +162,10 @@ item_fill(const struct keylist_key *key, const struct reply_flags *r, struct cop
     ret->key.form = r->is_base64 || key->form == KEYLIST_BASE64 ? KEYLIST_BASE64 : KEYLIST_PLAIN;
     ret->size = r->size;
     ret->flags = r->flags;
-    ret->ttl = r->ttl;
+    ret->ttl = r->ttl < UINT32_MAX ? r->ttl : UINT32_MAX;
     ret->version = 0;
     ret->is_stale = false;
-    return r->is_stale || (r->is_locked && r->size == 0) || r->ttl == 0 || r->ttl > INT32_MAX
+    return r->is_stale || (r->is_locked && r->size == 0) || ttl_is_over(r->ttl)
                ? COPY_SOURCE_INVALID
                : COPY_SOURCE_ITEM;
 }

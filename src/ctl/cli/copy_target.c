@@ -1,6 +1,7 @@
 #include "ctl/cli/copy_target.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
+#include "proto/meta.h"
 
 #define ITEM_OVERHEAD 51u /* bytes that memcached adds to key and value, without cas and flags */
 
@@ -85,24 +86,28 @@ copy_target_write(struct copy_target *t, struct slice part, struct err_detail *d
     return e;
 }
 
-/* Uses "add" where it can: in memcached, a refused "ms" removes the value, even in add mode. */
+/* Uses "add" where it can: in memcached and older releases, a refused "ms" removes the value, even
+ * in add mode. Those ignore the last word, and take the 32-bit time. */
 static bool
 command_write(struct buf *out, const struct copy_item *item)
 {
     const struct keylist_key *key = &item->key;
     long long exptime = item->ttl < 0 ? 0 : server_request_ttl(item->ttl);
+    long long narrow = exptime < INT32_MAX ? exptime : INT32_MAX;
     unsigned long long flags = item->flags;
+    bool ok;
 
     if (item->version == 0 && key->form != KEYLIST_BASE64 && flags <= UINT32_MAX) {
-        return buf_printf(out, "add %.*s %llu %lld %u\r\n", (int)key->len, key->text, flags,
-                          exptime, item->size);
+        ok = buf_printf(out, "add %.*s %llu %lld %u", (int)key->len, key->text, flags, narrow,
+                        item->size);
+    } else {
+        ok = buf_printf(out, "ms %.*s %u%s F%llu T%lld", (int)key->len, key->text, item->size,
+                        keylist_key_flag(key), flags, narrow) &&
+             (item->version == 0 ? buf_printf(out, " ME")
+                                 : buf_printf(out, " MV E%llu%s", (unsigned long long)item->version,
+                                              item->is_stale ? " I" : ""));
     }
-    return buf_printf(out, "ms %.*s %u%s F%llu T%lld", (int)key->len, key->text, item->size,
-                      keylist_key_flag(key), flags, exptime) &&
-           (item->version == 0
-                ? buf_printf(out, " ME\r\n")
-                : buf_printf(out, " MV E%llu%s\r\n", (unsigned long long)item->version,
-                             item->is_stale ? " I" : ""));
+    return ok && buf_printf(out, " " META_RESTORE_WORD "%lld\r\n", exptime);
 }
 
 err_t

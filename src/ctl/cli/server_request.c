@@ -126,10 +126,7 @@ server_request_number(const char *text, const char *option, uint32_t min, uint32
 int64_t
 server_request_ttl(int64_t ttl)
 {
-    if (ttl > EXPTIME_REL_MAX) {
-        ttl += clock_now() / USEC_PER_SEC;
-    }
-    return ttl < INT32_MAX ? ttl : INT32_MAX;
+    return ttl > EXPTIME_REL_MAX ? ttl + clock_now() / USEC_PER_SEC : ttl;
 }
 
 err_t

@@ -27,7 +27,7 @@ MUST_CHECK err_t server_request_check(const char *word, const char *what, struct
 MUST_CHECK err_t server_request_number(const char *text, const char *option, uint32_t min,
                                        uint32_t max, uint32_t standard, uint32_t *ret,
                                        struct err_detail *d);
-/* Converts a TTL in seconds to exptime: relative up to 30 days, then Unix time up to 2038. */
+/* Converts a TTL in seconds to exptime: relative up to 30 days, then Unix time. */
 int64_t server_request_ttl(int64_t ttl);
 /* Reads a whole file of at most max bytes. name is for error messages. */
 MUST_CHECK err_t server_request_file(FILE *file, const char *name, size_t max, struct buf *ret,

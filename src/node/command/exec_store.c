@@ -4,6 +4,7 @@
  * Tested in t/unit/node/session/conversations.c.
  */
 #include "node/command/exec_impl.h"
+#include "proto/meta.h"
 #include "proto/resp.h"
 #include "store/store_admin.h"
 #include "store/store_replication.h"
@@ -73,8 +74,8 @@ put_read_meta(const struct command *c, struct put *p)
     default:
         return false;
     }
-    /* A refused copy must leave a newer value. "add" does, but it takes no key in base64. */
-    p->clears = p->mode != PUT_MERGE && !(p->mode == PUT_ADD && c->key_binary);
+    /* A refused restore must leave a newer value. */
+    p->clears = p->mode != PUT_ADD || !meta_is_restore(c);
     p->create = put_joins(p) && exec_has(c, 'N');
     /* As in memcached, C0 compares nothing for append and prepend. */
     p->compare = exec_has(c, 'C') && p->mode != PUT_ADD && (c->cas != 0 || !put_joins(p));
@@ -101,6 +102,9 @@ put_expiry(const struct worker *w, const struct command *c, const struct put *p)
 {
     int64_t exptime = c->exptime;
 
+    if (__builtin_expect(meta_is_restore(c) || p->mode == PUT_MERGE, 0)) {
+        return store_expiry(w->ctx, exptime);
+    }
     if (c->op == OP_META_SET) {
         exptime = p->create ? c->meta.vivify_ttl : exec_has(c, 'T') ? c->meta.ttl : 0;
     }
