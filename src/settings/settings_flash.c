@@ -12,6 +12,7 @@
 
 #define FILE_BYTES_MIN  (UINT64_C(16) << 20)
 #define TOTAL_BYTES_MAX (UINT64_C(16) << 40)
+#define FRACTION_MAX    1e16 /* further digits are less than a byte */
 
 static const struct slice none;
 
@@ -32,29 +33,40 @@ field_take(struct slice *text, char separator)
     return field;
 }
 
-/*
- * As in memcached, the last letter is the unit and the leading digits are the number, so 1.5g is
- * 1g.  A size above TOTAL_BYTES_MAX is not exact.  False if there is no unit.
- */
-static bool
-size_parse(struct slice text, uint64_t *ret)
+/* Returns the bytes of the unit with which the text ends, as in memcached; 0: there is none. */
+static uint64_t
+unit_parse(struct slice text)
 {
     static const char units[] = "mMgGtTpP";
     const char *unit = strchr(units, text.ptr[text.len - 1]);
-    uint64_t number = 0;
-    unsigned shift;
 
-    if (unit == NULL) {
-        return false;
-    }
-    shift = 20 + 10 * (unsigned)((unit - units) / 2);
-    for (size_t i = text.ptr[0] == '+'; text.ptr[i] >= '0' && text.ptr[i] <= '9'; i++) {
-        if (number <= TOTAL_BYTES_MAX >> shift) {
-            number = number * 10 + (uint64_t)(text.ptr[i] - '0');
+    return unit != NULL ? UINT64_C(1) << (20 + 10 * ((unit - units) / 2)) : 0;
+}
+
+/*
+ * Reads a number of units, which may have a fraction.  As in memcached, it is 0 if it starts with
+ * no digit.  A size above TOTAL_BYTES_MAX is not exact.  False if other text follows the digits.
+ */
+static bool
+size_parse(struct slice text, uint64_t unit, uint64_t *ret)
+{
+    double number = 0, divisor = 1;
+    bool is_fraction = false;
+    size_t i = text.len > 0 && text.ptr[0] == '+';
+
+    for (; i < text.len; i++) {
+        if (text.ptr[i] == '.' && !is_fraction) {
+            is_fraction = true;
+        } else if (text.ptr[i] < '0' || text.ptr[i] > '9') {
+            break;
+        } else if (divisor < FRACTION_MAX) {
+            number = number * 10 + (text.ptr[i] - '0');
+            divisor *= is_fraction ? 10 : 1;
         }
     }
-    *ret = number << shift;
-    return true;
+    number = number * (double)unit / divisor;
+    *ret = number <= (double)TOTAL_BYTES_MAX ? (uint64_t)number : TOTAL_BYTES_MAX + 1;
+    return i == text.len || i == 0;
 }
 
 static bool
@@ -86,8 +98,13 @@ entry_parse(struct slice text, struct settings_flash_file *ret, struct err_detai
     if (size.len == 0) {
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_FLASH_NO_SIZE, none, none);
     }
-    if (!size_parse(size, &ret->bytes)) {
+    if (unit_parse(size) == 0) {
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_FLASH_NO_UNIT, none, none);
+    }
+    if (!size_parse(lines_trim(slice_of(size.ptr, size.len - 1)), unit_parse(size), &ret->bytes)) {
+        return err_set(d, ERR_INVALID,
+                       "flash_path (-o ext_path): '%.*s' is not a size such as 500m or 1.5g",
+                       (int)size.len, size.ptr);
     }
     if (bucket.len > 0 && !bucket_is_known(bucket)) {
         return memcached_errors_set(d, ERR_INVALID, MC_ERROR_FLASH_BUCKET, bucket, none);

@@ -22,14 +22,14 @@ words_apply(const char *list)
     cr_assert(eq(int, settings_set_words(&settings, list, &why), ERR_OK), "%s", why.text);
 }
 
-Test(settings_flash, sizes_are_read_as_memcached_reads_them)
+Test(settings_flash, sizes_are_taken_as_written)
 {
     static const struct {
         const char *option;
         uint64_t mib;
     } row[] = {
         { "ext_path=/f:16m", 16 },          { "ext_path=/f:9G", 9 << 10 },
-        { "ext_path=/f:16T", 16 << 20 },    { "ext_path=/f:1.5g", 1 << 10 },
+        { "ext_path=/f:16T", 16 << 20 },    { "ext_path=/f:1.5g", 1536 },
         { "ext_path=/f:+64M:compact", 64 }, { "ext_path=:/f::1g:", 1 << 10 },
     };
 
@@ -56,6 +56,7 @@ Test(settings_flash, invalid_list_is_refused_as_an_option_and_from_a_file)
         { "/f:-1g", "supplied ext_path has zero size" },
         { "/f:1g:frob", "Unknown extstore bucket: frob" },
         { "/f:15m", "/f must have at least 16m" },
+        { "/f:1e3g", "'1e3g' is not a size" },
         { "/f:1p", "more than 16t" },
         { "/f:17592186044416m", "more than 16t" }, /* 2^64 bytes */
         { "/f:99999999999999999999999t", "more than 16t" },
