@@ -390,6 +390,9 @@ store_get(struct store_ctx *c, struct slice key, uint64_t hash, int options, str
             if (!(options & STORE_PEEK)) {
                 evict_rank_note_miss(s, hash);
                 sizing_note_absent(c, hash, true);
+                if (__builtin_expect(s->flash != NULL, 0)) {
+                    stub_note_miss(c, hash);
+                }
             }
             return STORE_MISS;
         }

@@ -73,6 +73,10 @@ struct store_spill {
  * anything.  One thread at a time.
  */
 bool store_spill(struct store_ctx *c, const struct store_spill *spill);
+/* Offers the values that have had no access for so many seconds, from the next part of the memory.
+ * *cursor is 0 before and after a round.  The same thread. */
+void store_spill_idle(struct store_ctx *c, const struct store_spill *spill, uint32_t seconds,
+                      uint32_t *cursor);
 /* True if much of the memory is held by uploads and replies, so that there will be more to offer or
  * more room when they end. */
 bool store_spill_is_early(struct store_ctx *c);

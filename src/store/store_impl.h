@@ -595,6 +595,8 @@ usec_t expire_tick(struct store_ctx *c, unsigned budget);
 /* stub.c */
 /* A stub enters (1) or leaves (-1) the table.  Bucket locked. */
 void stub_count(struct store_ctx *c, const struct item *it, int sign);
+/* Counts a read of an absent key, if the flash file has evicted it.  The store has such a file. */
+void stub_note_miss(struct store_ctx *c, uint64_t hash);
 /* The stub's chunk is about to be freed. */
 void stub_release(struct store *s, const struct item *it);
 /* The last pin of a loose item has ended. */

@@ -65,11 +65,11 @@ void metrics_collect(struct metrics_sum *sum, const struct metrics *row);
 int64_t metrics_since(const struct metrics_sum *now, const struct metrics_sum *base,
                       enum metric id);
 
-/* True if the metric is shown only with flash.  These have consecutive numbers. */
+/* True if the metric is shown only with flash.  Most have consecutive numbers. */
 static inline bool
 metric_is_of_flash(enum metric id)
 {
-    return id >= M_FLASH_HITS && id <= M_FLASH_STATE;
+    return (id >= M_FLASH_HITS && id <= M_FLASH_STATE) || id == M_FLASH_EVICTED_MISSES;
 }
 
 enum metric_kind metric_kind(enum metric id);

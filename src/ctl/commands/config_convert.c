@@ -38,7 +38,6 @@ static const struct {
     [SETTING_unix_socket] = { false, "the service can create sockets in /run/magpie" },
     [SETTING_memory_file] = { false, "must be writable by the service" },
     [SETTING_flash_path] = { false, "must be writable by the service, as /var/cache/magpie is" },
-    [SETTING_ext_item_age] = { true, NO_TUNING },
     [SETTING_ext_low_ttl] = { true, NO_TUNING },
     [SETTING_ext_recache_rate] = { true, NO_TUNING },
     [SETTING_ext_wbuf_size] = { true, NO_TUNING },

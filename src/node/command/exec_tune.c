@@ -358,7 +358,7 @@ exec_lru_crawler(struct exec_ctx *x, const struct command *c, struct reply *r)
 
 /* -- extstore ---------------------------------------------------------------------------------- */
 
-/* Changes only what "stats settings" shows: flash needs no tuning.  False: invalid line. */
+/* Except for item_age, changes only what "stats settings" shows.  False: invalid line. */
 static bool
 extstore_tune(struct client *d, const struct words *words)
 {

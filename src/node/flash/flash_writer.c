@@ -13,6 +13,9 @@
 #define LIMITED        (20 * USEC_PER_MSEC) /* between two looks at an empty bucket */
 #define EARLY          USEC_PER_MSEC        /* and at memory that uploads hold */
 #define SLOW_BLOCKS    3u
+#define AGE_OFF        UINT32_MAX           /* the default of ext_item_age */
+#define AGE_ROUNDS     16                   /* through the memory within that age, at most */
+#define AGE_PAUSE      (80 * USEC_PER_MSEC) /* after a step that has found no idle value */
 
 static size_t
 block_target(const struct node *n)
@@ -96,18 +99,26 @@ value_take(void *arg, const struct store_record *r)
 
 enum spill { SPILL_FREED, SPILL_NO_REGION, SPILL_NOTHING, SPILL_FAILED };
 
-static enum spill
-block_spill(struct flash_writer *wr, bool is_selective)
+/* Begins a block, and describes it in *ret.  Returns false if there is no region for it. */
+static bool
+spill_begin(struct flash_writer *wr, bool is_selective, struct store_spill *ret)
 {
-    struct store_spill spill = { .bytes = wr->block.target,
+    *ret = (struct store_spill){ .bytes = wr->block.target,
                                  .value_max = flash_block_value_max(&wr->block),
                                  .is_selective = is_selective && wr->node->settings->store.evict,
                                  .take = value_take,
                                  .arg = &wr->block };
-
     /* Once the last region is open, it is for the rest of the victim. */
-    if ((wr->regions.count[FLASH_REGION_FREE] == 0 && wr->reclaim.state != FLASH_RECLAIM_IDLE) ||
-        !flash_block_begin(&wr->block, FLASH_VALUES, FLASH_RECLAIM_FREE - 1)) {
+    return (wr->regions.count[FLASH_REGION_FREE] > 0 || wr->reclaim.state == FLASH_RECLAIM_IDLE) &&
+           flash_block_begin(&wr->block, FLASH_VALUES, FLASH_RECLAIM_FREE - 1);
+}
+
+static enum spill
+block_spill(struct flash_writer *wr, bool is_selective)
+{
+    struct store_spill spill;
+
+    if (!spill_begin(wr, is_selective, &spill)) {
         return SPILL_NO_REGION;
     }
     if (!store_spill(wr->ctx, &spill)) {
@@ -115,6 +126,31 @@ block_spill(struct flash_writer *wr, bool is_selective)
     }
     atomic_store(&wr->node->flash->block_bytes, wr->block.head.value_bytes);
     return flash_block_write(&wr->block, false) ? SPILL_FREED : SPILL_FAILED;
+}
+
+/* Writes a block of values that are idle for longer than ext_item_age.  Returns the time until the
+ * next step. */
+static usec_t
+idle_values_move(struct flash_writer *wr, usec_t now)
+{
+    int64_t age = SETTINGS_LIVE(wr->node->settings->flash.ext_item_age);
+    usec_t rest = age * USEC_PER_SEC / AGE_ROUNDS;
+    struct store_spill spill;
+
+    if (age == AGE_OFF ||
+        (wr->idle_cursor == 0 && now - wr->idle_swept_at < (rest > IDLE ? rest : IDLE)) ||
+        !spill_begin(wr, false, &spill)) {
+        return IDLE;
+    }
+    /* As in memcached, 0 takes a value at once. */
+    store_spill_idle(wr->ctx, &spill, age > 0 ? (uint32_t)age + 1 : 0, &wr->idle_cursor);
+    wr->idle_swept_at = now;
+    bool has_found = !flash_block_is_empty(&wr->block);
+    if (!flash_block_write(&wr->block, false)) {
+        wr->retry_at = flash_writer_turn(wr) + RETRY;
+        return RETRY;
+    }
+    return has_found ? 0 : wr->idle_cursor != 0 ? AGE_PAUSE : IDLE;
 }
 
 /* Writers that have stopped waiting start again after a block that was quick. */
@@ -209,6 +245,9 @@ flash_writer_step(struct flash_writer *wr, uint64_t *ret_wake)
 
         now = flash_writer_turn(wr);
         due = wr->retry_at > now ? wr->retry_at - now : room_make(wr, budget, now);
+        if (due == IDLE && wr->retry_at <= now && budget == BUDGET_AMPLE) {
+            due = idle_values_move(wr, now);
+        }
         due = reclaims && wr->retry_at <= now ? 0 : due;
     }
     flash_health_probe(&wr->probe, &wr->block, flash_writer_turn(wr));

@@ -3,7 +3,8 @@
  *
  * Each step writes one block if memory is short, and continues to free a region.  After a write
  * error the node runs as without flash, and the writer tries again each second.  flash_write_rate
- * is a token bucket: below half of it, only values that clients read are written.
+ * is a token bucket: below half of it, only values that clients read are written.  With
+ * ext_item_age, idle values are written although memory is free.
  *
  * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c.
  */
@@ -22,6 +23,8 @@ struct flash_writer {
     usec_t refilled_at; /* of regions.budget */
     usec_t retry_at;    /* after a write error */
     usec_t tidied_at;
+    usec_t idle_swept_at;
+    uint32_t idle_cursor; /* of store_spill_idle() */
     unsigned slow_blocks; /* in a row */
 };
 

@@ -26,6 +26,7 @@
 #define LEAST_SHARE   64u  /* and with less than this the usual eviction runs */
 #define SMALL_CHUNK   512u /* bytes; no stub is larger */
 #define RECLAIM_STEPS 64u
+#define IDLE_BYTES    (32u << 20) /* of pages that one call of store_spill_idle() sweeps */
 
 struct sample {
     uint64_t rank;
@@ -40,10 +41,11 @@ struct survey {
     size_t transient;            /* of uploads, and of removed values that are being sent */
 };
 
-/* One call of store_spill(). */
+/* One call of store_spill() or store_spill_idle(). */
 struct pass {
     struct store_ctx *ctx;
     const struct store_spill *spill;
+    uint32_t idle;  /* seconds without an access that a value needs */
     uint32_t mask;  /* of the part of `offered` in use */
     uint32_t count; /* of its entries */
     size_t bytes;   /* that were offered or freed */
@@ -203,6 +205,19 @@ survey_take(const struct pass *p)
 
 /* -- the sweep --------------------------------------------------------------------------------- */
 
+static struct pass
+pass_begin(struct store_ctx *c, const struct store_spill *spill)
+{
+    struct store_flash *f = c->store->flash;
+    struct pass p = { .ctx = c, .spill = spill, .mask = 1023 };
+
+    while (p.mask < SPILL_OFFERED - 1 && p.mask / 2 < spill->bytes / f->value_min) {
+        p.mask = 2 * p.mask + 1;
+    }
+    memset(f->offered, 0, (p.mask + 1) * sizeof *f->offered);
+    return p;
+}
+
 static bool
 pass_is_over(const struct pass *p)
 {
@@ -253,7 +268,7 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
         struct item *it = owner_candidate(p, chunk_owner(p->ctx->store, k, page, i));
         uint64_t rank = it != NULL ? evict_rank_to_spill(p->ctx, it) : EVICT_RANK_NONE;
 
-        if (rank > cutoff) {
+        if (rank > cutoff || (p->idle > 0 && (uint32_t)rank > p->ctx->sec - p->idle)) {
             continue;
         }
         uint64_t hash = candidate_hash(p, it);
@@ -329,7 +344,6 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
 {
     struct store *s = c->store;
     size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
-    struct pass p = { .ctx = c, .spill = spill, .mask = 1023 };
     unsigned freed = 0;
 
     for (unsigned i = 0; i < RECLAIM_STEPS && reclaim_is_due(c); i++) {
@@ -338,11 +352,7 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
     if (freed > 0 && store_room(s, spill->bytes) == STORE_ROOM_AMPLE) {
         return true;
     }
-    while (p.mask < SPILL_OFFERED - 1 && p.mask / 2 < spill->bytes / s->flash->value_min) {
-        p.mask = 2 * p.mask + 1;
-    }
-    memset(s->flash->offered, 0, (p.mask + 1) * sizeof *s->flash->offered);
-
+    struct pass p = pass_begin(c, spill);
     struct survey v = survey_take(&p);
     size_t movable = v.bytes + v.transient;
     if (v.count == 0 || movable < limit / LEAST_SHARE) {
@@ -359,6 +369,23 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
         v = survey_take(&p);
     }
     return p.bytes > 0;
+}
+
+void
+store_spill_idle(struct store_ctx *c, const struct store_spill *spill, uint32_t seconds,
+                 uint32_t *cursor)
+{
+    struct slab *slab = &c->store->slab;
+    uint32_t end = seconds <= c->sec ? slab_page_end(slab) : 0, page = slab->first + *cursor;
+    uint32_t until = page + (IDLE_BYTES >> slab->page_shift);
+    struct pass p = pass_begin(c, spill);
+
+    p.idle = seconds;
+    /* What a full block leaves in its last page waits for the next round. */
+    for (; page < end && page < until && !pass_is_over(&p); page++) {
+        (void)page_sweep(&p, page, EVICT_RANK_NONE - 1);
+    }
+    *cursor = page < end ? page - slab->first : 0;
 }
 
 bool

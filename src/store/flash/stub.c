@@ -28,7 +28,8 @@ store_flash_attach(struct store *s, struct live_map *map, uint32_t value_min)
     f->value_min = value_min;
     f->regions = calloc(map->shape.regions, sizeof *f->regions);
     f->offered = calloc(SPILL_OFFERED, sizeof *f->offered);
-    if (f->regions == NULL || f->offered == NULL) {
+    if (f->regions == NULL || f->offered == NULL ||
+        !evict_ghosts_init(&f->evicted, s->config.memory_limit)) {
         stub_free_flash(f);
         return false;
     }
@@ -42,6 +43,7 @@ stub_free_flash(struct store_flash *f)
     if (f != NULL) {
         free(f->regions);
         free(f->offered);
+        evict_ghosts_fini(&f->evicted);
         free(f);
     }
 }
@@ -406,8 +408,17 @@ store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place, bool may
         store_unlock(&t);
         return STORE_EVICTION_KEPT;
     }
+    evict_ghosts_add(&c->store->flash->evicted, t.hash, 1);
     item_lock_evict(c, &c->store->slab.classes[item_class(c->store, t.raw)], &g, REMOVE_EVICT);
     return STORE_EVICTION_DONE;
+}
+
+void
+stub_note_miss(struct store_ctx *c, uint64_t hash)
+{
+    if (evict_ghosts_take(&c->store->flash->evicted, hash) == 1) {
+        metric_add(c->metrics, M_FLASH_EVICTED_MISSES, 1);
+    }
 }
 
 void

@@ -4,6 +4,7 @@
  * Private to store/.
  */
 #pragma once
+#include "store/evict/evict_ghosts.h"
 #include "store/store_flash.h"
 #include "store/store_impl.h"
 
@@ -23,8 +24,9 @@ struct store_flash {
     _Atomic uint32_t failed; /* regions */
     _Atomic int64_t leftovers;
     _Atomic uint64_t leftover_version;
-    uint32_t *offered;          /* spill.c: a set of hashes */
-    _Atomic unsigned ctx_count; /* that have made a claim */
+    struct evict_ghosts evicted; /* keys that the file has evicted, for stub_note_miss() */
+    uint32_t *offered;           /* spill.c: a set of hashes */
+    _Atomic unsigned ctx_count;  /* that have made a claim */
     struct {
         _Alignas(64) _Atomic uint64_t hash;
     } claimed[STORE_CTX_MAX];
