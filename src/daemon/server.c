@@ -54,6 +54,20 @@ server_bound_threads(struct settings *s)
     }
 }
 
+/* memcached allocates as it fills, so it starts with a cache that its address space cannot hold. */
+static void
+server_bound_memory(struct settings *s)
+{
+    size_t most = settings_memory_reservable(s);
+
+    if (most > 0 && s->store.memory_limit > most) {
+        log_line(LOG_LEVEL_WARNING,
+                 "warning: memory_limit (-m) of %zu MiB does not fit RLIMIT_AS (ulimit -v); using "
+                 "%zu MiB", s->store.memory_limit >> 20, most >> 20);
+        s->store.memory_limit = most;
+    }
+}
+
 /* A gateway stores no keys.  Its settings may be those of the nodes, so they are no error. */
 static void
 server_note_files(const struct settings *s)
@@ -393,6 +407,7 @@ server_run(struct settings *settings)
     srv.startup = (struct startup){ .settings = settings, .ready = -1 };
     log_set_verbosity((int)settings->admin.verbosity);
     server_bound_threads(settings);
+    server_bound_memory(settings);
     server_note_files(settings);
     code = startup_prepare(&srv.startup, server_reserved_fds(settings));
     if (code == 0) {

@@ -166,6 +166,7 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
     return (struct store_config){
         .memory_limit = s->store.memory_limit,
         .memory_max = node_memory_max(s),
+        .reserve_max = settings_memory_reservable(s),
         .item_size_max = s->store.item_size_max,
         .page_size = classic ? 1 << 20 : 0, /* memcached's, so that its classes come out the same */
         .factor = classic ? s->store.growth_factor : 0,

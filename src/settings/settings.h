@@ -103,6 +103,7 @@ struct settings_machine {
     enum settings_ceiling ceiling; /* the lowest one below total */
     size_t below_ceiling;          /* the memory that it leaves */
     size_t addressable;            /* item memory that RLIMIT_AS leaves room for; 0: no limit */
+    size_t unmapped;               /* address space that it has left at the start */
 };
 
 struct settings {
@@ -265,6 +266,8 @@ size_t settings_buffer_total(const struct settings *s);
 size_t settings_memory_auto(size_t total);
 /* Returns the memory that the process may use on m; 0: unknown. */
 size_t settings_memory_usable(const struct settings_machine *m);
+/* Returns the bytes of items for which RLIMIT_AS leaves address space; 0: there is no limit. */
+size_t settings_memory_reservable(const struct settings *s);
 /* Part of settings_check(): memory_limit fits s->machine. */
 MUST_CHECK err_t settings_memory_check(const struct settings *s, struct err_detail *d);
 /* Fails if m has no room for the rest of the process beside memory_limit. */

@@ -51,6 +51,26 @@ settings_memory_usable(const struct settings_machine *m)
     return m->ceiling != SETTINGS_CEILING_NONE ? m->below_ceiling : m->total;
 }
 
+size_t
+settings_memory_reservable(const struct settings *s)
+{
+    /* Threads have stacks of 1 MiB under that limit, and a worker has logs and rings too. */
+    size_t threads = (size_t)s->net.threads * 2 * MIB + PROCESS_BYTES;
+    size_t readers = s->flash.flash_threads < 64 ? (size_t)s->flash.flash_threads : 64;
+
+    if (s->machine.addressable == 0) {
+        return 0;
+    }
+    threads += settings_has_flash(s) ? readers * MIB + FLASH_BYTES : 0;
+    threads += s->disk.data_dir[0] != '\0' ? BUFFERS_BASE : 0; /* the queues of the log */
+    size_t room = s->machine.unmapped > threads ? s->machine.unmapped - threads : 0;
+
+    room -= room / 4 < OVERHEAD_BYTES ? room / 4 : OVERHEAD_BYTES;
+    /* The hash table reserves as much as the items, and kept values a quarter. */
+    room = room / 9 * 4 / MIB * MIB;
+    return room > 2 * MIB ? room : 2 * MIB;
+}
+
 static const char *
 machine_name(const struct settings_machine *m)
 {

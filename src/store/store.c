@@ -44,12 +44,18 @@ hash_power_of(const struct store_config *config, size_t limit)
 static err_t
 store_reserve(struct store *s, const struct slab_class_table *table, struct err_detail *d)
 {
+    size_t most = s->config.reserve_max != 0 ? s->config.reserve_max : SIZE_MAX;
     size_t reserve = reserve_for(&s->config);
     err_t e = ERR_OK;
 
     for (;; reserve = reserve / 2 > s->config.memory_limit ? reserve / 2 : s->config.memory_limit) {
+        if (reserve > most && reserve > s->config.memory_limit) {
+            continue;
+        }
         /* One unused page in front, and slack for the pages that classes keep open. */
-        size_t bytes = reserve + 64 * (size_t)table->page_size;
+        size_t bytes = reserve + 64 * (size_t)table->page_size, least = reserve + 64 * DEFAULT_PAGE;
+
+        bytes = bytes <= most ? bytes : most > least ? most : least;
         const struct slab_room room = { .reserve = bytes,
                                         .limit = s->config.memory_limit,
                                         .file = s->config.in_file ? s->config.file : -1,

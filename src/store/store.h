@@ -66,6 +66,7 @@ struct store_config {
      * chunk_sizes as in memcached: pages only, and a class always gets its first page. */
     size_t memory_limit;
     size_t memory_max;   /* bytes of address space, the bound of store_set_limit(); 0: automatic */
+    size_t reserve_max;  /* bytes of that which the process can spare; 0: no limit */
     size_t item_size_max; /* bytes, counted as memcached counts an item (see store_fits) */
     size_t page_size;     /* bytes, a power of two, 64 KiB..1 MiB; 0: 64 KiB */
     double factor; /* memcached's -f, with its classes and item sizes; 0 and no chunk_sizes: the

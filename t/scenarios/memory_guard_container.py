@@ -52,8 +52,12 @@ def address_space_limit_counts():
         return
     under = ["prlimit", "--as=%d" % (600 * MIB)]
     auto_fits_and_more_warns(under, "ulimit -v", 150, 190)
-    said = refusal("-m", "1000", under=under)
-    tap.ok("lower memory_limit (-m), or raise ulimit -v" in said, "a failure says what helps", said)
+    for mebibytes, args in ((100, ()), (100, ("-f", "1.25")), (300, ("-t", "16"))):
+        with Server("-m", "1000", *args, under=["prlimit", f"--as={mebibytes * MIB}"]) as s, \
+                s.conn() as c:
+            stored = {c.set(b"k%d" % i, bytes(500000)) for i in range(2 * mebibytes)}
+            tap.ok(stored == {b"STORED\r\n"} and s.logs("does not fit RLIMIT_AS"),
+                   f"-m 1000 {args} is lowered to fit {mebibytes} MiB", (stored, s.stderr()))
 
 
 def locked_stack_needs_no_growth():

@@ -160,7 +160,7 @@ rlimit_read(int resource, size_t taken)
 }
 
 static void
-rlimits_apply(struct settings_machine *m)
+rlimits_apply(struct settings_machine *m, size_t mapped)
 {
     size_t space = rlimit_read(RLIMIT_AS, STACKS_BYTES + LIBRARIES_BYTES);
 
@@ -168,6 +168,7 @@ rlimits_apply(struct settings_machine *m)
     if (space != SIZE_MAX) { /* the hash table reserves as much as the items */
         ceiling_apply(m, SETTINGS_CEILING_ADDRESS, space / 2);
         m->addressable = settings_memory_auto(space / 2 + 1);
+        m->unmapped = rlimit_read(RLIMIT_AS, mapped);
     }
 }
 
@@ -187,7 +188,7 @@ machine_memory_read(const char *root)
     for (size_t i = 0; i < sizeof hierarchies / sizeof *hierarchies; i++) {
         cgroups_apply(root, &hierarchies[i], own, &m);
     }
-    rlimits_apply(&m);
+    rlimits_apply(&m, number_read(root, "/proc/self/status", "VmSize:", 1024, LIBRARIES_BYTES));
     if (m.below_ceiling >= m.total) { /* a lower hard limit was found later */
         m.ceiling = SETTINGS_CEILING_NONE;
     }

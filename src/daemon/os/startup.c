@@ -7,6 +7,7 @@
 #include "daemon/os/sandbox.h"
 #include "daemon/os/startup_warnings.h"
 #include "daemon/os/systemd.h"
+#include "daemon/os/thread.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -33,6 +34,7 @@ startup_check_memory(const struct settings *s, struct err_detail *d)
 
     if (s->machine.addressable > 0) {
         heap_share();
+        thread_shrink_stacks();
     }
     if (!settings_memory_check_free(s->store.memory_limit, &s->machine, &why) ||
         (in_file && s->store.memory_limit <= s->machine.total)) {

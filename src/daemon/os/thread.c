@@ -1,7 +1,10 @@
+#define _GNU_SOURCE /* pthread_setattr_default_np() */
 #include "daemon/os/thread.h"
 
 #include <signal.h>
 #include <time.h>
+
+#define SMALL_STACK_BYTES (1u << 20)
 
 bool
 thread_start(pthread_t *id, void *(*run)(void *arg), void *arg)
@@ -15,6 +18,22 @@ thread_start(pthread_t *id, void *(*run)(void *arg), void *arg)
     rc = pthread_create(id, NULL, run, arg);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return rc == 0;
+}
+
+void
+thread_shrink_stacks(void)
+{
+    pthread_attr_t attr;
+    size_t bytes = 0;
+
+    if (pthread_getattr_default_np(&attr) != 0) {
+        return;
+    }
+    if (pthread_attr_getstacksize(&attr, &bytes) == 0 && bytes > SMALL_STACK_BYTES &&
+        pthread_attr_setstacksize(&attr, SMALL_STACK_BYTES) == 0) {
+        (void)pthread_setattr_default_np(&attr); /* on failure a later thread reports the lack */
+    }
+    pthread_attr_destroy(&attr);
 }
 
 void

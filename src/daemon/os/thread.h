@@ -11,6 +11,9 @@
 /* Starts a thread with all signals blocked; the main thread handles them.  False on failure. */
 bool thread_start(pthread_t *id, void *(*run)(void *arg), void *arg);
 
+/* Gives later threads, also those of libraries, stacks of at most 1 MiB, to save address space. */
+void thread_shrink_stacks(void);
+
 /* Initializes a condition variable on the monotonic clock. */
 void thread_cond_init(pthread_cond_t *bed);
 /* Waits until signalled or for time; a negative time counts as 0.  The caller holds the lock. */
