@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* O_DIRECT, fallocate() */
+#define _GNU_SOURCE /* O_DIRECT, F_OFD_SETLK, fallocate() */
 #include "disk/flash_file.h"
 #include "base/hash.h"
 
@@ -6,13 +6,17 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define SECTOR     512u
 #define DISK_SHARE 10u /* of its free space stays free if a file does not fit */
+#define GROW_SHARE 4u  /* of its size: a file that still does not fit is emptied for no less */
+#define ZFS_MAGIC  0x2fc12fc1
 
 struct flash_region_site {
     uint32_t file, index;
@@ -134,6 +138,42 @@ header_take(struct flash_file *f, unsigned i)
                : NULL;
 }
 
+/* -- room on the disk -------------------------------------------------------------------------- */
+
+/* Returns the size that the file can have if its own blocks are freed first. */
+static uint64_t
+size_that_fits(int fd, uint64_t wanted)
+{
+    struct statvfs disk;
+    struct stat st;
+
+    if (fstatvfs(fd, &disk) < 0 || fstat(fd, &st) < 0 || disk.f_blocks == 0) {
+        return wanted;
+    }
+    uint64_t room = (uint64_t)disk.f_bavail * disk.f_frsize + (uint64_t)st.st_blocks * SECTOR;
+    return wanted <= room ? wanted : (room - room / DISK_SHARE) / FLASH_ALIGN * FLASH_ALIGN;
+}
+
+/* Returns the bytes that the disk had no room for when the file was laid out. */
+static uint64_t
+file_lack(const struct flash_file *f, unsigned i)
+{
+    uint64_t bytes = (uint64_t)lseek(f->fd[i], 0, SEEK_END);
+
+    return bytes < f->wanted_bytes[i] ? f->wanted_bytes[i] - bytes : 0;
+}
+
+/* True if the file was cut down to fit, and can now be considerably larger. */
+static bool
+file_can_grow(const struct flash_file *f, unsigned i)
+{
+    uint64_t wanted = f->wanted_bytes[i], bytes = wanted - file_lack(f, i);
+    uint64_t fits = size_that_fits(f->fd[i], wanted);
+
+    return fits >= bytes + f->last.layout.region_bytes &&
+           (fits == wanted || fits >= bytes + bytes / GROW_SHARE);
+}
+
 /* -- the last run ------------------------------------------------------------------------------ */
 
 /* Returns the map that a clean stop has saved, or NULL.  The caller frees it. */
@@ -180,6 +220,11 @@ last_run_check(struct flash_file *f, const struct flash_file_config *config)
         fresh.region_bytes > 2 * f->last.layout.region_bytes) {
         return "item_size_max (-I) has grown beyond its regions";
     }
+    for (unsigned i = 0; i < f->files; i++) {
+        if (file_can_grow(f, i)) {
+            return "the disk now has room for a larger file";
+        }
+    }
     return NULL;
 }
 
@@ -225,6 +270,7 @@ file_fail(const struct flash_file *f, unsigned i, int error, struct err_detail *
 static err_t
 file_claim(struct flash_file *f, unsigned i, struct err_detail *d)
 {
+    struct flock whole = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
     struct stat st;
 
     f->fd[i] = open(f->path[i], O_RDWR | O_CREAT | O_CLOEXEC | O_NOCTTY, 0600);
@@ -234,8 +280,9 @@ file_claim(struct flash_file *f, unsigned i, struct err_detail *d)
     if (!S_ISREG(st.st_mode)) {
         return file_fail(f, i, ENODEV, d);
     }
-    if (flock(f->fd[i], LOCK_EX | LOCK_NB) < 0) {
-        return file_fail(f, i, errno, d);
+    /* Older releases see only the first kind of lock, and memcached only the second. */
+    if (flock(f->fd[i], LOCK_EX | LOCK_NB) < 0 || fcntl(f->fd[i], F_OFD_SETLK, &whole) < 0) {
+        return file_fail(f, i, errno == EACCES ? EWOULDBLOCK : errno, d);
     }
     (void)fchmod(f->fd[i], 0600); /* memcached's may be readable for all */
     f->is_direct = fcntl(f->fd[i], F_SETFL, O_DIRECT) == 0 && f->is_direct;
@@ -247,15 +294,10 @@ file_claim(struct flash_file *f, unsigned i, struct err_detail *d)
 static int
 file_allocate(int fd, uint64_t *bytes)
 {
-    struct statvfs disk;
-
-    if (ftruncate(fd, 0) < 0 || fstatvfs(fd, &disk) < 0) {
+    if (ftruncate(fd, 0) < 0) {
         return errno;
     }
-    uint64_t room = (uint64_t)disk.f_bavail * disk.f_frsize;
-    if (disk.f_blocks > 0 && *bytes > room) {
-        *bytes = (room - room / DISK_SHARE) / FLASH_ALIGN * FLASH_ALIGN;
-    }
+    *bytes = size_that_fits(fd, *bytes);
     if (*bytes == 0 || fallocate(fd, 0, 0, (off_t)*bytes) == 0) {
         return *bytes == 0 ? ENOSPC : 0;
     }
@@ -266,6 +308,7 @@ static err_t
 files_lay_out(struct flash_file *f, size_t value_max, struct err_detail *d)
 {
     uint64_t bytes[FLASH_FILES_MAX];
+    bool is_cut = false;
 
     for (unsigned i = 0; i < f->files; i++) {
         bytes[i] = f->wanted_bytes[i];
@@ -273,14 +316,13 @@ files_lay_out(struct flash_file *f, size_t value_max, struct err_detail *d)
         if (error != 0) {
             return file_fail(f, i, error, d);
         }
-        f->lacking_bytes += f->wanted_bytes[i] - bytes[i];
+        is_cut = is_cut || bytes[i] < f->wanted_bytes[i];
     }
     if (!flash_layout_choose(bytes, f->files, value_max, &f->header.layout)) {
-        return f->lacking_bytes > 0
-                   ? file_fail(f, 0, ENOSPC, d)
-                   : err_set(d, ERR_RANGE,
-                             "flash_path (ext_path): a file is too small beside the others; give "
-                             "each a hundredth of the total at least");
+        return is_cut ? file_fail(f, 0, ENOSPC, d)
+                      : err_set(d, ERR_RANGE,
+                                "flash_path (ext_path): a file is too small beside the others; "
+                                "give each a hundredth of the total at least");
     }
     return ERR_OK;
 }
@@ -303,18 +345,49 @@ sites_make(struct flash_file *f)
     return f->site != NULL;
 }
 
-/* Smaller reads waste less of the device's bandwidth. */
-static uint32_t
-read_align_find(const struct flash_file *f)
+/* True if the file's first page is in the page cache; false if that is unknown. */
+static bool
+start_is_cached(int fd)
 {
-    _Alignas(FLASH_ALIGN) char room[2 * SECTOR];
+    void *page = mmap(NULL, FLASH_ALIGN, PROT_READ, MAP_SHARED, fd, 0);
+    unsigned char state = 0;
 
+    if (page == MAP_FAILED) {
+        return false;
+    }
+    bool is_cached = mincore(page, FLASH_ALIGN, &state) == 0 && (state & 1) != 0;
+    (void)munmap(page, FLASH_ALIGN);
+    return is_cached;
+}
+
+/*
+ * True if a read with this alignment works and goes to the device.  O_DIRECT does not promise that:
+ * tmpfs and ext4 with data=journal accept the flag and use memory, and Btrfs does so for reads
+ * below its block size.  ZFS has a cache of its own, which mincore() does not show.
+ */
+static bool
+read_is_direct(int fd, uint32_t align)
+{
+    _Alignas(FLASH_ALIGN) char room[FLASH_ALIGN];
+    uint32_t at = align % FLASH_ALIGN;
+    struct statfs fs;
+
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    return bytes_read(fd, room + at, align, at) == 0 && !start_is_cached(fd) &&
+           (fstatfs(fd, &fs) < 0 || fs.f_type != ZFS_MAGIC);
+}
+
+/* Sets read_align, and corrects is_direct.  Smaller reads waste less of the device's bandwidth. */
+static void
+reads_probe(struct flash_file *f)
+{
+    f->read_align = SECTOR;
     for (unsigned i = 0; i < f->files; i++) {
-        if (bytes_read(f->fd[i], room + SECTOR, SECTOR, SECTOR) != 0) {
-            return FLASH_ALIGN;
+        if (!read_is_direct(f->fd[i], SECTOR)) {
+            f->read_align = FLASH_ALIGN;
+            f->is_direct = f->is_direct && read_is_direct(f->fd[i], FLASH_ALIGN);
         }
     }
-    return SECTOR;
 }
 
 /* After a kill the run keeps its id, so that header and map agree at every moment of the start. */
@@ -351,7 +424,7 @@ flash_file_open(const struct flash_file_config *config, struct flash_file *ret,
 {
     err_t e = ERR_OK;
 
-    *ret = (struct flash_file){ .is_direct = true };
+    *ret = (struct flash_file){ .is_direct = true, .read_align = FLASH_ALIGN };
     for (unsigned i = 0; i < config->files && !e; i++) {
         ret->fd[ret->files++] = -1;
         ret->wanted_bytes[i] = config->file[i].bytes;
@@ -371,8 +444,14 @@ flash_file_open(const struct flash_file_config *config, struct flash_file *ret,
     }
     e = e ? e : run_begin(ret, config, last, d);
     free(last);
-    ret->read_align = e ? FLASH_ALIGN : read_align_find(ret);
-    return e;
+    if (e) {
+        return e;
+    }
+    for (unsigned i = 0; i < ret->files; i++) {
+        ret->lacking_bytes += file_lack(ret, i);
+    }
+    reads_probe(ret);
+    return ERR_OK;
 }
 
 /* -- closing ----------------------------------------------------------------------------------- */

@@ -2,7 +2,8 @@
  * flash_file.h - opens, reads and writes the files of the flash tier (proto/flash_codec.h).
  *
  * The files are locked, have mode 0600, and are allocated when they are laid out.  I/O bypasses the
- * page cache where the file system allows it.  Regions alternate between the files.
+ * page cache where the file system allows it.  Regions alternate between the files.  A file is cut
+ * down if the disk lacks room, and laid out again by the first start that finds much more.
  *
  * The header says "open" from before the node serves until a clean stop has saved the live map.
  * While it does, the map is in shared memory (map_file.h).  A start without either map is empty.

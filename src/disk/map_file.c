@@ -81,6 +81,28 @@ shared_make(struct map_file *m, const char *path)
     return error;
 }
 
+/* Maps the file from which last was read.  Returns false if it cannot. */
+static bool
+shared_resume(struct map_file *m, const struct live_map *head, const struct live_map *last)
+{
+    size_t bytes = (size_t)flash_align(live_map_bytes(&last->shape));
+    int fd = open(m->path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+
+    if (fd < 0) {
+        return false;
+    }
+    void *memory = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    (void)close(fd);
+    if (memory == MAP_FAILED) {
+        return false;
+    }
+    m->map = memory;
+    m->bytes = bytes;
+    m->error = 0;
+    m->map->has_leftovers |= head->has_leftovers;
+    return true;
+}
+
 static void
 map_fill(struct live_map *to, const struct live_map *head, struct live_map_shape shape,
          const struct live_map *last)
@@ -102,11 +124,21 @@ map_file_create(struct map_file *m, const struct live_map *head, const struct li
 {
     struct live_map_shape shape =
         last != NULL && last->shape.records > head->shape.records ? last->shape : head->shape;
+    bool is_same_run = last != NULL && last->run == head->run;
     char fresh[sizeof m->path + sizeof NEW_SUFFIX];
 
+    if (!is_same_run) {
+        map_file_remove(m);
+    } else if (shape.records == last->shape.records && shared_resume(m, head, last)) {
+        return true;
+    }
     m->bytes = (size_t)flash_align(live_map_bytes(&shape));
     snprintf(fresh, sizeof fresh, "%s" NEW_SUFFIX, m->path);
     m->error = shared_make(m, fresh);
+    if (m->error != 0 && is_same_run && shared_resume(m, head, last)) {
+        (void)unlink(fresh);
+        return true;
+    }
     if (m->error != 0) {
         void *memory =
             mmap(NULL, m->bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);

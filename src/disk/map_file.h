@@ -27,8 +27,9 @@ struct live_map *map_file_read(const struct map_file *m, const struct flash_layo
                                uint64_t run);
 /*
  * Makes m->map with the run and at least the shape of head.  It has the content of last, or that
- * of head and no bits if last is NULL.  Replaces an earlier file at once.  Returns false if out of
- * memory.
+ * of head and no bits if last is NULL.  Replaces an earlier file at once.  If last is of the same
+ * run, it has come from that file, which stays in use unless a larger map is needed and fits.
+ * Returns false if out of memory.
  */
 bool map_file_create(struct map_file *m, const struct live_map *head, const struct live_map *last);
 /* Removes the file; the memory stays. */

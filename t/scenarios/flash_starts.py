@@ -8,6 +8,7 @@ import pwd
 import signal
 import socket
 import struct
+import subprocess
 import sys
 import threading
 
@@ -120,9 +121,34 @@ def sandbox_allows_the_reads_of_workers():
             tap.ok("[aio]" in maps.read(), "workers submit reads in the sandbox, if there is one")
 
 
+def file_that_was_cut_down_grows():
+    """The disk is a tmpfs in a mount namespace, which lasts as long as its cat."""
+    with Files() as files, subprocess.Popen(
+            ["unshare", "--mount", "sh", "-c",
+             'mount -t tmpfs -o size=40m disk "$0" && echo mounted && exec cat', files.folder],
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as holder:
+        if not holder.stdout.readline():
+            tap.skip("a small disk", "no mount namespaces")
+            return
+        files.folder, outside = f"/proc/{holder.pid}/root{files.folder}", files.folder
+        files.path, other = files.folder + "/flash", files.folder + "/other"
+        with open(other, "wb") as file:
+            file.write(bytes(20 << 20))
+        values = some(10)
+        put_on_flash(files, values)
+        with start(files) as s:
+            tap.is_(served(s, values), live(values), "a small file keeps its values")
+            tap.ok(s.logs("the disk lacks"), "and each start says that it is small", s.stderr())
+        os.remove(other)
+        with start(files) as s:
+            tap.is_(os.path.getsize(files.path), 32 << 20, "it grows once there is room")
+            tap.ok(s.logs("room for a larger file"), "and the log says why it is empty", s.stderr())
+        files.folder = outside
+
+
 if __name__ == "__main__":
     program_exists()
     shared_memory_exists()
     tap.run([data_dir_and_flash_together_keep_everything, stop_during_the_load_loses_no_value,
              delete_at_the_start_is_not_undone, other_user_keeps_its_values_in_the_sandbox,
-             sandbox_allows_the_reads_of_workers])
+             sandbox_allows_the_reads_of_workers, file_that_was_cut_down_grows])

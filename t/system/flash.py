@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A standalone node with a flash file: commands, restarts and a bad device."""
 
+import fcntl
 import os
 import resource
 import shutil
@@ -114,6 +115,54 @@ def kill_without_the_live_map_starts_empty():
 # -- the process -------------------------------------------------------------
 
 
+def file_is_locked_as_by_memcached():
+    with Files() as files, open(files.path, "wb") as file:
+        with start(files):
+            try:
+                fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                tap.ok(False, "memcached's lock is refused")
+            except OSError:
+                tap.ok(True, "memcached's lock is refused")
+        fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        code, said = exits("-l", "127.0.0.1", "-p", "-1", "--http=no", "-o",
+                           f"ext_path={files.path}:16m", env=files.env)
+        tap.ok(code and "another process uses it" in said, "and keeps the node out", said)
+
+
+def start_after_a_kill_needs_no_second_live_map():
+    with Files() as files:
+        crash(start(files))
+        with open(files.maps()[0], "rb") as old, start(files):
+            tap.is_(os.fstat(old.fileno()).st_nlink, 1, "the node goes on with the same map")
+
+
+def file_in_memory_gives_a_warning():
+    with Files() as files:
+        files.path = os.path.join(files.shared, "flash")
+        with start(files) as s:
+            tap.ok(s.logs("no direct I/O"), "tmpfs accepts O_DIRECT, but is memory", s.stderr())
+
+
+def size_with_a_fraction_is_not_cut():
+    with Files() as files, Server("-o", f"ext_path={files.path}:16.5m", env=files.env):
+        tap.is_(os.path.getsize(files.path), 16.5 * MB, "the file has 16.5 MiB")
+
+
+def idle_values_move_with_ext_item_age():
+    values = some(20)
+    with Files() as files, start(files, "-o", "ext_item_age=3600") as s:
+        fill(s, values)
+        tap.is_(stat(s, "extstore_objects_used"), 0, "new values stay in memory")
+        s.once(b"extstore item_age 1\r\n")
+        tap.ok(wait_until(lambda: stat(s, "extstore_objects_used") == len(values)),
+               "idle ones move, although memory is free")
+        tap.is_(served(s, values), live(values), "and are served")
+        values = some(100, 500000, b"large")
+        fill(s, values)
+        missing = len(values) - len(served(s, values))
+        tap.between(stat(s, "miss_from_extstore"), 1, missing, "misses of evicted values count")
+
+
 def file_in_use_is_refused():
     """The first node keeps its values and its live map."""
     values = some(10)
@@ -180,6 +229,11 @@ tap.run([
     stop_keeps_everything_and_a_kill_what_is_on_flash,
     touches_outlive_a_stop_and_with_a_data_directory_a_kill,
     kill_without_the_live_map_starts_empty,
+    file_is_locked_as_by_memcached,
+    start_after_a_kill_needs_no_second_live_map,
+    file_in_memory_gives_a_warning,
+    size_with_a_fraction_is_not_cut,
+    idle_values_move_with_ext_item_age,
     file_in_use_is_refused,
     damage_costs_only_the_damaged_values,
     node_serves_from_memory_while_writes_fail,
