@@ -23,7 +23,7 @@
 #include <string.h>
 #include <sysexits.h>
 
-/* Clients of a cluster node wait this long for its recovery: a short one then costs no miss. */
+/* Clients wait this long for a recovery: a short one then costs no miss and no write. */
 #define BACKLOG_SECONDS 0.25
 
 /*
@@ -263,11 +263,12 @@ server_begin_loading(struct server *srv, enum server_state state)
         return;
     }
     atomic_store_explicit(&srv->node->recovering, true, memory_order_relaxed);
-    if (srv->gossip == NULL) {
-        server_accept(srv);
-        return;
+    if (srv->gossip != NULL) {
+        cluster_io_recovers(srv->gossip);
     }
-    cluster_io_recovers(srv->gossip);
+    if (state == SERVER_RECOVERING && persist_is_new(srv->persist)) {
+        return; /* there is nothing to read */
+    }
     ev_timer_init(&srv->backlog, server_on_backlog, BACKLOG_SECONDS, 0.);
     srv->backlog.data = srv;
     ev_now_update(srv->loop.ev);

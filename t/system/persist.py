@@ -3,6 +3,7 @@
 
 import os
 import resource
+import socket
 import subprocess
 import sys
 import time
@@ -12,7 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import tap  # noqa: E402
 from datadirs import Folder, crash, figure, meta, refusal, start, state  # noqa: E402
-from server import PROGRAM, program_exists, wait_until  # noqa: E402
+from server import DEADLINE, PROGRAM, Conn, program_exists, wait_until  # noqa: E402
 
 STORED, DELETED = b"STORED\r\n", b"DELETED\r\n"
 
@@ -307,8 +308,23 @@ def failed_disk_refuses_writes_until_it_works():
             tap.is_(c.get(b"first"), b"3", "and survive a crash")
 
 
+def empty_directory_takes_the_first_write():
+    """The write waits in the listening socket before the node starts."""
+    with Folder() as folder, socket.create_server(("127.0.0.1", 0)) as listener, \
+            Conn(socket.create_connection(listener.getsockname(), DEADLINE)) as c:
+        c.send(b"set first 0 0 1\r\nx\r\n")
+        user = ["-u", "root"] if os.geteuid() == 0 else []
+        with subprocess.Popen(["sh", "-c", 'LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 3<&0 </dev/null',
+                               "sh", PROGRAM, *user, "--http=no", "-l", "127.0.0.1", "-p", "0",
+                               "--data-dir", folder.path], stdin=listener) as node:
+            try:
+                tap.is_(c.exact(len(STORED)), STORED, "the first write is stored")
+            finally:
+                node.terminate()
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([clean_stop, crashes, flush_all, evicted, less_memory, stopped_twice, damaged, strict,
-             lone_nodes, small_files_are_unusable, refused,
+             lone_nodes, small_files_are_unusable, refused, empty_directory_takes_the_first_write,
              failed_disk_refuses_writes_until_it_works])

@@ -7,6 +7,7 @@
 #include "daemon/persist/vote_file.h"
 #include "daemon/persist/wal_thread.h"
 #include "daemon/persist/wal_writer.h"
+#include "disk/file_list.h"
 #include "node/core/node.h"
 #include "node/wal/wal_buffer.h"
 
@@ -154,6 +155,21 @@ persist_recover(struct persist *p, usec_t whole_until, struct err_detail *d)
 
     atomic_store_explicit(&p->config.node->recovering, true, memory_order_relaxed);
     return recovery_start(&config, &p->recovery, d);
+}
+
+bool
+persist_is_new(const struct persist *p)
+{
+    struct err_detail d = { "" };
+    struct file_list files;
+
+    if (p->last_ring.len > 0 || file_list_read(p->vfs, &files, &d)) {
+        return false; /* the recovery reports the error */
+    }
+    bool is_new = files.count == 0;
+
+    file_list_free(&files);
+    return is_new;
 }
 
 bool

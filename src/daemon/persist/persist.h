@@ -35,6 +35,8 @@ MUST_CHECK err_t persist_open(const struct persist_config *config, struct persis
 /* Starts recovery; node->recovering is set until persist_serve(). whole_until: as in
  * struct recovery_config. */
 MUST_CHECK err_t persist_recover(struct persist *p, usec_t whole_until, struct err_detail *d);
+/* True if the directory has no data and no ring.  Call it before persist_recover(). */
+bool persist_is_new(const struct persist *p);
 /* True if recovery has finished or failed. */
 bool persist_is_ready(const struct persist *p);
 /* Ends recovery and starts logging changes.  On error the node must not start, or the unread
