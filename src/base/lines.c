@@ -39,6 +39,14 @@ lines_take(struct slice *text)
     return line;
 }
 
+struct slice
+lines_chomp(struct slice text)
+{
+    size_t len = text.len - (text.len > 0 && text.ptr[text.len - 1] == '\n');
+
+    return len > 0 && text.ptr[len - 1] == '\r' ? slice_of(text.ptr, len - 1) : text;
+}
+
 /* Returns the length of the blank at the start of text, or 0. */
 static size_t
 blank_len(struct slice text)

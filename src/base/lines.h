@@ -12,5 +12,7 @@
 MUST_CHECK err_t lines_begin(struct slice *text, struct err_detail *d);
 /* Consumes the next line and returns it without its end. */
 struct slice lines_take(struct slice *text);
+/* Removes a final CR or CR LF.  A shell or an environment file with CRLF leaves it in a value. */
+struct slice lines_chomp(struct slice text);
 /* Removes outer blanks, including the no-break spaces of text that is pasted from a web page. */
 struct slice lines_trim(struct slice text);

@@ -1,6 +1,7 @@
 /*
  * main.c - starts magpiectl; command_table.c lists its subcommands. Tested in t/system/ctl.py.
  */
+#include "base/lines.h"
 #include "ctl/commands/commands.h"
 #include <locale.h>
 #include <stdlib.h>
@@ -8,7 +9,11 @@
 int
 main(int argc, char **argv)
 {
-    const char *place = getenv(SUBCOMMAND_SERVER_VARIABLE);
+    char *place = getenv(SUBCOMMAND_SERVER_VARIABLE);
+
+    if (place) {
+        place[lines_chomp(slice_of(place, strlen(place))).len] = '\0';
+    }
     struct subcommand_session session = { .place = place && *place ? place : SUBCOMMAND_PLACE };
 
     /* For character widths in tables. Number formats stay independent of the locale. */

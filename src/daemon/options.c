@@ -1,6 +1,7 @@
 #include "config.h"
 
 #include "daemon/options.h"
+#include "base/lines.h"
 #include "base/log.h"
 #include "crypto/secret.h"
 #include "daemon/os/machine_memory.h"
@@ -285,15 +286,16 @@ argument_ignore(const char *text)
     }
 }
 
-/* Prints an error with the option's name, if the message names only the setting. */
+/* Prints an error with the option's name, if the message names only the setting.  name: that of a
+ * long option, else NULL. */
 static enum options_verdict
-option_complain(int c, const struct table *t, const struct err_detail *d)
+option_complain(int c, const char *name, const struct err_detail *d)
 {
     static const char suboption[] = "Illegal suboption \"";
     char shown[80];
 
-    if (c >= OPTIONS_LONG_BASE) {
-        snprintf(shown, sizeof shown, "option --%s: ", t->name[c - OPTIONS_LONG_BASE]);
+    if (name != NULL) {
+        snprintf(shown, sizeof shown, "option --%s: ", name);
     } else {
         snprintf(shown, sizeof shown, "option -%c: ", c);
     }
@@ -309,10 +311,9 @@ static enum options_verdict
 options_argv(struct settings *s, const struct table *t, int argc, char **argv, bool last)
 {
     struct err_detail d = { "" };
-    int c;
 
     optind = 1;
-    while ((c = getopt_long(argc, argv, t->letters, t->row, NULL)) != -1) {
+    for (int c, row = -1; (c = getopt_long(argc, argv, t->letters, t->row, &row)) != -1; row = -1) {
         switch (c) {
         case '?':
             /* getopt_long() has named the option; the first line is for memcached compatibility. */
@@ -330,7 +331,7 @@ options_argv(struct settings *s, const struct table *t, int argc, char **argv, b
             return options_version();
         default:
             if (option_set(s, c, optarg, &d)) {
-                return option_complain(c, t, &d);
+                return option_complain(c, row >= 0 ? t->row[row].name : NULL, &d);
             }
             if (last) {
                 option_forget(c, optarg);
@@ -345,10 +346,14 @@ static enum options_verdict
 options_gather(struct settings *ret, const struct settings *trial, const struct table *t, int argc,
                char **argv)
 {
-    const char *path = getenv("MAGPIE_CONFIG");
+    char *variable = getenv("MAGPIE_CONFIG");
+    const char *path = variable;
     struct err_detail d = { "" };
     enum options_verdict verdict;
 
+    if (variable != NULL) {
+        variable[lines_chomp(slice_of(variable, strlen(variable))).len] = '\0';
+    }
     if (trial->process.config[0] != '\0') {
         path = trial->process.config;
     } else if (path != NULL && path[0] == '\0') {

@@ -134,8 +134,8 @@ owner_read(struct vfs *v, struct owner *ret, struct err_detail *d)
                        "version wrote; this one reads formats up to %d", v->path, format,
                        OWNER_FORMAT);
     }
-    if (sscanf(line, "magpie-data 1 node=%16" SCNx64 " name=%255[^\n]", &ret->node, ret->name) <
-        1) {
+    if (sscanf(line, "magpie-data 1 node=%16" SCNx64 " name=%255[^\r\n]", &ret->node,
+               ret->name) < 1) {
         return err_set(d, ERR_CORRUPT,
                        "%.130s/owner is malformed; remove it if the data belongs to this node",
                        v->path);

@@ -1,5 +1,6 @@
 #include "settings/settings.h"
 
+#include "base/lines.h"
 #include "base/num.h"
 #include "settings/zone_name.h"
 
@@ -470,12 +471,28 @@ range_explain(const struct setting *row, const char *text, struct err_detail *d)
                    max);
 }
 
+/* Returns the text without the CR that a file with CRLF has left.  May use room. */
+static const char *
+text_chomp(const char *text, char room[SETTINGS_TEXT_MAX])
+{
+    size_t len = lines_chomp(slice_of(text, strlen(text))).len;
+
+    if (text[len] == '\0' || len >= SETTINGS_TEXT_MAX) {
+        return text;
+    }
+    memcpy(room, text, len);
+    room[len] = '\0';
+    return room;
+}
+
 err_t
 settings_set_row(struct settings *s, const struct setting *row, const char *text,
                  enum setting_unit unit, struct err_detail *d)
 {
     struct value v = { 0 };
-    char zone[ZONE_NAME_MAX + 1];
+    char zone[ZONE_NAME_MAX + 1], room[SETTINGS_TEXT_MAX];
+
+    text = text_chomp(text, room);
     bool is_nominal = settings_nominal(row) != NULL && strcmp(text, row->def) == 0;
     err_t e = is_nominal ? value_parse(row, settings_nominal(row), SETTING_UNIT_ONE, &v)
               : settings_id(row) == SETTING_memory_limit ? memory_parse(s, text, unit, &v)

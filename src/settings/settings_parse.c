@@ -202,7 +202,8 @@ variable_parse(struct settings *s, const char *variable, struct err_detail *d)
     for (char *at = name; *at != '\0'; at++) {
         *at = *at >= 'A' && *at <= 'Z' ? (char)(*at - 'A' + 'a') : *at;
     }
-    if (sign[1] == '\0' && strcmp(name, "listen") == 0 && s->net.listen[0] != '\0') {
+    if (lines_chomp(slice_of(sign + 1, strlen(sign + 1))).len == 0 && strcmp(name, "listen") == 0 &&
+        s->net.listen[0] != '\0') {
         return err_set(d, ERR_INVALID, "environment: " ENV_PREFIX "LISTEN is empty and would "
                        "override listen; unset it, or write * for all addresses");
     }

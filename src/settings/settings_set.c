@@ -1,5 +1,6 @@
 #include "settings/settings.h"
 
+#include "base/lines.h"
 #include "base/num.h"
 #include "settings/memcached_errors.h"
 
@@ -379,7 +380,7 @@ settings_set_words(struct settings *s, const char *list, struct err_detail *d)
                            WORD_MAX_BYTES - 1);
         }
         memcpy(element, list, len);
-        element[len] = '\0';
+        element[lines_chomp(slice_of(element, len)).len] = '\0';
         list += list[len] == ',' ? len + 1 : len;
         e = word_set(s, element, d);
         if (e != ERR_OK) {

@@ -69,6 +69,7 @@ def text_report(s):
     code, out, _ = bench(s.port, "--gets", "0", "--keys", "100", *QUICK)
     tap.ok(code == 0 and re.search(r"operations/s: 0 keys fetched and \d+ stored in ", out),
            "the report of sets alone", out)
+    tap.ok("-k: no such option" in bench(s.port, "-keys")[2], "an error names its own option")
     code, _, err = bench(s.port, "--keys", "1000", "--key-size", "4")
     tap.ok(code == USAGE and "this many keys need at least 5 bytes" in err, "keys that are too short",
            err)

@@ -43,6 +43,18 @@ def limits():
                "and cannot take more")
 
 
+def error_names_the_option_that_was_given():
+    for option in ("--replicas", "--flash-write-rate", "--resp_port", "--memory-limit", "-t"):
+        said = exits(option, "x")[1]
+        tap.ok(f"option {option}: " in said, option, said)
+
+
+def values_may_end_with_cr():
+    """A script or an environment file with CRLF leaves it there."""
+    with Server("--default-ttl=1h\r", "-o", "modern\r", env={"MAGPIE_THREADS": "3\r"}) as s:
+        tap.ok(b"STAT threads 3\r\n" in s.once(b"stats\r\n"), "options and variables are taken")
+
+
 def questions():
     """-h, -V and -i answer and end with 0; -h names what is built in, and nothing else."""
     for option in ("-h", "-V", "-i", "--help", "--version", "--license"):
@@ -77,4 +89,5 @@ def napi():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run((limits, questions, napi))
+    tap.run((limits, error_names_the_option_that_was_given, values_may_end_with_cr, questions,
+             napi))

@@ -37,6 +37,15 @@ def piped():
     tap.ok(done.returncode == 3 and b"nonsense" in done.stderr, "an option that there is not", done)
 
 
+def script_may_have_crlf():
+    with Server() as s, s.conn() as c:
+        done = subprocess.run([CTL, "-s", f"127.0.0.1:{s.port}", "shell"], capture_output=True,
+                              input=b"\xef\xbb\xbfset a 1\r\n\r\nset b '2 3'\r\nget a\r\n",
+                              timeout=AGREE, check=False)
+        tap.is_((done.returncode, c.get(b"a"), c.get(b"b")), (0, b"1", b"2 3"),
+                "neither CR nor a byte order mark becomes part of a word", done)
+
+
 def each_node_gets_its_own_ports():
     """--http and --resp-port count up from the first node.  The gateway has the ports below."""
     port = demo_ports(7)
@@ -97,7 +106,7 @@ def ended():
 def main():
     """Every function of this file."""
     program_exists()
-    tap.run([piped, each_node_gets_its_own_ports, strict, ended])
+    tap.run([piped, script_may_have_crlf, each_node_gets_its_own_ports, strict, ended])
 
 
 main()

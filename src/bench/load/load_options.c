@@ -422,6 +422,9 @@ options_read(int argc, char **argv, struct load_options *p, uint64_t *given, str
     while ((option = getopt_long(argc, argv, "+:s:", options, NULL)) != -1) {
         err_t e;
 
+        if (option == '?' && optopt > 0 && optopt < OPTION_BASE) { /* optind may not have moved */
+            return err_set(d, ERR_INVALID, "-%c: no such option", optopt);
+        }
         if (option == '?' || option == ':') {
             return err_set(d, ERR_INVALID,
                            option == '?' ? "%s: no such option" : "%s: needs a value",

@@ -3,6 +3,7 @@
  *
  * Tested in t/system/shell.py and t/integration/shell_terminal.py.
  */
+#include "base/lines.h"
 #include "ctl/cli/interrupt.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
@@ -49,12 +50,23 @@ line_run(struct subcommand_session *s, Tokenizer *words, const char *line)
 static int
 script_run(struct subcommand_session *s, Tokenizer *words)
 {
+    struct err_detail d = { "" };
     char *line = NULL;
     size_t size = 0;
+    ssize_t len;
     int last = SUBCOMMAND_OK;
 
-    while (!s->is_over && !interrupt_came() && getline(&line, &size, stdin) >= 0) {
-        int status = line_run(s, words, line);
+    while (!s->is_over && !interrupt_came() && (len = getline(&line, &size, stdin)) >= 0) {
+        struct slice rest = slice_of(line, (size_t)len);
+
+        if (lines_begin(&rest, &d)) {
+            fprintf(stderr, "magpiectl: standard input: %s\n", d.text);
+            last = SUBCOMMAND_USAGE;
+            break;
+        }
+        rest = lines_chomp(rest);
+        line[rest.ptr - line + (ssize_t)rest.len] = '\0';
+        int status = line_run(s, words, rest.ptr);
 
         last = status != SUBCOMMAND_OK ? status : last;
     }
