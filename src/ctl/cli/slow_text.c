@@ -29,7 +29,9 @@ slow_text_of(const struct listed_member *m, char out[SLOW_TEXT_MAX])
     if (ms > 0) {
         snprintf(out, SLOW_TEXT_MAX, "%s, round trip %.*f ms", state, ms < 10, ms);
     } else {
-        snprintf(out, SLOW_TEXT_MAX, "%s", state);
+        snprintf(out, SLOW_TEXT_MAX, "%s",
+                 member_list_is_demoted(m) ? "is demoted for being slow, or for its flash device"
+                                           : state);
     }
     return out;
 }
