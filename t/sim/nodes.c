@@ -55,6 +55,7 @@
 #include <unistd.h>
 
 #define MIXED_SEEDS 40u
+#define EXACT_PERCENT_MIN 8u /* of the operations of mixed seeds; about 20 are usual */
 #define FLASH_SEEDS effort(2, 10)
 
 /* Keeps the changed options if the run still fails. */
@@ -228,6 +229,18 @@ run_mixed(const struct run_options *w, uint64_t seed, struct run_figures *figure
     }
 }
 
+/* Fails a batch of mixed seeds in which exemptions have replaced the exact check of quorum keys. */
+static int
+batch_judge(const struct run_figures *f, uint64_t seeds)
+{
+    if (seeds < MIXED_SEEDS || f->exact * 100 >= f->operations * EXACT_PERCENT_MIN) {
+        return 0;
+    }
+    fprintf(stderr, "nodes: less than %u %% of the operations were checked exactly\n",
+            EXACT_PERCENT_MIN);
+    return 1;
+}
+
 static int
 run_timed(const struct run_options *w, double time)
 {
@@ -238,8 +251,8 @@ run_timed(const struct run_options *w, double time)
     while (seconds() - began < time) {
         run_mixed(w, w->seed + count++, &figures);
     }
-    figures_print(&figures, count, seconds() - began);
-    return 0;
+        figures_print(&figures, count, seconds() - began);
+    return batch_judge(&figures, count);
 }
 
 static int
@@ -274,8 +287,8 @@ run_check(const struct run_options *w)
     for (unsigned i = 0; i < FLASH_SEEDS; i++, count++) {
         run_mixed(&flash, seed + i, &figures);
     }
-    figures_print(&figures, count, seconds() - began);
-    return 0;
+        figures_print(&figures, count, seconds() - began);
+    return batch_judge(&figures, count);
 }
 
 static int

@@ -587,20 +587,27 @@ copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t versi
            history_check_may_be_flushed(&r->history, key);
 }
 
+static bool
+copy_may_be_missing(const struct run *r, unsigned host, unsigned key, uint64_t version)
+{
+    const struct key_log *log = &r->history.key[key].log;
+
+    return exempts(EXEMPT_REPLICAS_FLUSHED, copy_is_flushed(r, host, key, version)) ||
+           exempts(EXEMPT_REPLICAS_EVICTED, key_log_was_evicted(log, version, 0, r->world.now));
+}
+
 void
 run_compare(struct run *r)
 {
     for (unsigned key = 0; key < r->plan.keys; key++) {
         char text[16];
         struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
-        const struct key_log *log = &r->history.key[key].log;
-        uint64_t newest = copy_newest(r, name), version;
+                uint64_t newest = copy_newest(r, name), version;
 
         for (unsigned i = 0; i < r->host_count; i++) {
             version = r->host[i].running ? copy_version(&r->host[i], name) : 1;
             if (version != 1 && version != newest &&
-                (version != 0 || !(exempts(EXEMPT_REPLICAS_FLUSHED, copy_is_flushed(r, i, key, newest)) ||
-                                   exempts(EXEMPT_REPLICAS_EVICTED, key_log_was_evicted(log, newest, 0, r->world.now))))) {
+                (version != 0 || !copy_may_be_missing(r, i, key, newest))) {
                 history_check_print(&r->history, key);
                 sim_fail(&r->world,
                          "key %u: replicas differ after convergence: node %u has version %" PRIx64

@@ -123,14 +123,18 @@ check_level(const struct history *h, uint32_t number)
     uint32_t lack = o->owed_to & ~o->had_by;
 
     /* Exempts nodes that were dropped or cut off meanwhile: they resync the write. */
-    lack = exempts(EXEMPT_ACK_AFTER_CUT, lack != 0 && times_touch(&h->cut, o->began, o->ended)) ? 0 : lack;
+    if (exempts(EXEMPT_ACK_AFTER_CUT, lack != 0 && times_touch(&h->cut, o->began, o->ended))) {
+        lack = 0;
+    }
     for (size_t i = 0; lack != 0 && i < h->losses; i++) {
-        if (exempts(EXEMPT_ACK_AFTER_LOSS, (lack >> h->loss[i].host & 1) && h->loss[i].at > o->began &&
-                    (h->loss[i].era == o->era || h->loss[i].at < o->ended))) {
-            lack &= ~(1u << h->loss[i].host);
+        unsigned host = h->loss[i].host;
+        bool is_later = h->loss[i].at > o->began, is_during = is_later && h->loss[i].at < o->ended;
+
+        if (exempts(EXEMPT_ACK_AFTER_LOSS,
+                    (lack >> host & 1) && (is_during || (is_later && h->loss[i].era == o->era)))) {
+            lack &= ~(1u << host);
         }
-        if (exempts(EXEMPT_ACK_OF_RETRY, h->loss[i].host == o->executor && h->loss[i].at > o->began &&
-                                             h->loss[i].at < o->ended && o->forwards > 0)) {
+        if (exempts(EXEMPT_ACK_OF_RETRY, host == o->executor && is_during && o->forwards > 0)) {
             lack = 0; /* the next primary has answered the retry, by its own view */
         }
     }

@@ -168,7 +168,8 @@ op_add(struct selection *s, uint32_t number)
         }
         return;
     }
-    if ((reads || o->done != DONE_OK) && exempts(EXEMPT_UNDONE, times_touch(&s->undone, o->began, o->ended))) {
+    if ((reads || o->done != DONE_OK) &&
+        exempts(EXEMPT_UNDONE, times_touch(&s->undone, o->began, o->ended))) {
         return;
     }
     if (reads && o->done == DONE_MISS && !s->is_strict &&

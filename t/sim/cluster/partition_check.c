@@ -228,7 +228,8 @@ read_is_stale(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->began > w->ended && o->ended < r->began &&
-            !exempts(EXEMPT_WRITES_APART, ops_are_apart(h, w, o)) && !partition_check_may_lack(h, r, o)) {
+            !exempts(EXEMPT_WRITES_APART, ops_are_apart(h, w, o)) &&
+            !partition_check_may_lack(h, r, o)) {
             return i;
         }
     }
@@ -321,7 +322,8 @@ op_is_outdated(const struct history *h, const struct operation *o)
         }
     }
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
-        if (e->kind == KEY_VOIDED && e->at <= o->began && exempts(EXEMPT_LAST_VOIDED, e->version > version)) {
+        if (e->kind == KEY_VOIDED && e->at <= o->began &&
+            exempts(EXEMPT_LAST_VOIDED, e->version > version)) {
             return true;
         }
     }
@@ -425,8 +427,10 @@ read_lacks(const struct history *h, const struct operation *r)
         const struct operation *o = &h->op[i];
 
         if (op_changed(o) && o->kind != REQ_DELETE && !op_may_be_removed(h, o) &&
-            !exempts(EXEMPT_LAST_GONE, op_is_gone(h, o, r)) && !op_is_outdated(h, o) && !op_is_in_doubt(h, o) &&
-            !exempts(EXEMPT_LAST_EVICTED, key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended))) {
+            !exempts(EXEMPT_LAST_GONE, op_is_gone(h, o, r)) && !op_is_outdated(h, o) &&
+            !op_is_in_doubt(h, o) &&
+            !exempts(EXEMPT_LAST_EVICTED,
+                     key_log_was_evicted(&h->key[r->key].log, o->version, o->began, r->ended))) {
             found = i;
         }
     }

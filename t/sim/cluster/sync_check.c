@@ -57,7 +57,10 @@ host_at(struct run *r, const struct host *says, const struct view *v, uint16_t p
         struct host *h = &r->host[i];
 
         if (h->id == v->node[place].info.id && h->running) {
-            return exempts(EXEMPT_SYNC_NEW_PROCESS, host_is_new_to(r, h, atomic_load(&says->node->view))) ? NULL : h;
+            return exempts(EXEMPT_SYNC_NEW_PROCESS,
+                           host_is_new_to(r, h, atomic_load(&says->node->view)))
+                       ? NULL
+                       : h;
         }
     }
     return NULL;
@@ -86,7 +89,8 @@ value_may_lack(struct run *r, struct host *replica, const struct operation *w)
     return w->kind == REQ_DELETE || w->ttl > 0 || w->version <= floor ||
            *key_probe_applied(r, replica->index, w->key) > w->version || /* that has expired */
            exempts(EXEMPT_SYNC_REPLACED_AND_EXPIRED, write_may_have_expired(&r->history, w)) ||
-           exempts(EXEMPT_SYNC_EVICTED, key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now));
+           exempts(EXEMPT_SYNC_EVICTED,
+                   key_log_was_evicted(&r->history.key[w->key].log, w->version, 0, r->world.now));
 }
 
 /* True if the primary has had the write or a later one for long enough to reach the replicas. */
@@ -166,12 +170,14 @@ owners_check(struct run *r, const struct host *says, struct host *primary, const
     for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
         struct host *replica = host_at(r, says, v, owner[n]);
 
-        if (!replica || exempts(EXEMPT_SYNC_NEW_REPLICA, replica_is_news(r, says, primary, replica))) {
+        if (!replica ||
+            exempts(EXEMPT_SYNC_NEW_REPLICA, replica_is_news(r, says, primary, replica))) {
             knows_all &= !replica;
             continue;
         }
         struct copy has = copy_of(replica, hash);
-        if (has.version < w->version && !exempts(EXEMPT_SYNC_KEY_MOVED, key_has_moved(r, replica, w)) &&
+        if (has.version < w->version &&
+            !exempts(EXEMPT_SYNC_KEY_MOVED, key_has_moved(r, replica, w)) &&
             (has.has_value ||
              (copy_of(primary, hash).has_value && !value_may_lack(r, replica, w)))) {
             history_check_print(&r->history, w->key);
@@ -202,7 +208,8 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct slice name = key_name(w->key, text);
     struct host *primary = host_at(r, says, v, view_primary(v, name, store_hash(name)));
 
-    if (primary && primary_has_had(r, primary, w) && !exempts(EXEMPT_SYNC_PRIMARY_LOST, primary_has_lost(r, primary, w)) &&
+    if (primary && primary_has_had(r, primary, w) &&
+        !exempts(EXEMPT_SYNC_PRIMARY_LOST, primary_has_lost(r, primary, w)) &&
         (exempts(EXEMPT_SYNC_PRIMARY_LEFT, primary_has_just_left(primary)) ||
          !owners_check(r, says, primary, atomic_load(&primary->node->view), w))) {
         (void)owners_check(r, says, primary, v, w);
