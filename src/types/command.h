@@ -85,8 +85,8 @@ struct meta_args {
 };
 
 /* The slices are valid until the parser's input moves; a decoded base64 key is in key_room.
- * Unused fields are zero, but meta and key_room are undefined unless protocol is PROTO_META or key is
- * in key_room. */
+ * Unused fields are zero, but meta and key_room are undefined unless protocol is PROTO_META or key
+ * is in key_room. */
 struct command {
     enum op         op;
     enum protocol   protocol;

@@ -25,12 +25,13 @@ def multi(conn, *commands):
 
 def no_client_sees_a_part(ports):
     """Each transaction leaves the counter at 0, and with a TTL."""
-    seen = set()
+        seen = set()
+    steps = ["DEL", "n"], ["INCR", "n"], ["DECR", "n"], ["EXPIRE", "n", 99]
 
     def run(port):
         with connect(port) as conn:
             for _ in range(100):
-                seen.add(multi(conn, ["DEL", "n"], ["INCR", "n"], ["DECR", "n"], ["EXPIRE", "n", 99]))
+                seen.add(multi(conn, *steps))
                 seen.add(resp.ask(conn, "GET", "n"))
 
     with connect(ports[0]) as conn:
@@ -47,7 +48,7 @@ def long_requests_and_replies_travel(port):
     value = os.urandom(700000)
     bulk = b"$%d\r\n%s\r\n" % (len(value), value)
     with connect(port) as conn:
-        got = multi(conn, ["SET", "k", value[::-1]], ["SET", "k", value], ["GET", "k"], ["GET", "k"])
+        got = multi(conn, ["SET", "k", value[::-1]], ["SET", "k", value], *[["GET", "k"]] * 2)
         tap.ok(got == b"*4\r\n+OK\r\n+OK\r\n" + 2 * bulk, "both may exceed item_size_max", got[:80])
         got = multi(conn, ["PERSIST", "k"], *[["GET", "k"]] * 40, ["DEL", "k"])
         tap.ok(got.startswith(b"-OOM"), "a reply beyond the limit fails the whole", got[:80])

@@ -30,7 +30,7 @@ void exec_store_starved(struct exec_ctx *x, const struct command *c, struct repl
 int64_t exec_ms_left(const struct worker *w, uint32_t expires);
 /* True if the options allow changing the expiry from old (0: never) to fresh. */
 bool exec_expire_may(uint32_t options, uint32_t old, uint32_t fresh);
-/* Adds a signed delta to a counter, which is 0 if value is NULL. Returns RPL_NUMBER or the error. */
+/* Adds a signed delta to a counter, which is 0 if value is NULL. Returns RPL_NUMBER or an error. */
 enum reply_code exec_count_add(const struct slice *value, uint64_t delta, int64_t *ret);
 
 /* exec_transaction.c: returns the most bytes of a transaction, and of its reply. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #define OWN_ROOM (16u << 10) /* bytes; minimum room for a read into own */
-#define OWN_STEP (2u << 20)  /* bytes by which it grows at most, so that it stays within the budget */
+#define OWN_STEP (2u << 20)  /* bytes; its largest growth, so that it stays within the budget */
 
 /* Makes the capacity exactly cap bytes. Doubling would waste up to half of the node's budget. */
 static bool

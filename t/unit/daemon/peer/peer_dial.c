@@ -247,7 +247,7 @@ Test(peer_dial, certificate_also_needs_a_key_proof)
     }
 }
 
-/* One that takes TLS for nonsense closes, or says something that is none. */
+/* A node without the key closes. A peer that answers TLS in plain text is no node at all. */
 Test(peer_dial, plaintext_peer_is_untrusted)
 {
     keyed_peer_open(&here, KEY_ONE, SETTINGS_ENCRYPT_REQUIRE);
@@ -258,7 +258,7 @@ Test(peer_dial, plaintext_peer_is_untrusted)
         }
         channel_close(&accepted);
         until_over();
-        cr_expect(eq(int, fault, PEER_FAULT_UNTRUSTED));
+                cr_expect(eq(int, fault, i == 0 ? PEER_FAULT_UNTRUSTED : PEER_FAULT_MALFORMED));
         cr_expect(zero(int, answered), "a greeting in plain counts for nothing");
     }
 }
