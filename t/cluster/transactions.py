@@ -25,7 +25,7 @@ def multi(conn, *commands):
 
 def no_client_sees_a_part(ports):
     """Each transaction leaves the counter at 0, and with a TTL."""
-        seen = set()
+    seen = set()
     steps = ["DEL", "n"], ["INCR", "n"], ["DECR", "n"], ["EXPIRE", "n", 99]
 
     def run(port):

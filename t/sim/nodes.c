@@ -251,7 +251,7 @@ run_timed(const struct run_options *w, double time)
     while (seconds() - began < time) {
         run_mixed(w, w->seed + count++, &figures);
     }
-        figures_print(&figures, count, seconds() - began);
+    figures_print(&figures, count, seconds() - began);
     return batch_judge(&figures, count);
 }
 
@@ -287,7 +287,7 @@ run_check(const struct run_options *w)
     for (unsigned i = 0; i < FLASH_SEEDS; i++, count++) {
         run_mixed(&flash, seed + i, &figures);
     }
-        figures_print(&figures, count, seconds() - began);
+    figures_print(&figures, count, seconds() - began);
     return batch_judge(&figures, count);
 }
 

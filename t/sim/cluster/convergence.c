@@ -602,7 +602,7 @@ run_compare(struct run *r)
     for (unsigned key = 0; key < r->plan.keys; key++) {
         char text[16];
         struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
-                uint64_t newest = copy_newest(r, name), version;
+        uint64_t newest = copy_newest(r, name), version;
 
         for (unsigned i = 0; i < r->host_count; i++) {
             version = r->host[i].running ? copy_version(&r->host[i], name) : 1;

@@ -258,7 +258,7 @@ Test(peer_dial, plaintext_peer_is_untrusted)
         }
         channel_close(&accepted);
         until_over();
-                cr_expect(eq(int, fault, i == 0 ? PEER_FAULT_UNTRUSTED : PEER_FAULT_MALFORMED));
+        cr_expect(eq(int, fault, i == 0 ? PEER_FAULT_UNTRUSTED : PEER_FAULT_MALFORMED));
         cr_expect(zero(int, answered), "a greeting in plain counts for nothing");
     }
 }
