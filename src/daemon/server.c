@@ -58,9 +58,9 @@ server_bound_threads(struct settings *s)
 static void
 server_bound_memory(struct settings *s)
 {
-    size_t most = settings_memory_reservable(s);
+    size_t most = settings_memory_addressable(s);
 
-    if (most > 0 && s->store.memory_limit > most) {
+    if (s->store.memory_limit > most) {
         log_line(LOG_LEVEL_WARNING,
                  "warning: memory_limit (-m) of %zu MiB does not fit RLIMIT_AS (ulimit -v); using "
                  "%zu MiB", s->store.memory_limit >> 20, most >> 20);

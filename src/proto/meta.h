@@ -26,10 +26,13 @@ meta_is_backup_read(const struct command *c)
 /*
  * "Lrestore=EXPTIME" is a Magpie extension for restores: a flag of "ms", or the last word of "add".
  * Its EXPTIME replaces the command's own, may lie beyond 2038, and gets no default_ttl if it is 0.
- * A refused "ms" with it and ME keeps the old value.  memcached and older releases ignore the word.
+ * A refused "ms" with it and ME keeps the old value.  "Lkeep" has only that last effect.
+ * memcached and older releases ignore both words.
  */
 #define META_RESTORE_WORD "Lrestore="
-#define META_RESTORE      META_BIT('[') /* in meta.has; no flag has that letter */
+#define META_KEEP_WORD    "Lkeep"
+#define META_RESTORE      META_BIT('[') /* in meta.has; no flag has such a letter */
+#define META_KEEP         META_BIT(']')
 
 /* If the word is that one, stores its time in c->exptime and returns true. */
 bool meta_parse_restore(struct slice word, struct command *c);

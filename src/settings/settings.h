@@ -268,6 +268,8 @@ size_t settings_memory_auto(size_t total);
 size_t settings_memory_usable(const struct settings_machine *m);
 /* Returns the bytes of items for which RLIMIT_AS leaves address space; 0: there is no limit. */
 size_t settings_memory_reservable(const struct settings *s);
+/* Returns memory_limit, or the above if a node with memory_limit could not start. */
+size_t settings_memory_addressable(const struct settings *s);
 /* Part of settings_check(): memory_limit fits s->machine. */
 MUST_CHECK err_t settings_memory_check(const struct settings *s, struct err_detail *d);
 /* Fails if m has no room for the rest of the process beside memory_limit. */

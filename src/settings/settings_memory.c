@@ -51,24 +51,40 @@ settings_memory_usable(const struct settings_machine *m)
     return m->ceiling != SETTINGS_CEILING_NONE ? m->below_ceiling : m->total;
 }
 
-size_t
-settings_memory_reservable(const struct settings *s)
+/* Returns the address space that RLIMIT_AS leaves for the store. */
+static size_t
+store_space(const struct settings *s)
 {
     /* Threads have stacks of 1 MiB under that limit, and a worker has logs and rings too. */
     size_t threads = (size_t)s->net.threads * 2 * MIB + PROCESS_BYTES;
     size_t readers = s->flash.flash_threads < 64 ? (size_t)s->flash.flash_threads : 64;
 
+    threads += settings_has_flash(s) ? readers * MIB + FLASH_BYTES : 0;
+    threads += s->disk.data_dir[0] != '\0' ? BUFFERS_BASE : 0; /* the queues of the log */
+    return s->machine.unmapped > threads ? s->machine.unmapped - threads : 0;
+}
+
+size_t
+settings_memory_reservable(const struct settings *s)
+{
+    size_t room = store_space(s);
+
     if (s->machine.addressable == 0) {
         return 0;
     }
-    threads += settings_has_flash(s) ? readers * MIB + FLASH_BYTES : 0;
-    threads += s->disk.data_dir[0] != '\0' ? BUFFERS_BASE : 0; /* the queues of the log */
-    size_t room = s->machine.unmapped > threads ? s->machine.unmapped - threads : 0;
-
     room -= room / 4 < OVERHEAD_BYTES ? room / 4 : OVERHEAD_BYTES;
     /* The hash table reserves as much as the items, and kept values a quarter. */
     room = room / 9 * 4 / MIB * MIB;
     return room > 2 * MIB ? room : 2 * MIB;
+}
+
+size_t
+settings_memory_addressable(const struct settings *s)
+{
+    size_t limit = s->store.memory_limit, most = settings_memory_reservable(s);
+
+    /* The store runs without kept values, so a limit stays if the items and their table fit. */
+    return most == 0 || limit <= most || 2 * limit + BUFFERS_BASE <= store_space(s) ? limit : most;
 }
 
 static const char *

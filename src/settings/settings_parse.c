@@ -245,6 +245,10 @@ slab_size_parse(const struct settings_store *t, struct slice text, uint32_t last
 {
     uint32_t size = 0;
 
+    if (memchr(text.ptr, '.', text.len) != NULL) {
+        return err_set(d, ERR_INVALID, "slab size %.*s is not a whole number", (int)text.len,
+                       text.ptr);
+    }
     if (!num_parse_u32(text, &size) || size < t->chunk_size || size > t->slab_chunk_max) {
         return err_set(d, ERR_RANGE, "slab size %u is out of valid range", size);
     }

@@ -27,6 +27,14 @@ number_trim(const char *text, char *room, size_t size)
     return room;
 }
 
+static bool
+is_fraction(const char *text)
+{
+    size_t digits = strspn(text, "0123456789");
+
+    return digits > 0 && text[digits] == '.';
+}
+
 /* As settings_set_row(), with memcached's error messages. */
 static err_t
 option_set(struct settings *s, const struct setting *row, const char *text, enum setting_unit unit,
@@ -39,7 +47,8 @@ option_set(struct settings *s, const struct setting *row, const char *text, enum
         text = number_trim(text, room, sizeof room);
     }
     e = settings_set_row(s, row, text, unit, d);
-    if (e == ERR_INVALID || e == ERR_RANGE) {
+    /* memcached reads "1.5m" as 1, so its message would name the wrong cause. */
+    if (e == ERR_RANGE || (e == ERR_INVALID && !is_fraction(text))) {
         memcached_errors_value(d, settings_id(row),
                                settings_is_below(row, text, unit) ? MC_ERROR_LOW
                                : e == ERR_RANGE                   ? MC_ERROR_HIGH

@@ -63,6 +63,21 @@ def through_nodes_and_a_gateway():
         long_requests_and_replies_travel(port_of(gateway))
 
 
+def a_full_cache_still_replies():
+    """Without eviction, there is no room for an item that holds the reply."""
+    value = os.urandom(20000)
+    with Cluster(1, PORT, "-M", "-m", "16") as c, c.gateway(PORT) as gateway:
+        tap.ok(forwards(gateway), "the gateway forwards")
+        for server in (*c.running(), gateway):
+            with connect(port_of(server)) as conn:
+                resp.ask(conn, "SET", "k", value)
+                for i in range(2000):
+                    resp.ask(conn, "SET", f"fill:{i}", value, "NX")
+                tap.ok(resp.ask(conn, "SET", "more", value).startswith(b"-OOM"), "the cache is full")
+                got = resp.ask(conn, "GETDEL", "k")
+                tap.ok(got == b"$20000\r\n%s\r\n" % value, "GETDEL returns the value", got[:80])
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([through_nodes_and_a_gateway])
+    tap.run([through_nodes_and_a_gateway, a_full_cache_still_replies])

@@ -52,6 +52,8 @@ def address_space_limit_counts():
         return
     under = ["prlimit", "--as=%d" % (600 * MIB)]
     auto_fits_and_more_warns(under, "ulimit -v", 150, 190)
+    with Server("-m", "2048", under=["prlimit", f"--as={4400 * MIB}"]) as s, s.conn() as c:
+        tap.is_(c.stats()["limit_maxbytes"], str(2048 * MIB), "-m stays where the node can start")
     for mebibytes, args in ((100, ()), (100, ("-f", "1.25")), (300, ("-t", "16"))):
         with Server("-m", "1000", *args, under=["prlimit", f"--as={mebibytes * MIB}"]) as s, \
                 s.conn() as c:

@@ -125,7 +125,8 @@ def refused_items_leave_newer_values():
         tap.is_(figures(ctl(small, "warm-from", f"127.0.0.1:{s.port}"), "too_large"), (FAILED, 2),
                 "and so does warm-from")
         tap.is_((wrong(small, newer), c.stats()["store_too_large"]), ([], "0"), "nothing is sent")
-        for mode, lost in ((b"ME Lrestore=0", []), (b"MV E5", []), (b"ME", list(newer))):
+        for mode in (b"ME Lrestore=0", b"ME Lkeep", b"MV E5", b"ME"):
+            lost = list(newer) if mode == b"ME" else []
             store(small, newer)
             reply = c.ask(b"ms YmlnIGtleQ== 100000 b %s\r\n%s\r\n" % (mode, bytes(100000)))
             tap.is_((b"too large" in reply, wrong(small, newer)), (True, lost),
@@ -171,6 +172,12 @@ def links_are_followed_and_stay():
                 out.seek(0)
                 tap.is_((ctl(s, "inspect", "-", stdin=out)[0], os.path.islink(link)), (DONE, True),
                         f"a link to {os.readlink(link)}, which is a file without a name")
+        with tempfile.TemporaryFile("a+b", buffering=0) as out:
+            out.write(b"earlier")
+            subprocess.run(backups.command(s, "backup", f"/dev/fd/{out.fileno()}"), check=True,
+                           pass_fds=[out.fileno()], capture_output=True)
+            out.seek(0)
+            tap.is_(out.read(7), b"earlier", "a descriptor is not truncated")
 
 
 def mistakes_are_explained():

@@ -133,7 +133,8 @@ backup_stream_create(struct backup_stream *s, const char *path, struct err_detai
     /* /dev/null is no pipe, and the summary may go there too. */
     s->is_standard = is_dash || (!S_ISCHR(st.st_mode) && fstat(STDOUT_FILENO, &out) == 0 &&
                                  out.st_dev == st.st_dev && out.st_ino == st.st_ino);
-    s->file = s->is_standard ? stdout : fopen(path, "wbe");
+    /* A regular file is one that the caller has opened, perhaps to append. */
+    s->file = s->is_standard ? stdout : fopen(path, S_ISREG(st.st_mode) ? "abe" : "wbe");
     if (!s->file) {
         return errno_report("open", s->name, d);
     }

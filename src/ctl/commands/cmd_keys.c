@@ -190,7 +190,10 @@ ttl_parse(const char *text, const char *what, int64_t *ret, struct err_detail *d
         return err_set(d, ERR_INVALID, "%s %s: expected seconds", what, text);
     }
     *ret = server_request_ttl(ttl);
-    *ret = *ret < INT32_MAX ? *ret : INT32_MAX; /* the protocol has 32 bits */
+    if (*ret > INT32_MAX) { /* the protocol has 32 bits */
+        fprintf(stderr, "magpiectl: %s %s: the key will expire in January 2038\n", what, text);
+        *ret = INT32_MAX;
+    }
     return ERR_OK;
 }
 

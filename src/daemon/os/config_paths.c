@@ -1,4 +1,5 @@
 #include "daemon/os/config_paths.h"
+#include "base/lines.h"
 #include "base/log.h"
 #include "settings/settings.h"
 
@@ -38,9 +39,13 @@ path_complete(const char *what, const char *path, char ret[SETTINGS_TEXT_MAX], s
 err_t
 config_paths_complete(struct settings *s, struct err_detail *d)
 {
-    const char *users = getenv(CONFIG_PATHS_USERS);
+    char *users = getenv(CONFIG_PATHS_USERS);
     char whole[SETTINGS_TEXT_MAX];
     err_t e = ERR_OK;
+
+    if (users != NULL) {
+        users[lines_chomp(slice_of(users, strlen(users))).len] = '\0';
+    }
 
     for (size_t i = 0; !e && i < FILES; i++) {
         const struct setting *row = &setting_table[file[i]];

@@ -231,8 +231,9 @@ connector_limit(const struct channel *c, usec_t timeout)
     struct timeval t = { .tv_sec = (time_t)(timeout / USEC_PER_SEC),
                          .tv_usec = (suseconds_t)(timeout % USEC_PER_SEC) };
 
-    setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &t, sizeof t);
-    setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &t, sizeof t);
+    /* These fail only for a closed descriptor, which the next read or write reports. */
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &t, sizeof t);
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &t, sizeof t);
 }
 
 err_t

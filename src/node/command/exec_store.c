@@ -74,8 +74,8 @@ put_read_meta(const struct command *c, struct put *p)
     default:
         return false;
     }
-    /* A refused restore must leave a newer value. */
-    p->clears = p->mode != PUT_ADD || !meta_is_restore(c);
+    /* A refused restore, or HTTP's If-None-Match, must leave the value that is there. */
+    p->clears = p->mode != PUT_ADD || !(c->meta.has & META_KEEP);
     p->create = put_joins(p) && exec_has(c, 'N');
     /* As in memcached, C0 compares nothing for append and prepend. */
     p->compare = exec_has(c, 'C') && p->mode != PUT_ADD && (c->cas != 0 || !put_joins(p));

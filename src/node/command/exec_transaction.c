@@ -10,6 +10,7 @@
 #include "base/hash.h"
 #include "base/num.h"
 #include "node/command/exec_impl.h"
+#include "proto/peer.h"
 #include "proto/resp_transaction.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -432,23 +433,32 @@ draft_commit(const struct draft *d, struct store_txn *t)
     return true;
 }
 
-/* Fills *r, and stores the draft. A long reply goes into an item, which can be sent in parts. */
+/* Fills *r, and stores the draft. A long reply to another node goes into an item, which can be sent
+ * in parts. If the cache has no room for that, the reply must fit into a frame. */
 static enum reply_code
 draft_finish(const struct draft *d, struct store_txn *t, struct reply *r)
 {
     struct worker *w = d->x->worker;
     struct slice text = slice_of(d->out->len > 0 ? d->out->ptr : "", d->out->len);
-    struct item *item =
-        text.len >= PINNED_MIN ? item_of(w, (struct store_spec){ .key = t->key }, text) : NULL;
+    bool travels = d->x->client->serve != NULL && text.len >= PINNED_MIN;
+    struct item *item = travels ? item_of(w, (struct store_spec){ .key = t->key }, text) : NULL;
 
-    if ((text.len >= PINNED_MIN && item == NULL) || !draft_commit(d, t)) {
-        store_drop(w->ctx, item);
+    if ((travels && item == NULL && text.len > PEER_INLINE_MAX) || !draft_commit(d, t)) {
+store_drop(w->ctx, item);
         return RPL_NO_MEMORY;
     }
     r->pinned = item;
     r->value = item != NULL ? (struct slice){ 0 } : text;
     r->value_len = (uint32_t)text.len;
     return RPL_HIT;
+}
+
+static void
+blob_trim(struct worker *w)
+{
+    if (w->blob.cap > KEPT_MAX) {
+        buf_free(&w->blob);
+    }
 }
 
 static enum reply_code
@@ -459,6 +469,7 @@ transaction_run(struct exec_ctx *x, const struct command *c, struct slice text, 
     bool reads_value = (c->opaque & RESP_RETURN) != 0;
     struct store_txn t;
 
+    blob_trim(w); /* a reply that had to wait was copied */
     d.out->len = 0;
     (reads_value ? store_lock : store_lock_to_expire)(w->ctx, c->key, c->hash, &t);
     exec_saw(x, t.found, &t.hit);
@@ -495,7 +506,7 @@ exec_transaction(struct exec_ctx *x, const struct command *c, struct reply *r)
             buf_free(&w->scratch[i]);
         }
     }
-    if (r->value.ptr == NULL && w->blob.cap > KEPT_MAX) {
-        buf_free(&w->blob);
+    if (r->value.ptr == NULL) {
+        blob_trim(w);
     }
 }

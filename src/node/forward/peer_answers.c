@@ -129,7 +129,7 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
     }
     if (a->head &&
         (i != (unsigned)a->first + a->count || answer_made(d) - a->start > ANSWERS_BYTES ||
-         (r->pinned && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
+         (r->code == RPL_HIT && answer_made(d) - a->start + r->value_len > ANSWERS_BYTES))) {
         peer_answers_end(a);
     }
     if (!a->head) {

@@ -110,7 +110,8 @@ remote_end_multiget(struct client *d, const struct command *c)
     }
     d->begun = BEGUN_NOTHING;
     d->line_reports_error = false;
-    r.code = d->line_failed ? RPL_PEER_DOWN : RPL_MISS;
+    r.code =
+        d->line_failed ? gateway_inbox_explain(&d->worker->node->inbox, RPL_PEER_DOWN) : RPL_MISS;
     client_reply(d, &end, &r);
     return true;
 }

@@ -120,11 +120,13 @@ answer_waits(const struct exec_acks *t, const struct command *c, const struct re
             t->level == WRITE_LEVEL_QUORUM);
 }
 
-/* An error would break the reply to a gat of several keys. */
+/* An error would break the reply to a gat of several keys. GETEX has one. */
 static struct reply
 answer_failed(const struct command *c)
 {
-    return (struct reply){ .code = op_kind(c->op) == KIND_RETRIEVE ? RPL_MISS : RPL_NOT_COPIED };
+    bool is_gat = op_kind(c->op) == KIND_RETRIEVE && c->protocol != PROTO_RESP;
+
+    return (struct reply){ .code = is_gat ? RPL_MISS : RPL_NOT_COPIED };
 }
 
 /* Builds the success and error replies, and takes over r->pinned. Returns NULL if out of memory. */

@@ -154,7 +154,7 @@ Test(admin_keys, put)
           .target = "/put",
           .body = "{\"key\":\"k\",\"value\":\"v\"}",
           .none = "*",
-          .question = "ms k 1 T0 F0 c ME\r\nv\r\n",
+          .question = "ms k 1 T0 F0 c ME Lkeep\r\nv\r\n",
           .answer = "NS c0\r\n",
           .status = 412,
           .json = "{\"error\":\"the key already exists\",\"key\":\"k\",\"node\":\"0\"}" },

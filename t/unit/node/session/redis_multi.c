@@ -7,7 +7,7 @@
 #define OK       "+OK\r\n"
 #define QUEUED   "+QUEUED\r\n"
 #define ABORTED  "-EXECABORT Transaction discarded because of previous errors.\r\n"
-#define NO_WATCH "-ERR WATCH is not supported, because MULTI does not isolate its commands\r\n"
+#define NO_WATCH "-ERR WATCH is not supported; use SET with IFEQ, or DELIFEQ\r\n"
 #define NIL      "$-1\r\n"
 
 static const char *const options[] = { "item_size_max=64k", NULL };
