@@ -444,7 +444,7 @@ draft_finish(const struct draft *d, struct store_txn *t, struct reply *r)
     struct item *item = travels ? item_of(w, (struct store_spec){ .key = t->key }, text) : NULL;
 
     if ((travels && item == NULL && text.len > PEER_INLINE_MAX) || !draft_commit(d, t)) {
-store_drop(w->ctx, item);
+        store_drop(w->ctx, item);
         return RPL_NO_MEMORY;
     }
     r->pinned = item;

@@ -1,6 +1,5 @@
 #include "node/replication/copies/copy_keep.h"
 #include "node/core/worker.h"
-#include "node/replication/copies/copy_role.h"
 #include "settings/write_level.h"
 #include "store/store_replication.h"
 
@@ -42,12 +41,8 @@ copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash)
 {
     const struct view *v = q->view;
     uint16_t primary = view_primary(v, key, hash), replica[VIEW_REPLICAS_MAX];
-    bool is_crowded = atomic_load_explicit(&q->is_crowded, memory_order_relaxed);
 
     if (primary == v->self) {
-        if (!is_crowded && copy_role_is_awaited(v, key, hash)) {
-            return true;
-        }
         for (unsigned n = view_replicas(v, key, hash, replica); n-- > 0;) {
             if (replica[n] != v->self) {
                 question_add_locked(q, replica[n], hash, true);
@@ -56,7 +51,7 @@ copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash)
         return false;
     }
     if (primary == VIEW_NO_NODE || !(v->node[primary].info.features & CLUSTER_COPIES) ||
-        is_crowded || !view_holds(v, key, hash)) {
+        atomic_load_explicit(&q->is_crowded, memory_order_relaxed) || !view_holds(v, key, hash)) {
         return false;
     }
     question_add_locked(q, primary, hash, false);

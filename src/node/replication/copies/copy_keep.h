@@ -6,9 +6,6 @@
  * report may be lost, so this node also asks about each copy that it keeps. The answer brings the
  * primary's count of reads, so that hot keys are asked about less often.
  *
- * A primary keeps its item too while another node resyncs to take the key over. That node may have
- * its copy already, and would then serve a key that no replica has.
- *
  * Copies stay only while they leave this node room for its own keys: replica_heat.c measures that.
  * Tested in t/unit/node/replication/copies/full_cluster.c.
  */

@@ -28,22 +28,6 @@ copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t
     return view_primary(v, key, hash) == index;
 }
 
-bool
-copy_role_is_awaited(const struct view *v, struct slice key, uint64_t hash)
-{
-    uint16_t owner[CLUSTER_OWNERS_MAX];
-    unsigned count = ring_owners(v->next, key, hash, owner);
-
-    for (unsigned i = 0; i < count && owner[i] != v->self; i++) {
-        const struct view_node *n = &v->node[owner[i]];
-
-        if (n->state < MEMBER_DEAD && !n->is_demoted && !view_node_steps_down(n)) {
-            return !view_node_steps_down(&v->node[v->self]);
-        }
-    }
-    return false;
-}
-
 /* True if the key's primary is of an older release. No copy that is dropped could be fetched. */
 static bool
 primary_is_older(const struct view *v, struct slice key, uint64_t hash)

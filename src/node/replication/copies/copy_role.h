@@ -21,10 +21,6 @@
  * ring has changed, or when the owners before it have stopped as announced. */
 bool copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash);
 
-/* For the key's primary: true if this node stays, and another one takes the key over when it has
- * resynced. */
-bool copy_role_is_awaited(const struct view *v, struct slice key, uint64_t hash);
-
 /* Returns the standing of a record on this node. is_write: it comes by replication. */
 enum store_standing copy_role_standing(const struct node *n, const struct view *v,
                                        const struct store_record *r, bool is_write);

@@ -3,6 +3,7 @@
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_fetch.h"
 #include "node/replication/copies/copy_keep.h"
+#include "node/replication/copies/copy_role.h"
 #include "store/store_replication.h"
 #include "types/record.h"
 
@@ -47,6 +48,49 @@ static bool
 absence_is_certain(const struct worker *w)
 {
     return !w->view->lacks && !worker_is_blocked(w);
+}
+
+/* Says that a primary, under that ring, had no record of a key as of that version. */
+struct absence {
+    struct worker *w;
+    uint64_t ring, as_of;
+};
+
+/* No node may serve a key of which its replicas have no copy. So a node that is about to take the
+ * key over drops it. If it has taken over meanwhile, it makes the replicas fetch the key. */
+static void
+absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    const struct absence *a = arg;
+    struct worker *w = a->w;
+    const struct view *v = w->view;
+    uint64_t hash = store_hash(r->key);
+    uint16_t replica[VIEW_REPLICAS_MAX];
+
+    (void)class_id;
+    if (r->tombstone || r->version > a->as_of) {
+        return;
+    }
+    if (view_primary(v, r->key, hash) == v->self) {
+        for (unsigned n = view_replicas(v, r->key, hash, replica); n-- > 0;) {
+            if (peers_at(w->peers, replica[n])) {
+                key_lookup_add(peers_at(w->peers, replica[n]), KEY_LOOKUP_HOT, hash);
+            }
+        }
+        w->peers->lookups_at = w->peers->due = w->now;
+    } else if (a->ring != v->ring_digest) {
+        return; /* the sender may no longer be the primary */
+    } else if (copy_role_leads(v, v->self, r->key, hash)) {
+        store_drop_outdated(w->ctx, r->key, hash, r->version);
+    } else {
+        store_set_standing(w->ctx, hash, a->as_of, STORE_SPARE, 0);
+    }
+}
+
+static void
+absence_note(struct absence a, uint64_t hash)
+{
+    store_show(a.w->ctx, hash, STORE_VERIFIED | STORE_NO_VALUES, absence_apply, &a);
 }
 
 /* Leaves out the keys that are there after all. Returns the version as of which the others are
@@ -164,12 +208,15 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
     if (body.len != (size_t)f->count * ANSWER) {
         return false;
     }
-    /* Under another ring this node may be the primary by now. */
-    while (f->id == w->view->ring_digest && peer_read_hash(&body, &hash) == PEER_OK) {
+    while (peer_read_hash(&body, &hash) == PEER_OK) {
         unsigned state = (unsigned char)body.ptr[0];
 
         body = slice_from(body, 1);
-        store_set_standing(w->ctx, hash, f->ring, state == 0 ? STORE_SPARE : STORE_KEPT, state - 1);
+        if (state == 0) {
+            absence_note((struct absence){ w, f->id, f->ring }, hash);
+        } else if (f->id == w->view->ring_digest) {
+            store_set_standing(w->ctx, hash, f->ring, STORE_KEPT, state - 1);
+        }
     }
     return true;
 }
@@ -189,14 +236,13 @@ hot_serve(struct worker *w, const struct peer_frame *f, struct slice body)
     }
 }
 
-/* Under another ring the sender may no longer be the primary. */
 static void
 gone_serve(struct worker *w, const struct peer_frame *f, struct slice body)
 {
     uint64_t hash;
 
-    while (f->ring == w->view->ring_digest && peer_read_hash(&body, &hash) == PEER_OK) {
-        store_set_standing(w->ctx, hash, f->id, STORE_SPARE, 0);
+    while (peer_read_hash(&body, &hash) == PEER_OK) {
+        absence_note((struct absence){ w, f->ring, f->id }, hash);
     }
 }
 

@@ -212,7 +212,6 @@ survey_add(void *arg, const struct store_record *r, uint8_t class_id)
     struct survey *s = arg;
     const struct view *v = s->w->view;
     uint64_t hash = store_hash(r->key);
-    bool is_above_one = write_level_of_key(s->w->node->settings, r->key) != WRITE_LEVEL_ONE;
 
     (void)class_id;
     if (r->tombstone || s->count == SURVEY_ITEMS) {
@@ -222,10 +221,9 @@ survey_add(void *arg, const struct store_record *r, uint8_t class_id)
     s->bytes += r->size;
     if (view_primary(v, r->key, hash) == v->self) {
         s->own[s->own_count++] = (struct key_heat_item){ .hash = hash, .bytes = r->size };
-        s->kept_bytes += is_above_one && copy_role_is_awaited(v, r->key, hash) ? r->size : 0;
     } else if (r->standing == STORE_SPARE) {
         s->spare_bytes += r->size;
-    } else if (!is_above_one) {
+    } else if (write_level_of_key(s->w->node->settings, r->key) == WRITE_LEVEL_ONE) {
         s->copy_bytes += r->size;
     } else {
         s->kept_bytes += r->size;

@@ -364,20 +364,23 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
     cr_expect(le(uint, keys_on(&idle, 1), 10));
 }
 
-Test(full_cluster, stand_in_keeps_keys_at_level_all_until_their_owner_has_resynced)
+Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
 {
     static struct keys session;
 
     begin(2, "write_level=all");
     keys_set(&session, "s:", 100);
+    say("cache_memlimit 16\r\n"); /* node 0 has no reason of its own to evict */
     m.place[0] = RING_SYNCING;
     mesh_settle(&m);
-    fill(FITS + FITS / 5);
-    cr_expect(eq(uint, keys_on(&session, 1), session.count));
-    m.is_demoted[0] = true; /* it will not take them over */
-    mesh_settle(&m);
-    fill(3 * FITS);
-    cr_expect(le(uint, keys_on(&session, 1), 10));
+    for (unsigned i = 0; i < 30 && keys_on(&session, 1) > 10; i++) {
+        fill(FITS / 8);
+        pass(2);
+        for (unsigned k = 0; k < session.count; k++) {
+            cr_assert(not(holds(0, session.key[k]) && !holds(1, session.key[k])));
+        }
+    }
+    cr_expect(le(uint, keys_on(&session, 1), 10), "a stand-in evicts like any primary");
 }
 
 Test(full_cluster, unread_key_with_a_level_of_its_own_outlives_other_unread_keys)
