@@ -239,11 +239,11 @@ function* slow({ nodes }) {
             key: `slow ${node.id}`,
             what:
                 `${name(node)} ${isDemoted ? "is demoted for being slow" : "is slow"}` +
-                (trip > 0 ? `, round trip ${usec(1e6 * trip)}` : "") +
-                (isDemoted && !(trip > 0) ? ", or for its flash device. " : ". ") +
+                (trip > (isDemoted ? 0.01 : 0) ? `, round trip ${usec(1e6 * trip)}` : "") +
+                (isDemoted && !(trip > 0.01) ? ", or for its flash device. " : ". ") +
                 (isDemoted ? "Replicas serve its keys." : "Requests for its keys wait."),
             todo:
-                "Check its CPU quota, swap, host and network. " +
+                "Check its CPU quota, swap, host, network and flash device. " +
                 (isDemoted ? "It returns by itself once it is healthy." : "Look for a hot key."),
         };
     }

@@ -26,7 +26,8 @@ slow_text_of(const struct listed_member *m, char out[SLOW_TEXT_MAX])
     const char *state = member_list_is_demoted(m) ? "is demoted for being slow" : "is slow";
     double ms = 1000 * seconds_parse(member_list_value(m, "round_trip"));
 
-    if (ms > 0) {
+    /* A short round trip does not explain a demotion. */
+    if (ms > (member_list_is_demoted(m) ? 10 : 0)) {
         snprintf(out, SLOW_TEXT_MAX, "%s, round trip %.*f ms", state, ms < 10, ms);
     } else {
         snprintf(out, SLOW_TEXT_MAX, "%s",

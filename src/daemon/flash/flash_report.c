@@ -14,11 +14,12 @@ trouble_log(enum flash_trouble what, int error)
                  strerror(error));
         break;
     case FLASH_READ_FAILS:
-        log_line(LOG_LEVEL_ERROR, "flash: cannot read: %s; the affected keys miss",
+        log_line(LOG_LEVEL_ERROR, "flash: cannot read: %s; keys without a replica miss",
                  strerror(error));
         break;
     case FLASH_IS_DAMAGED:
-        log_line(LOG_LEVEL_ERROR, "flash: a value has a wrong checksum; the affected keys miss");
+        log_line(LOG_LEVEL_ERROR,
+                 "flash: a value has a wrong checksum; keys without a replica miss");
         break;
     case FLASH_READ_IS_SLOW:
         log_line(LOG_LEVEL_WARNING, "flash: reads time out; keys on flash miss meanwhile");
