@@ -144,8 +144,8 @@ seed_run(const struct options *o, uint64_t seed, struct totals *sum)
     testbed_run(&testbed, 300 * USEC_PER_MSEC);
     workload_rest(w);
     w->ledger.written++;
-    workload_audit(w, LEVEL_ALL, false);
-    workload_audit(w, LEVEL_QUORUM, false);
+    workload_audit(w, LEVEL_ALL, true);
+    workload_audit(w, LEVEL_QUORUM, true);
     sum->reads += w->judge.reads;
     sum->exact += w->judge.exact;
     sum->passed++;

@@ -75,12 +75,12 @@ hit_read(struct caller *c, const char *line, struct slice value)
 {
     struct ledger *l = c->config->ledger;
     struct call *call = call_oldest(c);
-    long long ttl = flag_number(line, " t", 0), size = flag_number(line, " s", -1);
+    long long ttl = flag_number(line, " t", -2), size = flag_number(line, " s", -1);
 
     call->value = (uint32_t)flag_number(line, " f", 0);
-    call->expires = ttl < 0   ? INT64_MAX
-                    : ttl > 0 ? c->config->paths->world->now + ttl * USEC_PER_SEC
-                              : 0;
+    call->expires = ttl == -1  ? INT64_MAX
+                    : ttl >= 0 ? c->config->paths->world->now + ttl * USEC_PER_SEC
+                               : 0;
     if (ledger_group(call->key) == GROUP_COUNTER && value.len > 0) {
         unsigned long long number = strtoull(value.ptr, NULL, 10);
 

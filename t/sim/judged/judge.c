@@ -344,13 +344,29 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
     return j->ledger->written - last->written >= NODE_WINDOW && !is_witnessed(j, c);
 }
 
+/* Counters are too small for flash. */
+static bool
+needs_flash(const struct call *c)
+{
+    return (c->verb == VERB_GET || c->verb == VERB_GAT) && ledger_group(c->key) != GROUP_COUNTER;
+}
+
+/* True if the call may still take effect when a later one begins. */
+static bool
+may_linger(const struct judge *j, const struct call *open, const struct call *later)
+{
+    const struct episode *e = episode_of(j, is_any, open);
+
+    return later == NULL || e == NULL || later->began <= e->healed;
+}
+
 /* True if a node that answers for the key may have no copy, or cannot read it. */
 static bool
 may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
 {
     const struct episode *device = episode_of(j, scenario_is_of_device, c);
 
-    if ((c->verb == VERB_GET || c->verb == VERB_GAT) && device != NULL &&
+    if (needs_flash(c) && device != NULL &&
         (c->began < device->began + DEMOTED || device->failure == FAILURE_DEVICE_PAUSES)) {
         return true;
     }
@@ -369,10 +385,10 @@ may_miss(const struct judge *j, const struct call *c)
     bool may_be_gone = false;
 
     for (const struct call *w = call_before(j, c); w != NULL; w = call_before(j, w)) {
-        bool removes = w->verb == VERB_DELETE || is_store(w) || (is_touch(w) && w->ttl < 10);
+        bool removes = w->verb == VERB_DELETE || is_store(w);
 
         /* A change that finds no key deletes its copies. A set that fails deletes the key. */
-        may_be_gone |= removes && ledger_is_open(w);
+        may_be_gone |= removes && ledger_is_open(w) && may_linger(j, w, write);
         if (write == NULL) {
             may_be_gone |= w->verb == VERB_DELETE ||
                            (w->ttl > 0 && w->ttl < 10 && may_have_run(w)) ||
@@ -407,8 +423,12 @@ may_fail(const struct judge *j, const struct call *c)
         (ends_a_process(e->failure) || e->failure == FAILURE_FREEZE)) {
         return true;
     }
-    return c->door == e->victim || e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT ||
-           e->failure == FAILURE_LOST_REPLIES || (is_quorum && j->scenario->replicas == 2);
+    if ((e->failure == FAILURE_SPLIT || e->failure == FAILURE_REJECT) &&
+        (c->began < e->began + NOTICED || c->ended > e->ended || c->verb >= VERB_PREFIX)) {
+        return true;
+    }
+    return c->door == e->victim || e->failure == FAILURE_LOST_REPLIES ||
+           (is_quorum && j->scenario->replicas == 2);
 }
 
 static const char *
@@ -420,7 +440,7 @@ delay_judge(struct judge *j, const struct call *c)
         c->ended - c->began < STALL) {
         return NULL;
     }
-    if (c->verb == VERB_LOOK || c->verb == VERB_TOUCH) {
+    if (!needs_flash(c)) {
         /* Links wait for memory now and then, until the node has handed over. */
         j->stalled += c->ended - (c->began > j->stalled_until ? c->began : j->stalled_until);
         j->stalled_until = c->ended;

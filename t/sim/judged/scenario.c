@@ -52,6 +52,7 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
     s->replicas = rng_below(&r, 4) > 0 ? 3 : 2;
     s->workers = 1 + (unsigned)rng_below(&r, 2);
     s->has_disks = rng_below(&r, 2) == 0;
+    s->resyncs_slowly = rng_below(&r, 5) == 0;
     rng_init(&r, seed ^ UINT64_C(0x657069736f6465));
     s->burst = rng_below(&r, 8) == 0 ? BURST_LARGE : 1000;
     s->count = 1 + (rng_below(&r, 5) == 0);
@@ -67,8 +68,9 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
 void
 scenario_print(const struct scenario *s)
 {
-    fprintf(stderr, "%u nodes, %u replicas, %u workers, %s\n", s->nodes, s->replicas, s->workers,
-            s->has_disks ? "data directories" : "no data directories");
+    fprintf(stderr, "%u nodes, %u replicas, %u workers, %s%s\n", s->nodes, s->replicas, s->workers,
+            s->has_disks ? "data directories" : "no data directories",
+            s->resyncs_slowly ? ", slow resync" : "");
     for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
         fprintf(stderr, "  %s of node %u%s%s", scenario_word(e->failure), e->victim,
                 e->is_audited ? ", audited" : "", e->flushes ? ", with flush_all" : "");

@@ -43,7 +43,7 @@ struct episode {
 
 struct scenario {
     unsigned nodes, replicas, workers;
-    bool has_disks;
+    bool has_disks, resyncs_slowly;
     unsigned burst; /* writes during FAILURE_LOST_REPLIES */
     unsigned count;
     struct episode episode[SCENARIO_EPISODES_MAX];

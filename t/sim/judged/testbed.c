@@ -46,6 +46,9 @@ options_choose(struct testbed *t)
     *o++ = "write_levels=a:=all,q:=quorum";
     *o++ = "peer_error=error";
     *o++ = t->scenario->replicas == 3 ? "replicas=3" : "replicas=2";
+    if (t->scenario->resyncs_slowly) {
+        *o++ = "resync_rate=1m";
+    }
     *o = t->scenario->has_disks ? "data_dir=disk" : NULL;
 }
 
