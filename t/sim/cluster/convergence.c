@@ -1,7 +1,6 @@
 /*
  * convergence.c - checks that nodes reply in time, agree on the ring and converge after faults.
  */
-#include "flush_floor.h"
 #include "cluster/view_quorum.h"
 #include "exemptions.h"
 #include "history_check.h"
@@ -362,9 +361,6 @@ run_on_look(void *arg)
         times_add(&r->history.apart, now - LOOK_EVERY, now + LOOK_EVERY);
     }
     look_for_two_clusters(r);
-    if (r->paths.squeeze > 0 || patience > ANSWER_MAX) {
-        r->lenient_until = now + 10 * USEC_PER_SEC;
-    }
     for (unsigned i = 0; i < r->host_count; i++) {
         const char *wrong = r->host[i].running ? host_bounds(&r->host[i]) : NULL;
 
@@ -378,8 +374,7 @@ run_on_look(void *arg)
     for (unsigned i = 0; r->talking && i < r->plan.users; i++) {
         usec_t since = user_waits_since(&r->user[i]);
 
-        if (since > 0 && now - since > patience &&
-            !exempts(EXEMPT_LATE_REPLY, now <= r->lenient_until)) {
+        if (since > 0 && now - since > patience) {
             const struct user *u = &r->user[i];
 
             sim_fail(&r->world, "client %u: node %u has not replied to operation %u for %.3f s", i,
@@ -578,36 +573,20 @@ copy_newest(struct run *r, struct slice name)
     return newest;
 }
 
-/* True if a flush_all makes this node reject that version of the key. Other nodes may accept it:
- * they missed a flush_all that returned an error. */
-static bool
-copy_is_flushed(const struct run *r, unsigned host, unsigned key, uint64_t version)
-{
-    return version <= flush_floor_of_store(r->host[host].node->store, key) &&
-           history_check_may_be_flushed(&r->history, key);
-}
-
-static bool
-copy_may_be_missing(const struct run *r, unsigned host, unsigned key, uint64_t version)
-{
-    const struct key_log *log = &r->history.key[key].log;
-
-    return exempts(EXEMPT_REPLICAS_FLUSHED, copy_is_flushed(r, host, key, version)) ||
-           exempts(EXEMPT_REPLICAS_EVICTED, key_log_was_evicted(log, version, 0, r->world.now));
-}
-
 void
 run_compare(struct run *r)
 {
     for (unsigned key = 0; key < r->plan.keys; key++) {
         char text[16];
         struct slice name = slice_of(text, (size_t)sprintf(text, "k%u", key));
+        const struct key_log *log = &r->history.key[key].log;
         uint64_t newest = copy_newest(r, name), version;
 
         for (unsigned i = 0; i < r->host_count; i++) {
             version = r->host[i].running ? copy_version(&r->host[i], name) : 1;
             if (version != 1 && version != newest &&
-                (version != 0 || !copy_may_be_missing(r, i, key, newest))) {
+                (version != 0 || !exempts(EXEMPT_REPLICAS_EVICTED,
+                                          key_log_was_evicted(log, newest, 0, r->world.now)))) {
                 history_check_print(&r->history, key);
                 sim_fail(&r->world,
                          "key %u: replicas differ after convergence: node %u has version %" PRIx64

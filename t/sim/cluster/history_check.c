@@ -54,26 +54,6 @@ history_check_print(const struct history *h, unsigned key)
 
 /* -- flush_all --------------------------------------------------------------------------------- */
 
-bool
-history_check_may_be_flushed(const struct history *h, unsigned key)
-{
-    const struct operation *last = &h->op[0];
-
-    for (uint32_t i = 1; i < h->count; i++) {
-        last = h->op[i].key == key && h->op[i].kind >= REQ_SET ? &h->op[i] : last;
-    }
-    for (uint32_t i = 1; i < h->count; i++) {
-        const struct operation *f = &h->op[i];
-
-        if (f->kind == REQ_FLUSH && history_flush_covers(f, key) &&
-            f->ended > last->began - VERDICT_FLUSH_BLUR &&
-            (f->done != DONE_OK || f->began - VERDICT_FLUSH_BLUR < last->ended)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the flush_all that should have removed the value read, or 0. */
 static uint32_t
 read_is_flushed(const struct history *h, const struct operation *r)

@@ -22,8 +22,5 @@
 
 /* Checks all keys. is_strict: the run had no faults. Exits if an invariant is violated. */
 void history_check(struct history *h, bool is_strict);
-/* True if a flush_all was close in time to the key's last write, or was not acknowledged. The key's
- * replicas may then differ. */
-bool history_check_may_be_flushed(const struct history *h, unsigned key);
 /* Prints the history of a key to stderr. */
 void history_check_print(const struct history *h, unsigned key);

@@ -275,17 +275,6 @@ op_may_be_removed(const struct history *h, const struct operation *w)
     return false;
 }
 
-static bool
-version_was_written(const struct key_log *l, uint64_t version)
-{
-    for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
-        if (key_event_is_change(e) && e->version == version) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Returns the version of an acknowledged write, or 0. If the probes could not tell its command from
  * others, that is the highest of those which ran meanwhile. */
 static uint64_t
@@ -303,8 +292,7 @@ op_version(const struct history *h, const struct operation *o)
 }
 
 /* True if a write with a higher version than o is gone, and has taken the value of o along. It was
- * evicted, on another side even before o; or it was lost, and a tombstone or an invalidation
- * stands for it. */
+ * evicted, on another side even before o; or it was lost, and an invalidation stands for it. */
 static bool
 op_is_outdated(const struct history *h, const struct operation *o)
 {
@@ -313,13 +301,6 @@ op_is_outdated(const struct history *h, const struct operation *o)
 
     if (version == 0) {
         return false;
-    }
-    for (const struct gone *g = h->gone; g < h->gone + h->gones; g++) {
-        if (g->key == o->key && !g->for_now && g->left > version &&
-            !version_was_written(l, g->left) &&
-            exempts(EXEMPT_LAST_BY_TOMBSTONE, version_was_written(l, g->left - 1))) {
-            return true;
-        }
     }
     for (const struct key_event *e = l->event; e < l->event + l->count; e++) {
         if (e->kind == KEY_VOIDED && e->at <= o->began &&

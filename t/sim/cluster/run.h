@@ -91,7 +91,6 @@ struct run {
     struct timer look;
     usec_t talk_at;       /* when the clients started */
     usec_t cut_at;        /* when a partition last began, changed or ended */
-    usec_t lenient_until; /* replies may be late until then */
     usec_t disputed_at;   /* since when nodes disagree on the ring; -1: they agree */
     usec_t sync_check_at; /* the earliest time of the next check of "in sync" */
     int64_t link_misses;  /* failed gets at the last run_check_links() */

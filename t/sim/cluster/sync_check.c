@@ -107,17 +107,6 @@ primary_has_had(const struct run *r, const struct host *primary, const struct op
              applied < store_version_at(primary->node->store, host_now(primary) - WRITE_AGE)));
 }
 
-/* True if the primary has evicted the write, and has taken an older value since. */
-static bool
-primary_has_lost(const struct run *r, struct host *primary, const struct operation *w)
-{
-    const struct history_key *k = &r->history.key[w->key];
-    struct copy has = copy_of(primary, k->hash);
-
-    return has.has_value && has.version < w->version &&
-           key_log_was_evicted(&k->log, w->version, 0, r->world.now);
-}
-
 /* True if a merge or a return has only just put the replica into the primary's ring, and `says`
  * has not heard of that. */
 static bool
@@ -129,31 +118,6 @@ replica_is_news(const struct run *r, const struct host *says, const struct host 
 
     return (at == VIEW_NO_NODE || (!v->node[at].in_ring && v->node[at].state >= MEMBER_DEAD)) &&
            r->world.now - r->place[primary->index].in_ring_at[replica->index] < WRITE_AGE;
-}
-
-/* True if the replica has just handed the key over, and two of its new owners have the write. A
- * node that is cut off does not know that ring, and its peers' reports count for a second. */
-static bool
-key_has_moved(struct run *r, const struct host *replica, const struct operation *w)
-{
-    const struct view *v = atomic_load(&replica->node->view);
-    char text[KEY_NAME_MAX];
-    struct slice name = key_name(w->key, text);
-    uint64_t hash = store_hash(name);
-    uint16_t owner[CLUSTER_OWNERS_MAX];
-    const struct peers *peers = replica->loop[1].worker->peers;
-    unsigned holders = 0;
-
-    if (!v || !peers || host_now(replica) - peers->ring_since >= WRITE_AGE ||
-        view_holds(v, name, hash)) {
-        return false;
-    }
-    for (unsigned n = ring_owners(v->ring, name, hash, owner); n-- > 0;) {
-        struct host *h = host_at(r, replica, v, owner[n]);
-
-        holders += h && copy_of(h, hash).version >= w->version;
-    }
-    return holders >= 2;
 }
 
 /* Checks the key's owners in that view. Returns false if `says` cannot know one of them. */
@@ -176,10 +140,8 @@ owners_check(struct run *r, const struct host *says, struct host *primary, const
             continue;
         }
         struct copy has = copy_of(replica, hash);
-        if (has.version < w->version &&
-            !exempts(EXEMPT_SYNC_KEY_MOVED, key_has_moved(r, replica, w)) &&
-            (has.has_value ||
-             (copy_of(primary, hash).has_value && !value_may_lack(r, replica, w)))) {
+        if (has.version < w->version && (has.has_value || (copy_of(primary, hash).has_value &&
+                                                           !value_may_lack(r, replica, w)))) {
             history_check_print(&r->history, w->key);
             sim_fail(&r->world, "key %u: node %u says \"in sync\", but node %u lacks operation %u",
                      w->key, says->index, replica->index, (unsigned)(w - r->history.op));
@@ -188,18 +150,8 @@ owners_check(struct run *r, const struct host *says, struct host *primary, const
     return knows_all;
 }
 
-/* True if the primary has only just ended a drain, of which `says` has not heard. */
-static bool
-primary_has_just_left(const struct host *primary)
-{
-    const struct view *v = atomic_load(&primary->node->view);
-    const struct peers *peers = primary->loop[1].worker->peers;
-
-    return !v->node[v->self].in_ring && peers && host_now(primary) - peers->ring_since < WRITE_AGE;
-}
-
-/* A ring change may not have reached `says`. If the primary's ring has a new node or lacks the
- * primary, the former owners must still have the write. */
+/* A ring change may not have reached `says`. If the primary's ring has a new node, the former
+ * owners must still have the write. */
 static void
 write_check(struct run *r, const struct host *says, const struct operation *w)
 {
@@ -209,9 +161,7 @@ write_check(struct run *r, const struct host *says, const struct operation *w)
     struct host *primary = host_at(r, says, v, view_primary(v, name, store_hash(name)));
 
     if (primary && primary_has_had(r, primary, w) &&
-        !exempts(EXEMPT_SYNC_PRIMARY_LOST, primary_has_lost(r, primary, w)) &&
-        (exempts(EXEMPT_SYNC_PRIMARY_LEFT, primary_has_just_left(primary)) ||
-         !owners_check(r, says, primary, atomic_load(&primary->node->view), w))) {
+        !owners_check(r, says, primary, atomic_load(&primary->node->view), w)) {
         (void)owners_check(r, says, primary, v, w);
     }
 }
