@@ -6,7 +6,6 @@
 #include "admin/admin_keys.h"
 #include "base/num.h"
 #include "encoding/base64.h"
-#include "proto/meta.h"
 #include "types/reply.h"
 
 #include <jansson.h>
@@ -124,8 +123,7 @@ static void
 store(struct call *c, const struct key *k, const struct entry *e)
 {
     static const char *const mode[] = {
-        [ANY] = "", [ONE_VERSION] = "", [EXISTS] = " MR", [ABSENT] = " ME " META_KEEP_WORD,
-        [BAD] = ""
+        [ANY] = "", [ONE_VERSION] = "", [EXISTS] = " MR", [ABSENT] = " ME Lkeep", [BAD] = ""
     };
     const struct admin *a = c->admin;
     const char *too_large = reply_text(RPL_TOO_LARGE);

@@ -121,7 +121,7 @@ meta_flag(struct slice token, uint8_t place, struct command *c)
         m->returned[m->returned_count++] = letter;
     } else if (letter == 'L' && c->op == OP_META_SET && meta_parse_restore(token, c)) {
         m->has |= META_RESTORE | META_KEEP;
-    } else if (letter == 'L' && slice_eq(token, SLICE(META_KEEP_WORD))) {
+    } else if (letter == 'L' && slice_eq(token, SLICE("Lkeep"))) {
         m->has |= META_KEEP;
     }
     return meta_argument(letter, slice_from(token, 1), place, c);

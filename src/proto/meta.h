@@ -30,7 +30,6 @@ meta_is_backup_read(const struct command *c)
  * memcached and older releases ignore both words.
  */
 #define META_RESTORE_WORD "Lrestore="
-#define META_KEEP_WORD    "Lkeep"
 #define META_RESTORE      META_BIT('[') /* in meta.has; no flag has such a letter */
 #define META_KEEP         META_BIT(']')
 

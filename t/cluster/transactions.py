@@ -73,7 +73,7 @@ def a_full_cache_still_replies():
                 resp.ask(conn, "SET", "k", value)
                 for i in range(2000):
                     resp.ask(conn, "SET", f"fill:{i}", value, "NX")
-                tap.ok(resp.ask(conn, "SET", "more", value).startswith(b"-OOM"), "the cache is full")
+                tap.ok(resp.ask(conn, "SET", "more", value).startswith(b"-OOM"), "it is full")
                 got = resp.ask(conn, "GETDEL", "k")
                 tap.ok(got == b"$20000\r\n%s\r\n" % value, "GETDEL returns the value", got[:80])
 

@@ -203,6 +203,17 @@ def values_on_flash_are_saved():
         tap.is_((len(had) > 50, wrong(target, had)), (True, []), "with those values")
 
 
+def unreadable_values_fail_it():
+    with flashing.node() as s, s.conn() as c, backups.path() as name:
+        flashing.fill(c, 100)
+        tap.is_(ctl(s, "backup", name)[0], DONE, "a first backup")
+        good = pathlib.Path(name).read_bytes()
+        with s.clock_paused():  # or the node would find the damage first, and drop those keys
+            os.truncate(c.stats(b"flash")["path"].rsplit(":", 1)[0], 0)
+            tap.is_(ctl(s, "backup", name)[0], FAILED, "the next cannot read the device")
+        tap.ok(pathlib.Path(name).read_bytes() == good, "and leaves the first")
+
+
 def tls_and_logins_work():
     authority = certs.Authority()
     shown = authority.issue("node.example")
@@ -266,4 +277,5 @@ if __name__ == "__main__":
              failed_backup_leaves_the_earlier_file, values_on_flash_are_saved,
              empty_backup_leaves_the_earlier_file, refused_items_leave_newer_values,
              mistakes_are_explained, tls_and_logins_work, terminal_gets_progress_but_no_backup,
-             sample_of_format_1_is_restored, every_expiry_is_carried, links_are_followed_and_stay])
+             sample_of_format_1_is_restored, every_expiry_is_carried, links_are_followed_and_stay,
+             unreadable_values_fail_it])
