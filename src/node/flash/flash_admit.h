@@ -8,8 +8,8 @@
  * With copies at all or quorum each wait may, and the node then steps down before it evicts.
  *
  * A command that builds on a value, such as append, needs it in memory.  Its client waits for the
- * read, and the unchanged command then runs.  If the value does not come, the command fails while
- * another node has a copy (flash_loss.h).  Otherwise it misses, and removes the key.
+ * read, and the unchanged command then runs.  If the value does not come, the command fails in a
+ * cluster with replicas, and flash_loss.h decides on the key.  Elsewhere it misses, and removes it.
  *
  * All calls: the worker's thread, which has w->flash.  Tested in t/unit/node/flash/flash_reply.c.
  */

@@ -225,8 +225,8 @@ flash_admit_refuses(struct worker *w, const struct command *c, struct reply *r)
     bool evicts = w->node->settings->store.evict;
     struct store_hit h;
 
-    if ((evicts && w->view == NULL) || !flash_admit_lacks_value(w, c, &h) ||
-        (evicts && !flash_loss_has_copy(w, c->key, c->hash))) {
+    if ((evicts && (w->view == NULL || w->view->replicas == 1)) ||
+        !flash_admit_lacks_value(w, c, &h)) {
         return false;
     }
     r->code = evicts ? RPL_FLASH_UNREADABLE : RPL_NO_MEMORY;

@@ -22,8 +22,8 @@ flash_loss_has_replicas(const struct view *v)
     return v != NULL && v->replicas > 1 && v->count > 1 && v->quorum.has_leases;
 }
 
-bool
-flash_loss_has_copy(const struct worker *w, struct slice key, uint64_t hash)
+static bool
+key_has_copy(const struct worker *w, struct slice key, uint64_t hash)
 {
     const struct view *v = w->view;
     uint16_t owner[CLUSTER_OWNERS_MAX];
@@ -53,7 +53,7 @@ stub_shown(void *arg, const struct store_record *r, uint8_t class_id)
 
     (void)class_id;
     s->is_found = r->place == s->read->place;
-    s->has_copy = flash_loss_has_copy(s->worker, r->key, s->read->hash);
+    s->has_copy = key_has_copy(s->worker, r->key, s->read->hash);
 }
 
 enum flash_loss

@@ -41,7 +41,5 @@ enum flash_loss flash_loss_decide(struct worker *w, const struct flash_loss_read
 bool flash_loss_is_overdue(const struct flash *f, usec_t now);
 /* True if a node can hand keys over to replicas.  v may be NULL. */
 bool flash_loss_has_replicas(const struct view *v);
-/* True if it can for this key. */
-bool flash_loss_has_copy(const struct worker *w, struct slice key, uint64_t hash);
 /* Returns true once after values are gone that other nodes have. */
 bool flash_loss_needs_offers(struct worker *w);

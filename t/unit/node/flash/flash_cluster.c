@@ -638,6 +638,21 @@ Test(flash_cluster, unreadable_value_is_not_a_removed_one)
     cr_expect(has_values(&d, 1, 5000));
 }
 
+Test(flash_cluster, late_value_stays_even_if_no_replica_serves)
+{
+    put(PRIMARY, key, 5000);
+    m.place[REPLICA] = m.place[OTHER] = RING_SYNCING;
+    mesh_settle(&m);
+    rig[PRIMARY].holds_reads = true;
+    (void)say("append %s 0 0 1\r\nx\r\n");
+    for (unsigned i = 0; i < 20; i++) {
+        pass(100 * MSEC);
+    }
+    rig[PRIMARY].holds_reads = false;
+    pass(100 * MSEC);
+    cr_expect(holds(PRIMARY, key, 5000));
+}
+
 Test(flash_cluster, resync_replaces_the_values_of_a_region_that_has_failed)
 {
     value_becomes_unreadable();
