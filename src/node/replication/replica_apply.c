@@ -435,7 +435,9 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         from.number = (uint16_t)(f->first + i);
         from.request = r.request;
         here.standing = (uint8_t)copy_role_standing(w->node, w->view, &here, told);
-        here.is_bulk = !told && in->kind != REPLICA_APPLY_SINGLE;
+        /* A relay ranks like a write. But no client has written it, so it ages no other item. */
+        here.is_bulk = told ? !from.has_ids : in->kind != REPLICA_APPLY_SINGLE;
+        here.is_new |= told && here.is_bulk;
         here.is_dated = copy_role_is_dated(w->view, &here, in->kind == REPLICA_APPLY_TAKEOVER);
         if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);

@@ -3,6 +3,7 @@
  */
 #include "effort.h"
 #include "mesh.h"
+#include "node/replication/replicate.h"
 #include "proto/peer.h"
 #include "store/store.h"
 #include "store/store_admin.h"
@@ -371,6 +372,7 @@ Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
     begin(2, "write_level=all");
     keys_set(&session, "s:", 100);
     say("cache_memlimit 16\r\n"); /* node 0 has no reason of its own to evict */
+    cr_assert(slice_is(slice_of(client.got.ptr, client.got.len), "OK\r\n"));
     m.place[0] = RING_SYNCING;
     mesh_settle(&m);
     for (unsigned i = 0; i < 30 && keys_on(&session, 1) > 10; i++) {
@@ -381,6 +383,25 @@ Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
         }
     }
     cr_expect(le(uint, keys_on(&session, 1), 10), "a stand-in evicts like any primary");
+}
+
+Test(full_cluster, relayed_records_do_not_age_the_items_of_a_replica)
+{
+    static struct keys session;
+
+    begin(2, "write_level=all");
+    keys_set(&session, "s:", 300);
+    uint32_t epoch = store_epoch_of_writes(m.node[1].node->store);
+
+    for (unsigned i = 0; i < session.count; i++) {
+        struct slice key = slice_of(session.key[i], strlen(session.key[i]));
+
+        cr_assert(store_drop_foreign(m.node[1].worker->ctx, key, store_hash(key), UINT64_MAX));
+        replicate_relay_stored(m.node[0].worker, store_hash(key));
+        pass(1);
+    }
+    cr_expect(eq(uint, keys_on(&session, 1), session.count));
+    cr_expect(eq(u32, store_epoch_of_writes(m.node[1].node->store), epoch));
 }
 
 Test(full_cluster, unread_key_with_a_level_of_its_own_outlives_other_unread_keys)
