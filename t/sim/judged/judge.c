@@ -40,7 +40,7 @@ ends_a_process(enum failure f)
 static bool
 hands_keys_over(enum failure f)
 {
-    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN;
+    return f == FAILURE_RESTART || f == FAILURE_DEVICE_DRAIN || f == FAILURE_DEVICE_PAUSES;
 }
 
 /* Returns such an episode that was not healed at some time between the two, or NULL. */
@@ -417,6 +417,9 @@ may_fail(const struct judge *j, const struct call *c)
     }
     if (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) {
         return true;
+    }
+    if (is_quorum && e->failure == FAILURE_DEVICE_PAUSES) {
+        return true; /* two of its replicas may be out */
     }
     /* The next primary may be unable to tell whether a change was executed. */
     if (c->verb >= VERB_TOUCH && c->verb < VERB_PREFIX && c->began < e->began + FAILOVER &&
