@@ -36,6 +36,12 @@ ends_a_process(enum failure f)
     return f == FAILURE_CRASH || f == FAILURE_POWER || f == FAILURE_DEVICE_PAUSES;
 }
 
+static bool
+hits_two_nodes(enum failure f)
+{
+    return f == FAILURE_DEVICE_PAUSES;
+}
+
 /* True if the other nodes store records from the first moment on, and so evict. */
 static bool
 hands_keys_over(enum failure f)
@@ -373,6 +379,9 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (ledger_level(c->key) == LEVEL_QUORUM) {
         return false;
     }
+    if (j->scenario->replicas == 2 && episode_find(j, hits_two_nodes, write->began, c->ended)) {
+        return true;
+    }
     return episode_of(j, scenario_splits, c) != NULL ||
            (ledger_level(c->key) == LEVEL_ONE &&
             episode_find(j, loses_cold_keys, write->began - UNSENT, c->ended) != NULL);
@@ -418,7 +427,7 @@ may_fail(const struct judge *j, const struct call *c)
     if (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) {
         return true;
     }
-    if (is_quorum && e->failure == FAILURE_DEVICE_PAUSES) {
+    if (is_quorum && hits_two_nodes(e->failure)) {
         return true; /* two of its replicas may be out */
     }
     /* The next primary may be unable to tell whether a change was executed. */

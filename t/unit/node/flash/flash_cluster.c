@@ -645,12 +645,12 @@ Test(flash_cluster, late_value_stays_even_if_no_replica_serves)
     mesh_settle(&m);
     rig[PRIMARY].holds_reads = true;
     (void)say("append %s 0 0 1\r\nx\r\n");
-    for (unsigned i = 0; i < 20; i++) {
-        pass(100 * MSEC);
-    }
+    pass(2 * SEC);
+    (void)received();
+
     rig[PRIMARY].holds_reads = false;
     pass(100 * MSEC);
-    cr_expect(holds(PRIMARY, key, 5000));
+    cr_expect_str_eq(say("mg %s s\r\n"), "HD s5000\r\n");
 }
 
 Test(flash_cluster, resync_replaces_the_values_of_a_region_that_has_failed)

@@ -400,6 +400,7 @@ Test(full_cluster, relayed_records_do_not_age_the_items_of_a_replica)
         replicate_relay_stored(m.node[0].worker, store_hash(key));
         pass(1);
     }
+    pass(10);
     cr_expect(eq(uint, keys_on(&session, 1), session.count));
     cr_expect(eq(u32, store_epoch_of_writes(m.node[1].node->store), epoch));
 }
