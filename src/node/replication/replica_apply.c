@@ -392,6 +392,14 @@ relay_as_of(int64_t sent_ms)
     return is_time ? store_version_of_time((sent_ms - RELAY_AGE_MS) * USEC_PER_MSEC) : 0;
 }
 
+/* True for an older record that the primary passes on. Its frame may have clients' writes too.
+ * Ranked like these, such records would use up the window of the items that are new. */
+static bool
+record_is_relay(const struct record *r, const struct peer_page *page)
+{
+    return r->version < page->as_of && !r->known;
+}
+
 enum replica_apply_end
 replica_apply_records(struct worker *w, struct replica_apply *in, const struct peer_frame *f,
                       struct slice body, bool told, bool *ret_refused)
@@ -435,9 +443,7 @@ replica_apply_records(struct worker *w, struct replica_apply *in, const struct p
         from.number = (uint16_t)(f->first + i);
         from.request = r.request;
         here.standing = (uint8_t)copy_role_standing(w->node, w->view, &here, told);
-        /* A relay ranks like a write. But no client has written it, so it ages no other item. */
-        here.is_bulk = told ? !from.has_ids : in->kind != REPLICA_APPLY_SINGLE;
-        here.is_new |= told && here.is_bulk;
+        here.is_bulk = told ? record_is_relay(&r, &page) : in->kind != REPLICA_APPLY_SINGLE;
         here.is_dated = copy_role_is_dated(w->view, &here, in->kind == REPLICA_APPLY_TAKEOVER);
         if (told && w->node->wal && wal_buffer_is_read_only(w->node->wal)) {
             record_lose(w, &here);

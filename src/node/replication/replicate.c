@@ -423,6 +423,7 @@ replicate_relay(struct worker *w, const struct store_record *record, uint16_t sk
     for (unsigned i = 0; i < n; i++) {
         struct link *l = target[i] != skipped ? peers_at(w->peers, target[i]) : NULL;
 
+        r.is_new = record->is_new && (w->view->node[target[i]].info.features & CLUSTER_AGES) != 0;
         if (l &&
             (view_node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
             record_miss(l, &w->view->node[target[i]], &r);

@@ -86,7 +86,7 @@ txn_confirm(struct store_txn *t, struct store_record *r)
     }
     if (t->raw != NULL && !meta_is_unverified(item_meta(t->raw))) {
         if ((item_meta(t->raw) & ITEM_MARKS) == merge_marks(r) && touch_merge(t, r) &&
-            (!r->is_bulk || r->is_new) && r->standing != STORE_SPARE) {
+            !r->is_bulk && r->standing != STORE_SPARE) {
             item_age_set_seen(&t->ctx->store->age, t->raw, item_meta(t->raw),
                               standing_seen(t->ctx, r));
         }

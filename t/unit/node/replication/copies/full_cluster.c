@@ -391,6 +391,7 @@ Test(full_cluster, relayed_records_do_not_age_the_items_of_a_replica)
 
     begin(2, "write_level=all");
     keys_set(&session, "s:", 300);
+    pass(300);
     uint32_t epoch = store_epoch_of_writes(m.node[1].node->store);
 
     for (unsigned i = 0; i < session.count; i++) {
