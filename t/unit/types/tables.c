@@ -39,7 +39,8 @@ Test(tables, command_flags_fit_together)
 
         cr_expect(row->wire < 128 && (!has_key || row->wire != 0), "%s", row->help);
         cr_expect(has_key || !op_has(op, CMD_VALUE | CMD_MULTIGET | CMD_READ), "%s", row->help);
-        cr_expect(op_has(op, CMD_WRITE | CMD_TRANSACTION) || !op_has(op, CMD_VALUE), "%s", row->help);
+        cr_expect(op_has(op, CMD_WRITE | CMD_TRANSACTION) || !op_has(op, CMD_VALUE), "%s",
+                  row->help);
         cr_expect(row->kind != KIND_STORE || op_has(op, CMD_VALUE), "%s", row->help);
         cr_expect(row->kind != KIND_RETRIEVE || !row->word || op_has(op, CMD_MULTIGET), "%s",
                   row->help);
