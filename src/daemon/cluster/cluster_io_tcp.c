@@ -213,8 +213,8 @@ cluster_io_failure_text(const struct view *v, const struct cluster_conns_result 
     static const char *const refusal[] = {
         [PEER_LABEL] = "belongs to another cluster (cluster_name)",
         [PEER_VERSION] = "uses an incompatible protocol version",
-        [PEER_PLAIN] = "requires encryption, but this node has no cluster_keys, or sends plain "
-                       "traffic (cluster_encrypt)",
+        [PEER_PLAIN] = ("requires encryption, but this node has no cluster_keys, or sends plain "
+                        "traffic (cluster_encrypt)"),
         [PEER_KEY] = "has none of this node's keys (cluster_keys)",
     };
 
