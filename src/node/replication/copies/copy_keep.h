@@ -4,7 +4,8 @@
  * The store asks before it evicts an item, from memory or from flash. Such a copy stays until its
  * primary has evicted the key, and then becomes spare. The primary reports that (key_lookup.h). The
  * report may be lost, so this node also asks about each copy that it keeps. The answer brings the
- * primary's count of reads, so that hot keys are asked about less often.
+ * primary's count of reads, so that hot keys are asked about less often. If the copy had to go
+ * all the same, the answer makes this node fetch it again.
  *
  * Copies stay only while they leave this node room for its own keys: replica_heat.c measures that.
  * Tested in t/unit/node/replication/copies/full_cluster.c.

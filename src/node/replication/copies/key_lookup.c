@@ -93,6 +93,20 @@ absence_note(struct absence a, uint64_t hash)
     store_show(a.w->ctx, hash, STORE_VERIFIED | STORE_NO_VALUES, absence_apply, &a);
 }
 
+/* A copy that was to stay may have gone since the question: flash rewrites only so much. */
+static void
+presence_note(struct link *primary, uint64_t hash, uint64_t as_of, unsigned frequency)
+{
+    struct store_ctx *ctx = primary->peers->worker->ctx;
+    char state = 0;
+
+    store_set_standing(ctx, hash, as_of, STORE_KEPT, frequency);
+    store_show(ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);
+    if (state == 0) {
+        copy_fetch_want(primary, hash);
+    }
+}
+
 /* Leaves out the keys that are there after all. Returns the version as of which the others are
  * absent. */
 static uint64_t
@@ -103,7 +117,7 @@ gone_confirm(struct worker *w, struct key_lookup *k)
     uint64_t as_of = store_settled_version(w->ctx), hash;
 
     k->count[KEY_LOOKUP_GONE] = 0;
-    while (absence_is_certain(w) && peer_read_hash(&rest, &hash) == PEER_OK) {
+    while (peer_read_hash(&rest, &hash) == PEER_OK) {
         char state = 0;
 
         store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);
@@ -185,7 +199,7 @@ key_lookup_run(struct peers *p, usec_t now)
         if (k) {
             batch_send(l, KEY_LOOKUP_KEPT);
         }
-        if (k && k->count[KEY_LOOKUP_GONE] > 0) {
+        if (k && k->count[KEY_LOOKUP_GONE] > 0 && absence_is_certain(p->worker)) {
             batch_send(l, KEY_LOOKUP_GONE);
         }
     }
@@ -215,7 +229,7 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
         if (state == 0) {
             absence_note((struct absence){ w, f->id, f->ring }, hash);
         } else if (f->id == w->view->ring_digest) {
-            store_set_standing(w->ctx, hash, f->ring, STORE_KEPT, state - 1);
+            presence_note(l, hash, f->ring, state - 1);
         }
     }
     return true;

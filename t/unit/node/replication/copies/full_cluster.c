@@ -3,6 +3,7 @@
  */
 #include "effort.h"
 #include "mesh.h"
+#include "node/replication/copies/key_lookup.h"
 #include "node/replication/replicate.h"
 #include "proto/peer.h"
 #include "store/store.h"
@@ -383,6 +384,21 @@ Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
         }
     }
     cr_expect(le(uint, keys_on(&session, 1), 10), "a stand-in evicts like any primary");
+}
+
+Test(full_cluster, copy_that_had_to_go_is_fetched_when_its_primary_still_has_the_key)
+{
+    static struct keys session;
+
+    begin(2, "write_level=all");
+    keys_set(&session, "s:", 1);
+    mesh_wait(&m, USEC_PER_SEC);
+    struct slice key = slice_of(session.key[0], strlen(session.key[0]));
+
+    key_lookup_add(m.wire[1][0].link, KEY_LOOKUP_KEPT, store_hash(key));
+    cr_assert(store_drop_foreign(m.node[1].worker->ctx, key, store_hash(key), UINT64_MAX));
+    pass(100);
+    cr_expect(holds(1, session.key[0]));
 }
 
 Test(full_cluster, relayed_records_do_not_age_the_items_of_a_replica)
