@@ -269,7 +269,12 @@ wal_writer_run(struct wal_writer *s, usec_t now, bool cut, bool sync)
         return false;
     }
     e = s->failing ? ERR_IO : round_try(s, now, cut, sync);
-    return round_settle(s, now, e ? round_retry(s, now, cut) : ERR_OK);
+    bool works = round_settle(s, now, e ? round_retry(s, now, cut) : ERR_OK);
+
+    if (cut && !works) { /* no snapshot is being written, so none needs the old files */
+        wal_writer_make_room(s, wal_writer_segment(s));
+    }
+    return works;
 }
 
 uint64_t

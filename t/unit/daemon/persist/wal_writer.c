@@ -274,6 +274,23 @@ Test(wal_writer, a_full_disk_heals_by_itself)
     world_fini(&w);
 }
 
+/* No change is lost meanwhile, so only the snapshot's attempt can find the files useless. */
+Test(wal_writer, disk_without_room_for_a_segment_heals_too)
+{
+    struct world w;
+
+    world_init(&w, "interval=1000");
+    for (uint64_t end = LANE_BYTES / BLOCK_NOTE + 5, i = 0; i < end; i++) {
+        wal_buffer_put_note(w.wal, 0, 1, 1);
+    }
+    cr_assert(wal_writer_run(w.wal_writer, w.engine.now, false, true));
+    cr_assert_not(wal_writer_is_complete(w.wal_writer));
+    w.disk.room = 100000;
+    cr_expect_not(wal_writer_run(w.wal_writer, w.engine.now, true, false));
+    cr_expect(wal_writer_run(w.wal_writer, w.engine.now, true, false));
+    world_fini(&w);
+}
+
 /* Each record that the log lacks counts. */
 Test(wal_writer, dropped_changes_are_counted)
 {
