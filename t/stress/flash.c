@@ -257,6 +257,7 @@ node_make(void)
     map->shape = shape;
     map->next_sequence = 1;
     need(flash_attach(node, map, 512, FLASH_TRUST_ALL, clock_now()), "no flash tier");
+    store_flash_logs_touches(node->store); /* else a touch may take its value off the live map */
     for (unsigned i = 0; i < WORKERS; i++) {
         need(node_add_worker(node) != NULL, "no worker");
     }
