@@ -379,9 +379,6 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (ledger_level(c->key) == LEVEL_QUORUM) {
         return false;
     }
-    if (j->scenario->replicas == 2 && episode_find(j, hits_two_nodes, write->began, c->ended)) {
-        return true;
-    }
     return episode_of(j, scenario_splits, c) != NULL ||
            (ledger_level(c->key) == LEVEL_ONE &&
             episode_find(j, loses_cold_keys, write->began - UNSENT, c->ended) != NULL);
