@@ -268,7 +268,7 @@ size_t settings_memory_auto(size_t total);
 size_t settings_memory_usable(const struct settings_machine *m);
 /* Returns the bytes of items for which RLIMIT_AS leaves address space; 0: there is no limit. */
 size_t settings_memory_reservable(const struct settings *s);
-/* Returns memory_limit, or the above if a node with memory_limit could not start. */
+/* Returns memory_limit if a node can start with it, else settings_memory_reservable(). */
 size_t settings_memory_addressable(const struct settings *s);
 /* Part of settings_check(): memory_limit fits s->machine. */
 MUST_CHECK err_t settings_memory_check(const struct settings *s, struct err_detail *d);

@@ -120,7 +120,7 @@ answer_waits(const struct exec_acks *t, const struct command *c, const struct re
             t->level == WRITE_LEVEL_QUORUM);
 }
 
-/* An error would break the reply to a gat of several keys. GETEX has one. */
+/* An error would break the reply to a gat of several keys. GETEX has only one key. */
 static struct reply
 answer_failed(const struct command *c)
 {
