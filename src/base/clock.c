@@ -25,10 +25,21 @@ clock_read(clockid_t id)
     return (nsec_t)ts.tv_sec * NSEC_PER_SEC + ts.tv_nsec;
 }
 
+/* Takes the quickest of three readings, because the thread may be preempted during one. */
 static void
 clock_start(void)
 {
-    clock_offset = (clock_read(CLOCK_REALTIME) - clock_read(CLOCK_MONOTONIC)) / NSEC_PER_USEC;
+    nsec_t least = INT64_MAX;
+
+    for (int i = 0; i < 3; i++) {
+        nsec_t before = clock_read(CLOCK_MONOTONIC), wall = clock_read(CLOCK_REALTIME);
+        nsec_t after = clock_read(CLOCK_MONOTONIC);
+
+        if (after - before < least) {
+            least = after - before;
+            clock_offset = (wall - after) / NSEC_PER_USEC;
+        }
+    }
 }
 
 usec_t

@@ -12,6 +12,7 @@
 #define VERSION_MS       (UINT64_C(1) << VERSION_MS_SHIFT)
 #define VERSION_LOW_MASK (VERSION_MS - 1) /* counter and tag */
 #define VERSION_TAG_MASK UINT64_C(0xff)
+#define VERSION_USEC     (UINT64_C(4) << 8)  /* steps of the counter */
 #define VERSION_MAX      (UINT64_C(1) << 62) /* in 2163; prevents overflow without a limit */
 #define LEAD_MAX         (VERSION_MAX / 4 * 3) /* in 2128: a lead leaves room to advance */
 /* Greatest clock difference between threads: a long loop iteration takes 256 ms. */
@@ -156,11 +157,15 @@ store_lead(const struct store *s, usec_t now)
     return lead > wall ? version_of_ms(lead / USEC_PER_MSEC) : 0;
 }
 
-/* Returns the first version of a loop iteration. */
+/* Returns the first version of a loop iteration. Its counter starts at the microsecond, which orders
+ * the writes of two nodes within a millisecond. */
 static uint64_t
 version_now(const struct store *s, usec_t now)
 {
-    return version_at(s, now) | s->config.node_tag;
+    usec_t wall = store_wall(s, now);
+    uint64_t usec = lead_time(s, now) > wall ? 0 : (uint64_t)wall % USEC_PER_MSEC;
+
+    return (version_at(s, now) + usec * VERSION_USEC) | s->config.node_tag;
 }
 
 /* Makes versions run as far ahead as received ones. Runs at the next store_turn() of any thread:
@@ -228,6 +233,12 @@ store_turn(struct store_ctx *c, usec_t now)
     if (at != 0 && c->sec >= at) {
         store_due_flush(c);
     }
+}
+
+void
+store_advance_versions(struct store_ctx *c, usec_t now)
+{
+    c->wall = max_u64(c->wall, version_now(c->store, now));
 }
 
 uint32_t

@@ -12,10 +12,10 @@
  * which starts at STORE_CLOCK_START so that 0 can mean "never".
  *
  * Versions are hybrid logical clock stamps: 43 bits of ms since 2024-01-01, 12 bits of counter and
- * 8 bits of node tag. Clients see them as "cas unique". A cas set by a client (meta E) is stored
- * separately and orders nothing. Versions follow the fastest clock among the nodes that send
- * records, so a new primary writes above all versions of the old one, even lost ones. Expiry uses
- * the local clock.
+ * 8 bits of node tag. The counter advances by four for each microsecond. Clients see versions as
+ * "cas unique". A cas set by a client (meta E) is stored separately and orders nothing. Versions
+ * follow the fastest clock among the nodes that send records, so a new primary writes above all
+ * versions of the old one, even lost ones. Expiry uses the local clock.
  */
 #pragma once
 #include "base/clock.h"
@@ -148,6 +148,8 @@ usec_t store_set_step(struct store *s, usec_t step, usec_t now);
 usec_t store_wall(const struct store *s, usec_t time);
 /* Sets the ctx's steady time. Call once per loop iteration. */
 void store_turn(struct store_ctx *c, usec_t now);
+/* Makes the ctx's next versions at least as late as that steady time, within an iteration. */
+void store_advance_versions(struct store_ctx *c, usec_t now);
 /* Seconds on the store's clock, as of the last store_turn(). */
 uint32_t store_seconds(const struct store_ctx *c);
 /* The unix time (seconds) that corresponds to 0 on the store's clock; it moves with a step. */

@@ -57,7 +57,7 @@ def both_sides_of_a_partition_write_except_at_quorum() -> None:
                   **gone}, "the later write wins, a deletion too, and counters are not added up")
         cold = at({**green, **blue}, b"one:")
         got = read(c.node(A), cold)
-        tap.is_([key for key in cold if got[key] not in (cold[key], None)], [],
+        tap.is_({key: got[key] for key in cold if got[key] not in (cold[key], None)}, {},
                 "likewise at level one, where a full cache may have evicted it")
         tap.ok(any(got.values()), "some of those keys hit")
 

@@ -3,6 +3,7 @@
 #include "daemon/client/client_batch.h"
 #include "daemon/client/client_conn.h"
 #include "daemon/client/client_memory.h"
+#include "daemon/client/wallclock.h"
 #include "daemon/peer/link_io.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
@@ -38,7 +39,10 @@ client_rx_space(void *arg)
 static void
 client_rx(void *arg, size_t n, usec_t now)
 {
-    session_rx(((struct client_conn *)arg)->session, n, now);
+    struct client_conn *c = arg;
+
+    wallclock_note_input(c->owner->worker);
+    session_rx(c->session, n, now);
 }
 
 static void

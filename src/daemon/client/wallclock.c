@@ -1,5 +1,7 @@
 #include "daemon/client/wallclock.h"
 #include "base/log.h"
+#include "cluster/view.h"
+#include "node/core/worker.h"
 #include "store/store.h"
 
 #include <stdlib.h>
@@ -15,5 +17,13 @@ wallclock_follow(struct node *n)
         log_line(LOG_LEVEL_NOTICE, "clock: time of day set %s by %.1f s; timers and times to live "
                  "are not affected", by > 0 ? "forward" : "back",
                  (double)llabs(by) / (double)USEC_PER_SEC);
+    }
+}
+
+void
+wallclock_note_input(struct worker *w)
+{
+    if (w->view != NULL && !w->view->is_gateway) {
+        store_advance_versions(w->ctx, node_time(w->node, clock_now()));
     }
 }

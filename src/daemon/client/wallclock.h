@@ -1,5 +1,5 @@
 /*
- * wallclock.h - makes the node follow steps of the wall clock.
+ * wallclock.h - makes the node follow steps of the wall clock, and keeps its versions current.
  *
  * Tested in t/scenarios/clocks.py.
  */
@@ -10,3 +10,6 @@
 
 /* Reports a step of the wall clock, if any, to the store and the log.  Any thread. */
 void wallclock_follow(struct node *n);
+/* Call after each read from a connection.  The thread may have been preempted since its iteration
+ * began, and its writes must outrank those of other nodes in that time.  The worker's thread. */
+void wallclock_note_input(struct worker *w);

@@ -3,7 +3,7 @@
 
 #define TICK         (10 * USEC_PER_MSEC)
 #define STATUS_TICKS 50u
-#define KEY_PAUSE    (3 * USEC_PER_MSEC) /* versions of two nodes are ordered by milliseconds */
+#define KEY_PAUSE    (3 * USEC_PER_MSEC) /* a version has the time at which a turn began */
 #define PATIENCE     (20 * USEC_PER_SEC) /* for a reply */
 #define SYNC_MAX     (90 * USEC_PER_SEC) /* after a failure has ended */
 #define PAGE_BYTES   24000u

@@ -63,6 +63,28 @@ Test(hlc, new_primary_writes_above_lost_versions)
     free(row);
 }
 
+/* The two sides of a split exchange no versions, and one of them has counted further. */
+Test(hlc, later_write_of_another_node_wins_within_a_millisecond)
+{
+    struct store_config config = engine_config(8 << 20);
+    struct engine busy, idle;
+    uint64_t earlier = 0;
+
+    engine_init(&busy, &config);
+    engine_init(&idle, &config);
+    for (int i = 0; i < 100; i++) {
+        earlier = engine_set(&busy, "k", "earlier");
+    }
+    store_turn(idle.ctx, idle.now + 100);
+    uint64_t later = engine_set(&idle, "k", "later");
+
+    cr_expect(later > earlier);
+    store_advance_versions(busy.ctx, busy.now + 200); /* its iteration goes on */
+    cr_expect(engine_set(&busy, "k", "last") > later);
+    engine_fini(&busy);
+    engine_fini(&idle);
+}
+
 /* Two nodes with the same time write to each other for an hour, with slow loop iterations and
  * slightly drifting clocks. If each took the other's versions for a clock lead, all other nodes
  * would soon refuse both. */
