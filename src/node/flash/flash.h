@@ -11,6 +11,7 @@
  *   flash_admit.h    blocks a command that needs memory, or a value that is on flash
  *   flash_fetch.h    reads a value for replication
  *   flash_loss.h     decides whether a value that cannot be read is gone
+ *   flash_latency.h  decides whether the device is slow
  *   flash_health.h   probes the device, and tells membership when it is slow or fails
  *
  * None of them does I/O.  Any thread.  Tested in t/unit/node/flash/ and t/system/flash.py.
@@ -50,8 +51,9 @@ struct flash {
 
     _Atomic bool is_rationed; /* flash_write_rate holds the writes back */
 
+    _Atomic bool is_slow; /* flash_latency.h */
+
     /* flash_health.c */
-    _Atomic bool is_slow;
     _Atomic usec_t stalled_until; /* flash_health_note_stall() */
     _Atomic bool is_replicated;   /* flash_loss_has_replicas() */
     _Atomic usec_t unwell_since;  /* 0: the device works */

@@ -82,10 +82,23 @@ flash_admit_note_growth(struct worker *w, size_t bytes)
     (void)flash_admit_is_short(w, bytes);
 }
 
-bool
-flash_admit_waits_for_room(struct client *client, size_t bytes)
+size_t
+flash_admit_bytes(const struct command *c)
 {
-    struct worker *w = client->worker;
+    return c->key.len +
+           (c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE);
+}
+
+static bool
+writers_wait(const struct worker *w)
+{
+    return worker_first_blocked(w, BLOCKED_FLASH_ROOM) != NULL || w->flash->links != NULL;
+}
+
+/* Returns false if there is room.  Otherwise the caller adds a writer to those that wait. */
+static bool
+wait_begin(struct worker *w, size_t bytes)
+{
     struct flash *f = w->node->flash;
     uint64_t progress = atomic_load_explicit(&f->progress, memory_order_acquire);
 
@@ -96,15 +109,60 @@ flash_admit_waits_for_room(struct client *client, size_t bytes)
          is < bytes && !atomic_compare_exchange_weak(&f->demand, &is, bytes);) {
     }
     thread_ask(w); /* again, in case it has just looked at the demand */
-    if (worker_first_blocked(w, BLOCKED_FLASH_ROOM) == NULL) {
+    if (!writers_wait(w)) {
         w->flash->progress = progress;
         w->flash->waits_since = w->now;
         w->flash->is_patient = w->now >= atomic_load(&f->grace_at) || copies_are_at_stake(w);
         w->flash->steps_down = false;
     }
     metric_add(&w->metrics, M_FLASH_WRITER_WAITS, 1);
+    return true;
+}
+
+bool
+flash_admit_waits_for_room(struct client *client, size_t bytes)
+{
+    if (!wait_begin(client->worker, bytes)) {
+        return false;
+    }
     blocked_begin(client, BLOCKED_FLASH_ROOM);
     return true;
+}
+
+bool
+flash_admit_link_waits(struct client *peer, struct flash_admit_wait *wait, size_t bytes)
+{
+    struct flash_reader *r = peer->worker->flash;
+
+    if (wait->peer == NULL && wait_begin(peer->worker, bytes)) {
+        *wait = (struct flash_admit_wait){ .peer = peer, .next = r->links };
+        r->links = wait;
+    }
+    return wait->peer != NULL && bytes > 0;
+}
+
+void
+flash_admit_link_cancel(struct worker *w, struct flash_admit_wait *wait)
+{
+    if (wait->peer == NULL) {
+        return;
+    }
+    struct flash_admit_wait **at = &w->flash->links;
+
+    while (*at != wait) {
+        at = &(*at)->next;
+    }
+    *at = wait->next;
+    *wait = (struct flash_admit_wait){ 0 };
+}
+
+void
+flash_admit_link_wake(struct client *peer)
+{
+    if (peer->blocked == BLOCKED_NONE || peer->blocked == BLOCKED_FLASH_VALUE) {
+        blocked_end(peer);
+        blocked_wake(peer);
+    }
 }
 
 static usec_t
@@ -143,7 +201,7 @@ flash_admit_poll(struct worker *w)
 {
     struct flash *f = w->node->flash;
 
-    if (worker_first_blocked(w, BLOCKED_FLASH_ROOM) == NULL) {
+    if (!writers_wait(w)) {
         return;
     }
     atomic_fetch_or(&f->waiting, UINT64_C(1) << w->index); /* before it looks at the progress */
@@ -156,6 +214,10 @@ flash_admit_poll(struct worker *w)
         atomic_store(&f->grace_at, w->now + GRACE_EVERY);
     }
     blocked_end_all(w, BLOCKED_FLASH_ROOM);
+    while (w->flash->links != NULL) {
+        flash_admit_link_wake(w->flash->links->peer);
+        flash_admit_link_cancel(w, w->flash->links);
+    }
 }
 
 usec_t
@@ -163,7 +225,7 @@ flash_admit_due(const struct worker *w)
 {
     const struct flash *f = w->node->flash;
 
-    if (worker_first_blocked(w, BLOCKED_FLASH_ROOM) == NULL) {
+    if (!writers_wait(w)) {
         return INT64_MAX;
     }
     /* A client that has blocked after the poll has not asked to be woken yet. */

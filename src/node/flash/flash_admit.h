@@ -7,6 +7,8 @@
  * Good devices pause now and then too, so one wait in ten seconds may last FLASH_WRITER_GRACE.
  * With copies at all or quorum each wait may, and the node then steps down before it evicts.
  *
+ * A link from another node is not blocked by that wait.  It parks its writes (peer_parked.h).
+ *
  * A command that builds on a value, such as append, needs it in memory.  Its client waits for the
  * read, and the unchanged command then runs.  If the value does not come, the command fails in a
  * cluster with replicas, and flash_loss.h decides on the key.  Elsewhere it misses, and removes it.
@@ -25,8 +27,22 @@ struct store_hit;
     (512u << 10) /* bytes that a streamed value may take before it arrives                         \
                   */
 
+/* The wait of a link for room.  Zeroed: it does not wait. */
+struct flash_admit_wait {
+    struct client *peer;
+    struct flash_admit_wait *next;
+};
+
+/* Returns the memory that the command takes now.  A streamed value gets it piece by piece. */
+size_t flash_admit_bytes(const struct command *c);
 /* Blocks the client and returns true if it must wait with so many more bytes for the store. */
 bool flash_admit_waits_for_room(struct client *client, size_t bytes);
+/* The same for a link, which is not blocked.  At the end, *wait is zeroed and the link is woken. */
+bool flash_admit_link_waits(struct client *peer, struct flash_admit_wait *wait, size_t bytes);
+/* Ends that wait, if there is one, without waking the link. */
+void flash_admit_link_cancel(struct worker *w, struct flash_admit_wait *wait);
+/* Lets a link go on, unless it is blocked for a reason other than flash. */
+void flash_admit_link_wake(struct client *peer);
 /* True if a write of so many bytes would have to wait now.  One of 0 bytes never does. */
 bool flash_admit_is_short(struct worker *w, size_t bytes);
 /* Counts bytes that were stored without a wait. */

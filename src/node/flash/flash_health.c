@@ -6,14 +6,6 @@
 #include "store/store_flash.h"
 
 #define PROBE_EVERY  USEC_PER_SEC
-#define SLOW_LATENCY (100 * USEC_PER_MSEC)
-#define SLOW_TIME    (6 * USEC_PER_SEC) /* score at which the device counts as slow */
-#define STEP_MAX     (3 * USEC_PER_SEC) /* most that one probe adds to the score */
-/* A quick probe lowers the score by its time divided by this, or times this on a slow device. */
-#define SCORE_FALL   2
-/* A device is busy from so many reads a second, or so many bytes a second. */
-#define BUSY_READS   1000
-#define BUSY_BYTES   (32 << 20)
 #define ERROR_LASTS  (3 * USEC_PER_SEC)
 /* An I/O hangs if it is HANG_SEEN old, and then lasts for HANG_TIME more. The two steps keep a
  * pause of the process from counting as a hang. */
@@ -58,25 +50,6 @@ regions_check(struct flash_probe *p, struct flash_regions *g, uint32_t sample, u
     }
 }
 
-/* True if the device has done much since the last call.  The probe would then only add to that. */
-static bool
-device_is_busy(struct flash_probe *p, const struct node *n, usec_t elapsed)
-{
-    int64_t reads = 0, bytes = metric_get(&n->flash_metrics, M_FLASH_BYTES_WRITTEN);
-
-    for (unsigned i = 0; i < n->worker_count; i++) {
-        reads += metric_get(&n->workers[i]->metrics, M_FLASH_OBJECTS_READ);
-        bytes += metric_get(&n->workers[i]->metrics, M_FLASH_BYTES_READ);
-    }
-    double seconds = (double)elapsed / USEC_PER_SEC;
-    bool is_busy = (double)(reads - p->reads) >= BUSY_READS * seconds ||
-                   (double)(bytes - p->bytes) >= BUSY_BYTES * seconds;
-
-    p->reads = reads;
-    p->bytes = bytes;
-    return is_busy;
-}
-
 /* Reads from a random place that has been written, if there is one.  Returns its region. */
 static uint32_t
 device_read(struct flash_probe *p, struct flash_block *b, usec_t now)
@@ -105,6 +78,7 @@ void
 flash_health_probe(struct flash_probe *p, struct flash_block *b, usec_t now)
 {
     const struct flash_device *device = &b->regions->device;
+    struct flash_latency *latency = &b->regions->latency;
     struct node *n = b->regions->node;
     usec_t elapsed = now - p->ended_at;
 
@@ -115,30 +89,19 @@ flash_health_probe(struct flash_probe *p, struct flash_block *b, usec_t now)
     if (p->ended_at == 0) {
         rng_init(&p->rng, (uint64_t)now);
     }
-    bool is_busy = device_is_busy(p, n, elapsed);
-    uint32_t region = is_busy ? FLASH_NO_REGION : device_read(p, b, now);
-    usec_t took = device->now(device->arg) - now;
-    /* Writers have waited long since the last probe; see flash_admit_poll(). */
-    usec_t grace_at = atomic_load(&n->flash->grace_at);
-    bool is_slow = took >= SLOW_LATENCY || (!is_busy && grace_at != p->grace_at);
+    if (flash_latency_is_busy(latency, n, now)) { /* a probe would only add to that */
+        flash_latency_note(latency, n, now, now, 0);
+    } else {
+        uint32_t region = device_read(p, b, now);
 
-    p->grace_at = grace_at;
-    if (!is_busy && !is_slow && atomic_load(&n->flash->is_replicated) &&
-        !error_is_recent(n->flash, FLASH_READ_FAILS, now)) {
-        regions_check(p, b->regions, region, now);
+        if (latency->score == 0 && atomic_load(&n->flash->is_replicated) &&
+            !error_is_recent(n->flash, FLASH_READ_FAILS, now)) {
+            regions_check(p, b->regions, region, now);
+        }
     }
     /* A demoted node may have nothing to write, and would never learn that it can again. */
     if (atomic_load(&n->flash->trouble_at[FLASH_WRITE_FAILS]) == INT64_MAX) {
         flash_block_write_empty(b);
-    }
-    usec_t step = elapsed + took < STEP_MAX ? elapsed + took : STEP_MAX;
-
-    p->score += is_slow                           ? step
-                : atomic_load(&n->flash->is_slow) ? -step * SCORE_FALL
-                                                  : -step / SCORE_FALL;
-    p->score = p->score < 0 ? 0 : p->score < SLOW_TIME ? p->score : SLOW_TIME;
-    if (p->score == 0 || p->score == SLOW_TIME) {
-        atomic_store(&n->flash->is_slow, p->score != 0);
     }
     p->ended_at = device->now(device->arg);
 }

@@ -4,7 +4,7 @@
  * The flash thread reads from the device once a second, because a replica may have no other reads.
  * It also verifies one directory then.
  * The state goes to membership, which demotes the node (membership/membership_slow.c), and to
- * "in sync". A device that is merely busy with many reads or writes is not slow.
+ * "in sync". flash_latency.h decides what is slow.
  *
  * Tested in t/unit/node/flash/flash_cluster.c and t/sim/promises.c.
  */
@@ -20,10 +20,7 @@ struct worker;
 struct flash_probe {
     struct rng rng;
     struct flash_walk walk; /* free it with flash_walk_fini() */
-    usec_t grace_at;        /* of struct flash, at the last probe */
-    usec_t ended_at;        /* of the last one */
-    usec_t score;           /* rises while the probes are slow */
-    int64_t reads, bytes;   /* of the node at that time */
+    usec_t ended_at;        /* of the last probe */
 };
 
 /* Probes the device if that is due.  b is empty.  The flash thread. */

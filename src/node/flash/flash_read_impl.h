@@ -43,6 +43,8 @@ struct flash_reader {
     int64_t credit; /* bytes that may be written before the next look at the free memory */
     bool asks;      /* the driver must wake the flash thread */
     usec_t asked_at;
+    /* The links that wait for room. */
+    struct flash_admit_wait *links;
     uint64_t progress;  /* flash.progress when the first client blocked, */
     usec_t waits_since; /* and the time; */
     bool is_patient;    /* that wait may last FLASH_WRITER_GRACE */

@@ -130,6 +130,14 @@ flash_regions_room(const struct flash_regions *g)
     return g->map->shape.region_bytes - g->region[g->open].filled;
 }
 
+static void
+io_end(struct flash_regions *g, size_t bytes)
+{
+    usec_t began = atomic_exchange(&g->node->flash->busy_since, 0);
+
+    flash_latency_note(&g->latency, g->node, began, g->device.now(g->device.arg), bytes);
+}
+
 bool
 flash_regions_append(struct flash_regions *g, struct slice block, uint32_t values)
 {
@@ -142,7 +150,7 @@ flash_regions_append(struct flash_regions *g, struct slice block, uint32_t value
     assert(block.len <= flash_regions_room(g) && g->number + values <= g->map->shape.records);
     atomic_store(&f->busy_since, g->device.now(g->device.arg));
     int error = g->device.write(g->device.arg, block.ptr, block.len, flash_regions_site(g).offset);
-    atomic_store(&f->busy_since, 0);
+    io_end(g, block.len);
     if (error != 0) {
         flash_note_trouble(f, FLASH_WRITE_FAILS, error, INT64_MAX);
         metric_add(m, M_FLASH_WRITE_ERRORS, 1);
@@ -166,7 +174,7 @@ flash_regions_read(struct flash_regions *g, char *room, size_t bytes, uint64_t o
 
     atomic_store(&f->busy_since, g->device.now(g->device.arg));
     int error = g->device.read(g->device.arg, room, bytes, offset);
-    atomic_store(&f->busy_since, 0);
+    io_end(g, bytes);
     if (error != 0) {
         flash_note_trouble(f, FLASH_READ_FAILS, error, g->device.now(g->device.arg));
         metric_add(&g->node->flash_metrics, M_FLASH_READ_ERRORS, 1);

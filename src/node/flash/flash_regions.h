@@ -9,6 +9,7 @@
 #pragma once
 #include "node/flash/flash.h"
 #include "node/flash/flash_device.h"
+#include "node/flash/flash_latency.h"
 #include "proto/flash_codec.h"
 
 #define FLASH_NO_REGION UINT32_MAX
@@ -32,6 +33,7 @@ struct flash_region {
 struct flash_regions {
     struct node *node;
     struct flash_device device;
+    struct flash_latency latency;
     struct live_map *map;
     struct flash_region *region;
     uint32_t count[FLASH_REGION_SAVED + 1]; /* by state */

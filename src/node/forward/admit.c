@@ -118,7 +118,6 @@ waits_for_value(struct client *client, const struct command *c, enum admit_origi
            flash_admit_waits_for_value(client, c, origin != ADMIT_RETRY);
 }
 
-/* Returns the memory that the command takes now.  A streamed value gets it piece by piece. */
 static size_t
 command_bytes(const struct client *client, const struct command *c, enum admit_origin origin)
 {
@@ -126,8 +125,7 @@ command_bytes(const struct client *client, const struct command *c, enum admit_o
         return store_extend_bytes(client->worker->node->store, &client->pending->cursor,
                                   client->in.rest.len);
     }
-    return c->key.len +
-           (c->value.ptr || c->value_len < FLASH_ADMIT_PIECE ? c->value_len : FLASH_ADMIT_PIECE);
+    return flash_admit_bytes(c);
 }
 
 bool

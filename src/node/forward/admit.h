@@ -51,8 +51,8 @@ enum admit_origin {
     ADMIT_UPLOAD_PART = ADMIT_CHECK_LOG | ADMIT_CHECK_MEMORY,
     ADMIT_UPLOAD_END =
         ADMIT_CHECK_ORDER | ADMIT_CHECK_LINKS | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
-    /* another node's command, and the last chunk of its value; see also peer_parked.h */
-    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER | ADMIT_CHECK_MEMORY,
+    /* another node's command, and the last chunk of its value; flash: see peer_parked.h */
+    ADMIT_PEER = ADMIT_CHECK_ROOM | ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
     ADMIT_PEER_UPLOAD_END = ADMIT_CHECK_AGE | ADMIT_CHECK_OWNER,
     /* a forwarded command that needs another attempt */
     ADMIT_RETRY = ADMIT_CHECK_ROOM | ADMIT_CHECK_PRIMARY | ADMIT_CHECK_VALUE,
@@ -61,7 +61,7 @@ enum admit_origin {
 enum admit_verdict {
     ADMIT_RUN,
     ADMIT_FORWARD, /* never for a peer's command */
-    ADMIT_BLOCK,   /* ask again. A client is now blocked or has failed, a peer only by flash */
+    ADMIT_BLOCK,   /* ask again. A client is now blocked or has failed; a peer is not */
     ADMIT_REFUSE,  /* a client gets the error, a peer a redirect to the node */
 };
 
@@ -180,12 +180,7 @@ admit_command(struct client *client, const struct command *c, enum admit_origin 
         return (struct admission){ .verdict = ADMIT_REFUSE, .node = ROUTE_NO_NODE };
     }
     if (checks & ADMIT_CHECK_OWNER) {
-        struct admission ret = admit_from_peer(w, c, node);
-
-        return __builtin_expect(w->flash != NULL, 0) && ret.verdict == ADMIT_RUN &&
-                       admit_waits_for_flash(client, c, origin)
-                   ? block
-                   : ret;
+        return admit_from_peer(w, c, node);
     }
     if ((checks & ADMIT_CHECK_LINKS) && w->view && admit_waits_for_links(client, c, node)) {
         return block;

@@ -1,6 +1,7 @@
 #include "node/forward/peer_answers.h"
 #include "node/core/bulkq.h"
 #include "node/core/reply_writer.h"
+#include "node/core/route.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/conditional_read.h"
 
@@ -201,4 +202,11 @@ peer_answers_refuse(struct peer_answers *a, unsigned i, enum peer_entry_kind why
     memcpy(w->tx + w->tx_used + PEER_ENTRY, &owner, e.len);
     w->tx_used += PEER_ENTRY + e.len;
     a->count++;
+}
+
+void
+peer_answers_redirect(struct peer_answers *a, unsigned i, uint16_t node)
+{
+    peer_answers_refuse(a, i, PEER_NOT_OWNER,
+                        node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
 }

@@ -1,15 +1,14 @@
 #include "node/forward/peer_server.h"
 #include "cluster/view.h"
 #include "node/command/exec_owned.h"
-#include "node/command/execute.h"
 #include "node/core/hit_meter.h"
 #include "node/core/reply_writer.h"
-#include "node/core/upload.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/gateway_server.h"
 #include "node/forward/peer_answers.h"
 #include "node/forward/peer_parked.h"
+#include "node/forward/peer_uploads.h"
 #include "node/forward/retry_order.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
@@ -29,7 +28,6 @@
 #include <stdlib.h>
 
 #define BULK_MAX      (8u << 20)  /* unsent bytes of large values at which execution pauses */
-#define RECEIVING_MAX 256u        /* concurrent chunked uploads */
 #define LATE_LASTS    (20 * USEC_PER_MSEC) /* to read what has piled up during a silence */
 
 enum serve_end {
@@ -44,8 +42,7 @@ struct peer_server {
     struct peer_parked   parked;
     struct replica_apply applier;   /* applies the peer's records */
     struct gateway_server gateway;
-    struct upload       *receiving; /* chunked uploads, by frame id */
-    unsigned             receiving_count;
+    struct peer_uploads  uploads;
     unsigned             executed;  /* commands of the frame at the front of the input */
     size_t               allowance; /* bytes of long values that its replies may still have */
     usec_t               heard;  /* time of the last read; all input is at least that old */
@@ -64,12 +61,7 @@ peer_server_free(struct worker *w, struct peer_server *s)
     if (!s) {
         return;
     }
-    while (s->receiving) {
-        struct upload *p = s->receiving;
-
-        s->receiving = p->next;
-        upload_free(w, p);
-    }
+    peer_uploads_drop(w, &s->uploads);
     bulkq_drop(&s->bulk, w->ctx);
     flash_reply_drop_held(w, &s->on_flash);
     peer_parked_drop(w, &s->parked);
@@ -99,6 +91,12 @@ peer_server_unsent(const struct peer_server *s)
     return s->bulk.bytes;
 }
 
+bool
+peer_server_has_parked(const struct peer_server *s)
+{
+    return s->parked.bytes > 0;
+}
+
 struct bulkq *
 peer_server_bulkq(struct peer_server *s)
 {
@@ -106,39 +104,6 @@ peer_server_bulkq(struct peer_server *s)
 }
 
 /* -- commands ---------------------------------------------------------------------------------- */
-
-/* Refuses the i-th command, and names the key's primary if the sender can go there. */
-static void
-serve_redirect(struct peer_answers *a, unsigned i, uint16_t node)
-{
-    peer_answers_refuse(a, i, PEER_NOT_OWNER,
-                        node != ROUTE_NO_NODE ? a->d->worker->view->node[node].info.id : 0);
-}
-
-/* Starts a chunked upload. Returns true, with the reply in *r, if the value cannot be stored. */
-static bool
-serve_expect(const struct exec_origin *from, const struct command *c, struct reply *r)
-{
-    struct worker *w = from->client->worker;
-    struct peer_server *s = from->client->serve;
-    struct upload *p = NULL;
-
-    if (s->receiving_count < RECEIVING_MAX) {
-        p = upload_new(w, c, from->item);
-    }
-    if (!p) {
-        store_drop(w->ctx, from->item);
-        r->code = s->receiving_count < RECEIVING_MAX ? RPL_NO_MEMORY : RPL_PEER_BUSY;
-        return true;
-    }
-    p->id = from->target.frame;
-    p->command.request = from->request;
-    p->tried_at = from->tried_at;
-    p->next = s->receiving;
-    s->receiving = p;
-    s->receiving_count++;
-    return false;
-}
 
 /* A first attempt needs an id too: its retry may have overtaken it on a new connection. */
 static uint64_t
@@ -172,7 +137,7 @@ serve_command(struct peer_answers *a, unsigned i, struct command *c, enum peer_v
         peer_answers_refuse(a, i, PEER_EXPIRED, 0);
     } else if (__builtin_expect(r.code == RPL_ON_FLASH, 0)) {
         peer_answers_put_on_flash(a, &from.target, &a->d->serve->on_flash, c, &r);
-    } else if (from.item ? serve_expect(&from, c, &r) : is_ready) {
+    } else if (from.item ? !peer_uploads_begin(&a->d->serve->uploads, &from, c, &r) : is_ready) {
         peer_answers_put(a, i, c, &r);
     }
 }
@@ -230,32 +195,36 @@ serve_admitted(struct peer_answers *a, struct command *c, const struct served *e
         peer_answers_refuse(a, s->executed, PEER_EXPIRED, 0);
         return true;
     }
-    if (__builtin_expect(d->worker->flash != NULL, 0) && route_has_key(c) &&
-        e->value != PEER_VALUE_PARTS) {
-        struct peer_parked_origin from = { *a->asked, s->heard, (uint16_t)s->executed };
+    if (__builtin_expect(d->worker->flash != NULL, 0) && route_has_key(c)) {
+        struct peer_parked_origin from = { *a->asked, s->heard, d->is_held_up,
+                                           (uint16_t)s->executed };
+        bool may_run = admission.verdict == ADMIT_RUN;
         enum peer_parked_result parked =
-            peer_parked_offer(d, &s->parked, c, admission.verdict == ADMIT_RUN, &from, e->entry);
+            e->value == PEER_VALUE_PARTS
+                ? peer_parked_offer_unkeyed(d, &s->parked, may_run ? flash_admit_bytes(c) : 0,
+                                            &from, e->entry)
+                : peer_parked_offer(d, &s->parked, c, may_run, &from, e->entry);
 
         if (parked != PEER_PARKED_NOT) {
             return parked == PEER_PARKED_TAKEN;
         }
     }
     if (admission.verdict == ADMIT_REFUSE) {
-        serve_redirect(a, s->executed, admission.node);
+        peer_answers_redirect(a, s->executed, admission.node);
     } else {
         serve_command(a, s->executed, c, e->value, s->heard);
     }
     return true;
 }
 
-/* Executes the next parked command that has its value. Returns SERVE_FULL if it has to wait. */
+/* Executes the next parked command. Returns SERVE_FULL if it has to wait. */
 static enum serve_end
-serve_parked(struct client *d)
+serve_parked_command(struct client *d, const struct peer_parked_input *p)
 {
     struct peer_parked *list = &d->serve->parked;
-    const struct peer_parked_origin *from = &list->ready->from;
+    const struct peer_parked_origin *from = &p->from;
     struct peer_answers a = { .d = d, .asked = &from->frame, .allowance = SIZE_MAX };
-    struct slice entry = slice_of(list->ready->entry, list->ready->len);
+    struct slice entry = slice_of(p->entry, p->len);
     enum peer_value value;
     struct command c;
     enum peer_result read = peer_read_command(&entry, &c, &value);
@@ -270,7 +239,7 @@ serve_parked(struct client *d)
     if (frame_has_expired(d->worker, &from->frame, from->heard)) {
         peer_answers_refuse(&a, from->index, PEER_EXPIRED, 0);
     } else if (admission.verdict == ADMIT_REFUSE) {
-        serve_redirect(&a, from->index, admission.node);
+        peer_answers_redirect(&a, from->index, admission.node);
     } else if (peer_parked_waits(d, list, &c)) {
         return SERVE_GO;
     } else {
@@ -324,57 +293,6 @@ serve_commands(struct client *d, const struct peer_frame *f, struct slice body)
 }
 
 /* -- chunks and records ------------------------------------------------------------------------ */
-
-static struct upload **
-serve_find(struct peer_server *s, uint64_t id)
-{
-    struct upload **at = &s->receiving;
-
-    while (*at && (*at)->id != id) {
-        at = &(*at)->next;
-    }
-    return at;
-}
-
-/* Replies to an upload that is complete or has run out of memory. */
-static void
-serve_value_end(struct client *d, const struct peer_frame *f, struct upload **at, bool whole)
-{
-    struct worker *w = d->worker;
-    struct peer_answers a = { .d = d, .asked = f, .allowance = SIZE_MAX };
-    struct upload *p = *at;
-    struct item *item = p->item;
-    struct reply r = { 0 };
-    struct exec_origin from = { .client = d, .target = { .is_peer = true, .frame = f->id },
-                                .item = item, .request = p->command.request,
-                                .tried_at = p->tried_at };
-    struct admission admission =
-        admit_command(d, &p->command, ADMIT_PEER_UPLOAD_END, ROUTE_UNKNOWN);
-
-    *at = p->next;
-    d->serve->receiving_count--;
-    p->item = NULL;
-    /* Its sender tries again while the old value is read. */
-    if (admission.verdict == ADMIT_RUN && whole && w->flash &&
-        flash_admit_waits_for_value(d, &p->command, false)) {
-        admission = (struct admission){ .verdict = ADMIT_REFUSE, .node = ROUTE_NO_NODE };
-    }
-    if (admission.verdict == ADMIT_REFUSE) {
-        store_drop(w->ctx, item);
-        serve_redirect(&a, 0, admission.node);
-    } else if (!whole) {
-        struct exec_ctx x;
-
-        store_drop(w->ctx, item);
-        exec_ctx_init(&x, d);
-        execute_starved(&x, &p->command, &r);
-        peer_answers_put(&a, 0, &p->command, &r);
-    } else if (exec_owned(&from, &p->command, &r)) {
-        peer_answers_put(&a, 0, &p->command, &r);
-    }
-    peer_answers_end(&a);
-    upload_free(w, p);
-}
 
 /* Acknowledges a frame of records. */
 static void
@@ -440,33 +358,6 @@ serve_record_part(struct client *d, const struct peer_frame *f, struct slice bod
     return known;
 }
 
-static enum serve_end
-serve_part(struct client *d, const struct peer_frame *f, struct slice body)
-{
-    struct upload **at;
-    struct upload *p;
-    bool last = (f->flags & PEER_LAST) != 0;
-
-    if (serve_record_part(d, f, body)) {
-        return SERVE_GO;
-    }
-    at = serve_find(d->serve, f->id);
-    p = *at;
-    if (!p) {
-        return SERVE_GO; /* it was refused already */
-    }
-    if (body.len > p->cursor.left || last != (body.len == p->cursor.left)) {
-        d->closing = d->broken = true;
-        return SERVE_GO;
-    }
-    if (!upload_write(d->worker, &p->cursor, &body)) {
-        serve_value_end(d, f, at, false);
-    } else if (last) {
-        serve_value_end(d, f, at, true);
-    }
-    return SERVE_GO;
-}
-
 /* -- frames ------------------------------------------------------------------------------------ */
 
 static void
@@ -519,7 +410,11 @@ serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
     case PEER_COMMANDS:
         return serve_commands(d, f, body);
     case PEER_PART:
-        return serve_part(d, f, body);
+        if (!serve_record_part(d, f, body) &&
+            !peer_uploads_on_part(d, &d->serve->uploads, f, body)) {
+            d->closing = d->broken = true;
+        }
+        break;
     case PEER_RECORDS:
         serve_records(d, f, body);
         break;
@@ -553,6 +448,36 @@ serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
     return SERVE_GO;
 }
 
+/* Executes the next parked command or frame, as of the time when it came. */
+static enum serve_end
+serve_parked(struct client *d, const struct peer_parked_input *p)
+{
+    bool is_held_up = d->is_held_up;
+    enum serve_end end = SERVE_FULL;
+
+    d->is_held_up = p->from.is_held_up;
+    if (p->from.frame.type == PEER_COMMANDS) {
+        end = serve_parked_command(d, p);
+    } else if (time_slice_admit(&d->worker->time_slice, OP_CLUSTER) &&
+               (end = serve_dispatch(d, &p->from.frame, slice_of(p->entry, p->len))) == SERVE_GO) {
+        peer_parked_end(d, &d->serve->parked);
+    }
+    d->is_held_up = is_held_up;
+    return end;
+}
+
+static enum peer_parked_result
+serve_park_frame(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    struct peer_parked_origin from = { *f, d->serve->heard, d->is_held_up, 0 };
+    bool is_stored = f->type == PEER_RECORDS || f->type == PEER_PART || f->type == PEER_OFFER;
+
+    if (f->type == PEER_COMMANDS || f->type == PEER_PULL) {
+        return PEER_PARKED_NOT;
+    }
+    return peer_parked_offer_unkeyed(d, &d->serve->parked, is_stored ? body.len : 0, &from, body);
+}
+
 /* Executes or continues the frame at the front of the input. */
 static enum serve_end
 serve_frame(struct client *d)
@@ -574,12 +499,13 @@ serve_frame(struct client *d)
     if (f.type != PEER_COMMANDS && !time_slice_admit(&d->worker->time_slice, OP_CLUSTER)) {
         return SERVE_FULL;
     }
-    if (__builtin_expect(d->worker->flash != NULL, 0) &&
-        (f.type == PEER_RECORDS || f.type == PEER_PART || f.type == PEER_OFFER) &&
-        flash_admit_waits_for_room(d, f.body_len)) {
-        return SERVE_FULL;
-    }
-    end = serve_dispatch(d, &f, body);
+    enum peer_parked_result parked = __builtin_expect(d->worker->flash != NULL, 0)
+                                         ? serve_park_frame(d, &f, body)
+                                         : PEER_PARKED_NOT;
+
+    end = parked == PEER_PARKED_NOT     ? serve_dispatch(d, &f, body)
+          : parked == PEER_PARKED_TAKEN ? SERVE_GO
+                                        : SERVE_FULL;
     if (end == SERVE_GO && !d->closing) {
         d->in.rest = slice_from(d->in.rest, PEER_HEADER + f.body_len);
     }
@@ -592,9 +518,14 @@ peer_server_run(struct client *d)
     int64_t budget = d->worker->node->settings->net.reqs_per_event, done = 0;
 
     d->waiting = false;
-    while (!d->closing && (d->in.rest.len > 0 || d->serve->parked.ready)) {
+    while (!d->closing) {
+        const struct peer_parked_input *parked =
+            d->serve->parked.bytes > 0 ? peer_parked_next(d, &d->serve->parked) : NULL;
         enum serve_end end;
 
+        if (!parked && d->in.rest.len == 0) {
+            break;
+        }
         if (!reply_writer_has_room(d->worker, &d->out)) {
             client_pause(d);
             break;
@@ -606,7 +537,7 @@ peer_server_run(struct client *d)
         if (d->worker->node->wal && !wal_wait_admit(d, NULL)) {
             break;
         }
-        end = d->serve->parked.ready ? serve_parked(d) : serve_frame(d);
+        end = parked ? serve_parked(d, parked) : serve_frame(d);
         if (end == SERVE_FULL && d->blocked != BLOCKED_NONE) {
             break;
         }

@@ -560,7 +560,8 @@ session_is_over(const struct session *s)
     if (d->out.bytes > 0 || d->out.reserved > 0 || (d->serve && peer_server_unsent(d->serve) > 0)) {
         return false;
     }
-    return d->closing || (s->ended && !d->work && d->blocked == BLOCKED_NONE);
+    return d->closing || (s->ended && !d->work && d->blocked == BLOCKED_NONE &&
+                          !(d->serve && peer_server_has_parked(d->serve)));
 }
 
 bool

@@ -10,7 +10,6 @@
 #define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
 #define FAILOVER    SECONDS(1)
 #define STALL       (150 * USEC_PER_MSEC)
-#define STALLS_MAX  SECONDS(1)                 /* in all, for one slow device */
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
 
 /* -- the scenario ------------------------------------------------------------------------------ */
@@ -366,14 +365,21 @@ may_linger(const struct judge *j, const struct call *open, const struct call *la
     return later == NULL || e == NULL || later->began <= e->healed;
 }
 
+/* True if the primary may be unable to read the value in time. */
+static bool
+may_be_unreadable(const struct judge *j, const struct call *c)
+{
+    const struct episode *device = episode_of(j, scenario_is_of_device, c);
+
+    return needs_flash(c) && device != NULL &&
+           (c->began < device->began + DEMOTED || device->failure == FAILURE_DEVICE_PAUSES);
+}
+
 /* True if a node that answers for the key may have no copy, or cannot read it. */
 static bool
 may_be_out_of_reach(const struct judge *j, const struct call *write, const struct call *c)
 {
-    const struct episode *device = episode_of(j, scenario_is_of_device, c);
-
-    if (needs_flash(c) && device != NULL &&
-        (c->began < device->began + DEMOTED || device->failure == FAILURE_DEVICE_PAUSES)) {
+    if (may_be_unreadable(j, c)) {
         return true;
     }
     if (ledger_level(c->key) == LEVEL_QUORUM) {
@@ -421,7 +427,8 @@ may_fail(const struct judge *j, const struct call *c)
     if (e == NULL) {
         return false;
     }
-    if (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) {
+    /* These clusters have peer_error=error. */
+    if ((scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) || may_be_unreadable(j, c)) {
         return true;
     }
     if (is_quorum && hits_two_nodes(e->failure)) {
@@ -441,7 +448,7 @@ may_fail(const struct judge *j, const struct call *c)
 }
 
 static const char *
-delay_judge(struct judge *j, const struct call *c)
+delay_judge(const struct judge *j, const struct call *c)
 {
     const struct episode *e = episode_of(j, is_any, c);
 
@@ -450,12 +457,7 @@ delay_judge(struct judge *j, const struct call *c)
         return NULL;
     }
     if (!needs_flash(c)) {
-        /* Links wait for memory now and then, until the node has handed over. */
-        j->stalled += c->ended - (c->began > j->stalled_until ? c->began : j->stalled_until);
-        j->stalled_until = c->ended;
-        return j->stalled > STALLS_MAX * j->scenario->count || c->began > e->began + DEMOTED
-                   ? "a command that needs no value has waited for the device"
-                   : NULL;
+        return "a command that needs no value has waited for the device";
     }
     return c->began > e->began + DEMOTED && c->ended < e->ended
                ? "a node with a slow device is still a primary"

@@ -14,7 +14,6 @@ struct judge {
     const struct scenario *scenario;
     /* Replies that showed a value or a miss, and those for which only one of the two was right. */
     uint64_t reads, exact;
-    usec_t stalled, stalled_until; /* for how long some command has waited needlessly, until when */
 };
 
 /* Checks a call that has just ended. Returns the broken promise as a static text, or NULL. */

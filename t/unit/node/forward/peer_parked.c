@@ -1,0 +1,195 @@
+/*
+ * peer_parked.c - tests a link to a node whose writes wait for the flash thread.
+ *
+ * Two nodes keep two copies at level all.  All clients are those of FRONT.
+ */
+#include "flash_rig.h"
+#include "mesh.h"
+#include "node/session/session.h"
+#include <criterion/criterion.h>
+
+#define CHUNKED 200000u /* bytes */
+
+enum { FRONT, FULL, NODES };
+
+static struct mesh m;
+static struct flash_rig rig[NODES];
+static struct drive writer, reader;
+static char key[NODES][64], small[64]; /* by their primary; that of small is FULL */
+
+static void
+pump(void)
+{
+    for (unsigned round = 0; round < 3; round++) {
+        mesh_wait(&m, 0);
+        for (unsigned i = 0; i < NODES; i++) {
+            flash_rig_settle(&rig[i]);
+            (void)flash_rig_serve(&rig[i]);
+        }
+    }
+    mesh_wait(&m, 0);
+}
+
+static void
+say(struct drive *client, const char *verb, const char *name, const char *rest)
+{
+    struct buf in = { 0 };
+
+    cr_assert(buf_printf(&in, "%s %s%s\r\n", verb, name, rest));
+    mesh_say(&m, client, in.ptr, in.len, DRIVE_ALL);
+    buf_free(&in);
+    pump();
+}
+
+static void
+set(struct drive *client, const char *name, unsigned len)
+{
+    struct buf rest = { 0 };
+
+    cr_assert(buf_printf(&rest, " 0 0 %u\r\n%*d%c", len, (int)len, 7, 0));
+    say(client, "set", name, rest.ptr);
+    buf_free(&rest);
+}
+
+/* Compares what the client has received since the last call. */
+static void
+expect(struct drive *client, const char *want)
+{
+    struct slice got = slice_of(client->got.ptr, client->got.len);
+
+    cr_expect(slice_is(got, want), "got \"%.*s\", not \"%s\"", (int)got.len, got.ptr, want);
+    client->got.len = 0;
+}
+
+static void
+read_is_answered(void)
+{
+    say(&reader, "mg", small, " s");
+    expect(&reader, "HD s1\r\n");
+}
+
+static void
+room_make(void)
+{
+    rig[FULL].holds_writer = false;
+    pump();
+}
+
+static void
+begin(void)
+{
+    const char *const options[] = { "memory_limit=16m", "write_level=all", NULL };
+    char name[64];
+    struct drive filler;
+
+    for (; m.count < NODES; m.count++) {
+        flash_rig_init(&rig[m.count], &m.node[m.count], 32 << 20, options);
+    }
+    m.replicas = 2;
+    mesh_start(&m);
+    mesh_settle_and_sweep(&m);
+    mesh_key(&m, FRONT, "key", 0, key[FRONT]);
+    mesh_key(&m, FULL, "key", 0, key[FULL]);
+    mesh_key(&m, FULL, "small", 0, small);
+    mesh_client(&m, FRONT, &writer);
+    mesh_client(&m, FRONT, &reader);
+    mesh_client(&m, FULL, &filler);
+    set(&writer, small, 1);
+    expect(&writer, "STORED\r\n");
+    set(&writer, key[FULL], 5000); /* its class has a page */
+    expect(&writer, "STORED\r\n");
+    rig[FULL].holds_writer = true;
+    for (unsigned i = 0; drive_metric(&m.node[FULL], M_FLASH_WRITER_WAITS) == 0; i++) {
+        cr_assert_lt(i, 10000);
+        mesh_key(&m, FULL, "filler", i, name);
+        set(&filler, name, 15000);
+    }
+    drive_fini(&filler);
+}
+
+static void
+end(void)
+{
+    drive_fini(&writer);
+    drive_fini(&reader);
+    for (unsigned i = 0; i < NODES; i++) {
+        flash_rig_detach(&rig[i]);
+    }
+    mesh_fini(&m);
+    for (unsigned i = 0; i < NODES; i++) {
+        flash_rig_free(&rig[i]);
+    }
+}
+
+TestSuite(peer_parked, .init = begin, .fini = end);
+
+Test(peer_parked, reads_pass_a_write_that_waits_for_room)
+{
+    set(&writer, key[FULL], 4000);
+    say(&writer, "mg", key[FULL], " s");
+    read_is_answered();
+    expect(&writer, "");
+    room_make();
+    expect(&writer, "STORED\r\nHD s4000\r\n");
+    cr_expect_eq(drive_metric(&m.node[FULL], M_EVICTIONS), 0);
+}
+
+Test(peer_parked, reads_pass_copies_that_wait_for_room)
+{
+    set(&writer, key[FRONT], CHUNKED);
+    set(&writer, key[FRONT], 4000);
+    read_is_answered();
+    expect(&writer, "");
+    room_make();
+    expect(&writer, "STORED\r\nSTORED\r\n");
+    cr_expect_eq(drive_metric(&m.node[FULL], M_EVICTIONS), 0);
+}
+
+Test(peer_parked, chunks_follow_their_command)
+{
+    set(&writer, key[FULL], CHUNKED);
+    read_is_answered();
+    expect(&writer, "");
+    room_make();
+    say(&writer, "mg", key[FULL], " s");
+    expect(&writer, "STORED\r\nHD s200000\r\n");
+}
+
+Test(peer_parked, link_waits_once_too_much_is_parked)
+{
+    struct drive other[8];
+    char name[64];
+
+    for (unsigned i = 0; i < 8; i++) {
+        mesh_key(&m, FULL, "large", i, name);
+        mesh_client(&m, FRONT, &other[i]);
+        set(&other[i], name, CHUNKED);
+    }
+    cr_expect(!session_wants_more(m.wire[FRONT][FULL].peer));
+    for (unsigned i = 0; i < 8; i++) {
+        room_make();
+    }
+    for (unsigned i = 0; i < 8; i++) {
+        expect(&other[i], "STORED\r\n");
+        drive_fini(&other[i]);
+    }
+}
+
+Test(peer_parked, end_of_the_input_loses_no_parked_copy)
+{
+    struct session *link = m.wire[FRONT][FULL].peer;
+
+    set(&writer, key[FRONT], 4000);
+    session_rx_end(link);
+    cr_expect(!session_is_over(link));
+}
+
+Test(peer_parked, commands_of_a_broken_link_are_retried)
+{
+    set(&writer, key[FULL], 4000);
+    mesh_break(&m, FRONT, FULL);
+    room_make();
+    mesh_wait(&m, 200 * USEC_PER_MSEC);
+    pump();
+    expect(&writer, "STORED\r\n");
+}
