@@ -65,8 +65,8 @@
  *             the requester takes over.  With LAST too: it has them all; no body and no reply
  *   RECORDS   may replicate a write without its value, after a MERGED with FULL; or a touch, to a
  *             node with CLUSTER_TOUCHES
- *   LOOKUP    with GONE: the sender, their primary, lacks these keys as of the version in id.  No
- *             reply
+ *   LOOKUP    with GONE: the sender, their primary, lacks these keys as of the version in id.
+ *             origin is the low half of its node id.  No reply
  *
  * The flags of COMMANDS, unless 0, are the binary logarithm of an allowance in bytes.  The receiver
  * holds back long values beyond it (PEER_ANSWER_HELD).  Releases up to 0.2.0 ignore the flags.

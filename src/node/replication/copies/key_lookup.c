@@ -54,10 +54,12 @@ absence_is_certain(const struct worker *w)
 struct absence {
     struct worker *w;
     uint64_t ring, as_of;
+    uint32_t sender; /* the low half of its id */
 };
 
 /* No node may serve a key of which its replicas have no copy. So a node that is about to take the
- * key over drops it. If it has taken over meanwhile, it makes the replicas fetch the key. */
+ * key over drops it, under any ring of its takeover. If it has taken over meanwhile, it makes the
+ * replicas fetch the key. */
 static void
 absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -65,24 +67,24 @@ absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
     struct worker *w = a->w;
     const struct view *v = w->view;
     uint64_t hash = store_hash(r->key);
-    uint16_t replica[VIEW_REPLICAS_MAX];
+    uint16_t primary = view_primary(v, r->key, hash), replica[VIEW_REPLICAS_MAX];
 
     (void)class_id;
-    if (r->tombstone || r->version > a->as_of) {
+    if (r->tombstone || r->version > a->as_of || primary == VIEW_NO_NODE) {
         return;
     }
-    if (view_primary(v, r->key, hash) == v->self) {
+    if (primary == v->self) {
         for (unsigned n = view_replicas(v, r->key, hash, replica); n-- > 0;) {
             if (peers_at(w->peers, replica[n])) {
                 key_lookup_add(peers_at(w->peers, replica[n]), KEY_LOOKUP_HOT, hash);
             }
         }
         w->peers->lookups_at = w->peers->due = w->now;
-    } else if (a->ring != v->ring_digest) {
-        return; /* the sender may no longer be the primary */
+    } else if ((uint32_t)v->node[primary].info.id != a->sender) {
+        return;
     } else if (copy_role_leads(v, v->self, r->key, hash)) {
         store_drop_outdated(w->ctx, r->key, hash, r->version);
-    } else {
+    } else if (a->ring == v->ring_digest) { /* else a third node may be the primary by now */
         store_set_standing(w->ctx, hash, a->as_of, STORE_SPARE, 0);
     }
 }
@@ -137,6 +139,7 @@ batch_send(struct link *l, enum key_lookup_kind kind)
     struct peer_frame f = { .type = PEER_LOOKUP,
                             .id = as_of,
                             .ring = w->view->ring_digest,
+                            .origin = (uint32_t)w->view->node[w->view->self].info.id,
                             .flags = kind == KEY_LOOKUP_KEPT   ? PEER_EACH
                                      : kind == KEY_LOOKUP_GONE ? PEER_GONE
                                                                : 0,
@@ -148,7 +151,8 @@ batch_send(struct link *l, enum key_lookup_kind kind)
         f.ring = w->view->node[w->view->self].info.id;
     }
     k->count[kind] = 0;
-    if (f.count > 0 && l->state == LINK_UP && l->out.unsent < SENDQ_BLOCK &&
+    if (f.count > 0 && l->state == LINK_UP &&
+        l->out.unsent < (kind == KEY_LOOKUP_GONE ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
         link_send_frame(l, &f, k->hashes[kind])) {
         metric_add(&w->metrics, M_HINTS_SENT, kind == KEY_LOOKUP_HOT ? f.count : 0);
         metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + f.body_len);
@@ -227,7 +231,7 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
 
         body = slice_from(body, 1);
         if (state == 0) {
-            absence_note((struct absence){ w, f->id, f->ring }, hash);
+            absence_note((struct absence){ w, f->id, f->ring, (uint32_t)l->node }, hash);
         } else if (f->id == w->view->ring_digest) {
             presence_note(l, hash, f->ring, state - 1);
         }
@@ -256,7 +260,7 @@ gone_serve(struct worker *w, const struct peer_frame *f, struct slice body)
     uint64_t hash;
 
     while (peer_read_hash(&body, &hash) == PEER_OK) {
-        absence_note((struct absence){ w, f->ring, f->id }, hash);
+        absence_note((struct absence){ w, f->ring, f->id, f->origin }, hash);
     }
 }
 

@@ -1,7 +1,8 @@
 /*
  * key_lookup.h - tells and asks other nodes about keys, by their hashes and in batches.
  *
- * All messages are best effort: a congested link gets none. All calls: the worker's thread.
+ * A congested link gets only the reports of evictions, which travel like writes. All calls: the
+ * worker's thread.
  * Tested in t/unit/node/replication/copies/replica_heat.c and full_cluster.c.
  */
 #pragma once

@@ -366,7 +366,9 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
     cr_expect(le(uint, keys_on(&idle, 1), 10));
 }
 
-Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
+/* Node 0 resyncs, and node 1 evicts the keys that it serves meanwhile. */
+static void
+stand_in_evicts(bool has_newer_ring)
 {
     static struct keys session;
 
@@ -376,6 +378,7 @@ Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
     cr_assert(slice_is(slice_of(client.got.ptr, client.got.len), "OK\r\n"));
     m.place[0] = RING_SYNCING;
     mesh_settle(&m);
+    atomic_load(&m.node[1].node->view)->ring_digest += has_newer_ring;
     for (unsigned i = 0; i < 30 && keys_on(&session, 1) > 10; i++) {
         fill(FITS / 8);
         pass(2);
@@ -384,6 +387,16 @@ Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
         }
     }
     cr_expect(le(uint, keys_on(&session, 1), 10), "a stand-in evicts like any primary");
+}
+
+Test(full_cluster, node_that_resyncs_drops_the_keys_that_its_stand_in_evicts)
+{
+    stand_in_evicts(false);
+}
+
+Test(full_cluster, report_of_an_eviction_counts_while_the_ring_changes)
+{
+    stand_in_evicts(true);
 }
 
 Test(full_cluster, copy_that_had_to_go_is_fetched_when_its_primary_still_has_the_key)
