@@ -208,9 +208,14 @@ flash_reply_suspend(struct client *client, const struct deferred_target *target,
 }
 
 void
-flash_reply_resume(struct worker *w, struct flash_reply *reply, bool is_hit)
+flash_reply_resume(struct worker *w, struct flash_reply *reply, const struct deferred_text *failure)
 {
-    if (is_hit && flash_read_may_start(w)) {
+    if (failure != NULL) {
+        if (reply->deferred.client != NULL) {
+            deferred_send(reply->deferred.client, &reply->deferred.target, failure);
+        }
+        deferred_free(w, &reply->deferred);
+    } else if (flash_read_may_start(w)) {
         flash_read_start(w, &reply->read);
     } else {
         reply_on_read(w, &reply->read, FLASH_READ_LATE, (struct slice){ 0 });

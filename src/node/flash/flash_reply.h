@@ -25,10 +25,11 @@ struct flash_held {
 bool flash_reply_defer(struct client *client, const struct deferred_target *target,
                        const struct command *c, struct reply *r);
 /* The same in two steps, for a reply that first waits for replicas.  The first returns NULL if out
- * of memory.  The second frees the reply, and sends the command's miss unless is_hit. */
+ * of memory.  The second frees the reply, and sends the failure instead unless that is NULL. */
 struct flash_reply *flash_reply_suspend(struct client *client, const struct deferred_target *target,
                                         const struct command *c, const struct reply *r);
-void flash_reply_resume(struct worker *w, struct flash_reply *reply, bool is_hit);
+void flash_reply_resume(struct worker *w, struct flash_reply *reply,
+                        const struct deferred_text *failure);
 /* The same for a peer's reply. The caller sends its text as PEER_ANSWER_HELD. */
 bool flash_reply_hold(struct client *peer, struct flash_held *held,
                       const struct deferred_target *target, const struct command *c,

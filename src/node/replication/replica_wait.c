@@ -24,7 +24,7 @@ struct held_reply {
         struct held_wait *next; /* among those that wait for one frame */
     } wait[VIEW_REPLICAS_MAX];
     struct item           *value;        /* pinned, sent on success; NULL: none */
-    struct flash_reply    *on_flash;     /* the reply in place of text[], or NULL */
+    struct flash_reply    *on_flash;     /* the success reply, or NULL */
     uint32_t               good_len, tail_len, bad_len;
     /* the success reply, of which tail_len bytes follow a pinned value, then the error reply */
     char                   text[];
@@ -63,7 +63,7 @@ held_end(struct worker *w, struct held_reply *held)
     struct deferred_text text = { .head = slice_of(held->text + held->good_len, held->bad_len) };
 
     if (held->on_flash) {
-        flash_reply_resume(w, held->on_flash, !held->failed);
+        flash_reply_resume(w, held->on_flash, held->failed ? &text : NULL);
         deferred_free(w, &held->deferred);
         return;
     }
@@ -167,13 +167,21 @@ static struct held_reply *
 held_make_on_flash(struct client *d, const struct deferred_target *target, const struct command *c,
                    struct reply *r)
 {
+    struct reply bad = answer_failed(c);
+    char bad_text[PROTO_HEAD_MAX];
+    size_t bad_len = reply_writer_head(c, &bad, bad_text);
     /* Like a peer's reply, it needs no reserved position. */
-    struct held_reply *m = deferred_new(d, DEFERRED_REPLICAS,
-                                        &(struct deferred_target){ .is_peer = true }, sizeof *m);
+    struct held_reply *m = deferred_new(
+        d, DEFERRED_REPLICAS, &(struct deferred_target){ .is_peer = true }, sizeof *m + bad_len);
 
     if (m && (m->on_flash = flash_reply_suspend(d, target, c, r)) == NULL) {
         deferred_free(d->worker, &m->deferred);
         return NULL;
+    }
+    if (m) {
+        memcpy(m->text, bad_text, bad_len);
+        m->good_len = 0;
+        m->bad_len = (uint32_t)bad_len;
     }
     r->code = RPL_NOTHING;
     return m;
