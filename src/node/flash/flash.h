@@ -51,7 +51,9 @@ struct flash {
 
     _Atomic bool is_rationed; /* flash_write_rate holds the writes back */
 
-    _Atomic bool is_slow; /* flash_latency.h */
+    /* flash_latency.c */
+    _Atomic bool is_slow;
+    _Atomic usec_t late_at; /* end of the last I/O that took FLASH_WRITER_WAIT or more */
 
     /* flash_health.c */
     _Atomic usec_t stalled_until; /* flash_health_note_stall() */

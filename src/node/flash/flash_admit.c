@@ -184,7 +184,8 @@ writers_give_up(struct worker *w)
     struct flash *f = w->node->flash;
     usec_t busy = atomic_load(&f->busy_since);
 
-    if (busy != 0 && w->now - busy >= flash_patience(f)) {
+    if ((busy != 0 && w->now - busy >= flash_patience(f)) ||
+        atomic_load(&f->late_at) >= w->flash->waits_since + flash_patience(f)) {
         flash_note_trouble(f, FLASH_WRITE_IS_SLOW, 0, w->now);
         if (!w->flash->steps_down && copies_are_at_stake(w)) {
             w->flash->steps_down = true;

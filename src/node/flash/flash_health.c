@@ -90,7 +90,7 @@ flash_health_probe(struct flash_probe *p, struct flash_block *b, usec_t now)
         rng_init(&p->rng, (uint64_t)now);
     }
     if (flash_latency_is_busy(latency, n, now)) { /* a probe would only add to that */
-        flash_latency_note(latency, n, now, now, 0);
+        flash_latency_note(latency, n, (struct flash_latency_io){ .began = now }, now);
     } else {
         uint32_t region = device_read(p, b, now);
 
@@ -137,7 +137,6 @@ flash_health_update(struct worker *w)
         state = CLUSTER_DEVICE_DAMAGED;
     } else if (atomic_load(&f->is_slow)) {
         state = CLUSTER_DEVICE_SLOW;
-        flash_note_trouble(f, FLASH_READ_IS_SLOW, 0, w->now);
     }
     if (w->index != 0 && (int)state <= atomic_load(&w->node->slow.device)) {
         return;

@@ -4,6 +4,7 @@
 #define SLOW_LATENCY (100 * USEC_PER_MSEC)
 #define SLOW_TIME    (6 * USEC_PER_SEC) /* score at which the device counts as slow */
 #define STEP_MAX     (3 * USEC_PER_SEC) /* most that one I/O adds: the process may have paused */
+#define WAIT_WEIGHT  12 /* of a wait of writers: half a second in all makes the device slow */
 /* A quick I/O lowers the score by its time divided by this, or times this on a slow device. */
 #define SCORE_FALL   2
 /* A device is busy from so many reads a second, or so many bytes a second. */
@@ -32,22 +33,31 @@ flash_latency_is_busy(struct flash_latency *l, const struct node *n, usec_t now)
 }
 
 void
-flash_latency_note(struct flash_latency *l, struct node *n, usec_t began, usec_t now, size_t bytes)
+flash_latency_note(struct flash_latency *l, struct node *n, struct flash_latency_io io, usec_t now)
 {
+    struct flash *f = n->flash;
+    usec_t took = now - io.began;
     usec_t step = now - l->noted_at < STEP_MAX ? now - l->noted_at : STEP_MAX;
 
+    if (took >= FLASH_WRITER_WAIT) {
+        atomic_store(&f->late_at, now);
+    }
     if (atomic_load(&n->view) == NULL) {
         return;
     }
-    bool is_slow = !flash_latency_is_busy(l, n, now) && now - began >= SLOW_LATENCY &&
-                   now - began >= (usec_t)(bytes * USEC_PER_SEC / BUSY_BYTES);
+    bool is_slow = !flash_latency_is_busy(l, n, now) && took >= SLOW_LATENCY &&
+                   took >= (usec_t)(io.bytes * USEC_PER_SEC / BUSY_BYTES);
 
+    if (is_slow && atomic_load(&f->waiting) != 0 && atomic_load(&f->makes_room)) {
+        step += (took < FLASH_WRITER_GRACE ? took : FLASH_WRITER_GRACE) * WAIT_WEIGHT;
+    }
     l->noted_at = now;
-    l->score += is_slow                           ? step
-                : atomic_load(&n->flash->is_slow) ? -step * SCORE_FALL
-                                                  : -step / SCORE_FALL;
+    l->score += is_slow ? step : atomic_load(&f->is_slow) ? -step * SCORE_FALL : -step / SCORE_FALL;
     l->score = l->score < 0 ? 0 : l->score < SLOW_TIME ? l->score : SLOW_TIME;
     if (l->score == 0 || l->score == SLOW_TIME) {
-        atomic_store(&n->flash->is_slow, l->score != 0);
+        atomic_store(&f->is_slow, l->score != 0);
+    }
+    if (is_slow && l->score == SLOW_TIME) {
+        flash_note_trouble(f, io.is_write ? FLASH_WRITE_IS_SLOW : FLASH_READ_IS_SLOW, 0, now);
     }
 }

@@ -2,8 +2,9 @@
  * flash_latency.h - decides from the flash thread's reads and writes whether the device is slow.
  *
  * Each I/O stands for the time since the one before.  A score rises by that time if the I/O was
- * slow, and falls otherwise.  The result is flash.is_slow, which flash_health.h reports.  A device
- * that is merely busy with many reads or writes is not slow.
+ * slow, and falls otherwise.  It rises much faster while writers wait for the device.  The result is
+ * flash.is_slow, which flash_health.h reports.  A device that is merely busy with many reads or
+ * writes is not slow.
  *
  * All calls: the flash thread.  Tested in t/unit/node/flash/flash_latency.c.
  */
@@ -19,8 +20,14 @@ struct flash_latency {
     bool is_busy;         /* and whether that was much */
 };
 
+struct flash_latency_io {
+    usec_t began;
+    size_t bytes;
+    bool is_write;
+};
+
 /* True if the device has done much in about the last second. */
 bool flash_latency_is_busy(struct flash_latency *l, const struct node *n, usec_t now);
-/* Notes an I/O of so many bytes. */
-void flash_latency_note(struct flash_latency *l, struct node *n, usec_t began, usec_t now,
-                        size_t bytes);
+/* Notes an I/O that has just ended. */
+void flash_latency_note(struct flash_latency *l, struct node *n, struct flash_latency_io io,
+                        usec_t now);

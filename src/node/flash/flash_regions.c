@@ -131,11 +131,13 @@ flash_regions_room(const struct flash_regions *g)
 }
 
 static void
-io_end(struct flash_regions *g, size_t bytes)
+io_end(struct flash_regions *g, size_t bytes, bool is_write)
 {
-    usec_t began = atomic_exchange(&g->node->flash->busy_since, 0);
+    struct flash *f = g->node->flash;
+    struct flash_latency_io io = { atomic_load(&f->busy_since), bytes, is_write };
 
-    flash_latency_note(&g->latency, g->node, began, g->device.now(g->device.arg), bytes);
+    flash_latency_note(&g->latency, g->node, io, g->device.now(g->device.arg));
+    atomic_store(&f->busy_since, 0);
 }
 
 bool
@@ -150,7 +152,7 @@ flash_regions_append(struct flash_regions *g, struct slice block, uint32_t value
     assert(block.len <= flash_regions_room(g) && g->number + values <= g->map->shape.records);
     atomic_store(&f->busy_since, g->device.now(g->device.arg));
     int error = g->device.write(g->device.arg, block.ptr, block.len, flash_regions_site(g).offset);
-    io_end(g, block.len);
+    io_end(g, block.len, true);
     if (error != 0) {
         flash_note_trouble(f, FLASH_WRITE_FAILS, error, INT64_MAX);
         metric_add(m, M_FLASH_WRITE_ERRORS, 1);
@@ -174,7 +176,7 @@ flash_regions_read(struct flash_regions *g, char *room, size_t bytes, uint64_t o
 
     atomic_store(&f->busy_since, g->device.now(g->device.arg));
     int error = g->device.read(g->device.arg, room, bytes, offset);
-    io_end(g, bytes);
+    io_end(g, bytes, false);
     if (error != 0) {
         flash_note_trouble(f, FLASH_READ_FAILS, error, g->device.now(g->device.arg));
         metric_add(&g->node->flash_metrics, M_FLASH_READ_ERRORS, 1);

@@ -5,7 +5,8 @@
 #include <stddef.h>
 #include <string.h>
 
-#define PARKED_MAX (1u << 20) /* bytes; beyond that the link waits */
+#define PARKED_MIN (128u << 10) /* bytes that a link may park whatever the buffer budget says */
+#define PARKED_MAX 4096u        /* inputs; this keeps the buckets short */
 
 /* Returns the link to the first command on that key from `at` on, or to the end of the bucket. */
 static struct peer_parked_input **
@@ -115,12 +116,23 @@ need_await(struct worker *w, struct peer_parked_input *p, const struct need *nee
 
 /* -- parking ----------------------------------------------------------------------------------- */
 
+static void
+input_count(struct worker *w, struct peer_parked *list, const struct peer_parked_input *p, int sign)
+{
+    int64_t bytes = sign * (int64_t)(sizeof *p + p->len);
+
+    list->count += (unsigned)sign;
+    list->bytes += (size_t)bytes;
+    worker_count_buffers(w, BUFFER_CLIENTS, bytes);
+}
+
 /* Returns NULL if the peer is now blocked, or is lost for lack of memory. */
 static struct peer_parked_input *
 input_new(struct client *peer, struct peer_parked *list, const struct peer_parked_origin *from,
           struct slice entry)
 {
-    if (list->bytes >= PARKED_MAX) {
+    if (list->count == PARKED_MAX ||
+        (list->bytes >= PARKED_MIN && peer->worker->buffers.is_large)) {
         blocked_begin(peer, BLOCKED_FLASH_VALUE);
         return NULL;
     }
@@ -135,7 +147,7 @@ input_new(struct client *peer, struct peer_parked *list, const struct peer_parke
         .deferred = p->deferred, .list = list, .from = *from, .len = (uint32_t)entry.len
     };
     memcpy(p->entry, entry.ptr, entry.len);
-    list->bytes += sizeof *p + entry.len;
+    input_count(peer->worker, list, p, 1);
     return p;
 }
 
@@ -214,7 +226,7 @@ peer_parked_end(struct client *peer, struct peer_parked *list)
 {
     struct peer_parked_input *p = queue_take(&list->ready), **at;
 
-    list->bytes -= sizeof *p + p->len;
+    input_count(peer->worker, list, p, -1);
     list->unkeyed -= !p->is_keyed;
     if (p->is_keyed) {
         at = key_first(list, p->read.hash);
@@ -245,6 +257,7 @@ void
 peer_parked_drop(struct worker *w, struct peer_parked *list)
 {
     flash_admit_link_cancel(w, &list->wait);
+    worker_count_buffers(w, BUFFER_CLIENTS, -(int64_t)list->bytes);
     unkeyed_drop(w, &list->ready);
     unkeyed_drop(w, &list->short_of_room);
     for (unsigned i = 0; i < PEER_PARKED_BUCKETS; i++) {

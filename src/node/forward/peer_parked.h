@@ -6,7 +6,9 @@
  * commands on the same key are parked too, which keeps their order.
  *
  * Frames of records or chunks also need room.  All other frames then follow them in order, except
- * those of commands and pulls.  A command with a chunked value is ordered like its chunks.
+ * commands, pulls and pings.  A command with a chunked value is ordered like its chunks.
+ *
+ * Parked input counts in the buffer budget, and may fill a quarter of it.  Then the link waits.
  *
  * All calls: the worker's thread, which has w->flash.  Tested in
  * t/unit/node/forward/peer_parked.c.
@@ -51,7 +53,7 @@ struct peer_parked {
     struct peer_parked_input *bucket[PEER_PARKED_BUCKETS]; /* by hash, oldest first */
     struct peer_parked_queue ready, short_of_room;
     struct flash_admit_wait wait;
-    unsigned unkeyed; /* inputs that later frames have to follow */
+    unsigned count, unkeyed; /* of all inputs, and of those that later frames have to follow */
     size_t bytes;
 };
 

@@ -472,7 +472,7 @@ serve_park_frame(struct client *d, const struct peer_frame *f, struct slice body
     struct peer_parked_origin from = { *f, d->serve->heard, d->is_held_up, 0 };
     bool is_stored = f->type == PEER_RECORDS || f->type == PEER_PART || f->type == PEER_OFFER;
 
-    if (f->type == PEER_COMMANDS || f->type == PEER_PULL) {
+    if (f->type == PEER_COMMANDS || f->type == PEER_PULL || f->type == PEER_PING) {
         return PEER_PARKED_NOT;
     }
     return peer_parked_offer_unkeyed(d, &d->serve->parked, is_stored ? body.len : 0, &from, body);

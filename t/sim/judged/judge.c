@@ -428,7 +428,8 @@ may_fail(const struct judge *j, const struct call *c)
         return false;
     }
     /* These clusters have peer_error=error. */
-    if ((scenario_is_of_device(e->failure) && c->verb == VERB_BUMP) || may_be_unreadable(j, c)) {
+    if (may_be_unreadable(j, c) || (scenario_is_of_device(e->failure) && c->verb == VERB_BUMP &&
+                                    ledger_group(c->key) != GROUP_COUNTER)) {
         return true;
     }
     if (is_quorum && hits_two_nodes(e->failure)) {

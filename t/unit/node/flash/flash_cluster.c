@@ -680,7 +680,9 @@ Test(flash_cluster, probe_finds_damage_that_no_client_reads)
     cr_expect_eq(atomic_load(&m.node[REPLICA].node->slow.device), CLUSTER_DEVICE_DAMAGED);
 }
 
-Test(flash_cluster, node_steps_down_before_a_pause_of_its_device_evicts_keys_at_level_all)
+/* is_one_pause: otherwise two slow I/Os follow each other, and the second has just begun. */
+static void
+steps_down_before_it_evicts(bool is_one_pause)
 {
     struct drive_node *n = &m.node[PRIMARY];
     struct drive writer;
@@ -704,7 +706,12 @@ Test(flash_cluster, node_steps_down_before_a_pause_of_its_device_evicts_keys_at_
         (void)drive_turn(&writer, set.ptr, set.len, DRIVE_ALL, DRIVE_ALL);
         pump();
     }
-    pass(100 * MSEC);
+    pass(55 * MSEC);
+    if (!is_one_pause) {
+        atomic_store(&n->node->flash->late_at, n->now);
+        atomic_store(&n->node->flash->busy_since, n->now);
+    }
+    pass(45 * MSEC);
     cr_expect_eq(atomic_load(&n->node->slow.device), CLUSTER_DEVICE_FAILS);
     cr_expect(atomic_load(&n->node->flash->makes_room), "no write evicts while it is a primary");
     m.place[PRIMARY] = RING_SYNCING;
@@ -713,4 +720,35 @@ Test(flash_cluster, node_steps_down_before_a_pause_of_its_device_evicts_keys_at_
     cr_expect(!atomic_load(&n->node->flash->makes_room));
     drive_fini(&writer);
     buf_free(&set);
+}
+
+Test(flash_cluster, node_steps_down_before_a_pause_of_its_device_evicts_keys_at_level_all)
+{
+    steps_down_before_it_evicts(true);
+}
+
+Test(flash_cluster, node_steps_down_if_its_writers_wait_for_several_slow_reads_and_writes)
+{
+    steps_down_before_it_evicts(false);
+}
+
+Test(flash_cluster, touch_that_misses_its_quorum_fails_as_for_a_value_in_memory)
+{
+    end();
+    level = "write_level=quorum";
+    begin();
+    m.quorum = (struct view_quorum){
+        .has_leases = true, .is_used = true, .is_agreed = true, .ring.generation = 1
+    };
+    memset(m.quorum.agreed, 0xff, sizeof m.quorum.agreed);
+    mesh_settle(&m);
+    atomic_store(&m.node[PRIMARY].node->lease_until, m.node[PRIMARY].now + 10 * SEC);
+    put(PRIMARY, key, 200);
+    drive_fini(&d);
+    mesh_client(&m, PRIMARY, &d);
+    m.held[PRIMARY][REPLICA] = true;
+    cr_expect_str_eq(say("mg %s T100 v\r\n"), "");
+    pass(2 * SEC);
+    cr_expect_str_eq(received(),
+                     "SERVER_ERROR stored, but not on all nodes that were to have it\r\n");
 }

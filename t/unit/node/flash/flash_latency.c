@@ -38,15 +38,17 @@ Test(flash_latency, only_a_device_that_stays_slow_without_load_counts)
         usec_t takes, pause, lasts;
         size_t bytes;
         int64_t reads; /* of the workers, during each I/O */
-        bool is_slow;
+        bool has_writers, is_slow;
     } rows[] = {
-        { "slow probes", 200 * MSEC, SEC, 8 * SEC, 4096, 0, true },
-        { "slow writes leave no time for a probe", 400 * MSEC, 0, 7 * SEC, MB, 0, true },
-        { "a short spell", 400 * MSEC, 0, 3 * SEC, MB, 0, false },
-        { "one pause of the process", 60 * SEC, 0, 60 * SEC, 4096, 0, false },
-        { "quick probes", MSEC, SEC, 60 * SEC, 4096, 0, false },
-        { "large values take their time", 500 * MSEC, SEC, 60 * SEC, 32 * MB, 0, false },
-        { "the device is busy with reads", 200 * MSEC, 0, 60 * SEC, MB, 1000, false },
+        { "slow probes", 200 * MSEC, SEC, 8 * SEC, 4096, 0, false, true },
+        { "slow writes leave no time for a probe", 400 * MSEC, 0, 7 * SEC, MB, 0, false, true },
+        { "a short spell", 400 * MSEC, 0, 3 * SEC, MB, 0, false, false },
+        { "writers wait for each block", 110 * MSEC, 0, 500 * MSEC, MB, 0, true, true },
+        { "writers wait now and then", 200 * MSEC, 0, 200 * MSEC, MB, 0, true, false },
+        { "one pause of the process", 60 * SEC, 0, 60 * SEC, 4096, 0, false, false },
+        { "quick probes", MSEC, SEC, 60 * SEC, 4096, 0, true, false },
+        { "large values take their time", 500 * MSEC, SEC, 60 * SEC, 32 * MB, 0, true, false },
+        { "the device is busy with reads", 200 * MSEC, 0, 60 * SEC, MB, 1000, false, false },
     };
     struct node *n = m.node[0].node;
 
@@ -54,9 +56,11 @@ Test(flash_latency, only_a_device_that_stays_slow_without_load_counts)
         struct flash_latency l = { .noted_at = SEC, .counted_at = SEC };
 
         atomic_store(&n->flash->is_slow, false);
+        atomic_store(&n->flash->waiting, rows[i].has_writers);
         for (usec_t now = SEC; now < SEC + rows[i].lasts; now += rows[i].takes + rows[i].pause) {
             metric_add(&m.node[0].worker->metrics, M_FLASH_OBJECTS_READ, rows[i].reads);
-            flash_latency_note(&l, n, now, now + rows[i].takes, rows[i].bytes);
+            flash_latency_note(&l, n, (struct flash_latency_io){ now, rows[i].bytes, true },
+                               now + rows[i].takes);
         }
         cr_expect_eq(atomic_load(&n->flash->is_slow), rows[i].is_slow, "%s", rows[i].why);
     }

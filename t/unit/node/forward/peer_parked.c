@@ -155,21 +155,24 @@ Test(peer_parked, chunks_follow_their_command)
     expect(&writer, "STORED\r\nHD s200000\r\n");
 }
 
-Test(peer_parked, link_waits_once_too_much_is_parked)
+Test(peer_parked, link_waits_only_once_a_quarter_of_the_buffers_is_parked)
 {
-    struct drive other[8];
+    struct drive other[16];
+    unsigned count = 0;
     char name[64];
 
-    for (unsigned i = 0; i < 8; i++) {
-        mesh_key(&m, FULL, "large", i, name);
-        mesh_client(&m, FRONT, &other[i]);
-        set(&other[i], name, CHUNKED);
+    for (; session_wants_more(m.wire[FRONT][FULL].peer); count++) {
+        cr_assert_lt(count, 16);
+        read_is_answered();
+        mesh_key(&m, FULL, "large", count, name);
+        mesh_client(&m, FRONT, &other[count]);
+        set(&other[count], name, 1000000);
     }
-    cr_expect(!session_wants_more(m.wire[FRONT][FULL].peer));
-    for (unsigned i = 0; i < 8; i++) {
+    cr_expect_gt(count, 4);
+    for (unsigned i = 0; i < 4 * count; i++) {
         room_make();
     }
-    for (unsigned i = 0; i < 8; i++) {
+    for (unsigned i = 0; i < count; i++) {
         expect(&other[i], "STORED\r\n");
         drive_fini(&other[i]);
     }
