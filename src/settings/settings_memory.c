@@ -11,7 +11,8 @@
 #define PROCESS_BYTES  (16 * MIB)  /* threads and code */
 #define FLASH_BYTES    (8 * MIB)   /* blocks that are written or rewritten, and small reads */
 #define BUFFERS_BASE   (24 * MIB)  /* room for the longest command line */
-#define BUFFERS_MAX    (64 * MIB)
+#define BUFFERS_USUAL  (64 * MIB)
+#define BUFFERS_PART   256u /* of a large cache, which has more clients, threads and links */
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
 #define AUTO_UNKNOWN (2048 * MIB)
 #define AUTO_32_BIT  (1024 * MIB) /* the store reserves twice as much address space */
@@ -19,12 +20,13 @@
 size_t
 settings_buffer_total(const struct settings *s)
 {
-    size_t total = BUFFERS_BASE + SETTINGS_LIVE(s->store.memory_limit) / 8;
+    size_t limit = SETTINGS_LIVE(s->store.memory_limit), total = BUFFERS_BASE + limit / 8;
+    size_t most = limit / BUFFERS_PART > BUFFERS_USUAL ? limit / BUFFERS_PART : BUFFERS_USUAL;
     /* The Redis protocol buffers whole values. */
     size_t given = s->net.read_buf_mem_limit, value = s->store.item_size_max;
     size_t needed = 2 * (given > value ? given : value);
 
-    total = total < BUFFERS_MAX ? total : BUFFERS_MAX;
+    total = total < most ? total : most;
     return total > needed ? total : needed;
 }
 

@@ -293,7 +293,7 @@ frame_head(struct link *l, struct request *r)
     peer_write_header(&f, r->block->bytes + r->at);
     r->position = l->position;
     l->position += r->len;
-    sendq_add(&l->out, r->len);
+    sendq_add(&l->out, &l->peers->pool, r->len);
     flight_add(l, r);
     link_mark_dirty(l);
 }
@@ -391,7 +391,7 @@ link_send_again(struct link *l, struct request *r)
     sendq_release(&l->peers->pool, from);
     r->position = l->position;
     l->position += r->len;
-    sendq_add(&l->out, r->len);
+    sendq_add(&l->out, &l->peers->pool, r->len);
     flight_add(l, r);
     link_mark_dirty(l);
     return true;
@@ -410,7 +410,7 @@ link_send_frame(struct link *l, const struct peer_frame *f, const char *body)
     out = l->out.last->bytes + l->out.last->used;
     peer_write_header(f, out);
     memcpy(out + PEER_HEADER, body, f->body_len);
-    sendq_add(&l->out, n);
+    sendq_add(&l->out, &l->peers->pool, n);
     l->position += n;
     link_mark_dirty(l);
     return true;

@@ -184,8 +184,7 @@ peers_mark_open(struct peers *p, struct link *l)
 static inline void
 peers_count_buffers(struct peers *p)
 {
-    size_t bytes =
-        p->pool.used * sizeof(struct sendq_block) + p->request_used * sizeof(struct request);
+    size_t bytes = p->pool.bytes + p->request_used * sizeof(struct request);
 
     worker_count_buffers(p->worker, BUFFER_LINKS, (int64_t)bytes - (int64_t)p->counted);
     p->counted = bytes;

@@ -21,7 +21,7 @@ sendq_release(struct sendq_pool *p, struct sendq_block *b)
     if (--b->held > 0) {
         return;
     }
-    p->used--;
+    p->bytes -= b->used;
     freelist_release(&p->spare, b, p->spare_max);
 }
 
@@ -33,7 +33,6 @@ sendq_block(struct sendq_pool *p)
     if (!b) {
         return NULL;
     }
-    p->used++;
     b->next = NULL;
     b->held = 1;
     b->used = 0;
@@ -50,6 +49,7 @@ sendq_trim(struct sendq *o, struct sendq_pool *p)
 
         if (b == o->last) {
             if (b->held == 1) { /* no request refers to it: reuse it from the start */
+                p->bytes -= b->used;
                 b->used = 0;
                 b->sent = 0;
             }
@@ -78,6 +78,7 @@ sendq_reserve(struct sendq *o, struct sendq_pool *p, size_t n)
     struct sendq_block *b = o->last;
 
     assert(n <= SENDQ_BLOCK);
+    sendq_trim(o, p);
     if (b && SENDQ_BLOCK - b->used >= n) {
         return true;
     }
@@ -95,15 +96,16 @@ sendq_append(struct sendq *o, struct sendq_pool *p, struct sendq_block *b, size_
     assert(b->used == 0 && n <= SENDQ_BLOCK);
     sendq_hold(b);
     sendq_link(o, p, b);
-    sendq_add(o, n);
+    sendq_add(o, p, n);
 }
 
 void
-sendq_add(struct sendq *o, size_t n)
+sendq_add(struct sendq *o, struct sendq_pool *p, size_t n)
 {
     assert(o->last && SENDQ_BLOCK - o->last->used >= n);
     o->last->used += (uint32_t)n;
     o->unsent += n;
+    p->bytes += n;
 }
 
 int

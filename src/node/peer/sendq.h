@@ -4,6 +4,9 @@
  * Each frame is written contiguously into one block. A request keeps a reference to the block for
  * retries. Blocks come from the worker's pool, so steady traffic allocates nothing.
  *
+ * The pool counts bytes, not blocks. Most of the thousands of links of a large node use only the
+ * front of one block.
+ *
  * All calls: the worker's thread.
  */
 #pragma once
@@ -26,7 +29,7 @@ struct sendq_block {
 struct sendq_pool {
     struct freelist spare;
     unsigned        spare_max; /* blocks */
-    unsigned        used;      /* blocks that are not spare */
+    size_t          bytes;     /* of the frames in all blocks that are not spare */
 };
 
 /* A zeroed struct is an empty queue. */
@@ -41,7 +44,7 @@ void sendq_pool_fini(struct sendq_pool *p);
  * out of memory. */
 bool sendq_reserve(struct sendq *o, struct sendq_pool *p, size_t n);
 /* Queues n bytes written there. */
-void sendq_add(struct sendq *o, size_t n);
+void sendq_add(struct sendq *o, struct sendq_pool *p, size_t n);
 /* Returns an unqueued block with one reference, or NULL if out of memory. */
 struct sendq_block *sendq_block(struct sendq_pool *p);
 /* Queues such a block of n bytes and adds a reference. The last block must have no open frame. */

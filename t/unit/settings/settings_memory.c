@@ -37,6 +37,17 @@ Test(settings_memory, option_and_setting_take_the_same_numbers,
     }
 }
 
+Test(settings_memory, total_of_the_buffers_follows_a_large_cache, .disabled = sizeof(size_t) < 8)
+{
+    static const size_t mib[][2] = { { 64, 32 }, { 1024, 64 }, { 16384, 64 }, { 524288, 2048 } };
+
+    for (size_t i = 0; i < sizeof mib / sizeof *mib; i++) {
+        machine_has(4096);
+        s.store.memory_limit = mib[i][0] * MIB;
+        cr_expect_eq(settings_buffer_total(&s), mib[i][1] * MIB, "-m %zu", mib[i][0]);
+    }
+}
+
 Test(settings_memory, auto_leaves_room_for_the_rest_of_the_process,
      .disabled = sizeof(size_t) < 8) /* sizes above 4 GiB */
 {

@@ -19,7 +19,7 @@ put(struct sendq *o, size_t n, unsigned *next)
     for (size_t i = 0; i < n; i++) {
         b->bytes[b->used + i] = (char)(*next)++;
     }
-    sendq_add(o, n);
+    sendq_add(o, &pool, n);
     return b;
 }
 
@@ -114,6 +114,24 @@ Test(sendq, a_steady_stream_needs_one_block)
     }
     cr_expect(eq(u32, pool.spare.count, 0));
     sendq_drop(&o, &pool);
+    sendq_pool_fini(&pool);
+}
+
+Test(sendq, pool_counts_only_the_frames_that_are_still_needed)
+{
+    struct sendq o = { 0 };
+    unsigned next = 0, sent = 0;
+
+    for (int i = 0; i < 3; i++) {
+        struct sendq_block *b = put(&o, 100, &next);
+
+        sendq_hold(b); /* as a request does until its reply comes */
+        take(&o, 100, 1, &sent);
+        cr_expect_eq(pool.bytes, 100);
+        sendq_release(&pool, b);
+    }
+    sendq_drop(&o, &pool);
+    cr_expect_eq(pool.bytes, 0);
     sendq_pool_fini(&pool);
 }
 
