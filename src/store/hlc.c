@@ -157,8 +157,8 @@ store_lead(const struct store *s, usec_t now)
     return lead > wall ? version_of_ms(lead / USEC_PER_MSEC) : 0;
 }
 
-/* Returns the first version of a loop iteration. Its counter starts at the microsecond, which orders
- * the writes of two nodes within a millisecond. */
+/* Returns the first version of a loop iteration. Its counter starts at the microsecond, which
+ * orders the writes of two nodes within a millisecond. */
 static uint64_t
 version_now(const struct store *s, usec_t now)
 {

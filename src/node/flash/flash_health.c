@@ -5,12 +5,12 @@
 #include "node/flash/flash_loss.h"
 #include "store/store_flash.h"
 
-#define PROBE_EVERY  USEC_PER_SEC
-#define ERROR_LASTS  (3 * USEC_PER_SEC)
+#define PROBE_EVERY USEC_PER_SEC
+#define ERROR_LASTS (3 * USEC_PER_SEC)
 /* An I/O hangs if it is HANG_SEEN old, and then lasts for HANG_TIME more. The two steps keep a
  * pause of the process from counting as a hang. */
-#define HANG_SEEN    USEC_PER_SEC
-#define HANG_TIME    (3 * USEC_PER_SEC)
+#define HANG_SEEN   USEC_PER_SEC
+#define HANG_TIME   (3 * USEC_PER_SEC)
 
 /* -- the probe --------------------------------------------------------------------------------- */
 

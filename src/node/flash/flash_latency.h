@@ -2,8 +2,8 @@
  * flash_latency.h - decides from the flash thread's reads and writes whether the device is slow.
  *
  * Each I/O stands for the time since the one before.  A score rises by that time if the I/O was
- * slow, and falls otherwise.  It rises much faster while writers wait for the device.  The result is
- * flash.is_slow, which flash_health.h reports.  A device that is merely busy with many reads or
+ * slow, and falls otherwise.  It rises much faster while writers wait for the device.  The result
+ * is flash.is_slow, which flash_health.h reports.  A device that is merely busy with many reads or
  * writes is not slow.
  *
  * All calls: the flash thread.  Tested in t/unit/node/flash/flash_latency.c.

@@ -36,10 +36,10 @@ struct peer_parked_input {
     struct peer_parked *list;
     struct peer_parked_input *next, *next_queued;
     struct peer_parked_origin from;
-    size_t room;    /* bytes that it has waited for; 0: none yet */
-    bool is_keyed;  /* it is in a bucket */
-    bool is_read;   /* its read is under way */
-    bool is_late;   /* it runs without its value */
+    size_t room;   /* bytes that it has waited for; 0: none yet */
+    bool is_keyed; /* it is in a bucket */
+    bool is_read;  /* its read is under way */
+    bool is_late;  /* it runs without its value */
     uint32_t len;
     char entry[]; /* the command as its frame has it, or the frame's body */
 };

@@ -35,8 +35,10 @@ upload_end(struct client *d, const struct peer_frame *f, struct upload *p, bool 
     struct peer_answers a = { .d = d, .asked = f, .allowance = SIZE_MAX };
     struct item *item = p->item;
     struct reply r = { 0 };
-    struct exec_origin from = { .client = d, .target = { .is_peer = true, .frame = f->id },
-                                .item = item, .request = p->command.request,
+    struct exec_origin from = { .client = d,
+                                .target = { .is_peer = true, .frame = f->id },
+                                .item = item,
+                                .request = p->command.request,
                                 .tried_at = p->tried_at };
     struct admission admission =
         admit_command(d, &p->command, ADMIT_PEER_UPLOAD_END, ROUTE_UNKNOWN);

@@ -15,7 +15,7 @@ struct peer_uploads {
     unsigned count;
 };
 
-/* Starts an upload into from->item.  Returns false, with the reply in *r, if it cannot be stored. */
+/* Starts an upload into from->item.  Returns false, with the reply in *r, if it cannot. */
 bool peer_uploads_begin(struct peer_uploads *list, const struct exec_origin *from,
                         const struct command *c, struct reply *r);
 /* Takes a chunk, and replies after the last.  Returns false if the frame is malformed. */
