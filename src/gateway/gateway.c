@@ -285,6 +285,16 @@ state_is_related(const struct gateway *g, const struct gateway_state *s)
     return g->identity != 0 && s->header.identity == g->identity;
 }
 
+/* True if the sender's ring is from before its own failover. It may have the new epoch already. */
+static bool
+sender_has_old_entry(const struct gateway *g, const struct gateway_state *s)
+{
+    const struct ring_entry *its = ring_entries_find(s->entries, s->header.from);
+    const struct ring_entry *known = ring_entries_find(g->state.entries, s->header.from);
+
+    return its && known && its->stamp < known->stamp;
+}
+
 static bool
 state_is_worse(const struct gateway *g, const struct gateway_state *s)
 {
@@ -294,8 +304,10 @@ state_is_worse(const struct gateway *g, const struct gateway_state *s)
     if (is_minority != g->view->minority) {
         return is_minority;
     }
-    return s->ring.generation != own->generation ? s->ring.generation < own->generation
-                                                 : s->ring.epoch < own->epoch;
+    if (s->ring.generation != own->generation) {
+        return s->ring.generation < own->generation;
+    }
+    return s->ring.epoch != own->epoch ? s->ring.epoch < own->epoch : sender_has_old_entry(g, s);
 }
 
 static bool

@@ -13,6 +13,7 @@
 struct states_spec {
     unsigned from; /* the sender */
     unsigned dead; /* a bit for each node */
+    unsigned out;  /* likewise: its keys have failed over */
     uint64_t epoch;
     uint64_t run;  /* another value makes another cluster at the same addresses */
     uint32_t keys; /* digest of the key ring */
@@ -46,7 +47,8 @@ states_view(struct states_spec spec)
     for (unsigned i = 0; i < STATES_NODES; i++) {
         op = (struct ring_entry){ .kind = RING_ENTRY_MEMBER,
                                   .node = states_id(i),
-                                  .stamp = 1,
+                                  .state = spec.out >> i & 1 ? RING_SYNCING : RING_UP,
+                                  .stamp = 1 + (spec.out >> i & 1),
                                   .proposer = states_id(i),
                                   .client_port = (uint16_t)(11211 + i),
                                   .weight = 1,

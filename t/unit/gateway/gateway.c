@@ -156,6 +156,15 @@ Test(gateway, an_older_epoch_yields_to_a_newer_one)
     cr_assert_eq(alive(), 3);
 }
 
+Test(gateway, ignores_a_node_that_has_the_epoch_of_its_failover_but_not_the_ring)
+{
+    pull((struct states_spec){ .epoch = 2, .dead = 4, .out = 4 });
+    push((struct states_spec){ .from = 2, .epoch = 2 });
+    cr_assert(!view->node[view_find(view, states_id(2))].serving);
+    push((struct states_spec){ .from = 2, .epoch = 2, .out = 4 });
+    cr_assert_eq(alive(), ALL);
+}
+
 Test(gateway, follows_a_minority_only_if_no_other_node_objects)
 {
     const struct states_spec minority = { .from = 2, .epoch = 1, .dead = 3 };
