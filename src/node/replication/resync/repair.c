@@ -128,29 +128,35 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
-/* True if the key's primary has had every write of it that this node has got from other nodes. */
+/* True if another owner of the key has had every write of it that this node has got from other
+ * nodes. A node that is behind has then had its value judged there. */
 static bool
-primary_has_judged(const struct worker *w, struct slice key, uint64_t hash)
+owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
 {
     const struct view *v = w->view;
     enum write_level level = write_level_of_key(w->node->settings, key);
-    uint16_t primary = view_primary(v, key, hash);
+    uint16_t primary = view_primary(v, key, hash), owner[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners(v->ring, key, hash, owner);
 
     if (primary == VIEW_NO_NODE || primary == v->self || v->next != v->ring) {
         return false;
     }
-    if (v->node[primary].is_unchanged && ring_owner(v->ring, key, hash) == primary) {
+    if (v->node[primary].is_unchanged && count > 0 && owner[0] == primary) {
         return level != WRITE_LEVEL_QUORUM;
     }
-    return level == WRITE_LEVEL_ALL && !v->node[primary].is_behind &&
-           view_lacks(v, primary, key, hash, true);
+    for (unsigned i = 0; level == WRITE_LEVEL_ALL && i < count; i++) {
+        if (owner[i] != v->self && v->node[owner[i]].serving && !v->node[owner[i]].is_behind) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* True if a node that is behind may have brought the value, and this node may have seen a later. */
 static bool
 value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
 {
-    if (r->version > lag_until(w) || primary_has_judged(w, r->key, hash)) {
+    if (r->version > lag_until(w) || owner_has_judged(w, r->key, hash)) {
         return false;
     }
     if (w->view->lag == VIEW_LAG_NOTED) {

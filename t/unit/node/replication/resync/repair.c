@@ -665,6 +665,32 @@ Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_wr
     }
 }
 
+/* The primary has restarted while FORMER was away, and FORMER has evicted its copy. */
+Test(repair, evicted_copy_spares_a_key_at_all_if_any_owner_has_served_throughout)
+{
+    level = "write_level=all";
+    for (int has_stayed = 0; has_stayed < 2; has_stayed++) {
+        end();
+        begin();
+        m.replicas = 3;
+        mesh_settle_and_sweep(&m);
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t version = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        for (unsigned i = 0; i < NODES; i++) {
+            put(i, "a", version);
+        }
+        evict();
+        removals_flood(version + 256);
+        m.lag = VIEW_LAG_ANY;
+        m.is_behind[NEXT] = true;
+        m.is_behind[OTHER] = !has_stayed;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), has_stayed);
+    }
+}
+
 /* Both have restarted and serve. The primary has lost a write that its replica had removed. */
 Test(repair, primary_that_compares_loses_the_value_that_its_replica_has_replaced_and_removed)
 {
