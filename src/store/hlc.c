@@ -159,13 +159,18 @@ store_lead(const struct store *s, usec_t now)
 
 /* Returns the first version of a loop iteration. Its counter starts at the microsecond, which
  * orders the writes of two nodes within a millisecond. */
-static uint64_t
+static inline uint64_t
 version_now(const struct store *s, usec_t now)
 {
     usec_t wall = store_wall(s, now);
-    uint64_t usec = lead_time(s, now) > wall ? 0 : (uint64_t)wall % USEC_PER_MSEC;
+    uint64_t ahead = atomic_load_explicit(&s->ahead, memory_order_acquire);
 
-    return (version_at(s, now) + usec * VERSION_USEC) | s->config.node_tag;
+    if (__builtin_expect(lead_time(s, now) > wall || wall < 0, 0)) {
+        return version_at(s, now) | s->config.node_tag;
+    }
+    uint64_t ms = (uint64_t)wall / USEC_PER_MSEC, usec = (uint64_t)wall - ms * USEC_PER_MSEC;
+
+    return (version_of_ms((int64_t)ms) + ahead + usec * VERSION_USEC) | s->config.node_tag;
 }
 
 /* Makes versions run as far ahead as received ones. Runs at the next store_turn() of any thread:

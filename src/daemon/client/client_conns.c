@@ -41,7 +41,9 @@ client_rx(void *arg, size_t n, usec_t now)
 {
     struct client_conn *c = arg;
 
-    wallclock_note_input(c->owner->worker);
+    if (__builtin_expect(c->owner->worker->view != NULL, 0)) {
+        wallclock_note_input(c->owner->worker);
+    }
     session_rx(c->session, n, now);
 }
 

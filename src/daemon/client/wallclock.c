@@ -23,7 +23,7 @@ wallclock_follow(struct node *n)
 void
 wallclock_note_input(struct worker *w)
 {
-    if (w->view != NULL && !w->view->is_gateway) {
+    if (!w->view->is_gateway) {
         store_advance_versions(w->ctx, node_time(w->node, clock_now()));
     }
 }

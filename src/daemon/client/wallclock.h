@@ -10,6 +10,7 @@
 
 /* Reports a step of the wall clock, if any, to the store and the log.  Any thread. */
 void wallclock_follow(struct node *n);
-/* Call after each read from a connection.  The thread may have been preempted since its iteration
- * began, and its writes must outrank those of other nodes in that time.  The worker's thread. */
+/* Call after each read from a connection, if the worker has a view.  Its thread may have been
+ * preempted since the iteration began, and its writes must outrank those that other nodes have made
+ * in that time. */
 void wallclock_note_input(struct worker *w);
