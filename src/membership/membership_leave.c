@@ -40,6 +40,9 @@
 #define SPARE     (3 * USEC_PER_SEC)
 #define LAST_STEP (2 * USEC_PER_SEC) /* of it, for the ring change and the last writes */
 #define ACK_WAIT  USEC_PER_SEC       /* for the next acknowledgement, beyond peer_timeout */
+/* After the last ring change, to refuse the commands that are still on their way. Its leave makes
+ * the senders close their links, and they could not tell whether those commands have run. */
+#define REPLY_WAIT (50 * USEC_PER_MSEC)
 
 /* Sets the timeout of the stage. */
 static void
@@ -494,7 +497,8 @@ hand_over_goes_on(struct membership *c, usec_t now)
         return true;
     }
     /* Offers cannot reach a replica that acknowledges nothing. */
-    return c->applied_digest == c->digest && dropped_offers_are_due(c, now);
+    return (c->applied_digest == c->digest && dropped_offers_are_due(c, now)) ||
+           !membership_is_due(c, c->ring_changed_at + REPLY_WAIT, now);
 }
 
 static void

@@ -29,6 +29,20 @@ Test(membership_leave, leaving_node_is_removed_from_the_ring)
     agree(2, 2);
 }
 
+Test(membership_leave, node_leaves_only_after_commands_of_the_old_ring_can_have_their_replies)
+{
+    struct membership_out out;
+
+    cluster(3);
+    membership_leave(world.node[2].control, false, world.now, &out);
+    obey(2, &out);
+    for (int i = 0; world.node[0].changed[SWIM_LEFT] == 0; i++) {
+        cr_assert_lt(i, 5000);
+        pass(MSEC);
+    }
+    cr_expect_geq(world.now - world.node[0].control->ring_changed_at, 30 * MSEC);
+}
+
 /* A dead node stays in the ring: its keys come back with it, and other keys do not move. */
 Test(membership_leave, dead_node_stays_in_the_ring)
 {
@@ -289,8 +303,9 @@ Test(membership_leave, node_stopped_alone_is_replaced_soon)
     pass(990 * MSEC);
     cr_expect(serving(0) && shown(1, 0)->serving && !has_left(0));
     pass(30 * MSEC);
-    cr_expect(has_left(0));
     cr_expect(not(shown(1, 0)->serving));
+    pass(50 * MSEC);
+    cr_expect(has_left(0));
     cr_expect(serving(1) && serving(2));
 }
 
@@ -343,7 +358,7 @@ Test(membership_leave, node_without_persistence_exits_at_once)
 {
     cluster_with_copies(3);
     leave(0);
-    pass(10 * MSEC);
+    pass(60 * MSEC);
     cr_expect(has_left(0));
 }
 
