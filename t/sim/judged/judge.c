@@ -457,6 +457,11 @@ delay_judge(const struct judge *j, const struct call *c)
         c->ended - c->began < STALL) {
         return NULL;
     }
+    /* Like any write, it waits for replicas that may lack memory. */
+    if (c->verb == VERB_TOUCH && ledger_level(c->key) != LEVEL_ONE &&
+        c->began < e->began + DEMOTED) {
+        return NULL;
+    }
     if (!needs_flash(c)) {
         return "a command that needs no value has waited for the device";
     }
