@@ -172,9 +172,11 @@ record_take(const struct offer *o, uint16_t number, struct store_record *r, uint
 
     metric_add(&w->metrics, M_OFFERS_TAKEN, 1);
     r->as_of = UINT64_MAX; /* it has been judged */
-    if (!r->tombstone && (!is_repeated || may_be_lost)) {
+    r->is_bulk = !r->tombstone; /* no client has written it, so it ages no other item */
+    if (r->is_bulk && (!is_repeated || may_be_lost)) {
         r->standing = STORE_MOVED;
-        r->is_bulk = true;
+    } else if (r->is_bulk) {
+        r->is_new = true;
     }
     return replica_apply_handoff(w, o->in, o->frame, number, r) && !(is_repeated && may_be_lost)
                ? PEER_OFFER_KEEP

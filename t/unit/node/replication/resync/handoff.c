@@ -613,3 +613,21 @@ Test(handoff, malformed_floors_are_refused)
                      row[i].good, "%s", row[i].why);
     }
 }
+
+Test(handoff, offers_of_a_former_owner_do_not_age_the_items_of_the_primary)
+{
+    uint32_t epoch = store_epoch_of_writes(m.node[PRIMARY].node->store);
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < 10; i++) {
+        do {
+            mesh_key(&m, PRIMARY, "offered", n++, name);
+            key = slice_of(name, strlen(name));
+            hash = store_hash(key);
+        } while (view_holds(m.node[OTHER].worker->view, key, hash));
+        put_unverified(OTHER, 150, LONG);
+        pass(2 * SEC);
+        cr_assert_eq(visible(PRIMARY), version(150), "value %u", i);
+    }
+    cr_expect_eq(store_epoch_of_writes(m.node[PRIMARY].node->store), epoch);
+}
