@@ -294,7 +294,7 @@ void membership_quorum_on_uncopied(struct membership *c, struct view *v);
 MUST_CHECK bool membership_quorum_on_view(struct membership *c, struct view *v, usec_t now);
 /* The former primaries have stopped serving the keys that v, a copy of c->view, takes over. */
 void membership_quorum_on_handover(struct membership *c, struct view *v);
-/* True for a moment after a resync, while quorum keys would have to wait for other nodes. */
+/* True after a resync, while quorum keys would have to wait for other nodes. */
 bool membership_quorum_delays_takeover(struct membership *c, usec_t now);
 /* Call after membership_votes_step(). */
 void membership_quorum_step(struct membership *c, usec_t now);

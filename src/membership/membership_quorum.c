@@ -23,7 +23,9 @@
 #define LEASE_WAIT (400 * USEC_PER_MSEC)
 #define EPOCH_WAIT USEC_PER_SEC /* longer than the lease of a node that has vanished */
 
-/* A node that has resynced waits for a settled ring, so that it can serve quorum keys at once. */
+/* A node that has resynced waits for a settled ring, so that it can serve quorum keys at once. It
+ * waits until the primaries have compared, and then for this long: their last offers may in turn
+ * wait for its takeover. */
 #define SETTLE_WAIT  USEC_PER_SEC
 #define SETTLE_EVERY (20 * USEC_PER_MSEC)
 
@@ -261,11 +263,33 @@ membership_quorum_on_handover(struct membership *c, struct view *v)
     }
 }
 
+static bool
+primary_compares(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->ready == 0 &&
+            cluster_entry_is_serving(membership_entry(c, m.info->id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool
 membership_quorum_delays_takeover(struct membership *c, usec_t now)
 {
-    bool delays = c->view->quorum.is_used && c->view->quorum.has_leases &&
-                  !c->view->quorum.is_settled && now < c->barrier.since + SETTLE_WAIT;
+    const struct view_quorum *state = &c->view->quorum;
+    struct membership_quorum *q = &c->quorum;
+
+    if (!state->is_used || !state->has_leases || state->is_settled) {
+        return false;
+    }
+    if (!c->view->orphans && primary_compares(c)) { /* else some keys have no owner that serves */
+        q->compared_at = now;
+    }
+    bool delays = now < c->barrier.since + SETTLE_WAIT || now < q->compared_at + SETTLE_WAIT;
 
     if (delays) {
         membership_wake_by(c, now + SETTLE_EVERY);

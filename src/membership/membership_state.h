@@ -244,6 +244,7 @@ struct membership_quorum {
     usec_t                 members_next;
     usec_t                 lapsed_at;  /* since when it lacks a lease; 0: it has one */
     usec_t                 pending_at; /* since when commands may be waiting; 0: none is */
+    usec_t                 compared_at; /* when its takeover last waited for a comparison */
     usec_t                 step;       /* of the time of day, at its last question */
     usec_t                 lease_until; /* as the workers know it */
     uint64_t               doubts, doubt_view; /* their number, and the first view with it */

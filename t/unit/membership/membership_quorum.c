@@ -189,6 +189,22 @@ Test(membership_quorum, returning_node_waits_while_another_has_records_to_offer)
     expect_all_ready();
 }
 
+Test(membership_quorum, returning_node_takes_over_only_when_it_can_serve_quorum_keys)
+{
+    quorum_cluster(4, "3");
+    world.node[0].copies_late = true; /* its comparison after the failover takes long */
+    stop(3);
+    pass(10 * SEC);
+    start_again(3);
+    pass(20 * SEC);
+    cr_expect(not(serving(3)), "the other nodes can serve its keys meanwhile");
+    cr_expect(is_ready(0) && is_ready(1) && is_ready(2));
+    world.node[0].copies_late = false;
+    pass(2 * SEC);
+    cr_expect(serving(3));
+    expect_all_ready();
+}
+
 Test(membership_quorum, ring_stays_while_only_absent_nodes_have_some_keys)
 {
     struct membership_out out;
