@@ -57,9 +57,9 @@ struct absence {
     uint32_t sender; /* the low half of its id */
 };
 
-/* No node may serve a key of which its replicas have no copy. So a node that is about to take the
- * key over drops it, under any ring of its takeover. If it has taken over meanwhile, it makes the
- * replicas fetch the key. */
+/* No node may serve a key of which its replicas have no copy, and any replica may be the next
+ * primary. So each drops the key. One that has taken over meanwhile makes the others fetch it.
+ * Under another ring a third node may be the primary by now, unless this one is about to be. */
 static void
 absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -80,12 +80,9 @@ absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
             }
         }
         w->peers->lookups_at = w->peers->due = w->now;
-    } else if ((uint32_t)v->node[primary].info.id != a->sender) {
-        return;
-    } else if (copy_role_leads(v, v->self, r->key, hash)) {
+    } else if ((uint32_t)v->node[primary].info.id == a->sender &&
+               (a->ring == v->ring_digest || copy_role_leads(v, v->self, r->key, hash))) {
         store_drop_outdated(w->ctx, r->key, hash, r->version);
-    } else if (a->ring == v->ring_digest) { /* else a third node may be the primary by now */
-        store_set_standing(w->ctx, hash, a->as_of, STORE_SPARE, 0);
     }
 }
 

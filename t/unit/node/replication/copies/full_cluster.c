@@ -366,6 +366,20 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
     cr_expect(le(uint, keys_on(&idle, 1), 10));
 }
 
+/* After a failover the key would be back, although a further replica may have dropped it. */
+Test(full_cluster, replica_with_room_drops_a_key_at_level_all_that_its_primary_evicts)
+{
+    static struct keys session;
+
+    begin(2, "write_level=all");
+    cr_assert(store_set_limit(m.node[1].node->store, 32u << 20));
+    keys_set(&session, "s:", 100);
+    fill(3 * FITS);
+    pass(100);
+    cr_assert(le(uint, keys_on(&session, 0), 10));
+    cr_expect(eq(uint, keys_on(&session, 1), keys_on(&session, 0)));
+}
+
 /* Node 0 resyncs, and node 1 evicts the keys that it serves meanwhile. */
 static void
 stand_in_evicts(bool has_newer_ring)
