@@ -51,19 +51,21 @@ chunk_take(struct store_ctx *c, uint8_t class_id)
 {
     struct slab_class *k = &c->store->slab.classes[class_id];
 
-    for (unsigned round = 0; round < TAKE_ROUNDS; round++) {
+    /* A large chunk must not stay in the stock: no page move would find it there. */
+    for (unsigned round = 0; round < TAKE_ROUNDS || c->stocks[class_id].count > 0; round++) {
         struct item *chunk = chunk_take_free(c, class_id, true);
         if (chunk != NULL) {
             return chunk;
         }
         metric_add(c->metrics, M_DIRECT_RECLAIMS, round == 0);
-        if (!alloc_slow(c, k, round < RECLAIM_ROUNDS)) {
+        c->short_class = class_id;
+        bool has_freed = alloc_slow(c, k, round < RECLAIM_ROUNDS);
+        c->short_class = 0;
+        if (!has_freed && c->stocks[class_id].count == 0) {
             break;
         }
     }
-    spin_lock(&k->lock);
-    k->counts.outofmemory++;
-    spin_unlock(&k->lock);
+    tally_add(&c->sweeps[k->id].outofmemory, 1);
     standing_note_loss(c->store);
     return NULL;
 }
@@ -76,8 +78,10 @@ chunk_give(struct store_ctx *c, struct item *chunk)
     struct stock *stock = &c->stocks[class_id];
 
     slab_wipe(chunk);
-    if (stock->count < STOCK_MAX && s->classes[class_id].chunk <= STOCK_CHUNK_MAX &&
-        !slab_is_draining(s, chunk)) {
+    bool has_room = s->classes[class_id].chunk <= STOCK_CHUNK_MAX
+                        ? stock->count < STOCK_MAX
+                        : stock->count == 0 && class_id == c->short_class;
+    if (has_room && !slab_is_draining(s, chunk)) {
         stock_push(stock, chunk);
         return;
     }

@@ -2,6 +2,8 @@
 #include "store/sizing/sizing_note.h"
 #include "types/tracepoints.h"
 
+#define AGE_SAMPLE 16
+
 bool
 item_lock_try(struct store *s, struct item *it, struct item_lock *g)
 {
@@ -28,7 +30,7 @@ item_lock_try(struct store *s, struct item *it, struct item_lock *g)
 struct item *
 item_lock_owner(const struct slab *s, const struct item *piece)
 {
-    uint64_t handle = item_load_word(piece, 16);
+    uint64_t handle = slab_room(s, piece) >= PIECE_HEADER ? item_load_word(piece, 16) : UINT64_MAX;
     uint64_t page = handle >> (s->page_shift - 3);
 
     /* Only pages that were in a class once are readable. */
@@ -78,14 +80,20 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
     bool fetched = seen_is_fetched(seen);
 
     if (why == REMOVE_EVICT) {
-        k->victim_age = item_age_idle_seconds(seen, c->sec);
+        uint32_t idle = item_age_idle_seconds(seen, c->sec);
+
+        /* All threads read that cache line, so only a sample of their victims write it. */
+        if (atomic_load_explicit(&k->victim_age, memory_order_relaxed) != idle &&
+            (c->sweeps[k->id].left == 0 || c->sweeps[k->id].evicted % AGE_SAMPLE == 0)) {
+            atomic_store_explicit(&k->victim_age, idle, memory_order_relaxed);
+        }
         if (c->store->ghosts.count > 0) {
             evict_ghosts_add(&c->store->ghosts, g->hash, seen);
         }
-        k->counts.evicted++;
-        k->counts.evicted_nonzero += item_ext(g->it, g->meta).expires != 0;
-        k->counts.evicted_unfetched += !fetched;
-        k->counts.evicted_active += (seen & SEEN_FREQ_MASK) != 0;
+        tally_add(&c->sweeps[k->id].evicted, 1);
+        tally_add(&c->sweeps[k->id].evicted_nonzero, item_ext(g->it, g->meta).expires != 0);
+        tally_add(&c->sweeps[k->id].evicted_unfetched, !fetched);
+        tally_add(&c->sweeps[k->id].evicted_active, (seen & SEEN_FREQ_MASK) != 0);
         if (!meta_is_deletion(g->meta)) {
             standing_note_eviction(c, k, seen);
         }
@@ -93,7 +101,7 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
             return; /* no visible item was lost */
         }
         metric_add(c->metrics, M_EVICTIONS, 1);
-        PROBE(eviction, k->chunk, k->victim_age);
+        PROBE(eviction, k->chunk, idle);
         metric_add(c->metrics, M_EVICTED_UNFETCHED, !fetched);
         metric_add(c->metrics, M_EVICTED_ACTIVE, (seen & SEEN_FREQ_MASK) != 0);
         if (sampler_is_due(&c->evictions)) {
@@ -105,12 +113,12 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         return;
     }
     bool crawler = why == REMOVE_DEAD_CRAWLER;
-    k->counts.reclaimed++;
-    k->counts.crawler_reclaimed += crawler;
+    tally_add(&c->sweeps[k->id].reclaimed, 1);
+    tally_add(&c->sweeps[k->id].crawler_reclaimed, crawler);
     metric_add(c->metrics, M_RECLAIMED, 1);
     metric_add(c->metrics, crawler ? M_CRAWLER_RECLAIMED : M_WRITER_RECLAIMED, 1);
     if (!fetched && store_liveness(c->store, c->sec, g->it) == STORE_EXPIRED) {
-        k->counts.expired_unfetched++;
+        tally_add(&c->sweeps[k->id].expired_unfetched, 1);
         metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
     }
 }
@@ -133,8 +141,5 @@ item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
 void
 item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g, enum removal why)
 {
-    spin_lock(&k->lock);
-    struct item *it = item_lock_remove(c, k, g, why);
-    spin_unlock(&k->lock);
-    item_release(c, it);
+    item_release(c, item_lock_remove(c, k, g, why));
 }

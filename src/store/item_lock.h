@@ -30,10 +30,10 @@ struct item *item_lock_item(const struct slab *s, struct item *chunk);
 struct item *item_lock_owner(const struct slab *s, const struct item *piece);
 /* True if readers hold its value, so that it cannot be freed or moved now. */
 bool item_lock_is_pinned(const struct item_lock *g);
-/* Counts the removal in the locked class, unlinks the item and unlocks g. The caller releases
+/* Counts the removal in the class, unlinks the item and unlocks g. The caller releases
  * the result once no class is locked. */
 struct item *item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
                               enum removal why);
-/* The same, but locks the class itself, and releases the item. */
+/* The same, and releases the item. */
 void item_lock_evict(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
                      enum removal why);

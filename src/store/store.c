@@ -174,6 +174,7 @@ ctx_release(struct store_ctx *c)
     free(c->stocks);
     free(c->counts);
     free(c->tallies);
+    free(c->sweeps);
     free(c);
 }
 
@@ -192,7 +193,9 @@ store_ctx_new(struct store *s, struct metrics *metrics)
     c->stocks = calloc(classes, sizeof *c->stocks);
     c->counts = calloc(classes, sizeof *c->counts);
     c->tallies = calloc(classes, sizeof *c->tallies);
-    bool whole = c->stocks != NULL && c->counts != NULL && c->tallies != NULL, placed = false;
+    c->sweeps = calloc(classes, sizeof *c->sweeps);
+    bool whole = c->stocks != NULL && c->counts != NULL && c->tallies != NULL && c->sweeps != NULL;
+    bool placed = false;
     spin_lock(&s->ctx_lock);
     for (unsigned i = 0; i < STORE_CTX_MAX && !placed && whole; i++) {
         if (s->ctxs[i] == NULL) {
@@ -227,6 +230,9 @@ store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigne
     to->items_compressed += (uint64_t)TALLY(items_compressed);
     to->bytes_saved += (uint64_t)TALLY(bytes_saved);
 #undef TALLY
+#define X(name) to->name += atomic_load_explicit(&c->sweeps[id].name, memory_order_relaxed);
+    CLASS_EVENTS(X)
+#undef X
 }
 
 void

@@ -80,6 +80,23 @@ struct class_tally {
     _Atomic int64_t items, bytes, items_temp, items_compressed, bytes_saved;
 };
 
+/* Events of a class, with their names in struct store_class_stats. */
+#define CLASS_EVENTS(X)                                                                            \
+    X(evicted) X(evicted_nonzero) X(evicted_unfetched) X(evicted_active) X(direct_reclaims)        \
+    X(moves_to_cold) X(moves_to_warm) X(moves_within) X(lrutail_reflocked) X(outofmemory)          \
+    X(reclaimed) X(expired_unfetched) X(crawler_reclaimed) X(crawler_checked)
+
+/* One thread's part in making room in a class. */
+struct class_sweep {
+    char *chunk;     /* evict.c: the next that it has claimed, */
+    uint32_t left;   /* and the number of those, all in one page */
+    uint32_t until;  /* of the survey that has picked them, */
+    uint64_t cutoff; /* likewise */
+#define X(name) _Atomic int64_t name;
+    CLASS_EVENTS(X)
+#undef X
+};
+
 /* Only the owner's thread adds. */
 static inline void
 tally_add(_Atomic int64_t *n, int64_t more)
@@ -100,12 +117,14 @@ struct store_ctx {
     uint32_t written;       /* bytes since evict_rank_flush() */
     uint64_t bulk_written;  /* bytes since the last of bulk_steps */
     bool recovers;          /* store_begin_recovery() */
-    bool has_kept;          /* it has kept a victim since the last survey */
+    bool lost_picks;        /* of the last survey, to the keeper or to other threads */
+    uint8_t short_class;    /* for which it is making room; 0: none */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
     struct sampler evictions; /* census.c */
     _Atomic int64_t (*counts)[STORE_COUNTS]; /* by class */
     struct class_tally *tallies;             /* by class */
+    struct class_sweep *sweeps;              /* by class */
     struct stock *stocks;                    /* by class */
     struct event_ring events;
     struct gone_list gone;
@@ -121,7 +140,7 @@ struct store_ctx {
 enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
 
 enum move_kind {
-    MOVE_SPARE,    /* only if the class has free chunks for all items of the page */
+    MOVE_SPARE,    /* as MOVE_OLD, if the class has free chunks for all items of the page */
     MOVE_OLD,      /* the class may lose items beyond the window (evict_rank.h) */
     MOVE_CHEAPEST, /* the class loses any items if it must */
     MOVE_ASKED,    /* the same, for store_move_page() */
@@ -427,7 +446,7 @@ evict_is_temporary(const struct store_ctx *c, uint32_t expires)
     return expires > c->sec && expires - c->sec <= TUNED(c->store, temporary_ttl);
 }
 #define SURVEY_EPOCHS 4u /* for which a survey is valid */
-#define KEPT_SURVEYS  16u /* for one victim, while the keeper wants the picks to stay */
+#define SURVEYS_LOST  16u /* for one victim, while store_ctx.lost_picks is set */
 /* Renews k->survey. */
 void evict_survey(struct store_ctx *c, struct slab_class *k);
 void evict_survey_locked(struct store_ctx *c, struct slab_class *k);
@@ -447,15 +466,15 @@ evict_survey_expire(const struct store *s, struct slab_class *k)
  * be rescued.  Returns true if the price rises. */
 bool evict_price_last_page(struct store_ctx *c, struct slab_class *k);
 /* Frees a chunk of the class by its last survey.  Returns false if that is used up. */
-bool evict_next(struct store_ctx *c, struct slab_class *k);
+bool evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window);
 /* The same, with a new survey if necessary.  Returns false if nothing can be evicted. */
 bool evict_one(struct store_ctx *c, struct slab_class *k);
 /* As evict_one(), but spares the items within the window. */
 bool evict_old(struct store_ctx *c, struct slab_class *k);
 /* Selects the counters for a removal. */
 enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
-/* Unlinks an item if it is dead and not in use.  Class locked; the caller releases the item
- * (item_release) after unlocking. */
+/* Unlinks an item if it is dead and not in use.  The caller releases the item (item_release) once
+ * no class is locked. */
 bool evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);
 /* Evicts a few items while there are more than items_max. */
 void evict_to_count(struct store_ctx *c);
@@ -552,7 +571,7 @@ evicted_log_note(struct store_ctx *c, const struct item *it)
 /* Frees some memory for the class; another call may be necessary.  Returns false if it cannot. */
 bool alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim);
 /* The same, but takes free chunks of other classes only as a last resort. */
-bool alloc_by_removal(struct store_ctx *c, struct slab_class *k);
+bool alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool spares_window);
 /* Moves a page from a class with enough free chunks.  Returns false if there is none. */
 bool alloc_spare_page(struct store_ctx *c, struct slab_class *to);
 /* Returns the class with the cheapest page that is not in `excluded`; NULL: there is none. */

@@ -59,6 +59,9 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
     ret->bytes = s->gone[id].bytes;
     ret->items_compressed = s->gone[id].items_compressed;
     ret->bytes_saved = s->gone[id].bytes_saved;
+#define X(name) ret->name = s->gone[id].name;
+    CLASS_EVENTS(X)
+#undef X
     for (unsigned x = 0; x < STORE_CTX_MAX; x++) {
         struct store_ctx *c = s->ctxs[x];
         if (c == NULL) {
@@ -88,25 +91,6 @@ class_add_ctxs(struct store *s, uint8_t id, struct store_class_stats *ret)
 }
 
 static void
-class_add_counts(const struct class_counts *f, struct store_class_stats *ret)
-{
-    ret->evicted = f->evicted;
-    ret->evicted_nonzero = f->evicted_nonzero;
-    ret->outofmemory = f->outofmemory;
-    ret->reclaimed = f->reclaimed;
-    ret->expired_unfetched = f->expired_unfetched;
-    ret->evicted_unfetched = f->evicted_unfetched;
-    ret->evicted_active = f->evicted_active;
-    ret->crawler_reclaimed = f->crawler_reclaimed;
-    ret->crawler_checked = f->crawler_checked;
-    ret->lrutail_reflocked = f->reflocked;
-    ret->moves_to_cold = f->to_cold;
-    ret->moves_to_warm = f->to_warm;
-    ret->moves_within = f->within;
-    ret->direct_reclaims = f->direct;
-}
-
-static void
 class_get_raw(struct store *s, uint8_t id, struct store_class_stats *ret)
 {
     struct slab_class *k = &s->slab.classes[id];
@@ -117,7 +101,6 @@ class_get_raw(struct store *s, uint8_t id, struct store_class_stats *ret)
     ret->chunks_free = k->free_chunks;
     ret->chunks_used = (uint64_t)k->page_count * k->per_page - k->free_chunks;
     ret->evicted_time = k->victim_age;
-    class_add_counts(&k->counts, ret);
     spin_unlock(&k->lock);
     class_add_ctxs(s, id, ret);
 }

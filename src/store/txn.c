@@ -196,11 +196,7 @@ store_unlock(struct store_txn *t)
 static void
 txn_count_reclaimed(struct store_txn *t, const struct item *it)
 {
-    struct slab_class *k = &t->ctx->store->slab.classes[item_class(t->ctx->store, it)];
-
-    spin_lock(&k->lock);
-    k->counts.reclaimed++;
-    spin_unlock(&k->lock);
+    tally_add(&t->ctx->sweeps[item_class(t->ctx->store, it)].reclaimed, 1);
     metric_add(t->ctx->metrics, M_RECLAIMED, 1);
     metric_add(t->ctx->metrics, M_WRITER_RECLAIMED, 1);
 }

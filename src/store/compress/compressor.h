@@ -97,7 +97,7 @@ size_t compressor_stored_len(size_t plain_len, size_t compressed_len);
 enum compressor_source {
     COMPRESSOR_FROM_FREE,    /* free memory only */
     COMPRESSOR_FROM_ANY,     /* an eviction if there is none */
-    COMPRESSOR_FROM_EVICTED, /* an eviction, to spare the reserve */
+    COMPRESSOR_FROM_EVICTED, /* an eviction beyond the window, to spare the reserve */
 };
 enum compressor_result { COMPRESSOR_DONE, COMPRESSOR_NO_GAIN, COMPRESSOR_BUSY, COMPRESSOR_NO_ROOM };
 /* Replaces the item by a compressed one, if it is unchanged. */

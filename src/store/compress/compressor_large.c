@@ -117,7 +117,7 @@ room_evict(struct store_ctx *c, size_t bytes)
 
     for (size_t rounds = bytes / s->table.page_size + 1;
          rounds > 0 && slab_free_bytes(s) < wanted &&
-         alloc_by_removal(c, &s->classes[s->table.count]);
+         alloc_by_removal(c, &s->classes[s->table.count], true);
          rounds--) {
     }
 }

@@ -9,6 +9,8 @@
  *   4. evicts an item of its own class (evict.c),
  *   5. takes a page from any class.
  *
+ * An item within the window (evict_rank.h) goes only if no class can give a page without one.
+ *
  * So memory follows a change of sizes as fast as the writes come.  While that lasts, the
  * maintenance thread empties pages ahead of the writers (slab_automove.c).
  */
@@ -27,6 +29,12 @@ static float
 page_price(const struct slab_class *k)
 {
     return atomic_load_explicit(&k->survey.page_price, memory_order_relaxed);
+}
+
+static float
+chunk_price(const struct slab_class *k)
+{
+    return atomic_load_explicit(&k->survey.chunk_price, memory_order_relaxed);
 }
 
 struct slab_class *
@@ -72,7 +80,7 @@ static bool
 move_pays(const struct store *s, const struct slab_class *from, const struct slab_class *to)
 {
     float ratio = TUNED(s, move_ratio) > 0 ? (float)TUNED(s, move_ratio) : PRICE_RATIO;
-    float price = atomic_load_explicit(&to->survey.chunk_price, memory_order_relaxed);
+    float price = chunk_price(to);
 
     /* The margin keeps pages from going back and forth.  An idle class takes none back. */
     if (TUNED(s, moves_eager) || class_is_idle(s, from)) {
@@ -153,27 +161,79 @@ alloc_spare_page(struct store_ctx *c, struct slab_class *to)
     return false;
 }
 
+/* True unless a page of the class is known to cost items within the window.  A class without any
+ * victim may be empty, with some of its chunks in the threads' stocks. */
 static bool
-take_cheaper_page(struct store_ctx *c, struct slab_class *to)
+class_may_give_old_page(struct store_ctx *c, struct slab_class *k)
+{
+    if (!evict_rank_is_promised(page_price(k))) {
+        (void)evict_price_last_page(c, k);
+    }
+    return !evict_rank_is_promised(page_price(k)) || isinf(chunk_price(k));
+}
+
+/* Tries every class, at its present price.  The usual search trusts old surveys and gives up early,
+ * which must not cost an item within the window. */
+static bool
+take_old_page(struct store_ctx *c, struct slab_class *to)
+{
+    struct store *s = c->store;
+    uint64_t excluded = slab_class_bit(to);
+    uint64_t classes = atomic_load_explicit(&s->slab.with_pages, memory_order_relaxed) & ~excluded;
+
+    for (; classes != 0; classes &= classes - 1) {
+        struct slab_class *k = &s->slab.classes[__builtin_ctzll(classes)];
+
+        if (evict_survey_is_old(s, k)) {
+            evict_survey(c, k);
+        }
+        if (atomic_load_explicit(&k->stuck, memory_order_relaxed) == store_moment(c) ||
+            (evict_rank_is_promised(page_price(k)) && !isinf(chunk_price(k)))) {
+            excluded |= slab_class_bit(k);
+        }
+    }
+    for (struct slab_class *from; (from = alloc_cheapest_class(s, excluded)) != NULL;) {
+        for (int i = 1; i <= PAGE_TRIES && class_may_give_old_page(c, from); i++) {
+            if (slab_mover_now(c, from, to, MOVE_OLD)) {
+                return true;
+            }
+            if (i == PAGE_TRIES) {
+                atomic_store_explicit(&from->stuck, store_moment(c), memory_order_relaxed);
+            }
+        }
+        excluded |= slab_class_bit(from);
+    }
+    return false;
+}
+
+static bool
+take_cheaper_page(struct store_ctx *c, struct slab_class *to, bool spares_window)
 {
     struct store *s = c->store;
 
     atomic_store_explicit(&to->short_until, store_written_epochs(s) + SHORT_EPOCHS,
                           memory_order_relaxed);
     alloc_survey_next(c);
-    for (int i = 0; i < PAGE_TRIES; i++) {
+    bool has_page = evict_rank_is_promised(chunk_price(to)) && TUNED(s, move_window) == 0 &&
+                    take_old_page(c, to);
+
+    for (int i = 0; i < PAGE_TRIES && !has_page; i++) {
         struct slab_class *from = alloc_donor_class(c, to);
 
         if (from == NULL) {
             break;
         }
-        if (slab_mover_now(c, from, to, alloc_donor_move(from))) {
-            atomic_store_explicit(&s->growing_class, to->id, memory_order_relaxed);
-            return true;
+        if (spares_window && alloc_donor_move(from) != MOVE_OLD) {
+            return false; /* a writer would take that page */
         }
+        has_page = slab_mover_now(c, from, to, alloc_donor_move(from));
     }
-    atomic_store_explicit(&to->survey.compared, true, memory_order_relaxed);
-    return false;
+    if (has_page) {
+        atomic_store_explicit(&s->growing_class, to->id, memory_order_relaxed);
+    } else {
+        atomic_store_explicit(&to->survey.compared, true, memory_order_relaxed);
+    }
+    return has_page;
 }
 
 static bool
@@ -212,30 +272,32 @@ free_dead_items(struct store_ctx *c)
 }
 
 static inline __attribute__((always_inline)) bool
-make_room_by_eviction(struct store_ctx *c, struct slab_class *k)
+make_room_by_eviction(struct store_ctx *c, struct slab_class *k, bool spares_window)
 {
     struct store *s = c->store;
     bool moves = TUNED(s, moves);
 
     /* Each new survey may find only young items, so the class is compared again. */
-    for (unsigned surveys = 0; s->config.evict && surveys < (c->has_kept ? KEPT_SURVEYS : 2);
+    for (unsigned surveys = 0; s->config.evict && surveys < (c->lost_picks ? SURVEYS_LOST : 2);
          surveys++) {
-        c->has_kept = false;
+        c->lost_picks = false;
         if (surveys > 0 || evict_survey_is_old(s, k)) {
             evict_survey(c, k);
         }
+        bool has_old = !evict_rank_is_promised(chunk_price(k)); /* another thread may survey anew */
         bool compared = atomic_load_explicit(&k->survey.compared, memory_order_relaxed);
-        if ((moves && !compared && take_cheaper_page(c, k)) || evict_next(c, k)) {
+        if ((moves && !compared && take_cheaper_page(c, k, spares_window)) ||
+            evict_next(c, k, spares_window || has_old)) {
             return true;
         }
     }
-    return evict_one(c, k) || alloc_spare_page(c, k) || take_any_page(c, k);
+    return !spares_window && (evict_one(c, k) || alloc_spare_page(c, k) || take_any_page(c, k));
 }
 
 bool
-alloc_by_removal(struct store_ctx *c, struct slab_class *k)
+alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool spares_window)
 {
-    return free_dead_items(c) || make_room_by_eviction(c, k);
+    return free_dead_items(c) || make_room_by_eviction(c, k, spares_window);
 }
 
 bool
@@ -256,5 +318,5 @@ alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
     if (!atomic_load_explicit(overflowed, memory_order_relaxed)) {
         atomic_store_explicit(overflowed, true, memory_order_relaxed);
     }
-    return make_room_by_eviction(c, k);
+    return make_room_by_eviction(c, k, false);
 }

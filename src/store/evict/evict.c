@@ -6,6 +6,9 @@
  * block of chunks around each pick and evicts what is not above the cutoff.  Neighbours were often
  * stored together, and then nearly every chunk is a victim.  At worst about one in twelve is.
  *
+ * A thread claims a run of those chunks under the class's lock, and sweeps it without the lock in
+ * its next writes.  So the writers of a full store share a lock only once in many evictions.
+ *
  * A class of up to SURVEY_CHUNKS chunks is ranked completely, and evicts in exact order.
  * Tested in t/unit/store/memory.c and evict_rank.c.
  */
@@ -147,6 +150,8 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     l.max = picks > in_page ? picks : in_page;
     unsigned free_count = count > 0 ? survey_sample(c, k, count, &l) : 0;
     survey_pick(v, &l, picks);
+    v->claimer = c->index;
+    c->sweeps[k->id].left = 0;
     for (v->block = 1; v->block < BLOCK_MAX && v->block * count < chunks; v->block *= 2) {
     }
 
@@ -195,15 +200,17 @@ evict_price_last_page(struct store_ctx *c, struct slab_class *k)
 
 /* -- the hand ---------------------------------------------------------------------------------- */
 
-/* Returns the next chunk of the picked blocks; NULL after the last. */
-static struct item *
-hand_next(const struct slab *s, struct slab_class *k)
+/* Gives the thread the next run of the picked blocks.  Returns false after the last. */
+static bool
+hand_claim_locked(struct store_ctx *c, struct slab_class *k)
 {
     struct class_survey *v = &k->survey;
+    struct class_sweep *own = &c->sweeps[k->id];
 
+    c->lost_picks |= v->claimer != c->index;
     while (v->left == 0 || v->hand >= slab_chunks_locked(k)) {
         if (v->next == v->count) {
-            return NULL;
+            return false;
         }
         v->hand = v->pick[v->next] / v->block * v->block;
         v->left = v->block;
@@ -212,10 +219,38 @@ hand_next(const struct slab *s, struct slab_class *k)
         }
         v->next++;
     }
-    v->left--;
-    struct item *chunk = slab_chunk_locked(s, k, v->hand++);
-    __builtin_prefetch((char *)chunk + HAND_AHEAD * k->chunk);
-    return chunk;
+    uint32_t in_page = k->per_page - (uint32_t)(v->hand % k->per_page);
+
+    own->chunk = (char *)slab_chunk_locked(&c->store->slab, k, v->hand);
+    own->left = v->left < in_page ? v->left : in_page;
+    own->until = atomic_load_explicit(&v->until, memory_order_relaxed);
+    own->cutoff = v->cutoff;
+    v->left -= own->left;
+    v->hand += own->left;
+    v->claimer = c->index;
+    return true;
+}
+
+/* Returns the thread's next chunk; NULL if the survey is used up.  Its page may leave the class at
+ * any moment, so the chunk may be any bytes. */
+static inline struct item *
+hand_next(struct store_ctx *c, struct slab_class *k)
+{
+    const struct slab *s = &c->store->slab;
+    struct class_sweep *own = &c->sweeps[k->id];
+
+    if (own->left == 0 ||
+        own->until != atomic_load_explicit(&k->survey.until, memory_order_relaxed) ||
+        !slab_page_is_in(s, k, slab_page_of(s, own->chunk))) {
+        spin_lock(&k->lock);
+        bool has_run = hand_claim_locked(c, k);
+        spin_unlock(&k->lock);
+        if (!has_run) {
+            return NULL;
+        }
+    }
+    __builtin_prefetch(own->chunk + HAND_AHEAD * k->chunk);
+    return (struct item *)(void *)own->chunk;
 }
 
 /* Counts an item that the hand keeps, under memcached's names. */
@@ -223,9 +258,12 @@ static void
 hand_count_kept(struct store_ctx *c, struct slab_class *k, const struct item *it)
 {
     uint32_t reads = item_reads(it) & SEEN_FREQ_MASK;
+    struct class_sweep *own = &c->sweeps[k->id];
 
-    *(reads == 0 ? &k->counts.within : reads == 1 ? &k->counts.to_cold : &k->counts.to_warm) +=
-        1;
+    tally_add(reads == 0   ? &own->moves_within
+              : reads == 1 ? &own->moves_to_cold
+                           : &own->moves_to_warm,
+              1);
     metric_add(c->metrics,
                reads == 0 ? M_MOVES_WITHIN_LRU : reads == 1 ? M_MOVES_TO_COLD : M_MOVES_TO_WARM, 1);
 }
@@ -252,67 +290,57 @@ hand_take(struct store_ctx *c, struct slab_class *k, struct item *it, uint64_t v
         }
         item_unlock(&g);
     }
-    k->counts.reflocked++;
+    tally_add(&c->sweeps[k->id].lrutail_reflocked, 1);
     metric_add(c->metrics, M_LRUTAIL_REFLOCKED, 1);
     return false;
 }
 
-/* Returns an item that it has unlinked; NULL if the survey is used up. */
-static struct item *
-hand_sweep(struct store_ctx *c, struct slab_class *k)
-{
-    const struct slab *s = &c->store->slab;
-
-    for (struct item *chunk; (chunk = hand_next(s, k)) != NULL;) {
-        struct item *it = chunk_holder(s, chunk);
-        uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
-
-        if (rank <= k->survey.cutoff) {
-            if (hand_take(c, k, it, version,
-                          rank == EVICT_RANK_DEAD ? VICTIM_DEAD : VICTIM_RANKED)) {
-                return it;
-            }
-        } else if (rank != EVICT_RANK_NONE) {
-            hand_count_kept(c, k, it);
-        }
-    }
-    return NULL;
-}
-
-/* Unlocks the class and frees the victim.  Returns false if that is NULL. */
+/* Frees the victim.  Returns false if that is NULL. */
 static bool
 victim_release(struct store_ctx *c, struct slab_class *k, struct item *victim)
 {
-    k->counts.direct += victim != NULL;
-    spin_unlock(&k->lock);
     if (victim != NULL) {
+        tally_add(&c->sweeps[k->id].direct_reclaims, 1);
         item_release(c, victim);
     }
     return victim != NULL;
 }
 
 bool
-evict_next(struct store_ctx *c, struct slab_class *k)
+evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window)
 {
-    spin_lock(&k->lock);
-    return victim_release(c, k, hand_sweep(c, k));
+    const struct slab *s = &c->store->slab;
+    struct class_sweep *own = &c->sweeps[k->id];
+
+    for (struct item *chunk; (chunk = hand_next(c, k)) != NULL;) {
+        if (spares_window && evict_rank_is_promised(evict_rank_worth(own->cutoff))) {
+            return false;
+        }
+        struct item *it = chunk_holder(s, chunk);
+        uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
+
+        own->chunk += k->chunk;
+        own->left--;
+        if (rank <= own->cutoff) {
+            if (hand_take(c, k, it, version,
+                          rank == EVICT_RANK_DEAD ? VICTIM_DEAD : VICTIM_RANKED)) {
+                return victim_release(c, k, it);
+            }
+        } else if (rank != EVICT_RANK_NONE) {
+            hand_count_kept(c, k, it);
+        }
+    }
+    return false;
 }
 
 bool
 evict_old(struct store_ctx *c, struct slab_class *k)
 {
-    struct item *victim = NULL;
-
-    spin_lock(&k->lock);
-    for (int surveys = 0; surveys < 2 && victim == NULL; surveys++) {
-        if (surveys > 0) {
-            evict_survey_locked(c, k);
-        }
-        if (!evict_rank_is_promised(evict_rank_worth(k->survey.cutoff))) {
-            victim = hand_sweep(c, k);
-        }
+    if (evict_next(c, k, true)) {
+        return true;
     }
-    return victim_release(c, k, victim);
+    evict_survey(c, k);
+    return evict_next(c, k, true);
 }
 
 /* Evicts whatever it finds first: the picks were all in use, or the sample met no item. */
@@ -333,19 +361,20 @@ evict_any(struct store_ctx *c, struct slab_class *k)
             victim = it;
         }
     }
+    spin_unlock(&k->lock);
     return victim_release(c, k, victim);
 }
 
 bool
 evict_one(struct store_ctx *c, struct slab_class *k)
 {
-    if (evict_next(c, k)) {
+    if (evict_next(c, k, false)) {
         return true;
     }
-    for (unsigned i = 0; i == 0 || (c->has_kept && i < KEPT_SURVEYS); i++) {
-        c->has_kept = false;
+    for (unsigned i = 0; i == 0 || (c->lost_picks && i < SURVEYS_LOST); i++) {
+        c->lost_picks = false;
         evict_survey(c, k);
-        if (evict_next(c, k)) {
+        if (evict_next(c, k, false)) {
             return true;
         }
     }

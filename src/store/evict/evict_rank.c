@@ -7,27 +7,11 @@
 /* Worth at age 0 of the groups in evict_rank.h.  The groups are far apart at any age. */
 #define WORTH_SPARE     1e-20f
 #define WORTH_ANCIENT   1e-15f
-#define WORTH_WINDOW    1e6f
+#define WORTH_WINDOW    EVICT_RANK_WINDOW_WORTH
 #define WORTH_TEMPORARY 1e12f
 
 #define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
-
-float
-evict_rank_worth(uint64_t rank)
-{
-    uint32_t bits = (uint32_t)(rank >> 32);
-    float worth;
-
-    memcpy(&worth, &bits, sizeof worth);
-    return rank == EVICT_RANK_NONE ? INFINITY : worth;
-}
-
-bool
-evict_rank_is_promised(float worth)
-{
-    return worth >= WORTH_WINDOW / ITEM_AGE_TURNOVER;
-}
 
 static inline __attribute__((always_inline)) float
 worth_in(const struct store *s, bool by_age, struct evict_rank_item it)
@@ -116,7 +100,7 @@ rank_of(struct store_ctx *c, const struct item *it, const bool is_moved)
     const struct store *s = c->store;
     uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta), bits;
 
-    if (meta_kind(meta) != ITEM_LINKED ||
+    if (meta_kind(meta) != ITEM_LINKED || meta_key_at(meta) > slab_room(&s->slab, it) ||
         ((meta & ITEM_IS_BIG) &&
          atomic_load_explicit(&item_big(it)->refs, memory_order_relaxed) > 1)) {
         return EVICT_RANK_NONE;

@@ -19,21 +19,37 @@
 #pragma once
 #include "store/store_impl.h"
 
+#include <math.h>
+
+#define EVICT_RANK_WINDOW_WORTH 1e6f /* of an ordinary item at age 0 */
+
 /* A rank is the bits of a float, its worth, followed by the second of the last access. */
 #define EVICT_RANK_DEAD UINT64_C(0)
 #define EVICT_RANK_NONE UINT64_MAX /* cannot be evicted now */
 
-/* Returns the rank of a linked item.  Needs no lock; the item may change meanwhile. */
+/* Returns the rank of a linked item.  Needs no lock; the chunk may be in reuse. */
 uint64_t evict_rank_of(struct store_ctx *c, const struct item *it);
 /* The same for a move to flash, which is allowed where eviction is not (-M). */
 uint64_t evict_rank_to_spill(struct store_ctx *c, const struct item *it);
 /* Returns the worth in a rank; the ratio of two is meaningful. */
-float evict_rank_worth(uint64_t rank);
+static inline float
+evict_rank_worth(uint64_t rank)
+{
+    uint32_t bits = (uint32_t)(rank >> 32);
+    float worth;
+
+    memcpy(&worth, &bits, sizeof worth);
+    return rank == EVICT_RANK_NONE ? INFINITY : worth;
+}
 /* Returns the worth that the record's plain item would have with this `seen` word. */
 float evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r,
                               uint32_t seen);
 /* True if the worth is that of an item within the window, or higher. */
-bool evict_rank_is_promised(float worth);
+static inline bool
+evict_rank_is_promised(float worth)
+{
+    return worth >= EVICT_RANK_WINDOW_WORTH / ITEM_AGE_TURNOVER;
+}
 
 struct evict_rank_item {
     uint32_t bytes; /* of header, key and value, as they are stored */

@@ -94,7 +94,7 @@ class_walk(struct store_ctx *c, struct slab_class *k, unsigned budget)
         over = class_is_walked(c->store, k);
     }
     k->crawl_dead += step.count;
-    k->counts.crawler_checked += step.items;
+    tally_add(&c->sweeps[k->id].crawler_checked, step.items);
     k->walk = over ? WALK_NONE : why;
     spin_unlock(&k->lock);
     while (step.count > 0) {

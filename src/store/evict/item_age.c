@@ -161,7 +161,7 @@ page_review(const struct item_age_clock *a, struct slab *s, uint32_t page)
         return 0;
     }
     spin_lock(&k->lock);
-    for (bool held = slab_page_is_in_locked(s, k, page); held && i < k->per_page; i++) {
+    for (bool held = slab_page_is_in(s, k, page); held && i < k->per_page; i++) {
         struct item *it = (struct item *)(void *)(start + (size_t)i * k->chunk);
         uint32_t word = item_load_meta(it), index = (word & SHORT_STAMP_MASK) >> SHORT_STAMP_SHIFT;
 

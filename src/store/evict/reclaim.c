@@ -147,7 +147,7 @@ slice_sweep(struct store_ctx *c, struct reclaim *r, enum removal why, struct ite
     unsigned count = 0, items = 0;
 
     spin_lock(&k->lock);
-    bool held = slab_page_is_in_locked(s, k, r->page);
+    bool held = slab_page_is_in(s, k, r->page);
     for (unsigned i = 0; held && i < SLICE_CHUNKS && r->chunk < k->per_page; i++) {
         struct item *it = (struct item *)(void *)(start + (size_t)r->chunk++ * k->chunk);
 
@@ -158,7 +158,7 @@ slice_sweep(struct store_ctx *c, struct reclaim *r, enum removal why, struct ite
             count += item_sweep_locked(c, k, it, why);
         }
     }
-    k->counts.crawler_checked += items;
+    tally_add(&c->sweeps[k->id].crawler_checked, items);
     spin_unlock(&k->lock);
     metric_add(c->metrics, M_CRAWLER_CHECKED, items);
     r->items += items;

@@ -240,6 +240,6 @@ standing_reprieve(struct store_ctx *c, const struct item_lock *g)
     age = (seen & SEEN_FREQ_MASK) == 0 && age >= REPRIEVE_AGE && age < STAMP_EPOCHS ? age : 0;
     item_age_set_seen(a, g->it, g->meta,
                       item_age_stamp_before(a, age, c->sec) | (seen & SEEN_FREQ_MASK));
-    c->has_kept = true;
+    c->lost_picks = true;
     return true;
 }

@@ -218,9 +218,6 @@ pool_take(struct slab *s, bool grant)
 {
     uint32_t page = SLAB_NO_PAGE;
 
-    if (!grant && pages_bytes(s, &s->spare_count) == 0 && !slab_may_grow(s)) {
-        return page; /* every write to a full store comes here */
-    }
     spin_lock(&s->lock);
     if (s->spare != SLAB_NO_PAGE && !slab_is_over(s)) {
         page = list_take(s, &s->spare);
@@ -300,7 +297,7 @@ partial_link(struct slab *s, struct slab_class *c, uint32_t page)
     if (c->partial != SLAB_NO_PAGE) {
         s->pages[c->partial].prev = page;
     }
-    c->partial = page;
+    atomic_store_explicit(&c->partial, page, memory_order_relaxed);
 }
 
 static void
@@ -313,7 +310,7 @@ partial_unlink(struct slab *s, struct slab_class *c, uint32_t page)
     if (p->prev != SLAB_NO_PAGE) {
         s->pages[p->prev].next = p->next;
     } else {
-        c->partial = p->next;
+        atomic_store_explicit(&c->partial, p->next, memory_order_relaxed);
     }
     if (p->next != SLAB_NO_PAGE) {
         s->pages[p->next].prev = p->prev;
@@ -418,12 +415,26 @@ class_add_page_locked(struct slab *s, struct slab_class *c, bool grant)
     return true;
 }
 
+/* False if class_add_page_locked() would find no page. */
+static bool
+class_may_grow(const struct slab *s, const struct slab_class *c)
+{
+    return pages_bytes(s, &s->spare_count) > 0 || slab_may_grow(s) ||
+           (s->table.classic &&
+            !(atomic_load_explicit(&s->with_pages, memory_order_relaxed) & slab_class_bit(c)));
+}
+
 unsigned
 slab_take(struct slab *s, uint8_t class_id, struct item **ret, unsigned max, bool grow)
 {
     struct slab_class *c = &s->classes[class_id];
     unsigned n = 0;
 
+    /* Every write to a full store comes here, so this takes no lock. */
+    if (atomic_load_explicit(&c->partial, memory_order_relaxed) == SLAB_NO_PAGE &&
+        !(grow && class_may_grow(s, c))) {
+        return 0;
+    }
     spin_lock(&c->lock);
     if (c->partial == SLAB_NO_PAGE && grow) {
         (void)class_add_page_locked(s, c, false);

@@ -5,7 +5,7 @@
  * offset in the arena in units of 8 bytes, never 0. Pages move from the pool to a class and, after
  * draining (slab_mover.h), back.
  *
- * Each class has a lock for its pages, free chunks, survey and counters; the pool has one too.
+ * Each class has a lock for its pages, free chunks and survey; the pool has one too.
  * Order: bucket, class, pool. A thread that holds a class lock may only try a bucket lock. Tested
  * in t/unit/store/memory.c.
  */
@@ -38,13 +38,6 @@ struct page {
     _Atomic uint32_t due; /* and of the first expiry; 0: none */
 };
 
-/* Counters of one class, protected by its lock. */
-struct class_counts {
-    int64_t evicted, evicted_nonzero, outofmemory, reclaimed, expired_unfetched, evicted_unfetched,
-        evicted_active, crawler_reclaimed, crawler_checked, reflocked, to_cold, to_warm, within,
-        direct;
-};
-
 /* Why a class is walked. */
 enum walk_kind { WALK_NONE, WALK_DUE, WALK_ASKED };
 
@@ -54,8 +47,9 @@ struct class_survey {
     uint64_t pick[SURVEY_PICKS]; /* chunks of such items, lowest rank first */
     uint32_t count, next;        /* of pick[] */
     uint32_t block;              /* chunks that the hand sweeps around a pick */
-    uint32_t left;               /* of those */
+    uint32_t left;               /* of those, that no thread has claimed */
     uint64_t hand;               /* the next of those */
+    unsigned claimer;            /* index of the ctx that has surveyed or claimed last */
     _Atomic float chunk_price;   /* worth of a typical victim */
     _Atomic float page_price;    /* worth of the best item that is lost with a page */
     _Atomic uint32_t until;      /* store_written_epochs() from which on it is too old */
@@ -71,17 +65,16 @@ struct slab_class {
     uint32_t *pages;   /* page numbers; page_cap allocated */
     uint32_t page_count, page_cap;
     uint32_t draining; /* pages taken out of pages[] that may come back */
-    uint32_t partial;  /* first page with free chunks, or SLAB_NO_PAGE */
+    _Atomic uint32_t partial; /* first page with free chunks, or SLAB_NO_PAGE */
     uint64_t free_chunks;
     struct class_survey survey;
-    uint32_t victim_age; /* seconds since the last victim was used when it was evicted */
+    _Atomic uint32_t victim_age; /* seconds since the last victim was used when it was evicted */
     /* alloc_slow.c */
     _Atomic uint32_t short_until; /* store_written_epochs() until which it lacks memory */
-    _Atomic uint32_t stuck;       /* store_moment() at which its free chunks gave no page */
+    _Atomic uint32_t stuck;       /* store_moment() at which it could give no page */
     uint32_t wants_since;         /* store second since when a move would pay; 0: it would not */
     /* slab_automove.c */
     uint32_t spare_since; /* store second since when it has had chunks to spare */
-    struct class_counts counts;
     /* expire.c */
     enum walk_kind walk;
     uint32_t crawl_page, crawl_chunk; /* next position */
@@ -218,9 +211,10 @@ slab_chunk_locked(const struct slab *s, const struct slab_class *c, uint64_t ind
     return (struct item *)(void *)(start + index % c->per_page * c->chunk);
 }
 
-/* Returns true if the page belongs to this class and is not being drained. */
+/* Returns true if the page belongs to this class and is not being drained.  That stays so only
+ * while the class is locked. */
 static inline bool
-slab_page_is_in_locked(const struct slab *s, const struct slab_class *c, uint32_t page)
+slab_page_is_in(const struct slab *s, const struct slab_class *c, uint32_t page)
 {
     return atomic_load_explicit(&s->pages[page].state, memory_order_acquire) == PAGE_IN_CLASS &&
            atomic_load_explicit(&s->pages[page].class_id, memory_order_relaxed) == c->id;

@@ -116,6 +116,27 @@ Test(window, items_of_any_size_and_any_reads_stay_beside_any_load, LONG_ONLY)
     }
 }
 
+/* The thread's stock keeps some chunks of each page, so none of them counts as spare. */
+Test(window, empty_pages_of_small_sizes_go_before_new_items)
+{
+    const struct store_config config = engine_config(2 << 20);
+    struct load_keys new = load_keys_of('n', 3000, 0.7);
+    struct store_txn t;
+
+    teardown();
+    engine_init(&e, &config);
+    for (uint32_t size = 8; size < 900; size += 8) {
+        struct load_keys gone = { 'g', size, 1, 0 };
+
+        load_set(&e, gone, 0);
+        engine_begin(&e, load_key(gone, 0), &t);
+        store_remove(&t);
+        store_unlock(&t);
+    }
+    load_set_all(&e, new);
+    cr_expect_eq(load_all(&e, new, load_read), 100);
+}
+
 Test(window, limit_on_items_evicts_the_old_ones_of_any_size)
 {
     struct load_keys large = { 'l', 5000, 700, 0 };
