@@ -176,8 +176,7 @@ def minority_writes_foreign_keys_and_restarts() -> None:
 def primary_ends_behind_a_cut() -> None:
     """Its replica has missed writes, and takes over after a stop or a crash."""
     for number in signal.SIGTERM, signal.SIGKILL:
-        # The stop tells the replica after peer_timeout, which must come before its deadline.
-        with Machines(3, drain_timeout="2s", peer_timeout="5s") as c:
+        with Machines(3, drain_timeout="2s") as c:
             c.synced()
             owners = c.owners(list(records(b"key", 900)))
             values = store(c.node(2), records(b"key", 900))

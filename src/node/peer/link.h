@@ -103,7 +103,7 @@ struct request {
             uint8_t                gap;         /* enum cluster_gap that it reports */
             bool                   has_relays;  /* some records come from an offer */
             bool                   is_emptied;  /* its records were lost with a connection */
-            bool                   is_overdue;  /* it has passed its first deadline */
+            bool                   is_overdue;  /* invalidation.h has reported it */
         };
     };
 };

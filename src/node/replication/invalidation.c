@@ -6,7 +6,8 @@
 
 #include <stdlib.h>
 
-#define RELAYS 2u /* nodes that pass an invalidation on; one of them may be failing */
+#define RELAYS  2u           /* nodes that pass an invalidation on; one of them may be failing */
+#define OVERDUE USEC_PER_SEC /* of a write at the latest, whatever peer_timeout is */
 
 /* The body of a frame of REMOVALS. */
 struct invalidation {
@@ -64,12 +65,31 @@ records_may_never_follow(const struct peers *p)
     return p->invalidated_at != 0 && p->ring_since > p->invalidated_at - 2 * timeout;
 }
 
+/* The frames are in the order of their sending, so the overdue ones come first. */
+static void
+overdue_frames_add(struct link *l)
+{
+    struct peers *p = l->peers;
+
+    for (struct request *r = l->oldest; r; r = r->newer) {
+        if (r->sent_at + OVERDUE > p->worker->now) {
+            p->due = r->sent_at + OVERDUE < p->due ? r->sent_at + OVERDUE : p->due;
+            return;
+        }
+        invalidation_add_frame(l, r);
+    }
+}
+
 void
 invalidation_step(struct peers *p)
 {
+    usec_t timeout = SETTINGS_LIVE(p->worker->node->settings->cluster.peer_timeout);
     bool compares = records_may_never_follow(p);
 
     for (struct link *l = p->first; l; l = l->next) {
+        if (timeout > OVERDUE) { /* else the deadline of the frame comes first */
+            overdue_frames_add(l);
+        }
         invalidation_flush(l);
         l->gap |= compares ? GAP_COMPARE : 0; /* this node may be the next primary */
     }
@@ -112,11 +132,15 @@ invalidation_add(struct link *l, const struct record *r)
 }
 
 void
-invalidation_add_frame(struct link *l, const struct request *frame)
+invalidation_add_frame(struct link *l, struct request *frame)
 {
     struct slice rest = request_records(frame);
     struct record r;
 
+    if (frame->is_overdue) {
+        return;
+    }
+    frame->is_overdue = true;
     for (uint16_t i = 0; i < frame->count && record_codec_read(&rest, &r) == PEER_OK; i++) {
         invalidation_add(l, &r);
     }

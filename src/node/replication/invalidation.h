@@ -21,9 +21,10 @@ struct peers;
 struct record;
 struct request;
 
-/* Reports a write, or a sent frame of them, that the link's live node has not acknowledged. */
+/* Reports a write, or a sent frame of them, that the link's live node has not acknowledged. A
+ * frame is reported once. */
 void invalidation_add(struct link *l, const struct record *r);
-void invalidation_add_frame(struct link *l, const struct request *frame);
+void invalidation_add_frame(struct link *l, struct request *frame);
 /* Sends what these calls have collected, and starts a comparison if due. For peers_tick(). */
 void invalidation_step(struct peers *p);
 

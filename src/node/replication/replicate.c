@@ -512,11 +512,11 @@ frame_end(struct request *r, enum replica_wait_end end)
 
 /* Notes that the replica misses the frame's records. */
 static void
-frame_miss(struct link *l, const struct request *r, bool is_here, bool serves)
+frame_miss(struct link *l, struct request *r, bool is_here, bool serves)
 {
     l->gap |= GAP_MISSED;
     missed_writes_add_frame(r, is_here ? MISSED_WRITES_DROPPED : MISSED_WRITES_APART);
-    if (is_here && !r->is_overdue) {
+    if (is_here) {
         invalidation_add_frame(l, r);
     }
     if (serves && r->ring_number != l->peers->worker->view->ring_number) {
@@ -573,10 +573,9 @@ replicate_expire(struct link *l, struct request *r, usec_t now)
 
     replica_wait_acked(r, REPLICA_FAILED); /* the replica may still apply it */
     values_drop(r);                        /* pinned items cannot be evicted */
-    if (r->kind == REQUEST_RECORDS && !r->is_overdue) {
+    if (r->kind == REQUEST_RECORDS) {
         invalidation_add_frame(l, r);
     }
-    r->is_overdue = true;
     link_renew(l, r, now + 4 * timeout);
 }
 

@@ -776,6 +776,18 @@ Test(repair, replica_behind_a_dead_link_loses_only_the_changed_keys)
     cr_expect_eq(get(), 'u');
 }
 
+Test(repair, replica_behind_a_dead_link_is_told_in_a_second_whatever_the_peer_timeout)
+{
+    end();
+    level = "peer_timeout=30s";
+    begin();
+    set(FORMER, 'a', 1, 0);
+    m.held[FORMER][NEXT] = true;
+    set(FORMER, 'b', 1, 0);
+    pass(1200 * MSEC);
+    cr_expect_eq(deletions(), 1);
+}
+
 Test(repair, invalidated_key_gets_its_value_when_the_link_works_again)
 {
     set(FORMER, 'a', 1, 0);
