@@ -370,6 +370,12 @@ store_settled_version(const struct store_ctx *c)
 }
 
 uint64_t
+store_absence_version(const struct store_ctx *c)
+{
+    return max_u64(store_settled_version(c), atomic_load(&c->store->removed));
+}
+
+uint64_t
 store_last_version(struct store_ctx *c)
 {
     struct store *s = c->store;

@@ -192,6 +192,9 @@ void store_follow(struct store *s, uint64_t version, usec_t now);
 uint64_t store_lead(const struct store *s, usec_t now);
 /* Returns a version below all future writes of any thread. */
 uint64_t store_settled_version(const struct store_ctx *c);
+/* The same for a key that is found absent afterwards.  It also covers the record that was removed,
+ * however new that was. */
+uint64_t store_absence_version(const struct store_ctx *c);
 /* Returns an upper bound of all versions issued so far. */
 uint64_t store_last_version(struct store_ctx *c);
 /* Makes this ctx's future versions exceed this one. If it is ahead of the local clock, all

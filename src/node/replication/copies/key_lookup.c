@@ -4,6 +4,7 @@
 #include "node/replication/copies/copy_fetch.h"
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/copies/copy_role.h"
+#include "node/replication/replicate.h"
 #include "store/store_replication.h"
 #include "types/record.h"
 
@@ -58,7 +59,7 @@ struct absence {
 };
 
 /* No node may serve a key of which its replicas have no copy, and any replica may be the next
- * primary. So each drops the key. One that has taken over meanwhile makes the others fetch it.
+ * primary. So each drops the key. One that has taken over meanwhile sends it to the others again.
  * Under another ring a third node may be the primary by now, unless this one is about to be. */
 static void
 absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
@@ -67,19 +68,15 @@ absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
     struct worker *w = a->w;
     const struct view *v = w->view;
     uint64_t hash = store_hash(r->key);
-    uint16_t primary = view_primary(v, r->key, hash), replica[VIEW_REPLICAS_MAX];
+    uint16_t primary = view_primary(v, r->key, hash);
 
     (void)class_id;
     if (r->tombstone || r->version > a->as_of || primary == VIEW_NO_NODE) {
         return;
     }
     if (primary == v->self) {
-        for (unsigned n = view_replicas(v, r->key, hash, replica); n-- > 0;) {
-            if (peers_at(w->peers, replica[n])) {
-                key_lookup_add(peers_at(w->peers, replica[n]), KEY_LOOKUP_HOT, hash);
-            }
-        }
-        w->peers->lookups_at = w->peers->due = w->now;
+        replicate_relay_stored(w, hash);
+        peers_finish(w->peers);
     } else if ((uint32_t)v->node[primary].info.id == a->sender &&
                (a->ring == v->ring_digest || copy_role_leads(v, v->self, r->key, hash))) {
         store_drop_outdated(w->ctx, r->key, hash, r->version);
@@ -113,7 +110,7 @@ gone_confirm(struct worker *w, struct key_lookup *k)
 {
     char *hashes = k->hashes[KEY_LOOKUP_GONE];
     struct slice rest = slice_of(hashes, (size_t)k->count[KEY_LOOKUP_GONE] * PEER_HASH);
-    uint64_t as_of = store_settled_version(w->ctx), hash;
+    uint64_t as_of = store_absence_version(w->ctx), hash;
 
     k->count[KEY_LOOKUP_GONE] = 0;
     while (peer_read_hash(&rest, &hash) == PEER_OK) {
@@ -268,7 +265,7 @@ kept_serve(struct worker *w, struct slice body, struct peer_frame *reply, char *
     uint64_t hash;
 
     reply->id = w->view->ring_digest;
-    reply->ring = store_settled_version(w->ctx);
+    reply->ring = store_absence_version(w->ctx);
     for (; peer_read_hash(&body, &hash) == PEER_OK; out += ANSWER) {
         peer_write_hash(hash, out);
         out[PEER_HASH] = 0;
