@@ -17,6 +17,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define OTHER_CTXS 8 /* for the threads of flash and the disk */
+
 struct persist {
     struct persist_config config;
     struct vfs              *vfs;
@@ -136,8 +138,10 @@ static unsigned
 recovery_threads(const struct settings *s)
 {
     long cpus = sysconf(_SC_NPROCESSORS_ONLN);
+    long most = STORE_CTX_MAX - OTHER_CTXS - s->net.threads; /* each needs a ctx of the store */
 
-    return cpus > 0 && cpus < s->net.threads ? (unsigned)cpus : (unsigned)s->net.threads;
+    most = most < s->net.threads ? most : s->net.threads;
+    return (unsigned)(cpus > 0 && cpus < most ? cpus : most);
 }
 
 err_t
