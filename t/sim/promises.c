@@ -4,13 +4,14 @@
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.
  *
- * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--trace] [--watch KEY]
+ * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--copies] [--trace] [--watch KEY]
  *
  * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 60 more seeds and
  * the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
  * listed.
  */
 #include "effort.h"
+#include "judged/copies.h"
 #include "judged/mutants.h"
 #include "judged/watch.h"
 #include "judged/workload.h"
@@ -29,7 +30,7 @@
 struct options {
     uint64_t seed, seeds;
     enum failure only;
-    bool traces;
+    bool traces, asserts_copies;
     const char *watched;
 };
 
@@ -107,9 +108,10 @@ seed_choose(const struct options *o, uint64_t seed)
 {
     static char repeat[96];
 
-    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s", seed,
+    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s", seed,
              o->only != FAILURES ? " --only " : "",
-             o->only != FAILURES ? scenario_word(o->only) : "");
+             o->only != FAILURES ? scenario_word(o->only) : "",
+             o->asserts_copies ? " --copies" : "");
     scenario_draw(&scenario, seed, o->only);
     testbed.world.repeat = repeat;
 }
@@ -143,6 +145,9 @@ seed_run(const struct options *o, uint64_t seed, struct totals *sum)
     w->pace = WORKLOAD_HURRIES;
     testbed_run(&testbed, 300 * USEC_PER_MSEC);
     workload_rest(w);
+    if (o->asserts_copies) {
+        copies_assert(&testbed);
+    }
     w->ledger.written++;
     workload_audit(w, LEVEL_ALL, true);
     workload_audit(w, LEVEL_QUORUM, true);
@@ -225,8 +230,8 @@ options_parse(int argc, char **argv)
         while (failure < FAILURES && strcmp(value, scenario_word((enum failure)failure)) != 0) {
             failure++;
         }
-        if (strcmp(name, "--trace") == 0) {
-            o.traces = true;
+        if (strcmp(name, "--trace") == 0 || strcmp(name, "--copies") == 0) {
+            *(name[2] == 't' ? &o.traces : &o.asserts_copies) = true;
             continue;
         }
         if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {
@@ -260,6 +265,7 @@ main(int argc, char **argv)
     if (argc == 1) {
         family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURES - 1, sum);
         o.seeds = effort(0, 60);
+        o.asserts_copies = true;
     }
     seeds_run(o, sum);
     printf("promises: %" PRIu64 " seeds, %" PRIu64 " failed; %" PRIu64 " reads, of which %" PRIu64

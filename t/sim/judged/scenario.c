@@ -53,6 +53,8 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
     s->workers = 1 + (unsigned)rng_below(&r, 2);
     s->has_disks = rng_below(&r, 2) == 0;
     s->resyncs_slowly = rng_below(&r, 5) == 0;
+    s->rations_flash = rng_below(&r, 5) == 0;
+    s->has_long_values = rng_below(&r, 3) == 0;
     rng_init(&r, seed ^ UINT64_C(0x657069736f6465));
     s->burst = rng_below(&r, 8) == 0 ? BURST_LARGE : 1000;
     s->count = 1 + (rng_below(&r, 5) == 0);
@@ -68,9 +70,10 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
 void
 scenario_print(const struct scenario *s)
 {
-    fprintf(stderr, "%u nodes, %u replicas, %u workers, %s%s\n", s->nodes, s->replicas, s->workers,
-            s->has_disks ? "data directories" : "no data directories",
-            s->resyncs_slowly ? ", slow resync" : "");
+    fprintf(stderr, "%u nodes, %u replicas, %u workers, %s%s%s%s\n", s->nodes, s->replicas,
+            s->workers, s->has_disks ? "data directories" : "no data directories",
+            s->resyncs_slowly ? ", slow resync" : "", s->rations_flash ? ", flash_write_rate" : "",
+            s->has_long_values ? ", long values" : "");
     for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
         fprintf(stderr, "  %s of node %u%s%s", scenario_word(e->failure), e->victim,
                 e->is_audited ? ", audited" : "", e->flushes ? ", with flush_all" : "");

@@ -43,8 +43,9 @@ struct episode {
 
 struct scenario {
     unsigned nodes, replicas, workers;
-    bool has_disks, resyncs_slowly;
-    unsigned burst; /* writes during FAILURE_LOST_REPLIES */
+    bool has_disks, resyncs_slowly, rations_flash;
+    bool has_long_values; /* which travel between nodes in parts */
+    unsigned burst;       /* writes during FAILURE_LOST_REPLIES */
     unsigned count;
     struct episode episode[SCENARIO_EPISODES_MAX];
 };

@@ -49,6 +49,9 @@ options_choose(struct testbed *t)
     if (t->scenario->resyncs_slowly) {
         *o++ = "resync_rate=1m";
     }
+    if (t->scenario->rations_flash) {
+        *o++ = "flash_write_rate=1m";
+    }
     *o = t->scenario->has_disks ? "data_dir=disk" : NULL;
 }
 

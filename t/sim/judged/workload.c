@@ -7,6 +7,7 @@
 #define PATIENCE     (20 * USEC_PER_SEC) /* for a reply */
 #define SYNC_MAX     (90 * USEC_PER_SEC) /* after a failure has ended */
 #define PAGE_BYTES   24000u
+#define LONG_BYTES   50000u
 #define BACKLOG_MAX  (128u << 10) /* unsent bytes of a filler */
 #define VERB_CHOICES 10u
 
@@ -60,6 +61,17 @@ call_on_end(void *arg, uint32_t number)
     }
 }
 
+static uint32_t
+key_bytes(const struct workload *w, unsigned key)
+{
+    enum group group = ledger_group(key);
+    bool is_long = w->testbed->scenario->has_long_values &&
+                   key % LEDGER_GROUP_KEYS == LEDGER_GROUP_KEYS - 1 &&
+                   (group == GROUP_REGISTER || group == GROUP_SESSION);
+
+    return is_long ? LONG_BYTES : groups[group].size;
+}
+
 /* Does nothing if the key is in use. */
 static void
 key_call(struct workload *w, struct caller *by, unsigned key, enum verb verb)
@@ -74,9 +86,11 @@ key_call(struct workload *w, struct caller *by, unsigned key, enum verb verb)
         w->touched_at[key] = now_of(w) + USEC_PER_SEC;
         c.ttl = 1000 + 50 * pick(w, 20000);
     } else if (verb == VERB_SET || verb == VERB_ADD) {
-        c.size = groups[ledger_group(key)].size;
-        c.ttl = ledger_group(key) == GROUP_REGISTER && pick(w, 4) == 0 ? 1 + pick(w, 3)
-                                                                       : pick(w, 2) * 900;
+        c.size = key_bytes(w, key);
+        c.ttl = pick(w, 2) * 900;
+    }
+    if ((touches || c.size > 0) && ledger_group(key) == GROUP_REGISTER && pick(w, 4) == 0) {
+        c.ttl = 1 + pick(w, 3);
     }
     w->free_at[key] = INT64_MAX;
     caller_send(by, c);
