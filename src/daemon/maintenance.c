@@ -6,6 +6,7 @@
 #include "daemon/flash/flash_report.h"
 #include "daemon/os/heap.h"
 #include "daemon/os/thread.h"
+#include "daemon/os/thread_team.h"
 #include "node/core/node.h"
 #include "node/replication/resync/ownership.h"
 #include "node/stats/history.h"
@@ -13,15 +14,24 @@
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
 #include "store/store_admin.h"
+#include "store/store_census.h"
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define TICK_BUDGET 1000u /* items per tick */
 #define SLEEP_MAX   USEC_PER_SEC
 #define SLEEP_MIN   ((usec_t)100) /* so that it never takes a whole CPU */
 #define TRIM_EVERY  (2 * USEC_PER_SEC)
 #define TRIMS       2u        /* after a burst; the workers free their spare requests later */
+
+/* The maintenance thread owns it, except while the helper runs a job. */
+struct helper {
+    struct metrics    metrics; /* of its last job */
+    struct store_ctx *ctx;
+    bool              has_run;
+};
 
 struct maintenance {
     struct node           *node;
@@ -33,8 +43,89 @@ struct maintenance {
     unsigned               trims_left;
     usec_t                 trim_at;   /* the earliest time of the next */
     unsigned               flash_troubles; /* that are logged */
+    usec_t                 now;       /* of this step */
     struct thread_worker thread;
+    struct thread_team    *team;
+    store_job_fn          *job;
+    void                  *job_arg;
+    unsigned               helper_count;
+    struct helper          helper[];
 };
+
+/* Passes the evictions and events of a ctx on to the log and to watchers. */
+static void
+maintenance_publish(struct maintenance *u, struct store_ctx *ctx)
+{
+    struct node *n = u->node;
+
+    if (n->wal != NULL) {
+        wal_buffer_put_evicted(n->wal, n->worker_count, ctx);
+    }
+    if (watches_streams(n->watches) != 0) {
+        watch_store_events(&(struct watch_from){ n->watches, &n->maintenance, u->now }, ctx);
+        worker_threads_wake(u->workers, watches_take_ready(n->watches));
+    }
+}
+
+static void
+helper_run(void *arg, unsigned index)
+{
+    struct maintenance *u = arg;
+    struct helper *h = &u->helper[index];
+
+    store_turn(h->ctx, u->now);
+    u->job(h->ctx, u->job_arg);
+    h->has_run = true;
+}
+
+static void
+helpers_run(void *self, unsigned threads, store_job_fn *job, void *arg)
+{
+    struct maintenance *u = self;
+
+    u->job = job;
+    u->job_arg = arg;
+    thread_team_run(u->team, threads, helper_run, u);
+    for (struct helper *h = u->helper; h < u->helper + u->helper_count; h++) {
+        if (!h->has_run) {
+            continue;
+        }
+        h->has_run = false;
+        for (enum metric m = 0; m < METRICS; m++) {
+            metric_add(&u->node->maintenance, m, metric_get(&h->metrics, m));
+            metric_set(&h->metrics, m, 0);
+        }
+        store_review_sampler(h->ctx);
+        maintenance_publish(u, h->ctx);
+    }
+}
+
+/* Returns false if out of memory or threads. */
+static bool
+helpers_start(struct maintenance *u)
+{
+    for (struct helper *h = u->helper; h < u->helper + u->helper_count; h++) {
+        h->ctx = store_ctx_new(u->node->store, &h->metrics);
+        if (h->ctx == NULL) {
+            return false;
+        }
+        maintenance_publish(u, h->ctx); /* from now on it records its evictions */
+    }
+    store_set_helpers(u->ctx, (struct store_helpers){ u->helper_count, helpers_run, u });
+    u->team = thread_team_start("mp-helper", u->helper_count);
+    return u->team != NULL;
+}
+
+static void
+maintenance_free(struct maintenance *u)
+{
+    thread_team_stop(u->team);
+    for (unsigned i = 0; i < u->helper_count; i++) {
+        store_ctx_free(u->helper[i].ctx);
+    }
+    store_ctx_free(u->ctx);
+    free(u);
+}
 
 /* Looks for records that belong to other nodes since the ring changed; true if there is more. */
 static bool
@@ -94,10 +185,10 @@ static usec_t
 maintenance_step(struct maintenance *u)
 {
     struct node *n = u->node;
-    struct watch_from from = { n->watches, &n->maintenance, node_time(n, clock_now()) };
     usec_t sleep;
 
-    store_turn(u->ctx, from.now);
+    u->now = node_time(n, clock_now());
+    store_turn(u->ctx, u->now);
     sleep = store_tick(u->ctx, TICK_BUDGET);
     if (maintenance_compress(u)) {
         sleep = 0;
@@ -106,15 +197,9 @@ maintenance_step(struct maintenance *u)
         sleep = 0;
     }
     maintenance_trim(u, clock_now());
-    u->flash_troubles = flash_report(n, u->flash_troubles, from.now);
+    u->flash_troubles = flash_report(n, u->flash_troubles, u->now);
     history_sample(n, clock_now(), clock_wall());
-    if (n->wal != NULL) {
-        wal_buffer_put_evicted(n->wal, n->worker_count, u->ctx);
-    }
-    if (watches_streams(n->watches) != 0) {
-        watch_store_events(&from, u->ctx);
-        worker_threads_wake(u->workers, watches_take_ready(n->watches));
-    }
+    maintenance_publish(u, u->ctx);
     return sleep < SLEEP_MIN ? SLEEP_MIN
                                     : sleep > SLEEP_MAX ? SLEEP_MAX : sleep;
 }
@@ -147,20 +232,22 @@ err_t
 maintenance_start(struct node *n, struct worker_threads *workers, struct maintenance **ret,
                   struct err_detail *d)
 {
-    struct maintenance *u = calloc(1, sizeof *u);
+    unsigned helpers = settings_helper_count(n->settings);
+    size_t bytes = sizeof(struct maintenance) + helpers * sizeof(struct helper);
+    struct maintenance *u = aligned_alloc(_Alignof(struct maintenance), bytes);
 
     if (u == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for the maintenance thread");
     }
     heap_trim();
+    memset(u, 0, bytes);
+    u->helper_count = helpers;
     u->node = n;
     u->workers = workers;
     u->ctx = store_ctx_new(n->store, &n->maintenance);
-    if (u->ctx == NULL || !thread_worker_start(&u->thread, maintenance_main, u)) {
-        if (u->ctx != NULL) {
-            store_ctx_free(u->ctx);
-        }
-        free(u);
+    if (u->ctx == NULL || !helpers_start(u) ||
+        !thread_worker_start(&u->thread, maintenance_main, u)) {
+        maintenance_free(u);
         return err_set(d, ERR_NOMEM, "cannot start the maintenance thread");
     }
     *ret = u;
@@ -187,6 +274,5 @@ maintenance_stop(struct maintenance *u)
     while ((u->node->facts.in_file || u->node->flash) &&
            store_sweep_prefixes(u->ctx, TICK_BUDGET)) {
     }
-    store_ctx_free(u->ctx);
-    free(u);
+    maintenance_free(u);
 }

@@ -11,8 +11,8 @@ struct node;
 struct maintenance;
 struct worker_threads;
 
-/* Starts the thread mp-maint, with metrics in node->maintenance.  Stores workers, to wake them for
- * watchers.  The caller owns the result. */
+/* Starts the thread mp-maint and its helpers, with metrics in node->maintenance.  Stores workers,
+ * to wake them for watchers.  The caller owns the result. */
 MUST_CHECK err_t maintenance_start(struct node *n, struct worker_threads *workers,
                                    struct maintenance **ret, struct err_detail *d);
 /* Triggers store_tick() now.  Any thread.  NULL is allowed. */

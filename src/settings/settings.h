@@ -262,6 +262,8 @@ const char *settings_warning_of_compression(const struct settings *s);
 
 /* Returns the bytes that all buffers of connections and links may take together.  Any thread. */
 size_t settings_buffer_total(const struct settings *s);
+/* Returns the number of threads that help the maintenance thread. */
+unsigned settings_helper_count(const struct settings *s);
 /* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
 size_t settings_memory_auto(size_t total);
 /* Returns the memory that the process may use on m; 0: unknown. */

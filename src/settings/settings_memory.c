@@ -13,6 +13,7 @@
 #define BUFFERS_BASE   (24 * MIB)  /* room for the longest command line */
 #define BUFFERS_USUAL  (64 * MIB)
 #define BUFFERS_PART   256u /* of a large cache, which has more clients, threads and links */
+#define HELPED_MIN     6    /* workers */
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
 #define AUTO_UNKNOWN (2048 * MIB)
 #define AUTO_32_BIT  (1024 * MIB) /* the store reserves twice as much address space */
@@ -28,6 +29,14 @@ settings_buffer_total(const struct settings *s)
 
     total = total < most ? total : most;
     return total > needed ? total : needed;
+}
+
+unsigned
+settings_helper_count(const struct settings *s)
+{
+    /* One thread keeps up with a few workers, and a small machine has no cores for more. */
+    return s->net.threads >= HELPED_MIN && !settings_is_gateway(s) ? (unsigned)s->net.threads / 2
+                                                                   : 0;
 }
 
 size_t
@@ -58,7 +67,7 @@ static size_t
 store_space(const struct settings *s)
 {
     /* Threads have stacks of 1 MiB under that limit, and a worker has logs and rings too. */
-    size_t threads = (size_t)s->net.threads * 2 * MIB + PROCESS_BYTES;
+    size_t threads = ((size_t)s->net.threads + settings_helper_count(s)) * 2 * MIB + PROCESS_BYTES;
     size_t readers = s->flash.flash_threads < 64 ? (size_t)s->flash.flash_threads : 64;
 
     threads += settings_has_flash(s) ? readers * MIB + FLASH_BYTES : 0;

@@ -139,6 +139,30 @@ item_release(struct store_ctx *c, struct item *it)
     }
 }
 
+void
+item_release_all(struct store_ctx *c, struct slab_class *k, struct item **items, unsigned count)
+{
+    struct slab *s = &c->store->slab;
+    unsigned plain = 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        if ((item_meta(items[i]) & (ITEM_IS_BIG | ITEM_COMPRESSED)) ||
+            slab_class_of(s, items[i]) != k->id) {
+            item_release(c, items[i]);
+        } else {
+            slab_wipe(items[i]);
+            items[plain++] = items[i];
+        }
+    }
+    if (plain > 0) {
+        spin_lock(&k->lock);
+        while (plain > 0) {
+            slab_give_locked(s, k, items[--plain]);
+        }
+        spin_unlock(&k->lock);
+    }
+}
+
 /* Appends a piece after `last` for up to `left` bytes. Returns NULL if out of memory. */
 static struct item *
 piece_make(struct store_ctx *c, struct item *it, struct item *last, uint32_t left)

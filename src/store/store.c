@@ -261,6 +261,25 @@ store_ctx_free(struct store_ctx *c)
     ctx_release(c);
 }
 
+void
+store_set_helpers(struct store_ctx *c, struct store_helpers helpers)
+{
+    assert(helpers.count <= STORE_HELPERS_MAX);
+    c->helpers = helpers;
+}
+
+void
+store_run_job(struct store_ctx *c, unsigned threads, store_job_fn *job, void *arg)
+{
+    const struct store_helpers *h = &c->helpers;
+
+    if (h->count == 0) {
+        job(c, arg);
+    } else {
+        h->run(h->self, threads < h->count ? threads : h->count, job, arg);
+    }
+}
+
 struct store *
 store_of(struct store_ctx *c)
 {

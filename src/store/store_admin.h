@@ -25,6 +25,22 @@ struct store_ctx;
  */
 usec_t store_tick(struct store_ctx *c, unsigned budget);
 
+#define STORE_HELPERS_MAX 32u
+
+typedef void store_job_fn(struct store_ctx *c, void *arg);
+
+/* Further threads for background work that grows with the writes: compression and expiry. */
+struct store_helpers {
+    unsigned count;
+    /* Calls the job in so many of them, 1 to count, each with its own ctx at the caller's time.
+     * Returns when all calls have. */
+    void (*run)(void *self, unsigned threads, store_job_fn *job, void *arg);
+    void *self;
+};
+
+/* Lets store_tick() and store_compress() use them when they are called with this ctx. */
+void store_set_helpers(struct store_ctx *c, struct store_helpers helpers);
+
 /*
  * Compresses cold items while memory is nearly full, and trains dictionaries for that.  Tries about
  * `budget` values; a training takes up to 0.3 s.  Returns true if there is more to do.  Any thread;

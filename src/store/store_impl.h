@@ -1,7 +1,7 @@
 /*
  * store_impl.h - declares the structures and functions that are private to store/.
  *
- * Lock order: compressor, bucket, reclaim, class, pool. A thread that holds a class lock only tries
+ * Lock order: compressor, bucket, reclaim or class, pool. A thread that holds a class lock only tries
  * bucket locks. Tested in t/unit/store/.
  */
 #pragma once
@@ -128,6 +128,7 @@ struct store_ctx {
     struct stock *stocks;                    /* by class */
     struct event_ring events;
     struct gone_list gone;
+    struct store_helpers helpers;
     struct zstd_block_state zstd;
     _Atomic unsigned dictionary;  /* in use: dictionary_enter() */
     const struct item *decoded;   /* plain[] has the value of this compressed item */
@@ -346,6 +347,8 @@ uint64_t store_hash_of_handle(const void *store, uint64_t handle);
 uint64_t store_hash_item(const struct item *it);
 /* The same for a chunk that may be in reuse; the key of `meta` must lie within its page. */
 uint64_t store_hash_key_of(const struct item *it, uint32_t meta);
+/* Runs the job in up to so many helpers, at least 1; in this thread if it has none. */
+void store_run_job(struct store_ctx *c, unsigned threads, store_job_fn *job, void *arg);
 void store_count_key(struct store_ctx *c, int delta);
 /* Adds a ctx's tally of a class. */
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);
@@ -412,6 +415,9 @@ struct item *chunk_take_free(struct store_ctx *c, uint8_t class_id, bool grow);
 void chunk_give(struct store_ctx *c, struct item *chunk);
 /* Drops one reference (of a BIG item) or the item itself, once it is out of the table. */
 void item_release(struct store_ctx *c, struct item *it);
+/* The same for items of one class, whose lock it takes once.  Overwrites the array. */
+void item_release_all(struct store_ctx *c, struct slab_class *k, struct item **items,
+                      unsigned count);
 /* Returns the item's size in memcached, which -I and classic tables use. */
 size_t store_classic_size(const struct store *s, const struct store_spec *spec);
 /* Returns the bytes of header, key and value of such an item. */

@@ -2,8 +2,8 @@
  * compressor.c - stresses compression with threads: a reader never gets a wrong or outdated value.
  *
  * A writer replaces, touches and removes a few keys, and adds others that keep the memory full.
- * The main thread does the background work.  It also compresses and expands those few keys at once,
- * and gives them a new dictionary again and again.
+ * The main thread does the background work, with two helpers.  It also compresses and expands those
+ * few keys at once, and gives them a new dictionary again and again.
  */
 #include "base/clock.h"
 #include "compress_now.h"
@@ -14,13 +14,14 @@
 
 #define READERS 2u
 #define THREADS (READERS + 2)
+#define HELPERS 2u
 #define WATCHED 64u  /* keys */
 #define LARGE_KEYS 16u
 #define LARGE_MAX 200000u /* bytes */
 #define ENOUGH  200 /* of each event, before the test may end */
 
 static struct store *store;
-static struct metrics rows[THREADS];
+static struct metrics rows[THREADS + HELPERS];
 static _Atomic uint32_t published[WATCHED]; /* number of the latest value */
 static _Atomic bool stop;
 
@@ -175,10 +176,44 @@ total(enum metric m)
 {
     int64_t n = 0;
 
-    for (unsigned i = 0; i < THREADS; i++) {
+    for (unsigned i = 0; i < THREADS + HELPERS; i++) {
         n += atomic_load(&rows[i].value[m]);
     }
     return n;
+}
+
+static struct helper {
+    struct store_ctx *ctx;
+    store_job_fn *job;
+    void *arg;
+    pthread_t id;
+} helpers[HELPERS];
+
+static void *
+helper_main(void *arg)
+{
+    struct helper *h = arg;
+
+    store_turn(h->ctx, clock_now());
+    h->job(h->ctx, h->arg);
+    return NULL;
+}
+
+static void
+helpers_run(void *self, unsigned threads, store_job_fn *job, void *arg)
+{
+    struct helper *all = self;
+
+    for (unsigned i = 0; i < threads; i++) {
+        all[i].job = job;
+        all[i].arg = arg;
+        if (pthread_create(&all[i].id, NULL, helper_main, &all[i]) != 0) {
+            die("no thread", 0);
+        }
+    }
+    for (unsigned i = 0; i < threads; i++) {
+        pthread_join(all[i].id, NULL);
+    }
 }
 
 /* Goes on until everything has happened, however slow the machine is. */
@@ -209,7 +244,7 @@ check_empty(struct store_ctx *c)
 
     store_tune(store, &off);
     store_flush(c, 0);
-    while (store_tick(c, 100000) < USEC_PER_SEC) {
+    while (store_tick(c, 500) < USEC_PER_SEC) {
     }
     (void)store_compress(c, 1);
     if (total(M_COMPRESSED_ITEMS) != 0 || total(M_COMPRESSION_SAVED) != 0 ||
@@ -243,6 +278,10 @@ main(void)
         }
     }
     struct store_ctx *c = store_ctx_new(store, &rows[0]);
+    for (unsigned i = 0; i < HELPERS; i++) {
+        helpers[i].ctx = store_ctx_new(store, &rows[THREADS + i]);
+    }
+    store_set_helpers(c, (struct store_helpers){ HELPERS, helpers_run, helpers });
     maintain(c);
     stop = true;
     for (unsigned i = 1; i < THREADS; i++) {
@@ -252,6 +291,9 @@ main(void)
            (long long)total(M_COMPRESSIONS), (long long)total(M_DECOMPRESSIONS),
            (long long)total(M_COMPRESS_UNDONE), (long long)total(M_EVICTIONS));
     check_empty(c);
+    for (unsigned i = 0; i < HELPERS; i++) {
+        store_ctx_free(helpers[i].ctx);
+    }
     store_ctx_free(c);
     store_free(store);
     return 0;

@@ -189,8 +189,19 @@ def obstacles_are_reported():
 
 
 program_exists()
+def helpers_compress_and_expire():
+    """With many workers, other threads do that work, and the statistics still add up."""
+    with Server("-m", 16, "-t", 8) as node, node.conn() as c:
+        compressing.fill(node, ITEMS, FLAGS, TTL)
+        tap.ok(held(node) == ITEMS, "more items than fit uncompressed are there")
+        tap.ok(figure(node, "compressed_items") > 10000, "the helpers' work is counted")
+        c.ask(b"flush_all\r\n")
+        tap.ok(wait_until(lambda: c.stats()["curr_items"] == c.stats()["bytes"] == "0" and
+                          figure(node, "compressed_items") == 0), "a flush frees them all")
+
+
 with Server() as probe:
     BUILT_IN = compressing.is_built_in(probe)
 if not BUILT_IN:
     tap.skip("compressed items", "built without libzstd")
-tap.run([obstacles_are_reported] + BUILT_IN * [clients_notice_nothing])
+tap.run([obstacles_are_reported] + BUILT_IN * [clients_notice_nothing, helpers_compress_and_expire])

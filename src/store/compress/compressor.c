@@ -8,6 +8,9 @@
  * the items of lowest rank.
  *
  * BIG items have a pass of their own, which comes first: they free more memory for the same work.
+ *
+ * One thread decides all that.  It hands a batch of pages or BIG items to the helpers and waits for
+ * them, so they find the dictionaries and the state of the passes unchanged.
  */
 #include "store/compress/compressor.h"
 #include "store/evict/evict_rank.h"
@@ -29,6 +32,7 @@
 #define LARGE_WORK    1024u /* bytes of a large value that count as one small one */
 #define FAILURES_MAX  64u   /* of large values in a row; the pass then stops */
 #define TRIAL_PAGES   4096u /* within which each call still tries one */
+#define HELPER_TASKS  4u    /* in a batch, for each helper */
 
 enum store_compression
 store_compression(const struct store *s)
@@ -122,6 +126,23 @@ hot_expand(struct store_ctx *c)
 
 /* -- the pass ---------------------------------------------------------------------------------- */
 
+/* A page or a BIG item to compress, with counts of its own. */
+struct task {
+    uint32_t page;
+    struct item *large; /* NULL: the page */
+    struct compressor_kind *shared, kind;
+    struct compressor_pass pass;
+    unsigned tried;                /* values of the page */
+    enum compressor_result result; /* of a page: NO_ROOM if there was none for any value */
+};
+
+struct batch {
+    enum compressor_source from;
+    unsigned count;
+    _Atomic unsigned next;
+    struct task task[STORE_HELPERS_MAX * HELPER_TASKS];
+};
+
 /* True if the item should stay plain for now. */
 static bool
 item_is_spared(struct store_ctx *c, struct compressor_pass *pass, const struct item *it,
@@ -146,10 +167,10 @@ item_is_spared(struct store_ctx *c, struct compressor_pass *pass, const struct i
 }
 
 static enum compressor_result
-item_try(struct store_ctx *c, struct compressor_kind *kind, struct item *it,
-         enum compressor_source from)
+item_try(struct store_ctx *c, struct task *t, struct item *it, enum compressor_source from)
 {
-    struct compressor_pass *pass = &c->store->compressor.pass;
+    struct compressor_kind *kind = &t->kind;
+    struct compressor_pass *pass = &t->pass;
     struct compressor_copy copy;
     uint32_t meta = item_meta(it);
 
@@ -164,20 +185,19 @@ item_try(struct store_ctx *c, struct compressor_kind *kind, struct item *it,
     return r;
 }
 
-/* Compresses the page's cold items, without its class's lock.  Returns the values tried, or -1 if
- * there was room for none of them. */
-static int
-page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind,
-           enum compressor_source from)
+/* Compresses the page's cold items, without its class's lock. */
+static void
+page_sweep(struct store_ctx *c, struct task *t, enum compressor_source from)
 {
+    uint32_t page = t->page;
     struct slab *s = &c->store->slab;
     char *start = slab_page_start(s, page);
     const struct slab_class *k = &s->classes[slab_class_of(s, start)];
-    int tried = 0, no_room = 0;
+    unsigned no_room = 0;
     bool again = false;
 
     atomic_store_explicit(&s->has_plain[page], false, memory_order_relaxed);
-    c->store->compressor.pass.work += k->per_page;
+    t->pass.work += k->per_page;
     for (uint32_t i = 0; i < k->per_page && slab_class_of(s, start) == k->id; i++) {
         struct item *it = (struct item *)(void *)(start + (size_t)i * k->chunk);
 
@@ -185,20 +205,88 @@ page_sweep(struct store_ctx *c, uint32_t page, struct compressor_kind *kind,
         if (!compressor_accepts(item_meta(it))) {
             continue;
         }
-        if (item_is_spared(c, &c->store->compressor.pass, it, k->chunk)) {
+        if (item_is_spared(c, &t->pass, it, k->chunk)) {
             again = true;
         } else {
-            enum compressor_result r = item_try(c, kind, it, from);
+            enum compressor_result r = item_try(c, t, it, from);
 
             again = again || r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM;
             no_room += r == COMPRESSOR_NO_ROOM;
-            tried++;
+            t->tried++;
         }
     }
     if (again) {
         atomic_store_explicit(&s->has_plain[page], true, memory_order_relaxed);
     }
-    return no_room > 0 && no_room == tried ? -1 : tried;
+    t->result = no_room > 0 && no_room == t->tried ? COMPRESSOR_NO_ROOM : COMPRESSOR_DONE;
+}
+
+static void
+batch_begin(struct batch *b, enum compressor_source from)
+{
+    b->from = from;
+    b->count = 0;
+    atomic_store_explicit(&b->next, 0, memory_order_relaxed);
+}
+
+/* Returns true if the batch has room for a further task. */
+static bool
+batch_add(const struct store_ctx *c, struct batch *b, struct task t)
+{
+    t.kind.dictionary = t.shared->dictionary;
+    t.pass.hot_bytes = c->store->compressor.pass.hot_bytes;
+    b->task[b->count++] = t;
+    return b->count < c->helpers.count * HELPER_TASKS;
+}
+
+static void
+batch_work(struct store_ctx *c, void *arg)
+{
+    struct batch *b = arg;
+
+    for (unsigned i; (i = atomic_fetch_add(&b->next, 1)) < b->count;) {
+        struct task *t = &b->task[i];
+
+        if (t->large != NULL) {
+            t->result = compressor_pack(c, &t->kind, t->large, b->from);
+        } else {
+            page_sweep(c, t, b->from);
+        }
+    }
+}
+
+static void
+large_note(struct store *s, struct item *it, enum compressor_result r)
+{
+    struct compressor_large *l = &s->compressor.large;
+
+    if (r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM) {
+        slab_note_plain(&s->slab, it, ITEM_IS_BIG);
+    }
+    l->failures = r == COMPRESSOR_NO_GAIN ? l->failures + 1 : 0;
+    l->pays = r != COMPRESSOR_NO_GAIN || (l->pays && l->failures < FAILURES_MAX);
+}
+
+/* Runs the tasks and adds their counts up.  Returns false if none has found room. */
+static bool
+batch_run(struct store_ctx *c, struct batch *b)
+{
+    struct compressor_pass *pass = &c->store->compressor.pass;
+    size_t hot_before = pass->hot_bytes;
+    bool has_room = false;
+
+    store_run_job(c, (b->count + 1) / 2, batch_work, b);
+    for (const struct task *t = b->task; t < b->task + b->count; t++) {
+        compressor_train_note(t->shared, t->kind.tried, t->kind.stored);
+        pass->work += t->pass.work;
+        pass->compressed += t->pass.compressed;
+        pass->hot_bytes += t->pass.hot_bytes - hot_before;
+        has_room = has_room || t->result != COMPRESSOR_NO_ROOM;
+        if (t->large != NULL) {
+            large_note(c->store, t->large, t->result);
+        }
+    }
+    return has_room;
 }
 
 /* Nothing gets colder within an epoch.  The less a pass has found, the longer the rest. */
@@ -243,6 +331,20 @@ source_for(const struct store *s, bool reserve_is_low)
     return z->exhausted && reserve_is_low ? COMPRESSOR_FROM_EVICTED : COMPRESSOR_FROM_ANY;
 }
 
+/* Adds the next pages of the pass, for about so many bytes. */
+static void
+pages_add(struct store_ctx *c, struct batch *b, int64_t bytes)
+{
+    struct store *s = c->store;
+
+    for (struct compressor_kind *kind; bytes > 0 && (kind = pass_seek(s)) != NULL;
+         bytes -= s->slab.table.page_size) {
+        if (!batch_add(c, b, (struct task){ .page = s->compressor.page++, .shared = kind })) {
+            return;
+        }
+    }
+}
+
 /* Returns true if the budget has ended the work. */
 static bool
 reserve_fill(struct store_ctx *c, unsigned budget)
@@ -250,6 +352,7 @@ reserve_fill(struct store_ctx *c, unsigned budget)
     struct store *s = c->store;
     struct compressor *z = &s->compressor;
     int64_t reserve = reserve_bytes(s), free_bytes;
+    struct batch b;
 
     for (unsigned spent = 0; (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
         uint32_t epoch = item_age_epoch(&s->age);
@@ -265,16 +368,16 @@ reserve_fill(struct store_ctx *c, unsigned budget)
             return true;
         }
         z->rest_since = z->page == 0 ? written : z->rest_since;
-        struct compressor_kind *kind = pass_seek(s);
-        if (kind == NULL) {
+        batch_begin(&b, source_for(s, free_bytes < reserve / 2));
+        pages_add(c, &b, reserve - free_bytes);
+        if (b.count == 0) {
             pass_end(s);
-            continue;
-        }
-        int tried = page_sweep(c, z->page++, kind, source_for(s, free_bytes < reserve / 2));
-        if (tried < 0) {
+        } else if (!batch_run(c, &b)) {
             return false;
         }
-        spent += (unsigned)tried + ATTEMPT_WORK / 4;
+        for (unsigned i = 0; i < b.count; i++) {
+            spent += b.task[i].tried + ATTEMPT_WORK / 4;
+        }
     }
     atomic_store_explicit(&z->overflowed, false, memory_order_relaxed);
     z->exhausted = false;
@@ -331,18 +434,23 @@ large_seek(struct store_ctx *c, uint32_t pages)
     return NULL;
 }
 
-static enum compressor_result
-large_try(struct store_ctx *c, struct item *it, enum compressor_source from)
+/* Adds the next ones that are due: one, and more up to so many bytes.  Returns their work. */
+static size_t
+large_add(struct store_ctx *c, struct batch *b, int64_t bytes)
 {
-    struct compressor_large *l = &c->store->compressor.large;
-    enum compressor_result r = compressor_pack(c, &l->kind, it, from);
+    struct task t = { .shared = &c->store->compressor.large.kind };
+    size_t work = 0;
 
-    if (r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM) {
-        slab_note_plain(&c->store->slab, it, ITEM_IS_BIG);
+    while ((t.large = large_seek(c, UINT32_MAX)) != NULL) {
+        uint32_t len = item_size(t.large, ITEM_IS_BIG);
+
+        work += len / LARGE_WORK + 1;
+        bytes -= len;
+        if (!batch_add(c, b, t) || bytes <= 0) {
+            return work;
+        }
     }
-    l->failures = r == COMPRESSOR_NO_GAIN ? l->failures + 1 : 0;
-    l->pays = r != COMPRESSOR_NO_GAIN || (l->pays && l->failures < FAILURES_MAX);
-    return r;
+    return work + 1;
 }
 
 /* Nothing gets colder within an epoch. */
@@ -367,7 +475,8 @@ large_trial(struct store_ctx *c)
         z->kept_up = item_age_epoch(&c->store->age);
     }
     if (!z->large.pays && !large_rests(c->store) && (it = large_seek(c, TRIAL_PAGES)) != NULL) {
-        (void)large_try(c, it, source_for(c->store, false));
+        large_note(c->store, it,
+                   compressor_pack(c, &z->large.kind, it, source_for(c->store, false)));
     }
 }
 
@@ -378,7 +487,7 @@ large_fill(struct store_ctx *c, unsigned budget)
     struct store *s = c->store;
     struct compressor *z = &s->compressor;
     int64_t reserve = reserve_bytes(s), free_bytes;
-    struct item *it;
+    struct batch b;
 
     for (size_t spent = 0;
          z->large.pays && !large_rests(s) && (free_bytes = slab_free_bytes(&s->slab)) < reserve;) {
@@ -386,12 +495,12 @@ large_fill(struct store_ctx *c, unsigned budget)
             atomic_store_explicit(&z->behind, free_bytes < reserve / 2, memory_order_relaxed);
             return true;
         }
-        if ((it = large_seek(c, UINT32_MAX)) == NULL) {
-            spent++;
-            continue;
-        }
-        spent += item_size(it, ITEM_IS_BIG) / LARGE_WORK + 1;
-        if (large_try(c, it, source_for(s, free_bytes < reserve / 2)) == COMPRESSOR_NO_ROOM) {
+        batch_begin(&b, source_for(s, free_bytes < reserve / 2));
+        /* Each needs room for its packed form first; with evictions, there always is some. */
+        bool is_tight = b.from == COMPRESSOR_FROM_FREE && free_bytes / 2 < reserve - free_bytes;
+
+        spent += large_add(c, &b, is_tight ? free_bytes / 2 : reserve - free_bytes);
+        if (b.count > 0 && !batch_run(c, &b)) {
             return false;
         }
     }
@@ -448,7 +557,7 @@ store_compress(struct store_ctx *c, unsigned budget)
     struct compressor *z = &c->store->compressor;
 
     spin_lock(&z->lock);
-    bool more = compress_locked(c, budget);
+    bool more = compress_locked(c, budget * (c->helpers.count + 1));
     spin_unlock(&z->lock);
     return more;
 }

@@ -4,6 +4,8 @@
  * Every page knows the second in which its first item expires, and so does every group of pages.
  * Once a second a pass sweeps the pages that are due; after a flush it sweeps all pages.  The
  * maintenance thread drives the pass, and so does a writer that would otherwise have to evict.
+ * Each takes a slice of a page under the pass's lock, and sweeps it without any.  The helpers join
+ * a pass that takes more than one tick.
  *
  * A page that yields little rests for twice as long each time, up to REST_MAX.  Otherwise scattered
  * expiry times would have the whole memory swept every second.  Eviction still takes the dead items
@@ -12,8 +14,9 @@
  */
 #include "store/item_lock.h"
 
-#define SLICE_CHUNKS   256u /* per hold of the locks */
-#define SEEK_STEPS     512u /* pages and groups that are skipped per hold */
+#define SLICE_CHUNKS   256u
+#define SEEK_STEPS     512u /* pages and groups that are skipped per hold of the lock */
+#define HELPER_TICKS   4u   /* budgets that a helper spends at a time */
 #define YIELD_SHARE    32u  /* a sweep paid if it freed one in so many items */
 #define REST_MAX       63u  /* seconds */
 #define REVIEW_SECONDS (STAMP_SECONDS / 8) /* between two passes over all pages: 9 hours */
@@ -102,11 +105,16 @@ pass_seek(const struct store_ctx *c, struct reclaim *r)
     return false;
 }
 
-/* Returns true if it has unlinked the item.  Class locked. */
+/* Returns true if it has unlinked the item.  The chunk may be in reuse. */
 static bool
-item_sweep_locked(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why)
+item_sweep(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why)
 {
-    uint32_t meta = item_meta(it), seen = item_age_seen(&c->store->age, it, meta);
+    uint32_t meta = item_meta(it);
+
+    if (meta_value_at(meta) > slab_room(&c->store->slab, it)) {
+        return false;
+    }
+    uint32_t seen = item_age_seen(&c->store->age, it, meta);
     bool dead = item_is_dead(c, it);
     /* Without the crawler, a background pass only renews the age stamps. */
     bool frees = why != REMOVE_DEAD_CRAWLER || TUNED(c->store, crawler);
@@ -125,47 +133,79 @@ item_sweep_locked(struct store_ctx *c, struct slab_class *k, struct item *it, en
     return false;
 }
 
-static void
-page_finish(const struct store_ctx *c, struct reclaim *r)
-{
-    struct page *p = &c->store->slab.pages[r->page++];
-    bool paid = r->all_pages || r->freed * YIELD_SHARE >= r->items;
-    bool rested = c->sec - p->swept > 2 * REST_MAX;
+/* The chunks of a page that one thread sweeps. */
+struct slice_of_page {
+    struct slab_class *k;
+    uint32_t page, chunk, end;
+    bool is_last;
+    uint32_t items, freed; /* the last slice also counts the earlier ones that have ended */
+};
 
-    p->rest = paid || rested ? 0 : (uint8_t)((2u * p->rest + 1) & REST_MAX);
-    p->swept = c->sec;
-    r->chunk = 0;
-}
-
-/* Sweeps the next slice of the page.  Returns the number of items that it has put into dead[]. */
-static unsigned
-slice_sweep(struct store_ctx *c, struct reclaim *r, enum removal why, struct item **dead)
+/* Returns false if there is none now. */
+static bool
+slice_take_locked(struct store_ctx *c, struct reclaim *r, struct slice_of_page *ret)
 {
     struct slab *s = &c->store->slab;
+
+    if (!pass_prepare(c, r) || (r->chunk == 0 && !pass_seek(c, r))) {
+        return false;
+    }
     struct slab_class *k = &s->classes[r->class_id];
-    char *start = slab_page_start(s, r->page);
+
+    *ret = (struct slice_of_page){ k, r->page, r->chunk, r->chunk + SLICE_CHUNKS, false, 0, 0 };
+    r->chunk = ret->end;
+    if (ret->end >= k->per_page || !slab_page_is_in(s, k, r->page)) {
+        ret->end = ret->end < k->per_page ? ret->end : k->per_page;
+        ret->is_last = true;
+        ret->items = r->items;
+        ret->freed = r->freed;
+        r->page++;
+        r->chunk = 0;
+    }
+    return true;
+}
+
+static void
+slice_end_locked(const struct store_ctx *c, struct reclaim *r, const struct slice_of_page *slice)
+{
+    struct page *p = &c->store->slab.pages[slice->page];
+    bool paid = r->all_pages || slice->freed * YIELD_SHARE >= slice->items;
+    bool rested = c->sec - p->swept > 2 * REST_MAX;
+
+    if (slice->is_last) {
+        p->rest = paid || rested ? 0 : (uint8_t)((2u * p->rest + 1) & REST_MAX);
+        p->swept = c->sec;
+    } else if (slice->page == r->page) {
+        r->items += slice->items;
+        r->freed += slice->freed;
+    }
+}
+
+/* Returns the number of items that it has freed. */
+static unsigned
+slice_sweep(struct store_ctx *c, struct slice_of_page *slice, enum removal why)
+{
+    const struct slab *s = &c->store->slab;
+    struct slab_class *k = slice->k;
+    char *start = slab_page_start(s, slice->page);
+    struct item *dead[SLICE_CHUNKS];
     unsigned count = 0, items = 0;
 
-    spin_lock(&k->lock);
-    bool held = slab_page_is_in(s, k, r->page);
-    for (unsigned i = 0; held && i < SLICE_CHUNKS && r->chunk < k->per_page; i++) {
-        struct item *it = (struct item *)(void *)(start + (size_t)r->chunk++ * k->chunk);
+    for (uint32_t i = slice->chunk; i < slice->end && slab_page_is_in(s, k, slice->page); i++) {
+        struct item *it = (struct item *)(void *)(start + (size_t)i * k->chunk);
 
         __builtin_prefetch((char *)it + 8 * k->chunk);
         if (item_kind(it) == ITEM_LINKED) {
             items++;
             dead[count] = it;
-            count += item_sweep_locked(c, k, it, why);
+            count += item_sweep(c, k, it, why);
         }
     }
+    item_release_all(c, k, dead, count);
     tally_add(&c->sweeps[k->id].crawler_checked, items);
-    spin_unlock(&k->lock);
     metric_add(c->metrics, M_CRAWLER_CHECKED, items);
-    r->items += items;
-    r->freed += count;
-    if (!held || r->chunk == k->per_page) {
-        page_finish(c, r);
-    }
+    slice->items += items;
+    slice->freed += count;
     return count;
 }
 
@@ -173,21 +213,32 @@ unsigned
 reclaim_step(struct store_ctx *c, enum removal why)
 {
     struct reclaim *r = &c->store->reclaim;
-    struct item *dead[SLICE_CHUNKS];
+    struct slice_of_page slice;
     unsigned count = 0;
 
     spin_lock(&r->lock);
-    if (pass_prepare(c, r) && (r->chunk > 0 || pass_seek(c, r))) {
-        count = slice_sweep(c, r, why, dead);
+    if (slice_take_locked(c, r, &slice)) {
+        spin_unlock(&r->lock);
+        count = slice_sweep(c, &slice, why);
+        spin_lock(&r->lock);
+        slice_end_locked(c, r, &slice);
     }
     if (r->page >= r->end) {
         atomic_store_explicit(&r->done, r->began, memory_order_relaxed);
     }
     spin_unlock(&r->lock);
-    for (unsigned i = 0; i < count; i++) {
-        item_release(c, dead[i]);
-    }
     return count;
+}
+
+/* arg: the budget, an unsigned. */
+static void
+steps_run(struct store_ctx *c, void *arg)
+{
+    unsigned budget = *(const unsigned *)arg;
+
+    for (unsigned spent = 0; spent < budget && reclaim_is_due(c); spent += SLICE_CHUNKS / 4) {
+        spent += reclaim_step(c, REMOVE_DEAD_CRAWLER);
+    }
 }
 
 bool
@@ -201,8 +252,9 @@ reclaim_tick(struct store_ctx *c, unsigned budget)
     if (!TUNED(c->store, crawler) && !review) {
         return false;
     }
-    for (unsigned spent = 0; spent < budget && reclaim_is_due(c); spent += SLICE_CHUNKS / 4) {
-        spent += reclaim_step(c, REMOVE_DEAD_CRAWLER);
+    steps_run(c, &budget);
+    if (c->helpers.count > 0 && reclaim_is_due(c)) {
+        store_run_job(c, c->helpers.count, steps_run, &(unsigned){ HELPER_TICKS * budget });
     }
     return reclaim_is_due(c);
 }
