@@ -1,8 +1,8 @@
 /*
  * store_impl.h - declares the structures and functions that are private to store/.
  *
- * Lock order: compressor, bucket, reclaim or class, pool. A thread that holds a class lock only tries
- * bucket locks. Tested in t/unit/store/.
+ * Lock order: compressor, bucket, reclaim or class, pool. A thread that holds a class lock only
+ * tries bucket locks. Tested in t/unit/store/.
  */
 #pragma once
 #include "base/freelist.h"
@@ -415,7 +415,7 @@ struct item *chunk_take_free(struct store_ctx *c, uint8_t class_id, bool grow);
 void chunk_give(struct store_ctx *c, struct item *chunk);
 /* Drops one reference (of a BIG item) or the item itself, once it is out of the table. */
 void item_release(struct store_ctx *c, struct item *it);
-/* The same for items of one class, whose lock it takes once.  Overwrites the array. */
+/* The same for items of one class.  Locks the class once.  Overwrites the array. */
 void item_release_all(struct store_ctx *c, struct slab_class *k, struct item **items,
                       unsigned count);
 /* Returns the item's size in memcached, which -I and classic tables use. */
