@@ -5,6 +5,7 @@
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
 #include "node/peer/link_gateway.h"
+#include "node/peer/link_ping.h"
 #include "node/replication/copies/copy_fetch.h"
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/copies/key_lookup.h"
@@ -15,6 +16,7 @@
 #include "node/replication/replicate.h"
 #include "node/replication/resync/handoff.h"
 #include "node/replication/resync/resync.h"
+#include "node/stats/sync_verdict.h"
 
 #include <stdlib.h>
 
@@ -160,6 +162,10 @@ on_peers_tick(struct peers *p, usec_t now)
     key_lookup_run(p, now);
     replica_wait_step(w);
     invalidation_step(p);
+    if (p->invalidated_at != 0 && now - p->invalidated_at > LINK_PING_TRUST &&
+        sync_verdict_of_worker(w, NULL).is_in_sync) {
+        p->invalidated_at = 0; /* the records have followed */
+    }
     prefix_sync_step(p);
 }
 

@@ -788,6 +788,21 @@ Test(repair, replica_behind_a_dead_link_is_told_in_a_second_whatever_the_peer_ti
     cr_expect_eq(deletions(), 1);
 }
 
+/* The next primary would refuse its quorum keys until that comparison has ended. */
+Test(repair, ring_change_starts_no_comparison_for_a_link_that_works_again)
+{
+    pass(3 * SEC);
+    m.held[FORMER][NEXT] = true;
+    set(FORMER, 'b', 1, 0);
+    pass(1200 * MSEC);
+    m.held[FORMER][NEXT] = false;
+    pass(4 * SEC);
+    m.place[FORMER] = RING_SYNCING;
+    mesh_settle_and_sweep(&m);
+    pass(100 * MSEC);
+    cr_expect(m.node[NEXT].node->gap == 0 && m.node[OTHER].node->gap == 0);
+}
+
 Test(repair, invalidated_key_gets_its_value_when_the_link_works_again)
 {
     set(FORMER, 'a', 1, 0);
