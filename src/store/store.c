@@ -328,7 +328,8 @@ store_is_flushed(const struct store *s, struct slice key, uint64_t version)
 static __attribute__((cold, noinline)) enum store_found
 liveness_by_key(const struct store *s, uint32_t sec, const struct item *it, uint32_t meta)
 {
-    uint32_t len = meta_kind(meta) == ITEM_LINKED ? meta_key_len(meta) : 0;
+    bool has_key = meta_kind(meta) == ITEM_LINKED && meta_value_at(meta) <= slab_room(&s->slab, it);
+    uint32_t len = has_key ? meta_key_len(meta) : 0;
     uint64_t room[34];
     const char *key = len > 0 ? item_get_bytes(it, meta_key_at(meta), len, room) : "";
 
