@@ -184,6 +184,7 @@ enum {
     PEER_FETCH = 2,   /* of RESYNC */
     PEER_EACH = 2,    /* of LOOKUP and FOUND */
     PEER_FULL = 4,    /* of MERGED: the sender declines copies of cold keys */
+    PEER_EVICT = 4,   /* of LOOKUP with EACH: evict the old ones first; older releases ignore it */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */

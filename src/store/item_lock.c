@@ -95,7 +95,7 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         tally_add(&c->sweeps[k->id].evicted_unfetched, !fetched);
         tally_add(&c->sweeps[k->id].evicted_active, (seen & SEEN_FREQ_MASK) != 0);
         if (!meta_is_deletion(g->meta)) {
-            standing_note_eviction(c, k, seen);
+            standing_note_eviction(c, k, seen, g);
         }
         if (g->meta & ITEM_TOMBSTONE) {
             return; /* no visible item was lost */

@@ -502,8 +502,9 @@ standing_ages_others(const struct store_record *r)
 uint32_t standing_seen(const struct store_ctx *c, const struct store_record *r);
 /* Gives t->raw the record's standing, if that ranks higher. */
 void standing_raise(struct store_txn *t, const struct store_record *r);
-/* Notes that an item of the class is evicted. */
-void standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t seen);
+/* Notes that an item of the class is evicted, and tells the keeper. */
+void standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t seen,
+                            const struct item_lock *g);
 /* For store_has_been_full(). */
 static inline void
 standing_note_loss(struct store *s)

@@ -224,8 +224,11 @@ void store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
 void store_recall_reads(struct store_txn *t, unsigned frequency);
 /* Reports that many items have become spare, so that the store is not full. Any thread. */
 void store_note_spares(struct store *s);
-/* Returns true if an item must not be evicted now. Runs with a bucket locked. */
-typedef bool store_keep_fn(void *arg, struct slice key, uint64_t hash);
+/* Returns true if an item must not be evicted now. With is_evicted, it only learns that the item
+ * goes; every eviction ends with that call. Runs with a bucket locked. */
+typedef bool store_keep_fn(void *arg, struct slice key, uint64_t hash, bool is_evicted);
+/* Evicts the item with this key hash, unless it is within the window of new items. */
+void store_evict_if_old(struct store_ctx *c, uint64_t hash);
 /* Makes the store ask before it evicts a live item that is not spare; NULL: it does not. An item
  * that is kept gets younger. It is evicted anyway if there is no other way to make room. */
 void store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg);

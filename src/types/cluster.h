@@ -47,6 +47,7 @@ enum member_evidence {
 enum cluster_gap {
     GAP_MISSED = 1,  /* it has missed updates */
     GAP_COMPARE = 2, /* another node may lack records that it has */
+    GAP_EVICTED = 4, /* it has evicted copies at all or quorum before it served */
 };
 
 /* Bits of member_info.features. */

@@ -21,8 +21,23 @@
 
 /* -- fullness ---------------------------------------------------------------------------------- */
 
+static bool
+keeper_ask(struct store_ctx *c, const struct item_lock *g, bool is_evicted)
+{
+    store_keep_fn *keeps = atomic_load(&c->store->keeps);
+    uint32_t len = meta_key_len(g->meta);
+    uint64_t room[KEY_MAX / 8 + 3];
+
+    /* An unverified copy counts, because it is about to be confirmed. */
+    return keeps != NULL && !meta_is_deletion(g->meta) && !meta_is_leftover(g->meta) &&
+           keeps(atomic_load(&c->store->keeps_arg),
+                 slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len), g->hash,
+                 is_evicted);
+}
+
 void
-standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t seen)
+standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t seen,
+                       const struct item_lock *g)
 {
     struct store *s = c->store;
     uint32_t until = item_age_epoch(&s->age) + FULL_EPOCHS;
@@ -31,6 +46,9 @@ standing_note_eviction(struct store_ctx *c, const struct slab_class *k, uint32_t
     standing_note_loss(s);
     if (seen_is_spare(seen)) {
         return;
+    }
+    if (atomic_load_explicit(&s->keeps, memory_order_relaxed) != NULL) {
+        (void)keeper_ask(c, g, true);
     }
     if (atomic_load_explicit(&s->full_until, memory_order_relaxed) != until) {
         atomic_store_explicit(&s->full_until, until, memory_order_relaxed);
@@ -219,20 +237,30 @@ store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg)
     }
 }
 
+void
+store_evict_if_old(struct store_ctx *c, uint64_t hash)
+{
+    struct store *s = c->store;
+    struct item_lock g = { .bucket = hashtable_lock(&s->table, hash), .hash = hash };
+
+    g.it = store_find_hash(s, g.bucket, hash);
+    g.meta = g.it != NULL ? item_meta(g.it) : ITEM_TOMBSTONE;
+    if ((g.meta & ITEM_TOMBSTONE) || item_is_dead(c, g.it) ||
+        evict_rank_is_promised(evict_rank_worth(evict_rank_of(c, g.it)))) {
+        item_unlock(&g);
+        return;
+    }
+    g.slot = hashtable_slot_of(&s->table, g.bucket, slab_handle(&s->slab, g.it));
+    item_lock_evict(c, &s->slab.classes[item_class(s, g.it)], &g, REMOVE_EVICT);
+}
+
 bool
 standing_reprieve(struct store_ctx *c, const struct item_lock *g)
 {
-    uint64_t room[KEY_MAX / 8 + 3];
     const struct item_age_clock *a = &c->store->age;
-    uint32_t seen = item_age_seen(a, g->it, g->meta), len = meta_key_len(g->meta), age;
+    uint32_t seen = item_age_seen(a, g->it, g->meta), age;
 
-    store_keep_fn *keeps = atomic_load(&c->store->keeps);
-
-    /* An unverified copy is about to be confirmed. */
-    if (keeps == NULL || seen_is_spare(seen) || meta_is_deletion(g->meta) ||
-        meta_is_leftover(g->meta) ||
-        !keeps(atomic_load(&c->store->keeps_arg),
-               slice_of(item_get_bytes(g->it, meta_key_at(g->meta), len, room), len), g->hash)) {
+    if (seen_is_spare(seen) || !keeper_ask(c, g, false)) {
         return false;
     }
     /* An unread item of the primary has about this age too, and is evicted soon. */

@@ -7,14 +7,18 @@
 
 #define QUESTIONS_MAX 16384u /* a further copy stays, and is asked about at its next turn */
 #define OWN_SHARE_MIN 0.5f   /* of the even share of the memory, that is left for own keys */
+#define OWN_SHARE_LOW 0.85f  /* likewise, below which the primaries have to make room */
 #define NEW_WEIGHT    0.125f /* of one sample, which a few large items can distort */
 
 struct copy_keep {
     struct spin lock;        /* a leaf */
     const struct view *view; /* under the lock */
     _Atomic unsigned count;
-    _Atomic bool is_crowded;
-    float share; /* average of copy_keep_set_share() */
+    _Atomic enum copy_keep_room room;
+    _Atomic bool has_lost; /* a copy, while it did not serve, */
+    uint64_t round;        /* ... since this resync began */
+    bool has_repeated;     /* a resync for that reason, since it last served */
+    float share;           /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };
 
@@ -37,13 +41,13 @@ question_add_locked(struct copy_keep *q, uint16_t node, uint64_t hash, bool is_g
 }
 
 static bool
-copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash)
+copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash, bool is_evicted)
 {
     const struct view *v = q->view;
     uint16_t primary = view_primary(v, key, hash), replica[VIEW_REPLICAS_MAX];
 
     if (primary == v->self) {
-        for (unsigned n = view_replicas(v, key, hash, replica); n-- > 0;) {
+        for (unsigned n = is_evicted ? view_replicas(v, key, hash, replica) : 0; n-- > 0;) {
             if (replica[n] != v->self) {
                 question_add_locked(q, replica[n], hash, true);
             }
@@ -51,15 +55,22 @@ copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash)
         return false;
     }
     if (primary == VIEW_NO_NODE || !(v->node[primary].info.features & CLUSTER_COPIES) ||
-        atomic_load_explicit(&q->is_crowded, memory_order_relaxed) || !view_holds(v, key, hash)) {
+        !view_holds(v, key, hash)) {
         return false;
     }
-    question_add_locked(q, primary, hash, false);
-    return true;
+    bool stays = !is_evicted && copy_keep_room(q) != COPY_KEEP_NONE;
+
+    /* A node without keys of its own would evict a copy for each one that it fetches again. */
+    if (is_evicted && !view_is_serving(v)) {
+        atomic_store(&q->has_lost, true);
+    } else if (stays || is_evicted) {
+        question_add_locked(q, primary, hash, false);
+    }
+    return stays;
 }
 
 static bool
-copy_stays(void *arg, struct slice key, uint64_t hash)
+copy_stays(void *arg, struct slice key, uint64_t hash, bool is_evicted)
 {
     struct node *n = arg;
 
@@ -67,7 +78,7 @@ copy_stays(void *arg, struct slice key, uint64_t hash)
         return false;
     }
     spin_lock(&n->kept->lock);
-    bool stays = n->kept->view && copy_stays_locked(n->kept, key, hash);
+    bool stays = n->kept->view && copy_stays_locked(n->kept, key, hash, is_evicted);
 
     spin_unlock(&n->kept->lock);
     return stays;
@@ -87,6 +98,29 @@ copy_keep_attach(const struct worker *w, const struct view *v)
     n->kept->view = applies ? v : NULL;
     spin_unlock(&n->kept->lock);
     store_set_keeper(n->store, applies ? copy_stays : NULL, n);
+}
+
+void
+copy_keep_review(const struct worker *w, bool is_copied)
+{
+    struct copy_keep *q = w->node->kept;
+    const struct view *v = w->view;
+    bool serves = view_is_serving(v);
+    /* Its quorum keys would wait for a comparison that begins during the takeover. */
+    bool is_time =
+        serves ? !v->waits && !(v->quorum.is_used && v->quorum.has_leases && !v->quorum.is_agreed)
+               : is_copied && !q->has_repeated &&
+                     atomic_load(&w->node->slow.device) == CLUSTER_DEVICE_OK;
+
+    if (!serves && v->copies != 0 && v->copies != q->round) {
+        q->round = v->copies;
+        atomic_store(&q->has_lost, false);
+    }
+    q->has_repeated = q->has_repeated && !serves;
+    if (is_time && atomic_exchange(&q->has_lost, false)) {
+        q->has_repeated = !serves;
+        atomic_fetch_or(&w->node->gap, GAP_EVICTED);
+    }
 }
 
 unsigned
@@ -110,6 +144,17 @@ void
 copy_keep_set_share(struct copy_keep *q, float share, unsigned replicas)
 {
     q->share += NEW_WEIGHT * (share - q->share);
-    atomic_store_explicit(&q->is_crowded, q->share > 1 - OWN_SHARE_MIN / (float)replicas,
+    float own = (1 - q->share) * (float)replicas;
+
+    atomic_store_explicit(&q->room,
+                          own < OWN_SHARE_MIN   ? COPY_KEEP_NONE
+                          : own < OWN_SHARE_LOW ? COPY_KEEP_LITTLE
+                                                : COPY_KEEP_ENOUGH,
                           memory_order_relaxed);
+}
+
+enum copy_keep_room
+copy_keep_room(const struct copy_keep *q)
+{
+    return atomic_load_explicit(&q->room, memory_order_relaxed);
 }

@@ -7,7 +7,11 @@
  * primary's count of reads, so that hot keys are asked about less often. If the copy had to go
  * all the same, the answer makes this node fetch it again.
  *
- * Copies stay only while they leave this node room for its own keys: replica_heat.c measures that.
+ * The node that is full first evicts only keys of its own, and that makes room on the others too.
+ * So its own keys would dwindle. Once they do, its questions ask the primaries to evict those keys
+ * unless they are new. If that does not help, as on a much smaller node, it evicts the copies.
+ * replica_heat.c measures the share of its own keys.
+ *
  * Tested in t/unit/node/replication/copies/full_cluster.c.
  */
 #pragma once
@@ -23,13 +27,22 @@ struct copy_keep_question {
     bool is_gone;
 };
 
+/* The room that the copies leave for this node's own keys. */
+enum copy_keep_room { COPY_KEEP_ENOUGH, COPY_KEEP_LITTLE, COPY_KEEP_NONE };
+
 /* Returns the queue of questions for a node; NULL if out of memory. Free it with free(). */
 struct copy_keep *copy_keep_new(void);
 
 /* Call with each new view of a worker, with NULL when it ends, and when write levels may have
  * changed. All threads use the first worker's view; it must be valid until the next call. */
 void copy_keep_attach(const struct worker *w, const struct view *v);
+/* Asks for a further resync if the node has evicted copies before it served. Outdated records may
+ * have had their room, so it tries once before its takeover. Afterwards it can make room itself.
+ * is_copied: its resync has just ended. For the first worker, in each tick. */
+void copy_keep_review(const struct worker *w, bool is_copied);
 /* Takes up to max questions, and returns their number. Any thread. */
 unsigned copy_keep_take(struct copy_keep *q, struct copy_keep_question *ret, unsigned max);
 /* Reports the share of the store's bytes that such copies take. One thread at a time. */
 void copy_keep_set_share(struct copy_keep *q, float share, unsigned replicas);
+/* Any thread. */
+enum copy_keep_room copy_keep_room(const struct copy_keep *q);

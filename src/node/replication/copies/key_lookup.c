@@ -98,7 +98,7 @@ presence_note(struct link *primary, uint64_t hash, uint64_t as_of, unsigned freq
 
     store_set_standing(ctx, hash, as_of, STORE_KEPT, frequency);
     store_show(ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);
-    if (state == 0) {
+    if (state == 0 && copy_keep_room(primary->peers->worker->node->kept) != COPY_KEEP_NONE) {
         copy_fetch_want(primary, hash);
     }
 }
@@ -124,6 +124,14 @@ gone_confirm(struct worker *w, struct key_lookup *k)
     return as_of;
 }
 
+/* A bad device must not cost the other nodes any key. */
+static bool
+room_is_wanted(const struct worker *w)
+{
+    return copy_keep_room(w->node->kept) != COPY_KEEP_ENOUGH && view_is_serving(w->view) &&
+           atomic_load(&w->node->slow.device) == CLUSTER_DEVICE_OK;
+}
+
 static void
 batch_send(struct link *l, enum key_lookup_kind kind)
 {
@@ -140,13 +148,14 @@ batch_send(struct link *l, enum key_lookup_kind kind)
                             .count = k->count[kind],
                             .body_len = k->count[kind] * PEER_HASH };
 
+    f.flags |= kind == KEY_LOOKUP_KEPT && room_is_wanted(w) ? PEER_EVICT : 0;
     if (kind == KEY_LOOKUP_HOT) {
         f.type = PEER_HOT;
         f.ring = w->view->node[w->view->self].info.id;
     }
     k->count[kind] = 0;
     if (f.count > 0 && l->state == LINK_UP &&
-        l->out.unsent < (kind == KEY_LOOKUP_GONE ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
+        l->out.unsent < (kind >= KEY_LOOKUP_KEPT ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
         link_send_frame(l, &f, k->hashes[kind])) {
         metric_add(&w->metrics, M_HINTS_SENT, kind == KEY_LOOKUP_HOT ? f.count : 0);
         metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + f.body_len);
@@ -294,6 +303,7 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
 {
     struct worker *w = d->worker;
     struct peer_frame reply = { .type = PEER_FOUND, .flags = f->flags & PEER_EACH };
+    uint64_t hash;
 
     if (body.len != (size_t)f->count * PEER_HASH ||
         (f->type == PEER_LOOKUP && f->count > BATCH_ROOM)) {
@@ -313,6 +323,11 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
     if (!(f->flags & PEER_EACH)) {
         sample_serve(w, body, &reply);
     } else if (f->ring == w->view->ring_digest && absence_is_certain(w)) {
+        for (struct slice rest = body;
+             (f->flags & PEER_EVICT) && peer_read_hash(&rest, &hash) == PEER_OK;) {
+            store_evict_if_old(w->ctx, hash);
+            w->peers->due = w->now; /* further replicas get its report */
+        }
         kept_serve(w, body, &reply, w->tx + w->tx_used + PEER_HEADER);
     }
     peer_write_header(&reply, w->tx + w->tx_used);

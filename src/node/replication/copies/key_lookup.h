@@ -1,7 +1,7 @@
 /*
  * key_lookup.h - tells and asks other nodes about keys, by their hashes and in batches.
  *
- * A congested link gets only the reports of evictions, which travel like writes. All calls: the
+ * A congested link gets only the messages of copy_keep.h, which travel like writes. All calls: the
  * worker's thread.
  * Tested in t/unit/node/replication/copies/replica_heat.c and full_cluster.c.
  */

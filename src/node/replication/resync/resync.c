@@ -1,6 +1,7 @@
 #include "node/replication/resync/resync.h"
 #include "cluster/view.h"
 #include "node/peer/peers.h"
+#include "node/replication/copies/copy_keep.h"
 #include "node/replication/invalidation.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
@@ -203,6 +204,9 @@ resync_run(struct peers *p, usec_t now)
             p->offers->is_pruned = true;
             missed_writes_prune(w);
         }
+    }
+    if (w->index == 0) {
+        copy_keep_review(w, all && v->copies != 0);
     }
     atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
 }

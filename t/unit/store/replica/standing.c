@@ -241,9 +241,9 @@ Test(standing, bulk_record_does_not_make_a_stored_item_older)
 }
 
 static bool
-keeps_by_prefix(void *arg, struct slice key, uint64_t hash)
+keeps_by_prefix(void *arg, struct slice key, uint64_t hash, bool is_evicted)
 {
-    ++*(unsigned *)arg;
+    *(unsigned *)arg += !is_evicted;
     return hash == store_hash(key) && key.ptr[0] == 'k';
 }
 
@@ -264,15 +264,19 @@ Test(standing, keeper_holds_its_copies_until_they_are_spare)
 }
 
 static bool
-keeps_all(void *arg, struct slice key, uint64_t hash)
+keeps_all(void *arg, struct slice key, uint64_t hash, bool is_evicted)
 {
-    (void)arg, (void)key, (void)hash;
+    (void)key, (void)hash;
+    *(int64_t *)arg += is_evicted;
     return true;
 }
 
 Test(standing, write_succeeds_when_the_keeper_keeps_everything)
 {
-    store_set_keeper(store_of(e.ctx), keeps_all, NULL);
+    int64_t reported = 0;
+
+    store_set_keeper(store_of(e.ctx), keeps_all, &reported);
     write_own("own", FITS + 500);
+    cr_expect(reported > 0 && reported == engine_metric(&e, M_EVICTIONS), "it learns of each");
     cr_expect(lt(uint, FITS / 2, count_held("own", FITS + 500)));
 }

@@ -478,6 +478,44 @@ Test(full_cluster, all_keys_at_level_all_have_both_copies)
     cr_expect(ge(uint, own, FITS * 8 / 10), "few copies outlive their keys");
 }
 
+/* Each eviction of node 1 makes room on node 0 too, which so has no reason to evict. */
+Test(full_cluster, node_with_a_little_less_memory_keeps_all_copies_of_many_sizes)
+{
+    static const unsigned sizes[] = { 100, 1000, 5000, 20000, 50000 };
+    unsigned own[2] = { 0 }, single = 0;
+    char key[32];
+
+    begin(2, "write_level=all");
+    cr_assert(store_set_limit(m.node[0].node->store, 5u << 20));
+    for (unsigned i = 0; i < 2000; i++) {
+        snprintf(key, sizeof key, "key%u", i);
+        set_as(key, sizes[i % 5], 'k');
+        pass(1);
+    }
+    pass(100);
+    for (unsigned i = 0; i < 2000; i++) {
+        snprintf(key, sizeof key, "key%u", i);
+        single += holds(0, key) != holds(1, key);
+        own[mesh_owner(&m, 0, key)] += holds(1, key) ? sizes[i % 5] : 0;
+    }
+    cr_expect(eq(uint, single, 0));
+    cr_expect(lt(uint, own[0] / 2, own[1]), "it keeps room for its own keys");
+}
+
+Test(full_cluster, node_that_has_evicted_copies_before_its_takeover_compares)
+{
+    begin(2, "write_level=all");
+    cr_assert(store_set_limit(m.node[0].node->store, 8u << 20));
+    m.place[1] = RING_SYNCING;
+    mesh_settle(&m);
+    fill(FITS * 5 / 4);
+    m.node[1].node->gap = 0;
+    m.place[1] = RING_UP;
+    mesh_settle(&m);
+    pass(10);
+    cr_expect(eq(uint, m.node[1].node->gap, GAP_EVICTED));
+}
+
 Test(full_cluster, small_replica_keeps_room_for_its_own_keys, LONG_ONLY)
 {
     begin(2, "write_level=all");
