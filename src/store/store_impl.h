@@ -141,7 +141,7 @@ struct store_ctx {
 enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
 
 enum move_kind {
-    MOVE_SPARE,    /* as MOVE_OLD, if the class has free chunks for all items of the page */
+    MOVE_SPARE,    /* only while the class has free chunks for all items of the page */
     MOVE_OLD,      /* the class may lose items beyond the window (evict_rank.h) */
     MOVE_CHEAPEST, /* the class loses any items if it must */
     MOVE_ASKED,    /* the same, for store_move_page() */

@@ -61,9 +61,10 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m,
              const struct item_lock *g)
 {
     struct item *to = chunk_take_free(c, k->id, false);
-    bool stays = to == NULL && (evict_rank_of(c, g->it) > m->cutoff || standing_keeps(c, g));
+    bool stays = to == NULL && m->kind != MOVE_SPARE &&
+                 (evict_rank_of(c, g->it) > m->cutoff || standing_keeps(c, g));
     bool (*evict)(struct store_ctx *, struct slab_class *) =
-        m->kind <= MOVE_OLD ? evict_old : evict_one;
+        m->kind == MOVE_OLD ? evict_old : evict_one;
 
     /* The victim's chunk may be in this page, or another thread may take it. */
     for (int i = 0; i < RESCUE_TRIES && to == NULL && stays && evict(c, k); i++) {
@@ -76,8 +77,8 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m,
 static bool
 move_may_evict(struct store_ctx *c, const struct move *m, const struct item *it)
 {
-    return c->store->config.evict &&
-           (m->kind > MOVE_OLD || !evict_rank_is_promised(evict_rank_worth(evict_rank_of(c, it))));
+    return c->store->config.evict && m->kind != MOVE_SPARE &&
+           (m->kind != MOVE_OLD || !evict_rank_is_promised(evict_rank_worth(evict_rank_of(c, it))));
 }
 
 /* Moves a locked item to another chunk of its class. Returns false if none is free. */

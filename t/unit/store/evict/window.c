@@ -4,6 +4,7 @@
 #include "base/rng.h"
 #include "effort.h"
 #include "engine_load.h"
+#include "store/evict/slab_mover.h"
 #include "store/store_sizing.h"
 
 #include <math.h>
@@ -135,6 +136,27 @@ Test(window, empty_pages_of_small_sizes_go_before_new_items)
     }
     load_set_all(&e, new);
     cr_expect_eq(load_all(&e, new, load_read), 100);
+}
+
+Test(window, move_of_a_spare_page_evicts_nothing_if_others_take_the_free_chunks)
+{
+    struct load_keys keys = { 'k', 2000, 200, 0 };
+    struct store_txn t;
+    struct move m;
+
+    load_set_all(&e, keys);
+    for (int n = 0; n < keys.count; n += 2) {
+        engine_begin(&e, load_key(keys, n), &t);
+        store_remove(&t);
+        store_unlock(&t);
+    }
+    struct slab_class *k = &e.store->slab.classes[__builtin_ctzll(e.store->slab.with_spare)];
+
+    cr_assert(slab_mover_begin(e.ctx, &m, k, 0, MOVE_SPARE));
+    load_set_all(&e, (struct load_keys){ 'n', keys.size, (int)k->free_chunks, 0 });
+    (void)slab_mover_walk(e.ctx, &m, UINT32_MAX);
+    cr_expect_eq(slab_mover_look(e.ctx, &m, 1), SLAB_MOVER_GAVE_UP);
+    cr_expect_eq(engine_metric(&e, M_EVICTIONS), 0);
 }
 
 Test(window, limit_on_items_evicts_the_old_ones_of_any_size)
