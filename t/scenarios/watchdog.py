@@ -19,7 +19,7 @@ PTRACE_ATTACH, PTRACE_DETACH = 16, 17
 
 
 def hold(pid, name, way):
-    """Stops the thread of that name alone, or lets it go on."""
+    """Stops the thread of that name alone, or lets it go on. False if no thread has it yet."""
     libc = ctypes.CDLL(None, use_errno=True)
     for tid in map(int, os.listdir("/proc/%d/task" % pid)):
         with open("/proc/%d/task/%d/comm" % (pid, tid)) as comm:
@@ -28,6 +28,8 @@ def hold(pid, name, way):
                     raise OSError(ctypes.get_errno(), "ptrace")
                 if way == PTRACE_ATTACH:
                     os.waitpid(tid, 0x40000000)  # __WALL
+                return True
+    return False
 
 
 def watchdog_is_not_fed_while_a_worker_hangs():
@@ -44,14 +46,15 @@ def watchdog_is_not_fed_while_a_worker_hangs():
         pid = start([tcp], {"NOTIFY_SOCKET": folder + "/notify", "WATCHDOG_USEC": "400000"})
         manager.recv(1000)
         try:
-            hold(pid, "mp-worker-1", PTRACE_ATTACH)
+            wait_until(lambda: hold(pid, "mp-worker-1", PTRACE_ATTACH))
         except PermissionError:
             tap.skip("a worker that hangs", "no right to stop one thread")
         else:
             tap.ok(wait_until(falls_silent), "WATCHDOG=1 is not told while a worker hangs")
             hold(pid, "mp-worker-1", PTRACE_DETACH)
             tap.is_(manager.recv(1000), b"WATCHDOG=1", "and again when it goes on")
-        tap.is_(end(pid), 0, "it ends with 0")
+        finally:
+            tap.is_(end(pid), 0, "it ends with 0")
 
 
 if __name__ == "__main__":
