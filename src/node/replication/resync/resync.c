@@ -64,13 +64,14 @@ repair_push(struct link *l, usec_t now)
     page_pull_sent(p, removal_sync_push(l, id, &p->after, &p->is_last), id, now);
 }
 
-/* Returns the version up to which pages need no values. A full store declines most records. */
+/* Returns the version up to which pages need no values. A full store declines most records. In a
+ * comparison it has most of them, and would evict to make room for a second copy of each. */
 static uint64_t
 resync_since(const struct worker *w)
 {
     const struct store *s = w->node->store;
 
-    if (store_is_full(s)) {
+    if (store_is_full(s) || (w->view->copies_all && store_has_been_full(s))) {
         return RECORD_VERSION_MAX;
     }
     uint64_t own = store_unverified(s) > 0 ? store_version_at(s, w->view->sure_until) : 0;
