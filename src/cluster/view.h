@@ -32,6 +32,7 @@ struct view_node {
     bool               has_stayed;  /* since they were last in sync, neither has restarted, and
                                        this node has served in one ring */
     bool               is_unchanged; /* they are still those of complete_as */
+    bool               has_served;  /* with this run and stamp, in every view since that ring */
     bool               is_superseded; /* it is dead and off the ring, and another node has brought
                                          its capacity back. Only for reports */
 };

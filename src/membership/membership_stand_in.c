@@ -102,6 +102,10 @@ unchanged_mark(const struct membership *c, struct view *v)
                          : c->stand_in.is_complete ? node_digest(c->view, &c->view->node[at])
                                                    : c->view->node[at].complete_as;
         n->is_unchanged = n->place == RING_UP && n->complete_as == node_digest(v, n);
+        n->has_served =
+            at != VIEW_NO_NODE && n->serving &&
+            node_digest(v, n) == node_digest(v, &c->view->node[at]) &&
+            (c->stand_in.is_complete ? c->view->node[at].serving : c->view->node[at].has_served);
     }
 }
 

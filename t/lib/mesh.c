@@ -93,6 +93,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->lag = m->lag;
     for (unsigned k = 0; k < m->count; k++) {
         v->node[view_find(v, mesh_id(k))].is_behind = m->is_behind[k];
+        v->node[view_find(v, mesh_id(k))].has_served = m->has_served[k];
     }
     v->stand_in = m->stand_in;
     v->complete_ring = m->complete_ring;

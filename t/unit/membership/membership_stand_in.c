@@ -224,3 +224,17 @@ Test(membership_stand_in, node_that_was_cut_off_knows_which_others_have_served_t
     cr_expect(shown(ABSENT, STAND_IN)->is_unchanged);
     cr_expect_not(shown(STAND_IN, ABSENT)->is_unchanged);
 }
+
+Test(membership_stand_in, node_has_served_from_the_first_complete_ring_after_its_return)
+{
+    cluster_with_copies(COUNT);
+    cut_off();
+    cr_expect_not(shown(STAND_IN, ABSENT)->has_served);
+    cr_expect_not(shown(ABSENT, STAND_IN)->has_served, "it has missed the minority's writes");
+    partition("aaaaaa");
+    for (int i = 0; i < 1000 && !shown(STAND_IN, ABSENT)->has_served; i++) {
+        pass(20 * MSEC);
+    }
+    cr_expect(shown(STAND_IN, ABSENT)->has_served && serving(ABSENT));
+    cr_expect(zero(u64, shown(STAND_IN, ABSENT)->known_as), "that takes seconds longer");
+}

@@ -145,7 +145,10 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
         return level != WRITE_LEVEL_QUORUM;
     }
     for (unsigned i = 0; level == WRITE_LEVEL_ALL && i < count; i++) {
-        if (owner[i] != v->self && v->node[owner[i]].serving && !v->node[owner[i]].is_behind) {
+        const struct view_node *n = &v->node[owner[i]];
+
+        /* A node that has returned counts as behind for some seconds after "in sync". */
+        if (owner[i] != v->self && n->serving && (!n->is_behind || n->has_served)) {
             return true;
         }
     }

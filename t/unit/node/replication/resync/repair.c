@@ -668,8 +668,10 @@ Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_wr
 /* The primary has restarted while FORMER was away, and FORMER has evicted its copy. */
 Test(repair, evicted_copy_spares_a_key_at_all_if_any_owner_has_served_throughout)
 {
+    enum { RESTARTED, STAYED, RETURNED_JUST_BEFORE };
+
     level = "write_level=all";
-    for (int has_stayed = 0; has_stayed < 2; has_stayed++) {
+    for (int other = RESTARTED; other <= RETURNED_JUST_BEFORE; other++) {
         end();
         begin();
         m.replicas = 3;
@@ -684,10 +686,11 @@ Test(repair, evicted_copy_spares_a_key_at_all_if_any_owner_has_served_throughout
         removals_flood(version + 256);
         m.lag = VIEW_LAG_ANY;
         m.is_behind[NEXT] = true;
-        m.is_behind[OTHER] = !has_stayed;
+        m.is_behind[OTHER] = other != STAYED;
+        m.has_served[OTHER] = other == RETURNED_JUST_BEFORE;
         take_over(true);
         resync_await();
-        cr_expect_eq(has_value(NEXT), has_stayed);
+        cr_expect_eq(has_value(NEXT), other != RESTARTED);
     }
 }
 
