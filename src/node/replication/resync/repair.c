@@ -128,6 +128,20 @@ newer_offer(void *arg, const struct store_record *r, uint8_t class_id)
     }
 }
 
+/* True if a member was out while this node served, and so lacked writes even at level all. */
+static bool
+member_was_out(const struct view *v)
+{
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        if (i != v->self && n->info.weight > 0 && n->known_as == 0 && !n->has_served) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True if another owner of the key has had every write of it that this node has got from other
  * nodes. A node that is behind has then had its value judged there. */
 static bool
@@ -138,10 +152,10 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
     uint16_t primary = view_primary(v, key, hash), owner[CLUSTER_OWNERS_MAX];
     unsigned count = ring_owners(v->ring, key, hash, owner);
 
-    if (primary == VIEW_NO_NODE || primary == v->self || v->next != v->ring) {
+    if (primary == VIEW_NO_NODE || primary == v->self) {
         return false;
     }
-    if (v->node[primary].is_unchanged && count > 0 && owner[0] == primary) {
+    if (v->next == v->ring && v->node[primary].is_unchanged && count > 0 && owner[0] == primary) {
         return level != WRITE_LEVEL_QUORUM;
     }
     for (unsigned i = 0; level == WRITE_LEVEL_ALL && i < count; i++) {
@@ -149,7 +163,8 @@ owner_has_judged(const struct worker *w, struct slice key, uint64_t hash)
 
         /* A node that has returned counts as behind for some seconds after "in sync". */
         if (owner[i] != v->self && n->serving && (!n->is_behind || n->has_served)) {
-            return true;
+            /* If it has replaced this node, it has only what the other replicas had. */
+            return v->next == v->ring || !member_was_out(v);
         }
     }
     return false;

@@ -665,6 +665,30 @@ Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_wr
     }
 }
 
+Test(repair, evicted_copy_of_a_replaced_node_deletes_a_key_at_all_only_if_a_member_was_out)
+{
+    level = "write_level=all";
+    for (int was_out = 0; was_out < 2; was_out++) {
+        end();
+        begin();
+        m.sure_until = m.node[FORMER].worker->now;
+        uint64_t version = store_version_at(m.node[FORMER].node->store, m.sure_until - SEC);
+
+        put(FORMER, "a", version);
+        put(NEXT, "a", version);
+        evict();
+        removals_flood(version + 256);
+        m.lag = VIEW_LAG_ANY;
+        m.has_served[NEXT] = !was_out;
+        m.has_served[OTHER] = m.was_away[FORMER] = m.compares[FORMER] = true;
+        m.place[FORMER] = RING_JOINING;
+        m.copies++;
+        mesh_settle_and_sweep(&m);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), !was_out);
+    }
+}
+
 /* The primary has restarted while FORMER was away, and FORMER has evicted its copy. */
 Test(repair, evicted_copy_spares_a_key_at_all_if_any_owner_has_served_throughout)
 {
