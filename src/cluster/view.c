@@ -473,14 +473,14 @@ view_holds(const struct view *v, struct slice key, uint64_t hash)
 }
 
 bool
-view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash, bool all)
+view_lacks_at(const struct view *v, uint16_t place, uint32_t position, bool all)
 {
     bool has = !all && (v->node[place].place == RING_UP || v->node[place].place == RING_LEAVING);
 
-    if (ring_names(v->ring, place, key, hash)) {
+    if (ring_names_at(v->ring, place, position)) {
         return !has;
     }
-    return v->next != v->ring && ring_names(v->next, place, key, hash);
+    return v->next != v->ring && ring_names_at(v->next, place, position);
 }
 
 bool

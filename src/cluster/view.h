@@ -259,7 +259,12 @@ unsigned view_replicas(const struct view *v, struct slice key, uint64_t hash,
 bool view_holds(const struct view *v, struct slice key, uint64_t hash);
 /* True if the node at this index has to resync the key: it owns the key but does not serve, or
  * owns it only in the next ring. all: it requests every key that it owns. */
-bool view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash, bool all);
+bool view_lacks_at(const struct view *v, uint16_t place, uint32_t position, bool all);
+static inline bool
+view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash, bool all)
+{
+    return view_lacks_at(v, place, ring_position(v->ring, key, hash), all);
+}
 
 /* True if this node executes commands. */
 static inline bool

@@ -13,6 +13,7 @@
 #include "node/replication/replica_wait.h"
 #include "node/replication/request_dedup.h"
 #include "node/replication/resync/key_filter.h"
+#include "node/replication/resync/page_scan.h"
 #include "node/session/request_limit.h"
 #include "node/stats/client_load.h"
 #include "node/stats/history.h"
@@ -244,6 +245,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->missed_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->heat = key_heat_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->kept = copy_keep_new();
+    n->page_scan = page_scan_new();
     n->stand_in_keys = key_filter_new(node_is_alone(settings) ? 0 : config.memory_limit);
     n->prefixes = stats_prefix_new();
     n->watches = watches_new(n->store, settings->admin.watcher_logbuf_size,
@@ -252,7 +254,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->hit_meter = hit_meter_new(now);
     if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
         !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history || !n->hit_meter ||
-        !n->gateways || !node_init_usage(n)) {
+        !n->gateways || !n->page_scan || !node_init_usage(n)) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;
@@ -289,6 +291,7 @@ node_free(struct node *n)
     key_filter_free(n->missed_keys);
     key_heat_free(n->heat);
     free(n->kept);
+    page_scan_free(n->page_scan);
     key_filter_free(n->stand_in_keys);
     store_free(n->store);
     stats_survey_free(n->stats_survey);

@@ -30,7 +30,9 @@
  *             part of frame id was rejected, because its sender is not the primary in this node's
  *             ring, memory ran out, or a flush_all covers it (ring is then the flush version)
  *   RESYNC    requests records that the sender lacks (peer_write_resync): the next page, or
- *             those of the count hashes that follow (peer_write_hash)
+ *             those of the count hashes that follow (peer_write_hash).  first is its lane
+ *             (node/replication/resync/page_lanes.h).  Lanes above 0 are allowed once the last
+ *             frame of a page has had deadline_ms, an estimate of its CPU time in microseconds
  *   LATER     reply to RESYNC id: not ready, retry
  *   HOT       count hashes of hot keys (peer_write_hash); ring is the sender's id, or 0
  *
@@ -355,6 +357,7 @@ enum peer_offer_verdict {
 void peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD]);
 enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);
 
+#define PEER_LANES       40u
 #define PEER_RESYNC_HEAD 32u /* bytes */
 struct peer_resync {
     uint64_t goal;   /* digest of the next ring, which assigns the keys to the requester */

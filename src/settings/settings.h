@@ -264,6 +264,16 @@ const char *settings_warning_of_compression(const struct settings *s);
 size_t settings_buffer_total(const struct settings *s);
 /* Returns the number of threads that help the maintenance thread. */
 unsigned settings_helper_count(const struct settings *s);
+
+/* Return the values in force, which follow the node's size while they are "auto". Any thread. */
+uint64_t settings_resync_rate(const struct settings *s);
+uint64_t settings_snapshot_rate(const struct settings *s);
+usec_t settings_drain_timeout(const struct settings *s);
+/* True if drain_timeout counts from the last progress of a transfer, and not from its start. */
+bool settings_stop_is_elastic(const struct settings *s);
+/* Returns how long a stop may write the memory to flash. */
+usec_t settings_flash_save_time(const struct settings *s);
+
 /* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
 size_t settings_memory_auto(size_t total);
 /* Returns the memory that the process may use on m; 0: unknown. */

@@ -184,6 +184,7 @@ scan_bucket(struct store_ctx *c, uint64_t index, unsigned kinds, store_scan_fn *
         if (n == 0) {
             return;
         }
+        metric_add(c->metrics, M_SCANNED, 1);
         shown_end(c, &one, kinds, each, arg);
     }
 }

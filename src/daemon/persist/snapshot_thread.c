@@ -92,8 +92,7 @@ snapshots_pace(struct snapshot_thread *all, const struct snapshot_scan *c, struc
 
     for (;;) {
         /* The rate may change at any time, and applies from then on. */
-        double rate = (double)SETTINGS_LIVE(all->config.node->settings->disk.snapshot_rate) /
-                      USEC_PER_SEC;
+        double rate = (double)settings_snapshot_rate(all->config.node->settings) / USEC_PER_SEC;
         double most = (double)bytes + rate * PACE_MAX; /* no burst to catch up after a delay */
         usec_t now = clock_now(), rest;
 

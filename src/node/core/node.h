@@ -148,9 +148,12 @@ struct node {
     struct key_filter    *missed_keys;                /* likewise */
     struct key_heat      *heat;       /* node/replication/copies/key_heat.h */
     struct copy_keep     *kept;       /* node/replication/copies/copy_keep.h */
+    struct page_scan     *page_scan;  /* node/replication/resync/page_scan.h */
+    _Atomic(usec_t)       pull_at;    /* when resync_rate allows the next page: page_pull.h */
     /* During a stop: nodes that have fetched what they take over, and the last time one asked */
     _Atomic uint64_t      taken_over;
     _Atomic(usec_t)       fetched_at;
+    _Atomic(usec_t)       moved_at;   /* ... and the last progress of any transfer */
     struct key_filter    *stand_in_keys;  /* node/replication/resync/stand_in.h */
     _Atomic uint64_t      stand_in_ended; /* view_stand_in.since of the last one that is void */
 };

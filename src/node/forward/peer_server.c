@@ -419,7 +419,7 @@ serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
         serve_records(d, f, body);
         break;
     case PEER_RESYNC:
-        return page_server_run(d, f, body) ? SERVE_GO : SERVE_FULL;
+        return page_server_run(d, f, body, d->serve->heard) ? SERVE_GO : SERVE_FULL;
     case PEER_OFFER:
         return handoff_server_run(d, &d->serve->applier, f, body) ? SERVE_GO : SERVE_FULL;
     case PEER_REMOVALS:

@@ -37,6 +37,15 @@ primary_is_older(const struct view *v, struct slice key, uint64_t hash)
     return primary != VIEW_NO_NODE && !(v->node[primary].info.features & CLUSTER_COPIES);
 }
 
+enum copy_role
+copy_role_of(const struct view *v, struct slice key, uint64_t hash)
+{
+    return !view_holds(v, key, hash)                ? COPY_ROLE_NONE
+           : copy_role_leads(v, v->self, key, hash) ? COPY_ROLE_LEADS
+           : primary_is_older(v, key, hash)         ? COPY_ROLE_COPY_OF_OLDER
+                                                    : COPY_ROLE_COPY;
+}
+
 enum store_standing
 copy_role_standing(const struct node *n, const struct view *v, const struct store_record *r,
                    bool is_write)

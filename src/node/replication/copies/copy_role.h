@@ -21,6 +21,10 @@
  * ring has changed, or when the owners before it have stopped as announced. */
 bool copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash);
 
+enum copy_role { COPY_ROLE_NONE, COPY_ROLE_LEADS, COPY_ROLE_COPY, COPY_ROLE_COPY_OF_OLDER };
+/* Returns all that the view contributes to copy_role_review(). */
+enum copy_role copy_role_of(const struct view *v, struct slice key, uint64_t hash);
+
 /* Returns the standing of a record on this node. is_write: it comes by replication. */
 enum store_standing copy_role_standing(const struct node *n, const struct view *v,
                                        const struct store_record *r, bool is_write);

@@ -185,7 +185,7 @@ value_send(void *arg, const struct store_record *r, uint8_t class_id)
     struct link *l = arg;
     struct worker *w = l->peers->worker;
     struct handoff *o = l->peers->offers;
-    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate);
+    uint64_t rate = settings_resync_rate(w->node->settings);
 
     (void)class_id;
     if (r->place != 0) {

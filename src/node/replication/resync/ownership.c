@@ -12,6 +12,7 @@ struct sweep {
     const struct view *view;
     struct store_ctx  *ctx;
     unsigned           spares; /* records that have become that */
+    bool               marks, reviews;
     bool               has_same_owners;
     uint64_t           recent_from; /* a version */
 };
@@ -36,13 +37,11 @@ copy_give_up(const struct sweep *s, const struct store_record *r, uint64_t hash)
 }
 
 static void
-sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
+stray_mark(const struct sweep *s, const struct store_record *r)
 {
-    struct sweep *s = arg;
     const struct view *v = s->view;
     uint64_t hash = store_hash(r->key);
 
-    (void)class_id;
     if (view_primary(v, r->key, hash) != v->self &&
         !(view_holds(v, r->key, hash) && view_has_held(v, r->key, hash)) &&
         store_mark_unverified(s->ctx, r->key, hash, UINT64_MAX)) {
@@ -77,37 +76,71 @@ ring_is_adopted(const struct node *n, const struct view *v)
 }
 
 static void
-role_review(void *arg, const struct store_record *r, uint8_t class_id)
+sweep_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct sweep *s = arg;
 
     (void)class_id;
-    s->spares += copy_role_review(s->node, s->view, s->ctx, r);
+    if (s->marks) {
+        stray_mark(s, r);
+    }
+    if (s->reviews) {
+        s->spares += copy_role_review(s->node, s->view, s->ctx, r);
+    }
 }
 
-/* Returns true if there is more to do. */
 static bool
-roles_walk(struct sweep *s, struct ownership_cursor *walk, unsigned budget)
+ring_has_owner(const struct ring *ring, uint32_t partition, uint16_t index)
 {
-    const struct view *v = s->view;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    unsigned count = ring_owners_at(ring, partition, owner);
+
+    while (count > 0 && owner[count - 1] != index) {
+        count--;
+    }
+    return count > 0;
+}
+
+/* False if this node has only gained keys since its last walk, and has missed no writes. */
+static bool
+strays_may_exist(const struct view *v)
+{
+    if (v->past_lost || v->placement != RING_NATIVE || !view_is_serving(v)) {
+        return true;
+    }
+    for (uint32_t at = 0; at < CLUSTER_PARTITIONS; at++) {
+        bool holds = ring_has_owner(v->ring, at, v->self) || ring_has_owner(v->next, at, v->self);
+
+        for (const struct view_past *p = v->past + v->past_count; p-- != v->past;) {
+            bool held = ring_has_owner(p->ring, at, p->self) || ring_has_owner(p->next, at, p->self);
+
+            if ((held && !holds) || p->has_orphans || ring_points(p->ring) != CLUSTER_PARTITIONS) {
+                return true;
+            }
+            holds = held;
+        }
+    }
+    return false;
+}
+
+/* Notes this node's role for each partition. Returns true if that of stored keys has changed. */
+static bool
+roles_change(struct ownership_cursor *walk, const struct view *v)
+{
+    bool has_changed = walk->roles_ring == 0 || v->placement != RING_NATIVE;
 
     /* A node outside the ring does not know yet which keys will be its own. */
-    if (v->self == VIEW_NO_NODE || !v->node[v->self].in_ring ||
-        v->node[v->self].info.phase == PHASE_JOINING) {
+    if (walk->roles_ring == v->ring_number || !v->node[v->self].in_ring) {
         return false;
     }
-    if (walk->roles_ring != v->ring_number) {
-        walk->roles_ring = v->ring_number;
-        walk->roles_cursor = 0;
-        walk->roles_are_due = true;
+    walk->roles_ring = v->ring_number;
+    for (uint64_t at = 0; v->placement == RING_NATIVE && at < CLUSTER_PARTITIONS; at++) {
+        enum copy_role role = copy_role_of(v, SLICE(""), at << RING_PARTITION_SHIFT);
+
+        has_changed |= walk->role[at] != COPY_ROLE_NONE && walk->role[at] != role;
+        walk->role[at] = (uint8_t)role;
     }
-    walk->roles_are_due = walk->roles_are_due &&
-                          !store_scan_kinds(s->ctx, &walk->roles_cursor, budget,
-                                            STORE_ANY | STORE_NO_VALUES, role_review, s);
-    if (s->spares > 0) {
-        store_note_spares(s->node->store);
-    }
-    return walk->roles_are_due;
+    return has_changed;
 }
 
 bool
@@ -117,24 +150,45 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     struct sweep s = { .node = n, .view = v, .ctx = ctx };
     bool more = store_keep_deletions(ctx, v->keeps_deletions, budget);
 
-    if (!view_has_past(v) || v->node[v->self].info.phase == PHASE_JOINING ||
-        atomic_load_explicit(&n->swept, memory_order_relaxed) >= v->held_number) {
-        return roles_walk(&s, walk, budget) || more;
+    if (v->self == VIEW_NO_NODE || v->node[v->self].info.phase == PHASE_JOINING) {
+        return more;
     }
-    if (!ring_is_adopted(n, v)) {
+    s.marks =
+        view_has_past(v) && atomic_load_explicit(&n->swept, memory_order_relaxed) < v->held_number;
+    if (s.marks && !ring_is_adopted(n, v)) {
         return true; /* the workers have been woken */
     }
-    assert(walk->held_number <= v->held_number); /* a walk never returns to an older view */
-    if (walk->held_number != v->held_number) {
+    if (s.marks && walk->held_number != v->held_number) {
+        assert(walk->held_number < v->held_number); /* a walk never returns to an older view */
         walk->held_number = v->held_number;
+        if (!strays_may_exist(v)) {
+            atomic_store_explicit(&n->swept, v->held_number, memory_order_release);
+            s.marks = false;
+        }
+        walk->cursor = s.marks ? 0 : walk->cursor;
+        walk->roles_are_due |= s.marks;
+    }
+    /* A resync waits for the marks, so a change of roles does not start them again. */
+    if ((!s.marks || walk->cursor == 0) && roles_change(walk, v)) {
         walk->cursor = 0;
+        walk->roles_are_due = true;
+    }
+    s.reviews = walk->roles_are_due && v->node[v->self].in_ring;
+    if (!s.marks && !s.reviews) {
+        return more;
     }
     s.has_same_owners = view_has_same_owners(v);
     s.recent_from = recent_from(n->store, v, ctx);
-    if (!store_scan_kinds(ctx, &walk->cursor, budget, STORE_VERIFIED | STORE_NO_VALUES,
-                          sweep_record, &s)) {
-        return true;
+    bool has_ended =
+        store_scan_kinds(ctx, &walk->cursor, budget, STORE_ANY | STORE_NO_VALUES, sweep_record, &s);
+
+    if (s.spares > 0) {
+        store_note_spares(n->store);
     }
-    atomic_store_explicit(&n->swept, v->held_number, memory_order_release);
-    return roles_walk(&s, walk, budget) || more;
+    if (has_ended) {
+        walk->cursor = 0;
+        walk->roles_are_due = roles_change(walk, v) || !s.reviews;
+        atomic_store_explicit(&n->swept, walk->held_number, memory_order_release);
+    }
+    return !has_ended || (walk->roles_are_due && s.reviews) || more;
 }

@@ -7,7 +7,8 @@
  * walk removes only what this node has copied for a next ring that was given up; a tombstone then
  * stands for a recent value.
  *
- * After any change of the ring, a second walk ranks the records by their new roles (copy_role.h).
+ * The same walk ranks the records by their new roles (copy_role.h). It is skipped if the partitions
+ * show that no record needs either.
  *
  * Tested in t/unit/node/forward/forward.c and in the simulator (t/sim).
  */
@@ -22,8 +23,8 @@ struct ownership_cursor {
     uint64_t held_number; /* of the walk's view; 0: none yet */
     uint64_t cursor;
     uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
-    uint64_t roles_cursor;
     bool     roles_are_due;
+    uint8_t  role[CLUSTER_PARTITIONS]; /* enum copy_role in that ring */
 };
 
 /* Call before executing a command with a key; c->hash must be set. The worker's thread. */

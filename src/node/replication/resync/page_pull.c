@@ -7,6 +7,7 @@
 
 #include <assert.h>
 
+#define RETRY_MAX     (100 * USEC_PER_MSEC)
 #define COMPRESS_LOOK USEC_PER_MSEC
 #define COMPRESS_WAIT (25 * USEC_PER_MSEC) /* for each page at most: clients may keep it busy */
 
@@ -58,6 +59,7 @@ page_pull_ask(struct link *l, struct page_pull *p, uint64_t id, uint8_t flags, u
                             .flags = flags,
                             .ring = v->ring_digest,
                             .count = (uint16_t)names,
+                            .first = p->lane,
                             .body_len = PEER_RESYNC_HEAD + names * PEER_HASH };
     char body[PEER_RESYNC_HEAD + REPLICA_APPLY_WANTED_MAX * PEER_HASH];
 
@@ -76,8 +78,11 @@ page_pull_ask(struct link *l, struct page_pull *p, uint64_t id, uint8_t flags, u
 void
 page_pull_postpone(struct page_pull *p, usec_t now)
 {
+    p->refused_at = p->refused_at != 0 ? p->refused_at : now;
+    usec_t pause = PAGE_PULL_RETRY + (now - p->refused_at) / 4;
+
     p->id = 0;
-    p->next = now + PAGE_PULL_RETRY;
+    p->next = now + (pause < RETRY_MAX ? pause : RETRY_MAX);
 }
 
 void
@@ -89,24 +94,22 @@ page_pull_cancel(struct worker *w, struct page_pull *p)
     p->bytes = 0;
 }
 
-/* Counts the other primaries, which share resync_rate. */
-static unsigned
-sources_count(const struct view *v)
+usec_t
+page_pull_charge(struct node *n, int64_t bytes, usec_t from)
 {
-    unsigned count = 0;
+    usec_t cost = bytes * USEC_PER_SEC / (int64_t)settings_resync_rate(n->settings);
+    usec_t was = atomic_load(&n->pull_at), until;
 
-    for (uint16_t i = 0; i < v->count; i++) {
-        count += i != v->self && v->node[i].serving;
-    }
-    return count > 0 ? count : 1;
+    do {
+        until = (was > from ? was : from) + cost;
+    } while (!atomic_compare_exchange_weak(&n->pull_at, &was, until));
+    return until;
 }
 
 usec_t
 page_pull_pause(const struct link *l, const struct page_pull *p, size_t bytes, usec_t now)
 {
-    const struct worker *w = l->peers->worker;
-    uint64_t rate = SETTINGS_LIVE(w->node->settings->cluster.resync_rate) / sources_count(w->view);
-    usec_t by_rate = p->asked + (usec_t)(bytes * USEC_PER_SEC / (rate > 0 ? rate : 1));
+    usec_t by_rate = page_pull_charge(l->peers->worker->node, (int64_t)bytes, p->asked);
     usec_t by_time = now + (now - p->asked);
 
     return by_rate > by_time ? by_rate : by_time;
@@ -145,6 +148,8 @@ page_pull_on_records(struct link *l, struct page_pull *p, const struct peer_fram
         p->after = f->ring;
         p->is_last = (f->flags & PEER_LAST) != 0;
     }
+    p->cost_usec = f->deadline_ms;
+    p->refused_at = 0;
     p->is_page = true;
     return true;
 }
@@ -165,8 +170,14 @@ page_pull_on_part(struct link *l, struct page_pull *p, const struct peer_frame *
 bool
 page_pull_advance(struct link *l, struct page_pull *p, usec_t now)
 {
-    assert(page_pull_has_reply(p));
     p->next = page_pull_pause(l, p, p->bytes, now);
+    return page_pull_end_reply(p);
+}
+
+bool
+page_pull_end_reply(struct page_pull *p)
+{
+    assert(page_pull_has_reply(p));
     p->is_page = false;
     p->bytes = 0;
     p->id = 0;

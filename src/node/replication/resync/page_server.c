@@ -1,39 +1,31 @@
 #include "node/replication/resync/page_server.h"
 #include "cluster/view.h"
 #include "node/core/bulkq.h"
-#include "node/core/reply_writer.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/resync/page_rest.h"
+#include "node/replication/resync/page_scan.h"
 #include "node/replication/resync/removal_sync.h"
-#include "node/replication/resync/repair.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store_replication.h"
 
-#define PAGE_BYTES   (56u << 10)  /* of records; then it ends at the next bucket */
-#define PAGE_BUCKETS 2048u        /* maximum scanned for one page */
-#define PAGE_STEP    128u         /* buckets between two readings of the clock */
-#define PAGE_ROOM    (160u << 10) /* of the send buffer: a bucket may hold a lot */
-#define KNOWN_MIN    16u          /* bytes; a shorter value is always sent */
+#define PAGE_ROOM       (160u << 10)        /* of the send buffer */
+#define CURSOR_REMOVALS (UINT64_C(3) << 62) /* plus the position in them */
+#define PREFETCH_KEYS   16u
+#define BACKLOG         (2 * USEC_PER_MSEC) /* a request has waited so long: the link is busy */
 
-/* A cursor holds the pass (hot records first), the start time in store seconds, and the position
- * in the hash table. */
-#define CURSOR_PASS_SHIFT  62
-#define CURSOR_BEGUN_SHIFT 34
-#define BEGUN_MAX          ((1u << (CURSOR_PASS_SHIFT - CURSOR_BEGUN_SHIFT)) - 1) /* eight years */
-#define PASSES             3u
-#define CURSOR_REMOVALS    ((uint64_t)PASSES << CURSOR_PASS_SHIFT) /* plus the position in them */
+/* Estimates of the CPU time on the busier side. */
+#define SCANNED_PER_USEC 16u
+#define RECORDS_PER_USEC 3u
+#define BYTES_PER_USEC   4096u
 
 /* The page that is being written into the worker's send buffer. */
 struct page {
     struct client *d;
     const struct peer_frame *asked;
-    uint64_t since;  /* the requester has most values up to this version */
-    uint16_t target; /* the requester's index in the view */
-    bool is_repair;  /* it lists the versions up to since */
-    unsigned pass;
-    uint32_t begun; /* time of the first page, in store seconds */
-    char *head;     /* of the open frame; NULL: none */
+    struct page_query query;
+    unsigned scanned, shown; /* records */
+    char *head;              /* of the open frame; NULL: none */
     uint16_t first, count;
     size_t bytes;           /* of all frames */
     struct page_rest *rest; /* its records with values on flash; NULL: none */
@@ -52,6 +44,13 @@ page_begin_frame(struct page *p, uint64_t as_of)
     p->count = 0;
 }
 
+static uint32_t
+page_cost_usec(const struct page *p)
+{
+    return (uint32_t)(1 + p->scanned / SCANNED_PER_USEC + p->shown / RECORDS_PER_USEC +
+                      p->bytes / BYTES_PER_USEC);
+}
+
 static void
 page_end_frame(struct page *p, uint64_t cursor, bool last)
 {
@@ -63,49 +62,12 @@ page_end_frame(struct page *p, uint64_t cursor, bool last)
                             .ring = cursor,
                             .first = p->first,
                             .count = p->count,
+                            .deadline_ms = page_cost_usec(p),
                             .body_len = (uint32_t)(len - PEER_HEADER) };
 
     peer_write_header(&f, p->head);
     p->first = (uint16_t)(p->first + p->count);
     p->head = NULL;
-}
-
-/* True if the record belongs into this page. */
-static bool
-page_wants(const struct page *p, const struct store_record *r)
-{
-    /* By fetched and reads. A first get keeps the pass, because it does not renew `accessed`. */
-    static const uint8_t pass_of[2][4] = { { 2, 1, 0, 0 }, { 2, 2, 1, 0 } };
-    const struct worker *w = p->d->worker;
-    unsigned pass = pass_of[r->fetched][r->frequency & 3];
-    uint64_t hash;
-
-    if (p->is_repair) {
-        hash = store_hash(r->key);
-        return !r->tombstone && r->version <= p->since &&
-               ((p->asked->flags & PEER_REPLICAS) != 0 ||
-                view_primary(w->view, r->key, hash) == w->view->self) &&
-               (!(p->asked->flags & PEER_OWNED) ||
-                view_lacks(w->view, p->target, r->key, hash, true)) &&
-               !repair_spares(w, r->key, hash, p->since);
-    }
-    /* A record hit since the start may have moved to a finished pass, so the last pass includes
-     * it. Requests by hash ignore passes. */
-    if (p->asked->count == 0 && pass != p->pass &&
-        (p->pass + 1 < PASSES || r->accessed + 1 < p->begun)) {
-        return false;
-    }
-    hash = store_hash(r->key);
-    if (view_primary(w->view, r->key, hash) != w->view->self) {
-        return false;
-    }
-    if ((p->asked->flags & PEER_FETCH) && p->asked->count == 0) {
-        /* Keys that come back with this node are not worth what the requester would evict. */
-        return !r->tombstone && copy_role_leads(w->view, p->target, r->key, hash) &&
-               (!w->view->will_return || copy_role_is_hot(w->node, r, hash) ||
-                write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE);
-    }
-    return view_lacks(w->view, p->target, r->key, hash, (p->asked->flags & PEER_ALL) != 0);
 }
 
 /* Returns the record's heat for the requester. To a mere replica, the highest means hot. */
@@ -115,7 +77,7 @@ page_heat(const struct page *p, const struct store_record *r)
     const struct worker *w = p->d->worker;
     uint64_t hash = store_hash(r->key);
 
-    if (p->is_repair || copy_role_leads(w->view, p->target, r->key, hash) ||
+    if ((p->query.flags & PEER_REPAIR) || copy_role_leads(w->view, p->query.target, r->key, hash) ||
         write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE) {
         return r->frequency;
     }
@@ -131,7 +93,7 @@ page_marks_new(const struct page *p, const struct store_record *r)
 {
     const struct worker *w = p->d->worker;
 
-    return r->is_new && (w->view->node[p->target].info.features & CLUSTER_AGES) != 0 &&
+    return r->is_new && (w->view->node[p->query.target].info.features & CLUSTER_AGES) != 0 &&
            write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE;
 }
 
@@ -140,12 +102,12 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct page *p = arg;
     struct worker *w = p->d->worker;
-    bool known = r->version <= p->since && r->value.len >= (p->is_repair ? 1 : KNOWN_MIN);
+    bool known = page_scan_omits_value(&p->query, r);
     size_t inlined = r->pinned || known ? 0 : r->value.len, head;
     struct record out = record_convert_to_wire(w->node->store, r);
 
     (void)class_id;
-    if (!page_wants(p, r)) {
+    if (!page_scan_wants(w, &p->query, r, store_hash(r->key))) {
         return;
     }
     if (inlined > 0 && r->place != 0) {
@@ -154,7 +116,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
         heated.frequency = page_heat(p, r);
         heated.is_new = page_marks_new(p, r);
         page_rest_add(&p->rest, p->d, &heated);
-        p->bytes += RECORD_CODEC_HEAD_MAX + r->value.len;
+        p->bytes += r->key.len + r->value.len;
         return;
     }
     if (inlined > 0 && r->value.ptr == NULL) { /* compressed */
@@ -171,9 +133,6 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
                        PEER_HEADER + PEER_BODY_MAX) {
         page_end_frame(p, 0, false);
     }
-    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + RECORD_CODEC_HEAD_MAX) {
-        return; /* hundreds of keys in one bucket: a miss later */
-    }
     if (!p->head) {
         page_begin_frame(p, r->as_of); /* the first one's is the lowest */
     }
@@ -186,7 +145,7 @@ page_record(void *arg, const struct store_record *r, uint8_t class_id)
     head = record_codec_write(&out, w->tx + w->tx_used);
     memcpy(w->tx + w->tx_used + head, inlined > 0 ? r->value.ptr : "", inlined);
     w->tx_used += head + inlined;
-    p->bytes += known ? head + PAGE_SERVER_KNOWN_COST : RECORD_CODEC_HEAD_MAX + r->value.len;
+    p->bytes += head + (known ? 0 : r->value.len);
     p->count++;
 }
 
@@ -210,46 +169,26 @@ resync_is_told(const struct worker *w, const struct peer_resync *resync, uint16_
     return true;
 }
 
-/* Fills the page from the cursor. Returns true at the end of the last pass. */
-static bool
-page_fill(struct page *p, uint64_t *cursor)
+/* Adds the records of the hashes until the page is full. Returns the number of hashes consumed. */
+static unsigned
+page_fill(struct page *p, struct slice hashes)
 {
     struct worker *w = p->d->worker;
-    uint64_t at = *cursor & ((UINT64_C(1) << CURSOR_BEGUN_SHIFT) - 1);
-    unsigned kinds =
-        p->is_repair ? STORE_ANY | STORE_NO_VALUES : STORE_VERIFIED | STORE_NO_DECOMPRESSION;
-    bool end = false;
+    unsigned kinds = p->query.flags & PEER_REPAIR ? STORE_ANY | STORE_NO_VALUES
+                                                  : STORE_VERIFIED | STORE_NO_DECOMPRESSION;
+    struct slice ahead = hashes;
+    uint64_t hash, next;
 
-    p->pass = p->is_repair ? PASSES - 1 : (unsigned)(*cursor >> CURSOR_PASS_SHIFT);
-    p->begun = *cursor == 0 ? store_seconds(w->ctx) & BEGUN_MAX
-                            : (uint32_t)(*cursor >> CURSOR_BEGUN_SHIFT) & BEGUN_MAX;
-    for (unsigned n = 0; n < PAGE_BUCKETS && p->bytes < PAGE_BYTES && !end; n++) {
-        end = store_scan_kinds(w->ctx, &at, 1, kinds, page_record, p);
-        if (end && p->pass + 1 < PASSES) {
-            end = false;
-            at = 0;
-            p->pass++;
+    for (; p->bytes < PAGE_SCAN_BYTES && peer_read_hash(&hashes, &hash) == PEER_OK; p->shown++) {
+        if (p->shown % PREFETCH_KEYS == 0) {
+            while (w->prefetch.count < PREFETCH_KEYS && peer_read_hash(&ahead, &next) == PEER_OK) {
+                store_prefetch_add(w->node->store, &w->prefetch, next);
+            }
+            store_prefetch_items(w->node->store, &w->prefetch);
         }
-        if (n % PAGE_STEP == PAGE_STEP - 1 && !time_slice_admit(&w->time_slice, OP_CLUSTER)) {
-            break;
-        }
+        store_show(w->ctx, hash, kinds, page_record, p);
     }
-    *cursor =
-        (uint64_t)p->pass << CURSOR_PASS_SHIFT | (uint64_t)p->begun << CURSOR_BEGUN_SHIFT | at;
-    return end;
-}
-
-/* Fills the page with records requested by hash. Returns the number of hashes consumed. */
-static uint64_t
-page_fill_named(struct page *p, struct slice names)
-{
-    uint64_t count = 0, hash;
-
-    while (p->bytes < PAGE_BYTES && peer_read_hash(&names, &hash) == PEER_OK) {
-        store_show(p->d->worker->ctx, hash, STORE_VERIFIED, page_record, p);
-        count++;
-    }
-    return count;
+    return p->shown;
 }
 
 /* Writes the next removals, which come last to cover what was lost while the pages were read.
@@ -269,14 +208,19 @@ removals_write(struct worker *w, const struct peer_frame *asked, uint64_t *curso
     return end;
 }
 
+static bool
+self_steps_down(const struct view *v)
+{
+    return v && v->self != VIEW_NO_NODE && view_node_steps_down(&v->node[v->self]);
+}
+
 /* Reports a fetch to a stop that may wait for it. Returns true if it only says that it is done. */
 static bool
 takeover_note(struct worker *w, const struct peer_frame *f)
 {
     if (f->flags & PEER_LAST) {
         atomic_fetch_add_explicit(&w->node->taken_over, 1, memory_order_relaxed);
-    } else if (w->view && w->view->self != VIEW_NO_NODE &&
-               view_node_steps_down(&w->view->node[w->view->self])) {
+    } else if (self_steps_down(w->view)) {
         atomic_store_explicit(&w->node->fetched_at, w->now, memory_order_relaxed);
     }
     return (f->flags & PEER_LAST) != 0;
@@ -292,6 +236,7 @@ page_end(struct page *p, uint64_t cursor, bool last)
         page_rest_end(p->rest, &(struct peer_frame){ .flags = last ? PEER_LAST : 0,
                                                      .id = p->asked->id,
                                                      .ring = cursor,
+                                                     .deadline_ms = page_cost_usec(p),
                                                      .first = p->first });
         return;
     }
@@ -301,44 +246,80 @@ page_end(struct page *p, uint64_t cursor, bool last)
     page_end_frame(p, cursor, last);
 }
 
-bool
-page_server_run(struct client *d, const struct peer_frame *f, struct slice body)
+/* Writes the page after the query's cursor. Returns false if the requester has to ask again. */
+static bool
+page_write_next(struct page *p)
 {
-    struct worker *w = d->worker;
-    struct page p = { .d = d, .asked = f, .is_repair = (f->flags & PEER_REPAIR) != 0 };
-    struct peer_frame later = { .type = PEER_LATER, .id = f->id };
-    struct peer_resync resync;
-    bool end = false, floors = (f->flags & PEER_WITH_FLOORS) != 0;
-    bool is_fetch = (f->flags & PEER_FETCH) != 0;
+    struct worker *w = p->d->worker;
+    unsigned flags = p->query.flags, lane = p->asked->first;
+    struct page_keys keys;
 
-    if (is_fetch && takeover_note(w, f)) {
+    if (!page_scan_take(w, &p->query, lane, &keys)) {
+        return false;
+    }
+    unsigned count = page_fill(p, slice_of(keys.hash, (size_t)keys.count * PEER_HASH));
+    bool is_last = keys.is_last && count == keys.count;
+    bool has_removals = is_last && lane == 0 && (flags & PEER_WITH_FLOORS) != 0;
+
+    p->scanned = keys.scanned;
+    page_end(p, has_removals ? CURSOR_REMOVALS : keys.cursor + count, is_last && !has_removals);
+    /* A first page is no progress: a resync that always starts again must not hold a stop. */
+    if (p->query.resync.cursor != 0 && self_steps_down(w->view)) {
+        atomic_store_explicit(&w->node->moved_at, w->now, memory_order_relaxed);
+    }
+    return true;
+}
+
+/* Returns false if the requester has to ask again. */
+static bool
+page_write(struct page *p, struct slice hashes, usec_t heard)
+{
+    struct worker *w = p->d->worker;
+    const struct peer_frame *f = p->asked;
+    uint64_t cursor = p->query.resync.cursor;
+
+    /* Forwarded commands and writes wait behind the pages, so a busy link gets one at a time. */
+    if ((f->first > 1 && w->now - heard > BACKLOG) ||
+        !resync_is_told(w, &p->query.resync, p->query.target) ||
+        ((f->flags & (PEER_WITH_FLOORS | PEER_REPAIR | PEER_FETCH)) &&
+         f->ring != w->view->ring_digest)) {
+        return false;
+    }
+    if (p->query.is_by_hash) {
+        page_end(p, page_fill(p, hashes), false);
         return true;
     }
-    if (peer_read_resync(&body, &resync) != PEER_OK || body.len != f->count * PEER_HASH ||
-        !w->view) {
+    if ((f->flags & PEER_WITH_FLOORS) && cursor >= CURSOR_REMOVALS) {
+        bool is_last = removals_write(w, f, &cursor);
+
+        page_end(p, cursor, is_last);
+        return true;
+    }
+    return page_write_next(p);
+}
+
+bool
+page_server_run(struct client *d, const struct peer_frame *f, struct slice body, usec_t heard)
+{
+    struct worker *w = d->worker;
+    struct page p = { .d = d, .asked = f, .query = { .flags = f->flags, .is_by_hash = f->count > 0 } };
+
+    if ((f->flags & PEER_FETCH) && takeover_note(w, f)) {
+        return true;
+    }
+    if (peer_read_resync(&body, &p.query.resync) != PEER_OK || body.len != f->count * PEER_HASH ||
+        f->first >= PEER_LANES || !w->view) {
         d->closing = d->broken = true;
         return true;
     }
     if (WORKER_TX_BYTES - w->tx_used < PAGE_ROOM) {
         return false;
     }
-    p.target = view_find(w->view, resync.from);
-    if (!resync_is_told(w, &resync, p.target) ||
-        ((floors || p.is_repair || is_fetch) && f->ring != w->view->ring_digest)) {
-        peer_write_header(&later, w->tx + w->tx_used);
+    p.query.target = view_find(w->view, p.query.resync.from);
+    if (!page_write(&p, body, heard)) {
+        peer_write_header(&(struct peer_frame){ .type = PEER_LATER, .id = f->id },
+                          w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
-        return true;
     }
-    if (f->count > 0) {
-        resync.cursor = page_fill_named(&p, body);
-    } else if (floors && resync.cursor >= CURSOR_REMOVALS) {
-        end = removals_write(w, f, &resync.cursor);
-    } else {
-        p.since = resync.since;
-        end = page_fill(&p, &resync.cursor);
-        resync.cursor = end && floors ? CURSOR_REMOVALS : resync.cursor;
-        end = end && !floors;
-    }
-    page_end(&p, resync.cursor, end);
     return true;
 }

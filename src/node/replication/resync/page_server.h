@@ -1,9 +1,9 @@
 /*
  * page_server.h - answers a request for records (page_pull.h) with a page.
  *
- * A scan makes three passes over the store, hot keys first. It lists the keys for which this node
- * is the primary, and that the requester has to resync or will take over. Notes on removed records
- * (removal_sync.h) follow the last page of a resync.
+ * The pages have the keys for which this node is the primary, and that the requester has to resync
+ * or will take over (page_scan.h). Notes on removed records (removal_sync.h) follow the last page
+ * of a resync.
  *
  * All calls: the worker's thread.
  */
@@ -12,7 +12,5 @@
 #include "node/core/client.h"
 #include "proto/peer.h"
 
-#define PAGE_SERVER_KNOWN_COST 64u /* extra bytes charged for a version-only record */
-
-/* Handles RESYNC. Returns false if there is no room for the page yet. */
-bool page_server_run(struct client *d, const struct peer_frame *f, struct slice body);
+/* Handles RESYNC, which came at that time. Returns false if there is no room for the page yet. */
+bool page_server_run(struct client *d, const struct peer_frame *f, struct slice body, usec_t heard);

@@ -6,8 +6,8 @@
 #include "node/replication/missed_writes.h"
 #include "node/replication/replicate.h"
 #include "node/replication/resync/handoff.h"
-#include "node/replication/resync/page_pull.h"
-#include "node/replication/resync/page_server.h"
+#include "node/replication/resync/page_lanes.h"
+#include "node/replication/resync/page_scan.h"
 #include "node/replication/resync/removal_sync.h"
 #include "node/replication/resync/repair.h"
 #include "store/store_flash.h"
@@ -16,9 +16,12 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define LISTED_BYTES 64u /* are charged for each key of a repair, for its offer */
+
 /* The state of the resync from one node. */
 struct resync {
     struct page_pull pull;
+    struct page_lanes *lanes; /* they read in its place; NULL: none */
     uint64_t round;         /* view->copies */
     uint64_t repair_until;  /* not 0: the pages are those of the repair pass (repair.h) */
     unsigned losses;        /* of the worker's offers, when the page was requested */
@@ -44,12 +47,14 @@ void
 resync_disconnected(struct link *l)
 {
     page_pull_cancel(l->peers->worker, &l->resync->pull);
+    page_lanes_free(l->peers->worker, l->resync->lanes);
+    l->resync->lanes = NULL;
 }
 
 bool
 resync_awaits(const struct link *l, uint64_t id)
 {
-    return page_pull_awaits(&l->resync->pull, id);
+    return page_pull_awaits(&l->resync->pull, id) || page_lanes_await(l->resync->lanes, id);
 }
 
 /* -- requesting -------------------------------------------------------------------------------- */
@@ -79,6 +84,12 @@ resync_since(const struct worker *w)
     return own > store_leftover_version(s) ? own : store_leftover_version(s);
 }
 
+static uint8_t
+resync_flags(const struct view *v)
+{
+    return PEER_WITH_FLOORS | PEER_WITH_REMOVALS | (v->copies_all ? PEER_ALL : 0);
+}
+
 static void
 resync_ask(struct link *l, usec_t now)
 {
@@ -91,9 +102,7 @@ resync_ask(struct link *l, usec_t now)
                       PEER_REPAIR | PEER_REPLICAS | (repair_is_of_owned_keys(l) ? PEER_OWNED : 0),
                       r->repair_until);
     } else {
-        page_pull_ask(l, &r->pull, (uint64_t)now << 8 | 1,
-                      PEER_WITH_FLOORS | PEER_WITH_REMOVALS | (w->view->copies_all ? PEER_ALL : 0),
-                      resync_since(w));
+        page_pull_ask(l, &r->pull, (uint64_t)now << 8 | 1, resync_flags(w->view), resync_since(w));
     }
 }
 
@@ -115,14 +124,16 @@ repair_page_end(struct link *l)
 static void
 round_begin(struct link *l, uint64_t round)
 {
-    *l->resync = (struct resync){ .round = round, .pull.applier = l->resync->pull.applier };
     resync_disconnected(l); /* drops what is left of the previous round */
+    *l->resync = (struct resync){ .round = round, .pull.applier = l->resync->pull.applier };
 }
 
 /* Requests the next page if due. Returns true if the resync from this node is complete. */
 static bool
 resync_link(struct link *l, uint64_t round, usec_t now)
 {
+    const struct worker *w = l->peers->worker;
+
     if (l->resync->round != round) {
         round_begin(l, round);
         l->resync->repair_until = repair_until(l);
@@ -137,7 +148,11 @@ resync_link(struct link *l, uint64_t round, usec_t now)
         l->peers->offers->flight == 0) {
         repair_page_end(l);
     }
-    if (page_pull_is_due(l, &l->resync->pull, now)) {
+    if (l->resync->lanes &&
+        page_lanes_run(l, l->resync->lanes, resync_flags(w->view), resync_since(w))) {
+        resync_disconnected(l); /* frees them */
+    }
+    if (!l->resync->lanes && page_pull_is_due(l, &l->resync->pull, now)) {
         l->resync->losses = l->peers->offers->losses;
         (l->resync->pushes ? repair_push : resync_ask)(l, now);
     }
@@ -208,6 +223,7 @@ resync_run(struct peers *p, usec_t now)
     }
     if (w->index == 0) {
         copy_keep_review(w, all && v->copies != 0);
+        page_scan_tidy(w);
     }
     atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
 }
@@ -223,12 +239,31 @@ resync_went_on(struct link *l, usec_t now)
     }
     metric_add(&l->peers->worker->metrics, M_PULLED_BYTES, (int64_t)r->pull.bytes);
     r->done = page_pull_advance(l, &r->pull, now);
+    if (!r->done && r->pull.cost_usec != 0 && r->pull.cursor < PAGE_SCAN_CURSOR_END &&
+        r->pull.applier.wanted_count == 0) {
+        r->lanes = page_lanes_new(&r->pull);
+    }
     resync_run(l->peers, now);
+}
+
+static bool
+lanes_on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    if (!page_lanes_on_frame(l, l->resync->lanes, f, body)) {
+        return false;
+    }
+    if (!page_lanes_await(l->resync->lanes, f->id)) {
+        resync_run(l->peers, now);
+    }
+    return true;
 }
 
 bool
 resync_on_chunk(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
+    if (page_lanes_await(l->resync->lanes, f->id)) {
+        return lanes_on_frame(l, f, body, now);
+    }
     if (!page_pull_on_part(l, &l->resync->pull, f, body)) {
         return false;
     }
@@ -249,7 +284,7 @@ resync_on_removals(struct link *l, const struct peer_frame *f, struct slice body
 {
     struct worker *w = l->peers->worker;
 
-    if (!resync_awaits(l, f->id)) {
+    if (!page_pull_awaits(&l->resync->pull, f->id)) {
         return true; /* of a round that is over, or of a page that is requested again */
     }
     if (worker_is_blocked(w) || replicate_has_backlog(w)) {
@@ -284,13 +319,14 @@ repair_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
     if (!repair_on_records(l, f, body)) {
         return false;
     }
-    r->pull.bytes += f->body_len + (size_t)f->count * PAGE_SERVER_KNOWN_COST;
+    r->pull.bytes += f->body_len + (size_t)f->count * LISTED_BYTES;
     if (f->ring != 0 || (f->flags & PEER_LAST)) {
         r->pull.after = f->ring;
         r->pull.is_last = (f->flags & PEER_LAST) != 0;
         r->pull.is_page = true;
         r->pull.next = page_pull_pause(l, &r->pull, r->pull.bytes, now);
         r->pull.bytes = 0;
+        r->pull.refused_at = 0;
         resync_run(l->peers, now);
     }
     return true;
@@ -302,6 +338,9 @@ resync_on_page(struct link *l, const struct peer_frame *f, struct slice body, us
     struct worker *w = l->peers->worker;
     struct page_pull *p = &l->resync->pull;
 
+    if (page_lanes_await(l->resync->lanes, f->id)) {
+        return lanes_on_frame(l, f, body, now);
+    }
     if (!page_pull_awaits(p, f->id)) {
         return true; /* of a round that is over */
     }

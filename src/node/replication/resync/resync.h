@@ -1,9 +1,9 @@
 /*
  * resync.h - copies records from their primaries when a node joins, returns or gains keys.
  *
- * This is how a node that was away catches up. It requests pages of records from each primary, hot
- * keys first (page_pull.h). Concurrent writes arrive by replication (replicate.h), so records may
- * be read in any order, and twice.
+ * This is how a node that was away catches up. It requests pages of records from each primary
+ * (page_pull.h, page_lanes.h). Concurrent writes arrive by replication (replicate.h), so records
+ * may be read in any order, and twice.
  *
  * A returning node's records are unverified (store_mark_unverified), but mostly current. For
  * records that it should have, a page has only the version. The node requests the missing ones by
