@@ -368,7 +368,7 @@ server_stop(struct server *srv)
     persist_close(srv->persist, snapshot_until);
     srv->persist = NULL;
     if (srv->flash != NULL) { /* the same time again for the device's cache */
-        stop_deadline_extend(clock_now() + 2 * FLASH_THREAD_SAVE);
+        stop_deadline_extend(clock_now() + 2 * settings_flash_save_time(srv->settings));
         flash_thread_save(srv->flash);
     }
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */

@@ -206,6 +206,9 @@ server_events_poll(void *arg)
     if (srv->persist != NULL) {
         server_look_at_disk(srv);
     }
+    if (srv->state == SERVER_LEAVING) {
+        stop_deadline_follow(srv->settings, atomic_load(&srv->node->moved_at));
+    }
     acceptor_resume(&srv->acceptor);
     cluster_io_poll(srv->gossip);
     gateway_io_poll(srv->gateway);

@@ -395,8 +395,7 @@ membership_report_progress(struct membership *c, const struct membership_progres
     c->stop.acked_at = work->unacked != c->stop.unacked ? now : c->stop.acked_at;
     c->stop.unacked = work->unacked;
     c->stop.dropped_at = (usec_t)work->dropped_at * USEC_PER_SEC;
-    c->stop.takeover.done = work->taken_over;
-    c->stop.takeover.asked_at = (usec_t)work->fetched_at;
+    membership_takeover_on_progress(c, work, now);
     if (work->was_full != 0 && !(c->self.features & CLUSTER_PARTIAL)) {
         c->self.features |= CLUSTER_PARTIAL;
         c->view_stale = true;

@@ -428,6 +428,9 @@ void membership_leave_answered(struct membership *c, const struct addr *from);
 void membership_leave_begin(struct membership *c, bool for_good, usec_t now);
 /* Gives the transfers drain_timeout from now, as far as the deadline of the stop allows. */
 void membership_leave_allow_transfer(struct membership *c, usec_t now);
+/* Gives them more time if they have made progress, and notes how long a restart would take. */
+void membership_takeover_on_progress(struct membership *c, const struct membership_progress *work,
+                                     usec_t now);
 void membership_leave_step(struct membership *c, usec_t now);
 /* True if the member seems to have stopped with the whole cluster, which needs no failover. */
 bool membership_leave_is_shutdown(const struct membership *c, const struct swim_member *m);

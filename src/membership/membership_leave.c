@@ -22,7 +22,7 @@
  * stopped before it has joined cannot know whether it has such copies, and does the same.
  *
  * One deadline ends the stop in any stage. Transfers end a little earlier, so that the node can
- * still give up its keys in an orderly way.
+ * still give up its keys in an orderly way. With the default drain_timeout, progress moves both.
  */
 #include "membership/membership_impl.h"
 #include "settings/write_level.h"
@@ -55,7 +55,7 @@ stage_limit(struct membership *c, usec_t until)
 void
 membership_leave_allow_transfer(struct membership *c, usec_t now)
 {
-    stage_limit(c, now + SETTINGS_LIVE(c->settings->cluster.drain_timeout));
+    stage_limit(c, now + settings_drain_timeout(c->settings));
 }
 
 /* -- unfinished work --------------------------------------------------------------------------- */
@@ -527,8 +527,9 @@ membership_leave_begin(struct membership *c, bool for_good, usec_t now)
 {
     if (c->stop.stage == STOP_NONE) {
         membership_takeover_begin(c, now);
+        c->self.features |= for_good ? 0 : c->stop.restart;
         c->stop.is_early = c->self.phase == PHASE_JOINING;
-        c->stop.deadline = now + 2 * SETTINGS_LIVE(c->settings->cluster.drain_timeout) + SPARE;
+        c->stop.deadline = now + 2 * settings_drain_timeout(c->settings) + SPARE;
     }
     c->view_stale = true; /* the workers list keys for the nodes that take over */
     if (!for_good && c->self.phase == PHASE_UP && (keeps_records(c) || c->view->replicas > 1)) {

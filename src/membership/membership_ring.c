@@ -182,6 +182,15 @@ failover_leaves_orphans(const struct membership *c)
     return false;
 }
 
+/* Returns the time that a stopped node has announced for its restart, or 0. */
+static usec_t
+restart_time(const struct membership *c, node_id id)
+{
+    struct swim_member m;
+
+    return swim_member_find(c->swim, id, &m) ? cluster_member_restart_time(m.info) : 0;
+}
+
 /* Deposes dead nodes: the next replica of each key becomes its primary. Starts re-replication
  * after rereplicate_after, or at once if it is urgent. */
 static void
@@ -217,10 +226,11 @@ depose_step(struct membership *c, usec_t now)
         } else if (op->state == RING_REPLACED || after == 0 ||
                    membership_quorum_keeps_stopped(c, op->node, leaves_orphans)) {
             continue;
-        } else if (now - since >= after || leaves_orphans || replicas_are_urgent(c)) {
+        } else if (now - since >= after + restart_time(c, op->node) || leaves_orphans ||
+                   replicas_are_urgent(c)) {
             entry_conclude(c, op, RING_REPLACED, now);
         } else {
-            membership_wake_by(c, since + after);
+            membership_wake_by(c, since + after + restart_time(c, op->node));
         }
     }
 }
@@ -381,7 +391,8 @@ forget_step(struct membership *c, usec_t now)
                            ? membership_ring_gone(c, op->node, now)
                            : INT64_MAX;
 
-        if (since < now - after || (since < now && entry_is_needless(c, op))) {
+        if (since < now - after - restart_time(c, op->node) ||
+            (since < now && entry_is_needless(c, op))) {
             (void)membership_list_put(c, &gone, op->node);
         }
     }

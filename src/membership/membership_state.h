@@ -169,6 +169,8 @@ struct membership_stop {
     bool                offers_dropped; /* ... or those that a replica has missed */
     usec_t              dropped_at;     /* membership_progress.dropped_at */
     struct membership_takeover takeover;
+    usec_t              moved_at;       /* the last progress that has moved the timeouts */
+    uint64_t            restart;        /* cluster_restart_bits() to announce */
     unsigned            others;         /* nodes that had announced a stop at the last check */
     unsigned            polls;          /* times the other nodes were polled since */
     unsigned            unanswered;     /* answers that the last poll still lacks, */

@@ -24,6 +24,25 @@ membership_takeover_begin(struct membership *c, usec_t now)
     }
 }
 
+void
+membership_takeover_on_progress(struct membership *c, const struct membership_progress *work,
+                                usec_t now)
+{
+    usec_t moved_at = (usec_t)work->moved_at;
+
+    c->stop.takeover.done = work->taken_over;
+    c->stop.takeover.asked_at = (usec_t)work->fetched_at;
+    c->stop.restart = work->restart;
+    if (c->stop.stage > STOP_ANNOUNCED && moved_at > c->stop.moved_at && now < c->stop.until &&
+        settings_stop_is_elastic(c->settings)) {
+        usec_t timeout = settings_drain_timeout(c->settings), until = moved_at + timeout;
+
+        c->stop.moved_at = moved_at;
+        c->stop.until = until > c->stop.until ? until : c->stop.until;
+        c->stop.deadline = until + timeout > c->stop.deadline ? until + timeout : c->stop.deadline;
+    }
+}
+
 bool
 membership_takeover_will_return(const struct membership *c)
 {
@@ -53,8 +72,9 @@ membership_takeover_is_due(struct membership *c, usec_t now)
     struct membership_takeover *t = &c->stop.takeover;
     usec_t heard = t->asked_at > t->began ? t->asked_at : t->began;
     usec_t silent = heard + SETTINGS_LIVE(set->peer_timeout) + SILENCE;
+    usec_t moved = c->stop.moved_at > t->began ? c->stop.moved_at : t->began;
     usec_t limit =
-        t->began + (c->stop.stage == STOP_NONE ? SLOW_WAIT : SETTINGS_LIVE(set->drain_timeout) / 2);
+        moved + (c->stop.stage == STOP_NONE ? SLOW_WAIT : settings_drain_timeout(c->settings) / 2);
     struct membership_event *n;
 
     if (t->is_given_up || t->done - t->earlier >= takers_count(c->view)) {

@@ -13,6 +13,7 @@
 #define BUFFERS_BASE   (24 * MIB)  /* room for the longest command line */
 #define BUFFERS_USUAL  (64 * MIB)
 #define BUFFERS_PART   256u /* of a large cache, which has more clients, threads and links */
+#define BUFFERS_CLIENT 4096u /* bytes for each of very many connections */
 #define HELPED_MIN     6    /* workers */
 /* For "magpiectl config check", which does not know the machine: room for any item_size_max. */
 #define AUTO_UNKNOWN (2048 * MIB)
@@ -26,7 +27,9 @@ settings_buffer_total(const struct settings *s)
     /* The Redis protocol buffers whole values. */
     size_t given = s->net.read_buf_mem_limit, value = s->store.item_size_max;
     size_t needed = 2 * (given > value ? given : value);
+    uint64_t clients = (uint64_t)s->net.max_connections * BUFFERS_CLIENT;
 
+    most = clients < most ? most : clients < total ? (size_t)clients : total;
     total = total < most ? total : most;
     return total > needed ? total : needed;
 }

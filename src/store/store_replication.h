@@ -212,6 +212,8 @@ bool store_is_full(const struct store *s);
 bool store_has_been_full(const struct store *s);
 /* Returns about the number of items and tombstones. Any thread. */
 uint64_t store_key_count(const struct store *s);
+/* Returns the most memory that items have taken so far. Any thread. */
+uint64_t store_page_bytes(struct store *s);
 /* Returns a clock that ticks 128 times while the whole memory is written once. Any thread. */
 uint32_t store_epoch_of_writes(const struct store *s);
 /* True if the store has no record of the key, and would evict an item of more worth for this one.

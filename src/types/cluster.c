@@ -151,3 +151,22 @@ gossip_size(const struct gossip_message *m)
     assert(false);
     return 0;
 }
+
+static const usec_t restart_seconds[8] = { 0, 3, 9, 27, 81, 243, 729, 2187 };
+
+uint64_t
+cluster_restart_bits(usec_t time)
+{
+    uint64_t step = 0;
+
+    while (step < 7 && time > restart_seconds[step] * USEC_PER_SEC + USEC_PER_SEC / 4) {
+        step++;
+    }
+    return step << CLUSTER_RESTART_SHIFT;
+}
+
+usec_t
+cluster_member_restart_time(const struct member_info *m)
+{
+    return restart_seconds[m->features >> CLUSTER_RESTART_SHIFT & 7] * USEC_PER_SEC;
+}

@@ -81,6 +81,7 @@ enum cluster_gap {
 #define CLUSTER_FLUSH_PROBES 0x4000000u /* it knows PEER_FLUSH_PROBE */
 #define CLUSTER_AGES         0x8000000u /* it takes records that are marked as new */
 #define CLUSTER_TRANSACTIONS 0x10000000u /* it takes commands with CMD_TRANSACTION */
+#define CLUSTER_RESTART_SHIFT 29 /* three bits: cluster_restart_bits() */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 
@@ -151,6 +152,11 @@ cluster_member_seeds(const struct member_info *m)
 {
     return (uint32_t)(m->features >> CLUSTER_SEEDS_SHIFT);
 }
+
+/* Returns the features by which a stopping node announces that it needs so long to save and load
+ * its files. The time is rounded up to 3, 9, 27 ... 2187 s, or down to 0 if it is negligible. */
+uint64_t cluster_restart_bits(usec_t time);
+usec_t cluster_member_restart_time(const struct member_info *m);
 
 /* Names for operators. An invalid phase is "unknown". */
 const char *cluster_state_text(enum member_state state);

@@ -309,7 +309,7 @@ static struct flash_saved
 memory_save(struct flash_thread *t)
 {
     usec_t began = clock_now();
-    struct flash_save save = { .until = device_now(t) + FLASH_THREAD_SAVE,
+    struct flash_save save = { .until = device_now(t) + settings_flash_save_time(t->config.node->settings),
                                .ring = slice_of(t->ring.ptr, t->ring.len),
                                .in_cluster = t->config.id != 0 };
 

@@ -55,9 +55,8 @@ void flash_thread_extend_ring(struct flash_thread *t, struct slice more);
 
 /* Ends the threads.  Call it when the workers have ended, and before they are freed. */
 void flash_thread_stop(struct flash_thread *t);
-/* Writes what is in memory, for up to FLASH_THREAD_SAVE, and closes the file cleanly.  No other
- * thread may use the store any more. */
-#define FLASH_THREAD_SAVE (10 * USEC_PER_SEC)
+/* Writes what is in memory, for up to settings_flash_save_time(), and closes the file cleanly.  No
+ * other thread may use the store any more. */
 void flash_thread_save(struct flash_thread *t);
 /* Call it after node_free(). */
 void flash_thread_free(struct flash_thread *t);

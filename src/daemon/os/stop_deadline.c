@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* pthread_setname_np() */
 #include "daemon/os/stop_deadline.h"
 #include "base/log.h"
+#include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 
 #include <stdatomic.h>
@@ -12,10 +13,11 @@
 #define GIVE_UP_AFTER (5 * USEC_PER_SEC)
 #define EXIT_AFTER    (9800 * USEC_PER_MSEC)
 
+#define TELL_EVERY (10 * USEC_PER_SEC)  /* systemd, that the stop is within its deadline */
 #define LOG_WAIT  (100 * USEC_PER_MSEC) /* for the logger's thread, which may hang too */
 #define SLEEP_MAX (500 * USEC_PER_MSEC) /* of one call: it has to fit into tv_nsec */
 
-static usec_t drained_at; /* the start of the stop plus twice drain_timeout; 0: no stop yet */
+static _Atomic usec_t drained_at; /* the start plus twice drain_timeout; 0: no stop yet */
 static _Atomic usec_t exit_at;
 
 static void
@@ -33,7 +35,10 @@ stop_deadline_main(void *arg)
     (void)arg;
     (void)pthread_setname_np(pthread_self(), "mp-stop");
     for (usec_t until; (until = atomic_load(&exit_at)) > clock_now();) {
-        sleep_until(until);
+        sleep_until(until < clock_now() + TELL_EVERY ? until : clock_now() + TELL_EVERY);
+        if (clock_now() < atomic_load(&drained_at) || atomic_load(&exit_at) != INT64_MAX) {
+            systemd_notify("EXTEND_TIMEOUT_USEC=30000000");
+        }
     }
     log_line(LOG_LEVEL_ERROR, "node: stop did not finish within twice drain_timeout plus 10 s; "
                               "exiting, the latest writes may not be on disk");
@@ -47,7 +52,7 @@ stop_deadline_start(const struct settings *s)
     pthread_t id;
 
     if (drained_at == 0) {
-        drained_at = clock_now() + 2 * SETTINGS_LIVE(s->cluster.drain_timeout);
+        drained_at = clock_now() + 2 * settings_drain_timeout(s);
         stop_deadline_extend(drained_at + EXIT_AFTER);
         if (thread_start(&id, stop_deadline_main, NULL)) { /* else only the stages' timeouts hold */
             (void)pthread_detach(id);
@@ -61,5 +66,16 @@ stop_deadline_extend(usec_t until)
 {
     if (until > atomic_load(&exit_at)) {
         atomic_store(&exit_at, until);
+    }
+}
+
+void
+stop_deadline_follow(const struct settings *s, usec_t moved_at)
+{
+    usec_t until = moved_at + 2 * settings_drain_timeout(s);
+
+    if (settings_stop_is_elastic(s) && until > drained_at) {
+        drained_at = until;
+        stop_deadline_extend(until + EXIT_AFTER);
     }
 }

@@ -16,3 +16,5 @@
 usec_t stop_deadline_start(const struct settings *s);
 /* Keeps the process running at least until that clock_now(). INT64_MAX cancels the deadline. */
 void stop_deadline_extend(usec_t until);
+/* With the default drain_timeout, counts from that progress of a transfer instead. */
+void stop_deadline_follow(const struct settings *s, usec_t moved_at);

@@ -96,6 +96,12 @@ store_key_count(const struct store *s)
     return keys > 0 ? (uint64_t)keys : 0;
 }
 
+uint64_t
+store_page_bytes(struct store *s)
+{
+    return (uint64_t)slab_page_end(&s->slab) << s->slab.page_shift;
+}
+
 uint32_t
 store_epoch_of_writes(const struct store *s)
 {

@@ -242,6 +242,9 @@ record_drop(struct worker *w, const struct record *r)
         store_learn_removal(w->ctx, &note);
     }
     store_drop_unverified(w->ctx, r->key, note.hash, r->version);
+    if (w->view->node[w->view->self].info.phase == PHASE_DRAINING) {
+        atomic_store_explicit(&w->node->moved_at, w->now, memory_order_relaxed);
+    }
 }
 
 static void
