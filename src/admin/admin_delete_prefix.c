@@ -10,16 +10,16 @@
 
 /* Returns false with an error response unless the parameter is absent, or a boolean. */
 static bool
-dry_run_read(struct call *c, bool *ret)
+flag_read(struct call *c, const char *name, bool *ret)
 {
     char text[8];
     size_t len = 0;
-    enum query_found found = admin_query(c, "dry_run", text, sizeof text, &len);
+    enum query_found found = admin_query(c, name, text, sizeof text, &len);
     struct slice word = found == QUERY_FOUND ? slice_of(text, len) : SLICE("false");
 
     *ret = slice_is(word, "true") || slice_is(word, "1");
     if (found == QUERY_BAD || (!*ret && !slice_is(word, "false") && !slice_is(word, "0"))) {
-        admin_refuse(c->response, 400, "dry_run= must be true or false");
+        admin_refuse(c->response, 400, "%s= must be true or false", name);
         return false;
     }
     return true;
@@ -27,7 +27,7 @@ dry_run_read(struct call *c, bool *ret)
 
 /* Answers with the last line of the reply. The lines before it only report progress. */
 static void
-result_tell(struct call *c, struct slice reply, bool is_dry_run)
+result_tell(struct call *c, struct slice reply, bool is_dry_run, bool skips_count)
 {
     size_t start = reply.len > 2 ? reply.len - 2 : 0;
     uint64_t count = 0;
@@ -39,14 +39,16 @@ result_tell(struct call *c, struct slice reply, bool is_dry_run)
 
     rest.len -= rest.len >= 2 ? 2 : 0;
     if (!slice_is(token_next(&rest), is_dry_run ? "FOUND" : "DELETED") ||
-        !num_parse_u64(token_next(&rest), &count)) {
+        (!skips_count && !num_parse_u64(token_next(&rest), &count))) {
         admin_complain(c, line);
         return;
     }
     struct json j = admin_json(c);
 
     json_put_bool(&j, "dry_run", is_dry_run);
-    json_put_int(&j, "keys", (int64_t)count);
+    if (!skips_count) {
+        json_put_int(&j, "keys", (int64_t)count);
+    }
     admin_json_end(c, &j);
 }
 
@@ -56,10 +58,10 @@ admin_delete_prefix(struct call *c)
     char prefix[KEY_MAX], coded[BASE64_TEXT_LEN(KEY_MAX)];
     size_t len = 0, coded_len = 0;
     struct buf reply = { 0 };
-    bool is_dry_run;
+    bool is_dry_run, skips_count;
 
     if (admin_query(c, "prefix", prefix, sizeof prefix, &len) == QUERY_BAD ||
-        !dry_run_read(c, &is_dry_run)) {
+        !flag_read(c, "dry_run", &is_dry_run) || !flag_read(c, "no_count", &skips_count)) {
         return;
     }
     if (len == 0 || !base64_encode(slice_of(prefix, len), coded, sizeof coded, &coded_len)) {
@@ -68,11 +70,12 @@ admin_delete_prefix(struct call *c)
     }
     /* The lines of progress keep a long walk from timing out. */
     struct slice part[] = { SLICE("delete_prefix "), slice_of(coded, coded_len),
+                            skips_count ? SLICE(" no_count") : SLICE(""),
                             is_dry_run ? SLICE(" b progress dry_run\r\n")
                                        : SLICE(" b progress\r\n") };
 
-    if (admin_ask(c, NULL, part, 3, &reply)) {
-        result_tell(c, slice_of(reply.ptr, reply.len), is_dry_run);
+    if (admin_ask(c, NULL, part, 4, &reply)) {
+        result_tell(c, slice_of(reply.ptr, reply.len), is_dry_run, skips_count);
     }
     buf_free(&reply);
 }

@@ -64,7 +64,8 @@ const struct admin_route admin_routes[] = {
       .help = "Deletes the keys that start with a prefix, on all nodes, and returns their number. "
               "403: -F forbids it. 503: repeat the request.",
       .query = { { "prefix", "The prefix, percent-encoded; not empty." },
-                 { "dry_run", "true: only counts the keys." } } },
+                 { "dry_run", "true: only counts the keys." },
+                 { "no_count", "true: replies once the keys are gone, without their number." } } },
     { .method = "GET",
       .path = "/where/",
       .key = "key",

@@ -22,7 +22,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.phase = PHASE_JOINING;
     c->self.features |= CLUSTER_REMOVALS | CLUSTER_COPIES | CLUSTER_WALKS | CLUSTER_TOUCHES |
                         CLUSTER_EVICTIONS | CLUSTER_FLUSH_PROBES | CLUSTER_AGES |
-                        CLUSTER_TRANSACTIONS;
+                        CLUSTER_TRANSACTIONS | CLUSTER_TALLIES;
     c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
                         (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     c->self.features |= CLUSTER_IDENTITY | CLUSTER_GROUP_JOINS | CLUSTER_RELAYS | CLUSTER_VIEWS;

@@ -259,6 +259,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
         node_free(n);
         return NULL;
     }
+    store_count_prefixes_by(n->store, copy_keep_is_primary, n);
     return n;
 }
 

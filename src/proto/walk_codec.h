@@ -25,13 +25,13 @@
 #define WALK_CODEC_BUCKET_BITS 30
 #define WALK_CODEC_CURSOR_BITS 34
 
-/* The numbers are part of the cluster protocol. A deletion takes the last four in order. */
+/* The numbers are part of the cluster protocol. */
 enum walk_action {
     WALK_LIST,  /* return the keys that the node is the primary of, and that match the pattern */
     WALK_COUNT, /* count those that have the prefix */
     WALK_STAMP, /* return a version above all writes so far */
     WALK_APPLY, /* delete the keys with the prefix up to the version */
-    WALK_SWEEP, /* free their memory */
+    WALK_SWEEP, /* free their memory; with CLUSTER_TALLIES, the result's version counts them */
     WALK_ACTIONS
 };
 

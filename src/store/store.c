@@ -6,7 +6,6 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define SWEEP_PAUSE USEC_PER_MSEC /* between two steps of store_sweep_prefixes() */
 #define WINDOW_PERCENT 42u /* memcached gives about 40; the rest is for headers and uneven nodes */
 #define DEFAULT_PAGE     (64u << 10)
 #define IS_64_BIT        (SIZE_MAX > UINT32_MAX)
@@ -99,13 +98,17 @@ store_new(const struct store_config *config, struct err_detail *d)
     assert(config->memory_limit > 0 && config->item_size_max <= VALUE_MAX);
     struct slab_class_table table;
     struct store *s = aligned_alloc(64, (sizeof *s + 63) / 64 * 64);
+    struct prefix_shard *shards = calloc(PREFIX_SHARDS, sizeof *shards); /* mostly untouched */
 
-    if (s == NULL) {
+    if (s == NULL || shards == NULL) {
+        free(s);
+        free(shards);
         (void)err_set(d, ERR_NOMEM, "no memory for the store");
         return NULL;
     }
     memset(s, 0, sizeof *s);
     s->config = *config;
+    s->prefixes.shard = shards;
     uint32_t page = config->page_size != 0 ? (uint32_t)config->page_size : DEFAULT_PAGE;
     const struct slab_class_shape shape = { .page_size = page,
                                             .factor = config->factor,
@@ -157,6 +160,7 @@ store_free(struct store *s)
     unfolding_free_all(&s->unfoldings);
     kept_values_fini(&s->kept);
     stub_free_flash(s->flash);
+    free(s->prefixes.shard);
     free(s->reset_base);
     free(s->gone);
     sizing_fini(s);
@@ -463,8 +467,7 @@ store_tick(struct store_ctx *c, unsigned budget)
     bool simulates = sizing_tick(c, budget);
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
     store_review_sampler(c);
-    if (store_sweep_prefixes(c, budget / HASHTABLE_LOAD + 1) && walk > SWEEP_PAUSE) {
-        walk = SWEEP_PAUSE;
-    }
+    usec_t sweep = prefix_sweep_tick(c, budget);
+    walk = sweep < walk ? sweep : walk;
     return shrinks || evicts || reviews || simulates ? 0 : walk < move ? walk : move;
 }

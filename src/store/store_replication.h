@@ -321,14 +321,13 @@ void store_none_away_at(struct store *s, uint64_t version);
 
 /* -- deletions by prefix: prefix_rules.h ------------------------------------------------------- */
 
-#define STORE_PREFIXES_NEEDED_MAX 1000u
 #define STORE_PREFIX_CURSOR_SHIFT 36
 
 /* Returns the note that deletes a prefix of 1 to KEY_MAX bytes, up to that version. */
 struct removal_note store_prefix_note(struct slice prefix, uint64_t version);
 /* Applies such a note at once; later writes get higher versions. Returns true if it was news. */
 bool store_delete_prefix(struct store_ctx *c, const struct removal_note *note);
-/* False if STORE_PREFIXES_NEEDED_MAX other deletions must be remembered, for their sweep or for a
+/* False if about 28,000 other deletions must be remembered, for their sweep or for a
  * node that may be away. Any thread. */
 bool store_has_room_for_prefix(struct store *s, struct slice prefix);
 /* Returns how many notes have been news. Any thread. */
@@ -337,12 +336,22 @@ uint64_t store_prefix_changes(const struct store *s);
  * more may follow. store_read_removals() includes them all. Any thread. */
 bool store_read_prefixes(struct store *s, uint64_t since, uint64_t *cursor,
                          struct store_removals *ret);
-/* Removes the dead items of about `budget` buckets; the cursor is a scan's. Returns true at the
- * end, or if no deletion by prefix has items left. */
-bool store_remove_dead(struct store_ctx *c, uint64_t *cursor, unsigned budget);
-/* The same with the store's own cursor. Returns true if there is more to do. store_tick() calls it,
- * and only its thread may. */
+/* Removes the dead items of the next buckets. Returns true if there is more to do. store_tick()
+ * does that too. Any thread. */
 bool store_sweep_prefixes(struct store_ctx *c, unsigned budget);
+
+/* True if a deleted key counts on this node. It runs under a bucket's lock, in any thread. */
+typedef bool store_counts_fn(void *arg, struct slice key);
+/* Call before other threads use the store. Otherwise all keys count. */
+void store_count_prefixes_by(struct store *s, store_counts_fn *counts, void *arg);
+
+struct store_prefix_tally {
+    uint64_t keys;
+    uint64_t cursor; /* of the sweep that will make it final */
+    bool is_final;
+};
+/* Returns how many keys the note has removed so far, and makes its sweep urgent. Any thread. */
+struct store_prefix_tally store_await_prefix(struct store *s, const struct removal_note *note);
 
 /* -- evictions for the write-ahead log --------------------------------------------------------- */
 

@@ -74,6 +74,7 @@ enum cluster_gap {
 #define CLUSTER_SLOW         0x40000u /* it is slow: about to hand over, or out of the ring */
 #define CLUSTER_GATEWAY      0x80000u /* it is a gateway, and no member: gateway/gateway.h */
 #define CLUSTER_VIEWS        0x100000u /* it sends PEER_VIEW to gateways */
+#define CLUSTER_TALLIES      0x400000u /* its WALK_SWEEP counts the deleted keys */
 #define CLUSTER_WALKS        0x800000u /* it takes WALK_STEP, and notes of kind PREFIX */
 /* it applies the expiry time of a record without its value (node/replication/replicate.h) */
 #define CLUSTER_TOUCHES      0x1000000u

@@ -72,7 +72,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         if (!m->no_offers[k] && !m->no_copies[k]) {
             member[k].info.features |=
                 CLUSTER_COPIES | CLUSTER_WALKS | CLUSTER_TOUCHES | CLUSTER_EVICTIONS |
-                CLUSTER_FLUSH_PROBES | CLUSTER_AGES | CLUSTER_TRANSACTIONS |
+                CLUSTER_FLUSH_PROBES | CLUSTER_AGES | CLUSTER_TRANSACTIONS | CLUSTER_TALLIES |
                 store_has_been_full(m->node[k].node->store) * CLUSTER_PARTIAL;
         }
         member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;

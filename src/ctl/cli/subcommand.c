@@ -44,6 +44,7 @@ const struct subcommand_option_row subcommand_options[] = {
       "bytes per second; 0: no limit (0; warm-from: 64m)" },
     { "prefix", 0, "TEXT", SUBCOMMAND_PREFIX, AT(prefix), "only keys with this prefix" },
     { "dry-run", 0, NULL, SUBCOMMAND_DRY_RUN, 0, "only count" },
+    { "no-count", 0, NULL, SUBCOMMAND_NO_COUNT, 0, "do not wait for the number of deleted keys" },
     { "verify", 0, NULL, SUBCOMMAND_VERIFY, 0, "read all records; exit with 1 on damage" },
     { "dump", 0, NULL, SUBCOMMAND_DUMP, 0, "print the records" },
     { "values", 0, NULL, SUBCOMMAND_VALUES | SUBCOMMAND_DUMP, 0, "also print the values" },

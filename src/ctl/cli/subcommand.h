@@ -41,6 +41,7 @@ enum subcommand_option {
     SUBCOMMAND_KEYS = 8192,
     SUBCOMMAND_EVERY = 16384,
     SUBCOMMAND_LIMIT = 32768,
+    SUBCOMMAND_NO_COUNT = 1 << 24,
     /* Allowed with every subcommand. */
     SUBCOMMAND_JSON = 1 << 16,
     SUBCOMMAND_SERVER = 1 << 17,

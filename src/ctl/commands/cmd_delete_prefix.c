@@ -78,10 +78,15 @@ static err_t
 result_print(const struct subcommand_call *c, uint64_t count, struct err_detail *d)
 {
     bool is_dry_run = (c->given & SUBCOMMAND_DRY_RUN) != 0;
+    bool counts = (c->given & SUBCOMMAND_NO_COUNT) == 0;
     struct output o;
 
     if (count == 0) {
         cmd_delete_prefix_hint(c->prefix);
+    }
+    if ((c->given & SUBCOMMAND_JSON) == 0 && !counts) {
+        puts("deleted");
+        return ERR_OK;
     }
     if ((c->given & SUBCOMMAND_JSON) == 0) {
         printf("%s %" PRIu64 " key%s\n", is_dry_run ? "would delete" : "deleted", count,
@@ -90,7 +95,9 @@ result_print(const struct subcommand_call *c, uint64_t count, struct err_detail 
     }
     output_begin(&o);
     json_put_bool(&o.json, "dry_run", is_dry_run);
-    json_put_int(&o.json, "keys", (int64_t)count);
+    if (counts) {
+        json_put_int(&o.json, "keys", (int64_t)count);
+    }
     return output_end(&o, d);
 }
 
@@ -98,6 +105,8 @@ static err_t
 prefix_delete(struct subcommand_call *c, struct err_detail *d)
 {
     bool is_dry_run = (c->given & SUBCOMMAND_DRY_RUN) != 0;
+    bool counts = (c->given & SUBCOMMAND_NO_COUNT) == 0;
+    const char *option = is_dry_run ? " dry_run" : counts ? "" : " no_count";
     struct progress p = { .is_terminal = isatty(STDERR_FILENO), .logged_at = clock_nsec() };
     char coded[BASE64_TEXT_LEN(KEY_MAX)];
     struct slice line = { 0 };
@@ -108,7 +117,7 @@ prefix_delete(struct subcommand_call *c, struct err_detail *d)
     e = e ? e : text_client_reopen(&c->link, d);
     e = e ? e
           : server_request_line(&c->link, &line, d, "delete_prefix %.*s b progress%s", (int)len,
-                                coded, is_dry_run ? " dry_run" : "");
+                                coded, option);
     while (!e && slice_is(server_request_word(line, 0), "STAT")) {
         progress_show(&p, line);
         e = text_client_text(&c->link, &line, d);
@@ -117,7 +126,7 @@ prefix_delete(struct subcommand_call *c, struct err_detail *d)
         fputs("\r\033[K", stderr);
     }
     if (!e && (!slice_is(server_request_word(line, 0), is_dry_run ? "FOUND" : "DELETED") ||
-               !num_parse_u64(server_request_word(line, 1), &count))) {
+               (counts && !num_parse_u64(server_request_word(line, 1), &count)))) {
         e = server_request_refuse(&c->link, line, d);
     }
     return e ? e : result_print(c, count, d);
@@ -131,6 +140,9 @@ cmd_delete_prefix_run(struct subcommand_call *c, enum subcommand_exit *ret, stru
     }
     if (c->prefix == NULL && (c->given & SUBCOMMAND_DRY_RUN) != 0) {
         return err_set(d, ERR_INVALID, "--dry-run needs --prefix");
+    }
+    if ((c->given & SUBCOMMAND_NO_COUNT) && (c->prefix == NULL || (c->given & SUBCOMMAND_DRY_RUN))) {
+        return err_set(d, ERR_INVALID, "--no-count needs --prefix, and excludes --dry-run");
     }
     if (c->prefix != NULL) {
         return prefix_delete(c, d);

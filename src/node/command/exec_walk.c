@@ -113,13 +113,16 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
             is_base64 = true;
         } else if (slice_is(word, "dry_run")) {
             walk.kind = KEY_WALK_DRY_RUN;
+        } else if (slice_is(word, "no_count")) {
+            walk.skips_count = true;
         } else if (slice_is(word, "progress")) {
             walk.shows_progress = true;
         } else {
             return;
         }
     }
-    if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0) {
+    if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0 &&
+        !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {
         r->code = walk_begin(x, &walk);
     }
 }

@@ -79,9 +79,8 @@ key_walk_show_progress(struct client *d)
     if (!walk->shows_progress || d->worker->now - walk->shown_at < PROGRESS_EVERY) {
         return;
     }
-    unsigned percent = walk->nodes > 0 ? (walk->at.node * 100 + walk->percent) / walk->nodes : 0;
     int len = snprintf(line, sizeof line, "STAT %s %u %" PRIu64 "\r\n", stage[walk->action],
-                       percent, walk->count);
+                       walk->percent, walk->count);
 
     walk->shown_at = d->worker->now;
     bytes_send(d, slice_of(line, (size_t)len));
@@ -116,7 +115,9 @@ key_walk_succeed(struct client *d, uint64_t next)
     char cursor[NUM_PRINT_MAX], head[96];
     int digits = (int)num_print_u64(cursor, next), len = 0;
 
-    if (walk->kind >= KEY_WALK_DRY_RUN) {
+    if (walk->skips_count) {
+        len = snprintf(head, sizeof head, "DELETED\r\n");
+    } else if (walk->kind >= KEY_WALK_DRY_RUN) {
         len = snprintf(head, sizeof head, "%s %" PRIu64 "\r\n",
                        walk->kind == KEY_WALK_DELETE ? "DELETED" : "FOUND", walk->count);
     } else if (walk->kind == KEY_WALK_ALL) {
@@ -151,6 +152,7 @@ key_walk_cancel(struct client *d)
         hash_set_fini(d->walk->seen);
     }
     free(d->walk->seen);
+    free(d->walk->part);
     buf_free(&d->walk->keys);
     free(d->walk);
     d->walk = NULL;

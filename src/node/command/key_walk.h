@@ -25,26 +25,38 @@ enum key_walk_kind {
     KEY_WALK_DELETE,
 };
 
+/* One node's part in an action that all nodes take at once. */
+struct key_walk_part {
+    uint64_t node; /* its id */
+    uint64_t cursor, count;
+    uint8_t percent;
+    enum walk_status status; /* of its last step; WALK_LATER until that has a result */
+};
+
 struct key_walk {
     /* The command. */
     enum key_walk_kind kind;
     enum protocol protocol;
     uint64_t from;   /* PAGE: the client's cursor */
     uint32_t wanted; /* PAGE: so many keys are enough */
-    bool shows_progress;
+    bool shows_progress, skips_count;
     uint16_t text_len;
     char text[PATTERN_MAX]; /* the pattern, or the prefix */
 
     /* Its course, for cluster_walk.c. */
     enum walk_action action;
-    struct walk_position at;
+    struct walk_position at;    /* of a listing; else `node` counts the finished parts */
+    struct key_walk_part *part; /* of the other commands, for each node */
+    enum walk_action counts_in; /* of a deletion */
+    bool checks_version;        /* WALK_STAMP runs for the second time */
     uint32_t nodes;       /* to visit */
     uint64_t layout;      /* for which `at` is valid; 0: the walk has not begun */
     uint64_t view_number; /* for which nodes and layout are valid */
     uint64_t version;     /* of the deletion */
     uint32_t steps, restarts;
-    uint8_t percent; /* of the current node */
+    uint8_t percent; /* of the action, on all nodes */
     bool is_sent;    /* a step is with another node, or its result is in `status` */
+    bool has_lost_node;
     enum walk_status status;
     usec_t patient_until; /* it fails unless a step succeeds by then */
     usec_t shown_at;      /* time of the last line of progress */

@@ -12,7 +12,7 @@
 #define STEP_WORK     100000u
 #define BUCKET_WORK   50u
 #define KEY_WORK      200u
-#define SWEEP_BUCKETS 32u
+#define SWEEP_BUCKETS 48u
 
 static_assert(WALK_CODEC_BUCKET_BITS == STORE_CURSOR_BUCKET_BITS, "cursors are compacted by it");
 
@@ -137,8 +137,15 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
     if (step->action <= WALK_COUNT) {
         return step_list(w, step, ret);
     }
+    struct removal_note note = store_prefix_note(step->text, step->version);
+
     if (step->action == WALK_SWEEP) {
-        return store_remove_dead(w->ctx, &ret->cursor, SWEEP_BUCKETS) ? WALK_DONE : WALK_MORE;
+        (void)store_sweep_prefixes(w->ctx, SWEEP_BUCKETS);
+        struct store_prefix_tally tally = store_await_prefix(w->node->store, &note);
+
+        ret->cursor = tally.cursor;
+        ret->version = tally.keys;
+        return tally.is_final ? WALK_DONE : WALK_MORE;
     }
     if (step->version > store_version_limit(w->ctx)) {
         return WALK_CLOCK;
@@ -147,8 +154,6 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
         ret->version = store_flush_stamp(w->ctx, 0);
         return store_has_room_for_prefix(w->node->store, step->text) ? WALK_DONE : WALK_NO_RULES;
     }
-    struct removal_note note = store_prefix_note(step->text, step->version);
-
     prefix_sync_apply(w, &note);
     return WALK_DONE;
 }

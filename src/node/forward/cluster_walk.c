@@ -4,6 +4,8 @@
 #include "node/command/walk_step.h"
 #include "node/forward/admit.h"
 
+#include <stdlib.h>
+
 /* For which steps may fail, on top of peer_timeout. A failover takes up to 6 s. */
 #define PATIENCE      (7 * USEC_PER_SEC)
 #define RESTARTS_MAX  32u  /* of one command */
@@ -50,15 +52,15 @@ node_at(const struct view *v, uint32_t n)
     return i;
 }
 
-/* True if a member is of a release without walks. An unknown dead member has no features. */
+/* True if a member is of a release without the feature. An unknown dead member has none. */
 static bool
-view_has_old_node(const struct view *v)
+view_has_old_node(const struct view *v, uint64_t feature)
 {
     for (uint16_t i = 0; i < v->count; i++) {
         const struct view_node *n = &v->node[i];
         bool counts = n->state < MEMBER_DEAD || (node_is_visited(n) && n->info.features != 0);
 
-        if (view_is_member(v, i) && counts && (n->info.features & CLUSTER_WALKS) == 0) {
+        if (view_is_member(v, i) && counts && (n->info.features & feature) == 0) {
             return true;
         }
     }
@@ -106,6 +108,31 @@ patience_renew(const struct client *d)
         w->now + PATIENCE + SETTINGS_LIVE(w->node->settings->cluster.peer_timeout);
 }
 
+/* Returns false if out of memory. */
+static bool
+parts_begin(struct key_walk *walk, const struct view *v)
+{
+    free(walk->part);
+    walk->part = calloc(walk->nodes + 1, sizeof *walk->part);
+    for (unsigned i = 0, n = 0; walk->part && v && i < v->count; i++) {
+        if (node_is_visited(&v->node[i])) {
+            walk->part[n++].node = v->node[i].info.id;
+        }
+    }
+    return walk->part != NULL;
+}
+
+/* Nodes of 0.3.0 can count only before they delete. */
+static void
+count_plan(struct key_walk *walk, const struct view *v)
+{
+    bool is_first = walk->kind == KEY_WALK_DRY_RUN ||
+                    (!walk->skips_count && v && view_has_old_node(v, CLUSTER_TALLIES));
+
+    walk->counts_in = is_first ? WALK_COUNT : WALK_SWEEP;
+    walk->action = is_first ? WALK_COUNT : WALK_STAMP;
+}
+
 /* Begins the walk, or starts its action again after a change of the layout. Returns an error, or
  * RPL_OK. */
 static enum reply_code
@@ -125,26 +152,24 @@ layout_follow(struct client *d)
         patience_renew(d);
     } else if (walk->layout != before) {
         walk->at = (struct walk_position){ 0 };
-        walk->percent = 0;
-        walk->count = walk->action == WALK_COUNT ? 0 : walk->count;
+        walk->checks_version = false;
         walk->restarts++;
     }
-    if (v && view_has_old_node(v)) {
+    if (walk->action != WALK_LIST && before == 0) {
+        count_plan(walk, v);
+    }
+    if (walk->action != WALK_LIST && walk->layout != before && !parts_begin(walk, v)) {
+        return RPL_WALK_TOO_LARGE;
+    }
+    if (v && view_has_old_node(v, CLUSTER_WALKS)) {
         return RPL_WALK_OLD_NODE;
     }
     return walk->restarts > RESTARTS_MAX ? RPL_WALK_INCOMPLETE : RPL_OK;
 }
 
+/* Moves a listing on after a step, and leaves its outcome in walk->status. */
 static void
-node_leave(struct key_walk *walk)
-{
-    walk->at = (struct walk_position){ .node = walk->at.node + 1 };
-    walk->percent = 0;
-}
-
-/* Moves on after a step, and leaves its outcome in walk->status. */
-static void
-result_take(struct client *d, const struct walk_result *result)
+listing_take(struct client *d, const struct walk_result *result)
 {
     struct key_walk *walk = d->walk;
 
@@ -152,30 +177,65 @@ result_take(struct client *d, const struct walk_result *result)
     if (result->status > WALK_DONE) {
         return;
     }
-    if (walk->action == WALK_LIST && !key_walk_add(d, result->keys)) {
+    if (!key_walk_add(d, result->keys)) {
         walk->status = WALK_NO_MEMORY;
-    } else if (walk->action == WALK_COUNT) {
-        walk->count += result->count;
-    } else if (walk->action == WALK_STAMP && result->version > walk->version) {
-        walk->version = result->version;
     }
     walk->steps++;
-    walk->at.cursor = result->cursor;
-    walk->percent = result->percent;
-    if (result->status == WALK_DONE) {
-        node_leave(walk);
+    walk->at.cursor = result->status == WALK_DONE ? 0 : result->cursor;
+    walk->at.node += result->status == WALK_DONE;
+}
+
+static void
+result_take(struct client *d, node_id from, const struct walk_result *result)
+{
+    struct key_walk *walk = d->walk;
+    struct key_walk_part *part = walk->part;
+
+    if (walk->action == WALK_LIST) {
+        listing_take(d, result);
+        return;
     }
-    patience_renew(d);
+    while (part < walk->part + walk->nodes && part->node != from) {
+        part++; /* there is a spare one at the end */
+    }
+    part->status = result->status;
+    if (result->status > WALK_DONE) {
+        return;
+    }
+    part->cursor = result->cursor;
+    part->percent = result->status == WALK_DONE ? 100 : result->percent;
+    part->count = walk->action == WALK_SWEEP ? result->version : part->count + result->count;
+    if (walk->action == WALK_STAMP && !walk->checks_version && result->version > walk->version) {
+        walk->version = result->version;
+    }
 }
 
 void
-cluster_walk_on_reply(struct client *d, struct slice reply)
+cluster_walk_on_reply(struct client *d, node_id from, struct slice reply)
 {
     struct walk_result result;
 
     if (walk_codec_read_result(reply, &result)) {
-        result_take(d, &result);
+        result_take(d, from, &result);
     }
+}
+
+/* Sums up a round of steps on all nodes. */
+static void
+parts_sum(struct key_walk *walk)
+{
+    uint64_t count = 0, percent = 0;
+
+    walk->status = WALK_MORE;
+    walk->at.node = 0;
+    for (const struct key_walk_part *p = walk->part; p < walk->part + walk->nodes; p++) {
+        walk->status = p->status > walk->status ? p->status : walk->status;
+        walk->at.node += p->status == WALK_DONE;
+        count += p->count;
+        percent += p->percent;
+    }
+    walk->count = walk->action == walk->counts_in ? count : walk->count;
+    walk->percent = (uint8_t)(walk->nodes > 0 ? percent / walk->nodes : 0);
 }
 
 /* Ends the walk, or blocks the client for another attempt, unless the last step has succeeded. */
@@ -185,6 +245,7 @@ status_is_good(struct client *d)
     struct key_walk *walk = d->walk;
 
     if (walk->status <= WALK_DONE) {
+        patience_renew(d);
         return true;
     }
     if (walk->status != WALK_LATER) {
@@ -197,6 +258,18 @@ status_is_good(struct client *d)
     return false;
 }
 
+/* Every node checks the version against its clock before any applies it. */
+static void
+action_advance(struct key_walk *walk)
+{
+    walk->checks_version = walk->action == WALK_STAMP && !walk->checks_version;
+    walk->action += !walk->checks_version;
+    walk->at.node = 0;
+    for (uint32_t i = 0; i < walk->nodes; i++) {
+        walk->part[i] = (struct key_walk_part){ .node = walk->part[i].node };
+    }
+}
+
 /* Sends the reply if the command has all it needs, and returns true then. */
 static bool
 walk_may_end(struct client *d)
@@ -204,9 +277,8 @@ walk_may_end(struct client *d)
     struct key_walk *walk = d->walk;
 
     if (walk->at.node == walk->nodes && walk->kind == KEY_WALK_DELETE &&
-        walk->action != WALK_SWEEP) {
-        walk->action++;
-        walk->at.node = 0;
+        walk->action != (walk->skips_count ? WALK_APPLY : WALK_SWEEP)) {
+        action_advance(walk);
     }
     if (walk->at.node == walk->nodes) {
         key_walk_succeed(d, 0);
@@ -223,7 +295,7 @@ walk_may_end(struct client *d)
 /* -- steps ------------------------------------------------------------------------------------- */
 
 static struct walk_step
-step_next(const struct client *d)
+step_next(const struct client *d, uint64_t cursor)
 {
     const struct key_walk *walk = d->walk;
 
@@ -232,7 +304,7 @@ step_next(const struct client *d)
         .is_dry_run = walk->kind == KEY_WALK_DRY_RUN,
         .wanted = walk->kind == KEY_WALK_PAGE ? walk->wanted - (uint32_t)walk->count : UINT32_MAX,
         .ring = d->worker->view ? d->worker->view->ring_digest : 0,
-        .cursor = walk->at.cursor,
+        .cursor = cursor,
         .version = walk->version,
         .text = slice_of(walk->text, walk->text_len),
     };
@@ -240,9 +312,9 @@ step_next(const struct client *d)
 
 /* Returns false if the link cannot take the step now. */
 static bool
-step_send(struct client *d, struct link *l)
+step_send(struct client *d, struct link *l, uint64_t cursor)
 {
-    struct walk_step step = step_next(d);
+    struct walk_step step = step_next(d, cursor);
     char value[WALK_CODEC_STEP_MAX];
     struct command c = { .op = OP_WALK_STEP,
                          .protocol = PROTO_TEXT,
@@ -267,20 +339,6 @@ step_send(struct client *d, struct link *l)
     return true;
 }
 
-static void
-step_run_here(struct client *d)
-{
-    struct walk_step step = step_next(d);
-
-    if (step.action == WALK_APPLY && d->worker->node->wal && !wal_wait_admit(d, NULL)) {
-        return; /* the log has no room yet */
-    }
-    struct walk_result result = walk_step_run(d->worker, &step);
-
-    result_take(d, &result);
-    (void)status_is_good(d);
-}
-
 /* True if the node is dead, and no failover will take it out of the way. */
 static bool
 node_is_lost(const struct client *d, const struct view_node *n)
@@ -289,24 +347,67 @@ node_is_lost(const struct client *d, const struct view_node *n)
            (d->worker->view->replicas == 1 || d->worker->now >= d->walk->patient_until);
 }
 
-static void
-step_take(struct client *d)
+/* Takes a step on the node at that index, or sends it there. Returns false if that node is lost. */
+static bool
+step_take(struct client *d, uint16_t target, uint64_t cursor)
 {
     const struct view *v = d->worker->view;
     struct key_walk *walk = d->walk;
-    uint16_t target = v ? node_at(v, walk->at.node) : 0;
 
     if (v && node_is_skipped(&v->node[target], walk->action)) {
-        node_leave(walk);
+        result_take(d, v->node[target].info.id, &(struct walk_result){ .status = WALK_DONE });
     } else if (!v || target == v->self) {
-        step_run_here(d);
+        struct walk_step step = step_next(d, cursor);
+        struct walk_result result = walk_step_run(d->worker, &step);
+
+        result_take(d, v ? v->node[target].info.id : 0, &result);
     } else if (node_is_lost(d, &v->node[target])) {
+        return false;
+    } else {
+        walk->is_sent |= step_send(d, peers_at(d->worker->peers, target), cursor);
+    }
+    return true;
+}
+
+/* Returns true if the walk goes on at once. */
+static bool
+round_end(struct client *d)
+{
+    if (d->walk->has_lost_node) {
         key_walk_fail(d, RPL_WALK_DEAD_NODE);
-    } else if (step_send(d, peers_at(d->worker->peers, target))) {
-        walk->is_sent = true;
+        return false;
+    }
+    if (d->walk->action != WALK_LIST) {
+        parts_sum(d->walk);
+    }
+    return status_is_good(d);
+}
+
+/* Takes a step on the listing's node, or on all nodes that have not finished the action. */
+static void
+round_run(struct client *d)
+{
+    const struct view *v = d->worker->view;
+    struct key_walk *walk = d->walk;
+
+    if (walk->action == WALK_APPLY && d->worker->node->wal && !wal_wait_admit(d, NULL)) {
+        return; /* the log has no room yet */
+    }
+    if (walk->action == WALK_LIST) {
+        walk->has_lost_node = !step_take(d, v ? node_at(v, walk->at.node) : 0, walk->at.cursor);
+    }
+    for (uint32_t i = 0; walk->action != WALK_LIST && i < walk->nodes; i++) {
+        struct key_walk_part *p = &walk->part[i];
+
+        if (p->status != WALK_DONE) {
+            p->status = WALK_LATER;
+            walk->has_lost_node |= !step_take(d, v ? view_find(v, p->node) : 0, p->cursor);
+        }
+    }
+    if (walk->is_sent) {
         blocked_begin(d, BLOCKED_REPLIES);
     } else {
-        (void)status_is_good(d);
+        (void)round_end(d);
     }
 }
 
@@ -322,7 +423,7 @@ cluster_walk_step(struct client *d)
         return;
     }
     walk->is_sent = false;
-    if (was_sent && !status_is_good(d)) {
+    if (was_sent && !round_end(d)) {
         return;
     }
     error = layout_follow(d);
@@ -338,6 +439,6 @@ cluster_walk_step(struct client *d)
     if (v && !view_is_usable(v, walk->action)) {
         (void)status_is_good(d);
     } else if (!walk_may_end(d)) {
-        step_take(d);
+        round_run(d);
     }
 }

@@ -10,20 +10,22 @@
  * again if that changes, because keys may have moved to a node that it has passed. A step that
  * fails is repeated until a failover changes the ring. Without one, the command fails.
  *
- * A deletion walks four times. It counts the keys, collects a version above the writes of all
- * nodes, gives each node the rule of that version (store/replica/prefix_rules.h), and frees the
- * memory. The version is fixed before any node applies it, so a late step deletes no later write.
- * Only nodes that must resync before they serve are skipped.
+ * A deletion or a dry run sends its steps to all nodes at once, in rounds. A deletion collects a
+ * version above the writes of all nodes, and gives each node the rule of that version
+ * (store/replica/prefix_rules.h). The keys are gone then. For their number, it waits until each
+ * node has freed them. The version is fixed before any node applies it, so a late step deletes no
+ * later write. Only nodes that must resync before they serve are skipped.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c and in the
  * simulator.
  */
 #pragma once
 #include "base/slice.h"
+#include "types/cluster.h"
 
 struct client;
 
 /* Takes the next step of the client's walk. That may block the client, or end the walk. */
 void cluster_walk_step(struct client *d);
 /* Takes another node's reply to a step; it is empty if the node has not executed the step. */
-void cluster_walk_on_reply(struct client *d, struct slice reply);
+void cluster_walk_on_reply(struct client *d, node_id from, struct slice reply);

@@ -158,9 +158,11 @@ answer_take(struct request *r, unsigned i, const struct peer_entry *e, struct sl
     struct client *d = r->deferred.client;
 
     if (r->kind == REQUEST_FLUSH) {
-        if (d) {
-            (d->begun == BEGUN_WALK ? cluster_walk_on_reply : answer_flush)(
-                d, e->kind == PEER_ANSWER ? bytes : slice_of("", 0));
+        bytes = e->kind == PEER_ANSWER ? bytes : slice_of("", 0);
+        if (d && d->begun == BEGUN_WALK) {
+            cluster_walk_on_reply(d, r->link->node, bytes);
+        } else if (d) {
+            answer_flush(d, bytes);
         }
         return true;
     }

@@ -188,6 +188,7 @@ struct link {
     struct copy_fetch     *fetch;      /* may be NULL: copy_fetch.h */
     struct key_lookup     *lookups;    /* to be sent; may be NULL: key_lookup.h */
     uint64_t               prefixes_sent; /* store_prefix_changes() then: prefix_sync.h */
+    usec_t                 prefixes_at;   /* the earliest time for further ones */
     struct link_stats_row *row;        /* of "stats peers" */
     struct link_route      route;
     struct link_pace       pace;

@@ -6,6 +6,8 @@
 #include "proto/block.h"
 #include "store/store_replication.h"
 
+#define SEND_EVERY USEC_PER_SEC /* on one link; the walk has told all nodes that it could reach */
+
 static void
 rule_pass_on(struct worker *w, const struct removal_note *note)
 {
@@ -61,15 +63,23 @@ rules_send(struct link *l)
 void
 prefix_sync_step(struct peers *p)
 {
-    const struct view *v = p->worker->view;
-    uint64_t changes = store_prefix_changes(p->worker->node->store);
+    const struct worker *w = p->worker;
+    const struct view *v = w->view;
+    uint64_t changes = store_prefix_changes(w->node->store);
 
     for (unsigned i = 0; changes != 0 && i < p->at_count; i++) {
         struct link *l = p->at[i];
 
-        if (l && l->state == LINK_UP && l->prefixes_sent != changes &&
-            (v->node[i].info.features & CLUSTER_WALKS) != 0 && rules_send(l)) {
+        if (!l || l->state != LINK_UP || l->prefixes_sent == changes ||
+            l->node % w->node->worker_count != w->index ||
+            !(v->node[i].info.features & CLUSTER_WALKS)) {
+            continue;
+        }
+        if (l->prefixes_sent != 0 && w->now < l->prefixes_at) {
+            p->due = l->prefixes_at < p->due ? l->prefixes_at : p->due;
+        } else if (rules_send(l)) {
             l->prefixes_sent = changes;
+            l->prefixes_at = w->now + SEND_EVERY;
         }
     }
 }

@@ -5,7 +5,7 @@
  * A deletion reaches the running nodes by its walk (node/forward/cluster_walk.h), and a returning
  * node at the end of its resync (removal_sync.h). But a node that serves can lack one too: after a
  * partition, a failed walk, or a restart of all nodes. So every node sends each rule that is new to
- * it on all its links, and all rules on a new connection.
+ * it to all others, and all rules on a new connection. Each worker serves a share of the nodes.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c and in the
  * simulator.

@@ -27,6 +27,9 @@ void
 evict_unlink(struct store_ctx *c, struct item *it, struct bucket *b, _Atomic uint32_t *slot)
 {
     assert(item_kind(it) == ITEM_LINKED);
+    if (item_may_be_flushed(c->store, item_load_version(it))) {
+        prefix_rules_count(c, it);
+    }
     hashtable_remove(&c->store->table, b, slot);
     item_count(c, it, -1);
     item_change_bits(it, ITEM_IS_LINKED, 0);

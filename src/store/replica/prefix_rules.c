@@ -7,21 +7,27 @@
 #define LOAD(field)         atomic_load_explicit(&(field), memory_order_acquire)
 #define STORE(field, value) atomic_store_explicit(&(field), value, memory_order_release)
 
-static_assert(STORE_PREFIXES_NEEDED_MAX < PREFIX_RULES_MAX, "concurrent deletions find room too");
 static_assert(KEY_MAX < 256, "a length is a byte, and a bit of `lengths`");
 
 /* -- lookups ----------------------------------------------------------------------------------- */
 
-/* Returns the position of the first rule with this hash or a higher one. */
-static uint32_t
-rule_position(const struct prefix_rules *rules, uint64_t hash)
+static struct prefix_shard *
+shard_of(const struct prefix_rules *rules, uint64_t hash)
 {
-    uint32_t low = 0, high = LOAD(rules->count);
+    return &rules->shard[hash >> (64 - PREFIX_SHARD_BITS)];
+}
+
+/* Returns the position of the first rule that does not sort before this hash and version. */
+static uint32_t
+rule_position(const struct prefix_shard *shard, uint64_t hash, uint64_t version)
+{
+    uint32_t low = 0, high = LOAD(shard->count);
 
     while (low < high) {
         uint32_t middle = (low + high) / 2;
+        uint64_t there = LOAD(shard->rule[middle].hash);
 
-        if (LOAD(rules->rule[middle].hash) < hash) {
+        if (there < hash || (there == hash && LOAD(shard->rule[middle].version) < version)) {
             low = middle + 1;
         } else {
             high = middle;
@@ -30,35 +36,72 @@ rule_position(const struct prefix_rules *rules, uint64_t hash)
     return low;
 }
 
-/* Returns the version of the rule with this hash, or 0. */
-static uint64_t
-rule_version(const struct prefix_rules *rules, uint64_t hash)
+/* Returns the earliest rule with this hash that kills the version, or NULL. Only a holder of
+ * flush_lock may follow the pointer. */
+static struct prefix_rule *
+rule_find(const struct prefix_rules *rules, uint64_t hash, uint64_t version)
 {
-    for (unsigned round = 0;; round++) {
-        uint32_t sequence = LOAD(rules->sequence), at = rule_position(rules, hash);
-        bool is_found = at < LOAD(rules->count) && LOAD(rules->rule[at].hash) == hash;
-        uint64_t version = is_found ? LOAD(rules->rule[at].version) : 0;
+    struct prefix_shard *shard = shard_of(rules, hash);
 
-        if (sequence % 2 == 0 && LOAD(rules->sequence) == sequence) {
-            return version;
+    for (unsigned round = 0;; round++) {
+        uint32_t sequence = LOAD(shard->sequence), at = rule_position(shard, hash, version);
+        bool is_found = at < LOAD(shard->count) && LOAD(shard->rule[at].hash) == hash;
+
+        if (sequence % 2 == 0 && LOAD(shard->sequence) == sequence) {
+            return is_found ? &shard->rule[at] : NULL;
         }
         spin_pause(round);
     }
 }
 
-bool
-prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t version)
+/* The same for all prefixes of a key. */
+static struct prefix_rule *
+killer_find(const struct prefix_rules *rules, struct slice key, uint64_t version)
 {
+    struct prefix_rule *first = NULL;
+
     for (size_t word = 0; word < 4 && word * 64 <= key.len; word++) {
         for (uint64_t bits = LOAD(rules->lengths[word]); bits != 0; bits &= bits - 1) {
             size_t len = word * 64 + (size_t)__builtin_ctzll(bits);
+            struct prefix_rule *rule =
+                len <= key.len ? rule_find(rules, hash_bytes(key.ptr, len), version) : NULL;
 
-            if (len <= key.len && version <= rule_version(rules, hash_bytes(key.ptr, len))) {
-                return true;
-            }
+            first = rule && (!first || LOAD(rule->version) < LOAD(first->version)) ? rule : first;
         }
     }
-    return false;
+    return first;
+}
+
+bool
+prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t version)
+{
+    return killer_find(rules, key, version) != NULL;
+}
+
+void
+prefix_rules_count(const struct store_ctx *c, const struct item *it)
+{
+    struct store *s = c->store;
+    const struct prefix_rules *rules = &s->prefixes;
+    uint64_t version = item_load_version(it), room[KEY_MAX / 8 + 3];
+    uint32_t meta = item_meta(it), len = meta_key_len(meta), expires = item_ext(it, meta).expires;
+
+    if (version <= LOAD(s->floor) || meta_is_deletion(meta) || meta_is_leftover(meta) ||
+        (expires != 0 && expires <= c->sec)) {
+        return;
+    }
+    struct slice key = slice_of(item_get_bytes(it, meta_key_at(meta), len, room), len);
+
+    if (prefix_rules_search(rules, key, version) &&
+        (rules->counts == NULL || rules->counts(rules->counts_arg, key))) {
+        spin_lock(&s->flush_lock);
+        struct prefix_rule *rule = killer_find(rules, key, version);
+
+        if (rule != NULL) {
+            rule->killed++;
+        }
+        spin_unlock(&s->flush_lock);
+    }
 }
 
 /* -- changes; flush_lock is held --------------------------------------------------------------- */
@@ -77,72 +120,93 @@ rule_copy(struct prefix_rule *to, const struct prefix_rule *from)
     STORE(to->hash, LOAD(from->hash));
     STORE(to->version, LOAD(from->version));
     to->number = from->number;
+    to->killed = from->killed;
     to->len = from->len;
 }
 
-/* Gives up the oldest rule of a full table. Returns false if the new version is the oldest. */
 static bool
-rules_make_room(struct store *s, uint64_t version)
+rule_is_superseded(const struct prefix_shard *shard, uint32_t at)
 {
-    struct prefix_rules *rules = &s->prefixes;
-    uint32_t oldest = 0;
+    return at + 1 < LOAD(shard->count) &&
+           LOAD(shard->rule[at + 1].hash) == LOAD(shard->rule[at].hash);
+}
 
-    for (uint32_t i = 1; i < PREFIX_RULES_MAX; i++) {
-        oldest = LOAD(rules->rule[i].version) < LOAD(rules->rule[oldest].version) ? i : oldest;
-    }
-    uint64_t lowest = LOAD(rules->rule[oldest].version);
+static bool
+rule_is_needed(const struct store *s, const struct prefix_shard *shard, uint32_t at)
+{
+    /* A standalone node needs a rule only until its sweep. */
+    uint64_t horizon = s->config.tombstone_life != 0 ? LOAD(s->removals.horizon) : UINT64_MAX;
 
-    store_raise(&s->removals.forgotten, lowest < version ? lowest : version);
-    if (version <= lowest) {
-        return false;
+    return !rule_is_superseded(shard, at) && (shard->rule[at].number > LOAD(s->prefixes.swept) ||
+                                              LOAD(shard->rule[at].version) >= horizon);
+}
+
+/* Gives up a rule of a full shard: the oldest, but a needed one last. Returns false if it gives up
+ * the note instead. */
+static bool
+shard_make_room(struct store *s, struct prefix_shard *shard, const struct removal_note *note)
+{
+    uint64_t lowest = UINT64_MAX;
+    uint32_t victim = 0;
+
+    for (uint32_t i = 0; i < PREFIX_SHARD_RULES; i++) {
+        bool is_needed = LOAD(shard->rule[i].hash) != note->hash && rule_is_needed(s, shard, i);
+        uint64_t rank = (uint64_t)is_needed << 63 | LOAD(shard->rule[i].version);
+
+        victim = rank < lowest ? i : victim;
+        lowest = rank < lowest ? rank : lowest;
     }
-    for (uint32_t i = oldest; i + 1 < PREFIX_RULES_MAX; i++) {
-        rule_copy(&rules->rule[i], &rules->rule[i + 1]);
+    lowest = LOAD(shard->rule[victim].version);
+    if (LOAD(shard->rule[victim].hash) != note->hash && !rule_is_superseded(shard, victim)) {
+        store_raise(&s->removals.forgotten, lowest < note->version ? lowest : note->version);
+        if (note->version <= lowest) {
+            return false;
+        }
     }
-    STORE(rules->count, PREFIX_RULES_MAX - 1);
+    for (uint32_t i = victim; i + 1 < PREFIX_SHARD_RULES; i++) {
+        rule_copy(&shard->rule[i], &shard->rule[i + 1]);
+    }
+    STORE(shard->count, PREFIX_SHARD_RULES - 1);
     return true;
 }
 
-/* Returns the rule with the note's hash, which may be a new one; NULL if there is no room. */
-static struct prefix_rule *
-rules_insert(struct store *s, const struct removal_note *note)
+/* Returns false if there is no room. */
+static bool
+shard_insert(struct store *s, struct prefix_shard *shard, const struct removal_note *note)
 {
-    struct prefix_rules *rules = &s->prefixes;
-    uint32_t at = rule_position(rules, note->hash);
+    struct prefix_rule rule = { .hash = note->hash,
+                                .version = note->version,
+                                .number = LOAD(s->prefixes.changes) + 1,
+                                .len = note->scale };
 
-    if (at < LOAD(rules->count) && LOAD(rules->rule[at].hash) == note->hash) {
-        return &rules->rule[at];
+    if (LOAD(shard->count) == PREFIX_SHARD_RULES && !shard_make_room(s, shard, note)) {
+        return false;
     }
-    if (LOAD(rules->count) == PREFIX_RULES_MAX && !rules_make_room(s, note->version)) {
-        return NULL;
+    uint32_t at = rule_position(shard, note->hash, note->version);
+
+    for (uint32_t i = LOAD(shard->count); i > at; i--) {
+        rule_copy(&shard->rule[i], &shard->rule[i - 1]);
     }
-    at = rule_position(rules, note->hash);
-    for (uint32_t i = LOAD(rules->count); i > at; i--) {
-        rule_copy(&rules->rule[i], &rules->rule[i - 1]);
-    }
-    STORE(rules->count, LOAD(rules->count) + 1);
-    STORE(rules->rule[at].hash, note->hash);
-    return &rules->rule[at];
+    rule_copy(&shard->rule[at], &rule);
+    STORE(shard->count, LOAD(shard->count) + 1);
+    STORE(shard->number, rule.number);
+    return true;
 }
 
 static bool
 rules_add_locked(struct store *s, const struct removal_note *note)
 {
     struct prefix_rules *rules = &s->prefixes;
-    struct prefix_rule *rule;
+    struct prefix_shard *shard = shard_of(rules, note->hash);
 
-    if (note->version <= rule_version(rules, note->hash)) {
+    if (note->version == 0 || rule_find(rules, note->hash, note->version) != NULL) {
         return false;
     }
-    STORE(rules->sequence, LOAD(rules->sequence) + 1);
-    rule = rules_insert(s, note);
-    if (rule != NULL) {
-        STORE(rule->version, note->version);
-        rule->len = note->scale;
-        rule->number = LOAD(rules->changes) + 1;
-    }
-    STORE(rules->sequence, LOAD(rules->sequence) + 1);
-    if (rule == NULL) {
+    STORE(shard->sequence, LOAD(shard->sequence) + 1);
+    bool is_added = shard_insert(s, shard, note);
+
+    STORE(shard->sequence, LOAD(shard->sequence) + 1);
+    if (!is_added) {
         return false;
     }
     atomic_fetch_or(&rules->lengths[note->scale / 64], UINT64_C(1) << note->scale % 64);
@@ -151,7 +215,7 @@ rules_add_locked(struct store *s, const struct removal_note *note)
         rules->unswept_until = note->version;
     }
     prefix_rules_publish_locked(s);
-    STORE(rules->changes, rule->number);
+    STORE(rules->changes, LOAD(shard->number));
     return true;
 }
 
@@ -201,21 +265,45 @@ store_delete_prefix(struct store_ctx *c, const struct removal_note *note)
 bool
 store_has_room_for_prefix(struct store *s, struct slice prefix)
 {
-    const struct prefix_rules *rules = &s->prefixes;
-    /* A standalone node needs a rule only until its sweep. */
-    uint64_t horizon = s->config.tombstone_life != 0 ? LOAD(s->removals.horizon) : UINT64_MAX;
     uint64_t hash = hash_bytes(prefix.ptr, prefix.len);
+    const struct prefix_shard *shard = shard_of(&s->prefixes, hash);
     unsigned needed = 0;
 
     spin_lock(&s->flush_lock);
-    for (uint32_t i = 0; i < LOAD(rules->count); i++) {
-        const struct prefix_rule *rule = &rules->rule[i];
-
-        needed += LOAD(rule->hash) != hash &&
-                  (rule->number > LOAD(rules->swept) || LOAD(rule->version) >= horizon);
+    for (uint32_t i = 0; i < LOAD(shard->count); i++) {
+        needed += LOAD(shard->rule[i].hash) != hash && rule_is_needed(s, shard, i);
     }
     spin_unlock(&s->flush_lock);
-    return needed < STORE_PREFIXES_NEEDED_MAX;
+    return needed < PREFIX_SHARD_NEEDED;
+}
+
+void
+store_count_prefixes_by(struct store *s, store_counts_fn *counts, void *arg)
+{
+    s->prefixes.counts = counts;
+    s->prefixes.counts_arg = arg;
+}
+
+struct store_prefix_tally
+store_await_prefix(struct store *s, const struct removal_note *note)
+{
+    struct prefix_rules *rules = &s->prefixes;
+    struct store_prefix_tally tally = { .is_final = true };
+
+    spin_lock(&s->flush_lock);
+    const struct prefix_rule *rule = rule_find(rules, note->hash, note->version);
+    uint64_t number = rule != NULL ? rule->number : 0;
+
+    tally.keys = rule != NULL && LOAD(rule->version) == note->version ? rule->killed : 0;
+    tally.is_final = number <= LOAD(rules->swept);
+    spin_unlock(&s->flush_lock);
+    if (!tally.is_final) {
+        STORE(rules->sweep.is_awaited, true);
+        spin_lock(&rules->sweep.lock);
+        tally.cursor = number <= rules->sweep.covers ? rules->sweep.cursor : 0;
+        spin_unlock(&rules->sweep.lock);
+    }
+    return tally;
 }
 
 uint64_t
@@ -224,77 +312,44 @@ store_prefix_changes(const struct store *s)
     return LOAD(s->prefixes.changes);
 }
 
+/* Adds notes from the cursor's shard while there is room. Returns the next cursor. */
+static uint64_t
+shard_read(struct store *s, uint64_t since, uint64_t cursor, struct store_removals *ret)
+{
+    uint64_t hash = cursor << STORE_PREFIX_CURSOR_SHIFT;
+    uint64_t next = ((hash | UINT64_MAX >> PREFIX_SHARD_BITS) >> STORE_PREFIX_CURSOR_SHIFT) + 1;
+    const struct prefix_shard *shard = shard_of(&s->prefixes, hash);
+
+    if (LOAD(shard->number) <= since) {
+        return next;
+    }
+    spin_lock(&s->flush_lock);
+    uint32_t at = rule_position(shard, hash, 0);
+
+    for (; at < LOAD(shard->count) && ret->count < STORE_REMOVALS_MAX; at++) {
+        const struct prefix_rule *rule = &shard->rule[at];
+
+        if (rule->number > since && !rule_is_superseded(shard, at)) {
+            ret->note[ret->count++] = (struct removal_note){ .kind = REMOVAL_NOTE_PREFIX,
+                                                             .scale = rule->len,
+                                                             .hash = LOAD(rule->hash),
+                                                             .version = LOAD(rule->version) };
+        }
+    }
+    next = at < LOAD(shard->count) ? LOAD(shard->rule[at].hash) >> STORE_PREFIX_CURSOR_SHIFT : next;
+    spin_unlock(&s->flush_lock);
+    return next;
+}
+
+/* The cursor is a part of the hash space, since positions move when a rule is added. */
 bool
 store_read_prefixes(struct store *s, uint64_t since, uint64_t *cursor, struct store_removals *ret)
 {
-    const struct prefix_rules *rules = &s->prefixes;
-    bool has_more;
+    const uint64_t from = *cursor, end = UINT64_C(1) << (64 - STORE_PREFIX_CURSOR_SHIFT);
 
-    /* The cursor is a part of the hash space, since positions move when a rule is added. */
-    spin_lock(&s->flush_lock);
-    uint32_t at = rule_position(rules, *cursor << STORE_PREFIX_CURSOR_SHIFT);
-
-    for (ret->count = 0; at < LOAD(rules->count) && ret->count < STORE_REMOVALS_MAX; at++) {
-        const struct prefix_rule *rule = &rules->rule[at];
-
-        ret->note[ret->count] = (struct removal_note){ .kind = REMOVAL_NOTE_PREFIX,
-                                                       .scale = rule->len,
-                                                       .hash = LOAD(rule->hash),
-                                                       .version = LOAD(rule->version) };
-        ret->count += rule->number > since;
+    for (ret->count = 0; *cursor < end && ret->count < STORE_REMOVALS_MAX;) {
+        *cursor = shard_read(s, since, *cursor, ret);
     }
-    has_more = at < LOAD(rules->count);
-    if (has_more) {
-        uint64_t next = LOAD(rules->rule[at].hash) >> STORE_PREFIX_CURSOR_SHIFT;
-
-        *cursor = next > *cursor ? next : *cursor + 1;
-    }
-    spin_unlock(&s->flush_lock);
-    return has_more && *cursor >> (64 - STORE_PREFIX_CURSOR_SHIFT) == 0;
-}
-
-/* -- the sweep --------------------------------------------------------------------------------- */
-
-static void
-record_ignore(void *arg, const struct store_record *record, uint8_t class_id)
-{
-    (void)arg;
-    (void)record;
-    (void)class_id;
-}
-
-bool
-store_remove_dead(struct store_ctx *c, uint64_t *cursor, unsigned budget)
-{
-    const struct prefix_rules *rules = &c->store->prefixes;
-
-    return LOAD(rules->swept) == LOAD(rules->changes) ||
-           store_scan_kinds(c, cursor, budget, STORE_REMOVES_DEAD, record_ignore, NULL);
-}
-
-bool
-store_sweep_prefixes(struct store_ctx *c, unsigned budget)
-{
-    struct store *s = c->store;
-    struct prefix_rules *rules = &s->prefixes;
-
-    if (LOAD(rules->swept) == LOAD(rules->changes)) {
-        return false;
-    }
-    if (rules->pass_covers == 0) {
-        rules->pass_covers = LOAD(rules->changes);
-        rules->pass_cursor = 0;
-    }
-    if (!store_remove_dead(c, &rules->pass_cursor, budget)) {
-        return true;
-    }
-    spin_lock(&s->flush_lock);
-    bool is_last = rules->pass_covers == LOAD(rules->changes);
-
-    STORE(rules->swept, rules->pass_covers);
-    rules->pass_covers = 0;
-    rules->unswept_until = is_last ? 0 : rules->unswept_until;
-    prefix_rules_publish_locked(s);
-    spin_unlock(&s->flush_lock);
-    return !is_last;
+    *cursor += *cursor == from;
+    return *cursor < end;
 }

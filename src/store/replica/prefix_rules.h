@@ -9,8 +9,12 @@
  * version in place of the flush floor. Only items up to that version are looked up here. A sweep of
  * the table then removes the dead items, and lowers dead_until again.
  *
- * A full table gives up its oldest rule, which then only casts doubt, like other old removals.
- * store_has_room_for_prefix() keeps that from happening while the rule is needed.
+ * Each rule counts the items that it has killed as they are removed, by the sweep or otherwise. One
+ * sweep serves all rules, and any number of threads can share it (prefix_sweep.c).
+ *
+ * The rules are spread over shards by their hash. A full shard gives up its oldest rule, which then
+ * only casts doubt, like other old removals. store_has_room_for_prefix() keeps that from happening
+ * while the rule is needed. A rule is not needed once its prefix has a later one.
  *
  * Private to store/. Readers take no lock; writers hold store.flush_lock. Tested in
  * t/unit/store/replica/prefix_rules.c.
@@ -18,35 +22,54 @@
 #pragma once
 #include "base/clock.h"
 #include "base/slice.h"
+#include "base/spin.h"
+#include "store/store_replication.h"
 #include "types/removal_note.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PREFIX_RULES_MAX 1024u
+#define PREFIX_SHARD_BITS   6
+#define PREFIX_SHARDS       (1u << PREFIX_SHARD_BITS)
+#define PREFIX_SHARD_RULES  512u
+#define PREFIX_SHARD_NEEDED 496u /* deletions that are under way find room too */
 
-struct store;
-struct store_ctx;
+struct item;
 
 struct prefix_rule {
     _Atomic uint64_t hash, version;
-    uint64_t number; /* prefix_rules.changes when it got its version */
+    uint64_t number; /* prefix_rules.changes when it was added */
+    uint64_t killed; /* items that count, and that no earlier rule has killed */
     uint8_t len;
 };
 
-/* Zeroed: there are none. */
-struct prefix_rules {
-    _Atomic uint32_t sequence; /* a seqlock: odd while the table changes */
+struct prefix_shard {
+    _Atomic uint32_t sequence; /* a seqlock: odd while the shard changes */
     _Atomic uint32_t count;
+    _Atomic uint64_t number;                     /* of its latest rule */
+    struct prefix_rule rule[PREFIX_SHARD_RULES]; /* sorted by hash, then by version */
+};
+
+struct prefix_sweep {
+    struct spin lock; /* bucket locks and flush_lock follow it */
+    uint64_t covers;  /* `changes` at its start; 0: none runs */
+    uint64_t cursor;
+    unsigned threads;        /* that are in buckets before the cursor */
+    _Atomic bool is_awaited; /* by a client */
+};
+
+/* Zeroed, with zeroed shards: there are none. */
+struct prefix_rules {
+    struct prefix_shard *shard;  /* PREFIX_SHARDS */
     _Atomic uint64_t newest;     /* highest version of all rules */
     _Atomic uint64_t lengths[4]; /* bit n: a prefix has n bytes */
-    _Atomic uint64_t changes;    /* rules that were added or raised */
+    _Atomic uint64_t changes;    /* rules that were added */
     _Atomic uint64_t swept;      /* ... of which the dead items are gone */
     uint64_t unswept_until;      /* highest version of the others; 0: there are none */
-    uint64_t pass_covers;        /* `changes` at the start of the sweep; 0: none runs */
-    uint64_t pass_cursor;        /* these two belong to the thread of store_tick() */
-    struct prefix_rule rule[PREFIX_RULES_MAX]; /* sorted by hash */
+    store_counts_fn *counts;     /* NULL: all keys do */
+    void *counts_arg;
+    _Alignas(64) struct prefix_sweep sweep;
 };
 
 /* Takes a note of kind PREFIX. Returns false if it is malformed, or no news. Any thread. */
@@ -59,5 +82,9 @@ prefix_rules_kill(const struct prefix_rules *rules, struct slice key, uint64_t v
     return version <= atomic_load_explicit(&rules->newest, memory_order_relaxed) &&
            prefix_rules_search(rules, key, version);
 }
+/* Counts an item that leaves the table, if a rule has killed it. Its bucket is locked. */
+void prefix_rules_count(const struct store_ctx *c, const struct item *it);
+/* Does a step of the sweep for store_tick(). Returns the time until the next is due. */
+usec_t prefix_sweep_tick(struct store_ctx *c, unsigned budget);
 /* Sets store.dead_until after the flush floor has changed. flush_lock is held. */
 void prefix_rules_publish_locked(struct store *s);

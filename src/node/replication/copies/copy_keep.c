@@ -91,13 +91,26 @@ copy_keep_attach(const struct worker *w, const struct view *v)
     bool applies = v && v->self != VIEW_NO_NODE && !v->is_gateway && v->replicas > 1 &&
                    write_level_may_exceed_one(n->settings);
 
-    if (w->index != 0 || n->kept->view == (applies ? v : NULL)) {
+    if (w->index != 0) {
         return;
     }
     spin_lock(&n->kept->lock);
-    n->kept->view = applies ? v : NULL;
+    n->kept->view = v;
     spin_unlock(&n->kept->lock);
     store_set_keeper(n->store, applies ? copy_stays : NULL, n);
+}
+
+bool
+copy_keep_is_primary(void *node, struct slice key)
+{
+    struct copy_keep *q = ((struct node *)node)->kept;
+    uint64_t hash = store_hash(key);
+
+    spin_lock(&q->lock);
+    bool is_primary = q->view == NULL || view_primary(q->view, key, hash) == q->view->self;
+
+    spin_unlock(&q->lock);
+    return is_primary;
 }
 
 void

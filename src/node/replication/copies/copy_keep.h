@@ -36,6 +36,8 @@ struct copy_keep *copy_keep_new(void);
 /* Call with each new view of a worker, with NULL when it ends, and when write levels may have
  * changed. All threads use the first worker's view; it must be valid until the next call. */
 void copy_keep_attach(const struct worker *w, const struct view *v);
+/* True if this node is the key's primary in that view, or has none. Any thread. */
+bool copy_keep_is_primary(void *node, struct slice key);
 /* Asks for a further resync if the node has evicted copies before it served. Outdated records may
  * have had their room, so it tries once before its takeover. Afterwards it can make room itself.
  * is_copied: its resync has just ended. For the first worker, in each tick. */
