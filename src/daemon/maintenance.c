@@ -5,8 +5,8 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/flash/flash_report.h"
 #include "daemon/os/heap.h"
+#include "daemon/os/store_team.h"
 #include "daemon/os/thread.h"
-#include "daemon/os/thread_team.h"
 #include "node/core/node.h"
 #include "node/replication/resync/ownership.h"
 #include "node/stats/history.h"
@@ -14,24 +14,15 @@
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
 #include "store/store_admin.h"
-#include "store/store_census.h"
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <string.h>
 
 #define TICK_BUDGET 1000u /* items per tick */
 #define SLEEP_MAX   USEC_PER_SEC
 #define SLEEP_MIN   ((usec_t)100) /* so that it never takes a whole CPU */
 #define TRIM_EVERY  (2 * USEC_PER_SEC)
 #define TRIMS       2u        /* after a burst; the workers free their spare requests later */
-
-/* The maintenance thread owns it, except while the helper runs a job. */
-struct helper {
-    struct metrics    metrics; /* of its last job */
-    struct store_ctx *ctx;
-    bool              has_run;
-};
 
 struct maintenance {
     struct node           *node;
@@ -45,17 +36,14 @@ struct maintenance {
     unsigned               flash_troubles; /* that are logged */
     usec_t                 now;       /* of this step */
     struct thread_worker thread;
-    struct thread_team    *team;
-    store_job_fn          *job;
-    void                  *job_arg;
-    unsigned               helper_count;
-    struct helper          helper[];
+    struct store_team     *team;
 };
 
 /* Passes the evictions and events of a ctx on to the log and to watchers. */
 static void
-maintenance_publish(struct maintenance *u, struct store_ctx *ctx)
+maintenance_publish(void *arg, struct store_ctx *ctx)
 {
+    struct maintenance *u = arg;
     struct node *n = u->node;
 
     if (n->wal != NULL) {
@@ -67,62 +55,26 @@ maintenance_publish(struct maintenance *u, struct store_ctx *ctx)
     }
 }
 
-static void
-helper_run(void *arg, unsigned index)
-{
-    struct maintenance *u = arg;
-    struct helper *h = &u->helper[index];
-
-    store_turn(h->ctx, u->now);
-    u->job(h->ctx, u->job_arg);
-    h->has_run = true;
-}
-
-static void
-helpers_run(void *self, unsigned threads, store_job_fn *job, void *arg)
-{
-    struct maintenance *u = self;
-
-    u->job = job;
-    u->job_arg = arg;
-    thread_team_run(u->team, threads, helper_run, u);
-    for (struct helper *h = u->helper; h < u->helper + u->helper_count; h++) {
-        if (!h->has_run) {
-            continue;
-        }
-        h->has_run = false;
-        for (enum metric m = 0; m < METRICS; m++) {
-            metric_add(&u->node->maintenance, m, metric_get(&h->metrics, m));
-            metric_set(&h->metrics, m, 0);
-        }
-        store_review_sampler(h->ctx);
-        maintenance_publish(u, h->ctx);
-    }
-}
-
 /* Returns false if out of memory or threads. */
 static bool
 helpers_start(struct maintenance *u)
 {
-    for (struct helper *h = u->helper; h < u->helper + u->helper_count; h++) {
-        h->ctx = store_ctx_new(u->node->store, &h->metrics);
-        if (h->ctx == NULL) {
-            return false;
-        }
-        maintenance_publish(u, h->ctx); /* from now on it records its evictions */
-    }
-    store_set_helpers(u->ctx, (struct store_helpers){ u->helper_count, helpers_run, u });
-    u->team = thread_team_start("mp-helper", u->helper_count);
-    return u->team != NULL;
+    struct store_team_config config = { .name = "mp-helper",
+                                        .count = settings_helper_count(u->node->settings),
+                                        .store = u->node->store,
+                                        .metrics = &u->node->maintenance,
+                                        .collect = maintenance_publish,
+                                        .arg = u };
+
+    u->team = store_team_start(&config);
+    store_set_helpers(u->ctx, store_team_helpers(u->team));
+    return u->team != NULL || config.count == 0;
 }
 
 static void
 maintenance_free(struct maintenance *u)
 {
-    thread_team_stop(u->team);
-    for (unsigned i = 0; i < u->helper_count; i++) {
-        store_ctx_free(u->helper[i].ctx);
-    }
+    store_team_stop(u->team);
     store_ctx_free(u->ctx);
     free(u);
 }
@@ -232,16 +184,12 @@ err_t
 maintenance_start(struct node *n, struct worker_threads *workers, struct maintenance **ret,
                   struct err_detail *d)
 {
-    unsigned helpers = settings_helper_count(n->settings);
-    size_t bytes = sizeof(struct maintenance) + helpers * sizeof(struct helper);
-    struct maintenance *u = aligned_alloc(_Alignof(struct maintenance), bytes);
+    struct maintenance *u = calloc(1, sizeof *u);
 
     if (u == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for the maintenance thread");
     }
     heap_trim();
-    memset(u, 0, bytes);
-    u->helper_count = helpers;
     u->node = n;
     u->workers = workers;
     u->ctx = store_ctx_new(n->store, &n->maintenance);

@@ -2,6 +2,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "daemon/memfile_tail.h"
+#include "daemon/os/store_team.h"
 #include "node/node_setup.h"
 #include "store/store.h"
 #include "store/store_flash.h"
@@ -141,6 +142,23 @@ tail_take(struct memfile *m, struct node *n, usec_t now)
     return tail == MEMFILE_TAIL_DAMAGED ? "it is damaged" : NULL;
 }
 
+/* Without helpers, this thread loads alone. */
+static err_t
+items_load(const struct memfile *m, struct node *n, struct store_adopted *ret, struct err_detail *d)
+{
+    uint64_t bytes = (uint64_t)lseek(m->fd, 0, SEEK_END);
+    struct store_team *team = store_team_start(
+        &(struct store_team_config){ .name = "mp-load",
+                                     .count = bytes > 0 ? (unsigned)n->settings->net.threads : 0,
+                                     .store = n->store,
+                                     .metrics = &n->shared });
+    struct store_helpers helpers = store_team_helpers(team);
+    err_t e = store_restart(n->store, bytes, (struct store_loader){ &n->shared, &helpers }, ret, d);
+
+    store_team_stop(team);
+    return e;
+}
+
 bool
 memfile_take_up(struct memfile *m, struct node *n)
 {
@@ -157,7 +175,7 @@ memfile_take_up(struct memfile *m, struct node *n)
         absence_log(m, strerror(errno));
         return false;
     }
-    if (store_restart(n->store, (uint64_t)lseek(m->fd, 0, SEEK_END), &n->shared, &got, &why)) {
+    if (items_load(m, n, &got, &why)) {
         absence_log(m, why.text);
         return false;
     }

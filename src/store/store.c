@@ -272,6 +272,12 @@ store_set_helpers(struct store_ctx *c, struct store_helpers helpers)
     c->helpers = helpers;
 }
 
+bool
+store_has_helpers(const struct store_ctx *c)
+{
+    return c->helpers.count > 0;
+}
+
 void
 store_run_job(struct store_ctx *c, unsigned threads, store_job_fn *job, void *arg)
 {
@@ -280,7 +286,7 @@ store_run_job(struct store_ctx *c, unsigned threads, store_job_fn *job, void *ar
     if (h->count == 0) {
         job(c, arg);
     } else {
-        h->run(h->self, threads < h->count ? threads : h->count, job, arg);
+        h->run(h->self, threads < h->count ? threads : h->count, job, arg, c->now);
     }
 }
 

@@ -102,6 +102,12 @@ struct store_config {
 struct store *store_new(const struct store_config *config, struct err_detail *d);
 void store_free(struct store *s);
 
+/* The thread that calls store_restart(). */
+struct store_loader {
+    struct metrics *metrics;
+    const struct store_helpers *helpers; /* store_admin.h; may be NULL */
+};
+
 /* Result of store_restart(). */
 struct store_adopted {
     bool warm;             /* the content was restored; otherwise the store is empty */
@@ -124,7 +130,7 @@ struct store_adopted {
  * Malformed items are dropped. Plain items have no checksum, so a changed key, value or length goes
  * undetected.
  */
-MUST_CHECK err_t store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
+MUST_CHECK err_t store_restart(struct store *s, uint64_t file_bytes, struct store_loader loader,
                                struct store_adopted *ret, struct err_detail *d);
 /* Completes and syncs the memory file for store_restart(). Call it after all ctxs are freed;
  * only store_free() may follow. */

@@ -25,21 +25,24 @@ struct store_ctx;
  */
 usec_t store_tick(struct store_ctx *c, unsigned budget);
 
-#define STORE_HELPERS_MAX 32u
+#define STORE_HELPERS_MAX 56u /* beside 64 workers, within STORE_CTX_MAX */
 
 typedef void store_job_fn(struct store_ctx *c, void *arg);
 
-/* Further threads for background work that grows with the writes: compression and expiry. */
+/* Further threads for background work that grows with the writes or with the data. */
 struct store_helpers {
     unsigned count;
     /* Calls the job in so many of them, 1 to count, each with its own ctx at the caller's time.
      * Returns when all calls have. */
-    void (*run)(void *self, unsigned threads, store_job_fn *job, void *arg);
+    void (*run)(void *self, unsigned threads, store_job_fn *job, void *arg, usec_t now);
     void *self;
 };
 
-/* Lets store_tick() and store_compress() use them when they are called with this ctx. */
+/* Lets the functions that are called with this ctx use them. */
 void store_set_helpers(struct store_ctx *c, struct store_helpers helpers);
+bool store_has_helpers(const struct store_ctx *c);
+/* Runs the job in up to so many helpers, at least 1; in this thread if it has none. */
+void store_run_job(struct store_ctx *c, unsigned threads, store_job_fn *job, void *arg);
 
 /*
  * Compresses cold items while memory is nearly full, and trains dictionaries for that.  Tries about

@@ -70,7 +70,7 @@ struct store_spill {
 /*
  * Offers the values of lowest rank to take(), each once.  Frees dead items first, and evicts small
  * items instead if those are worth less.  Returns false if it has neither offered nor freed
- * anything.  One thread at a time.
+ * anything.  One thread at a time; its helpers call take() at once.
  */
 bool store_spill(struct store_ctx *c, const struct store_spill *spill);
 /* Offers the values that have had no access for so many seconds, from the next part of the memory.

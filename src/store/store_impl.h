@@ -347,8 +347,6 @@ uint64_t store_hash_of_handle(const void *store, uint64_t handle);
 uint64_t store_hash_item(const struct item *it);
 /* The same for a chunk that may be in reuse; the key of `meta` must lie within its page. */
 uint64_t store_hash_key_of(const struct item *it, uint32_t meta);
-/* Runs the job in up to so many helpers, at least 1; in this thread if it has none. */
-void store_run_job(struct store_ctx *c, unsigned threads, store_job_fn *job, void *arg);
 void store_count_key(struct store_ctx *c, int delta);
 /* Adds a ctx's tally of a class. */
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);

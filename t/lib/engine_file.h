@@ -45,7 +45,8 @@ file_open(struct engine *e, const struct store_config *config)
     e->now = config->start;
     e->store = store_new(config, &d);
     cr_assert_not_null(e->store, "%s", d.text);
-    cr_assert_eq(store_restart(e->store, (uint64_t)lseek(config->file, 0, SEEK_END), e->row, &got,
+    cr_assert_eq(store_restart(e->store, (uint64_t)lseek(config->file, 0, SEEK_END),
+                               (struct store_loader){ .metrics = e->row }, &got,
                                &d), ERR_OK, "%s", d.text);
     e->ctx = store_ctx_new(e->store, e->row);
     cr_assert_not_null(e->ctx);

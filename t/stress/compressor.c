@@ -200,8 +200,9 @@ helper_main(void *arg)
 }
 
 static void
-helpers_run(void *self, unsigned threads, store_job_fn *job, void *arg)
+helpers_run(void *self, unsigned threads, store_job_fn *job, void *arg, usec_t now)
 {
+    (void)now;
     struct helper *all = self;
 
     for (unsigned i = 0; i < threads; i++) {

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/panic.h"
 #include "daemon/flash/read_pool.h"
+#include "daemon/os/store_team.h"
 #include "daemon/os/systemd.h"
 #include "daemon/os/thread.h"
 #include "disk/flash_file.h"
@@ -14,6 +15,7 @@
 #include <string.h>
 
 #define TELL_EVERY (2 * USEC_PER_SEC)
+#define HELPERS    8u /* that share the work on one block, at most */
 #define MIB(bytes) ((unsigned long long)(bytes) >> 20)
 
 _Static_assert(SETTINGS_FLASH_FILES_MAX == FLASH_FILES_MAX, "a header describes all files");
@@ -25,6 +27,7 @@ struct flash_thread {
     struct flash_file file;
     struct flash_writer *writer;
     struct read_pool *pool;
+    struct store_team *team;
     struct flash_load load;
     usec_t told_at;  /* of the load's progress */
     struct buf ring; /* to save */
@@ -167,12 +170,27 @@ flash_thread_pool(struct flash_thread *t)
 
 /* -- the thread -------------------------------------------------------------------------------- */
 
+/* Replaces the writer's helpers. If they cannot be started, it works alone. */
+static void
+team_set(struct flash_thread *t, const char *name, unsigned count)
+{
+    struct node *n = t->config.node;
+
+    store_team_stop(t->team);
+    t->team = store_team_start(&(struct store_team_config){
+        .name = name, .count = count, .store = n->store, .metrics = &n->flash_metrics });
+    store_set_helpers(t->writer->ctx, store_team_helpers(t->team));
+}
+
 static void
 values_load(struct flash_thread *t)
 {
     const struct flash_load *load = &t->load;
+
+    team_set(t, "mp-load", (unsigned)t->config.node->settings->net.threads);
     bool is_done = flash_load(t->writer, &t->load);
 
+    team_set(t, NULL, 0);
     if (is_done) {
         log_line(LOG_LEVEL_INFO, "flash: %llu values restored in %lld ms after %s%s",
                  (unsigned long long)load->values,
@@ -256,6 +274,9 @@ flash_thread_serve(struct flash_thread *t)
 {
     if (t != NULL) {
         flash_thread_set_ring(t, slice_of(t->load.ring.ptr, t->load.ring.len));
+        unsigned count = settings_helper_count(t->config.node->settings);
+
+        team_set(t, "mp-spill", count < HELPERS ? count : HELPERS);
         atomic_store(&t->phase, PHASE_SERVES);
         flash_thread_wake(t);
     }
@@ -338,6 +359,8 @@ flash_thread_save(struct flash_thread *t)
                  "flash: cannot close %s: %s; its values will not survive a reboot",
                  t->file.path[0], strerror(error));
     }
+    store_team_stop(t->team);
+    t->team = NULL;
     flash_writer_free(t->writer);
     t->writer = NULL;
 }

@@ -1,4 +1,5 @@
 #include "node/flash/flash_block.h"
+#include "node/flash/flash_share.h"
 #include "node/wal/record_convert.h"
 #include "proto/record_codec.h"
 #include "store/store_flash.h"
@@ -48,7 +49,7 @@ flash_block_begin(struct flash_block *b, enum flash_block_kind kind, uint32_t sp
     b->head = (struct flash_block_head){ .kind = kind, .directory_bytes = FLASH_BLOCK_HEAD };
     b->count = 0;
     b->is_cut = false;
-    if (!flash_regions_open(b->regions, spare) || flash_block_reserve(b, 0) == NULL) {
+    if (!flash_regions_open(b->regions, spare) || flash_block_reserve(b, b->target) == NULL) {
         return false;
     }
     b->head.first = b->regions->number;
@@ -106,24 +107,28 @@ flash_block_add(struct flash_block *b, const struct store_record *r)
 {
     struct record entry = record_convert_to_wire(store_of(b->ctx), r);
     uint32_t bytes = (uint32_t)flash_value_bytes(r->value.len);
-    char head[RECORD_CODEC_HEAD_MAX], *values;
+    char head[RECORD_CODEC_HEAD_MAX], *values = NULL;
 
     entry.value.ptr = NULL;
     entry.known = true;
     entry.heat = entry.heat > 0;
     size_t len = record_codec_write(&entry, head);
-    if (!block_fits(b, len, bytes) ||
-        (values = flash_block_reserve(b, b->head.value_bytes + bytes)) == NULL) {
-        return false;
+
+    /* Only the first value can exceed the target, so the memory never moves under a copy. */
+    spin_lock(&b->lock);
+    if (b->count < FLASH_BLOCK_VALUES && block_fits(b, len, bytes) &&
+        (values = flash_block_reserve(b, b->head.value_bytes + bytes)) != NULL) {
+        values += b->head.value_bytes;
+        memcpy(b->room + b->head.directory_bytes, head, len);
+        b->head.directory_bytes += (uint32_t)len;
+        b->head.value_bytes += bytes;
+        b->count++;
     }
-    if (r->place == 0) {
-        value_copy(b, r, values + b->head.value_bytes);
+    spin_unlock(&b->lock);
+    if (values != NULL && r->place == 0) {
+        value_copy(b, r, values);
     }
-    memcpy(b->room + b->head.directory_bytes, head, len);
-    b->head.directory_bytes += (uint32_t)len;
-    b->head.value_bytes += bytes;
-    b->count++;
-    return true;
+    return values != NULL;
 }
 
 bool
@@ -150,19 +155,19 @@ flash_block_preview(const struct flash_block *b)
     return e;
 }
 
+static bool
+stub_link(struct store_ctx *ctx, void *is_rewrite, unsigned index, struct store_record *r)
+{
+    (void)index;
+    return store_stub_link(ctx, r, *(const bool *)is_rewrite);
+}
+
 static void
 stubs_link(struct flash_block *b, struct flash_entries e, bool is_rewrite)
 {
-    const struct store *s = store_of(b->ctx);
-    int64_t linked = 0;
-    struct record r;
+    uint32_t records = b->regions->map->shape.records;
+    int64_t linked = (int64_t)flash_share_run(b->ctx, e, records, stub_link, &is_rewrite).values;
 
-    for (uint64_t place; (place = flash_entries_next(&e, b->regions->map->shape.records, &r));) {
-        struct store_record here = record_convert_to_store(s, &r, 0);
-
-        here.place = place;
-        linked += store_stub_link(b->ctx, &here, is_rewrite);
-    }
     metric_add(&b->regions->node->flash_metrics, M_FLASH_OBJECTS_WRITTEN, b->count);
     metric_add(&b->regions->node->flash_metrics, M_FLASH_REWRITES, is_rewrite ? linked : 0);
 }

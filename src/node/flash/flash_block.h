@@ -10,6 +10,8 @@
 #include "node/flash/flash_regions.h"
 #include "store/store_replication.h"
 
+#define FLASH_BLOCK_VALUES 2048u /* choosing and linking them must not outlast a writer's wait */
+
 /* Starts zeroed, except for the first three fields. */
 struct flash_block {
     struct flash_regions *regions;
@@ -18,6 +20,7 @@ struct flash_block {
     char *room;    /* FLASH_DIRECTORY_MAX bytes, then the values */
     size_t cap;    /* bytes for values */
     struct flash_block_head head;
+    struct spin lock; /* a leaf, of flash_block_add() */
     uint32_t count; /* of values */
     bool is_cut;    /* an entry did not fit into the region */
 };
@@ -35,7 +38,8 @@ bool flash_block_is_empty(const struct flash_block *b);
 uint32_t flash_block_value_max(const struct flash_block *b);
 
 /* These return false if the block has no room. */
-/* Adds a record and copies its value.  A value that is on flash is left to the caller. */
+/* Adds a record and copies its value.  A value that is on flash is left to the caller.  Helpers may
+ * call it at once. */
 bool flash_block_add(struct flash_block *b, const struct store_record *r);
 /* Adds both parts to the directory, in a block of another kind. */
 bool flash_block_add_bytes(struct flash_block *b, struct slice head, struct slice rest);

@@ -13,14 +13,27 @@ struct used_region {
     uint32_t index;
 };
 
+/* Each helper has its own. */
 struct loader {
+    struct store_ctx *ctx;
     struct flash_writer *writer;
     struct flash_load *load;
     struct live_map *map;
     struct flash_walk walk;
     uint64_t version;      /* the highest so far */
     uint64_t saved_blocks; /* that were found */
+    uint64_t values;
+    bool is_damaged;
     usec_t now;
+};
+
+/* Regions that helpers share. */
+struct round {
+    struct spin lock;
+    struct loader *all;
+    const struct used_region *used;
+    uint32_t count, taken;
+    bool is_saved; /* they have what a clean stop has saved */
 };
 
 static int
@@ -93,7 +106,7 @@ record_localize(struct loader *l, const struct record *r)
 static void
 stub_load(struct loader *l, const struct record *r, uint64_t place)
 {
-    struct store_ctx *ctx = l->writer->ctx;
+    struct store_ctx *ctx = l->ctx;
     struct store_record here = record_localize(l, r);
     bool is_trusted = l->load->trust == FLASH_TRUST_ALL;
 
@@ -102,7 +115,7 @@ stub_load(struct loader *l, const struct record *r, uint64_t place)
     here.place = place;
     bool is_loaded = store_stub_load(ctx, &here, !is_trusted || has_expired);
 
-    l->load->values += is_loaded && !has_expired;
+    l->values += is_loaded && !has_expired;
     if (!is_loaded) {
         live_map_set(l->map, place, false);
     }
@@ -131,7 +144,7 @@ region_load(struct loader *l, uint32_t region)
         flash_regions_count_block(g, region, &l->walk.head, next - l->walk.head.first);
     }
     if (bits_clear(l->map, region, next, l->map->shape.records) > 0) {
-        l->load->is_damaged = true;
+        l->is_damaged = true;
     }
 }
 
@@ -150,7 +163,7 @@ ring_load(struct loader *l, uint32_t region)
 static void
 record_load(struct loader *l, const struct record *r)
 {
-    struct store_ctx *ctx = l->writer->ctx;
+    struct store_ctx *ctx = l->ctx;
     struct store_record here = record_localize(l, r);
 
     if (record_is_touch(r)) {
@@ -164,7 +177,7 @@ record_load(struct loader *l, const struct record *r)
         store_resume(ctx, here.version);
     }
     if (store_merge(ctx, &here) == STORE_MERGED && !here.tombstone &&
-        ++l->load->values % COMPRESS_RECORDS == 0) {
+        ++l->values % COMPRESS_RECORDS == 0) {
         store_compress_all(ctx);
     }
 }
@@ -226,6 +239,55 @@ is_stopped(const struct flash_load *load)
     return load->is_stopping != NULL && load->is_stopping(load->arg);
 }
 
+/* Adds what the loader has found, and takes the next region. Returns FLASH_NO_REGION at the end. */
+static uint32_t
+round_next(struct round *r, struct loader *l)
+{
+    struct flash_load *load = l->load;
+    uint32_t region = FLASH_NO_REGION;
+
+    spin_lock(&r->lock);
+    r->all->version = l->version > r->all->version ? l->version : r->all->version;
+    r->all->saved_blocks += l->saved_blocks;
+    load->values += l->values;
+    load->is_damaged |= l->is_damaged;
+    l->saved_blocks = l->values = 0;
+    if (r->taken < r->count && !is_stopped(load)) {
+        region = r->used[r->is_saved ? r->taken : r->count - 1 - r->taken].index;
+        r->taken++;
+    }
+    spin_unlock(&r->lock);
+    return region;
+}
+
+static void
+round_job(struct store_ctx *ctx, void *arg)
+{
+    struct round *r = arg;
+    struct loader *all = r->all;
+    struct loader l = {
+        .ctx = ctx, .writer = all->writer, .load = all->load, .map = all->map, .now = all->now
+    };
+
+    for (uint32_t region; (region = round_next(r, &l)) != FLASH_NO_REGION;) {
+        if (r->is_saved) {
+            (void)saved_load(&l, region, false);
+        } else {
+            region_load(&l, region);
+        }
+    }
+    flash_walk_fini(&l.walk);
+}
+
+/* Loads stubs from the newest region on, or saved records from the oldest. */
+static void
+round_run(struct loader *l, const struct used_region *used, uint32_t count, bool is_saved)
+{
+    struct round r = { .all = l, .used = used, .count = count, .is_saved = is_saved };
+
+    store_run_job(l->ctx, STORE_HELPERS_MAX, round_job, &r);
+}
+
 static bool
 regions_load(struct loader *l, const struct used_region *used, uint32_t count)
 {
@@ -243,12 +305,9 @@ regions_load(struct loader *l, const struct used_region *used, uint32_t count)
         load->trust = FLASH_TRUST_CONFIRMED;
         atomic_store(&l->map->has_leftovers, 1);
     }
-    for (uint32_t i = count; i-- > 0 && !is_stopped(load);) {
-        region_load(l, used[i].index);
-    }
-    for (uint32_t i = saved; i < count && load->trust == FLASH_TRUST_ALL && !is_stopped(load);
-         i++) {
-        (void)saved_load(l, used[i].index, false);
+    round_run(l, used, count, false);
+    if (load->trust == FLASH_TRUST_ALL) {
+        round_run(l, used + saved, count - saved, true);
     }
     load->is_damaged |= load->trust == FLASH_TRUST_ALL && l->saved_blocks != load->saved.blocks;
     /* A stop that was killed may have set bits which count on its touches. */
@@ -262,7 +321,7 @@ regions_load(struct loader *l, const struct used_region *used, uint32_t count)
 bool
 flash_load(struct flash_writer *wr, struct flash_load *load)
 {
-    struct loader l = { .writer = wr, .load = load, .map = wr->regions.map };
+    struct loader l = { .ctx = wr->ctx, .writer = wr, .load = load, .map = wr->regions.map };
     struct used_region *used = calloc(l.map->shape.regions, sizeof *used);
 
     if (used == NULL) {

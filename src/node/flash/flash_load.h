@@ -5,6 +5,7 @@
  * newest regions come first, in case the memory has become smaller.  The bits of all other records
  * are cleared, because a later delete would find no stub for them.
  *
+ * Helpers of the writer's ctx share the regions, and call is_stopping one at a time.
  * The flash thread, before its first step.  No client may write meanwhile, and store_tick() must
  * not run.  Tested in t/unit/node/flash/flash_restart.c.
  */

@@ -1,6 +1,8 @@
 #include "node/flash/flash_reclaim.h"
 #include "node/flash/flash_loss.h"
+#include "node/flash/flash_share.h"
 #include "node/wal/record_convert.h"
+#include "store/store_admin.h"
 #include "store/store_flash.h"
 
 #define SCAN_BUCKETS  4096u              /* of one step: some milliseconds */
@@ -188,6 +190,41 @@ value_stays(struct flash_reclaim *r, const struct store_record *value, enum stor
            !stub_evict(r, value->key, value->place, value->value.len, may_owe);
 }
 
+/* What helpers have found out about the entries that are left in the block. */
+struct sieve {
+    bool evicts;
+    bool is_gone[FLASH_BLOCK_VALUES];
+};
+
+static bool
+entry_sieve(struct store_ctx *ctx, void *arg, unsigned index, struct store_record *value)
+{
+    struct sieve *s = arg;
+    enum store_stub stub = store_stub_find(ctx, value);
+    bool is_evicted = stub == STORE_STUB_COLD && s->evicts &&
+                      store_stub_evict(ctx, value->key, value->place, true) == STORE_EVICTION_DONE;
+
+    if (index < FLASH_BLOCK_VALUES) {
+        s->is_gone[index] = is_evicted || stub == STORE_STUB_GONE;
+    }
+    return is_evicted;
+}
+
+/* Lets helpers evict the values that value_stays() would evict in any order. */
+static void
+entries_sieve(struct flash_reclaim *r, struct sieve *s)
+{
+    struct flash_regions *g = r->block->regions;
+
+    if (store_has_helpers(r->block->ctx)) {
+        struct flash_share_sum evicted =
+            flash_share_run(r->block->ctx, r->walk.entries, g->map->shape.records, entry_sieve, s);
+
+        metric_add(&g->node->flash_metrics, M_FLASH_OBJECTS_EVICTED, (int64_t)evicted.values);
+        metric_add(&g->node->flash_metrics, M_FLASH_BYTES_EVICTED, (int64_t)evicted.bytes);
+    }
+}
+
 /* Evicts the block's values or adds them to the new block, until that is full.  The new block has
  * begun, unless there are no rewrites. */
 static struct span
@@ -197,10 +234,16 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
     struct live_map *map = b->regions->map;
     struct flash_entries next = r->walk.entries;
     struct span span = { .kept = b->head.value_bytes };
+    struct sieve sieve = { .evicts = r->state == FLASH_RECLAIM_EVICTS };
     struct record entry;
+    unsigned index = 0;
 
+    entries_sieve(r, &sieve);
     for (uint64_t place; (place = flash_entries_next(&next, map->shape.records, &entry)) != 0;
          r->walk.entries = next) {
+        if (index < FLASH_BLOCK_VALUES && sieve.is_gone[index++]) {
+            continue;
+        }
         struct store_record here = record_convert_to_store(store_of(b->ctx), &entry, 0);
 
         here.place = place;

@@ -47,7 +47,9 @@ flash_regions_count_block(struct flash_regions *g, uint32_t region,
 {
     struct flash_region *r = &g->region[region];
 
+    spin_lock(&g->lock);
     metric_add(&g->node->flash_metrics, M_FLASH_BYTES_FILLED, (int64_t)flash_block_bytes(h));
+    spin_unlock(&g->lock);
     r->filled += flash_block_bytes(h);
     r->overhead += flash_block_bytes(h) - h->value_bytes + (uint64_t)values * FLASH_VALUE_HEAD;
     r->values += values;
@@ -130,11 +132,19 @@ flash_regions_room(const struct flash_regions *g)
     return g->map->shape.region_bytes - g->region[g->open].filled;
 }
 
+static struct flash_latency_io
+io_begin(struct flash_regions *g, size_t bytes, bool is_write)
+{
+    usec_t now = g->device.now(g->device.arg);
+
+    atomic_store(&g->node->flash->busy_since, now);
+    return (struct flash_latency_io){ now, bytes, is_write };
+}
+
 static void
-io_end(struct flash_regions *g, size_t bytes, bool is_write)
+io_end(struct flash_regions *g, struct flash_latency_io io)
 {
     struct flash *f = g->node->flash;
-    struct flash_latency_io io = { atomic_load(&f->busy_since), bytes, is_write };
 
     flash_latency_note(&g->latency, g->node, io, g->device.now(g->device.arg));
     atomic_store(&f->busy_since, 0);
@@ -150,9 +160,9 @@ flash_regions_append(struct flash_regions *g, struct slice block, uint32_t value
 
     assert(is_block && block.len == flash_block_bytes(&head));
     assert(block.len <= flash_regions_room(g) && g->number + values <= g->map->shape.records);
-    atomic_store(&f->busy_since, g->device.now(g->device.arg));
+    struct flash_latency_io io = io_begin(g, block.len, true);
     int error = g->device.write(g->device.arg, block.ptr, block.len, flash_regions_site(g).offset);
-    io_end(g, block.len, true);
+    io_end(g, io);
     if (error != 0) {
         flash_note_trouble(f, FLASH_WRITE_FAILS, error, INT64_MAX);
         metric_add(m, M_FLASH_WRITE_ERRORS, 1);
@@ -173,13 +183,15 @@ bool
 flash_regions_read(struct flash_regions *g, char *room, size_t bytes, uint64_t offset)
 {
     struct flash *f = g->node->flash;
-
-    atomic_store(&f->busy_since, g->device.now(g->device.arg));
+    struct flash_latency_io io = io_begin(g, bytes, false);
     int error = g->device.read(g->device.arg, room, bytes, offset);
-    io_end(g, bytes, false);
+
+    spin_lock(&g->lock);
+    io_end(g, io);
     if (error != 0) {
         flash_note_trouble(f, FLASH_READ_FAILS, error, g->device.now(g->device.arg));
         metric_add(&g->node->flash_metrics, M_FLASH_READ_ERRORS, 1);
     }
+    spin_unlock(&g->lock);
     return error == 0;
 }

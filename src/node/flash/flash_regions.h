@@ -4,7 +4,8 @@
  * One region at a time is open, and is filled from the front.  A region becomes free only when no
  * stub points into it, so a place never means two values.
  *
- * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c.
+ * All calls: the flash thread.  Its helpers may read and count blocks.
+ * Tested in t/unit/node/flash/flash_writer.c.
  */
 #pragma once
 #include "node/flash/flash.h"
@@ -33,6 +34,7 @@ struct flash_region {
 struct flash_regions {
     struct node *node;
     struct flash_device device;
+    struct spin lock; /* a leaf, for the counts of helpers that load */
     struct flash_latency latency;
     struct live_map *map;
     struct flash_region *region;

@@ -6,7 +6,6 @@
 #define BLOCK_SHARE    32u /* of the memory limit, */
 #define BLOCK_MIN      (64u << 10)
 #define BLOCK_MAX      (2u << 20) /* bytes; reads wait behind a write */
-#define BLOCK_VALUES   2048u      /* choosing and linking them must not outlast a writer's wait */
 #define BUCKET_SECONDS 10         /* of flash_write_rate */
 #define RETRY          USEC_PER_SEC
 #define IDLE           USEC_PER_SEC
@@ -92,9 +91,7 @@ budget_refill(struct flash_writer *wr, usec_t now)
 static bool
 value_take(void *arg, const struct store_record *r)
 {
-    struct flash_block *b = arg;
-
-    return b->count < BLOCK_VALUES && flash_block_add(b, r);
+    return flash_block_add(arg, r);
 }
 
 enum spill { SPILL_FREED, SPILL_NO_REGION, SPILL_NOTHING, SPILL_FAILED };

@@ -41,15 +41,26 @@ struct survey {
     size_t transient;            /* of uploads, and of removed values that are being sent */
 };
 
-/* One call of store_spill() or store_spill_idle(). */
+/* What all threads of a pass have done. */
+struct harvest {
+    _Atomic uint32_t count; /* of the entries of `offered` */
+    _Atomic size_t bytes;   /* that were offered or freed */
+    _Atomic bool is_full;
+};
+
+/* One call of store_spill() or store_spill_idle(). Each helper has a copy. */
 struct pass {
     struct store_ctx *ctx;
     const struct store_spill *spill;
     uint32_t idle;  /* seconds without an access that a value needs */
     uint32_t mask;  /* of the part of `offered` in use */
-    uint32_t count; /* of its entries */
-    size_t bytes;   /* that were offered or freed */
-    bool is_full;
+    struct harvest *all;
+};
+
+struct sweep {
+    const struct pass *pass;
+    const struct survey *survey;
+    _Atomic unsigned pick; /* the next that no thread has */
 };
 
 size_t
@@ -138,10 +149,11 @@ owner_candidate(const struct pass *p, struct item *it)
 }
 
 /* Returns the entry of `offered` that has the hash, or the empty one that would. */
-static uint32_t *
+static _Atomic uint32_t *
 offered_find(const struct pass *p, uint64_t hash)
 {
-    uint32_t *set = p->ctx->store->flash->offered, at = (uint32_t)(hash >> 32) & p->mask;
+    _Atomic uint32_t *set = p->ctx->store->flash->offered;
+    uint32_t at = (uint32_t)(hash >> 32) & p->mask;
 
     while (set[at] != 0 && set[at] != ((uint32_t)hash | 1)) {
         at = (at + 1) & p->mask;
@@ -206,10 +218,10 @@ survey_take(const struct pass *p)
 /* -- the sweep --------------------------------------------------------------------------------- */
 
 static struct pass
-pass_begin(struct store_ctx *c, const struct store_spill *spill)
+pass_begin(struct store_ctx *c, const struct store_spill *spill, struct harvest *all)
 {
     struct store_flash *f = c->store->flash;
-    struct pass p = { .ctx = c, .spill = spill, .mask = 1023 };
+    struct pass p = { .ctx = c, .spill = spill, .mask = 1023, .all = all };
 
     while (p.mask < SPILL_OFFERED - 1 && p.mask / 2 < spill->bytes / f->value_min) {
         p.mask = 2 * p.mask + 1;
@@ -221,7 +233,7 @@ pass_begin(struct store_ctx *c, const struct store_spill *spill)
 static bool
 pass_is_over(const struct pass *p)
 {
-    return p->is_full || p->bytes >= p->spill->bytes || p->count > p->mask / 2;
+    return p->all->is_full || p->all->bytes >= p->spill->bytes || p->all->count > p->mask / 2;
 }
 
 static void
@@ -231,8 +243,10 @@ pass_offer(void *arg, const struct store_record *r, uint8_t class_id)
 
     (void)class_id;
     if (store_may_spill(p->ctx->store, r) && r->value.len <= p->spill->value_max) {
-        p->is_full = !p->spill->take(p->spill->arg, r);
-        p->bytes += r->value.len;
+        if (!p->spill->take(p->spill->arg, r)) {
+            p->all->is_full = true;
+        }
+        p->all->bytes += r->value.len;
     }
 }
 
@@ -251,7 +265,7 @@ pass_remove(struct pass *p, struct item *it, bool evicts)
         item_unlock(&g);
         return !is_kept;
     }
-    p->bytes += item_size(it, g.meta);
+    p->all->bytes += item_size(it, g.meta);
     item_lock_evict(c, &c->store->slab.classes[item_class(c->store, it)], &g,
                     is_dead ? REMOVE_DEAD_WRITER : REMOVE_EVICT);
     return true;
@@ -272,12 +286,11 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
             continue;
         }
         uint64_t hash = candidate_hash(p, it);
-        uint32_t *entry = offered_find(p, hash);
-        if (*entry != 0) {
+        uint32_t none = 0;
+        if (!atomic_compare_exchange_strong(offered_find(p, hash), &none, (uint32_t)hash | 1)) {
             continue;
         }
-        *entry = (uint32_t)hash | 1;
-        p->count++;
+        p->all->count++;
         if (stub_is_claimed(p->ctx->store->flash, hash)) {
             continue; /* it would get no stub, and be the first of the next block again */
         }
@@ -294,15 +307,19 @@ page_sweep(struct pass *p, uint32_t page, uint64_t cutoff)
 
 /* Neighbours were often stored together, so it goes on while the pages have such values. */
 static void
-survey_sweep(struct pass *p, const struct survey *v)
+sweep_job(struct store_ctx *c, void *arg)
 {
-    uint32_t end = slab_page_end(&p->ctx->store->slab);
+    struct sweep *sweep = arg;
+    const struct survey *v = sweep->survey;
+    uint32_t end = slab_page_end(&c->store->slab);
+    struct pass p = *sweep->pass;
 
-    for (unsigned i = 0; i < v->count; i++) {
+    p.ctx = c;
+    for (unsigned i; (i = atomic_fetch_add(&sweep->pick, 1)) < v->count;) {
         uint32_t from = v->lowest[i].page;
 
         for (uint32_t page = from; page < end && page < from + PAGES_MAX &&
-                                   page_sweep(p, page, v->lowest[v->count - 1].rank);
+                                   page_sweep(&p, page, v->lowest[v->count - 1].rank);
              page++) {
         }
     }
@@ -352,7 +369,8 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
     if (freed > 0 && store_room(s, spill->bytes) == STORE_ROOM_AMPLE) {
         return true;
     }
-    struct pass p = pass_begin(c, spill);
+    struct harvest all = { 0 };
+    struct pass p = pass_begin(c, spill, &all);
     struct survey v = survey_take(&p);
     size_t movable = v.bytes + v.transient;
     if (v.count == 0 || movable < limit / LEAST_SHARE) {
@@ -362,13 +380,13 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
         return true;
     }
     for (unsigned i = 0; i < SURVEYS_MAX && v.count > 0; i++) {
-        survey_sweep(&p, &v);
-        if (pass_is_over(&p) || p.bytes > v.bytes) {
+        store_run_job(c, v.count, sweep_job, &(struct sweep){ .pass = &p, .survey = &v });
+        if (pass_is_over(&p) || all.bytes > v.bytes) {
             break; /* the second: half of all values are taken */
         }
         v = survey_take(&p);
     }
-    return p.bytes > 0;
+    return all.bytes > 0;
 }
 
 void
@@ -378,7 +396,8 @@ store_spill_idle(struct store_ctx *c, const struct store_spill *spill, uint32_t 
     struct slab *slab = &c->store->slab;
     uint32_t end = seconds <= c->sec ? slab_page_end(slab) : 0, page = slab->first + *cursor;
     uint32_t until = page + (IDLE_BYTES >> slab->page_shift);
-    struct pass p = pass_begin(c, spill);
+    struct harvest all = { 0 };
+    struct pass p = pass_begin(c, spill, &all);
 
     p.idle = seconds;
     /* What a full block leaves in its last page waits for the next round. */

@@ -25,7 +25,7 @@ struct store_flash {
     _Atomic int64_t leftovers;
     _Atomic uint64_t leftover_version;
     struct evict_ghosts evicted; /* keys that the file has evicted, for stub_note_miss() */
-    uint32_t *offered;           /* spill.c: a set of hashes */
+    _Atomic uint32_t *offered;   /* spill.c: a set of hashes */
     _Atomic unsigned ctx_count;  /* that have made a claim */
     struct {
         _Alignas(64) _Atomic uint64_t hash;

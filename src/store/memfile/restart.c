@@ -191,7 +191,7 @@ take_up_stamps(struct store *s, struct slice trailer)
 }
 
 static err_t
-take_up(struct store *s, uint32_t format, struct slice trailer, struct metrics *metrics,
+take_up(struct store *s, uint32_t format, struct slice trailer, struct store_loader loader,
         struct store_adopted *ret, struct err_detail *d)
 {
     const struct restart_header *k = store_keep(s);
@@ -206,12 +206,15 @@ take_up(struct store *s, uint32_t format, struct slice trailer, struct metrics *
         trailer = take_up_stamps(s, trailer);
     }
     hashtable_expect(&s->table, k->keys);
-    struct store_ctx *c = store_ctx_new(s, metrics);
+    struct store_ctx *c = store_ctx_new(s, loader.metrics);
     if (c == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory for reading the file");
     }
     if (format > RESTART_FORMAT_PLAIN) { /* without its dictionary, an item is dropped as damaged */
         dictionary_load(c, trailer);
+    }
+    if (loader.helpers != NULL) {
+        store_set_helpers(c, *loader.helpers);
     }
     e = restart_items_load(c, k, format, ret, d);
     store_ctx_free(c);
@@ -219,7 +222,7 @@ take_up(struct store *s, uint32_t format, struct slice trailer, struct metrics *
 }
 
 err_t
-store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
+store_restart(struct store *s, uint64_t file_bytes, struct store_loader loader,
               struct store_adopted *ret, struct err_detail *d)
 {
     struct arena *a = &s->slab.arena;
@@ -247,7 +250,7 @@ store_restart(struct store *s, uint64_t file_bytes, struct metrics *metrics,
     uint32_t format = store_keep(s)->shape.format;
     e = keep_begin(s, d);
     if (!e && ret->warm) {
-        e = take_up(s, format, trailer_of(s, file_bytes), metrics, ret, d);
+        e = take_up(s, format, trailer_of(s, file_bytes), loader, ret, d);
     }
     return !e && s->config.preallocate ? slab_preallocate(&s->slab, s->config.is_stopping, d) : e;
 }

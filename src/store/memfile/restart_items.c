@@ -3,7 +3,7 @@
  *
  * The file is untrusted. An item must fit its chunk. Its pieces must belong to it, occur once and
  * add up to the value's length. The first pass links items and claims their pieces; the second
- * frees all other chunks.
+ * frees all other chunks. Helpers share the pages of each pass.
  */
 #include "store/memfile/restart.h"
 
@@ -17,19 +17,27 @@
 #define GRAIN      sizeof(struct item) /* bytes in which no two chunks begin */
 #define GRAIN_BITS 64u
 
+/* Each thread has a copy. */
 struct adoption {
     struct store_ctx *ctx;
     uint64_t version;  /* no item's is greater */
     uint32_t seconds;  /* store second in which the file was saved */
     uint32_t format;
-    uint64_t *claimed; /* a bit for each grain of the arena in which a piece of an item begins */
+    _Atomic uint64_t *claimed; /* a bit for each grain in which a piece of an item begins */
     size_t claimed_bytes;
     struct {
         struct item *it;
         uint64_t hash;
     } batch[BATCH];
     unsigned waiting; /* in batch */
-    uint64_t lost;
+    uint64_t items, lost;
+};
+
+struct pass {
+    const struct adoption *start;
+    void (*each)(struct adoption *a, struct item *it);
+    _Atomic uint32_t page; /* the next that no thread has */
+    _Atomic uint64_t items, lost;
 };
 
 /* -- pieces -------------------------------------------------------------------------------------
@@ -58,8 +66,8 @@ pieces_claim(struct adoption *a, const struct item *it, bool claim)
     for (uint64_t h = item_first_piece(it, item_meta(it)); h != 0;) {
         const struct item *piece = slab_item(s, h);
         uint64_t g = grain_of(a, piece), bit = UINT64_C(1) << g % GRAIN_BITS;
-        uint64_t *word = &a->claimed[g / GRAIN_BITS];
-        *word = claim ? *word | bit : *word & ~bit;
+        _Atomic uint64_t *word = &a->claimed[g / GRAIN_BITS];
+        (void)(claim ? atomic_fetch_or(word, bit) : atomic_fetch_and(word, ~bit));
         h = item_load_version(piece);
     }
 }
@@ -218,17 +226,17 @@ twin_drop(struct adoption *a, struct bucket *b, _Atomic uint32_t *slot)
 
     hashtable_remove(&c->store->table, b, slot);
     item_account(c, it, -1);
+    a->items--;
     pieces_claim(a, it, false);
     slab_wipe(it);
 }
 
-/* Returns false if the table is full or has a newer item. No locks: no other thread runs yet. */
+/* Returns false if the table is full or has a newer item. Bucket locked. */
 static bool
-item_link(struct adoption *a, struct item *it, uint64_t hash)
+item_link(struct adoption *a, struct bucket *b, struct item *it, uint64_t hash)
 {
     struct store_ctx *c = a->ctx;
     struct store *s = c->store;
-    struct bucket *b = hashtable_bucket(&s->table, hash);
     _Atomic uint32_t *twin = twin_find(s, b, it, hash);
     uint32_t meta = item_meta(it);
 
@@ -243,9 +251,9 @@ item_link(struct adoption *a, struct item *it, uint64_t hash)
     if (hashtable_insert(&s->table, b, hash, slab_handle(&s->slab, it)) == NULL) {
         return false;
     }
-    bucket_untouch(b, 2); /* sequence 0 marks a discarded bucket */
     pieces_claim(a, it, true);
     item_account(c, it, 1);
+    a->items++;
     slab_note_plain(&s->slab, it, meta);
     reclaim_note(s, it, item_ext(it, meta).expires);
     return true;
@@ -255,9 +263,12 @@ static void
 batch_link(struct adoption *a)
 {
     for (unsigned i = 0; i < a->waiting; i++) {
-        if (!item_link(a, a->batch[i].it, a->batch[i].hash)) {
+        struct bucket *b = hashtable_lock(&a->ctx->store->table, a->batch[i].hash);
+
+        if (!item_link(a, b, a->batch[i].it, a->batch[i].hash)) {
             slab_wipe(a->batch[i].it);
         }
+        bucket_unlock(b);
     }
     a->waiting = 0;
 }
@@ -329,20 +340,37 @@ chunk_sweep(struct adoption *a, struct item *it)
 }
 
 static void
-walk_pages(struct adoption *a, void (*each)(struct adoption *a, struct item *it))
+pass_job(struct store_ctx *c, void *arg)
 {
-    const struct slab *s = &a->ctx->store->slab;
+    const struct slab *s = &c->store->slab;
+    struct pass *p = arg;
+    struct adoption a = *p->start;
 
-    for (uint32_t page = s->first; page < s->fresh; page++) {
+    a.ctx = c;
+    for (uint32_t page; (page = atomic_fetch_add(&p->page, 1)) < s->fresh;) {
         if (atomic_load_explicit(&s->pages[page].state, memory_order_relaxed) != PAGE_IN_CLASS) {
             continue;
         }
         const struct slab_class *k = &s->classes[s->pages[page].class_id];
         char *start = slab_page_start(s, page);
         for (uint32_t i = k->per_page; i-- > 0;) { /* so that the first one is taken first */
-            each(a, (struct item *)(void *)(start + (size_t)i * k->chunk));
+            p->each(&a, (struct item *)(void *)(start + (size_t)i * k->chunk));
         }
     }
+    batch_link(&a);
+    atomic_fetch_add(&p->items, a.items);
+    atomic_fetch_add(&p->lost, a.lost);
+}
+
+static void
+walk_pages(const struct adoption *a, void (*each)(struct adoption *a, struct item *it),
+           struct store_adopted *ret)
+{
+    struct pass p = { .start = a, .each = each, .page = a->ctx->store->slab.first };
+
+    store_run_job(a->ctx, STORE_HELPERS_MAX, pass_job, &p);
+    ret->items += p.items;
+    ret->lost += p.lost;
 }
 
 err_t
@@ -364,14 +392,10 @@ restart_items_load(struct store_ctx *c, const struct restart_header *keep, uint3
         return err_set(d, ERR_NOMEM, "out of memory for reading the file");
     }
     if (format <= RESTART_FORMAT_LONG) {
-        walk_pages(&a, chunk_convert);
+        walk_pages(&a, chunk_convert, ret);
     }
-    walk_pages(&a, chunk_link);
-    batch_link(&a);
-    walk_pages(&a, chunk_sweep);
+    walk_pages(&a, chunk_link, ret);
+    walk_pages(&a, chunk_sweep, ret);
     vm_release(a.claimed, a.claimed_bytes);
-    ret->lost = a.lost;
-    ret->items = (uint64_t)atomic_load_explicit(&c->store->table.keys, memory_order_relaxed) +
-                 (uint64_t)c->keys_delta;
     return ERR_OK;
 }
