@@ -7,11 +7,22 @@
 #include "base/hash.h"
 #include "proto/block.h"
 
+#include <stdatomic.h>
 #include <string.h>
 #include <zstd.h>
 
 #define LEVEL       1
 #define ENTRIES_MIN 1024u /* bytes; fewer gain little without a dictionary */
+#define FRAME_MIN   (64u << 10) /* bytes of entries that are worth waking a thread */
+
+/* Equal parts of the entries, each with its own room in the payload. */
+struct frames {
+    struct block_compress *z;
+    struct slice plain;
+    size_t part, room; /* bytes */
+    _Atomic unsigned next;
+    size_t len[BLOCK_COMPRESS_FRAMES]; /* 0: it has failed */
+};
 
 struct lengths {
     uint32_t entries, notes;
@@ -76,6 +87,52 @@ notes_add(struct buf *to, struct slice entries)
     return true;
 }
 
+static void
+frame_encode(void *arg, unsigned thread)
+{
+    struct frames *all = arg;
+    struct block_compress *z = all->z;
+    unsigned i = atomic_fetch_add(&all->next, 1);
+    struct slice rest = slice_from(all->plain, i * all->part);
+
+    (void)thread;
+    if (z->encoder[i] != NULL || (z->encoder[i] = ZSTD_createCCtx()) != NULL) {
+        size_t n = ZSTD_compressCCtx(z->encoder[i], z->payload.ptr + z->payload.len + i * all->room,
+                                     all->room, rest.ptr,
+                                     rest.len < all->part ? rest.len : all->part, LEVEL);
+
+        all->len[i] = ZSTD_isError(n) ? 0 : n;
+    }
+}
+
+/* Appends the frames to the payload. Returns false if out of memory. */
+static bool
+frames_add(struct block_compress *z, struct slice plain)
+{
+    size_t shared = plain.len / FRAME_MIN < z->team.count ? plain.len / FRAME_MIN : z->team.count;
+    size_t count = shared == 0 ? 1 : shared < BLOCK_COMPRESS_FRAMES ? shared : BLOCK_COMPRESS_FRAMES;
+    struct frames all = { .z = z, .plain = plain, .part = (plain.len + count - 1) / count };
+    size_t start = z->payload.len;
+
+    all.room = ZSTD_compressBound(all.part);
+    if (!buf_reserve(&z->payload, count * all.room)) {
+        return false;
+    }
+    if (shared > 0) {
+        z->team.run(z->team.self, (unsigned)count, frame_encode, &all);
+    } else {
+        frame_encode(&all, 0);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (all.len[i] == 0) {
+            return false;
+        }
+        memmove(z->payload.ptr + z->payload.len, z->payload.ptr + start + i * all.room, all.len[i]);
+        z->payload.len += all.len[i];
+    }
+    return true;
+}
+
 struct slice
 block_compress_encode(struct block_compress *z, const struct iovec *entries, int count,
                       bool with_notes)
@@ -90,15 +147,12 @@ block_compress_encode(struct block_compress *z, const struct iovec *entries, int
         return SLICE("");
     }
     out->len = sizeof lengths;
-    if ((with_notes && !notes_add(out, plain)) || out->len >= most ||
-        (z->encoder == NULL && (z->encoder = ZSTD_createCCtx()) == NULL)) {
+    if ((with_notes && !notes_add(out, plain)) || out->len >= most) {
         return SLICE("");
     }
     lengths.notes = (uint32_t)(out->len - sizeof lengths);
     memcpy(out->ptr, &lengths, sizeof lengths);
-    size_t n = ZSTD_compressCCtx(z->encoder, out->ptr + out->len, most - out->len, plain.ptr,
-                                 plain.len, LEVEL);
-    return ZSTD_isError(n) ? SLICE("") : slice_of(out->ptr, out->len + n);
+    return frames_add(z, plain) && out->len <= most ? slice_of(out->ptr, out->len) : SLICE("");
 }
 
 struct slice
@@ -126,7 +180,9 @@ block_compress_decode(struct block_compress *z, struct slice payload)
 void
 block_compress_fini(struct block_compress *z)
 {
-    (void)ZSTD_freeCCtx(z->encoder);
+    for (unsigned i = 0; i < BLOCK_COMPRESS_FRAMES; i++) {
+        (void)ZSTD_freeCCtx(z->encoder[i]);
+    }
     (void)ZSTD_freeDCtx(z->decoder);
     buf_free(&z->entries);
     buf_free(&z->payload);

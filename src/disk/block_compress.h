@@ -1,7 +1,7 @@
 /*
  * block_compress.h - converts between entries and the payload of a BLOCK_COMPRESSED block.
  *
- *     bytes of entries u32 . bytes of notes u32 . notes . one zstd frame (RFC 8878) of the entries
+ *     bytes of entries u32 . bytes of notes u32 . notes . zstd frames (RFC 8878) of the entries
  *
  * Damage makes the rest of a frame unreadable, so recovery could not tell which older values the
  * lost entries replace. A block of the log therefore has an uncompressed note for each entry. Only
@@ -18,9 +18,21 @@
 
 #define BLOCK_COMPRESS_MAX (2u << 20) /* bytes of entries; longer blocks stay uncompressed */
 
+#define BLOCK_COMPRESS_FRAMES 8u /* of one block, at most */
+#define BLOCK_COMPRESS_SHARED (1u << 20) /* bytes of entries that keep so many threads busy */
+
+/* Threads that compress the frames of a large block at once. */
+struct block_compress_team {
+    unsigned count; /* 0: there are none */
+    /* Calls the job in so many of them, and returns when all calls have. Any thread. */
+    void (*run)(void *self, unsigned threads, void (*job)(void *arg, unsigned thread), void *arg);
+    void *self;
+};
+
 /* Working memory. Zero it; each direction allocates at its first use. */
 struct block_compress {
-    void *encoder, *decoder;
+    struct block_compress_team team; /* the owner may set it */
+    void *encoder[BLOCK_COMPRESS_FRAMES], *decoder;
     struct buf entries, payload;
 };
 

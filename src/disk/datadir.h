@@ -18,6 +18,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/err.h"
+#include "disk/block_compress.h"
 #include "disk/quarantine.h"
 #include "disk/vfs.h"
 #include "proto/block.h"
@@ -41,6 +42,7 @@ struct datadir {
     _Atomic bool is_full;
     /* New files are compressed. Starts as true if an existing one is. Any thread. */
     _Atomic bool compresses;
+    struct block_compress_team team; /* for them; set before a file is written */
 };
 
 /*

@@ -18,8 +18,8 @@ struct snapshot {
     size_t    offsets, offsets_max;
     struct iovec *span; /* of a long record */
     int       spans_max;
-    size_t    used; /* of block */
-    char      block[BLOCK_BYTES];
+    size_t    used, room; /* of block */
+    char      block[];
 };
 
 static err_t
@@ -37,7 +37,8 @@ snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret, stru
         .kind = FILE_SNAPSHOT, .node = dir->node, .number = number,
         .created = clock_now() + clock_step(), .is_compressed = dir->compresses
     };
-    struct snapshot *s = malloc(sizeof *s);
+    size_t room = head.is_compressed && dir->team.count > 0 ? BLOCK_COMPRESS_SHARED : BLOCK_BYTES;
+    struct snapshot *s = malloc(sizeof *s + room);
     char name[DATADIR_NAME_MAX];
 
     if (s == NULL) {
@@ -45,6 +46,8 @@ snapshot_begin(struct datadir *dir, uint64_t number, struct snapshot **ret, stru
     }
     memset(s, 0, offsetof(struct snapshot, block));
     s->dir = dir;
+    s->room = room;
+    s->file.compress.team = dir->team;
     datadir_name(FILE_SNAPSHOT, number, true, name);
     (void)dir->vfs->ops->remove(dir->vfs, name); /* left over from an aborted attempt */
     int error = block_writer_create(&s->file, dir->vfs, name, VFS_STREAM, &head);
@@ -129,16 +132,16 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
     }
     r.value.ptr = ""; /* it follows: see record_codec_write() */
     s->records++;
-    if (most > BLOCK_BYTES) {
+    if (most > s->room) {
         return block_put_long(s, &r, value, spans, d);
     }
-    if (s->used + most > BLOCK_BYTES && (e = block_end(s, d)) != ERR_OK) {
+    if (s->used + most > s->room && (e = block_end(s, d)) != ERR_OK) {
         return e;
     }
     s->used += record_codec_write(&r, s->block + s->used);
     for (int i = 0; i < spans; i++) {
         if (value[i].iov_len > 0) {
-            assert(value[i].iov_len <= BLOCK_BYTES - s->used);
+            assert(value[i].iov_len <= s->room - s->used);
             memcpy(s->block + s->used, value[i].iov_base, value[i].iov_len);
             s->used += value[i].iov_len;
         }
@@ -149,7 +152,7 @@ snapshot_add(struct snapshot *s, const struct record *record, const struct iovec
 err_t
 snapshot_add_removal(struct snapshot *s, const struct removal_note *note, struct err_detail *d)
 {
-    err_t e = s->used + BLOCK_NOTE > BLOCK_BYTES ? block_end(s, d) : ERR_OK;
+    err_t e = s->used + BLOCK_NOTE > s->room ? block_end(s, d) : ERR_OK;
 
     if (e == ERR_OK) {
         entry_write_removal(note, s->block + s->used);

@@ -142,6 +142,7 @@ wal_rotate(struct wal *l, struct err_detail *d)
         old_add(l);
     }
     datadir_name(FILE_LOG, head.number, false, name);
+    l->now.compress.team = l->dir->team;
     int error = block_writer_create(&l->now, l->dir->vfs, name, l->mode, &head);
     /* Reuse the number after a failure, to leave no gap, unless such a file exists. */
     l->dir->next += error == 0 || error == EEXIST;

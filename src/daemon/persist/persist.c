@@ -1,5 +1,6 @@
 #include "daemon/persist/persist.h"
 #include "base/log.h"
+#include "daemon/os/thread_team.h"
 #include "daemon/persist/persist_quarantine.h"
 #include "daemon/persist/recovery.h"
 #include "daemon/persist/ring_file.h"
@@ -12,6 +13,7 @@
 #include "node/wal/wal_buffer.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -30,11 +32,17 @@ struct persist {
     struct vote_file        *votes;     /* NULL: standalone */
     struct wal_thread       *writer;
     struct snapshot_thread  *snapshots;
+    struct thread_team      *team;      /* compresses for those two; may be NULL */
+    pthread_mutex_t          team_lock;
 };
 
 static void
 persist_free(struct persist *p)
 {
+    if (p->team != NULL) {
+        thread_team_stop(p->team);
+        pthread_mutex_destroy(&p->team_lock);
+    }
     ring_file_free(p->ring);
     buf_free(&p->last_ring);
     vfs_close(p->vfs);
@@ -182,6 +190,29 @@ persist_is_ready(const struct persist *p)
     return p->recovery != NULL && recovery_is_done(p->recovery);
 }
 
+static void
+team_run(void *self, unsigned threads, thread_team_fn *job, void *arg)
+{
+    struct persist *p = self;
+
+    pthread_mutex_lock(&p->team_lock);
+    thread_team_run(p->team, threads, job, arg);
+    pthread_mutex_unlock(&p->team_lock);
+}
+
+/* Without a team, the writers compress by themselves. */
+static void
+team_start(struct persist *p)
+{
+    unsigned count = settings_helper_count(p->config.node->settings);
+
+    count = count < BLOCK_COMPRESS_FRAMES ? count : BLOCK_COMPRESS_FRAMES;
+    if (count > 0 && (p->team = thread_team_start("mp-zstd", count)) != NULL) {
+        pthread_mutex_init(&p->team_lock, NULL);
+        p->dir.team = (struct block_compress_team){ count, team_run, p };
+    }
+}
+
 err_t
 persist_serve(struct persist *p, struct worker_threads *workers, struct err_detail *d)
 {
@@ -199,6 +230,7 @@ persist_serve(struct persist *p, struct worker_threads *workers, struct err_deta
         e = vote_file_open(&votes, &p->votes, d);
     }
     if (!e) {
+        team_start(p);
         e = wal_thread_start(&writer, &p->writer, d);
     }
     buf_free(&notes);

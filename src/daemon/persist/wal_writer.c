@@ -89,15 +89,16 @@ queue_write(struct wal_writer *s, unsigned i)
 {
     struct wal_cursor *l = &s->queue[i];
     struct draft *b = &s->draft;
+    size_t most = s->config.dir->team.count > 0 ? BLOCK_COMPRESS_SHARED : BLOCK_BYTES;
     err_t e = ERR_OK;
 
     while (l->read < l->head && !e) {
         size_t bytes = 0;
 
-        b->spans += wal_buffer_read(s->config.wal, i, l->read, BLOCK_BYTES - b->bytes,
+        b->spans += wal_buffer_read(s->config.wal, i, l->read, most - b->bytes,
                                     b->span + b->spans, BLOCK_SPANS - b->spans, &l->read, &bytes);
         b->bytes += bytes;
-        if (b->bytes >= BLOCK_BYTES || b->spans > BLOCK_SPANS - SPANS_MIN) {
+        if (b->bytes >= most || b->spans > BLOCK_SPANS - SPANS_MIN) {
             e = draft_write(s);
         }
     }
