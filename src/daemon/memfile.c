@@ -129,9 +129,9 @@ adoption_log(const struct memfile *m, const struct store_adopted *got, usec_t be
 /* Reads the file's tail. Returns NULL if it is what this node needs, else the reason for starting
  * empty. */
 static const char *
-tail_take(struct memfile *m, struct node *n, usec_t now)
+tail_take(struct memfile *m, struct node *n, usec_t now, struct buf *ret_ring)
 {
-    enum memfile_tail tail = memfile_tail_take(m->fd, n->store, node_time(n, now), &m->ring);
+    enum memfile_tail tail = memfile_tail_take(m->fd, n->store, node_time(n, now), ret_ring);
 
     if (!m->in_cluster) {
         return tail != MEMFILE_TAIL_NONE ? "it is that of a cluster node" : NULL;
@@ -160,7 +160,7 @@ items_load(const struct memfile *m, struct node *n, struct store_adopted *ret, s
 }
 
 bool
-memfile_take_up(struct memfile *m, struct node *n)
+memfile_take_up(struct memfile *m, struct node *n, struct buf *ret_ring)
 {
     usec_t begin = clock_now();
     struct store_adopted got;
@@ -170,7 +170,7 @@ memfile_take_up(struct memfile *m, struct node *n)
     if (!m->is_open) {
         return true;
     }
-    unfit = tail_take(m, n, begin);
+    unfit = tail_take(m, n, begin, ret_ring);
     if (unfit != NULL && ftruncate(m->fd, 0) < 0) {
         absence_log(m, strerror(errno));
         return false;
@@ -184,9 +184,10 @@ memfile_take_up(struct memfile *m, struct node *n)
         (void)err_set(&got.why, ERR_INVALID, "%s", unfit);
     }
     m->is_used = true;
-    m->ring.len = got.warm ? m->ring.len : 0;
-    m->until = got.warm ? got.until : 0;
-    m->is_damaged = got.lost > 0;
+    ret_ring->len = got.warm ? ret_ring->len : 0;
+    m->last_run = (struct last_run){ .until = got.until,
+                                     .ring = slice_of(ret_ring->ptr, ret_ring->len),
+                                     .is_damaged = got.lost > 0 };
     adoption_log(m, &got, begin);
     return true;
 }
@@ -201,23 +202,6 @@ memfile_abandon(struct memfile *m, struct process_info *facts)
     }
     memfile_close(m);
     facts->in_file = false;
-}
-
-void
-memfile_set_ring(struct memfile *m, struct slice ring)
-{
-    m->ring.len = 0;
-    if (m->is_used && !buf_add(&m->ring, ring.ptr, ring.len)) {
-        buf_free(&m->ring);
-    }
-}
-
-void
-memfile_extend_ring(struct memfile *m, struct slice more)
-{
-    if (m->ring.len > 0 && more.len > 0 && !buf_add(&m->ring, more.ptr, more.len)) {
-        buf_free(&m->ring);
-    }
 }
 
 static void
@@ -237,7 +221,6 @@ memfile_discard(struct memfile *m, struct node *n)
     struct store_ctx *ctx = store_ctx_new(n->store, &n->shared);
     bool is_done;
 
-    m->ring.len = 0;
     if (ctx == NULL) {
         return false;
     }
@@ -249,19 +232,18 @@ memfile_discard(struct memfile *m, struct node *n)
 }
 
 void
-memfile_save(struct memfile *m, struct node *n)
+memfile_save(struct memfile *m, struct node *n, struct slice ring)
 {
     struct err_detail d = { "" };
     err_t e;
 
-    if (!m->is_used || (m->in_cluster && m->ring.len == 0)) {
+    if (!m->is_used || (m->in_cluster && ring.len == 0)) {
         return;
     }
     m->is_used = false;
     node_retire(n);
     e = store_save(n->store, &d);
-    if (!e && m->in_cluster &&
-        !memfile_tail_append(m->fd, n->store, slice_of(m->ring.ptr, m->ring.len))) {
+    if (!e && m->in_cluster && !memfile_tail_append(m->fd, n->store, ring)) {
         e = err_set(&d, ERR_IO, "%s", strerror(errno));
     }
     if (e) {
@@ -276,7 +258,6 @@ memfile_close(struct memfile *m)
     if (!m->is_open) {
         return;
     }
-    buf_free(&m->ring);
     (void)close(m->fd);
     m->is_open = false;
 }

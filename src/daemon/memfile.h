@@ -10,6 +10,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/err.h"
+#include "membership/last_run.h"
 #include "node/core/node.h"
 #include <stdbool.h>
 
@@ -20,9 +21,7 @@ struct memfile {
     bool        is_used; /* holds a store for the next process */
     bool        in_cluster;
     /* Only in a cluster. */
-    struct buf  ring;       /* membership_write_ring(); empty: the items are not saved */
-    usec_t      until;      /* time of day at which the restored items were saved; 0: none were */
-    bool        is_damaged; /* some of them are missing */
+    struct last_run last_run; /* its ring is valid until the caller of memfile_take_up() sets one */
     uint64_t    cursor;     /* of memfile_discard() */
 };
 
@@ -32,15 +31,12 @@ MUST_CHECK err_t memfile_open(struct memfile *m, const struct settings *s, bool 
                               struct process_info *facts, struct err_detail *d);
 /* Restores the file's items into the new node and logs the result.  Returns false if the file
  * cannot even hold an empty cache; the caller then frees the node and calls memfile_abandon(). */
-MUST_CHECK bool memfile_take_up(struct memfile *m, struct node *n);
+MUST_CHECK bool memfile_take_up(struct memfile *m, struct node *n, struct buf *ret_ring);
 /* Empties and closes the file, and removes it from *facts. */
 void memfile_abandon(struct memfile *m, struct process_info *facts);
-/* Replace and extend the ring that is saved with the items.  An empty one is not extended. */
-void memfile_set_ring(struct memfile *m, struct slice ring);
-void memfile_extend_ring(struct memfile *m, struct slice more);
 /* Removes the next few of the restored items.  Returns true if none is left. */
 bool memfile_discard(struct memfile *m, struct node *n);
 /* Makes the file consistent after the node's threads have stopped.  Only node_free() may follow. */
-void memfile_save(struct memfile *m, struct node *n);
+void memfile_save(struct memfile *m, struct node *n, struct slice ring);
 /* Releases the file.  Call after node_free(). */
 void memfile_close(struct memfile *m);

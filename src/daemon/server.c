@@ -221,7 +221,7 @@ server_new_node(struct server *srv, struct err_detail *d)
     e = memfile_open(&srv->memfile, s, cluster_io_wanted(s), &facts, d);
     if (!e) {
         srv->node = node_new(srv->settings, &facts, facts.start, d);
-        if (srv->node != NULL && !memfile_take_up(&srv->memfile, srv->node)) {
+        if (srv->node != NULL && !memfile_take_up(&srv->memfile, srv->node, &srv->ring)) {
             node_free(srv->node);
             memfile_abandon(&srv->memfile, &facts);
             srv->node = node_new(srv->settings, &facts, facts.start, d);
@@ -369,10 +369,11 @@ server_stop(struct server *srv)
     srv->persist = NULL;
     if (srv->flash != NULL) { /* the same time again for the device's cache */
         stop_deadline_extend(clock_now() + 2 * settings_flash_save_time(srv->settings));
-        flash_thread_save(srv->flash);
+        flash_thread_save(srv->flash, slice_of(srv->ring.ptr, srv->ring.len));
     }
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
-    memfile_save(&srv->memfile, srv->node);
+    memfile_save(&srv->memfile, srv->node, slice_of(srv->ring.ptr, srv->ring.len));
+    buf_free(&srv->ring);
     process_remove_pid();
     node_free(srv->node);
     client_certs_close(srv->certs);

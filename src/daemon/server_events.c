@@ -291,36 +291,45 @@ server_serve(struct server *srv)
     }
 }
 
+static void
+server_keep_ring(struct server *srv, struct slice ring)
+{
+    srv->ring.len = 0;
+    if (ring.len > 0 && !buf_add(&srv->ring, ring.ptr, ring.len)) {
+        buf_free(&srv->ring);
+    }
+}
+
+static void
+server_resume(struct server *srv)
+{
+    struct last_run_files files = { .memory = srv->memfile.last_run,
+                                    .flash = flash_thread_last_run(srv->flash) };
+
+    if (srv->persist != NULL) {
+        uint64_t last = persist_last_version(srv->persist);
+
+        files.disk = (struct last_run){ .until = last != 0 ? store_time_of(last) : 0,
+                                        .ring = persist_last_ring(srv->persist),
+                                        .is_damaged = persist_was_damaged(srv->persist) };
+        files.saves_votes = true;
+        files.votes = persist_last_votes(srv->persist);
+    }
+    if (files.flash.ring.len > 0) {
+        server_keep_ring(srv, files.flash.ring);
+    }
+    if (!cluster_io_resume(srv->gossip, &files) && srv->persist != NULL) {
+        ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
+    }
+}
+
 /* The store is loaded: joins the cluster, or serves at once without one. */
 static void
 server_loaded(struct server *srv)
 {
-    struct flash_thread_found on_flash = flash_thread_found(srv->flash);
-
     flash_thread_serve(srv->flash);
-    if (srv->gossip != NULL && srv->persist != NULL) {
-        uint64_t last = persist_last_version(srv->persist);
-        struct slice facts = persist_last_ring(srv->persist);
-
-        /* Also without records: the other nodes wait for all previous members. */
-        if (last != 0 || facts.len > 0) {
-            cluster_io_holds(srv->gossip, last != 0 ? store_time_of(last) : 1, facts,
-                             persist_was_damaged(srv->persist) || !on_flash.is_whole);
-        } else {
-            ev_timer_stop(srv->loop.ev, &srv->backlog); /* a new node joins within a second */
-        }
-        cluster_io_has_disk(srv->gossip, persist_last_votes(srv->persist));
-    }
-    if (srv->gossip != NULL && srv->memfile.until != 0) {
-        const struct memfile *m = &srv->memfile;
-
-        cluster_io_holds_memfile(srv->gossip, m->until, slice_of(m->ring.ptr, m->ring.len),
-                                 m->is_damaged);
-    }
-    if (srv->gossip != NULL && on_flash.ring.len > 0) {
-        cluster_io_holds_memfile(srv->gossip, on_flash.until, on_flash.ring, !on_flash.is_whole);
-    }
     if (srv->gossip != NULL) {
+        server_resume(srv);
         srv->state = SERVER_JOINING;
         cluster_io_start(srv->gossip, srv->workers);
     } else if (srv->gateway != NULL) {
@@ -371,7 +380,7 @@ server_look_at_flash(struct server *srv)
     if (flash_thread_is_loading(srv->flash)) {
         return;
     }
-    if (flash_thread_found(srv->flash).has_failed || server_load_disk(srv, &d)) {
+    if (flash_thread_has_failed(srv->flash) || server_load_disk(srv, &d)) {
         log_line(LOG_LEVEL_ERROR, "%s", d.text);
         srv->state = SERVER_STARTING;
         srv->code = EX_OSERR;
@@ -459,8 +468,10 @@ server_on_ended(void *arg)
     struct buf clean_stop = cluster_io_clean_stop(srv->gossip);
 
     persist_unserve(srv->persist, slice_of(clean_stop.ptr, clean_stop.len));
-    memfile_extend_ring(&srv->memfile, slice_of(clean_stop.ptr, clean_stop.len));
-    flash_thread_extend_ring(srv->flash, slice_of(clean_stop.ptr, clean_stop.len));
+    if (srv->ring.len > 0 && clean_stop.len > 0 &&
+        !buf_add(&srv->ring, clean_stop.ptr, clean_stop.len)) {
+        buf_free(&srv->ring);
+    }
     buf_free(&clean_stop);
     flash_thread_stop(srv->flash);
     cyrus_stop(srv->cyrus);
@@ -472,8 +483,7 @@ server_on_ring(void *arg, struct slice facts)
     struct server *srv = arg;
 
     persist_set_ring(srv->persist, facts);
-    memfile_set_ring(&srv->memfile, facts);
-    flash_thread_set_ring(srv->flash, facts);
+    server_keep_ring(srv, facts);
 }
 
 static bool
@@ -481,7 +491,7 @@ server_on_discard(void *arg)
 {
     struct server *srv = arg;
 
-    flash_thread_set_ring(srv->flash, (struct slice){ 0 });
+    srv->ring.len = 0;
     return memfile_discard(&srv->memfile, srv->node);
 }
 

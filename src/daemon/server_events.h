@@ -36,6 +36,7 @@ struct server {
     struct startup         startup;
     struct loop            loop;
     struct memfile         memfile;
+    struct buf             ring;   /* for a memory or flash file; empty: it is not saved */
     struct node           *node;
     struct client_certs   *certs;  /* NULL: clients speak no TLS */
     struct acceptor        acceptor;

@@ -360,38 +360,20 @@ cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring)
     return g == NULL ? 0 : membership_saved_whole_at(g->membership, saved_ring);
 }
 
-void
-cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bool is_damaged)
+bool
+cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
 {
-    usec_t now = clock_now(), wait;
+    usec_t now = clock_now();
 
     assert(g->workers == NULL);
-    membership_has_data(g->membership, until, saved_ring, now);
-    if (is_damaged) {
-        membership_data_is_damaged(g->membership);
-    }
-    wait = membership_restore_wait(g->membership, now);
+    bool has_disk = last_run_resume(g->membership, files, now);
+    usec_t wait = has_disk ? membership_restore_wait(g->membership, now) : 0;
+
     if (wait > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
                  "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));
     }
-}
-
-void
-cluster_io_holds_memfile(struct cluster_io *g, usec_t until, struct slice saved_ring,
-                         bool is_damaged)
-{
-    assert(g->workers == NULL);
-    membership_has_memfile(g->membership, until, saved_ring, clock_now());
-    if (is_damaged) {
-        membership_data_is_damaged(g->membership);
-    }
-}
-
-void
-cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes)
-{
-    membership_has_disk(g->membership, saved_votes, clock_now());
+    return has_disk;
 }
 
 void

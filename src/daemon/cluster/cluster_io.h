@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include "membership/last_run.h"
 #include "proto/peer.h"
 #include "types/cluster.h"
 #include <stdbool.h>
@@ -66,15 +67,8 @@ void cluster_io_write_ports(const struct cluster_io *g, FILE *out);
 void cluster_io_recovers(struct cluster_io *g);
 /* See membership_saved_whole_at().  Returns 0 if g is NULL. */
 usec_t cluster_io_was_whole_at(const struct cluster_io *g, struct slice saved_ring);
-/* Reports recovered data: the approximate wall time at which the last run ended, and its last
- * ring entries.  is_damaged: some records are missing.  Call before cluster_io_start(). */
-void cluster_io_holds(struct cluster_io *g, usec_t until, struct slice saved_ring, bool is_damaged);
-/* The same for the items of a memory file. */
-void cluster_io_holds_memfile(struct cluster_io *g, usec_t until, struct slice saved_ring,
-                              bool is_damaged);
-/* Reports a data directory and its votes.  Call after cluster_io_holds(), if at all, and before
- * cluster_io_start(). */
-void cluster_io_has_disk(struct cluster_io *g, struct slice saved_votes);
+/* See last_run_resume().  Call before cluster_io_start(). */
+bool cluster_io_resume(struct cluster_io *g, const struct last_run_files *files);
 /* Starts gossip.  Stores workers, which receive views and incoming data links. */
 void cluster_io_start(struct cluster_io *g, struct worker_threads *workers);
 /*

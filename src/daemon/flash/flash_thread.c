@@ -30,7 +30,6 @@ struct flash_thread {
     struct store_team *team;
     struct flash_load load;
     usec_t told_at;  /* of the load's progress */
-    struct buf ring; /* to save */
     struct thread_worker thread;
     bool runs;
     _Atomic int phase; /* enum phase */
@@ -255,15 +254,20 @@ flash_thread_is_loading(const struct flash_thread *t)
     return t != NULL && atomic_load(&t->phase) == PHASE_LOADS;
 }
 
-struct flash_thread_found
-flash_thread_found(const struct flash_thread *t)
+bool
+flash_thread_has_failed(const struct flash_thread *t)
+{
+    return t != NULL && atomic_load(&t->phase) == PHASE_LOAD_FAILED;
+}
+
+struct last_run
+flash_thread_last_run(const struct flash_thread *t)
 {
     if (t == NULL) {
-        return (struct flash_thread_found){ .is_whole = true };
+        return (struct last_run){ 0 };
     }
-    return (struct flash_thread_found){
-        .has_failed = atomic_load(&t->phase) == PHASE_LOAD_FAILED,
-        .is_whole = flash_load_is_whole(&t->load),
+    return (struct last_run){
+        .is_damaged = !flash_load_is_whole(&t->load),
         .until = t->file.last.closed_at,
         .ring = slice_of(t->load.ring.ptr, t->load.ring.len),
     };
@@ -273,7 +277,6 @@ void
 flash_thread_serve(struct flash_thread *t)
 {
     if (t != NULL) {
-        flash_thread_set_ring(t, slice_of(t->load.ring.ptr, t->load.ring.len));
         unsigned count = settings_helper_count(t->config.node->settings);
 
         team_set(t, "mp-spill", count < HELPERS ? count : HELPERS);
@@ -293,25 +296,6 @@ flash_thread_wake(struct flash_thread *t)
 /* -- closing ----------------------------------------------------------------------------------- */
 
 void
-flash_thread_set_ring(struct flash_thread *t, struct slice ring)
-{
-    if (t != NULL) {
-        t->ring.len = 0;
-        if (ring.len > 0 && !buf_add(&t->ring, ring.ptr, ring.len)) {
-            buf_free(&t->ring);
-        }
-    }
-}
-
-void
-flash_thread_extend_ring(struct flash_thread *t, struct slice more)
-{
-    if (t != NULL && t->ring.len > 0 && more.len > 0 && !buf_add(&t->ring, more.ptr, more.len)) {
-        buf_free(&t->ring);
-    }
-}
-
-void
 flash_thread_stop(struct flash_thread *t)
 {
     if (t == NULL) {
@@ -327,11 +311,11 @@ flash_thread_stop(struct flash_thread *t)
 
 /* The data directory has what is in memory. */
 static struct flash_saved
-memory_save(struct flash_thread *t)
+memory_save(struct flash_thread *t, struct slice ring)
 {
     usec_t began = clock_now();
     struct flash_save save = { .until = device_now(t) + settings_flash_save_time(t->config.node->settings),
-                               .ring = slice_of(t->ring.ptr, t->ring.len),
+                               .ring = ring,
                                .in_cluster = t->config.id != 0 };
 
     if (!t->config.has_data_dir) {
@@ -344,7 +328,7 @@ memory_save(struct flash_thread *t)
 }
 
 void
-flash_thread_save(struct flash_thread *t)
+flash_thread_save(struct flash_thread *t, struct slice ring)
 {
     if (t == NULL) {
         return;
@@ -352,7 +336,7 @@ flash_thread_save(struct flash_thread *t)
     flash_thread_stop(t);
     int error = t->writer == NULL ? 0
                 : atomic_load(&t->phase) >= PHASE_LOADED
-                    ? flash_file_save(&t->file, memory_save(t), clock_wall())
+                    ? flash_file_save(&t->file, memory_save(t, ring), clock_wall())
                     : flash_file_leave(&t->file);
     if (error != 0) {
         log_line(LOG_LEVEL_ERROR,
@@ -371,7 +355,6 @@ flash_thread_free(struct flash_thread *t)
     if (t != NULL) {
         flash_file_close(&t->file);
         buf_free(&t->load.ring);
-        buf_free(&t->ring);
         free(t);
     }
 }

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/slice.h"
+#include "membership/last_run.h"
 #include "types/cluster.h"
 
 struct flash_thread;
@@ -36,27 +37,20 @@ struct read_pool *flash_thread_pool(struct flash_thread *t);
 MUST_CHECK err_t flash_thread_start(struct flash_thread *t, struct err_detail *d);
 bool flash_thread_is_loading(const struct flash_thread *t);
 
-/* What the load has found. */
-struct flash_thread_found {
-    bool has_failed;   /* for lack of memory; the node must not serve */
-    bool is_whole;     /* the node has all that it had on flash */
-    usec_t until;      /* with a ring: the time of day of the clean stop */
-    struct slice ring; /* of a cluster node without a data directory; may be empty */
-};
-struct flash_thread_found flash_thread_found(const struct flash_thread *t);
+/* After the load: true if it has run out of memory.  The node must then not serve. */
+bool flash_thread_has_failed(const struct flash_thread *t);
+/* Returns what it has found.  Valid until flash_thread_free(). */
+struct last_run flash_thread_last_run(const struct flash_thread *t);
 /* Lets the thread write, once the store has all its data. */
 void flash_thread_serve(struct flash_thread *t);
 
 /* Any thread. */
 void flash_thread_wake(struct flash_thread *t);
-/* These replace and extend the ring that a clean stop saves. */
-void flash_thread_set_ring(struct flash_thread *t, struct slice ring);
-void flash_thread_extend_ring(struct flash_thread *t, struct slice more);
 
 /* Ends the threads.  Call it when the workers have ended, and before they are freed. */
 void flash_thread_stop(struct flash_thread *t);
 /* Writes what is in memory, for up to settings_flash_save_time(), and closes the file cleanly.  No
  * other thread may use the store any more. */
-void flash_thread_save(struct flash_thread *t);
+void flash_thread_save(struct flash_thread *t, struct slice ring);
 /* Call it after node_free(). */
 void flash_thread_free(struct flash_thread *t);

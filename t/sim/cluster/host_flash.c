@@ -349,18 +349,15 @@ host_flash_open(struct host *h)
     return true;
 }
 
-void
-host_flash_report(struct host *h)
+struct last_run
+host_flash_last_run(const struct host *h)
 {
     const struct host_flash *f = h->flash;
 
-    if (f && f->load.ring.len > 0) {
-        membership_has_memfile(h->control, f->closed_at,
-                               slice_of(f->load.ring.ptr, f->load.ring.len), host_now(h));
-    }
-    if (f && (f->load.ring.len > 0 || h->disk.until > 0) && !flash_load_is_whole(&f->load)) {
-        membership_data_is_damaged(h->control);
-    }
+    return f ? (struct last_run){ .until = f->closed_at,
+                                  .ring = slice_of(f->load.ring.ptr, f->load.ring.len),
+                                  .is_damaged = !flash_load_is_whole(&f->load) }
+             : (struct last_run){ 0 };
 }
 
 static void

@@ -9,6 +9,7 @@
  * The calls that every host makes do nothing without host_flash_new().
  */
 #pragma once
+#include "membership/last_run.h"
 #include "../engine/sim_clock.h"
 #include "node/flash/flash_load.h"
 #include "sim_device.h"
@@ -47,8 +48,8 @@ void host_flash_free(struct host *h);
 /* Opens the file and loads it into a node that has no workers yet. Returns false if the process
  * was killed meanwhile; the caller then begins again with a new node. */
 bool host_flash_open(struct host *h);
-/* Tells membership what the load has found, after it has heard of the data directory. */
-void host_flash_report(struct host *h);
+/* Returns what the load has found. */
+struct last_run host_flash_last_run(const struct host *h);
 /* Ends the I/O, and leaves the file as the next start finds it. */
 void host_flash_end(struct host *h, enum host_end how);
 /* These free the process's memory: the first before node_free(), the second after it. */

@@ -753,15 +753,15 @@ host_start_control(struct host *h)
         sim_trace(h->world, "node %u: acts as release 0.1.0", h->index);
         old_release_act(h->control, host_now(h));
     }
-    if (h->disk.until > 0) {
-        membership_has_data(h->control, h->disk.until, slice_of(former->ptr, former->len),
-                            host_now(h));
-    }
-    host_flash_report(h);
-    if (h->has_disk && !is_old) {
-        membership_has_disk(h->control, slice_of(h->disk.votes.ptr, h->disk.votes.len),
-                            host_now(h));
-    }
+    struct last_run_files files = {
+        .disk = { .until = h->disk.until,
+                  .ring = slice_of(former->ptr, h->disk.until > 0 ? former->len : 0) },
+        .flash = host_flash_last_run(h),
+        .saves_votes = h->has_disk && !is_old,
+        .votes = slice_of(h->disk.votes.ptr, h->disk.votes.len),
+    };
+
+    (void)last_run_resume(h->control, &files, host_now(h));
     membership_tick(h->control, host_now(h), &out);
     host_obey(h, &out);
     for (unsigned i = 0; i < h->seeds; i++) {
