@@ -14,14 +14,7 @@
  *             first, unless 0: they are retries, and may have been executed so many ms ago
  *   ANSWERS   count replies to frame id, from command number first, in the client's protocol
  *   PART      more value bytes of command, reply or record number first in frame id; LAST ends it
- *   PING      answered by PONG with the same id.  Unless count is 0, the PONG is a report: count
- *             is the sender's enum sync_fault, ring the node that it concerns, origin the low half
- *             of its ring digest, deadline_ms the age of its oldest unacknowledged write.
- *             Its body is empty, or reports hits if the PING has WITH_HITS (peer_write_hits),
- *             and then hit ratios (peer_write_sizes).
- *             A PING may name its sender in ring, with its load (cluster/slow_judge.h): cpu in
- *             origin, traffic in deadline_ms.  first of the PONG, unless 0, then calls the sender
- *             slow, and is its round trip in ms.  Releases up to 0.2.0 leave all these 0
+ *   PING      answered by PONG (peer_control.h)
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
  *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
  *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a
@@ -34,7 +27,7 @@
  *             (node/replication/resync/page_lanes.h).  Lanes above 0 are allowed once the last
  *             frame of a page has had deadline_ms, an estimate of its CPU time in microseconds
  *   LATER     reply to RESYNC id: not ready, retry
- *   HOT       count hashes of hot keys (peer_write_hash); ring is the sender's id, or 0
+ *   HOT       hashes of hot keys (peer_control.h)
  *
  * Only between nodes with CLUSTER_OFFERS:
  *
@@ -60,30 +53,23 @@
  *
  * Only between nodes with CLUSTER_COPIES:
  *
- *   LOOKUP    count hashes of keys; ring is the sender's digest
- *   FOUND     its reply: the sender has `first` of those count keys.  With EACH: count times a hash
- *             and a byte, 0 or 1 + the key's heat, as of the version in ring; id is the digest
+ *   LOOKUP    asks or tells about keys; FOUND is the reply (peer_control.h)
  *   RESYNC    with FETCH, outside a resync: the hashes' records, or the next page of the keys that
  *             the requester takes over.  With LAST too: it has them all; no body and no reply
  *   RECORDS   may replicate a write without its value, after a MERGED with FULL; or a touch, to a
  *             node with CLUSTER_TOUCHES
- *   LOOKUP    with GONE: the sender, their primary, lacks these keys as of the version in id.
- *             origin is the low half of its node id.  No reply
  *
  * The flags of COMMANDS, unless 0, are the binary logarithm of an allowance in bytes.  The receiver
  * holds back long values beyond it (PEER_ANSWER_HELD).  Releases up to 0.2.0 ignore the flags.
  *
- *   PULL      asks for `ring` more bytes of the held value of reply number first to frame id.  They
- *             come in PARTs; an empty one with REFUSED and LAST means that the value is gone.
- *             DROP: releases the value instead.  SHARE: also holds it as reply 0 to frame `ring`
+ *   PULL      asks for more of a held value (peer_control.h).  It comes in PARTs; an empty one with
+ *             REFUSED and LAST means that the value is gone
  *
  * A read may carry a tag (peer_may_have_tag).  The reply is then PEER_ANSWER_SAME, or may have the
  * value's tag.  Releases up to 0.2.0 ignore a tag, and send none.
  *
  * Only from a gateway, or to one (gateway/gateway.h):
  *
- *   PING      with GATEWAY: its body describes the gateway (proto/gateway_codec.h), and count is
- *             the number of its worker.  Releases up to 0.2.0 ignore both
  *   VIEW      the sender's members and ring (gateway/gateway_state.h); empty if they exceed a
  *             frame.  It follows the PONG if the gateway has another state.  After a PING with
  *             WATCH, it also follows each change
@@ -152,25 +138,12 @@ bool peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret);
 #define PEER_INLINE_MAX (48u << 10) /* bytes of an inline value; longer ones are sent in PARTs */
 
 enum peer_type {
-    PEER_COMMANDS = 1,
-    PEER_ANSWERS,
-    PEER_PART,
-    PEER_PING,
-    PEER_PONG,
-    PEER_RECORDS,
-    PEER_MERGED,
-    PEER_RESYNC,
-    PEER_LATER,
-    PEER_HOT,
-    PEER_OFFER,
-    PEER_VERDICTS,
-    PEER_FLOORS,
-    PEER_REMOVALS,
-    PEER_LOOKUP,
-    PEER_FOUND,
-    PEER_PULL,
-    PEER_VIEW,
+#define FRAME(name, number, feature, serve, receive) PEER_##name = (number),
+#include "proto/peer_frames.def"
 };
+/* True if the member's release knows the type. */
+bool peer_is_known_to(enum peer_type type, const struct member_info *m);
+
 /* Flags. */
 enum {
     PEER_LAST = 1,    /* of a PART, and of RECORDS that answer a RESYNC */

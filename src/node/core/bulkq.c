@@ -260,31 +260,31 @@ bulkq_hold(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first, 
 }
 
 bool
-bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_frame *f)
+bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_pull *pull)
 {
-    struct bulkq_value **at = held_bucket(l, f->id, f->first), *v;
+    struct bulkq_value **at = held_bucket(l, pull->frame, pull->index), *v;
 
-    while (*at && ((*at)->id != f->id || (*at)->first != f->first)) {
+    while (*at && ((*at)->id != pull->frame || (*at)->first != pull->index)) {
         at = &(*at)->next;
     }
     v = *at;
-    if (v && (f->flags & PEER_DROP)) {
+    if (v && pull->kind == PEER_PULL_DROP) {
         *at = v->next;
         value_free(l, v, ctx);
-    } else if (f->flags & PEER_DROP) {
-        queued_cancel(l, ctx, f->id, f->first);
-    } else if (v && (f->flags & PEER_SHARE)) {
+    } else if (pull->kind == PEER_PULL_DROP) {
+        queued_cancel(l, ctx, pull->frame, pull->index);
+    } else if (v && pull->kind == PEER_PULL_SHARE) {
         struct item *shared = store_share(ctx, v->item);
 
-        if (!shared || !bulkq_hold(l, ctx, f->ring, 0, shared)) {
+        if (!shared || !bulkq_hold(l, ctx, pull->to_frame, 0, shared)) {
             return true; /* its first pull reports that */
         }
-    } else if (v && f->ring > 0) {
+    } else if (v && pull->bytes > 0) {
         *at = v->next;
-        value_credit(l, v, f->ring);
+        value_credit(l, v, pull->bytes);
         bulk_append(l, v);
     }
-    return v || (f->flags & (PEER_DROP | PEER_SHARE));
+    return v || pull->kind != PEER_PULL_MORE;
 }
 
 void

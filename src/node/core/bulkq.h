@@ -12,7 +12,7 @@
 #pragma once
 #include "base/err.h"
 #include "base/freelist.h"
-#include "proto/peer.h"
+#include "proto/peer_control.h"
 #include "store/store.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -57,7 +57,7 @@ void bulkq_drop(struct bulkq *l, struct store_ctx *ctx);
 MUST_CHECK bool bulkq_hold(struct bulkq *l, struct store_ctx *ctx, uint64_t id, uint16_t first,
                            struct item *item);
 /* Executes a PULL frame. Returns false if it asks for bytes of a value that is not held. */
-bool bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_frame *f);
+bool bulkq_pull(struct bulkq *l, struct store_ctx *ctx, const struct peer_pull *pull);
 /* Queues all the rest of held values, because no pull can arrive any more. */
 void bulkq_pull_all(struct bulkq *l);
 /* Drops the values that have awaited a pull for more than so many seconds. */

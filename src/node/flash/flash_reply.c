@@ -88,7 +88,7 @@ held_send(struct worker *w, struct flash_reply *reply, enum flash_read_end how)
 {
     struct client *peer = reply->deferred.client;
     const struct deferred_target *to = &reply->deferred.target;
-    struct peer_frame pull = { .id = to->frame, .first = to->index, .ring = reply->pulled };
+    struct peer_pull pull = { .frame = to->frame, .index = to->index, .bytes = reply->pulled };
 
     if (how == FLASH_READ_DONE &&
         bulkq_hold(peer->bulk, w->ctx, to->frame, to->index, flash_read_pin(&reply->read))) {
@@ -286,27 +286,27 @@ held_end(struct worker *w, struct flash_reply *reply, enum flash_read_end how)
 }
 
 bool
-flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer_frame *f)
+flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer_pull *pull)
 {
-    struct flash_reply *reply = *held_bucket(held, f->id, f->first);
+    struct flash_reply *reply = *held_bucket(held, pull->frame, pull->index);
     struct worker *w = peer->worker;
 
     while (reply != NULL &&
-           (reply->deferred.target.frame != f->id || reply->deferred.target.index != f->first)) {
+           (reply->deferred.target.frame != pull->frame || reply->deferred.target.index != pull->index)) {
         reply = reply->next;
     }
-    if (reply == NULL || (f->ring == 0 && !(f->flags & PEER_DROP))) {
+    if (reply == NULL || (pull->kind == PEER_PULL_MORE && pull->bytes == 0)) {
         return reply != NULL;
     }
-    if (f->flags & PEER_DROP) {
+    if (pull->kind == PEER_PULL_DROP) {
         held_end(w, reply, FLASH_READ_CANCELLED);
-    } else if (f->flags & PEER_SHARE) { /* a failure shows at its pull */
-        (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = f->ring },
+    } else if (pull->kind == PEER_PULL_SHARE) { /* a failure shows at its pull */
+        (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = pull->to_frame },
                        &(struct flash_reply){ .read = reply->read, .count = COUNT_GET });
     } else if (reply->pulled > 0) {
         return false; /* as for a value that is being sent */
     } else if (flash_read_may_start(w)) {
-        reply->pulled = f->ring;
+        reply->pulled = pull->bytes;
         flash_read_start(w, &reply->read);
     } else {
         held_refuse(peer, &reply->deferred.target);

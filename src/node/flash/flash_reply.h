@@ -11,7 +11,7 @@
  */
 #pragma once
 #include "node/core/deferred.h"
-#include "proto/peer.h"
+#include "proto/peer_control.h"
 
 #define FLASH_HELD_BUCKETS 64u
 
@@ -35,7 +35,7 @@ bool flash_reply_hold(struct client *peer, struct flash_held *held,
                       const struct deferred_target *target, const struct command *c,
                       struct reply *r);
 /* Executes a PULL frame.  Returns false if it is for none of these values. */
-bool flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer_frame *f);
+bool flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer_pull *pull);
 /* Forgets the values of a connection that has closed. */
 void flash_reply_drop_held(struct worker *w, struct flash_held *held);
 

@@ -2,6 +2,7 @@
 #include "node/forward/forward.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
+#include "proto/peer_control.h"
 
 /* Begins the note of a reserved reply. The text and the encoded command follow. */
 struct pull_note {
@@ -11,11 +12,11 @@ struct pull_note {
 
 /* Sends a PULL for the i-th reply to frame id. A link that is down has no held values any more. */
 static void
-pull_send(struct link *l, uint64_t id, unsigned i, uint8_t flags, uint64_t number)
+pull_send(struct link *l, uint64_t id, unsigned i, struct peer_pull pull)
 {
-    struct peer_frame f = {
-        .type = PEER_PULL, .flags = flags, .id = id, .first = (uint16_t)i, .ring = number
-    };
+    pull.frame = id;
+    pull.index = (uint16_t)i;
+    struct peer_frame f = peer_control_write_pull(&pull);
 
     if (l->state == LINK_UP && !link_send_frame(l, &f, "")) {
         l->is_bad = true; /* otherwise the value would stay pinned */
@@ -30,7 +31,7 @@ forward_pull_drop_late(struct link *l, const struct peer_frame *f, struct slice 
 
     for (unsigned i = 0; i < f->count && peer_read_entry(&body, &e, &bytes) == PEER_OK; i++) {
         if (e.kind == PEER_ANSWER_HELD) {
-            pull_send(l, f->id, f->first + i, PEER_DROP, 0);
+            pull_send(l, f->id, f->first + i, (struct peer_pull){ .kind = PEER_PULL_DROP });
         }
     }
 }
@@ -66,7 +67,7 @@ forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e, st
 
     r->held |= UINT64_C(1) << i;
     if (!d) {
-        pull_send(r->link, r->id, i, PEER_DROP, 0);
+        pull_send(r->link, r->id, i, (struct peer_pull){ .kind = PEER_PULL_DROP });
         r->slot[i] = NULL;
         return true;
     }
@@ -79,7 +80,7 @@ forward_pull_begin(struct request *r, unsigned i, const struct peer_entry *e, st
 void
 forward_pull_share(const struct request *r, unsigned i, struct request *j)
 {
-    pull_send(r->link, r->id, i, PEER_SHARE, j->id);
+    pull_send(r->link, r->id, i, (struct peer_pull){ .kind = PEER_PULL_SHARE, .to_frame = j->id });
     j->kind = REQUEST_COMMANDS;
     j->position = r->position;
     j->deadline = r->deadline;
@@ -161,7 +162,7 @@ forward_pull_fail(struct request *r, unsigned i, enum reply_code why)
         d->lost = d->lost || why != RPL_NOTHING;
     }
     replyq_free_note(&d->out, &d->worker->replyq, note);
-    pull_send(r->link, r->id, i, PEER_DROP, 0);
+    pull_send(r->link, r->id, i, (struct peer_pull){ .kind = PEER_PULL_DROP });
     credit_end(r, i);
     r->slot[i] = NULL; /* its bit stays set: chunks may be on their way */
     d->held--;
@@ -196,7 +197,7 @@ pull_bytes(struct request *r, unsigned i, size_t bytes)
 {
     r->deferred.client->credit += (uint32_t)bytes;
     r->pulled |= UINT64_C(1) << i;
-    pull_send(r->link, r->id, i, 0, bytes);
+    pull_send(r->link, r->id, i, (struct peer_pull){ .bytes = bytes });
 }
 
 /* Asks for as much of the i-th value as the client may queue, and for later values that fit. These

@@ -84,7 +84,7 @@ silence_pass_on(struct peers *p, node_id silent)
 }
 
 bool
-gateway_server_ping(struct client *d, struct gateway_server *s, const struct peer_frame *f,
+gateway_server_ping(struct client *d, struct gateway_server *s, const struct peer_ping *ping,
                     struct slice body)
 {
     struct peers *p = d->worker->peers;
@@ -93,7 +93,7 @@ gateway_server_ping(struct client *d, struct gateway_server *s, const struct pee
     if (!gateway_codec_read(body, &value.report)) {
         return false;
     }
-    if (f->count == LINK_PING_REPORTER) {
+    if (ping->worker == LINK_PING_REPORTER) {
         report_note(d, s, &value);
     }
     watch_end(s);
@@ -103,7 +103,7 @@ gateway_server_ping(struct client *d, struct gateway_server *s, const struct pee
     silence_pass_on(p, value.report.silent);
     digest_update(p);
     s->owes_state = value.report.digest != p->gateways.digest;
-    if (f->flags & PEER_WATCH) {
+    if (ping->watches) {
         watch_begin(d, s);
     }
     return true;

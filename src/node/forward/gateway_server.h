@@ -8,7 +8,7 @@
  */
 #pragma once
 #include "node/core/client.h"
-#include "proto/peer.h"
+#include "proto/peer_control.h"
 
 /* Part of a peer's connection. Starts zeroed. */
 struct gateway_server {
@@ -19,7 +19,7 @@ struct gateway_server {
 };
 
 /* Handles a PING with PEER_GATEWAY. Returns false if it is malformed. */
-bool gateway_server_ping(struct client *d, struct gateway_server *s, const struct peer_frame *f,
+bool gateway_server_ping(struct client *d, struct gateway_server *s, const struct peer_ping *ping,
                          struct slice body);
 /* Writes the state that the connection is owed, or pauses the connection until it has room. */
 void gateway_server_send(struct client *d, struct gateway_server *s);

@@ -60,52 +60,73 @@ ring_differs(struct link *l, const struct peer_frame *f, usec_t now)
 }
 
 static bool
+on_answers(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    breaker_success(&l->breaker, now);
+    if (__builtin_expect(f->ring != l->peers->worker->view->ring_digest, 0)) {
+        ring_differs(l, f, now);
+    }
+    return forward_on_replies(l, f, body);
+}
+
+static bool
+on_part(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    if (copy_fetch_awaits(l, f->id)) {
+        return copy_fetch_on_frame(l, f, body, now);
+    }
+    return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now) : forward_on_chunk(l, f, body);
+}
+
+static bool
+on_page(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    return (copy_fetch_awaits(l, f->id) ? copy_fetch_on_frame : resync_on_page)(l, f, body, now);
+}
+
+static bool
+on_found(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    (void)now;
+    return key_lookup_on_reply(l, f, body);
+}
+
+static bool
+on_merged(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    (void)body;
+    breaker_success(&l->breaker, now);
+    replicate_acked(l, f);
+    return true;
+}
+
+static bool
+on_verdicts(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    (void)now;
+    return handoff_on_reply(l, f, body);
+}
+
+static bool
+on_view(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    (void)f;
+    (void)now;
+    if (l->peers->worker->view->is_gateway) {
+        link_gateway_on_view(l, body);
+    }
+    return l->peers->worker->view->is_gateway;
+}
+
+static bool
 on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
-    switch (f->type) {
-    case PEER_ANSWERS:
-        breaker_success(&l->breaker, now);
-        if (__builtin_expect(f->ring != l->peers->worker->view->ring_digest, 0)) {
-            ring_differs(l, f, now);
-        }
-        return forward_on_replies(l, f, body);
-    case PEER_PART:
-        if (copy_fetch_awaits(l, f->id)) {
-            return copy_fetch_on_frame(l, f, body, now);
-        }
-        return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now)
-                                       : forward_on_chunk(l, f, body);
-    case PEER_RECORDS:
-    case PEER_LATER:
-        return copy_fetch_awaits(l, f->id) ? copy_fetch_on_frame(l, f, body, now)
-                                           : resync_on_page(l, f, body, now);
-    case PEER_FOUND:
-        return key_lookup_on_reply(l, f, body);
-    case PEER_MERGED:
-        breaker_success(&l->breaker, now);
-        replicate_acked(l, f);
-        return true;
-    case PEER_FLOORS:
-    case PEER_REMOVALS:
-        return resync_on_removals(l, f, body, now);
-    case PEER_VERDICTS:
-        return handoff_on_reply(l, f, body);
-    case PEER_VIEW:
-        if (l->peers->worker->view->is_gateway) {
-            link_gateway_on_view(l, body);
-        }
-        return l->peers->worker->view->is_gateway;
-    case PEER_PONG:
-    case PEER_COMMANDS:
-    case PEER_PING:
-    case PEER_RESYNC:
-    case PEER_HOT:
-    case PEER_LOOKUP:
-    case PEER_OFFER:
-    case PEER_PULL:
-        break;
-    }
-    return false;
+    static bool (*const handler[])(struct link *, const struct peer_frame *, struct slice, usec_t) = {
+#define FRAME(name, number, feature, serve, receive) [number] = (receive),
+#include "proto/peer_frames.def"
+    };
+
+    return handler[f->type] != NULL && handler[f->type](l, f, body, now);
 }
 
 static bool

@@ -21,7 +21,7 @@
 #include "node/replication/resync/removal_sync.h"
 #include "node/stats/sync_verdict.h"
 #include "node/wal/wal_wait.h"
-#include "proto/peer.h"
+#include "proto/peer_control.h"
 #include "store/store_sizing.h"
 
 #include <assert.h>
@@ -310,7 +310,7 @@ serve_merged(struct client *d, uint64_t id, bool refused)
 }
 
 /* Applies a frame of replicated records. */
-static void
+static enum serve_end
 serve_records(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
@@ -337,11 +337,12 @@ serve_records(struct client *d, const struct peer_frame *f, struct slice body)
     while (in->wanted_count > 0) { /* values that the primary has left out */
         copy_fetch_want(peers_at(w->peers, in->wanted_from), in->wanted[--in->wanted_count]);
     }
+    return SERVE_GO;
 }
 
-/* Returns true if the chunk belongs to a record. */
-static bool
-serve_record_part(struct client *d, const struct peer_frame *f, struct slice body)
+/* Handles a chunk of a record or of a command. */
+static enum serve_end
+serve_part(struct client *d, const struct peer_frame *f, struct slice body)
 {
     bool known;
 
@@ -355,27 +356,28 @@ serve_record_part(struct client *d, const struct peer_frame *f, struct slice bod
         d->closing = d->broken = true;
         break;
     }
-    return known;
+    if (!known && !peer_uploads_on_part(d, &d->serve->uploads, f, body)) {
+        d->closing = d->broken = true;
+    }
+    return SERVE_GO;
 }
 
 /* -- frames ------------------------------------------------------------------------------------ */
 
-static void
+static enum serve_end
 serve_ping(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
-    struct peer_frame pong = { .type = PEER_PONG, .id = f->id };
+    struct peer_ping ping = peer_control_read_ping(f);
+    struct peer_pong pong = { .id = ping.id, .is_cut_off = w->peers && w->peers->is_cut_off };
 
-    if ((f->flags & PEER_GATEWAY) && !gateway_server_ping(d, &d->serve->gateway, f, body)) {
+    if (ping.is_gateway && !gateway_server_ping(d, &d->serve->gateway, &ping, body)) {
         d->closing = d->broken = true;
-        return;
+        return SERVE_GO;
     }
     sync_verdict_report(w, &pong);
-    if (w->peers && w->peers->is_cut_off) {
-        pong.flags |= PEER_CUT_OFF;
-    }
-    link_pace_answer(w, f, &pong);
-    if (f->flags & PEER_WITH_HITS) {
+    link_pace_answer(w, &ping, &pong);
+    if (ping.wants_hits) {
         struct hit_report hits = hit_meter_read(w->node, w->now);
         struct size_report sizes;
 
@@ -384,68 +386,70 @@ serve_ping(struct client *d, const struct peer_frame *f, struct slice body)
         peer_write_hits(&hits, w->tx + w->tx_used + PEER_HEADER);
         pong.body_len = PEER_HITS + PEER_SIZES;
     }
-    peer_write_header(&pong, w->tx + w->tx_used);
+    struct peer_frame reply = peer_control_write_pong(&pong);
+
+    peer_write_header(&reply, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER + pong.body_len;
+    return SERVE_GO;
 }
 
-static void
-serve_pull(struct client *d, const struct peer_frame *f)
+static enum serve_end
+serve_pull(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
-    struct peer_frame gone = { .type = PEER_PART, .flags = PEER_LAST | PEER_REFUSED, .id = f->id,
-                               .first = f->first };
+    struct peer_pull pull = peer_control_read_pull(f);
+    struct peer_frame gone = { .type = PEER_PART, .flags = PEER_LAST | PEER_REFUSED,
+                               .id = pull.frame, .first = pull.index };
 
-    if (!(w->flash && flash_reply_pull(d, &d->serve->on_flash, f)) &&
-        !bulkq_pull(d->bulk, w->ctx, f)) {
+    (void)body;
+    if (!(w->flash && flash_reply_pull(d, &d->serve->on_flash, &pull)) &&
+        !bulkq_pull(d->bulk, w->ctx, &pull)) {
         peer_write_header(&gone, w->tx + w->tx_used);
         w->tx_used += PEER_HEADER;
     }
+    return SERVE_GO;
+}
+
+static enum serve_end
+serve_resync(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    return page_server_run(d, f, body, d->serve->heard) ? SERVE_GO : SERVE_FULL;
+}
+
+static enum serve_end
+serve_offer(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    return handoff_server_run(d, &d->serve->applier, f, body) ? SERVE_GO : SERVE_FULL;
+}
+
+static enum serve_end
+serve_removals(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    removal_sync_serve(d, &d->serve->applier, f, body);
+    return SERVE_GO;
+}
+
+static enum serve_end
+serve_lookup(struct client *d, const struct peer_frame *f, struct slice body)
+{
+    return key_lookup_serve(d, f, body) ? SERVE_GO : SERVE_FULL;
 }
 
 /* Executes a whole frame. */
 static enum serve_end
 serve_dispatch(struct client *d, const struct peer_frame *f, struct slice body)
 {
-    switch (f->type) {
-    case PEER_COMMANDS:
-        return serve_commands(d, f, body);
-    case PEER_PART:
-        if (!serve_record_part(d, f, body) &&
-            !peer_uploads_on_part(d, &d->serve->uploads, f, body)) {
-            d->closing = d->broken = true;
-        }
-        break;
-    case PEER_RECORDS:
-        serve_records(d, f, body);
-        break;
-    case PEER_RESYNC:
-        return page_server_run(d, f, body, d->serve->heard) ? SERVE_GO : SERVE_FULL;
-    case PEER_OFFER:
-        return handoff_server_run(d, &d->serve->applier, f, body) ? SERVE_GO : SERVE_FULL;
-    case PEER_REMOVALS:
-        removal_sync_serve(d, &d->serve->applier, f, body);
-        break;
-    case PEER_HOT:
-    case PEER_LOOKUP:
-        return key_lookup_serve(d, f, body) ? SERVE_GO : SERVE_FULL;
-    case PEER_PULL:
-        serve_pull(d, f);
-        break;
-    case PEER_PING:
-        serve_ping(d, f, body);
-        break;
-    case PEER_ANSWERS:
-    case PEER_PONG:
-    case PEER_MERGED:
-    case PEER_LATER:
-    case PEER_VERDICTS:
-    case PEER_FLOORS:
-    case PEER_FOUND:
-    case PEER_VIEW:
+    static enum serve_end (*const handler[])(struct client *, const struct peer_frame *,
+                                             struct slice) = {
+#define FRAME(name, number, feature, serve, receive) [number] = (serve),
+#include "proto/peer_frames.def"
+    };
+
+    if (handler[f->type] == NULL) {
         d->closing = d->broken = true;
-        break;
+        return SERVE_GO;
     }
-    return SERVE_GO;
+    return handler[f->type](d, f, body);
 }
 
 /* Executes the next parked command or frame, as of the time when it came. */

@@ -55,11 +55,9 @@ link_hear(struct link *l, const struct peer_frame *f, usec_t now)
 static bool
 link_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
-    if (f->type == PEER_PONG) {
-        link_ping_answered(l, f, body, now);
-        return true;
+    if (f->type != PEER_PONG) { /* it does not show progress with requests */
+        link_hear(l, f, now);
     }
-    link_hear(l, f, now);
     return l->peers->ops->frame(l, f, body, now);
 }
 

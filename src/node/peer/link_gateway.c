@@ -3,6 +3,7 @@
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "proto/gateway_codec.h"
+#include "proto/peer_control.h"
 
 #define ROUND_EVERY   USEC_PER_SEC
 #define KEEP_ALIVE    (3 * LINK_GATEWAY_REPORT) /* between the pings of the other workers */
@@ -115,7 +116,7 @@ connections_count(const struct node *n)
 }
 
 void
-link_gateway_report(struct link *l, struct peer_frame *ping, char *body, usec_t now)
+link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t now)
 {
     const struct peers *p = l->peers;
     const struct worker *w = p->worker;
@@ -133,8 +134,9 @@ link_gateway_report(struct link *l, struct peer_frame *ping, char *body, usec_t 
     (void)cluster_member_name(self, r.name);
     memcpy(r.zone, self->zone, sizeof r.zone);
     memcpy(r.release, self->release, sizeof r.release);
-    ping->flags = (uint8_t)(PEER_GATEWAY | PEER_WITH_HITS | (l->is_watched ? PEER_WATCH : 0));
-    ping->count = (uint16_t)w->index;
+    ping->is_gateway = ping->wants_hits = true;
+    ping->watches = l->is_watched;
+    ping->worker = (uint16_t)w->index;
     ping->body_len = (uint32_t)gateway_codec_write(&r, body);
     l->reported = now;
 }

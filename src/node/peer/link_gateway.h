@@ -23,7 +23,7 @@
 #define LINK_GATEWAY_REPORT  (10 * USEC_PER_SEC)
 
 struct link;
-struct peer_frame;
+struct peer_ping;
 struct peers;
 struct view;
 
@@ -35,7 +35,7 @@ void link_gateway_step(struct peers *p, bool is_round, usec_t now);
 usec_t link_gateway_pause(struct peers *p);
 
 /* Adds the gateway's report to a ping. body needs GATEWAY_CODEC_MAX bytes. */
-void link_gateway_report(struct link *l, struct peer_frame *ping, char *body, usec_t now);
+void link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t now);
 /* Call for each pong. */
 void link_gateway_answered(struct link *l, usec_t now);
 /* Handles a PEER_VIEW. */

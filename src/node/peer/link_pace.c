@@ -1,6 +1,7 @@
 #include "node/peer/link_pace.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
+#include "proto/peer_control.h"
 
 #define LOAD_EVERY USEC_PER_SEC
 
@@ -20,16 +21,16 @@ load_of(const struct node *n)
 /* -- pings and pongs --------------------------------------------------------------------------- */
 
 void
-link_pace_ask(const struct link *l, struct peer_frame *ping)
+link_pace_ask(const struct link *l, struct peer_ping *ping)
 {
     const struct worker *w = l->peers->worker;
 
     if (worker_measures(w)) {
         struct slow_judge_load load = load_of(w->node);
 
-        ping->ring = w->view->node[w->view->self].info.id;
-        ping->origin = load.cpu;
-        ping->deadline_ms = load.traffic;
+        ping->from = w->view->node[w->view->self].info.id;
+        ping->cpu = load.cpu;
+        ping->traffic = load.traffic;
     }
 }
 
@@ -40,21 +41,21 @@ node_with_load(const struct view_node *n, struct slow_judge_load load)
 }
 
 void
-link_pace_answer(const struct worker *w, const struct peer_frame *ping, struct peer_frame *pong)
+link_pace_answer(const struct worker *w, const struct peer_ping *ping, struct peer_pong *pong)
 {
     const struct view *v = w->view;
-    uint16_t sender = v && v->self != VIEW_NO_NODE ? view_find(v, ping->ring) : VIEW_NO_NODE;
-    struct slow_judge_load load = { .cpu = ping->origin, .traffic = ping->deadline_ms };
+    uint16_t sender = v && v->self != VIEW_NO_NODE ? view_find(v, ping->from) : VIEW_NO_NODE;
+    struct slow_judge_load load = { .cpu = ping->cpu, .traffic = ping->traffic };
     usec_t ms;
 
     if (sender == VIEW_NO_NODE) {
         return;
     }
-    ms = (slow_nodes_find(&w->node->slow, ping->ring) + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
-    pong->first = ms < UINT16_MAX ? (uint16_t)ms : UINT16_MAX;
+    ms = (slow_nodes_find(&w->node->slow, ping->from) + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
+    pong->round_trip_ms = ms < UINT16_MAX ? (uint16_t)ms : UINT16_MAX;
     if (slow_judge_is_busier(node_with_load(&v->node[sender], load),
                              node_with_load(&v->node[v->self], load_of(w->node)))) {
-        pong->flags |= PEER_BUSIER;
+        pong->is_busier = true;
     }
 }
 
@@ -78,11 +79,11 @@ ping_measure(struct link *l, usec_t pinged, usec_t now)
 }
 
 void
-link_pace_answered(struct link *l, const struct peer_frame *pong, usec_t now)
+link_pace_answered(struct link *l, const struct peer_pong *pong, usec_t now)
 {
-    struct slow_judge_answer a = { .round_trip = pong->first * USEC_PER_MSEC,
+    struct slow_judge_answer a = { .round_trip = pong->round_trip_ms * USEC_PER_MSEC,
                                    .interval = link_ping_interval(l->peers),
-                                   .is_busier = (pong->flags & PEER_BUSIER) != 0 };
+                                   .is_busier = pong->is_busier };
 
     if (worker_measures(l->peers->worker)) {
         ping_measure(l, l->pinged, now);

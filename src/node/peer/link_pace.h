@@ -10,7 +10,8 @@
 #include "cluster/slow_judge.h"
 
 struct link;
-struct peer_frame;
+struct peer_ping;
+struct peer_pong;
 struct peers;
 struct worker;
 
@@ -30,11 +31,11 @@ struct link_pace_totals {
 };
 
 /* Completes a ping, and the pong that answers one. */
-void link_pace_ask(const struct link *l, struct peer_frame *ping);
-void link_pace_answer(const struct worker *w, const struct peer_frame *ping,
-                      struct peer_frame *pong);
+void link_pace_ask(const struct link *l, struct peer_ping *ping);
+void link_pace_answer(const struct worker *w, const struct peer_ping *ping,
+                      struct peer_pong *pong);
 /* Call these for a pong, before l->pinged is cleared, and for a new connection. */
-void link_pace_answered(struct link *l, const struct peer_frame *pong, usec_t now);
+void link_pace_answered(struct link *l, const struct peer_pong *pong, usec_t now);
 void link_pace_connected(struct link *l, usec_t now);
 /* Updates the node's struct slow_nodes. Call before each round of pings. */
 void link_pace_round(struct peers *p, usec_t now);

@@ -3,6 +3,7 @@
 #include "node/peer/link_gateway.h"
 #include "node/peer/peers.h"
 #include "proto/gateway_codec.h"
+#include "proto/peer_control.h"
 
 #define REPORT_EVERY (250 * USEC_PER_MSEC) /* between the rounds of LINK_PING_REPORTER */
 #define PING_EVERY   USEC_PER_SEC          /* ... and of the other workers */
@@ -58,15 +59,17 @@ works_until(const struct link *l, usec_t pinged)
 void
 link_ping_send(struct link *l, usec_t now)
 {
-    struct peer_frame ping = { .type = PEER_PING, .id = (uint64_t)now };
+    struct peer_ping ping = { .id = (uint64_t)now };
     char body[GATEWAY_CODEC_MAX] = "";
 
-    ping.flags = l->peers->worker->index == LINK_PING_REPORTER ? PEER_WITH_HITS : 0;
+    ping.wants_hits = l->peers->worker->index == LINK_PING_REPORTER;
     link_pace_ask(l, &ping);
     if (l->peers->worker->view->is_gateway) {
         link_gateway_report(l, &ping, body, now);
     }
-    if (link_send_frame(l, &ping, body)) {
+    struct peer_frame f = peer_control_write_ping(&ping);
+
+    if (link_send_frame(l, &f, body)) {
         l->pinged = now;
     }
 }
@@ -184,20 +187,21 @@ link_ping_sizes(const struct link_stats_row *row, usec_t now, struct size_report
     return first != 0 && now <= link_stats_get(row, PEER_ROW_WORKS_UNTIL);
 }
 
-void
-link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice body, usec_t now)
+bool
+link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
+    struct peer_pong pong = peer_control_read_pong(f);
     usec_t until = works_until(l, l->pinged);
 
     if (l->pinged == 0) {
-        return;
+        return true;
     }
-    link_pace_answered(l, pong, now);
+    link_pace_answered(l, &pong, now);
     l->pinged = 0;
     if (l->peers->worker->view->is_gateway) {
         link_gateway_answered(l, now);
     }
-    link_route_answered(l, (pong->flags & PEER_CUT_OFF) != 0, now);
+    link_route_answered(l, pong.is_cut_off, now);
     /* A pong does not show that the peer makes progress with requests. SWIM has pings of its own,
      * and needs this one only to end a silence. */
     if (!l->first || l->breaker.state != BREAKER_CLOSED) {
@@ -208,10 +212,10 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice b
     if (l->breaker.state == BREAKER_HALF_OPEN) {
         breaker_success(&l->breaker, now); /* a pong counts like a reply */
     }
-    link_stats_set(l->row, PEER_ROW_REPORT_PEER, (int64_t)pong->ring);
-    link_stats_set(l->row, PEER_ROW_REPORT_RING, pong->origin);
-    link_stats_set(l->row, PEER_ROW_REPORT, pong->count);
-    link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong->deadline_ms * USEC_PER_MSEC);
+    link_stats_set(l->row, PEER_ROW_REPORT_PEER, (int64_t)pong.concerns);
+    link_stats_set(l->row, PEER_ROW_REPORT_RING, pong.ring);
+    link_stats_set(l->row, PEER_ROW_REPORT, pong.fault);
+    link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong.lag_ms * USEC_PER_MSEC);
     link_stats_set(l->row, PEER_ROW_HITS, hits_pack(body));
     if (l->peers->worker->index == LINK_PING_REPORTER) {
         link_stats_set(l->row, PEER_ROW_OWN_RATE, hit_meter_read(l->peers->worker->node, now).rate);
@@ -219,4 +223,5 @@ link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice b
     sizes_keep(l, body);
     link_stats_set(l->row, PEER_ROW_WORKS_UNTIL, until);
     link_show(l, now);
+    return true;
 }

@@ -42,7 +42,8 @@ void link_ping_step(struct link *l, bool is_round, usec_t now);
 usec_t link_ping_due(const struct link *l);
 /* Call when the link gets a new connection, after its circuit breaker is updated. */
 void link_ping_connected(struct link *l, usec_t now);
-void link_ping_answered(struct link *l, const struct peer_frame *pong, struct slice body,
+/* Handles PONG. Returns true. */
+bool link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body,
                         usec_t now);
 /* Gets the peer's hit report from a row of LINK_PING_REPORTER. Returns false if the peer has sent
  * none, or if the link is silent. Any thread. */

@@ -30,7 +30,7 @@ struct worker;
 struct link_ops {
     bool (*init)(struct link *l); /* false: no memory */
     void (*fini)(struct link *l);
-    /* Handles a received frame other than PONG.  Returns false on a protocol error. */
+    /* Handles a received frame.  Returns false on a protocol error. */
     bool (*frame)(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
     void (*flush_records)(struct link *l);       /* sends l->copying */
     void (*disconnected)(struct link *l);

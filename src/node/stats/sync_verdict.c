@@ -227,13 +227,13 @@ sync_verdict_of_worker(const struct worker *w, struct sync_member *ret_members)
 }
 
 void
-sync_verdict_report(struct worker *w, struct peer_frame *pong)
+sync_verdict_report(struct worker *w, struct peer_pong *pong)
 {
     struct peers_report *r = w->view && w->peers ? &w->peers->report : NULL;
     usec_t lag_ms;
 
     if (!r) {
-        pong->count = SYNC_FAULT_BUSY;
+        pong->fault = SYNC_FAULT_BUSY;
         return;
     }
     if (r->view != w->view->number || w->now - r->made_at > REPORT_REUSE) {
@@ -246,8 +246,8 @@ sync_verdict_report(struct worker *w, struct peer_frame *pong)
                                     .replicated_at = s.replicated_at };
     }
     lag_ms = (w->now - r->replicated_at + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
-    pong->count = (uint16_t)r->fault;
-    pong->ring = r->peer;
-    pong->origin = (uint32_t)w->view->ring_digest;
-    pong->deadline_ms = lag_ms < UINT32_MAX ? (uint32_t)lag_ms : UINT32_MAX;
+    pong->fault = (uint16_t)r->fault;
+    pong->concerns = r->peer;
+    pong->ring = (uint32_t)w->view->ring_digest;
+    pong->lag_ms = lag_ms < UINT32_MAX ? (uint32_t)lag_ms : UINT32_MAX;
 }

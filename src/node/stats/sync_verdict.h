@@ -12,7 +12,7 @@
 #include "base/clock.h"
 #include "cluster/view.h"
 #include "node/core/node.h"
-#include "proto/peer.h"
+#include "proto/peer_control.h"
 #include "types/sync_fault.h"
 #include <stdbool.h>
 
@@ -46,4 +46,4 @@ struct sync_verdict sync_verdict_of(const struct node *n, const struct view *v, 
 struct sync_verdict sync_verdict_of_worker(const struct worker *w, struct sync_member *ret_members);
 
 /* Adds the node's report to a PONG. The worker's thread. */
-void sync_verdict_report(struct worker *w, struct peer_frame *pong);
+void sync_verdict_report(struct worker *w, struct peer_pong *pong);

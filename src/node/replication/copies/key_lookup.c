@@ -14,17 +14,16 @@
 #define BATCH_ROOM 256u /* and that one loop iteration may queue */
 #define SEND_EVERY USEC_PER_SEC
 #define KEPT_LOOK  (10 * USEC_PER_MSEC) /* for more questions, while there have been some */
-#define ANSWER     (PEER_HASH + 1u)     /* bytes: the hash, then 0 or 1 + the key's reads */
 
 struct key_lookup {
-    uint16_t count[KEY_LOOKUP_KINDS];
-    char hashes[KEY_LOOKUP_KINDS][BATCH_ROOM * PEER_HASH];
+    uint16_t count[PEER_LOOKUP_KINDS];
+    char hashes[PEER_LOOKUP_KINDS][BATCH_ROOM * PEER_HASH];
 };
 
 /* -- requests ---------------------------------------------------------------------------------- */
 
 void
-key_lookup_add(struct link *l, enum key_lookup_kind kind, uint64_t hash)
+key_lookup_add(struct link *l, enum peer_lookup_kind kind, uint64_t hash)
 {
     struct key_lookup *k = l->lookups ? l->lookups : (l->lookups = calloc(1, sizeof *k));
 
@@ -108,17 +107,17 @@ presence_note(struct link *primary, uint64_t hash, uint64_t as_of, unsigned freq
 static uint64_t
 gone_confirm(struct worker *w, struct key_lookup *k)
 {
-    char *hashes = k->hashes[KEY_LOOKUP_GONE];
-    struct slice rest = slice_of(hashes, (size_t)k->count[KEY_LOOKUP_GONE] * PEER_HASH);
+    char *hashes = k->hashes[PEER_LOOKUP_GONE];
+    struct slice rest = slice_of(hashes, (size_t)k->count[PEER_LOOKUP_GONE] * PEER_HASH);
     uint64_t as_of = store_absence_version(w->ctx), hash;
 
-    k->count[KEY_LOOKUP_GONE] = 0;
+    k->count[PEER_LOOKUP_GONE] = 0;
     while (peer_read_hash(&rest, &hash) == PEER_OK) {
         char state = 0;
 
         store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);
         if (state == 0) {
-            peer_write_hash(hash, hashes + (size_t)k->count[KEY_LOOKUP_GONE]++ * PEER_HASH);
+            peer_write_hash(hash, hashes + (size_t)k->count[PEER_LOOKUP_GONE]++ * PEER_HASH);
         }
     }
     return as_of;
@@ -133,31 +132,24 @@ room_is_wanted(const struct worker *w)
 }
 
 static void
-batch_send(struct link *l, enum key_lookup_kind kind)
+batch_send(struct link *l, enum peer_lookup_kind kind)
 {
     struct worker *w = l->peers->worker;
     struct key_lookup *k = l->lookups;
-    uint64_t as_of = kind == KEY_LOOKUP_GONE ? gone_confirm(w, k) : 0;
-    struct peer_frame f = { .type = PEER_LOOKUP,
-                            .id = as_of,
-                            .ring = w->view->ring_digest,
-                            .origin = (uint32_t)w->view->node[w->view->self].info.id,
-                            .flags = kind == KEY_LOOKUP_KEPT   ? PEER_EACH
-                                     : kind == KEY_LOOKUP_GONE ? PEER_GONE
-                                                               : 0,
-                            .count = k->count[kind],
-                            .body_len = k->count[kind] * PEER_HASH };
+    uint64_t as_of = kind == PEER_LOOKUP_GONE ? gone_confirm(w, k) : 0;
+    struct peer_lookup lookup = { .kind = kind,
+                                  .count = k->count[kind],
+                                  .from = w->view->node[w->view->self].info.id,
+                                  .ring = w->view->ring_digest,
+                                  .as_of = as_of,
+                                  .evicts = kind == PEER_LOOKUP_KEPT && room_is_wanted(w) };
+    struct peer_frame f = peer_control_write_lookup(&lookup);
 
-    f.flags |= kind == KEY_LOOKUP_KEPT && room_is_wanted(w) ? PEER_EVICT : 0;
-    if (kind == KEY_LOOKUP_HOT) {
-        f.type = PEER_HOT;
-        f.ring = w->view->node[w->view->self].info.id;
-    }
     k->count[kind] = 0;
     if (f.count > 0 && l->state == LINK_UP &&
-        l->out.unsent < (kind >= KEY_LOOKUP_KEPT ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
+        l->out.unsent < (kind >= PEER_LOOKUP_KEPT ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
         link_send_frame(l, &f, k->hashes[kind])) {
-        metric_add(&w->metrics, M_HINTS_SENT, kind == KEY_LOOKUP_HOT ? f.count : 0);
+        metric_add(&w->metrics, M_HINTS_SENT, kind == PEER_LOOKUP_HOT ? f.count : 0);
         metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + f.body_len);
     }
 }
@@ -174,7 +166,7 @@ questions_queue(struct peers *p)
         struct link *l = peers_at(p, view_find(v, some[i].node));
 
         if (l) {
-            key_lookup_add(l, some[i].is_gone ? KEY_LOOKUP_GONE : KEY_LOOKUP_KEPT, some[i].hash);
+            key_lookup_add(l, some[i].is_gone ? PEER_LOOKUP_GONE : PEER_LOOKUP_KEPT, some[i].hash);
         }
     }
     p->due = count == BATCH_ROOM ? p->worker->now : p->due;
@@ -198,16 +190,16 @@ key_lookup_run(struct peers *p, usec_t now)
     for (struct link *l = p->first; l; l = l->next) {
         const struct key_lookup *k = l->lookups;
 
-        if (k && (is_time || k->count[KEY_LOOKUP_SAMPLE] >= BATCH_DUE ||
-                  k->count[KEY_LOOKUP_HOT] >= BATCH_DUE)) {
-            batch_send(l, KEY_LOOKUP_SAMPLE);
-            batch_send(l, KEY_LOOKUP_HOT);
+        if (k && (is_time || k->count[PEER_LOOKUP_SAMPLE] >= BATCH_DUE ||
+                  k->count[PEER_LOOKUP_HOT] >= BATCH_DUE)) {
+            batch_send(l, PEER_LOOKUP_SAMPLE);
+            batch_send(l, PEER_LOOKUP_HOT);
         }
         if (k) {
-            batch_send(l, KEY_LOOKUP_KEPT);
+            batch_send(l, PEER_LOOKUP_KEPT);
         }
-        if (k && k->count[KEY_LOOKUP_GONE] > 0 && absence_is_certain(p->worker)) {
-            batch_send(l, KEY_LOOKUP_GONE);
+        if (k && k->count[PEER_LOOKUP_GONE] > 0 && absence_is_certain(p->worker)) {
+            batch_send(l, PEER_LOOKUP_GONE);
         }
     }
 }
@@ -216,17 +208,18 @@ bool
 key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = l->peers->worker;
+    struct peer_found found = peer_control_read_found(f);
     uint64_t hash;
 
-    if (!(f->flags & PEER_EACH)) {
-        if (body.len != 0 || f->first > f->count) {
+    if (!found.is_each) {
+        if (body.len != 0 || found.present > found.count) {
             return false;
         }
-        metric_add(&w->metrics, M_HITS_SAMPLED, f->count);
-        metric_add(&w->metrics, M_HITS_COPIED, f->first);
+        metric_add(&w->metrics, M_HITS_SAMPLED, found.count);
+        metric_add(&w->metrics, M_HITS_COPIED, found.present);
         return true;
     }
-    if (body.len != (size_t)f->count * ANSWER) {
+    if (body.len != (size_t)found.count * PEER_FOUND_KEY) {
         return false;
     }
     while (peer_read_hash(&body, &hash) == PEER_OK) {
@@ -234,9 +227,9 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
 
         body = slice_from(body, 1);
         if (state == 0) {
-            absence_note((struct absence){ w, f->id, f->ring, (uint32_t)l->node }, hash);
-        } else if (f->id == w->view->ring_digest) {
-            presence_note(l, hash, f->ring, state - 1);
+            absence_note((struct absence){ w, found.ring, found.as_of, (uint32_t)l->node }, hash);
+        } else if (found.ring == w->view->ring_digest) {
+            presence_note(l, hash, found.as_of, state - 1);
         }
     }
     return true;
@@ -245,9 +238,9 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
 /* -- serving ----------------------------------------------------------------------------------- */
 
 static void
-hot_serve(struct worker *w, const struct peer_frame *f, struct slice body)
+hot_serve(struct worker *w, const struct peer_lookup *lookup, struct slice body)
 {
-    struct link *primary = peers_at(w->peers, view_find(w->view, f->ring));
+    struct link *primary = peers_at(w->peers, view_find(w->view, lookup->from));
     uint64_t hash;
 
     while (peer_read_hash(&body, &hash) == PEER_OK) {
@@ -258,34 +251,33 @@ hot_serve(struct worker *w, const struct peer_frame *f, struct slice body)
 }
 
 static void
-gone_serve(struct worker *w, const struct peer_frame *f, struct slice body)
+gone_serve(struct worker *w, const struct peer_lookup *lookup, struct slice body)
 {
     uint64_t hash;
 
     while (peer_read_hash(&body, &hash) == PEER_OK) {
-        absence_note((struct absence){ w, f->ring, f->id, f->origin }, hash);
+        absence_note((struct absence){ w, lookup->ring, lookup->as_of, (uint32_t)lookup->from }, hash);
     }
 }
 
-/* Writes the state of each key. A write that begins later has a version above reply->ring. */
+/* Writes the state of each key. A write that begins later has a version above reply->as_of. */
 static void
-kept_serve(struct worker *w, struct slice body, struct peer_frame *reply, char *out)
+kept_serve(struct worker *w, struct slice body, struct peer_found *reply, char *out)
 {
     uint64_t hash;
 
-    reply->id = w->view->ring_digest;
-    reply->ring = store_absence_version(w->ctx);
-    for (; peer_read_hash(&body, &hash) == PEER_OK; out += ANSWER) {
+    reply->ring = w->view->ring_digest;
+    reply->as_of = store_absence_version(w->ctx);
+    for (; peer_read_hash(&body, &hash) == PEER_OK; out += PEER_FOUND_KEY) {
         peer_write_hash(hash, out);
         out[PEER_HASH] = 0;
         store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, out + PEER_HASH);
         reply->count++;
-        reply->body_len += ANSWER;
     }
 }
 
 static void
-sample_serve(struct worker *w, struct slice body, struct peer_frame *reply)
+sample_serve(struct worker *w, struct slice body, struct peer_found *reply)
 {
     uint64_t hash;
 
@@ -294,7 +286,7 @@ sample_serve(struct worker *w, struct slice body, struct peer_frame *reply)
 
         store_show(w->ctx, hash, STORE_VERIFIED | STORE_NO_VALUES, state_set, &state);
         reply->count++;
-        reply->first = (uint16_t)(reply->first + (state != 0));
+        reply->present = (uint16_t)(reply->present + (state != 0));
     }
 }
 
@@ -302,34 +294,37 @@ bool
 key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body)
 {
     struct worker *w = d->worker;
-    struct peer_frame reply = { .type = PEER_FOUND, .flags = f->flags & PEER_EACH };
+    struct peer_lookup lookup = peer_control_read_lookup(f);
+    struct peer_found found = { .is_each = lookup.kind == PEER_LOOKUP_KEPT };
     uint64_t hash;
 
-    if (body.len != (size_t)f->count * PEER_HASH ||
-        (f->type == PEER_LOOKUP && f->count > BATCH_ROOM)) {
+    if (body.len != (size_t)lookup.count * PEER_HASH ||
+        (lookup.kind != PEER_LOOKUP_HOT && lookup.count > BATCH_ROOM)) {
         d->closing = d->broken = true;
         return true;
     }
     if (!w->view) {
         return true;
     }
-    if (f->type == PEER_HOT || (f->flags & PEER_GONE)) {
-        (f->type == PEER_HOT ? hot_serve : gone_serve)(w, f, body);
+    if (lookup.kind == PEER_LOOKUP_HOT || lookup.kind == PEER_LOOKUP_GONE) {
+        (lookup.kind == PEER_LOOKUP_HOT ? hot_serve : gone_serve)(w, &lookup, body);
         return true;
     }
-    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * ANSWER) {
+    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * PEER_FOUND_KEY) {
         return false;
     }
-    if (!(f->flags & PEER_EACH)) {
-        sample_serve(w, body, &reply);
-    } else if (f->ring == w->view->ring_digest && absence_is_certain(w)) {
+    if (!found.is_each) {
+        sample_serve(w, body, &found);
+    } else if (lookup.ring == w->view->ring_digest && absence_is_certain(w)) {
         for (struct slice rest = body;
-             (f->flags & PEER_EVICT) && peer_read_hash(&rest, &hash) == PEER_OK;) {
+             lookup.evicts && peer_read_hash(&rest, &hash) == PEER_OK;) {
             store_evict_if_old(w->ctx, hash);
             w->peers->due = w->now; /* further replicas get its report */
         }
-        kept_serve(w, body, &reply, w->tx + w->tx_used + PEER_HEADER);
+        kept_serve(w, body, &found, w->tx + w->tx_used + PEER_HEADER);
     }
+    struct peer_frame reply = peer_control_write_found(&found);
+
     peer_write_header(&reply, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER + reply.body_len;
     metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + reply.body_len);

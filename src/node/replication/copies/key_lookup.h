@@ -7,22 +7,13 @@
  */
 #pragma once
 #include "node/core/client.h"
-#include "proto/peer.h"
+#include "proto/peer_control.h"
 
 struct link;
 struct peers;
 
-/* In the order in which they are sent: a sample is looked up before its own hint has an effect. */
-enum key_lookup_kind {
-    KEY_LOOKUP_SAMPLE, /* to the next primary: does it have this key, which was hit? */
-    KEY_LOOKUP_HOT,    /* to a replica: count a read of the key, and fetch it if it is missing */
-    KEY_LOOKUP_KEPT,   /* to the primary: does it still have the key? (copy_keep.h) */
-    KEY_LOOKUP_GONE,   /* to a replica: this node has evicted the key (copy_keep.h) */
-    KEY_LOOKUP_KINDS
-};
-
 /* Queues the hash for the link's node. It is sent within a second, sooner among many. */
-void key_lookup_add(struct link *l, enum key_lookup_kind kind, uint64_t hash);
+void key_lookup_add(struct link *l, enum peer_lookup_kind kind, uint64_t hash);
 /* Sends what is due, and the questions of copy_keep.h. */
 void key_lookup_run(struct peers *p, usec_t now);
 

@@ -142,7 +142,7 @@ hit_look_up(struct worker *w, const struct command *c)
     if (next == count || peers_at(w->peers, replica[next])->state != LINK_UP) {
         metric_add(&w->metrics, M_HITS_SAMPLED, 1);
     } else if (w->view->node[replica[next]].info.features & CLUSTER_COPIES) {
-        key_lookup_add(peers_at(w->peers, replica[next]), KEY_LOOKUP_SAMPLE, c->hash);
+        key_lookup_add(peers_at(w->peers, replica[next]), PEER_LOOKUP_SAMPLE, c->hash);
     }
 }
 
@@ -162,7 +162,7 @@ hit_hint(struct worker *w, const struct command *c, uint32_t bytes)
     }
     for (unsigned i = 0, count = replica_links(w, c, replica); i < count; i++) {
         if (i == 0 || heat >= COPY_ROLE_FURTHER_HEAT) {
-            key_lookup_add(peers_at(w->peers, replica[i]), KEY_LOOKUP_HOT, c->hash);
+            key_lookup_add(peers_at(w->peers, replica[i]), PEER_LOOKUP_HOT, c->hash);
         }
     }
 }

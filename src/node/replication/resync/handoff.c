@@ -296,7 +296,7 @@ handoff_on_reply(struct link *l, const struct peer_frame *f, struct slice body)
 static bool
 node_takes_offers(const struct view_node *n)
 {
-    return (n->info.features & CLUSTER_OFFERS) != 0;
+    return peer_is_known_to(PEER_OFFER, &n->info);
 }
 
 static void

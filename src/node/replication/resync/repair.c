@@ -50,7 +50,7 @@ lag_from(const struct worker *w)
 static bool
 node_takes_offers(const struct view *v, uint16_t at)
 {
-    return (v->node[at].info.features & CLUSTER_OFFERS) != 0;
+    return peer_is_known_to(PEER_OFFER, &v->node[at].info);
 }
 
 uint64_t

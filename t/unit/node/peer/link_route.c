@@ -198,7 +198,7 @@ Test(link_route, relayed_round_trip_is_not_held_against_the_peer)
 {
     cr_assert(eq(str, dial(2), "dr"));
     l->pinged = l->peers->ticked_at = now;
-    link_pace_answered(l, &(struct peer_frame){ 0 }, now + 2 * SEC);
+    link_pace_answered(l, &(struct peer_pong){ 0 }, now + 2 * SEC);
     cr_expect(lt(i64, l->pace.meter.round_trip, SEC));
 }
 
@@ -260,7 +260,7 @@ Test(link_route, pause_of_this_worker_is_not_held_against_the_peer)
     l->heard = l->pinged = now + 1;
     cr_expect(eq(str, reports(1), "."));
     now += 60 * SEC;
-    link_pace_answered(l, &(struct peer_frame){ 0 }, now);
+    link_pace_answered(l, &(struct peer_pong){ 0 }, now);
     cr_expect(lt(i64, l->pace.meter.round_trip, SEC));
     cr_expect(eq(str, reports(6), ".....x"));
 }

@@ -422,7 +422,7 @@ Test(full_cluster, copy_that_had_to_go_is_fetched_when_its_primary_still_has_the
     mesh_wait(&m, USEC_PER_SEC);
     struct slice key = slice_of(session.key[0], strlen(session.key[0]));
 
-    key_lookup_add(m.wire[1][0].link, KEY_LOOKUP_KEPT, store_hash(key));
+    key_lookup_add(m.wire[1][0].link, PEER_LOOKUP_KEPT, store_hash(key));
     cr_assert(store_drop_foreign(m.node[1].worker->ctx, key, store_hash(key), UINT64_MAX));
     pass(100);
     cr_expect(holds(1, session.key[0]));
