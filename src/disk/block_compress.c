@@ -12,7 +12,7 @@
 #include <zstd.h>
 
 #define LEVEL       1
-#define ENTRIES_MIN 1024u /* bytes; fewer gain little without a dictionary */
+#define ENTRIES_MIN 1024u       /* bytes; fewer gain little without a dictionary */
 #define FRAME_MIN   (64u << 10) /* bytes of entries that are worth waking a thread */
 
 /* Equal parts of the entries, each with its own room in the payload. */
@@ -110,7 +110,9 @@ static bool
 frames_add(struct block_compress *z, struct slice plain)
 {
     size_t shared = plain.len / FRAME_MIN < z->team.count ? plain.len / FRAME_MIN : z->team.count;
-    size_t count = shared == 0 ? 1 : shared < BLOCK_COMPRESS_FRAMES ? shared : BLOCK_COMPRESS_FRAMES;
+    size_t count = shared == 0                      ? 1
+                   : shared < BLOCK_COMPRESS_FRAMES ? shared
+                                                    : BLOCK_COMPRESS_FRAMES;
     struct frames all = { .z = z, .plain = plain, .part = (plain.len + count - 1) / count };
     size_t start = z->payload.len;
 

@@ -18,7 +18,7 @@
 
 #define BLOCK_COMPRESS_MAX (2u << 20) /* bytes of entries; longer blocks stay uncompressed */
 
-#define BLOCK_COMPRESS_FRAMES 8u /* of one block, at most */
+#define BLOCK_COMPRESS_FRAMES 8u         /* of one block, at most */
 #define BLOCK_COMPRESS_SHARED (1u << 20) /* bytes of entries that keep so many threads busy */
 
 /* Threads that compress the frames of a large block at once. */

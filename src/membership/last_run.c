@@ -10,7 +10,8 @@ last_run_resume(struct membership *c, const struct last_run_files *files, usec_t
     const struct last_run *file = files->memory.ring.len > 0 ? &files->memory : &files->flash;
 
     if (has_disk) {
-        membership_has_data(c, files->disk.until != 0 ? files->disk.until : 1, files->disk.ring, now);
+        membership_has_data(c, files->disk.until != 0 ? files->disk.until : 1, files->disk.ring,
+                            now);
     }
     if (file->ring.len > 0) {
         membership_has_memfile(c, file->until, file->ring, now);

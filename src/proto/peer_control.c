@@ -19,9 +19,15 @@ peer_control_write_ping(const struct peer_ping *m)
 struct peer_ping
 peer_control_read_ping(const struct peer_frame *f)
 {
-    return (struct peer_ping){ .id = f->id, .from = f->ring, .cpu = f->origin, .traffic = f->deadline_ms,
-        .wants_hits = (f->flags & PEER_WITH_HITS) != 0, .is_gateway = (f->flags & PEER_GATEWAY) != 0,
-        .watches = (f->flags & PEER_WATCH) != 0, .worker = f->count, .body_len = f->body_len };
+    return (struct peer_ping){ .id = f->id,
+                               .from = f->ring,
+                               .cpu = f->origin,
+                               .traffic = f->deadline_ms,
+                               .wants_hits = (f->flags & PEER_WITH_HITS) != 0,
+                               .is_gateway = (f->flags & PEER_GATEWAY) != 0,
+                               .watches = (f->flags & PEER_WATCH) != 0,
+                               .worker = f->count,
+                               .body_len = f->body_len };
 }
 
 struct peer_frame
@@ -43,9 +49,15 @@ peer_control_write_pong(const struct peer_pong *m)
 struct peer_pong
 peer_control_read_pong(const struct peer_frame *f)
 {
-    return (struct peer_pong){ .id = f->id, .fault = f->count, .concerns = f->ring, .ring = f->origin,
-        .lag_ms = f->deadline_ms, .round_trip_ms = f->first, .is_busier = (f->flags & PEER_BUSIER) != 0,
-        .is_cut_off = (f->flags & PEER_CUT_OFF) != 0, .body_len = f->body_len };
+    return (struct peer_pong){ .id = f->id,
+                               .fault = f->count,
+                               .concerns = f->ring,
+                               .ring = f->origin,
+                               .lag_ms = f->deadline_ms,
+                               .round_trip_ms = f->first,
+                               .is_busier = (f->flags & PEER_BUSIER) != 0,
+                               .is_cut_off = (f->flags & PEER_CUT_OFF) != 0,
+                               .body_len = f->body_len };
 }
 
 struct peer_frame
@@ -53,8 +65,11 @@ peer_control_write_pull(const struct peer_pull *m)
 {
     static const uint8_t flags[] = { [PEER_PULL_DROP] = PEER_DROP, [PEER_PULL_SHARE] = PEER_SHARE };
 
-    return (struct peer_frame){ .type = PEER_PULL, .flags = flags[m->kind], .id = m->frame, .first = m->index,
-        .ring = m->kind == PEER_PULL_SHARE ? m->to_frame : m->bytes };
+    return (struct peer_frame){ .type = PEER_PULL,
+                                .flags = flags[m->kind],
+                                .id = m->frame,
+                                .first = m->index,
+                                .ring = m->kind == PEER_PULL_SHARE ? m->to_frame : m->bytes };
 }
 
 struct peer_pull
@@ -76,13 +91,18 @@ peer_control_read_pull(const struct peer_frame *f)
 struct peer_frame
 peer_control_write_lookup(const struct peer_lookup *m)
 {
-    static const uint8_t flags[] = { [PEER_LOOKUP_KEPT] = PEER_EACH, [PEER_LOOKUP_GONE] = PEER_GONE };
+    static const uint8_t flags[] = {
+        [PEER_LOOKUP_KEPT] = PEER_EACH, [PEER_LOOKUP_GONE] = PEER_GONE
+    };
     bool is_hot = m->kind == PEER_LOOKUP_HOT;
 
     return (struct peer_frame){ .type = is_hot ? PEER_HOT : PEER_LOOKUP,
-        .flags = (uint8_t)(flags[m->kind] | (m->evicts ? PEER_EVICT : 0)), .id = m->as_of,
-        .ring = is_hot ? m->from : m->ring, .origin = (uint32_t)m->from, .count = m->count,
-        .body_len = m->count * PEER_HASH };
+                                .flags = (uint8_t)(flags[m->kind] | (m->evicts ? PEER_EVICT : 0)),
+                                .id = m->as_of,
+                                .ring = is_hot ? m->from : m->ring,
+                                .origin = (uint32_t)m->from,
+                                .count = m->count,
+                                .body_len = m->count * PEER_HASH };
 }
 
 struct peer_lookup
@@ -91,20 +111,34 @@ peer_control_read_lookup(const struct peer_frame *f)
     if (f->type == PEER_HOT) {
         return (struct peer_lookup){ .kind = PEER_LOOKUP_HOT, .count = f->count, .from = f->ring };
     }
-    return (struct peer_lookup){ .kind = f->flags & PEER_GONE ? PEER_LOOKUP_GONE : f->flags & PEER_EACH ? PEER_LOOKUP_KEPT : PEER_LOOKUP_SAMPLE,
-        .count = f->count, .from = f->origin, .ring = f->ring, .as_of = f->id, .evicts = (f->flags & PEER_EVICT) != 0 };
+    return (struct peer_lookup){ .kind = f->flags & PEER_GONE   ? PEER_LOOKUP_GONE
+                                         : f->flags & PEER_EACH ? PEER_LOOKUP_KEPT
+                                                                : PEER_LOOKUP_SAMPLE,
+                                 .count = f->count,
+                                 .from = f->origin,
+                                 .ring = f->ring,
+                                 .as_of = f->id,
+                                 .evicts = (f->flags & PEER_EVICT) != 0 };
 }
 
 struct peer_frame
 peer_control_write_found(const struct peer_found *m)
 {
-    return (struct peer_frame){ .type = PEER_FOUND, .flags = m->is_each ? PEER_EACH : 0, .id = m->ring, .ring = m->as_of,
-        .count = m->count, .first = m->present, .body_len = m->is_each ? m->count * PEER_FOUND_KEY : 0 };
+    return (struct peer_frame){ .type = PEER_FOUND,
+                                .flags = m->is_each ? PEER_EACH : 0,
+                                .id = m->ring,
+                                .ring = m->as_of,
+                                .count = m->count,
+                                .first = m->present,
+                                .body_len = m->is_each ? m->count * PEER_FOUND_KEY : 0 };
 }
 
 struct peer_found
 peer_control_read_found(const struct peer_frame *f)
 {
-    return (struct peer_found){ .is_each = (f->flags & PEER_EACH) != 0, .count = f->count, .present = f->first,
-        .ring = f->id, .as_of = f->ring };
+    return (struct peer_found){ .is_each = (f->flags & PEER_EACH) != 0,
+                                .count = f->count,
+                                .present = f->first,
+                                .ring = f->id,
+                                .as_of = f->ring };
 }

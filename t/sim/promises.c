@@ -45,7 +45,7 @@ episode_audit(struct workload *w, struct episode *e)
     struct testbed *t = w->testbed;
 
     workload_rest(w);
-    testbed_run(t, SECONDS(1));
+    testbed_run(t, 1500 * USEC_PER_MSEC);
     workload_audit(w, LEVEL_ALL, false);
     e->began = t->world.now;
     testbed_fail(t, e);

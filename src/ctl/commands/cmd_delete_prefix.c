@@ -141,7 +141,8 @@ cmd_delete_prefix_run(struct subcommand_call *c, enum subcommand_exit *ret, stru
     if (c->prefix == NULL && (c->given & SUBCOMMAND_DRY_RUN) != 0) {
         return err_set(d, ERR_INVALID, "--dry-run needs --prefix");
     }
-    if ((c->given & SUBCOMMAND_NO_COUNT) && (c->prefix == NULL || (c->given & SUBCOMMAND_DRY_RUN))) {
+    if ((c->given & SUBCOMMAND_NO_COUNT) &&
+        (c->prefix == NULL || (c->given & SUBCOMMAND_DRY_RUN))) {
         return err_set(d, ERR_INVALID, "--no-count needs --prefix, and excludes --dry-run");
     }
     if (c->prefix != NULL) {

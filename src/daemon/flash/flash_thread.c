@@ -29,7 +29,7 @@ struct flash_thread {
     struct read_pool *pool;
     struct store_team *team;
     struct flash_load load;
-    usec_t told_at;  /* of the load's progress */
+    usec_t told_at; /* of the load's progress */
     struct thread_worker thread;
     bool runs;
     _Atomic int phase; /* enum phase */
@@ -314,7 +314,8 @@ static struct flash_saved
 memory_save(struct flash_thread *t, struct slice ring)
 {
     usec_t began = clock_now();
-    struct flash_save save = { .until = device_now(t) + settings_flash_save_time(t->config.node->settings),
+    struct flash_save save = { .until = device_now(t) +
+                                        settings_flash_save_time(t->config.node->settings),
                                .ring = ring,
                                .in_cluster = t->config.id != 0 };
 

@@ -13,9 +13,9 @@
 #define GIVE_UP_AFTER (5 * USEC_PER_SEC)
 #define EXIT_AFTER    (9800 * USEC_PER_MSEC)
 
-#define TELL_EVERY (10 * USEC_PER_SEC)  /* systemd, that the stop is within its deadline */
-#define LOG_WAIT  (100 * USEC_PER_MSEC) /* for the logger's thread, which may hang too */
-#define SLEEP_MAX (500 * USEC_PER_MSEC) /* of one call: it has to fit into tv_nsec */
+#define TELL_EVERY (10 * USEC_PER_SEC)   /* systemd, that the stop is within its deadline */
+#define LOG_WAIT   (100 * USEC_PER_MSEC) /* for the logger's thread, which may hang too */
+#define SLEEP_MAX  (500 * USEC_PER_MSEC) /* of one call: it has to fit into tv_nsec */
 
 static _Atomic usec_t drained_at; /* the start plus twice drain_timeout; 0: no stop yet */
 static _Atomic usec_t exit_at;

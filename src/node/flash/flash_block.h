@@ -21,8 +21,8 @@ struct flash_block {
     size_t cap;    /* bytes for values */
     struct flash_block_head head;
     struct spin lock; /* a leaf, of flash_block_add() */
-    uint32_t count; /* of values */
-    bool is_cut;    /* an entry did not fit into the region */
+    uint32_t count;   /* of values */
+    bool is_cut;      /* an entry did not fit into the region */
 };
 
 void flash_block_fini(struct flash_block *b);

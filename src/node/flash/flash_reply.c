@@ -291,8 +291,8 @@ flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer
     struct flash_reply *reply = *held_bucket(held, pull->frame, pull->index);
     struct worker *w = peer->worker;
 
-    while (reply != NULL &&
-           (reply->deferred.target.frame != pull->frame || reply->deferred.target.index != pull->index)) {
+    while (reply != NULL && (reply->deferred.target.frame != pull->frame ||
+                             reply->deferred.target.index != pull->index)) {
         reply = reply->next;
     }
     if (reply == NULL || (pull->kind == PEER_PULL_MORE && pull->bytes == 0)) {
@@ -301,7 +301,8 @@ flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer
     if (pull->kind == PEER_PULL_DROP) {
         held_end(w, reply, FLASH_READ_CANCELLED);
     } else if (pull->kind == PEER_PULL_SHARE) { /* a failure shows at its pull */
-        (void)held_add(peer, held, &(struct deferred_target){ .is_peer = true, .frame = pull->to_frame },
+        (void)held_add(peer, held,
+                       &(struct deferred_target){ .is_peer = true, .frame = pull->to_frame },
                        &(struct flash_reply){ .read = reply->read, .count = COUNT_GET });
     } else if (reply->pulled > 0) {
         return false; /* as for a value that is being sent */

@@ -32,8 +32,7 @@ struct link_pace_totals {
 
 /* Completes a ping, and the pong that answers one. */
 void link_pace_ask(const struct link *l, struct peer_ping *ping);
-void link_pace_answer(const struct worker *w, const struct peer_ping *ping,
-                      struct peer_pong *pong);
+void link_pace_answer(const struct worker *w, const struct peer_ping *ping, struct peer_pong *pong);
 /* Call these for a pong, before l->pinged is cleared, and for a new connection. */
 void link_pace_answered(struct link *l, const struct peer_pong *pong, usec_t now);
 void link_pace_connected(struct link *l, usec_t now);

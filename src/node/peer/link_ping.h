@@ -43,8 +43,7 @@ usec_t link_ping_due(const struct link *l);
 /* Call when the link gets a new connection, after its circuit breaker is updated. */
 void link_ping_connected(struct link *l, usec_t now);
 /* Handles PONG. Returns true. */
-bool link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body,
-                        usec_t now);
+bool link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body, usec_t now);
 /* Gets the peer's hit report from a row of LINK_PING_REPORTER. Returns false if the peer has sent
  * none, or if the link is silent. Any thread. */
 bool link_ping_hits(const struct link_stats_row *row, usec_t now, struct hit_report *ret);

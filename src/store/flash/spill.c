@@ -52,8 +52,8 @@ struct harvest {
 struct pass {
     struct store_ctx *ctx;
     const struct store_spill *spill;
-    uint32_t idle;  /* seconds without an access that a value needs */
-    uint32_t mask;  /* of the part of `offered` in use */
+    uint32_t idle; /* seconds without an access that a value needs */
+    uint32_t mask; /* of the part of `offered` in use */
     struct harvest *all;
 };
 

@@ -149,6 +149,9 @@ device_write(void *arg, const char *bytes, size_t len, uint64_t offset)
     }
     sim_trace(f->host->world, "node %u: writes %zu bytes to flash at %llu", f->host->index, len,
               (unsigned long long)offset);
+    if (f->device.faults == 0) {
+        f->host->world->flashed_at = f->host->world->now;
+    }
     if (!io_await(f, len)) {
         sim_device_tear(&f->device, bytes, len, offset);
         return EINTR;

@@ -9,8 +9,8 @@
  * The calls that every host makes do nothing without host_flash_new().
  */
 #pragma once
-#include "membership/last_run.h"
 #include "../engine/sim_clock.h"
+#include "membership/last_run.h"
 #include "node/flash/flash_load.h"
 #include "sim_device.h"
 

@@ -32,6 +32,7 @@ struct sim_clock {
     uint64_t seed;
     uint64_t hash;      /* of the trace so far */
     uint64_t events;    /* timers that ran */
+    usec_t flashed_at;  /* the last write to a flash device without faults */
     bool trace;         /* print the trace */
     const char *repeat; /* the command that repeats the run; printed on failure */
     struct timer **heap;

@@ -9,6 +9,7 @@
 #define DEMOTED     SECONDS(15) /* ... and a node with a slow device has handed over */
 #define PROBED      SECONDS(3)  /* ... and a node knows that its device fails */
 #define FAILOVER    SECONDS(1)
+#define RECLAIMED   (1100 * USEC_PER_MSEC) /* after a write, flash has made room for the next */
 #define STALL       (150 * USEC_PER_MSEC)
 #define NODE_WINDOW (SCENARIO_MEMORY / 10 * 4) /* bytes; doc/sizing.md */
 
@@ -316,7 +317,8 @@ is_witnessed(const struct judge *j, const struct call *c)
     }
     /* Soon afterwards the other nodes exchange records, which evicts. Quorum keys wait longer. */
     return c->is_audit && before != NULL && before->is_audit && before->outcome == OUTCOME_OK &&
-           before->written == c->written && ledger_level(c->key) == LEVEL_ALL;
+           before->written == c->written && *j->flashed_at + RECLAIMED < before->began &&
+           ledger_level(c->key) == LEVEL_ALL;
 }
 
 static bool

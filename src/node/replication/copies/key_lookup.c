@@ -256,7 +256,8 @@ gone_serve(struct worker *w, const struct peer_lookup *lookup, struct slice body
     uint64_t hash;
 
     while (peer_read_hash(&body, &hash) == PEER_OK) {
-        absence_note((struct absence){ w, lookup->ring, lookup->as_of, (uint32_t)lookup->from }, hash);
+        absence_note((struct absence){ w, lookup->ring, lookup->as_of, (uint32_t)lookup->from },
+                     hash);
     }
 }
 
@@ -310,14 +311,14 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
         (lookup.kind == PEER_LOOKUP_HOT ? hot_serve : gone_serve)(w, &lookup, body);
         return true;
     }
-    if (WORKER_TX_BYTES - w->tx_used < REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * PEER_FOUND_KEY) {
+    if (WORKER_TX_BYTES - w->tx_used <
+        REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * PEER_FOUND_KEY) {
         return false;
     }
     if (!found.is_each) {
         sample_serve(w, body, &found);
     } else if (lookup.ring == w->view->ring_digest && absence_is_certain(w)) {
-        for (struct slice rest = body;
-             lookup.evicts && peer_read_hash(&rest, &hash) == PEER_OK;) {
+        for (struct slice rest = body; lookup.evicts && peer_read_hash(&rest, &hash) == PEER_OK;) {
             store_evict_if_old(w->ctx, hash);
             w->peers->due = w->now; /* further replicas get its report */
         }

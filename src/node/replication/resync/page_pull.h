@@ -25,9 +25,9 @@ struct page_pull {
     usec_t refused_at;  /* the first of the latest requests that were postponed; 0: none */
     uint32_t cost_usec; /* the sender's estimate for the last page; 0: it allows no lanes */
     uint16_t lane;
-    size_t bytes;       /* received of the current page */
-    bool by_name;       /* the request is for the applier's wanted values */
-    bool is_page;       /* the page has arrived, except for long values */
+    size_t bytes; /* received of the current page */
+    bool by_name; /* the request is for the applier's wanted values */
+    bool is_page; /* the page has arrived, except for long values */
     bool is_last;
 };
 

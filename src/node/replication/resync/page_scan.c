@@ -13,13 +13,13 @@
 #define QUEUE_KEYS    4096u
 #define KNOWN_MIN     16u /* bytes; a shorter value is always sent */
 #define RECORD_BYTES  24u /* beside key and value, about */
-#define PASSES        3u  /* of a takeover, which may be cut short and so begins with the hot keys */
+#define PASSES        3u /* of a takeover, which may be cut short and so begins with the hot keys */
 
-#define SILENT_AFTER USEC_PER_SEC /* the scan goes on without such a reader */
-#define FREED_AFTER  (600 * USEC_PER_SEC)
-#define GOSSIP_WAIT  (3 * USEC_PER_SEC) /* for readers that have yet to hear of a ring, at most */
-#define GOSSIP_SCANS 200                /* that wait in a small store, as a multiple of a scan */
-#define KEYS_PER_USEC 10u               /* of a scan, about */
+#define SILENT_AFTER  USEC_PER_SEC /* the scan goes on without such a reader */
+#define FREED_AFTER   (600 * USEC_PER_SEC)
+#define GOSSIP_WAIT   (3 * USEC_PER_SEC) /* for readers that have yet to hear of a ring, at most */
+#define GOSSIP_SCANS  200                /* that wait in a small store, as a multiple of a scan */
+#define KEYS_PER_USEC 10u                /* of a scan, about */
 
 #define SERIAL_SHIFT 38 /* in a cursor, above the number of a key */
 #define SERIALS      ((PAGE_SCAN_CURSOR_END >> SERIAL_SHIFT) - 1)

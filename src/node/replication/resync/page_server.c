@@ -302,7 +302,9 @@ bool
 page_server_run(struct client *d, const struct peer_frame *f, struct slice body, usec_t heard)
 {
     struct worker *w = d->worker;
-    struct page p = { .d = d, .asked = f, .query = { .flags = f->flags, .is_by_hash = f->count > 0 } };
+    struct page p = { .d = d,
+                      .asked = f,
+                      .query = { .flags = f->flags, .is_by_hash = f->count > 0 } };
 
     if ((f->flags & PEER_FETCH) && takeover_note(w, f)) {
         return true;
