@@ -153,9 +153,13 @@ flash_thread_open(const struct flash_thread_config *config, struct flash_thread 
     t->told_at = clock_now();
     t->phase = t->load.has_past ? PHASE_LOADS : PHASE_LOADED;
     struct flash_device device = { device_read, device_write, device_now, t };
+    /* Under RLIMIT_AS, the store has left no room for further stacks. */
+    bool grows =
+        !n->settings->chosen[SETTING_flash_threads] && n->settings->machine.addressable == 0;
     if (!flash_attach(n, t->file.map.map, t->file.read_align, t->load.trust, device_now(t)) ||
         (t->writer = flash_writer_new(n, &device)) == NULL ||
-        (t->pool = read_pool_new(&t->file, (size_t)n->settings->flash.flash_threads)) == NULL) {
+        (t->pool = read_pool_new(&t->file, (size_t)n->settings->flash.flash_threads, grows)) ==
+            NULL) {
         return err_set(d, ERR_NOMEM, "out of memory or threads for the flash file");
     }
     return ERR_OK;

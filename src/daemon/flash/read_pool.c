@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #define THREADS_MAX 64u
+#define SLOW_READ   ((usec_t)500) /* a few threads cannot keep such a device busy */
 
 struct read_pool {
     const struct flash_file *file;
@@ -14,9 +15,12 @@ struct read_pool {
     pthread_cond_t changed;
     struct flash_io *first, *last;
     bool stop;
-    size_t count;
+    pthread_mutex_t growing; /* protects the rest */
+    size_t count, count_max;
     pthread_t thread[THREADS_MAX];
 };
+
+static void *pool_main(void *arg);
 
 /* Returns NULL at the stop. */
 static struct flash_io *
@@ -37,6 +41,20 @@ pool_take(struct read_pool *p)
     return io;
 }
 
+/* Starts a further thread if reads are waiting. Workers must not wait for that. */
+static void
+pool_grow(struct read_pool *p)
+{
+    pthread_mutex_lock(&p->lock);
+    bool is_wanted = p->first != NULL && !p->stop;
+
+    pthread_mutex_unlock(&p->lock);
+    if (is_wanted && pthread_mutex_trylock(&p->growing) == 0) {
+        p->count += p->count < p->count_max && thread_start(&p->thread[p->count], pool_main, p);
+        pthread_mutex_unlock(&p->growing);
+    }
+}
+
 static void *
 pool_main(void *arg)
 {
@@ -46,6 +64,7 @@ pool_main(void *arg)
     panic_thread_start();
     for (struct flash_io *io; (io = pool_take(p)) != NULL;) {
         struct read_pool_inbox *inbox = io->driver;
+        usec_t began = clock_now();
 
         io->error = flash_file_read(p->file, io->room, io->bytes, io->offset);
         flash_read_check(io);
@@ -53,13 +72,16 @@ pool_main(void *arg)
         while (!atomic_compare_exchange_weak(&inbox->first, &io->next, io)) {
         }
         loop_wake(inbox->loop);
+        if (clock_now() - began > SLOW_READ) {
+            pool_grow(p);
+        }
     }
     panic_thread_stop();
     return NULL;
 }
 
 struct read_pool *
-read_pool_new(const struct flash_file *file, size_t threads)
+read_pool_new(const struct flash_file *file, size_t threads, bool grows)
 {
     struct read_pool *p = calloc(1, sizeof *p);
 
@@ -68,6 +90,8 @@ read_pool_new(const struct flash_file *file, size_t threads)
     }
     threads = threads < 1 ? 1 : threads < THREADS_MAX ? threads : THREADS_MAX;
     p->file = file;
+    p->count_max = grows ? THREADS_MAX : threads;
+    pthread_mutex_init(&p->growing, NULL);
     pthread_mutex_init(&p->lock, NULL);
     thread_cond_init(&p->changed);
     while (p->count < threads && thread_start(&p->thread[p->count], pool_main, p)) {
@@ -90,9 +114,12 @@ read_pool_free(struct read_pool *p)
     p->stop = true;
     pthread_cond_broadcast(&p->changed);
     pthread_mutex_unlock(&p->lock);
+    pthread_mutex_lock(&p->growing);
     while (p->count > 0) {
         pthread_join(p->thread[--p->count], NULL);
     }
+    pthread_mutex_unlock(&p->growing);
+    pthread_mutex_destroy(&p->growing);
     pthread_cond_destroy(&p->changed);
     pthread_mutex_destroy(&p->lock);
     free(p);

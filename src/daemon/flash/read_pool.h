@@ -17,9 +17,9 @@ struct read_pool_inbox {
     struct loop *loop;                /* is woken */
 };
 
-/* Starts so many threads, 1 to 64 of them.  Stores file; it must outlive the pool.  Returns NULL if
- * out of memory or threads. */
-struct read_pool *read_pool_new(const struct flash_file *file, size_t threads);
+/* Starts so many threads, 1 to 64 of them.  grows: more start if reads queue up for a slow device.
+ * Stores file; it must outlive the pool.  Returns NULL if out of memory or threads. */
+struct read_pool *read_pool_new(const struct flash_file *file, size_t threads, bool grows);
 /* Waits for the reads in progress, and forgets the others.  NULL is allowed. */
 void read_pool_free(struct read_pool *p);
 

@@ -84,10 +84,10 @@ thread_team_run(struct thread_team *team, unsigned count, thread_team_fn *fn, vo
     team->fn = fn;
     team->arg = arg;
     atomic_store(&team->running, count);
-    while (count-- > 0) {
-        (void)sem_post(&team->member[team->next].go);
-        team->next = (team->next + 1) % team->count;
+    for (unsigned i = 0; i < count; i++) {
+        (void)sem_post(&team->member[(team->next + i) % team->count].go);
     }
+    team->next = (team->next + 1) % team->count; /* the first one often does the most */
     semaphore_wait(&team->done);
 }
 
