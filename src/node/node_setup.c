@@ -292,6 +292,7 @@ node_free(struct node *n)
     key_filter_free(n->missed_keys);
     key_heat_free(n->heat);
     free(n->kept);
+    buf_free(&n->strays);
     page_scan_free(n->page_scan);
     key_filter_free(n->stand_in_keys);
     store_free(n->store);

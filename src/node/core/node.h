@@ -5,6 +5,7 @@
  * socket, clock or thread.
  */
 #pragma once
+#include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
 #include "base/spin.h"
@@ -122,6 +123,8 @@ struct node {
     _Atomic(struct view *) view;      /* NULL: standalone. See worker_turn() */
     _Atomic uint64_t      maintenance_seen; /* number of the maintenance thread's view */
     _Atomic uint64_t      swept;      /* held_number of the last sweep: ownership.h */
+    struct spin           strays_lock; /* bucket locks follow it */
+    struct buf            strays;     /* hashes of records that it has marked, for handoff.h */
     _Atomic uint8_t       gap;        /* enum cluster_gap: this node must resync */
     _Atomic(usec_t)       lease_until; /* steady time; see node/replication/quorum.h */
     _Atomic(usec_t)       lease_step;  /* clock_step() when the lease was granted */

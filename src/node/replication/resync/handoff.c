@@ -12,6 +12,7 @@
 #include <assert.h>
 
 #define STEP_BUCKETS 512u
+#define STEP_KEYS    512u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
 #define PAUSE_MAX    USEC_PER_SEC
@@ -350,6 +351,30 @@ walk_begin(struct peers *p)
     }
 }
 
+/* Offers the next records of the ownership walk's list. Returns false if that is empty. */
+static bool
+strays_offer(struct peers *p)
+{
+    struct worker *w = p->worker;
+    struct buf *list = &w->node->strays;
+    bool has_any = false;
+    uint64_t hash;
+
+    /* The ownership walk has ended, so its thread does not wait for the lock. */
+    spin_lock(&w->node->strays_lock);
+    for (unsigned i = 0; list->len > 0 && i < STEP_KEYS && p->offers->bytes < STEP_BYTES; i++) {
+        list->len -= sizeof hash;
+        memcpy(&hash, list->ptr + list->len, sizeof hash);
+        store_show(w->ctx, hash, STORE_UNVERIFIED, walk_record, p);
+        has_any = true;
+    }
+    if (list->len == 0) {
+        buf_free(list);
+    }
+    spin_unlock(&w->node->strays_lock);
+    return has_any;
+}
+
 static void
 walk_on(struct peers *p)
 {
@@ -358,7 +383,10 @@ walk_on(struct peers *p)
     bool end = store_unverified(w->node->store) == 0;
 
     o->bytes = 0;
-    for (unsigned i = 0; !end && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
+    bool has_strays = o->stage != HANDOFF_EARLY && strays_offer(p);
+
+    end = end && !has_strays;
+    for (unsigned i = 0; !end && !has_strays && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
         end = store_scan_kinds(w->ctx, &o->cursor, 1, STORE_UNVERIFIED, walk_record, p);
     }
     for (struct link *l = p->first; l; l = l->next) {

@@ -5,7 +5,8 @@
  * that this node does not hold any more.  The first worker walks the store and offers each by key
  * and version.  The primary (handoff_server.h) asks for the values that it lacks.  A record is
  * removed only on its verdict.  A full primary leaves a current record with the node that is about
- * to take the key over.  Walks repeat until no unverified record is left.
+ * to take the key over.  Walks repeat until no unverified record is left.  A walk begins with the
+ * records that ownership.h has listed, so after a join it seldom has to read the store.
  *
  * Before a repair (repair.h), an early walk offers the records that other nodes may have missed.
  *

@@ -7,6 +7,8 @@
 
 #include <assert.h>
 
+#define STRAYS_SHARE 32u /* of the memory limit, for their hashes */
+
 struct sweep {
     struct node       *node;
     const struct view *view;
@@ -36,6 +38,17 @@ copy_give_up(const struct sweep *s, const struct store_record *r, uint64_t hash)
     }
 }
 
+/* A walk of the handoff finds what this list lacks. */
+static void
+stray_list(struct node *n, uint64_t hash)
+{
+    spin_lock(&n->strays_lock);
+    if (n->strays.len < SETTINGS_LIVE(n->settings->store.memory_limit) / STRAYS_SHARE) {
+        (void)!buf_add(&n->strays, &hash, sizeof hash);
+    }
+    spin_unlock(&n->strays_lock);
+}
+
 static void
 stray_mark(const struct sweep *s, const struct store_record *r)
 {
@@ -48,6 +61,8 @@ stray_mark(const struct sweep *s, const struct store_record *r)
         metric_add(&s->node->maintenance, M_STRAYS, 1);
         if (s->has_same_owners && !view_holds(v, r->key, hash)) {
             copy_give_up(s, r, hash);
+        } else if (!v->past_lost && !v->lacks) {
+            stray_list(s->node, hash);
         }
     }
 }
