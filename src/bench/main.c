@@ -4,6 +4,8 @@
  * Tested in t/system/bench.py and t/system/compare.py.
  */
 #include "bench/compare/compare.h"
+#include "bench/compare/scale_options.h"
+#include "bench/load/cpu_affinity.h"
 #include "bench/load/load.h"
 #include "bench/load/report.h"
 #include "bench/load/server_process.h"
@@ -32,11 +34,14 @@ help_print(void)
 {
     fputs("usage: magpie-bench [OPTION]...\n"
           "       magpie-bench compare [OPTION]... [--load NAME [OPTION]...]...\n"
-          "                            -- 'SERVER COMMAND A' -- 'SERVER COMMAND B'...\n\n"
+          "                            -- 'SERVER COMMAND A' -- 'SERVER COMMAND B'...\n"
+          "       magpie-bench scale [OPTION]... [-- 'SERVER COMMAND -t {threads}']...\n\n"
           "Generates load on a memcached or Redis server and prints throughput, latency and,\n"
           "with --pid, server CPU time.  compare starts servers on free loopback ports\n"
           "(it appends -l and -p, or replaces {port}), runs the loads on them in turn, and\n"
-          "prints results and ratios.  Defaults are in parentheses.\n\n",
+          "prints results and ratios.  scale compares each server (magpied) with 1, 2, 4 ...\n"
+          "threads, up to half of the cores; without --load it measures gets and sets.\n"
+          "Defaults are in parentheses.\n\n",
           stdout);
     load_options_print_help();
     compare_options_print_help();
@@ -158,6 +163,22 @@ bench_compare(int argc, char **argv)
     return output_finish() && ok ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
+static int
+bench_scale(int argc, char **argv)
+{
+    struct err_detail d = { .text = "" };
+    struct scale_options expanded;
+    struct cpu_affinity cores;
+
+    cpu_affinity_allowed(&cores);
+    int code = scale_options_expand(argc, argv, cpu_affinity_count(&cores), &expanded, &d)
+                   ? usage_complain(d.text)
+                   : bench_compare(expanded.argc, expanded.argv);
+
+    scale_options_free(&expanded);
+    return code;
+}
+
 int
 main(int argc, char **argv)
 {
@@ -170,6 +191,9 @@ main(int argc, char **argv)
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) {
             return help_print();
         }
+    }
+    if (argc > 1 && strcmp(argv[1], "scale") == 0) {
+        return bench_scale(argc - 2, argv + 2);
     }
     if (compares) {
         return bench_compare(argc - 2, argv + 2);

@@ -46,6 +46,8 @@ import hits  # noqa: E402
 import memory  # noqa: E402
 import page  # noqa: E402
 import persist  # noqa: E402
+import scale  # noqa: E402
+import scale_large  # noqa: E402
 import server  # noqa: E402
 import sizing  # noqa: E402
 import speed  # noqa: E402
@@ -119,6 +121,8 @@ COMPARISONS = {
     "copies": Comparison([three.copies_tables], ["copies"], alone),
     "conditional": Comparison([conditional.tables], ["conditional"], alone, rounds=1, seconds=0),
     "start": Comparison([start.tables], ["start"], alone, rounds=1, seconds=0),
+    "scale": Comparison([scale.tables], ["scale"], rounds=1, seconds=0),
+    "large": Comparison([scale_large.tables], ["large"], alone, rounds=1, seconds=0),
     "tls": Comparison([tls.tables], ["tls"], rounds=7),
     "keys": Comparison([three.keys_tables], ["keys"], alone, rounds=7),
     "persist": Comparison([persist.tables], ["persist", "persist disk", "persist restart"],

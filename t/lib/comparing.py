@@ -18,8 +18,8 @@ def servers(*commands):
     return [word for command in commands for word in ("--", command)]
 
 
-def compare(*words):
+def compare(*words, how="compare"):
     """Exit code, standard output, standard error."""
-    done = subprocess.run([BENCH, "compare", *words], stdin=subprocess.DEVNULL,
+    done = subprocess.run([BENCH, how, *words], stdin=subprocess.DEVNULL,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, timeout=120, check=False)
     return done.returncode, done.stdout.decode(), done.stderr.decode()

@@ -92,6 +92,16 @@ def tables():
     tap.is_({row.count("|") for row in rows}, {14}, "markdown: columns")
 
 
+def scale():
+    """Each number of threads is a server of the comparison, down to one."""
+    command = SERVER.replace("-t 1", "-t {threads}")
+    code, out, _ = compare(*QUICK, "--threads=1", "--output=json", "--", command, how="scale")
+    tap.is_((code, len(json.loads(out)["loads"])), (0, 3), "three loads")
+    tap.ok(all(command.format(threads=n) in out for n in (1, 2)), "one and two threads", out)
+    code, _, err = compare("--", SERVER, how="scale")
+    tap.ok(code == 2 and "{threads}" in err, "a command without the mark is refused", err)
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run((text, json_form, tables))
+    tap.run((text, json_form, tables, scale))
