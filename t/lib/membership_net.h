@@ -56,6 +56,8 @@ struct one {
     usec_t              works_at; /* when its threads adopt the view */
     bool           copies_late; /* it does not come to an end with copying */
     bool           sweeps_late; /* nor with removing strays */
+    bool           moves;       /* its transfers make progress */
+    usec_t         restart_time;
     bool           is_stuck;    /* a worker adopts no view */
     unsigned       unacked;     /* frames of records that a replica does not acknowledge */
     bool           was_full;    /* its store has evicted */
@@ -300,6 +302,8 @@ work(int i, struct membership_out *out)
                                         .slow = n->slow,
                                         .device = n->device,
                                         .fetched_at = (uint64_t)n->fetched_at,
+                                        .moved_at = n->moves ? (uint64_t)world.now : 0,
+                                        .restart = cluster_restart_bits(n->restart_time),
                                         .votes_saved = n->votes_saved };
 
     if (n->works_at <= world.now) {

@@ -281,7 +281,7 @@ node_receive(struct large_cluster *c, unsigned i, struct input *in)
 {
     struct large_node *n = &c->node[i];
 
-    if (!n->control && in->kind == PROBE) {
+    if (!n->control && !n->has_vanished && in->kind == PROBE) {
         transmit(c, PROBE_REFUSED, i, in->from, SLICE(""));
     }
     if (!n->control || (in->kind == DATAGRAM && n->datagrams == DATAGRAMS_MAX)) {
@@ -410,6 +410,10 @@ node_make(struct large_cluster *c, unsigned i)
     };
 
     snprintf(config.self.host, sizeof config.self.host, "10.0.%u.%u", i >> 8 & 255, i & 255);
+    if (c->zones > 0) {
+        snprintf(c->settings.cluster.zone, sizeof c->settings.cluster.zone, "z%u", i % c->zones);
+    }
+    c->node[i].has_vanished = false;
     return c->node[i].control = need(membership_new(&config, c->now));
 }
 
@@ -430,6 +434,13 @@ large_cluster_leave(struct large_cluster *c, unsigned i, bool for_good)
     transmit(c, for_good ? DRAIN : STOP, i, i, SLICE(""));
 }
 
+void
+large_cluster_vanish(struct large_cluster *c, unsigned i)
+{
+    node_end(&c->node[i]);
+    c->node[i].has_vanished = true;
+}
+
 /* Gives a node the ring of a settled cluster.  Thousands of real joins would take hours. */
 static void
 node_place(struct large_cluster *c, struct membership *m, unsigned running)
@@ -445,6 +456,7 @@ node_place(struct large_cluster *c, struct membership *m, unsigned running)
                                   .stamp = START - USEC_PER_SEC, .proposer = other->id,
                                   .client_port = other->client_port, .run = other->nonce };
         memcpy(op.host, other->host, sizeof op.host);
+        memcpy(op.zone, other->zone, sizeof op.zone);
         (void)ring_entries_merge(m->ops, &op);
     }
     m->digest = m->view_ring_digest = m->applied_digest = ring_entries_digest(m->ops);

@@ -20,7 +20,7 @@ struct large_node {
     struct membership_progress work;
     struct input *first, **last; /* for its main thread */
     unsigned datagrams;          /* among them */
-    bool has_progress, is_queued, has_left;
+    bool has_progress, is_queued, has_left, has_vanished;
     usec_t busy_until, wake_at;
 };
 
@@ -34,6 +34,7 @@ struct large_cluster {
     usec_t now;
     bool counts_cpu; /* a call of membership takes its real CPU time; else none */
     bool at_quorum;  /* all keys have that level, and three replicas */
+    unsigned zones;  /* node i is in zone i % zones; 0: none */
     struct rng rng;
     struct settings settings;
     struct event_queue events;
@@ -54,6 +55,8 @@ void large_cluster_run(struct large_cluster *c, usec_t time);
 void large_cluster_start(struct large_cluster *c, unsigned i);
 /* Tells a node to stop or to drain; it ends when it has handed over. */
 void large_cluster_leave(struct large_cluster *c, unsigned i, bool for_good);
+/* Ends a node as a power cut does: its machine answers nothing. */
+void large_cluster_vanish(struct large_cluster *c, unsigned i);
 void large_cluster_at(struct large_cluster *c, usec_t at, void *ptr);
 /* Draws the time that a packet takes. */
 usec_t large_cluster_latency(struct large_cluster *c);

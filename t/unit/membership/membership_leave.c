@@ -804,6 +804,41 @@ Test(membership_leave, drain_that_times_out_reports_each_node_that_still_copies)
     cr_expect(eq(uint, world.node[0].noted[MEMBERSHIP_UNFINISHED], 2));
 }
 
+Test(membership_leave, drain_goes_on_while_it_makes_progress_unless_a_timeout_is_set)
+{
+    for (int is_set = 0; is_set < 2; is_set++) {
+        set(0, "drain_timeout", is_set ? "1m" : "auto");
+        cluster_with_copies(3);
+        world.node[0].moves = world.node[1].copies_late = true;
+        (void)stop_takes(true);
+        pass(90 * SEC);
+        cr_expect(eq(int, has_left(0), is_set));
+        world.node[0].moves = false;
+        pass(65 * SEC);
+        cr_expect(has_left(0));
+        teardown();
+        setup();
+    }
+}
+
+Test(membership_leave, stopped_node_keeps_its_place_for_the_time_that_it_has_announced)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "rereplicate_after", "2s");
+        set(i, "remove_dead_after", "5s");
+    }
+    cluster_with_copies(3);
+    world.node[0].restart_time = 20 * SEC;
+    pass(SEC);
+    (void)stop_takes(false);
+    pass(400 * MSEC);
+    stop(0);
+    pass(25 * SEC);
+    cr_expect(places(1) == 3 && shown(1, 0)->in_next);
+    pass(10 * SEC);
+    cr_expect(eq(uint, places(1), 2));
+}
+
 Test(membership_leave, stop_without_a_fault_reports_nothing_unfinished)
 {
     for (int for_good = 0; for_good < 2; for_good++) {

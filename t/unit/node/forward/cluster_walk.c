@@ -338,3 +338,35 @@ Test(cluster_walk, client_that_closes_during_a_step_leaves_nothing_behind, .init
     m.held[0][1] = false;
     cr_expect_str_eq(ask(&client, "delete_prefix k: dry_run\r\n"), "FOUND 600\r\n");
 }
+
+Test(cluster_walk, deletion_without_a_count_reads_no_key, .init = begin)
+{
+    int64_t scanned = drive_metric(&m.node[1], M_SCANNED);
+
+    cr_expect_str_eq(ask(&client, "delete_prefix k: no_count\r\nget k:1 k:2 k:3 k:4 k:5\r\n"),
+                     "DELETED\r\nEND\r\n");
+    cr_expect_eq(drive_metric(&m.node[1], M_SCANNED), scanned);
+    cr_expect_str_eq(ask(&client, "delete_prefix k:\r\n"), "DELETED 0\r\n");
+    cr_expect(strstr(ask(&client, "delete_prefix k: no_count dry_run\r\n"), "usage") != NULL);
+}
+
+Test(cluster_walk, keys_are_counted_first_beside_a_node_without_tallies, .init = begin)
+{
+    int64_t scanned = drive_metric(&m.node[1], M_SCANNED), items = items_of(1);
+
+    m.node[0].node->view->node[1].info.features &= ~(uint64_t)CLUSTER_TALLIES;
+    cr_expect_str_eq(ask(&client, "delete_prefix k:\r\n"), "DELETED 600\r\n");
+    cr_expect_eq(drive_metric(&m.node[1], M_SCANNED) - scanned, 2 * items);
+}
+
+Test(cluster_walk, reply_without_a_count_waits_for_the_fsync_of_its_own_node)
+{
+    begin_with(NULL, true);
+    cr_expect_str_eq(ask(&client, "delete_prefix k: no_count\r\n"), "");
+    for (unsigned i = NODES; i-- > 0;) {
+        cr_expect_str_eq(got(&client), "", "node %u has not synced", i);
+        mesh_sync(&m, i);
+        run(&client);
+    }
+    cr_expect_str_eq(got(&client), "DELETED\r\n");
+}

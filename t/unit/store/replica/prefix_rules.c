@@ -1,4 +1,5 @@
 #include "store/replica/prefix_rules.h"
+#include "effort.h"
 #include "engine.h"
 #include "store/store_replication.h"
 
@@ -31,15 +32,20 @@ prefix_delete(const char *prefix)
     return note.version;
 }
 
-/* Deletes the prefixes "many-0:" and so on. */
+static char many[PREFIX_SHARD_RULES + 1][24];
+
+/* Deletes so many of many[], which all share the shard of "first:". */
 static void
 many_delete(unsigned count)
 {
-    for (unsigned i = 0; i < count; i++) {
-        char prefix[32];
+    for (unsigned i = 0, n = 0; n <= PREFIX_SHARD_RULES; i++) {
+        snprintf(many[n], sizeof many[n], "many-%u:", i);
+        uint64_t differs = store_hash(engine_text(many[n])) ^ store_hash(SLICE("first:"));
 
-        snprintf(prefix, sizeof prefix, "many-%u:", i);
-        (void)prefix_delete(prefix);
+        n += differs >> (64 - PREFIX_SHARD_BITS) == 0;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        (void)prefix_delete(many[i]);
     }
 }
 
@@ -112,34 +118,34 @@ Test(prefix_rules, full_table_is_carried_by_the_notes_on_removals)
     struct engine next;
     unsigned refused = 0;
 
-    many_delete(PREFIX_RULES_MAX);
+    many_delete(PREFIX_SHARD_RULES);
     engine_init(&next, &config);
     for (uint64_t cursor = 0; store_read_removals(e.store, &cursor, &some);) {
         for (unsigned i = 0; i < some.count; i++) {
             store_resume_removal(next.store, &some.note[i], next.now);
         }
     }
-    for (unsigned i = 0; i < PREFIX_RULES_MAX; i++) {
+    for (unsigned i = 0; i < PREFIX_SHARD_RULES; i++) {
         char key[32];
 
-        snprintf(key, sizeof key, "many-%u:key", i);
+        snprintf(key, sizeof key, "%.23skey", many[i]);
         struct store_record old = record_of(key, version);
 
         refused += store_merge(next.ctx, &old) == STORE_OLDER;
     }
-    cr_expect_eq(refused, PREFIX_RULES_MAX);
+    cr_expect_eq(refused, PREFIX_SHARD_RULES);
     engine_fini(&next);
 }
 
 Test(prefix_rules, there_is_no_room_while_a_node_may_need_all_rules)
 {
-    many_delete(STORE_PREFIXES_NEEDED_MAX);
+    many_delete(PREFIX_SHARD_NEEDED);
     engine_settle(&e);
-    cr_expect(!store_has_room_for_prefix(e.store, SLICE("new:")));
-    cr_expect(store_has_room_for_prefix(e.store, SLICE("many-7:")), "it replaces its rule");
+    cr_expect(!store_has_room_for_prefix(e.store, SLICE("first:")));
+    cr_expect(store_has_room_for_prefix(e.store, engine_text(many[7])), "it replaces its rule");
     engine_pass(&e, 100);
     store_none_away_at(e.store, store_version_at(e.store, e.now));
-    cr_expect(store_has_room_for_prefix(e.store, SLICE("new:")));
+    cr_expect(store_has_room_for_prefix(e.store, SLICE("first:")));
 }
 
 Test(prefix_rules, rule_that_is_given_up_leaves_a_doubt_and_is_no_news_again)
@@ -147,7 +153,7 @@ Test(prefix_rules, rule_that_is_given_up_leaves_a_doubt_and_is_no_news_again)
     struct store_record old = record_of("first:1", engine_set(&e, "other", "v"));
     struct removal_note note = store_prefix_note(SLICE("first:"), prefix_delete("first:"));
 
-    many_delete(PREFIX_RULES_MAX);
+    many_delete(PREFIX_SHARD_RULES);
     cr_expect_eq(store_decide_handoff(e.ctx, &old), STORE_PURGED);
     cr_expect(!store_delete_prefix(e.ctx, &note), "or nodes would pass it around forever");
 }
@@ -162,4 +168,61 @@ Test(prefix_rules, malformed_note_is_ignored)
     note.version = INT64_MAX;
     cr_expect(!store_delete_prefix(e.ctx, &note));
     cr_expect(engine_holds(&e, "p", "v"));
+}
+
+Test(prefix_rules, each_key_counts_once_for_the_deletion_that_has_killed_it)
+{
+    static const struct {
+        const char *set, *prefix;
+        uint64_t keys;
+        const char *why;
+    } rows[] = {
+        { "a:1", "a:", 2, "a:1 is replaced before the sweep" },
+        { "a:1", "a:", 1, "only the new a:1" },
+        { "ab", "a", 1, "the longer prefix came first" },
+        { "b", "a:", 0, "nothing is left" },
+    };
+    struct removal_note note[4];
+
+    (void)engine_set(&e, "a:0", "v");
+    for (size_t i = 0; i < 4; i++) {
+        (void)engine_set(&e, rows[i].set, "v");
+        note[i] = store_prefix_note(engine_text(rows[i].prefix), prefix_delete(rows[i].prefix));
+        cr_expect(!store_await_prefix(e.store, &note[i]).is_final);
+    }
+    engine_settle(&e);
+    for (size_t i = 0; i < 4; i++) {
+        struct store_prefix_tally tally = store_await_prefix(e.store, &note[i]);
+
+        cr_expect(tally.is_final && tally.keys == rows[i].keys, "%s", rows[i].why);
+    }
+}
+
+Test(prefix_rules, one_prefix_that_is_deleted_again_and_again_displaces_no_needed_rule)
+{
+    struct store_record old = record_of(many[0], engine_set(&e, "other", "v"));
+
+    many_delete(PREFIX_SHARD_NEEDED - 1);
+    for (unsigned i = 0; i < 2 * PREFIX_SHARD_RULES; i++) {
+        cr_assert(store_has_room_for_prefix(e.store, SLICE("first:")));
+        (void)prefix_delete("first:");
+    }
+    old.key = engine_text(many[0]);
+    cr_expect_eq(store_merge(e.ctx, &old), STORE_OLDER);
+}
+
+Test(prefix_rules, a_hundred_a_second_find_room_long_after_the_table_is_full, LONG_ONLY)
+{
+    for (unsigned i = 0; i < 50000; i++) {
+        char prefix[32];
+
+        snprintf(prefix, sizeof prefix, "p%u:", i);
+        cr_assert(store_has_room_for_prefix(e.store, engine_text(prefix)), "number %u", i);
+        (void)prefix_delete(prefix);
+        if (i % 100 == 0) {
+            engine_pass(&e, 1);
+            engine_settle(&e);
+            store_none_away_at(e.store, store_version_at(e.store, e.now));
+        }
+    }
 }

@@ -13,6 +13,7 @@
 #define KEYS 3000
 #define LONG 300000
 
+static uint8_t      flags; /* of its requests */
 static struct mesh  m;
 static struct drive d; /* the link by which node 1 asks node 0 */
 
@@ -89,7 +90,8 @@ ask(uint64_t goal, node_id from, uint64_t cursor, unsigned seen[KEYS])
     struct peer_resync pull = { .goal = goal, .from = from, .cursor = cursor };
     char body[PEER_RESYNC_HEAD];
     struct page ret = { 0 };
-    struct peer_frame f = { .type = PEER_RESYNC, .id = ++id };
+    struct peer_frame f = { .type = PEER_RESYNC, .id = ++id, .flags = flags,
+                            .ring = m.node[0].worker->view->ring_digest };
     struct buf out = { 0 };
 
     peer_write_resync(&pull, body);
@@ -156,8 +158,16 @@ Test(resync, pages_go_on_from_the_cursor_until_all_is_read)
     cr_expect(lt(uint, 5u, pages));
 }
 
+static void
+takeover_begin(void)
+{
+    m.stops[0] = true;
+    mesh_settle(&m);
+    flags = PEER_FETCH | PEER_ALL;
+}
+
 /* The most-read records would cause the most misses. */
-Test(resync, recently_read_records_come_first)
+Test(resync, recently_read_records_come_first_in_a_takeover)
 {
     static unsigned seen[KEYS];
     struct page p = { 0 };
@@ -176,6 +186,7 @@ Test(resync, recently_read_records_come_first)
         drive_say(&client, key, (size_t)n, DRIVE_ALL);
     }
     drive_fini(&client);
+    takeover_begin();
     for (unsigned records = 0; !p.last && records < 300; records += p.records) {
         p = ask(goal(), mesh_id(1), p.cursor, seen);
     }
@@ -201,6 +212,7 @@ Test(resync, records_that_are_first_read_during_the_last_pass_are_sent)
     for (unsigned i = 0; i < 150; i++) {
         mesh_wait(&m, 20 * USEC_PER_MSEC);
     }
+    takeover_begin();
     while (p.records == 0) {
         p = ask(goal(), mesh_id(1), p.cursor, seen);
     }
