@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -209,6 +210,27 @@ stream_turn_sent(struct stream *s, ssize_t result)
     stream_settle(s, result == 0 ? STREAM_EMPTY : stream_flush(s));
 }
 
+/* Reads more of a large value straight into its pieces.  The next read reports any error. */
+static __attribute__((noinline)) void
+stream_read_spans(struct stream *s)
+{
+    struct iovec iov[STREAM_SPANS];
+    int waiting = 0;
+
+    if (s->ops->rx_spans == NULL || s->tls != NULL || s->has_input ||
+        s->ops->rx_spans(s->arg, 1, iov, 1) == 0 || ioctl(s->io.fd, FIONREAD, &waiting) < 0) {
+        return;
+    }
+    size_t bytes = (size_t)waiting < STREAM_BYTES_MAX ? (size_t)waiting : STREAM_BYTES_MAX;
+    int count = s->ops->rx_spans(s->arg, bytes, iov, STREAM_SPANS);
+    struct msghdr msg = { .msg_iov = iov, .msg_iovlen = (size_t)count };
+    ssize_t n = count > 0 ? recvmsg(s->io.fd, &msg, 0) : 0;
+
+    if (n > 0) {
+        s->ops->rx(s->arg, (size_t)n, s->loop->now);
+    }
+}
+
 /* Reads once.  False if there was no input or the stream is closed; the caller must return. */
 static bool
 stream_read(struct stream *s)
@@ -232,6 +254,9 @@ stream_read(struct stream *s)
                      : channel_recv(&c, space.iov_base, space.iov_len);
     if (n > 0) {
         s->ops->rx(s->arg, (size_t)n, s->loop->now);
+        if ((size_t)n == space.iov_len) {
+            stream_read_spans(s);
+        }
         return true;
     }
     if (n == 0) {

@@ -38,7 +38,10 @@ struct stream_ops {
     struct iovec (*rx_space)(void *arg);
     /* True if more input is wanted although replies wait to be sent: rx_space() has room. */
     bool (*wants_more)(void *arg);
-    /* n > 0 bytes were read into that space. */
+    /* After a read that has filled its space: offers up to max further spaces for so many bytes of
+     * a large value, which have arrived.  Returns their number.  May be NULL. */
+    int (*rx_spans)(void *arg, size_t bytes, struct iovec *iov, int max);
+    /* n > 0 bytes were read into that space, or those. */
     void (*rx)(void *arg, size_t n, usec_t now);
     /* The peer sends no more. */
     void (*rx_end)(void *arg);

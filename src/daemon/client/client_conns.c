@@ -36,6 +36,12 @@ client_rx_space(void *arg)
     return session_rx_space(((struct client_conn *)arg)->session);
 }
 
+static int
+client_rx_spans(void *arg, size_t bytes, struct iovec *iov, int max)
+{
+    return session_rx_spans(((struct client_conn *)arg)->session, bytes, iov, max);
+}
+
 static void
 client_rx(void *arg, size_t n, usec_t now)
 {
@@ -238,6 +244,7 @@ client_must_spill(void *arg)
 static const struct stream_ops client_ops = {
     .rx_space = client_rx_space,
     .wants_more = client_wants_more,
+    .rx_spans = client_rx_spans,
     .rx = client_rx,
     .rx_end = client_rx_end,
     .tx = client_tx,

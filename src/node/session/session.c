@@ -10,6 +10,7 @@
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
 #include "node/session/session_impl.h"
+#include "node/session/upload_value.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/client_load.h"
 #include "node/stats/watch.h"
@@ -18,9 +19,8 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-/* Bytes: reads go straight into the item while more than this is missing. They stop half this
- * amount short, so that the end of the value and the next command arrive in one read. */
-#define DIRECT_MIN 8192u
+/* Of the first read after a large value. Most of a further one is then not copied twice. */
+#define HEAD_BYTES 2048u
 
 /* Bytes of a value that count as progress: a trickle of single bytes must not hold memory. */
 #define PROGRESS_BYTES 4096u
@@ -353,24 +353,6 @@ session_run(struct session *s, usec_t now)
     }
 }
 
-/* Returns the space up to the end of the upload's current item chunk. Returns {NULL, 0} if memory
- * is short; the buffered path then waits, retries or fails the upload. */
-static __attribute__((noinline)) struct iovec
-session_item_space(struct session *s)
-{
-    struct worker *w = s->client_state.worker;
-    struct value_cursor *v = &s->client_state.pending->cursor;
-    size_t n, most = v->left - DIRECT_MIN / 2;
-    void *room;
-
-    if ((w->flash && flash_admit_is_short(w, store_extend_bytes(w->node->store, v, 1))) ||
-        !store_extend(w->ctx, v)) {
-        return (struct iovec){ 0 };
-    }
-    room = value_cursor_span(v, w->node->store, &n);
-    return (struct iovec){ .iov_base = room, .iov_len = n < most ? n : most };
-}
-
 /* True if it accepts input that it cannot execute before the client has read replies. */
 static bool
 session_reads_ahead(const struct session *s)
@@ -410,6 +392,21 @@ session_wants_more(const struct session *s)
     return session_takes_commands(s) || (d->redis && session_reads_ahead(s));
 }
 
+int
+session_rx_spans(struct session *s, size_t bytes, struct iovec *iov, int max)
+{
+    struct client *d = &s->client_state;
+    int count = d->pending && session_wants_more(s) ? upload_value_spans(d, bytes, iov, max) : 0;
+
+    s->rx_target = RX_ITEM;
+    s->rx_room = 0;
+    for (int i = 0; i < count; i++) {
+        s->rx_room += (uint32_t)iov[i].iov_len;
+        s->expects_value = d->pending->command.value_len > 2 * WORKER_RX_BYTES;
+    }
+    return count;
+}
+
 struct iovec
 session_rx_space(struct session *s)
 {
@@ -420,16 +417,15 @@ session_rx_space(struct session *s)
     assert(!worker_session(w) || worker_session(w) == s);
     s->rx_target = RX_NOWHERE;
     if (session_wants_more(s)) {
-        if (d->pending && d->in.rest.len == 0 && d->pending->cursor.left > DIRECT_MIN) {
-            s->rx_target = RX_ITEM;
-            room = session_item_space(s);
-        }
-        if (!room.iov_base) {
+        if (!d->pending || session_rx_spans(s, 1, &room, 1) == 0) {
             s->rx_target = RX_INPUT;
             room = recvbuf_space(&d->in, w->rx, WORKER_RX_BYTES);
             if (!room.iov_base) {
                 client_fail(d, M_READ_BUF_OOM);
                 dispatch_reap(d);
+            } else if (s->expects_value && !d->pending) {
+                s->expects_value = false;
+                room.iov_len = room.iov_len < HEAD_BYTES ? room.iov_len : HEAD_BYTES;
             } else if (room.iov_len > w->read_max && !d->is_datagram) {
                 room.iov_len = w->read_max;
             }
@@ -460,7 +456,7 @@ session_rx(struct session *s, size_t n, usec_t now)
     }
     if (s->rx_target == RX_ITEM) {
         assert(d->pending && n < d->pending->cursor.left);
-        value_cursor_advance(&d->pending->cursor, w->node->store, n);
+        value_cursor_skip(&d->pending->cursor, w->node->store, n);
         d->active = now;
     } else {
         recvbuf_received(&d->in, w->rx, n);

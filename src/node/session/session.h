@@ -60,6 +60,8 @@ bool session_is_begun(const struct session *s);
 /* Returns the space for the next read, valid until session_rx(). Returns {NULL, 0} under
  * backpressure or while closing. */
 struct iovec session_rx_space(struct session *s);
+/* In place of that, within a large value: see upload_value_spans(). */
+int session_rx_spans(struct session *s, size_t bytes, struct iovec *iov, int max);
 
 /* True if the session accepts input. It does so up to a limit of unsent replies, because a
  * client may write a long pipeline before it reads. */

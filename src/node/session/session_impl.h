@@ -22,6 +22,7 @@ struct session {
     uint32_t in_counted;           /* ... of READ_BUF_BYTES */
     uint32_t out_counted;          /* ... of RESP_BUF_BYTES */
     uint16_t rx_mark;              /* the length of the request at rx_since, in steps of progress */
+    bool expects_value;            /* the last command had a large one */
     enum rx_target rx_target;
     bool ended;       /* the peer sends no more */
     bool tx_waits;    /* tx_since is valid */

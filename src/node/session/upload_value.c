@@ -9,6 +9,10 @@
 
 #include <assert.h>
 
+/* Bytes: reads go straight into the item while more than this is missing. They stop half this
+ * amount short, so that the end of the value and the next command arrive in one read. */
+#define DIRECT_MIN 8192u
+
 bool
 upload_value_discard(struct client *d)
 {
@@ -190,4 +194,28 @@ upload_value_continue(struct client *d)
     upload_execute(d, c, admission.node, item);
     upload_free(w, p);
     return true;
+}
+
+int
+upload_value_spans(struct client *d, size_t bytes, struct iovec *iov, int max)
+{
+    struct worker *w = d->worker;
+    struct store *store = w->node->store;
+    struct value_cursor *v = &d->pending->cursor, ahead;
+    int count = 0;
+
+    while (count < max && bytes > 0 && d->in.rest.len == 0 && v->left > DIRECT_MIN &&
+           !(w->flash && (count > 0 || flash_admit_is_short(w, store_extend_bytes(store, v, 1)))) &&
+           store_extend(w->ctx, v)) {
+        size_t len, most = v->left - DIRECT_MIN / 2;
+        void *room = value_cursor_span(v, store, &len);
+
+        len = len < most ? len : most;
+        iov[count++] = (struct iovec){ room, len };
+        bytes -= len < bytes ? len : bytes;
+        ahead = *v;
+        v = &ahead;
+        value_cursor_advance(v, store, len);
+    }
+    return count;
 }

@@ -32,3 +32,6 @@ bool upload_value_discard(struct client *d);
  * nothing is left to discard.  Returns false if the command is still pending.
  */
 bool upload_value_continue(struct client *d);
+/* Gets up to max pieces of the pending item for reading so many bytes straight into it, and returns
+ * their number. With 0, the buffered path goes on, waits for memory or fails the upload. */
+int upload_value_spans(struct client *d, size_t bytes, struct iovec *iov, int max);
