@@ -134,6 +134,15 @@ vm_populate(void *ptr, size_t bytes)
     return true;
 }
 
+void
+vm_prepare(void *ptr, size_t bytes)
+{
+    range_widen(&ptr, &bytes);
+#ifdef MADV_POPULATE_WRITE
+    (void)madvise(ptr, bytes, MADV_POPULATE_WRITE);
+#endif
+}
+
 void *
 vm_reserve_file(int fd, size_t bytes)
 {

@@ -25,6 +25,8 @@ void vm_huge(void *ptr, size_t bytes);
 void vm_small(void *ptr, size_t bytes);
 /* Prefaults committed pages.  False on failure. */
 MUST_CHECK bool vm_populate(void *ptr, size_t bytes);
+/* The same for pages that other threads may use meanwhile.  No effect before Linux 5.14. */
+void vm_prepare(void *ptr, size_t bytes);
 
 /* File-backed memory: a shared mapping of the file from offset 0, which outlives the process.
  * at and bytes are multiples of the page size. */

@@ -206,9 +206,8 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
     }
 }
 
-/* Prefetches the items and overflow buckets of the next buckets. Races are harmless. */
-static void
-scan_prefetch(const struct store *s, uint64_t index)
+void
+store_prefetch_after(const struct store *s, uint64_t index)
 {
     const struct hashtable *t = &s->table;
     const struct bucket *b = &t->buckets[index + AHEAD];
@@ -244,7 +243,7 @@ store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigne
             return true;
         }
         if (next == HASHTABLE_SCAN_BUCKET) {
-            scan_prefetch(c->store, *cursor % HASHTABLE_BUCKETS_MAX);
+            store_prefetch_after(c->store, *cursor % HASHTABLE_BUCKETS_MAX);
             scan_bucket(c, (*cursor)++, kinds, each, arg);
         }
     }

@@ -474,6 +474,8 @@ store_tick(struct store_ctx *c, unsigned budget)
     usec_t walk = expire_tick(c, budget), move = slab_automove_tick(c, budget);
     store_review_sampler(c);
     usec_t sweep = prefix_sweep_tick(c, budget);
+    usec_t grow = prefault_step(&c->store->prefault, &c->store->slab, t, c->now);
     walk = sweep < walk ? sweep : walk;
+    move = grow < move ? grow : move;
     return shrinks || evicts || reviews || simulates ? 0 : walk < move ? walk : move;
 }

@@ -20,6 +20,7 @@
 #include "store/sizing/sizing.h"
 #include "store/slab/hashtable.h"
 #include "store/slab/item.h"
+#include "store/slab/prefault.h"
 #include "store/slab/slab.h"
 #include "store/store.h"
 #include "store/store_admin.h"
@@ -276,6 +277,7 @@ struct store {
     void *on_eviction_arg;
     struct sizing *sizing;
     struct store_flash *flash; /* stub.h; NULL: there is no flash file */
+    struct prefault prefault;
     struct prefix_rules prefixes;
 };
 
@@ -347,6 +349,8 @@ uint64_t store_hash_of_handle(const void *store, uint64_t handle);
 uint64_t store_hash_item(const struct item *it);
 /* The same for a chunk that may be in reuse; the key of `meta` must lie within its page. */
 uint64_t store_hash_key_of(const struct item *it, uint32_t meta);
+/* Prefetches the items and overflow buckets of the buckets after that one. Races are harmless. */
+void store_prefetch_after(const struct store *s, uint64_t index);
 void store_count_key(struct store_ctx *c, int delta);
 /* Adds a ctx's tally of a class. */
 void store_add_tally(struct store_class_stats *to, const struct store_ctx *c, unsigned id);

@@ -11,6 +11,8 @@
 
 #include <assert.h>
 
+#define UNCACHED_BUCKETS 32768u
+
 /* The slot and item of the key, tombstones included. */
 static inline __attribute__((always_inline)) void
 txn_find(struct store_txn *t)
@@ -173,6 +175,18 @@ store_old_value(const struct store_txn *t)
     return slice_of((const char *)t->old + meta_value_at(meta), t->hit.value_len);
 }
 
+/* A split reads every item of the bucket. In a large store, each would be a cache miss. */
+static __attribute__((noinline)) bool
+bucket_split(struct store *s)
+{
+    uint64_t count = atomic_load_explicit(&s->table.count, memory_order_relaxed);
+
+    if (count > UNCACHED_BUCKETS) {
+        store_prefetch_after(s, hashtable_index(count, count));
+    }
+    return hashtable_split(&s->table, store_hash_of_handle, s);
+}
+
 void
 store_unlock(struct store_txn *t)
 {
@@ -186,7 +200,7 @@ store_unlock(struct store_txn *t)
     struct hashtable *table = &t->ctx->store->table;
     /* Writers grow the table, a few buckets per batch of new keys. */
     for (int i = 0; i < 2 * KEYS_STEP && hashtable_wants_growth(table); i++) {
-        if (!hashtable_split(table, store_hash_of_handle, t->ctx->store)) {
+        if (!bucket_split(t->ctx->store)) {
             break;
         }
     }

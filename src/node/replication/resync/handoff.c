@@ -11,8 +11,8 @@
 
 #include <assert.h>
 
-#define STEP_BUCKETS 512u
-#define STEP_KEYS    512u
+#define STEP_BUCKETS 256u
+#define STEP_KEYS    256u
 #define STEP_BYTES   (256u << 10) /* of records, as if all values were wanted */
 #define PAUSE_MIN    (5 * USEC_PER_MSEC)
 #define PAUSE_MAX    USEC_PER_SEC
