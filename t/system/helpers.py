@@ -47,11 +47,11 @@ def flash():
 
 def log():
     """Large blocks have several frames, in the log and in the last snapshot."""
-    items = [(b"k%d" % n, v) for n, v in enumerate(values.kind("json").many(0, 70000))]
+    items = [(b"k%d" % n, v) for n, v in enumerate(values.kind("json").many(0, 90000))]
     large = {b"d%d" % n: values.document(n, 300000) for n in range(3)}
     with Files() as files:
         options = ("-t", "8", "--data-dir=" + files.folder, "--fsync=always")
-        node = Server("-m", "12", *options)
+        node = Server("-m", "16", *options)
         if not compressing.is_built_in(node):
             node.kill()
             tap.skip("compressed log", "built without libzstd")

@@ -73,7 +73,7 @@ scale_options_expand(int argc, char **argv, unsigned cores, struct scale_options
     *ret = (struct scale_options){ 0 };
     bool ok = word_add(ret, "--threads=" MARK, half) &&
               word_add(ret, "--connections=" MARK, CONNECTIONS * most) &&
-              word_add(ret, "--seconds=2", 0) && word_add(ret, "--rounds=3", 0);
+              word_add(ret, "--rounds=3", 0);
 
     for (; ok && at < argc && strcmp(argv[at], "--") != 0; at++) {
         has_loads |= strncmp(argv[at], "--load", strlen("--load")) == 0;

@@ -153,6 +153,7 @@ struct node {
     struct copy_keep     *kept;       /* node/replication/copies/copy_keep.h */
     struct page_scan     *page_scan;  /* node/replication/resync/page_scan.h */
     _Atomic(usec_t)       pull_at;    /* when resync_rate allows the next page: page_pull.h */
+    _Atomic unsigned      pulls;      /* requests in flight: page_lanes.h */
     /* During a stop: nodes that have fetched what they take over, and the last time one asked */
     _Atomic uint64_t      taken_over;
     _Atomic(usec_t)       fetched_at;

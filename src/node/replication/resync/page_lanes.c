@@ -1,6 +1,7 @@
 #include "node/replication/resync/page_lanes.h"
 #include "node/peer/peers.h"
 #include "node/replication/resync/page_scan.h"
+#include "store/store_flash.h"
 
 #include <stdlib.h>
 
@@ -50,6 +51,7 @@ page_lanes_free(struct worker *w, struct page_lanes *all)
     for (unsigned i = 0; all != NULL && i < LANES; i++) {
         page_pull_cancel(w, &all->lane[i].pull);
     }
+    atomic_fetch_sub(&w->node->pulls, all != NULL ? all->flight : 0);
     free(all);
 }
 
@@ -61,13 +63,17 @@ page_lanes_await(const struct page_lanes *all, uint64_t id)
     return all != NULL && i < LANES && page_pull_awaits(&all->lane[i].pull, id);
 }
 
+/* Replies cannot wait for memory, so a node with flash asks only for what it has room for. */
 static bool
-window_has_room(const struct page_lanes *all, const struct settings *s)
+window_has_room(const struct page_lanes *all, const struct worker *w)
 {
-    size_t most = SETTINGS_LIVE(s->store.memory_limit) / FLIGHT_SHARE;
     size_t each = all->page_bytes > PAGE_SCAN_BYTES ? all->page_bytes : PAGE_SCAN_BYTES;
+    size_t of_node = atomic_load(&w->node->pulls) * each;
 
-    return all->flight * each < (most < FLIGHT_MAX ? most : FLIGHT_MAX);
+    return all->flight == 0 ||
+           (all->flight * each < FLIGHT_MAX &&
+            of_node < SETTINGS_LIVE(w->node->settings->store.memory_limit) / FLIGHT_SHARE &&
+            (!w->flash || store_room(w->node->store, 2 * (of_node + each)) != STORE_ROOM_NONE));
 }
 
 /* Counts the request, and sets the time of the next one. */
@@ -83,6 +89,7 @@ pace_follow(struct worker *w, struct page_lanes *all, struct lane *sent)
 
     sent->state = LANE_RUNS;
     all->flight++;
+    atomic_fetch_add(&w->node->pulls, 1);
     lead->asked = w->now;
     lead->next = by_rate > by_cost ? by_rate : by_cost;
 }
@@ -98,7 +105,7 @@ page_lanes_run(struct link *l, struct page_lanes *all, uint8_t flags, uint64_t s
         if (a->pull.id != 0 || (all->is_ending && a->state != LANE_RUNS)) {
             continue;
         }
-        if (!window_has_room(all, w->node->settings) || !page_pull_is_due(l, all->lead, w->now)) {
+        if (!window_has_room(all, w) || !page_pull_is_due(l, all->lead, w->now)) {
             return false;
         }
         page_pull_ask(l, &a->pull, (uint64_t)w->now << 8 | (FIRST_TAG + i), flags, since);
@@ -121,6 +128,7 @@ reply_count(struct worker *w, struct page_lanes *all, const struct lane *a)
     }
     metric_add(&w->metrics, M_PULLED_BYTES, (int64_t)a->pull.bytes);
     all->flight--;
+    atomic_fetch_sub(&w->node->pulls, 1);
 }
 
 bool

@@ -6,8 +6,8 @@
  * what they have not confirmed, so the lanes can be freed at any time.
  *
  * Requests are spread over time. They keep to resync_rate, and leave the workers on both sides
- * half of their time. So a fast link needs few lanes. At most 2 MiB are in flight, or 1/32 of a
- * small node's memory.
+ * half of their time. So a fast link needs few lanes. At most 2 MiB are in flight on one link,
+ * and 1/32 of the node's memory on all of them.
  *
  * All calls: the worker's thread. Tested in t/unit/node/replication/resync/page_scan.c.
  */

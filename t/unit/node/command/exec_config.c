@@ -116,7 +116,7 @@ Test(exec_config, each_change_leaves_a_note_or_is_counted)
     ask("config set copy_rate=1m peer_error=miss\r\n");
     cr_assert(node_is_asked(n.node) && node_config_take_note(n.node, &note, &missed));
     cr_expect(note.id == SETTING_resync_rate && note.source == SETTINGS_FROM_LIVE &&
-              strcmp(note.before, "64m") == 0 && strcmp(note.after, "1m") == 0 &&
+              strcmp(note.before, "auto") == 0 && strcmp(note.after, "1m") == 0 &&
               addr_is_loopback(&note.by.addr));
     cr_expect(!node_is_asked(n.node), "peer_error has kept its value");
     for (unsigned i = 0; i < NODE_CONFIG_NOTES; i++) {

@@ -509,7 +509,7 @@ offer(uint32_t len)
     put(OTHER, key, len);
     cr_assert(store_mark_unverified(m.node[OTHER].worker->ctx, key, store_hash(key), UINT64_MAX));
     mesh_view(&m, OTHER, all);
-    pass(SEC);
+    pass(2 * SEC); /* two walks, with up to a second between them */
     if (rig[OTHER].holds_reads) {
         cr_expect_eq(store_unverified(m.node[OTHER].node->store), 1, "a short stall loses nothing");
         device_hangs(OTHER);

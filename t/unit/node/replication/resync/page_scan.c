@@ -23,7 +23,7 @@ begin(void)
 {
     struct drive client;
 
-    mesh_init(&m, NODES, (const char *[]){ "--memory-limit=64m", NULL });
+    mesh_init(&m, NODES, (const char *[]){ "memory_limit=64m", NULL });
     m.replicas = 2;
     mesh_view(&m, 0, (const bool[MESH_MAX]){ true });
     drive_init(&client, &m.node[0], SESSION_AUTO);
