@@ -38,7 +38,7 @@ struct survey {
     unsigned count, found;       /* of lowest[], and of all samples */
     uint64_t classes;            /* in which they were */
     size_t bytes;                /* of all values that may go; an estimate */
-    size_t transient;            /* of uploads, and of removed values that are being sent */
+    size_t transient;            /* of uploads, and of values that are being sent or logged */
 };
 
 /* What all threads of a pass have done. */
@@ -201,7 +201,10 @@ survey_take(const struct pass *p)
         struct item *it = owner_candidate(p, owner);
         uint64_t rank = it ? evict_rank_to_spill(c, it) : EVICT_RANK_NONE;
 
-        transient += owner != NULL && item_kind(owner) == ITEM_PRIVATE;
+        transient +=
+            owner != NULL &&
+            (item_kind(owner) == ITEM_PRIVATE ||
+             (item_kind(owner) == ITEM_LINKED && evict_rank_to_spill(c, owner) == EVICT_RANK_NONE));
         if (rank != EVICT_RANK_NONE && *offered_find(p, candidate_hash(p, it)) == 0) {
             survey_add(&v, (struct sample){ rank, page });
             v.classes |= slab_class_bit(k);

@@ -188,3 +188,24 @@ Test(spill, old_small_items_make_way_for_a_few_new_values)
     cr_expect(spill(MB / 4, false) && offered == 0);
     cr_expect_gt(engine_metric(e, M_EVICTIONS), evicted);
 }
+
+Test(spill, values_that_the_log_has_pinned_cost_no_small_items)
+{
+    static struct store_hit hit[600];
+    struct store_spill wanted = { .bytes = MB / 8, .value_max = MB, .take = take };
+
+    fill(0, 1000, 10, 0);
+    engine_pass(e, 1000);
+    fill(1000, 650, 10000, 0);
+    for (unsigned i = 0; i < 600; i++) {
+        struct slice key = engine_text(name_of(1000 + i));
+
+        cr_assert_eq(store_get(e->ctx, key, store_hash(key), 0, &hit[i]), STORE_HIT);
+    }
+    cr_expect(store_spill_is_early(e->ctx), "writers wait for the pins to end");
+    cr_expect(store_spill(e->ctx, &wanted));
+    cr_expect_eq(engine_metric(e, M_EVICTIONS), 0);
+    for (unsigned i = 0; i < 600; i++) {
+        store_unpin(e->ctx, hit[i].pinned);
+    }
+}
