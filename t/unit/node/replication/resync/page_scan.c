@@ -90,6 +90,8 @@ read_while_allowed(unsigned node)
 
 Test(page_scan, readers_at_different_speeds_share_one_scan)
 {
+    int64_t scanned = drive_metric(&m.node[0], M_SCANNED);
+
     for (unsigned turn = 0; turn < 100; turn++) {
         read_while_allowed(1 + turn % 4);
     }
@@ -97,7 +99,8 @@ Test(page_scan, readers_at_different_speeds_share_one_scan)
         cr_expect(of[i].is_done && of[i].count == of[i].lacks, "%u of %u", of[i].count,
                   of[i].lacks);
     }
-    cr_expect_eq(drive_metric(&m.node[0], M_SCANNED), KEYS);
+    scanned = drive_metric(&m.node[0], M_SCANNED) - scanned;
+    cr_expect_eq(scanned, KEYS, "%lld records", (long long)scanned);
 }
 
 Test(page_scan, absent_or_silent_reader_delays_the_others_briefly_and_misses_nothing)
