@@ -9,6 +9,7 @@ services:
     stop_grace_period: 135s
     environment:
       MAGPIE_DATA_DIR: /data
+      MAGPIE_DRAIN_TIMEOUT: 60s
       MAGPIE_INSTALLATION: ${COMPOSE_PROJECT_NAME}
       # Also log members that come and go.
       MAGPIE_VERBOSITY: 1

@@ -218,9 +218,34 @@ maintenance_stop(struct maintenance *u)
         return;
     }
     thread_worker_stop(&u->thread);
-    /* A standalone node's memory or flash file keeps the items, but no deletions by prefix. */
-    while ((u->node->facts.in_file || u->node->flash) &&
-           store_sweep_prefixes(u->ctx, TICK_BUDGET)) {
-    }
     maintenance_free(u);
+}
+
+static void
+sweep_job(struct store_ctx *ctx, void *arg)
+{
+    (void)arg;
+    while (store_sweep_prefixes(ctx, TICK_BUDGET)) {
+    }
+}
+
+bool
+maintenance_sweep_prefixes(struct node *n)
+{
+    struct maintenance u = { .node = n, .ctx = store_ctx_new(n->store, &n->maintenance) };
+
+    if (u.ctx == NULL) {
+        return false;
+    }
+    store_turn(u.ctx, node_time(n, clock_now()));
+    if (store_sweep_prefixes(u.ctx, TICK_BUDGET)) {
+        u.team = store_team_start(&(struct store_team_config){
+            .name = "mp-helper", .count = settings_helper_count(n->settings), .store = n->store,
+            .metrics = &n->maintenance });
+        store_set_helpers(u.ctx, store_team_helpers(u.team));
+        store_run_job(u.ctx, STORE_HELPERS_MAX, sweep_job, NULL);
+        store_team_stop(u.team);
+    }
+    store_ctx_free(u.ctx);
+    return true;
 }

@@ -5,6 +5,8 @@
  * once on request.  Tested in t/system/slabs.py.
  */
 #pragma once
+#include <stdbool.h>
+
 #include "base/err.h"
 
 struct node;
@@ -19,3 +21,6 @@ MUST_CHECK err_t maintenance_start(struct node *n, struct worker_threads *worker
 void maintenance_wake(struct maintenance *u);
 /* Ends and frees it.  NULL is allowed. */
 void maintenance_stop(struct maintenance *u);
+/* Removes the items of deleted prefixes, after the workers have ended. A standalone node's memory
+ * or flash file keeps items, but no such deletions. Returns false if out of memory. */
+bool maintenance_sweep_prefixes(struct node *n);

@@ -365,11 +365,17 @@ server_stop(struct server *srv)
     if (srv->loop.ev != NULL) {
         server_events_unwatch_signals(srv);
     }
+    if (srv->runs && srv->gossip == NULL && (srv->memfile.is_used || srv->flash != NULL) &&
+        !maintenance_sweep_prefixes(srv->node)) {
+        srv->memfile.is_used = false;
+    }
     persist_close(srv->persist, snapshot_until);
     srv->persist = NULL;
-    if (srv->flash != NULL) { /* the same time again for the device's cache */
-        stop_deadline_extend(clock_now() + 2 * settings_flash_save_time(srv->settings));
-        flash_thread_save(srv->flash, slice_of(srv->ring.ptr, srv->ring.len));
+    if (srv->flash != NULL) {
+        usec_t time = settings_flash_save_time(srv->settings, snapshot_until - clock_now());
+
+        stop_deadline_extend(clock_now() + 2 * time); /* the same again for the device's cache */
+        flash_thread_save(srv->flash, slice_of(srv->ring.ptr, srv->ring.len), time);
     }
     stop_deadline_extend(INT64_MAX); /* a memory file that is not saved completely is lost */
     memfile_save(&srv->memfile, srv->node, slice_of(srv->ring.ptr, srv->ring.len));

@@ -210,8 +210,9 @@ stream_turn_sent(struct stream *s, ssize_t result)
     stream_settle(s, result == 0 ? STREAM_EMPTY : stream_flush(s));
 }
 
-/* Reads more of a large value straight into its pieces.  The next read reports any error. */
-static __attribute__((noinline)) void
+/* Reads more of a large value straight into its pieces.  Returns true if only its end is left
+ * to read.  The next read reports any error. */
+static __attribute__((noinline)) bool
 stream_read_spans(struct stream *s)
 {
     struct iovec iov[STREAM_SPANS];
@@ -219,12 +220,25 @@ stream_read_spans(struct stream *s)
 
     if (s->ops->rx_spans == NULL || s->tls != NULL || s->has_input ||
         s->ops->rx_spans(s->arg, 1, iov, 1) == 0 || ioctl(s->io.fd, FIONREAD, &waiting) < 0) {
-        return;
+        return false;
     }
     size_t bytes = (size_t)waiting < STREAM_BYTES_MAX ? (size_t)waiting : STREAM_BYTES_MAX;
     int count = s->ops->rx_spans(s->arg, bytes, iov, STREAM_SPANS);
     struct msghdr msg = { .msg_iov = iov, .msg_iovlen = (size_t)count };
     ssize_t n = count > 0 ? recvmsg(s->io.fd, &msg, 0) : 0;
+
+    if (n > 0) {
+        s->ops->rx(s->arg, (size_t)n, s->loop->now);
+    }
+    return n > 0 && n < waiting && s->ops->wants_more(s->arg) &&
+           s->ops->rx_spans(s->arg, 1, iov, 1) == 0;
+}
+
+static __attribute__((noinline)) void
+stream_read_end_of_value(struct stream *s)
+{
+    struct iovec space = s->ops->rx_space(s->arg);
+    ssize_t n = space.iov_len > 0 ? recv(s->io.fd, space.iov_base, space.iov_len, 0) : 0;
 
     if (n > 0) {
         s->ops->rx(s->arg, (size_t)n, s->loop->now);
@@ -254,8 +268,8 @@ stream_read(struct stream *s)
                      : channel_recv(&c, space.iov_base, space.iov_len);
     if (n > 0) {
         s->ops->rx(s->arg, (size_t)n, s->loop->now);
-        if ((size_t)n == space.iov_len) {
-            stream_read_spans(s);
+        if ((size_t)n == space.iov_len && stream_read_spans(s)) {
+            stream_read_end_of_value(s);
         }
         return true;
     }

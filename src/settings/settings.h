@@ -271,8 +271,8 @@ uint64_t settings_snapshot_rate(const struct settings *s);
 usec_t settings_drain_timeout(const struct settings *s);
 /* True if drain_timeout counts from the last progress of a transfer, and not from its start. */
 bool settings_stop_is_elastic(const struct settings *s);
-/* Returns how long a stop may write the memory to flash. */
-usec_t settings_flash_save_time(const struct settings *s);
+/* Returns how long a stop may write the memory to flash, with that time left of drain_timeout. */
+usec_t settings_flash_save_time(const struct settings *s, usec_t left);
 
 /* Returns the bytes of memory_limit=auto, for a machine or container of total bytes. */
 size_t settings_memory_auto(size_t total);

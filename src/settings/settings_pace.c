@@ -71,11 +71,10 @@ settings_drain_timeout(const struct settings *s)
 }
 
 usec_t
-settings_flash_save_time(const struct settings *s)
+settings_flash_save_time(const struct settings *s, usec_t left)
 {
     usec_t time = (usec_t)(SETTINGS_LIVE(s->store.memory_limit) / SAVE_RATE) * USEC_PER_SEC;
 
-    return time < SAVE_MIN || !settings_stop_is_elastic(s) ? SAVE_MIN
-           : time < SAVE_MAX                               ? time
-                                                           : SAVE_MAX;
+    time = settings_stop_is_elastic(s) || time < left / 2 ? time : left / 2;
+    return time < SAVE_MIN ? SAVE_MIN : time < SAVE_MAX ? time : SAVE_MAX;
 }

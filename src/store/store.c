@@ -331,7 +331,7 @@ __attribute__((cold, noinline)) bool
 store_is_flushed(const struct store *s, struct slice key, uint64_t version)
 {
     return version <= atomic_load_explicit(&s->floor, memory_order_relaxed) ||
-           prefix_rules_kill(&s->prefixes, key, version);
+           prefix_rules_kill_stored(&s->prefixes, key, version);
 }
 
 /* Without the bucket lock, the chunk may be in reuse. Only a linked item surely has a key. */

@@ -84,11 +84,13 @@ def resync(settings: Settings, round_trip: float, rate: str, from_flash: bool = 
 
 def sent_per_second(node: Any, total: int) -> float:
     """Returns the rate at which the node sends the middle of so many bytes."""
-    items, before, marks = stat(node, "curr_items"), node.figure("scanned_records"), []
-    for share in 0.2, 0.8:
+    items, before = stat(node, "curr_items"), node.figure("scanned_records")
+
+    def mark(share: float) -> tuple[float, int]:
         until(lambda: node.figure("scanned_records") - before > share * items, "resync")
-        marks.append((time.monotonic(), node.figure("scanned_records")))
-    return float((marks[1][1] - marks[0][1]) / items * total / (marks[1][0] - marks[0][0]))
+        return time.monotonic(), node.figure("scanned_records")
+    (began, first), (ended, last) = mark(0.2), mark(0.8)
+    return (last - first) / items * total / (ended - began)
 
 
 def set_cores(node: Any, kind: str, count: int) -> str:
@@ -175,7 +177,7 @@ def connections(settings: Settings) -> Cells:
 
 
 ROWS: dict[str, Callable[[Settings], Cells]] = {
-    "failures of 20,000 commands with 20 KB, at 64 threads among 24 nodes": links,
+    "failures of 20,000 commands with 20 KB, at a node with 64 threads and 23 peers": links,
     "scans of its store that a death / a join costs each of 4 nodes": lambda s: scans(s, 4),
     "the same scans with 16 nodes": lambda s: scans(s, 16),
     "resync at `resync_rate=64m` and 2 ms, MiB/s": lambda s: resync(s, 0.002, "64m"),

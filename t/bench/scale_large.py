@@ -72,8 +72,9 @@ def tables(settings: Settings) -> page.Tables:
             continue
         with tempfile.TemporaryDirectory(dir=os.environ.get("BENCH_DIR") or None) as folder:
             life = Life(folder)
-            with Cluster(0, "-t", "2", wait=False, env={**UNCOMPRESSED, **life.gauge.env}, replicas=1,
-                         drop_privileges="no", gossip_profile="lan", peer_timeout="30s") as c:
+            with Cluster(0, "-t", "2", wait=False, env={**UNCOMPRESSED, **life.gauge.env},
+                         replicas=1, drop_privileges="no", gossip_profile="lan",
+                         peer_timeout="30s") as c:
                 live(life, c, millions * 1000000, folder)
         head += ["%d million items, s" % millions, "turns over 1 ms; the longest, ms"]
         columns.append(life.cells)

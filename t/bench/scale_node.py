@@ -1,4 +1,4 @@
-"""Provides what scale.py and scale_large.py share: CPU by thread, fills, a gauge and a slow link."""
+"""Provides what scale.py and scale_large.py share: CPU by thread, fills, a gauge, a slow link."""
 
 from __future__ import annotations
 
@@ -40,7 +40,8 @@ def is_settled(nodes: list[Any]) -> bool:
 
 def fill(node: Any, count: int, size: int, prefix: bytes = b"k:", ttl: int = 0) -> None:
     """Stores new keys of 9 digits after the prefix. count is below SETS, or a multiple of it."""
-    sets = b"".join(b"set %b####%05d 0 %d %d noreply\r\n%b\r\n" % (prefix, n, ttl, size, b"v" * size)
+    value = b"v" * size
+    sets = b"".join(b"set %b####%05d 0 %d %d noreply\r\n%b\r\n" % (prefix, n, ttl, size, value)
                     for n in range(min(count, SETS))).split(b"####")
     with node.conn() as conn:
         for part in range(max(1, count // SETS)):
@@ -111,7 +112,8 @@ def slow_link(port: int, round_trip: float) -> Iterator[int]:
             while True:
                 ends = listener.accept()[0], socket.create_connection(("127.0.0.1", port))
                 for way in ends, ends[::-1]:
-                    threading.Thread(target=_carry, args=(*way, round_trip / 2), daemon=True).start()
+                    threading.Thread(target=_carry, args=(*way, round_trip / 2),
+                                     daemon=True).start()
 
     with socket.create_server(("127.0.0.1", 0)) as listener:
         threading.Thread(target=serve, daemon=True).start()

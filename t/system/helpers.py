@@ -1,13 +1,16 @@
 #!/usr/bin/python3
 """A node with many threads shares the work on its files among them, and loses nothing by that."""
 
+import contextlib
 import glob
 import os
+import signal
 import sys
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import bulk  # noqa: E402
 import compressing  # noqa: E402
 import tap  # noqa: E402
 import values  # noqa: E402
@@ -39,8 +42,8 @@ def flash():
             tap.is_(len(served(node, newest)), len(newest), "the newest values stay")
         for end in "a stop", "a crash":
             node = Server(*options, env=files.env)
-            wait_until(lambda: node.once(b"mg k39999\r\n") == b"HD\r\n")
-            tap.is_(len(served(node, items)), stat(node, "curr_items"), "all are right after " + end)
+            wait_until(lambda node=node: node.once(b"mg k39999\r\n") == b"HD\r\n")
+            tap.is_(len(served(node, items)), stat(node, "curr_items"), "right after " + end)
             tap.ok(stat(node, "curr_items") > 8000, "and there are many")
             node.kill()
 
@@ -72,9 +75,36 @@ def log():
                 tap.ok(all(conn.get(key) == wanted[key] for key in wanted), "values from " + source)
 
 
+def prefixes():
+    """A file keeps no deletion by prefix, so the sweep ends before a stop, or before the reply."""
+    items = {b"p%d:" % n: value(b"p%d" % n, 700) for n in range(20000)}
+    with Files() as files:
+        options = ("-m", "8", "-t", "6", "--flash-path=%s:32m" % files.path)
+        node = Server(*options, env=files.env)
+        fill(node, items)
+        tap.is_(node.once(b"delete_prefix p no_count\r\n"), b"DELETED\r\n", "deleted")
+        node.kill()
+        with Server("-v", *options, env=files.env) as node:
+            tap.ok(node.logs("values restored") and stat(node, "curr_items") == 0, "after a crash")
+        options = ("-t", "6", "-o", "hashpower=21", "-e", files.shared + "/memory")
+        with Server(*options) as node, node.conn() as conn:
+            bulk.put_many(conn, items.items())
+            deleted = []
+            with contextlib.suppress(OSError):
+                for key in items:
+                    if conn.ask(b"delete_prefix %b no_count\r\n" % key) != b"DELETED\r\n":
+                        break
+                    deleted.append(key)
+                    if len(deleted) == 10:
+                        os.kill(node.pid, signal.SIGTERM)
+            tap.ok(node.wait() == 0 and len(deleted) < len(items), "deletions do not hold a stop")
+        with Server(*options) as node, node.conn() as conn:
+            tap.ok(conn.get(b"p19999:") and not any(map(conn.get, deleted)), "after a stop")
+
+
 if __name__ == "__main__":
     program_exists()
     shared_memory_exists()
     if REFERENCE:
         tap.skip_all("memcached has no such threads")
-    tap.run((flash, log))
+    tap.run((flash, log, prefixes))

@@ -13,7 +13,8 @@ client_batch_may_rx(void *arg)
     const struct worker *w = c->owner->worker;
 
     return w->buffers.level == BUFFER_AMPLE && w->read_max >= STREAM_BATCH_BYTES &&
-           session_wants_more(c->session) && (client_is_peer(c) || !session_is_busy(c->session));
+           session_wants_more(c->session) && !session_expects_value(c->session) &&
+           (client_is_peer(c) || !session_is_busy(c->session));
 }
 
 bool

@@ -315,11 +315,10 @@ flash_thread_stop(struct flash_thread *t)
 
 /* The data directory has what is in memory. */
 static struct flash_saved
-memory_save(struct flash_thread *t, struct slice ring)
+memory_save(struct flash_thread *t, struct slice ring, usec_t time)
 {
     usec_t began = clock_now();
-    struct flash_save save = { .until = device_now(t) +
-                                        settings_flash_save_time(t->config.node->settings),
+    struct flash_save save = { .until = device_now(t) + time,
                                .ring = ring,
                                .in_cluster = t->config.id != 0 };
 
@@ -333,7 +332,7 @@ memory_save(struct flash_thread *t, struct slice ring)
 }
 
 void
-flash_thread_save(struct flash_thread *t, struct slice ring)
+flash_thread_save(struct flash_thread *t, struct slice ring, usec_t time)
 {
     if (t == NULL) {
         return;
@@ -341,7 +340,7 @@ flash_thread_save(struct flash_thread *t, struct slice ring)
     flash_thread_stop(t);
     int error = t->writer == NULL ? 0
                 : atomic_load(&t->phase) >= PHASE_LOADED
-                    ? flash_file_save(&t->file, memory_save(t, ring), clock_wall())
+                    ? flash_file_save(&t->file, memory_save(t, ring, time), clock_wall())
                     : flash_file_leave(&t->file);
     if (error != 0) {
         log_line(LOG_LEVEL_ERROR,

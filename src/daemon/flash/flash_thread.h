@@ -49,8 +49,8 @@ void flash_thread_wake(struct flash_thread *t);
 
 /* Ends the threads.  Call it when the workers have ended, and before they are freed. */
 void flash_thread_stop(struct flash_thread *t);
-/* Writes what is in memory, for up to settings_flash_save_time(), and closes the file cleanly.  No
- * other thread may use the store any more. */
-void flash_thread_save(struct flash_thread *t, struct slice ring);
+/* Writes what is in memory, for up to that time, and closes the file cleanly.  No other thread may
+ * use the store any more. */
+void flash_thread_save(struct flash_thread *t, struct slice ring, usec_t time);
 /* Call it after node_free(). */
 void flash_thread_free(struct flash_thread *t);

@@ -258,6 +258,16 @@ status_is_good(struct client *d)
     return false;
 }
 
+/* Flash keeps the values of a rule through a crash until the sweep has removed them. A node that is
+ * alone would not get the rule back. */
+static enum walk_action
+last_action(const struct client *d)
+{
+    bool is_only_copy = d->walk->nodes == 1 && d->worker->flash != NULL;
+
+    return d->walk->skips_count && !is_only_copy ? WALK_APPLY : WALK_SWEEP;
+}
+
 /* Every node checks the version against its clock before any applies it. */
 static void
 action_advance(struct key_walk *walk)
@@ -277,7 +287,7 @@ walk_may_end(struct client *d)
     struct key_walk *walk = d->walk;
 
     if (walk->at.node == walk->nodes && walk->kind == KEY_WALK_DELETE &&
-        walk->action != (walk->skips_count ? WALK_APPLY : WALK_SWEEP)) {
+        walk->action != last_action(d)) {
         action_advance(walk);
     }
     if (walk->at.node == walk->nodes) {

@@ -75,7 +75,8 @@ on_part(struct link *l, const struct peer_frame *f, struct slice body, usec_t no
     if (copy_fetch_awaits(l, f->id)) {
         return copy_fetch_on_frame(l, f, body, now);
     }
-    return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now) : forward_on_chunk(l, f, body);
+    return resync_awaits(l, f->id) ? resync_on_chunk(l, f, body, now)
+                                   : forward_on_chunk(l, f, body);
 }
 
 static bool
@@ -121,7 +122,8 @@ on_view(struct link *l, const struct peer_frame *f, struct slice body, usec_t no
 static bool
 on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
-    static bool (*const handler[])(struct link *, const struct peer_frame *, struct slice, usec_t) = {
+    static bool (*const handler[])(struct link *, const struct peer_frame *, struct slice,
+                                   usec_t) = {
 #define FRAME(name, number, feature, serve, receive) [number] = (receive),
 #include "proto/peer_frames.def"
     };

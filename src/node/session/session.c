@@ -392,6 +392,12 @@ session_wants_more(const struct session *s)
     return session_takes_commands(s) || (d->redis && session_reads_ahead(s));
 }
 
+bool
+session_expects_value(const struct session *s)
+{
+    return s->expects_value;
+}
+
 int
 session_rx_spans(struct session *s, size_t bytes, struct iovec *iov, int max)
 {

@@ -56,12 +56,13 @@ rule_find(const struct prefix_rules *rules, uint64_t hash, uint64_t version)
 
 /* The same for all prefixes of a key. */
 static struct prefix_rule *
-killer_find(const struct prefix_rules *rules, struct slice key, uint64_t version)
+killer_find(const struct prefix_rules *rules, struct slice key, uint64_t version, bool is_stored)
 {
+    const _Atomic uint64_t *lengths = is_stored ? rules->unswept_lengths : rules->lengths;
     struct prefix_rule *first = NULL;
 
     for (size_t word = 0; word < 4 && word * 64 <= key.len; word++) {
-        for (uint64_t bits = LOAD(rules->lengths[word]); bits != 0; bits &= bits - 1) {
+        for (uint64_t bits = LOAD(lengths[word]); bits != 0; bits &= bits - 1) {
             size_t len = word * 64 + (size_t)__builtin_ctzll(bits);
             struct prefix_rule *rule =
                 len <= key.len ? rule_find(rules, hash_bytes(key.ptr, len), version) : NULL;
@@ -75,7 +76,13 @@ killer_find(const struct prefix_rules *rules, struct slice key, uint64_t version
 bool
 prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t version)
 {
-    return killer_find(rules, key, version) != NULL;
+    return killer_find(rules, key, version, false) != NULL;
+}
+
+bool
+prefix_rules_kill_stored(const struct prefix_rules *rules, struct slice key, uint64_t version)
+{
+    return killer_find(rules, key, version, true) != NULL;
 }
 
 void
@@ -92,10 +99,10 @@ prefix_rules_count(const struct store_ctx *c, const struct item *it)
     }
     struct slice key = slice_of(item_get_bytes(it, meta_key_at(meta), len, room), len);
 
-    if (prefix_rules_search(rules, key, version) &&
+    if (prefix_rules_kill_stored(rules, key, version) &&
         (rules->counts == NULL || rules->counts(rules->counts_arg, key))) {
         spin_lock(&s->flush_lock);
-        struct prefix_rule *rule = killer_find(rules, key, version);
+        struct prefix_rule *rule = killer_find(rules, key, version, true);
 
         if (rule != NULL) {
             rule->killed++;
@@ -209,7 +216,11 @@ rules_add_locked(struct store *s, const struct removal_note *note)
     if (!is_added) {
         return false;
     }
-    atomic_fetch_or(&rules->lengths[note->scale / 64], UINT64_C(1) << note->scale % 64);
+    uint64_t bit = UINT64_C(1) << note->scale % 64;
+
+    atomic_fetch_or(&rules->lengths[note->scale / 64], bit);
+    atomic_fetch_or(&rules->unswept_lengths[note->scale / 64], bit);
+    rules->late_lengths[note->scale / 64] |= bit;
     store_raise(&rules->newest, note->version);
     if (note->version > rules->unswept_until) {
         rules->unswept_until = note->version;

@@ -61,13 +61,15 @@ struct prefix_sweep {
 
 /* Zeroed, with zeroed shards: there are none. */
 struct prefix_rules {
-    struct prefix_shard *shard;  /* PREFIX_SHARDS */
-    _Atomic uint64_t newest;     /* highest version of all rules */
-    _Atomic uint64_t lengths[4]; /* bit n: a prefix has n bytes */
-    _Atomic uint64_t changes;    /* rules that were added */
-    _Atomic uint64_t swept;      /* ... of which the dead items are gone */
-    uint64_t unswept_until;      /* highest version of the others; 0: there are none */
-    store_counts_fn *counts;     /* NULL: all keys do */
+    struct prefix_shard *shard;          /* PREFIX_SHARDS */
+    _Atomic uint64_t newest;             /* highest version of all rules */
+    _Atomic uint64_t lengths[4];         /* bit n: a prefix has n bytes */
+    _Atomic uint64_t changes;            /* rules that were added */
+    _Atomic uint64_t swept;              /* ... of which the dead items are gone */
+    uint64_t unswept_until;              /* highest version of the others; 0: there are none */
+    _Atomic uint64_t unswept_lengths[4]; /* their bits of `lengths`, */
+    uint64_t late_lengths[4];            /* ... and of those that came during the sweep */
+    store_counts_fn *counts;             /* NULL: all keys do */
     void *counts_arg;
     _Alignas(64) struct prefix_sweep sweep;
 };
@@ -82,6 +84,8 @@ prefix_rules_kill(const struct prefix_rules *rules, struct slice key, uint64_t v
     return version <= atomic_load_explicit(&rules->newest, memory_order_relaxed) &&
            prefix_rules_search(rules, key, version);
 }
+/* The same for an item in the table, which no swept rule can kill. */
+bool prefix_rules_kill_stored(const struct prefix_rules *rules, struct slice key, uint64_t version);
 /* Counts an item that leaves the table, if a rule has killed it. Its bucket is locked. */
 void prefix_rules_count(const struct store_ctx *c, const struct item *it);
 /* Does a step of the sweep for store_tick(). Returns the time until the next is due. */

@@ -36,6 +36,9 @@ pass_end_locked(struct store *s)
     spin_lock(&s->flush_lock);
     atomic_store(&rules->swept, rules->sweep.covers);
     rules->unswept_until = unswept_count(rules) == 0 ? 0 : rules->unswept_until;
+    for (unsigned i = 0; i < 4; i++) {
+        atomic_store(&rules->unswept_lengths[i], rules->late_lengths[i]);
+    }
     prefix_rules_publish_locked(s);
     spin_unlock(&s->flush_lock);
     rules->sweep.covers = rules->sweep.cursor = 0;
@@ -52,7 +55,12 @@ buckets_claim_locked(struct store *s, unsigned budget, uint64_t *ret_cursor)
     if (unswept_count(&s->prefixes) == 0) {
         return 0;
     }
-    sweep->covers = sweep->covers != 0 ? sweep->covers : atomic_load(&s->prefixes.changes);
+    if (sweep->covers == 0) {
+        spin_lock(&s->flush_lock);
+        sweep->covers = atomic_load(&s->prefixes.changes);
+        memset(s->prefixes.late_lengths, 0, sizeof s->prefixes.late_lengths);
+        spin_unlock(&s->flush_lock);
+    }
     enum hashtable_scan next = hashtable_scan_at(&s->table, &sweep->cursor);
     uint64_t at = sweep->cursor % HASHTABLE_BUCKETS_MAX, end = atomic_load(&s->table.count);
 

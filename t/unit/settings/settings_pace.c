@@ -14,7 +14,7 @@ Test(settings_pace, defaults_follow_the_size_and_given_values_stay, .disabled = 
         { "64m", "resync_rate", "auto", 64, 64, 60, 10, "a small node" },
         { "150g", "resync_rate", "auto", 256, 256, 600, 1200, "ten minutes" },
         { "150g", "resync_rate", "64m", 64, 256, 2400, 1200, "the timeout follows the rate" },
-        { "150g", "drain_timeout", "1m", 256, 256, 60, 10, "the operator fixes the times" },
+        { "150g", "drain_timeout", "1m", 256, 256, 60, 50, "the operator fixes the times" },
         { "1g", "flash_path", "/f:2t", 1024, 64, 2049, 10, "the highest rate" },
     };
     static struct settings s;
@@ -28,7 +28,7 @@ Test(settings_pace, defaults_follow_the_size_and_given_values_stay, .disabled = 
         cr_expect_eq(settings_snapshot_rate(&s) >> 20, rows[i].snapshot_mib, "%s", rows[i].why);
         cr_expect_eq(settings_drain_timeout(&s) / USEC_PER_SEC, rows[i].drain_seconds, "%s",
                      rows[i].why);
-        cr_expect_eq(settings_flash_save_time(&s) / USEC_PER_SEC, rows[i].save_seconds, "%s",
-                     rows[i].why);
+        cr_expect_eq(settings_flash_save_time(&s, 100 * USEC_PER_SEC) / USEC_PER_SEC,
+                     rows[i].save_seconds, "%s", rows[i].why);
     }
 }

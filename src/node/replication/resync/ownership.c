@@ -127,7 +127,8 @@ strays_may_exist(const struct view *v)
         bool holds = ring_has_owner(v->ring, at, v->self) || ring_has_owner(v->next, at, v->self);
 
         for (const struct view_past *p = v->past + v->past_count; p-- != v->past;) {
-            bool held = ring_has_owner(p->ring, at, p->self) || ring_has_owner(p->next, at, p->self);
+            bool held =
+                ring_has_owner(p->ring, at, p->self) || ring_has_owner(p->next, at, p->self);
 
             if ((held && !holds) || p->has_orphans || ring_points(p->ring) != CLUSTER_PARTITIONS) {
                 return true;

@@ -16,6 +16,7 @@
 #define PASSES        3u /* of a takeover, which may be cut short and so begins with the hot keys */
 
 #define SILENT_AFTER  USEC_PER_SEC /* the scan goes on without such a reader */
+#define SLOW_SHARE    4u /* ... and without one that is so many times slower than the rate allows */
 #define FREED_AFTER   (600 * USEC_PER_SEC)
 #define GOSSIP_WAIT   (3 * USEC_PER_SEC) /* for readers that have yet to hear of a ring, at most */
 #define GOSSIP_SCANS  200                /* that wait in a small store, as a multiple of a scan */
@@ -43,6 +44,8 @@ struct reader {
     struct page_query query;
     uint64_t ring; /* digest, at its last request */
     usec_t began, asked;
+    usec_t held_up, held_up_at; /* for how long it has made others wait, and when last */
+    uint64_t taken_bytes;
     uint32_t began_second; /* of the store */
     struct position at;
     struct buf queue; /* struct queued */
@@ -292,6 +295,20 @@ readers_are_due(const struct worker *w, const struct reader *first)
     return false;
 }
 
+/* Counts that others wait for the reader. Returns false if it is not worth that. */
+static bool
+reader_is_awaited(const struct worker *w, struct reader *r)
+{
+    const struct view_node *n = &w->view->node[r->query.target];
+    double rate = (double)settings_resync_rate(w->node->settings) / w->view->count / SLOW_SHARE;
+    usec_t since = w->now - r->held_up_at;
+
+    r->held_up += since < SILENT_AFTER / 4 ? since : 0;
+    r->held_up_at = w->now;
+    return w->now - r->asked < SILENT_AFTER && n->state == MEMBER_ALIVE && !n->is_demoted &&
+           (double)(r->held_up - SILENT_AFTER) < (double)r->taken_bytes / rate * USEC_PER_SEC;
+}
+
 /* Chooses the readers that a step feeds. Returns false if it has to wait for one. */
 static bool
 readers_gather(const struct worker *w, const struct reader *leader)
@@ -311,11 +328,9 @@ readers_gather(const struct worker *w, const struct reader *leader)
             (r->query.target = view_find(v, r->query.resync.from)) == VIEW_NO_NODE) {
             continue;
         }
-        const struct view_node *n = &v->node[r->query.target];
-
         if (r->ring == v->ring_digest && queue_count(r) < QUEUE_KEYS) {
             s->taker[r->query.target].fed = r;
-        } else if (w->now - r->asked < SILENT_AFTER && n->state == MEMBER_ALIVE && !n->is_demoted) {
+        } else if (reader_is_awaited(w, r)) {
             return false;
         }
     }
@@ -436,6 +451,7 @@ lane_fill(struct reader *r, struct lane *l)
         }
         bytes += key.bytes;
         r->queued_bytes -= key.bytes;
+        r->taken_bytes += key.bytes;
     }
     if (count == queue_count(r)) {
         buf_free(&r->queue);

@@ -4,12 +4,12 @@
  * After a death, many nodes each need a few of this node's keys. Each of them is a reader with a
  * position in the store and a short queue of hashes. A request that finds its queue empty scans on,
  * and feeds all readers of its kind at that position. To keep them together, the scan starts when
- * the expected readers have come, and pauses while a queue is full. A reader that is late or has
- * fallen silent scans for itself. Sharing never changes which keys a reader gets.
+ * the expected readers have come, and pauses while a queue is full. A reader that is late, slow
+ * or silent scans for itself. Sharing never changes which keys a reader gets.
  *
  * A requester may have a request in flight in each of several lanes (page_lanes.h). A lane keeps
  * its hashes until a cursor confirms them, so a repeated request gets the same keys. Lane 0 ends
- * last, and gets what other lanes have not confirmed. An unknown cursor starts the scan again.
+ * last, and gets what other lanes have not confirmed. A forgotten reader starts again.
  *
  * Any worker's thread. Tested in t/unit/node/replication/resync/page_scan.c.
  */

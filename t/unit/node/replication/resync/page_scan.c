@@ -118,6 +118,20 @@ Test(page_scan, absent_or_silent_reader_delays_the_others_briefly_and_misses_not
     }
 }
 
+Test(page_scan, slow_reader_is_left_behind)
+{
+    for (unsigned tenth = 0; tenth < 20; tenth++) {
+        w->now += USEC_PER_SEC / 10;
+        for (unsigned i = 0; i < 30; i++) {
+            read_while_allowed(2 + i % 3);
+        }
+        (void)ask(1, 0, true);
+    }
+    cr_expect(of[2].is_done && !of[1].is_done);
+    read_while_allowed(1);
+    cr_expect_eq(of[1].count, of[1].lacks);
+}
+
 Test(page_scan, no_key_is_lost_with_lost_pages_dropped_lanes_or_a_forgotten_reader)
 {
     struct rng rng;
