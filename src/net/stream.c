@@ -10,7 +10,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -210,45 +209,45 @@ stream_turn_sent(struct stream *s, ssize_t result)
     stream_settle(s, result == 0 ? STREAM_EMPTY : stream_flush(s));
 }
 
-/* Reads more of a large value straight into its pieces.  Returns true if only its end is left
- * to read.  The next read reports any error. */
+/* Reads more of a large value straight into its pieces, and then its end.  Returns false if
+ * nothing was read.  The next plain read reports any error. */
 static __attribute__((noinline)) bool
-stream_read_spans(struct stream *s)
+stream_read_value(struct stream *s)
 {
     struct iovec iov[STREAM_SPANS];
-    int waiting = 0;
+    struct msghdr msg = { .msg_iov = iov };
+    size_t total = 0;
+    ssize_t n;
 
-    if (s->ops->rx_spans == NULL || s->tls != NULL || s->has_input ||
-        s->ops->rx_spans(s->arg, 1, iov, 1) == 0 || ioctl(s->io.fd, FIONREAD, &waiting) < 0) {
+    if (s->ops->rx_spans == NULL || s->tls != NULL || s->has_input) {
         return false;
     }
-    size_t bytes = (size_t)waiting < STREAM_BYTES_MAX ? (size_t)waiting : STREAM_BYTES_MAX;
-    int count = s->ops->rx_spans(s->arg, bytes, iov, STREAM_SPANS);
-    struct msghdr msg = { .msg_iov = iov, .msg_iovlen = (size_t)count };
-    ssize_t n = count > 0 ? recvmsg(s->io.fd, &msg, 0) : 0;
-
-    if (n > 0) {
+    while ((msg.msg_iovlen = (size_t)s->ops->rx_spans(s->arg, iov, STREAM_SPANS)) > 0) {
+        s->is_in_value = true;
+        if (total >= STREAM_BYTES_MAX || (n = recvmsg(s->io.fd, &msg, 0)) <= 0) {
+            return total > 0;
+        }
         s->ops->rx(s->arg, (size_t)n, s->loop->now);
+        total += (size_t)n;
     }
-    return n > 0 && n < waiting && s->ops->wants_more(s->arg) &&
-           s->ops->rx_spans(s->arg, 1, iov, 1) == 0;
-}
+    s->is_in_value = false;
+    if (total > 0 && s->ops->wants_more(s->arg)) {
+        struct iovec space = s->ops->rx_space(s->arg);
 
-static __attribute__((noinline)) void
-stream_read_end_of_value(struct stream *s)
-{
-    struct iovec space = s->ops->rx_space(s->arg);
-    ssize_t n = space.iov_len > 0 ? recv(s->io.fd, space.iov_base, space.iov_len, 0) : 0;
-
-    if (n > 0) {
-        s->ops->rx(s->arg, (size_t)n, s->loop->now);
+        if (space.iov_len > 0 && (n = recv(s->io.fd, space.iov_base, space.iov_len, 0)) > 0) {
+            s->ops->rx(s->arg, (size_t)n, s->loop->now);
+        }
     }
+    return total > 0;
 }
 
 /* Reads once.  False if there was no input or the stream is closed; the caller must return. */
 static bool
 stream_read(struct stream *s)
 {
+    if (s->is_in_value && stream_read_value(s)) {
+        return true;
+    }
     struct iovec space = s->ops->rx_space(s->arg);
     struct channel c = stream_channel(s);
     ssize_t n;
@@ -268,8 +267,8 @@ stream_read(struct stream *s)
                      : channel_recv(&c, space.iov_base, space.iov_len);
     if (n > 0) {
         s->ops->rx(s->arg, (size_t)n, s->loop->now);
-        if ((size_t)n == space.iov_len && stream_read_spans(s)) {
-            stream_read_end_of_value(s);
+        if ((size_t)n == space.iov_len) {
+            (void)stream_read_value(s);
         }
         return true;
     }

@@ -38,9 +38,9 @@ struct stream_ops {
     struct iovec (*rx_space)(void *arg);
     /* True if more input is wanted although replies wait to be sent: rx_space() has room. */
     bool (*wants_more)(void *arg);
-    /* After a read that has filled its space: offers up to max further spaces for so many bytes of
-     * a large value, which have arrived.  Returns their number.  May be NULL. */
-    int (*rx_spans)(void *arg, size_t bytes, struct iovec *iov, int max);
+    /* In place of rx_space(): offers up to max spaces for the rest of a large value.  Returns their
+     * number, which is 0 outside of one.  May be NULL. */
+    int (*rx_spans)(void *arg, struct iovec *iov, int max);
     /* n > 0 bytes were read into that space, or those. */
     void (*rx)(void *arg, size_t n, usec_t now);
     /* The peer sends no more. */
@@ -88,7 +88,8 @@ struct stream {
     bool has_input;      /* the batch has read bytes that rx() has not got yet */
     bool eof;            /* rx_end() was called */
     bool draining;       /* ends as soon as nothing is left to read or send */
-    bool spilling;       /* the kernel's limit is lifted, see must_spill() */
+    bool spilling : 1;   /* the kernel's limit is lifted, see must_spill() */
+    bool is_in_value : 1; /* rx_spans() offered space when last asked */
 };
 
 /* Takes ownership of the non-blocking channel and starts reading.  During a TLS handshake,

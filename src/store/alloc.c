@@ -5,6 +5,7 @@
  */
 #include "store/compress/compressed_item.h"
 #include "store/compress/unfolding.h"
+#include "store/evict/slab_mover.h"
 
 #include <assert.h>
 
@@ -83,9 +84,9 @@ chunk_give(struct store_ctx *c, struct item *chunk)
                         : stock->count == 0 && class_id == c->short_class;
     if (has_room && !slab_is_draining(s, chunk)) {
         stock_push(stock, chunk);
-        return;
+    } else if (c->move_batch == NULL || !slab_mover_collect(c, chunk)) {
+        slab_give(s, chunk);
     }
-    slab_give(s, chunk);
 }
 
 static void

@@ -120,6 +120,7 @@ struct store_ctx {
     bool recovers;          /* store_begin_recovery() */
     bool lost_picks;        /* of the last survey, to the keeper or to other threads */
     uint8_t short_class;    /* for which it is making room; 0: none */
+    struct move_batch *move_batch; /* during slab_mover_walk(), else NULL */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
     struct sampler evictions; /* census.c */

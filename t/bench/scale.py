@@ -139,10 +139,11 @@ def restart(settings: Settings) -> Cells:
                 fill(node, 100000 if settings.is_short else 5000000, 20)
                 items = stat(node, "curr_items")
                 node.stop(signal.SIGUSR1)  # memcached saves only on SIGUSR1
+            time.sleep(2)  # and rejects a file of the current second
             began = time.monotonic()
             with Server(*options, program=program, env=UNCOMPRESSED) as node:
-                if stat(node, "curr_items") != items:
-                    raise harness.Failed("%s has lost items" % program)
+                if (kept := stat(node, "curr_items")) != items:
+                    raise harness.Failed("%s has %d of %d items" % (program, kept, items))
                 cells.append(page.number(time.monotonic() - began))
     return cells[0], cells[1]
 

@@ -37,9 +37,9 @@ client_rx_space(void *arg)
 }
 
 static int
-client_rx_spans(void *arg, size_t bytes, struct iovec *iov, int max)
+client_rx_spans(void *arg, struct iovec *iov, int max)
 {
-    return session_rx_spans(((struct client_conn *)arg)->session, bytes, iov, max);
+    return session_rx_spans(((struct client_conn *)arg)->session, iov, max);
 }
 
 static void

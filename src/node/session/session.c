@@ -21,6 +21,7 @@
 
 /* Of the first read after a large value. Most of a further one is then not copied twice. */
 #define HEAD_BYTES 2048u
+#define CREDIT_MAX (512u << 10) /* bytes; also limits one read */
 
 /* Bytes of a value that count as progress: a trickle of single bytes must not hold memory. */
 #define PROGRESS_BYTES 4096u
@@ -399,9 +400,10 @@ session_expects_value(const struct session *s)
 }
 
 int
-session_rx_spans(struct session *s, size_t bytes, struct iovec *iov, int max)
+session_rx_spans(struct session *s, struct iovec *iov, int max)
 {
     struct client *d = &s->client_state;
+    size_t bytes = 1 + (size_t)s->rx_credit;
     int count = d->pending && session_wants_more(s) ? upload_value_spans(d, bytes, iov, max) : 0;
 
     s->rx_target = RX_ITEM;
@@ -423,7 +425,7 @@ session_rx_space(struct session *s)
     assert(!worker_session(w) || worker_session(w) == s);
     s->rx_target = RX_NOWHERE;
     if (session_wants_more(s)) {
-        if (!d->pending || session_rx_spans(s, 1, &room, 1) == 0) {
+        if (!d->pending || session_rx_spans(s, &room, 1) == 0) {
             s->rx_target = RX_INPUT;
             room = recvbuf_space(&d->in, w->rx, WORKER_RX_BYTES);
             if (!room.iov_base) {
@@ -463,6 +465,7 @@ session_rx(struct session *s, size_t n, usec_t now)
     if (s->rx_target == RX_ITEM) {
         assert(d->pending && n < d->pending->cursor.left);
         value_cursor_skip(&d->pending->cursor, w->node->store, n);
+        s->rx_credit = s->rx_credit + n < CREDIT_MAX ? s->rx_credit + (uint32_t)n : CREDIT_MAX;
         d->active = now;
     } else {
         recvbuf_received(&d->in, w->rx, n);

@@ -63,7 +63,7 @@ struct iovec session_rx_space(struct session *s);
 /* True if the last command had a large value, so that the next read is short. */
 bool session_expects_value(const struct session *s);
 /* In place of session_rx_space(), within a large value: see upload_value_spans(). */
-int session_rx_spans(struct session *s, size_t bytes, struct iovec *iov, int max);
+int session_rx_spans(struct session *s, struct iovec *iov, int max);
 
 /* True if the session accepts input. It does so up to a limit of unsent replies, because a
  * client may write a long pipeline before it reads. */

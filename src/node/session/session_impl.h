@@ -16,6 +16,7 @@ struct session {
     void *driver;
     struct session *watching_next; /* in worker.watching */
     uint32_t rx_room;              /* bytes offered by session_rx_space() */
+    uint32_t rx_credit;            /* bytes of values so far; as many may be allocated ahead */
     uint32_t tx_since;             /* store second since which replies wait and no byte was taken */
     uint32_t rx_since;             /* store second of the last progress of a long request */
     uint32_t promised;             /* this session's share of BUFFER_PROMISED */

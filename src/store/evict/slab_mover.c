@@ -14,6 +14,14 @@
 
 #define PAGE_LOOKS   32u /* pages that are considered for one move */
 #define RESCUE_TRIES 4
+#define FREED_MAX    64u
+
+/* Freed chunks of the page, which return to it under one lock. */
+struct move_batch {
+    const struct move *move;
+    unsigned count;
+    struct item *chunk[FREED_MAX];
+};
 
 static void
 chunk_copy(struct item *to, const struct item *from, uint32_t bytes)
@@ -29,12 +37,33 @@ moved_count(struct store_ctx *c, enum metric what)
     metric_add(c->metrics, what, 1);
 }
 
-/* Frees a chunk of the page that is being drained. */
 static void
-chunk_leave(struct store_ctx *c, struct item *chunk)
+batch_flush(struct slab *s, struct move_batch *b)
 {
-    slab_wipe(chunk);
-    slab_give(&c->store->slab, chunk);
+    struct slab_class *k = &s->classes[b->move->class_id];
+
+    spin_lock(&k->lock);
+    for (unsigned i = 0; i < b->count; i++) {
+        slab_give_locked(s, k, b->chunk[i]);
+    }
+    spin_unlock(&k->lock);
+    b->count = 0;
+}
+
+bool
+slab_mover_collect(struct store_ctx *c, struct item *chunk)
+{
+    struct slab *s = &c->store->slab;
+    struct move_batch *b = c->move_batch;
+
+    if (slab_page_of(s, chunk) != b->move->page) {
+        return false;
+    }
+    if (b->count == FREED_MAX) {
+        batch_flush(s, b);
+    }
+    b->chunk[b->count++] = chunk;
+    return true;
 }
 
 static void
@@ -98,7 +127,7 @@ item_rescue(struct store_ctx *c, struct slab_class *k, struct item_lock *g, cons
     if (!(g->meta & ITEM_COMPRESSED)) {
         slab_note_plain(&s->slab, to, g->meta);
     }
-    chunk_leave(c, g->it);
+    chunk_give(c, g->it);
     item_unlock(g);
     moved_count(c, M_MOVE_RESCUES);
     return true;
@@ -192,7 +221,7 @@ chunk_clear_piece(struct store_ctx *c, struct slab_class *k, struct item *piece,
     if (to != NULL) {
         chunk_copy(to, piece, PIECE_HEADER + piece_bytes(piece));
         piece_relink(s, owner, piece, to);
-        chunk_leave(c, piece);
+        chunk_give(c, piece);
         item_unlock(&g);
         moved_count(c, M_MOVE_CHUNK_RESCUES);
     } else if (move_may_evict(c, m, owner)) {
@@ -210,8 +239,11 @@ slab_mover_walk(struct store_ctx *c, struct move *m, unsigned budget)
 {
     struct slab *s = &c->store->slab;
     struct slab_class *k = &s->classes[m->class_id];
+    struct move_batch batch = { .move = m };
     unsigned n = 0;
 
+    assert(c->move_batch == NULL);
+    c->move_batch = &batch;
     for (; m->next_chunk < k->per_page && n < budget; m->next_chunk++, n++) {
         struct item *it =
             (struct item *)(void *)(slab_page_start(s, m->page) + (size_t)m->next_chunk * k->chunk);
@@ -228,6 +260,8 @@ slab_mover_walk(struct store_ctx *c, struct move *m, unsigned budget)
             break;
         }
     }
+    c->move_batch = NULL;
+    batch_flush(s, &batch);
     return n;
 }
 

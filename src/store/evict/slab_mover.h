@@ -15,6 +15,8 @@ bool slab_mover_begin(struct store_ctx *c, struct move *m, struct slab_class *fr
                       enum move_kind kind);
 /* Continues to drain the page. Returns the number of chunks visited. */
 unsigned slab_mover_walk(struct store_ctx *c, struct move *m, unsigned budget);
+/* During that walk: takes a wiped chunk if it lies in the page, else returns false. */
+bool slab_mover_collect(struct store_ctx *c, struct item *chunk);
 
 enum slab_mover_result { SLAB_MOVER_GOES_ON, SLAB_MOVER_DONE, SLAB_MOVER_GAVE_UP };
 
