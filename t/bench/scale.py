@@ -7,6 +7,7 @@ import contextlib
 import os
 import resource
 import signal
+import subprocess
 import tempfile
 import time
 from typing import Any, Callable
@@ -120,6 +121,11 @@ def sets(settings: Settings, kind: str, option: str = "") -> Cells:
     return cells[0], cells[1]
 
 
+def locks(_: Settings) -> Cells:
+    program = harness.program("LOCKS", "t/bench/locks")
+    return subprocess.check_output([program], text=True).strip(), "-"
+
+
 def flush(settings: Settings) -> Cells:
     def work() -> None:
         node.once(b"flush_all\r\n")
@@ -190,6 +196,7 @@ ROWS: dict[str, Callable[[Settings], Cells]] = {
     "usable cores for sets with full flash":
         lambda s: sets(s, "random", "-o ext_page_size=16,ext_path=DIR/flash:256m"),
     "usable cores for freeing flushed items": flush,
+    "share of the store's time for a set in a full cache under shared locks, %": locks,
     "restart with 5 million items in a memory file, s": restart,
     "`delete_prefix no_count` on three nodes with 10,000 / 3 million keys, ms": prefixes,
     "memory of a node with many busy connections": connections,
