@@ -36,12 +36,14 @@ def loads(s):
                           "--flags", "--zipf", "0.9", "--verify", "--pid", str(s.pid), *QUICK)
             name = "%s, %s keys a get: " % (protocol, multi)
             tap.ok(all(got[kind] > 0 for kind in
-                       ("gets", "sets", "deletes", "incrs", "filled", "get_hits")),
+                       ("gets", "sets", "deletes", "incrs", "filled", "get_hits", "delete_hits")),
                    name + "all kinds of requests", got)
-            tap.ok(0 < got["delete_hits"] < got["deletes"], name + "some deletes find nothing", got)
             tap.is_(got["incr_hits"], got["incrs"], name + "every counter is there")
             tap.is_((got["errors"], got["wrong"]), (0, 0), name + "nothing is wrong")
             tap.ok(got["server_cpu_us_per_operation"] is not None, name + "server CPU is counted")
+        got = figures(s.port, "--protocol", protocol, "--keys", "20", "--mix", "set=10,delete=90",
+                      *QUICK)
+        tap.ok(0 < got["delete_hits"] < got["deletes"], protocol + ": some deletes miss", got)
     for keys, words in ((777, ("--gets", "100", "--zipf", "1")),
                         (778, ("--gets", "100", "--threads", "3")),
                         (1, ("--gets", "100", "--threads", "2"))):

@@ -41,9 +41,11 @@ def flash():
             newest = dict(list(items.items())[-8000:])
             tap.is_(len(served(node, newest)), len(newest), "the newest values stay")
         for end in "a stop", "a crash":
-            node = Server(*options, env=files.env)
-            wait_until(lambda node=node: node.once(b"mg k39999\r\n") == b"HD\r\n")
-            tap.is_(len(served(node, items)), stat(node, "curr_items"), "right after " + end)
+            node = Server("-v", *options, env=files.env)
+            node.logs("values restored")
+            # A full node goes on making room after its start.
+            tap.ok(wait_until(lambda n=node: len(served(n, items)) == stat(n, "curr_items")),
+                   "right after " + end)
             tap.ok(stat(node, "curr_items") > 8000, "and there are many")
             node.kill()
 
