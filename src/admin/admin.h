@@ -42,6 +42,7 @@ struct admin {
     /* Returns false if the value is too large for the node. NULL: no limit. */
     bool (*fits)(void *arg, struct slice key, size_t value_len, uint32_t flags);
     void *fits_arg;
+    _Atomic bool *was_ready; /* remembers that /health/ready has found all copies; may be NULL */
 };
 
 enum admin_header {

@@ -122,8 +122,19 @@ put_flash(struct call *c, struct json *j)
     buf_free(&rows);
 }
 
-void
-admin_health(struct call *c)
+/* A node copies again whenever another one joins or leaves. It has lost nothing then, so only its
+ * first copying counts. */
+static bool
+node_had_copies(const struct admin *a, bool has_copies)
+{
+    if (a->was_ready && has_copies) {
+        *a->was_ready = true;
+    }
+    return has_copies || (a->was_ready && *a->was_ready);
+}
+
+static void
+health_answer(struct call *c, bool needs_copies)
 {
     struct buf cluster = { 0 }, persist = { 0 };
     const char *state;
@@ -132,9 +143,12 @@ admin_health(struct call *c)
     if (admin_ask_rows(c, NULL, "stats cluster", &cluster) &&
         admin_ask_rows(c, NULL, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
+        bool has_copies = strcmp(state, "ready") == 0;
         /* All nodes may resync at once and serve meanwhile: a load balancer must keep them. */
+        bool serves = has_copies || strcmp(state, "copying") == 0;
+
         c->response->status =
-            strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0 ? 200 : 503;
+            serves && (!needs_copies || node_had_copies(c->admin, has_copies)) ? 200 : 503;
         j = admin_json(c);
         json_put_bool(&j, "live", true);
         json_put_bool(&j, "ready", c->response->status == 200);
@@ -149,6 +163,18 @@ admin_health(struct call *c)
     }
     buf_free(&cluster);
     buf_free(&persist);
+}
+
+void
+admin_health(struct call *c)
+{
+    health_answer(c, false);
+}
+
+void
+admin_ready(struct call *c)
+{
+    health_answer(c, true);
 }
 
 void

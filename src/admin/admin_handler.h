@@ -118,6 +118,7 @@ void admin_ring(struct call *c);
 void admin_stats(struct call *c);
 void admin_prefixes(struct call *c);
 void admin_health(struct call *c);
+void admin_ready(struct call *c);
 void admin_live(struct call *c);
 void admin_drain(struct call *c);
 void admin_join(struct call *c);

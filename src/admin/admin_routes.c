@@ -115,6 +115,13 @@ const struct admin_route admin_routes[] = {
       .help = "Readiness. 200: serving; 503: recovering, joining or draining. A slow or "
               "failing flash device is named as problem, and does not change the status." },
     { .method = "GET",
+      .path = "/health/ready",
+      .open = true,
+      .run = admin_ready,
+      .answer = JSON_TYPE,
+      .help = "Readiness for rolling updates. 503 until the node has copied its share of the "
+              "keys; after the first 200, as /health." },
+    { .method = "GET",
       .path = "/health/live",
       .open = true,
       .run = admin_live,

@@ -35,6 +35,7 @@
 struct http {
     struct http_config config;
     struct admin admin;
+    _Atomic bool was_ready; /* for admin */
     struct internal_client internal;
     struct http_backend backend;
     struct http_body_pool bodies;
@@ -476,6 +477,7 @@ http_describe(struct http *h)
     h->admin.token = s->admin.http_token;
     h->admin.logins = h->config.node->auth != NULL;
     h->admin.clustered = h->config.clustered;
+    h->admin.was_ready = &h->was_ready;
     h->admin.hides_keys = !s->admin.dump_enabled;
     h->admin.fits = http_fits;
     h->admin.fits_arg = h->config.node;

@@ -81,6 +81,36 @@ Test(admin_cluster, health_is_one_word_and_a_status)
     expect(&fake_admin, "/health/live", 200, "{\"live\":true}");
 }
 
+Test(admin_cluster, only_the_first_copying_fails_the_probe_of_an_update)
+{
+    static const struct {
+        const char *phase, *ready;
+        unsigned status;
+        const char *why;
+    } steps[] = {
+        { "up", "no", 503, "it has just started" },
+        { "up", "yes", 200, "it has its copies" },
+        { "up", "no", 200, "it copies from a node that leaves" },
+        { "draining", "yes", 503, "it stops" },
+    };
+    _Atomic bool was_ready = false;
+    struct admin a = fake_admin;
+    char cluster[1024];
+    struct fake_answer answers[] = { { "stats cluster", cluster },
+                                     { "stats persist", "STAT persist no\r\nEND\r\n" },
+                                     { 0 } };
+
+    a.was_ready = &was_ready;
+    fake_answers = answers;
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        snprintf(cluster, sizeof cluster, STATS, steps[i].phase, steps[i].ready, "alive");
+        struct admin_response r = ask(&a, "GET", "/health/ready", "");
+
+        cr_expect(eq(uint, r.status, steps[i].status), "%s", steps[i].why);
+        buf_free(&r.body);
+    }
+}
+
 Test(admin_cluster, resyncing_node_is_ready_if_it_has_a_place_and_others_serve)
 {
     static const struct {
