@@ -22,7 +22,6 @@ spec:
   selector:
     matchLabels: {app: magpie}
 ---
-# A pod reads its zone from the EndpointSlices of its Service.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -116,7 +115,7 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
-      # Twice drain_timeout plus 10 s, and 5 s of preStop.
+      # A limit: the pod exits as soon as it has handed over its items.
       terminationGracePeriodSeconds: 475
       affinity:
         podAntiAffinity:
@@ -166,15 +165,13 @@ spec:
           env:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            # A restarted pod has a new address, but the same place in the ring.
+            # A node that restarts under its name keeps its place in the ring, at any address.
             - name: MAGPIE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: MAGPIE_HOST, value: $(POD_IP)}
             - {name: MAGPIE_MEMORY_LIMIT, value: auto}
             # A pod cannot tell a restart from a scale-down, so it keeps its place.
             - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
-            # A pod waits at most this long for others to copy from it: 224 s for each GiB of items.
-            - {name: MAGPIE_DRAIN_TIMEOUT, value: 230s}
             # Pods of another release or namespace are refused, even at a reused address.
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -203,7 +200,7 @@ spec:
             periodSeconds: 10
           readinessProbe:
             httpGet:
-              path: /health
+              path: /health/ready
               port: http
               scheme: HTTP
             periodSeconds: 2
@@ -223,7 +220,7 @@ spec:
       volumes:
         - name: magpie-zone
           emptyDir: {medium: Memory}
-        # Only find-zone mounts the token.
+        # Only find-zone mounts this token.
         - name: magpie-account
           projected:
             sources:

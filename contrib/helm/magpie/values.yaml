@@ -1,5 +1,8 @@
 # Number of pods.  A key is stored on up to two of them.
 replicaCount: 3
+# Deployment: a new pod copies its items before an old one stops, so a full cache keeps them.  Choose
+# it unless the pods need claims.  It creates a Role with which the pods read their Deployment.
+workload: StatefulSet
 # As in charts of memcached.  standalone allows only one pod.
 architecture: high-availability
 
@@ -27,7 +30,7 @@ global:
   storageClass: ""
   defaultStorageClass: ""
 
-# Name of the Service and the StatefulSet.  Empty: derived from the release.
+# Name of the Service and the workload.  Empty: derived from the release.
 fullnameOverride: ""
 # Replaces "magpie" in the derived name and in the label app.kubernetes.io/name.
 nameOverride: ""
@@ -90,8 +93,10 @@ gateway:
   memoryLimit: auto
   # Arguments of magpied that follow those of the nodes, and --threads=2.
   extraArgs: []
-  # A client on a machine without a gateway cannot connect.  Empty: every Linux machine, whatever
-  # its taints.
+  # true: a client reaches only the gateway of its machine, and none while that is down.  false: it
+  # prefers that gateway; before Kubernetes 1.34, those of its zone.
+  localOnly: false
+  # Empty: every Linux machine, whatever its taints.
   nodeSelector: {}
   tolerations: []
   affinity: {}
@@ -153,15 +158,20 @@ persistence:
   annotations: {}
   selector: {}
 
-# Move cold values to a second volume of each pod, which should be a fast SSD.  Cannot be changed
-# after the installation.
+# Move cold values to a second volume of each pod, which should be a fast SSD.  A claim cannot be
+# changed after the installation.
 flash:
   enabled: false
+  # Use the machine's disk instead of a claim.  The pod requests the size as ephemeral-storage.
+  emptyDir: false
   # Of the volume; the file takes 90 % of it.  Empty: ten times the memory for items, and at least
   # 1Gi.  An upgrade keeps the size.
   size: ""
   # Empty: the cluster's default.  "-": no class.
   storageClass: ""
+
+# As in a StatefulSet, since Kubernetes 1.27: whenDeleted and whenScaled, each Retain or Delete.
+persistentVolumeClaimRetentionPolicy: {}
 
 # Every pod serves /metrics on port 8080.
 metrics:
@@ -202,11 +212,11 @@ pdb:
   # Replaces maxUnavailable.
   minAvailable: ""
 
-# magpied does not use the Kubernetes API, but a sidecar may.  The Role of zones.source is bound to
-# this account.
+# magpied does not use the Kubernetes API, but a sidecar may.  The Roles of zones.source and of a
+# Deployment are bound to this account.
 serviceAccount:
   create: false
-  # Empty: the name of the StatefulSet if the account is created, otherwise "default".
+  # Empty: the name of the workload if the account is created, otherwise "default".
   name: ""
   # For a created account.
   annotations: {}
@@ -214,15 +224,15 @@ serviceAccount:
 # Either this or the value above mounts the token.
 automountServiceAccountToken: false
 
-# As in a StatefulSet: type RollingUpdate or OnDelete; rollingUpdate with partition or maxUnavailable.
+# For a StatefulSet: type RollingUpdate or OnDelete; rollingUpdate with partition or maxUnavailable.
 updateStrategy: {}
 minReadySeconds: 0
 revisionHistoryLimit: 10
 
-# 0: twice drain_timeout, which follows the memory of a pod, plus 15; with flash, plus 35.  A lower
-# value shortens drain_timeout to fit.
+# 0: follows the memory and flash of a pod, up to about 20 minutes.  A lower value sets a
+# drain_timeout that fits.
 terminationGracePeriodSeconds: 0
-# postStart and preStop of magpied.  preStop replaces a pause of 5 s.
+# postStart and preStop of magpied.  preStop replaces a pause of 5 s, and the wait for a successor.
 lifecycleHooks: {}
 
 # Each takes enabled, initialDelaySeconds, periodSeconds, timeoutSeconds, failureThreshold and

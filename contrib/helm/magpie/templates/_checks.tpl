@@ -28,8 +28,12 @@
 {{- if (.Values.flash).enabled }}
 {{- include "magpie.validateFlash" . }}
 {{- end }}
+{{- if include "magpie.isDeployment" . }}
+{{- include "magpie.validateDeployment" . }}
+{{- end }}
+{{- include "magpie.validateRunning" . }}
 {{- if include "magpie.existing" . | fromJson }}
-{{- include "magpie.validateChange" . }}
+{{- if not (include "magpie.isDeployment" .) }}{{ include "magpie.validateChange" . }}{{ end }}
 {{- else if and (not .Release.IsUpgrade) (ne (toString .Values.strict) "false") }}
 {{- with include "magpie.problems" . | trim }}
 {{- fail (print . "\nTo continue anyway, set strict=false.") }}
@@ -61,13 +65,40 @@
 {{- end }}
 {{- end }}
 
+{{/* Ends the rendering if a Deployment cannot work. */}}
+{{- define "magpie.validateDeployment" -}}
+{{- if include "magpie.isBefore040" . }}
+{{- fail "workload=Deployment needs an image that is newer than 0.3.0" }}
+{{- end }}
+{{- if or .Values.persistence.enabled (and (.Values.flash).enabled (not (.Values.flash).emptyDir)) }}
+{{- fail "workload=Deployment has no claims: turn persistence off, and use flash only with flash.emptyDir=true" }}
+{{- end }}
+{{- if or (.Values.updateStrategy).rollingUpdate (eq (toString (.Values.updateStrategy).type) "OnDelete") }}
+{{- fail "updateStrategy needs workload=StatefulSet" }}
+{{- end }}
+{{- end }}
+
+{{/* Ends the rendering if the running pods could not hand their items to the new ones. */}}
+{{- define "magpie.validateRunning" -}}
+{{- $name := include "magpie.name" . }}
+{{- range $kind := list "StatefulSet" "Deployment" }}
+{{- $old := lookup "apps/v1" $kind $.Release.Namespace $name }}
+{{- /* The memcached that this release replaces may have the same name. */}}
+{{- if and ($old.spec).replicas (toJson $old.spec | contains "MAGPIE_JOIN") }}
+{{- $hadKeys := toJson $old.spec | contains "/run/magpie/cluster.keys" }}
+{{- if ne $hadKeys (include "magpie.hasKeys" $ | empty | not) }}
+{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release" }}
+{{- end }}
+{{- if and (ne $kind (include "magpie.workload" $)) (ne (dig "annotations" "helm.sh/resource-policy" "" $old.metadata) "keep") }}
+{{- fail (printf "a change of workload would stop all pods at once: run \"kubectl -n %s annotate %s %s helm.sh/resource-policy=keep\", upgrade with --wait, and then delete that %s" $.Release.Namespace (lower $kind) $name $kind) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* Ends the rendering if the existing StatefulSet cannot take the values. */}}
 {{- define "magpie.validateChange" -}}
 {{- $old := (include "magpie.existing" . | fromJson).spec -}}
-{{- $hadKeys := toJson $old.template.spec | contains "/run/magpie/cluster.keys" }}
-{{- if and $old.replicas (ne $hadKeys (include "magpie.hasKeys" . | empty | not)) }}
-{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release" }}
-{{- end }}
 {{- $recreate := printf "run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again" .Release.Namespace (include "magpie.name" .) }}
 {{- if and (eq (toString (.Values.updateStrategy).type) "OnDelete") $old.updateStrategy.rollingUpdate }}
 {{- fail (print "Helm cannot change the updateStrategy of a StatefulSet to OnDelete: " $recreate) }}
@@ -75,8 +106,8 @@
 {{- range $key, $name := dict "persistence" "data" "flash" "flash" }}
 {{- $values := get $.Values $key | default dict }}
 {{- $claim := list $ $name | include "magpie.existingClaim" | fromJson }}
-{{- if ne (empty $claim) (empty $values.enabled) }}
-{{- fail (print $key ".enabled of a StatefulSet cannot change: " $recreate) }}
+{{- if ne (empty $claim) (or (not $values.enabled) (not (empty $values.emptyDir))) }}
+{{- fail (print $key (and $claim $values.enabled | empty | ternary ".enabled" ".emptyDir") " of a StatefulSet cannot change: " $recreate) }}
 {{- end }}
 {{- if $claim }}
 {{- $size := $claim.resources.requests.storage }}

@@ -5,6 +5,20 @@
 {{- if toString .Values.image.tag | regexMatch "^0\\.[12]\\.0" }}yes{{ end }}
 {{- end }}
 
+{{/* Not empty for images that lack /health/ready, drain_timeout=auto and wait-for-successor. */}}
+{{- define "magpie.isBefore040" -}}
+{{- if toString .Values.image.tag | regexMatch "^0\\.[123]\\.0" }}yes{{ end }}
+{{- end }}
+
+{{/* A volume with the files for ask-kubernetes.  Takes the seconds for which the token is valid. */}}
+{{- define "magpie.token" -}}
+projected:
+  sources:
+    - serviceAccountToken: {path: token, expirationSeconds: {{ . }}}
+    - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
+    - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+{{- end }}
+
 {{/* The annotations of a pod, as JSON. */}}
 {{- define "magpie.podAnnotations" -}}
 {{- $annotations := dict }}
@@ -88,7 +102,8 @@ envFrom:
 
 {{- define "magpie.probes" -}}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
-{{- $ready := dict "httpGet" (dict "path" "/health" "port" "http" "scheme" $scheme) }}
+{{- $path := or .app (include "magpie.isBefore040" .) | empty | ternary "/health/ready" "/health" }}
+{{- $ready := dict "httpGet" (dict "path" $path "port" "http" "scheme" $scheme) }}
 {{- $live := dict "httpGet" (dict "path" "/health/live" "port" "http" "scheme" $scheme) }}
 {{- $probes := dict "startupProbe" (merge (dict "enabled" false "failureThreshold" 30) $live) }}
 {{- $_ := merge (dict "periodSeconds" 2) $ready | set $probes "readinessProbe" }}
@@ -97,6 +112,9 @@ envFrom:
 {{- /* A gateway must reach the cluster once.  Later it stays in its Service, and answers with misses. */}}
 {{- $_ := merge (dict "periodSeconds" 2 "failureThreshold" 300) (pick $ready "httpGet") | set $probes "startupProbe" }}
 {{- $_ := merge (dict "periodSeconds" 2) (pick $live "httpGet") | set $probes "readinessProbe" }}
+{{- else if include "magpie.isDeployment" . }}
+{{- /* A container that hangs gets no successor, so it must not wait for one. */}}
+{{- $_ := set $probes.livenessProbe "terminationGracePeriodSeconds" 30 }}
 {{- end }}
 {{- range $key, $probe := $probes }}
 {{- with list $key (get $.Values $key | default dict | mergeOverwrite $probe) | include "magpie.unlessDisabled" }}

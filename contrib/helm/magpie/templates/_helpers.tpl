@@ -14,10 +14,18 @@
 {{- include "magpie.name" $top -}}
 {{- end }}
 
-{{/* The StatefulSet of this release as JSON; empty at an installation and in "helm template". */}}
+{{- define "magpie.workload" -}}
+{{- .Values.workload | default "StatefulSet" -}}
+{{- end }}
+
+{{- define "magpie.isDeployment" -}}
+{{- if eq (include "magpie.workload" .) "Deployment" }}yes{{ end }}
+{{- end }}
+
+{{/* The workload of this release as JSON; empty at an installation and in "helm template". */}}
 {{- define "magpie.existing" -}}
 {{- if not (hasKey . "existing") }}
-{{- $_ := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "magpie.name" .) | set . "existing" }}
+{{- $_ := lookup "apps/v1" (include "magpie.workload" .) .Release.Namespace (include "magpie.name" .) | set . "existing" }}
 {{- end }}
 {{- toJson .existing -}}
 {{- end }}

@@ -71,6 +71,7 @@ The sizes of a pod, as JSON:
   flash        MiB of the file on the volume for flash, or 0
   fullDrain    seconds of drain_timeout in which a full pod hands over all items
   drain, grace seconds of drain_timeout and of the grace period
+  successor    seconds that a stopping pod waits for its successor, or 0
   stop         seconds that a stop may take
 */}}
 {{- define "magpie.sizes" -}}
@@ -90,21 +91,25 @@ The sizes of a pod, as JSON:
 {{- $process := div (mul 88 $items | add 1280 $buffers 79) 80 -}}
 {{- if list $args $env "memory_limit" | include "magpie.setting" | default "auto" | eq "auto" }}{{ $process = 0 }}{{ end }}
 
-{{- /* Items are sent uncompressed, at resync_rate, within half of drain_timeout. */ -}}
-{{- $density := list $args $env "compression" | include "magpie.setting" | eq "no" | ternary 1 7 -}}
-{{- $rate := list $args $env "resync_rate|copy_rate" | include "magpie.setting" | default "64m" -}}
-{{- $rate = list $rate "" | include "magpie.settingMebibytes" | max 1 -}}
-{{- $fullDrain := divf (mul $density $items | add $flash | mul 2) $rate | ceil | max 60 | min 86400 -}}
+{{- /* Items are sent uncompressed, at up to 7 times their size.  resync_rate=auto aims at 600 s. */ -}}
+{{- $rate := list $args $env "resync_rate|copy_rate" | include "magpie.setting" | trimPrefix "auto" -}}
+{{- $longest := or $rate (include "magpie.isBefore040" .) | empty | ternary 600 86400 -}}
+{{- $rate = list ($rate | default "64m") "" | include "magpie.settingMebibytes" | max 1 -}}
+{{- $fullDrain := divf (mul 7 $items | add $flash | mul 2) $rate | ceil | max 60 | min $longest -}}
 
-{{- /* A stop takes 5 s of preStop, twice drain_timeout, and 10 s; closing flash takes 20 s. */ -}}
-{{- $rest := $flash | empty | ternary 15 35 -}}
+{{- /* A stop takes 5 s, the wait for a successor, twice drain_timeout, and 10 s; flash adds 20 s. */ -}}
 {{- $grace := int .Values.terminationGracePeriodSeconds -}}
+{{- $successor := 0 -}}
+{{- if and (include "magpie.isDeployment" .) (not (.Values.lifecycleHooks).preStop) }}
+{{- $successor = div $grace 3 | default 120 | min 120 }}
+{{- end }}
+{{- $rest := $flash | empty | ternary 15 35 | add $successor -}}
 {{- $drain := $fullDrain -}}
 {{- if $grace }}{{ $drain = div (sub $grace $rest) 2 | max 1 | min $fullDrain }}{{ end }}
-{{- with list $args $env "drain_timeout" | include "magpie.setting" }}{{ $drain = include "magpie.seconds" . | int }}{{ end }}
+{{- with list $args $env "drain_timeout" | include "magpie.setting" | trimPrefix "auto" }}{{ $drain = include "magpie.seconds" . | int }}{{ end }}
 {{- $grace = $grace | default (mul 2 $drain | add $rest) -}}
 
-{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "flash" $flash "fullDrain" $fullDrain "drain" $drain "grace" $grace "stop" (mul 2 $drain | add $rest) | toJson -}}
+{{- dict "items" $items "process" $process "volume" (mul 4 $items | add 200) "flash" $flash "fullDrain" $fullDrain "drain" $drain "grace" $grace "successor" $successor "stop" (mul 2 $drain | add $rest) | toJson -}}
 {{- end }}
 
 {{/* The spec of a volumeClaimTemplate of the existing StatefulSet, as JSON.  Takes the context and its name. */}}

@@ -49,13 +49,9 @@ magpied.  With these, the pod reserves no more, and keeps its class of service.
 {{- if eq (include "magpie.zoneSource" .) "api" }}
 - name: magpie-zone
   emptyDir: {medium: Memory}
-# Only find-zone mounts the token.
+# Only find-zone mounts this token.
 - name: magpie-account
-  projected:
-    sources:
-      - serviceAccountToken: {path: token, expirationSeconds: 600}
-      - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
-      - downwardAPI: {items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]}
+  {{- include "magpie.token" 600 | nindent 2 }}
 {{- end }}
 {{- end }}
 
@@ -68,6 +64,14 @@ machines that lack the label of any constraint.
 {{- $selector := dict "matchLabels" (dict "app" (include "magpie.name" .)) }}
 {{- $machine := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector }}
 {{- $zone := dict "topologyKey" "topology.kubernetes.io/zone" "labelSelector" $selector }}
+{{- if include "magpie.isDeployment" . }}
+{{- /* The pods that a rollout is about to stop must not repel the new ones. */}}
+{{- if semverCompare ">=1.31.0-0" .Capabilities.KubeVersion.Version }}
+{{- range list $machine $zone }}{{ $_ := list "pod-template-hash" | set . "matchLabelKeys" }}{{ end }}
+{{- else }}
+{{- $zone = dict }}
+{{- end }}
+{{- end }}
 {{- $apart := dict }}
 {{- $rather := list }}
 {{- if eq (toString .Values.podAntiAffinityPreset) "hard" }}
@@ -75,7 +79,7 @@ machines that lack the label of any constraint.
 {{- else if .Values.podAntiAffinityPreset }}
 {{- $rather = dict "weight" 1 "podAffinityTerm" $machine | append $rather }}
 {{- end }}
-{{- if not .Values.topologySpreadConstraints }}
+{{- if and $zone (not .Values.topologySpreadConstraints) }}
 {{- $rather = dict "weight" 100 "podAffinityTerm" $zone | append $rather }}
 {{- end }}
 {{- with $rather }}{{ $_ := set $apart "preferredDuringSchedulingIgnoredDuringExecution" . }}{{ end }}
@@ -84,12 +88,10 @@ machines that lack the label of any constraint.
 {{- toJson $affinity -}}
 {{- end }}
 
-{{/* What makes the Service prefer the client's zone, as JSON with "spec" and "annotations". */}}
+{{/* What makes a Service prefer the client's zone, as JSON with "spec" and "annotations". */}}
 {{- define "magpie.preferZone" -}}
 {{- $version := .Capabilities.KubeVersion.Version }}
-{{- if not .Values.service.preferZone -}}
-{}
-{{- else if semverCompare ">=1.35.0-0" $version -}}
+{{- if semverCompare ">=1.35.0-0" $version -}}
 {"spec": {"trafficDistribution": "PreferSameZone"}}
 {{- else if semverCompare ">=1.31.0-0" $version -}}
 {"spec": {"trafficDistribution": "PreferClose"}}
@@ -97,5 +99,16 @@ machines that lack the label of any constraint.
 {"annotations": {"service.kubernetes.io/topology-mode": "Auto"}}
 {{- else -}}
 {"annotations": {"service.kubernetes.io/topology-aware-hints": "auto"}}
+{{- end }}
+{{- end }}
+
+{{/* The same for the client's machine.  Before Kubernetes 1.34, its zone is the closest choice. */}}
+{{- define "magpie.preferMachine" -}}
+{{- if .Values.gateway.localOnly -}}
+{"spec": {"internalTrafficPolicy": "Local"}}
+{{- else if semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version -}}
+{"spec": {"trafficDistribution": "PreferSameNode"}}
+{{- else }}
+{{- include "magpie.preferZone" . }}
 {{- end }}
 {{- end }}

@@ -6,15 +6,17 @@
 {{- range $key := list "nodeSelector" "tolerations" "priorityClassName" }}
 {{- $_ := get $gateway $key | set $values $key }}
 {{- end }}
+{{- $near := include "magpie.preferMachine" . | fromJson }}
 {{- $own := dict "Values" $values "Release" .Release "app" $name -}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  {{- include "magpie.metadata" (list $own (dict "prometheus-job" "magpie-gateway")) | nindent 2 }}
+  {{- include "magpie.metadata" (list $own (dict "prometheus-job" "magpie-gateway") $near.annotations) | nindent 2 }}
 spec:
-  # A client reaches the gateway of its own machine, and no other.
-  internalTrafficPolicy: Local
+  {{- with $near.spec }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   selector: {app: {{ $name }}}
   ports:
     - {name: memcached, port: {{ include "magpie.port" . }}, targetPort: 11211}
@@ -66,7 +68,7 @@ spec:
             {{- if .Values.redis.enabled }}
             - {name: redis, containerPort: 6379}
             {{- end }}
-          # The gateway serves until its machine has removed it from the Service.
+          # The gateway serves until every machine has removed it from the Service.
           lifecycle:
             preStop:
               exec: {command: [sleep, "5"]}

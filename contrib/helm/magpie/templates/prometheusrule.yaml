@@ -3,6 +3,10 @@
 {{- /* Each release has its own rules, so every selector is limited to its pods. */}}
 {{- $name := include "magpie.name" . }}
 {{- $pods := print $name "-[0-9]+" }}
+{{- if include "magpie.isDeployment" . }}
+{{- /* The hash of the ReplicaSet has these characters.  A long name cuts its end off. */}}
+{{- $pods = print $name "-[4-9bcdf]{4,}-?[a-z0-9]{5}" }}
+{{- end }}
 {{- if (.Values.gateway).enabled }}
 {{- $pods = printf "%s|%s[a-z0-9]{5}" $pods (print $name "-gateway-" | trunc 58) }}
 {{- end }}

@@ -1,13 +1,21 @@
+{{- /* The rules for find-zone and wait-for-successor, by the suffix of their Role. */}}
+{{- $rules := dict }}
 {{- if eq (include "magpie.zoneSource" .) "api" }}
-{{- $name := include "magpie.name" . | printf "%s-zone" -}}
-# A pod reads its zone from the EndpointSlices of its Service.
+{{- $_ := set $rules "zone" "{apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}" }}
+{{- end }}
+{{- if (include "magpie.sizes" . | fromJson).successor }}
+{{- $_ := include "magpie.name" . | printf "{apiGroups: [apps], resources: [deployments], resourceNames: [%q], verbs: [get]}" | set $rules "successor" }}
+{{- end }}
+{{- range $suffix, $rule := $rules }}
+{{- $name := print (include "magpie.name" $) "-" $suffix }}
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ $name }}
   {{- include "magpie.metadata" (list $) | nindent 2 }}
 rules:
-  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
+  - {{ $rule }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -16,5 +24,5 @@ metadata:
   {{- include "magpie.metadata" (list $) | nindent 2 }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
 subjects:
-  - {kind: ServiceAccount, name: {{ include "magpie.serviceAccount" . | default "default" | quote }}}
+  - {kind: ServiceAccount, name: {{ include "magpie.serviceAccount" $ | default "default" | quote }}}
 {{- end }}

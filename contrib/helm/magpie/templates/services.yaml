@@ -1,6 +1,6 @@
 {{- $name := include "magpie.name" . }}
 {{- $service := .Values.service }}
-{{- $zone := include "magpie.preferZone" . | fromJson }}
+{{- $zone := empty $service.preferZone | ternary "{}" (include "magpie.preferZone" .) | fromJson }}
 {{- $isExternal := ne $service.type "ClusterIP" -}}
 apiVersion: v1
 kind: Service

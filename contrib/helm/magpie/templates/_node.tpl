@@ -1,0 +1,143 @@
+{{/* The pod template of the nodes, for the StatefulSet and the Deployment. */}}
+{{- define "magpie.node" -}}
+{{- $name := include "magpie.name" . }}
+{{- $isDeployment := include "magpie.isDeployment" . }}
+{{- $sizes := include "magpie.sizes" . | fromJson }}
+{{- $extraEnv := list }}
+{{- range .Values.extraEnvVars }}
+{{- $extraEnv = append $extraEnv .name }}
+{{- end -}}
+metadata:
+  {{- include "magpie.metadata" (list $ .Values.podLabels (include "magpie.podAnnotations" . | fromJson)) | nindent 2 }}
+spec:
+  {{- include "magpie.pod" . | nindent 2 }}
+  # A limit: the pod exits as soon as it has handed over its items.
+  terminationGracePeriodSeconds: {{ int $sizes.grace }}
+  {{- with include "magpie.affinity" . | fromJson }}
+  affinity:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+  {{- /*
+  A Deployment gets the scheduler's default constraints.  Only these spread over zones and machines,
+  also work without zones, and count neither terminating pods nor those of another revision.
+  */}}
+  {{- include "magpie.given" (list .Values "topologySpreadConstraints") | indent 2 }}
+  {{- if not (or .Values.topologySpreadConstraints $isDeployment) }}
+  topologySpreadConstraints:
+    - topologyKey: kubernetes.io/hostname
+      maxSkew: 1
+      whenUnsatisfiable: ScheduleAnyway
+      labelSelector:
+        matchLabels: {app: {{ $name }}}
+  {{- end }}
+  {{- $findZone := include "magpie.zoneContainer" (list $ (print $name "-nodes") .Values.resources) }}
+  {{- if or $findZone .Values.initContainers }}
+  initContainers:
+    {{- indent 4 $findZone }}
+    {{- with .Values.initContainers }}
+    {{- tpl (toYaml .) $ | nindent 4 }}
+    {{- end }}
+  {{- end }}
+  containers:
+    - name: magpied
+      {{- include "magpie.image" . | nindent 6 }}
+      {{- include "magpie.command" (list $ "wait-for-seeds") | nindent 6 }}
+      {{- with include "magpie.args" . | fromJsonArray }}
+      args:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      env:
+        - name: POD_IP
+          valueFrom: {fieldRef: {fieldPath: status.podIP}}
+        # A node that restarts under its name keeps its place in the ring, at any address.
+        - name: MAGPIE_NODE_ID
+          valueFrom: {fieldRef: {fieldPath: metadata.name}}
+        - {name: MAGPIE_HOST, value: $(POD_IP)}
+        {{- if not (has "MAGPIE_MEMORY_LIMIT" $extraEnv) }}
+        - {name: MAGPIE_MEMORY_LIMIT, value: {{ include "magpie.memoryLimit" . }}}
+        {{- end }}
+        {{- if $isDeployment }}
+        # The name of a pod never returns.
+        - {name: MAGPIE_LEAVE_ON_STOP, value: "yes"}
+        {{- else }}
+        # A pod cannot tell a restart from a scale-down, so it keeps its place.
+        - {name: MAGPIE_LEAVE_ON_STOP, value: "no"}
+        {{- end }}
+        {{- if and (or (lt $sizes.drain $sizes.fullDrain) (include "magpie.isBefore040" .)) (not (has "MAGPIE_DRAIN_TIMEOUT" $extraEnv)) }}
+        # The stop ends within the grace period.
+        - {name: MAGPIE_DRAIN_TIMEOUT, value: {{ int $sizes.drain }}s}
+        {{- end }}
+        {{- if .Values.persistence.enabled }}
+        - {name: MAGPIE_DATA_DIR, value: /data/magpie}
+        {{- end }}
+        {{- if $sizes.flash }}
+        - {name: MAGPIE_FLASH_PATH, value: "/flash/values:{{ int $sizes.flash }}m"}
+        # After a crash of the container, the node finds there which values are still valid.
+        - {name: RUNTIME_DIRECTORY, value: /run/magpie-flash}
+        {{- end }}
+      {{- include "magpie.env" . | indent 6 }}
+      ports:
+        - {name: memcached, containerPort: 11211}
+        - {name: cluster, containerPort: 21211}
+        - {name: gossip, containerPort: 21211, protocol: UDP}
+        - {name: http, containerPort: 8080}
+        {{- if .Values.redis.enabled }}
+        - {name: redis, containerPort: 6379}
+        {{- end }}
+      # The node serves until every machine has removed it from the Service.
+      lifecycle:
+        {{- if $sizes.successor }}
+        preStop:
+          exec:
+            command: [sh, -c, "sleep 5; wait-for-successor /run/magpie-account {{ $name }} {{ $sizes.successor }}"]
+        {{- else if not (.Values.lifecycleHooks).preStop }}
+        preStop:
+          exec: {command: [sleep, "5"]}
+        {{- end }}
+        {{- with .Values.lifecycleHooks }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- include "magpie.probes" . | indent 6 }}
+      {{- $resources := deepCopy (.Values.resources | default dict) }}
+      {{- if and $sizes.flash (.Values.flash).emptyDir }}
+      {{- /* The scheduler ignores the sizeLimit of a volume. */}}
+      {{- $_ := (list . (int $sizes.items) | include "magpie.flashClaim" | fromJson).size | dict "ephemeral-storage" | dict "requests" | merge $resources }}
+      {{- end }}
+      resources:
+        {{- toYaml $resources | nindent 8 }}
+      {{- include "magpie.unlessDisabled" (list "securityContext" .Values.containerSecurityContext) | nindent 6 }}
+      {{- if or .Values.persistence.enabled $sizes.flash $sizes.successor (include "magpie.mounts" .) }}
+      volumeMounts:
+        {{- if .Values.persistence.enabled }}
+        - {name: data, mountPath: /data}
+        {{- end }}
+        {{- if $sizes.flash }}
+        - {name: flash, mountPath: /flash}
+        - {name: magpie-flash-map, mountPath: /run/magpie-flash}
+        {{- end }}
+        {{- if $sizes.successor }}
+        - {name: magpie-successor, mountPath: /run/magpie-account, readOnly: true}
+        {{- end }}
+        {{- include "magpie.mounts" . | indent 8 }}
+      {{- end }}
+    {{- with .Values.sidecars }}
+    {{- tpl (toYaml .) $ | nindent 4 }}
+    {{- end }}
+  {{- if or $sizes.flash $sizes.successor (include "magpie.volumes" .) }}
+  volumes:
+    {{- if $sizes.flash }}
+    - name: magpie-flash-map
+      emptyDir: {medium: Memory}
+    {{- if .Values.flash.emptyDir }}
+    - name: flash
+      emptyDir: {sizeLimit: {{ (list . (int $sizes.items) | include "magpie.flashClaim" | fromJson).size }}}
+    {{- end }}
+    {{- end }}
+    {{- if $sizes.successor }}
+    - name: magpie-successor
+      {{- /* Kubernetes renews it with a fifth of this time left, but not in a terminating pod. */}}
+      {{- include "magpie.token" 3600 | nindent 6 }}
+    {{- end }}
+    {{- include "magpie.volumes" . | indent 4 }}
+  {{- end }}
+{{- end }}
