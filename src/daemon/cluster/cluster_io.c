@@ -125,6 +125,10 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         cluster_log_comparison(&g->reasons, &out->note[i], g->config.loop->now);
         cluster_log_tell(g->membership, &here, &out->note[i]);
         cluster_log_keep(g->membership, n->history, &out->note[i]);
+        if (out->note[i].kind == MEMBERSHIP_MEMBER && out->note[i].change == SWIM_CONFLICT) {
+            duplicate_log_note(&g->duplicates, &out->note[i].info, &out->note[i].addr,
+                               g->config.loop->now);
+        }
         if (out->note[i].kind == MEMBERSHIP_AWAITS) {
             g->config.shut_out(g->config.arg);
         }

@@ -7,6 +7,7 @@
 #pragma once
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/cluster_log.h"
+#include "daemon/cluster/duplicate_log.h"
 #include "daemon/cluster/seeds.h"
 #include "daemon/cluster/sync_log.h"
 #include "daemon/cluster/view_reclaim.h"
@@ -42,6 +43,7 @@ struct cluster_io {
     struct view_reclaim        views;
     struct cluster_log_dead    dead;
     struct cluster_log_reasons reasons;
+    struct duplicate_log       duplicates;
     struct sync_log            sync_log;
     uint64_t                   ring_reported; /* digest of the ring last passed to config.facts() */
     bool                       is_up, leaves, has_left;
@@ -49,7 +51,7 @@ struct cluster_io {
     bool                       is_alone; /* logged; no node has joined since */
     usec_t                     refresh_next; /* of seeds */
     /* Separate log rate limits, so that unreachable nodes do not hide misconfigured ones. */
-    usec_t                     odd_next, fail_next, wrong_next, double_next, shut_next;
+    usec_t                     odd_next, fail_next, wrong_next, shut_next;
     usec_t                     gateways_next;
     /* Liveness evidence from the workers. */
     pthread_mutex_t            lock;

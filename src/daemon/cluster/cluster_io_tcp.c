@@ -165,15 +165,8 @@ gossip_on_greeted(void *arg, bool calls, const struct addr *addr,
 static void
 double_log(struct cluster_io *g, const struct addr *from)
 {
-    char place[ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
-
     metric_add(&g->config.node->shared, M_CLUSTER_CONFLICTS, 1);
-    if (cluster_io_may_log(g, &g->double_next)) {
-        log_line(LOG_LEVEL_ERROR,
-                 "cluster: another process at %s uses this node's ID (%s); give each its "
-                 "own node_id or host",
-                 addr_print(from, place), cluster_member_name(&g->self, name));
-    }
+    duplicate_log_note(&g->duplicates, &g->self, from, g->config.loop->now);
 }
 
 static void

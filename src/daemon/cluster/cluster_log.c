@@ -123,10 +123,7 @@ member_log(const struct membership *c, const struct membership_event *n)
                  "overload, a firewall that drops UDP, or an advertised address (host) that it "
                  "cannot reach", id_name(c, n->from, from));
         return;
-    case SWIM_CONFLICT:
-        log_line(LOG_LEVEL_ERROR,
-                 "cluster: duplicate ID of %s at %s; the later node is refused, give each its "
-                 "own node_id", node, addr_print(&n->addr, place));
+    case SWIM_CONFLICT: /* see duplicate_log.h */
         return;
     case SWIM_REFUSED:
         log_line(LOG_LEVEL_ERROR, "cluster: %s refused, limit of %u members reached", node,
