@@ -18,15 +18,23 @@ patches:
           spec:
             containers:
               - name: magpied
-                # Each node has its own copy of the keys, which it writes again when they are
-                # exchanged.  After that the secret wants the new ones, for pods to come.
+                # magpied rewrites its key file, so it reads a copy that follows the Secret.
                 command:
                   - wait-for-seeds
                   - with-zone
                   - sh
-                  - -c
-                  - test -s /data/.cluster.keys ||
-                    install -m 600 /etc/magpie/cluster.keys /data/.cluster.keys && exec magpied
+                  - -ec
+                  - |
+                    umask 077
+                    keys=/data/.cluster.keys
+                    renew() {
+                      cmp -s /etc/magpie/cluster.keys $keys.source && return
+                      cat /etc/magpie/cluster.keys > $keys.source &&
+                        cp $keys.source $keys.next && mv $keys.next $keys
+                    }
+                    renew
+                    while sleep 5 && kill -0 "${$}"; do renew || :; done &
+                    exec magpied
                 env:
                   - {name: MAGPIE_CLUSTER_KEYS, value: /data/.cluster.keys}
                 readinessProbe: {httpGet: {scheme: HTTPS}}

@@ -28,6 +28,7 @@ from server import Server, program_exists  # noqa: E402
 
 RELEASED = "5a675a3"  # version 0.2.0, the first with a chart
 RULES = "contrib/monitoring/magpie.rules.yml"
+DASHBOARD = "contrib/monitoring/grafana.json"
 CONTAINER = {"name": "extra", "image": "{{ .Release.Name }}"}
 HOOK = {"exec": {"command": ["true"]}}
 RELABEL = [{"action": "labeldrop", "regex": "endpoint"}]
@@ -36,6 +37,8 @@ RELABEL = [{"action": "labeldrop", "regex": "endpoint"}]
 SAMPLES = {
     "affinity": {"podAffinity": {}},
     "architecture": "standalone",
+    "backup.resources": {"limits": {"cpu": 2}},
+    "backup.schedule": "@hourly",
     "containerSecurityContext": {"enabled": True, "runAsGroup": 7},
     "dnsConfig": {"options": [{"name": "ndots", "value": "2"}]},
     "dnsPolicy": "Default",
@@ -60,17 +63,21 @@ SAMPLES = {
     "livenessProbe.enabled": False,
     "livenessProbe.successThreshold": 1,
     "memoryLimit": "1G",
+    "metrics.dashboard.namespace": "kube-public",
     "metrics.enabled": False,
     "metrics.prometheusRule.rules": [{"alert": "Own", "expr": "vector(1)"}],
     "metrics.serviceMonitor.interval": "7s",
     "metrics.serviceMonitor.metricRelabelings": RELABEL,
     "metrics.serviceMonitor.relabelings": RELABEL,
     "metrics.serviceMonitor.scrapeTimeout": "7s",
+    "networkPolicy.from": [{"podSelector": {"matchLabels": {"app": "shop"}}}],
     "networkPolicy.gateways": [{"podSelector": {"matchLabels": {"app": "shop"}}}],
     "pdb.create": False,
     "persistence.accessModes": ["ReadWriteOncePod"],
     "persistence.selector": {"matchLabels": {"a": "b"}},
     "persistence.size": "8Gi",
+    "persistentVolumeClaimRetentionPolicy.whenDeleted": "Delete",
+    "persistentVolumeClaimRetentionPolicy.whenScaled": "Delete",
     "podAntiAffinityPreset": "hard",
     "podSecurityContext": {"enabled": False},
     "readinessProbe.enabled": False,
@@ -91,12 +98,15 @@ SAMPLES = {
     "topologySpreadConstraints": [{"topologyKey": "zone", "maxSkew": 1,
                                    "whenUnsatisfiable": "DoNotSchedule"}],
     "updateStrategy.type": "OnDelete",
+    "workload": "Deployment",
     "zones.source": "none",
 }
 # The values that a value needs, by a pattern of its name.  The first match applies.
 NEEDS = [
     (r"(auth|redis|tls|persistence|startupProbe|metrics\.\w+)\.(?!enabled)", r"\1.enabled=true"),
     (r"(flash|gateway|networkPolicy)\.(?!enabled)", r"\1.enabled=true"),
+    (r"backup\.enabled", "backup.existingClaim=mine"),
+    (r"backup\.", "backup.enabled=true,backup.existingClaim=mine"),
     (r"clusterDomain", "tls.enabled=true"),
     (r"extraVolumeMounts", "extraVolumes[0].name=extra"),
     (r"global\..*torageClass", "persistence.enabled=true"),
@@ -177,6 +187,7 @@ def every_value_has_an_effect(kubectl):
             before[needs] = [helm(*command) for _ in range(2)]
             if len({without_chance(text) for _, text in before[needs]}) != 1:
                 raise ValueError("two renderings differ with " + needs)
+        command[-1] = re.sub(re.escape(name) + r"=\w+", "", needs)  # --set would win
         works, text = helm(*command, "-f", "-", stdin=json.dumps(sample_for(name, member)))
         worked, was = before[needs][0]
         if (works != worked) != (name in CHECKS) or without_chance(text) == without_chance(was):
@@ -219,6 +230,11 @@ def values_that_cannot_work_are_refused():
     for values, word in (
             ("replicas=5", "replicas"),  # the name of other charts
             ("auth.username=a;b", "username"),  # it stands in a shell command
+            ("workload=Deployment,persistence.enabled=true", "no claims"),
+            ("workload=Deployment,flash.enabled=true", "flash.emptyDir"),
+            ("workload=Deployment,image.tag=0.3.0", "newer than 0.3.0"),
+            ("workload=Deployment,updateStrategy.type=OnDelete", "updateStrategy"),
+            ("backup.enabled=true", "backup.existingClaim"),
             ("auth.password=secret", "auth.enabled"),
             ("pdb.minAvailable=2,pdb.maxUnavailable=2", "only one"),
             ("resources.limits=null", "resources.limits.memory"),
@@ -291,50 +307,95 @@ def sizes_follow_the_memory():
     """A pod that stops before the previous one has copied from it loses the last replicas."""
     large = "resources.limits.memory=16Gi"
     for values, volume, drain, grace in (
-            ("", "5Gi", 230, 475),  # the volume of 0.2.0
-            ("resources.limits.memory=200Mi", "5Gi", 60, 135),
-            (large, "49Gi", 2688, 5391),
-            ("resources.limits.memory=16G", "45Gi", 2504, 5023),
-            ("resources.limits.memory=16e9", "45Gi", 2504, 5023),
-            ("resources.limits.memory=17179869184", "49Gi", 2688, 5391),
-            (large + ",memoryLimit=1.5Gi", "7Gi", 336, 687),
-            (large + ",extraArgs={-m,2048}", "9Gi", 448, 911),
-            (large + ",extraArgs={-m1g,--memory-limit=2g}", "9Gi", 448, 911),  # the last counts
+            ("", "5Gi", None, 475),  # the volume of 0.2.0
+            ("resources.limits.memory=200Mi", "5Gi", None, 135),
+            (large, "49Gi", None, 1215),
+            ("resources.limits.memory=16G", "45Gi", None, 1215),
+            ("resources.limits.memory=16e9", "45Gi", None, 1215),
+            ("resources.limits.memory=17179869184", "49Gi", None, 1215),
+            (large + ",memoryLimit=1.5Gi", "7Gi", None, 687),
+            (large + ",extraArgs={-m,2048}", "9Gi", None, 911),
+            (large + ",extraArgs={-m1g,--memory-limit=2g}", "9Gi", None, 911),  # the last counts
             (large + ",extraEnvVars[0].name=MAGPIE_MEMORY_LIMIT,extraEnvVars[0].value=2g",
-             "9Gi", 448, 911),
-            (large + ",extraArgs={--compression=no}", "49Gi", 384, 783),
-            (large + ",extraArgs={--resync-rate,1g}", "49Gi", 168, 351),
-            ("resources.limits=null,memoryLimit=1t", "4097Gi", 86400, 172815),  # the maximum
-            ("terminationGracePeriodSeconds=135", "5Gi", 60, 135),
-            ("extraArgs={--drain-timeout=10m}", "5Gi", 600, 1215)):
+             "9Gi", None, 911),
+            (large + ",image.tag=0.3.0", "49Gi", "2688s", 5391),  # has no "auto"
+            (large + ",extraArgs={--resync-rate=auto,--drain-timeout=auto}", "49Gi", None, 1215),
+            (large + ",extraArgs={--resync-rate,1g}", "49Gi", None, 351),
+            ("resources.limits=null,memoryLimit=1t", "4097Gi", None, 1215),
+            ("terminationGracePeriodSeconds=135", "5Gi", "60s", 135),
+            ("extraArgs={--drain-timeout=10m}", "5Gi", None, 1215)):
         objects = render("persistence.enabled=true," + values)
         claim, = objects["StatefulSet"]["spec"]["volumeClaimTemplates"]
         pod = pod_of(objects)
         tap.is_((claim["spec"]["resources"]["requests"]["storage"],
-                 variables(pod)["MAGPIE_DRAIN_TIMEOUT"], pod["terminationGracePeriodSeconds"]),
-                (volume, "%ds" % drain, grace), values or "the defaults")
+                 variables(pod).get("MAGPIE_DRAIN_TIMEOUT"), pod["terminationGracePeriodSeconds"]),
+                (volume, drain, grace), values or "the defaults")
 
 
 def flash_has_a_volume_of_its_own():
     """Loki's chart gives its chunk cache these arguments, and 1.2 times -m as its limit."""
     loki = "resources.limits.memory=9830Mi,extraArgs={-m,8192,-I,5m,-c,16384},flash.size=10G"
-    for values, volumes, file, drain in (
-            ("", {"flash": "11Gi"}, 10137, 547),
+    for values, volumes, file, grace in (
+            ("", {"flash": "11Gi"}, 10137, 1129),
             ("persistence.enabled=true,flash.size=100Gi", {"data": "5Gi", "flash": "100Gi"},
-             92160, 3110),
-            (loki, {"flash": "10G"}, 8582, 2061)):
+             92160, 1235),
+            (loki, {"flash": "10G"}, 8582, 1235)):
         objects = render("flash.enabled=true,gateway.enabled=true," + values)
         pod = pod_of(objects)
         claims = {claim["metadata"]["name"]: claim["spec"]["resources"]["requests"]["storage"]
                   for claim in objects["StatefulSet"]["spec"]["volumeClaimTemplates"]}
         mounts = {row["mountPath"]: row["name"] for row in pod["containers"][0]["volumeMounts"]}
         tap.is_((claims, mounts["/flash"], variables(pod)["MAGPIE_FLASH_PATH"],
-                 variables(pod)["MAGPIE_DRAIN_TIMEOUT"]),
-                (volumes, "flash", "/flash/values:%dm" % file, "%ds" % drain), values or "defaults")
+                 pod["terminationGracePeriodSeconds"]),
+                (volumes, "flash", "/flash/values:%dm" % file, grace), values or "defaults")
     tap.ok({"name": mounts[variables(pod)["RUNTIME_DIRECTORY"]], "emptyDir": {"medium": "Memory"}}
            in pod["volumes"], "the live map is in memory that outlives the container")
     tap.ok("flash" not in json.dumps(objects["DaemonSet"]).lower(), "gateways have no flash")
     tap.is_(warnings("flash.enabled=true," + loki), [], "Loki's memory limit is enough")
+
+
+def flash_needs_no_claim():
+    for kind in "StatefulSet", "Deployment":
+        spec = render("flash.enabled=true,flash.emptyDir=true,workload=" + kind)[kind]["spec"]
+        pod = spec["template"]["spec"]
+        tap.is_((spec.get("volumeClaimTemplates"), pod["containers"][0]["resources"]["requests"],
+                 [row["emptyDir"] for row in pod["volumes"] if row["name"] == "flash"]),
+                (None, {"cpu": "100m", "ephemeral-storage": "11Gi"}, [{"sizeLimit": "11Gi"}]), kind)
+
+
+def readiness_awaits_the_copies_if_the_image_can():
+    for tag, path in ("", "/health/ready"), ("0.3.0", "/health"):
+        probe = pod_of(render("image.tag=" + tag))["containers"][0]["readinessProbe"]
+        tap.is_(probe["httpGet"]["path"], path, "image.tag=" + tag)
+
+
+def policy_admits_the_named_clients_and_the_own_jobs():
+    text = run("helm", "template", "a", CHART, "--set", "networkPolicy.enabled=true,"
+               "networkPolicy.from[0].podSelector.matchLabels.app=shop,gateway.enabled=true,"
+               "backup.enabled=true,backup.existingClaim=mine")
+    objects = objects_in(text)
+    jobs = objects["Pod"], objects["CronJob"]["spec"]["jobTemplate"]["spec"]["template"]
+    rules = [rule for one in yaml.safe_load_all(text) if one and one["kind"] == "NetworkPolicy"
+             for rule in one["spec"]["ingress"] if {"port": 11211} in rule["ports"]]
+    for app in "shop", *(job["metadata"]["labels"]["app"] for job in jobs):
+        tap.is_([json.dumps(app) in json.dumps(rule["from"]) for rule in rules], [True, True],
+                "nodes and gateways admit " + app)
+
+
+def dashboard_is_that_of_contrib():
+    shipped = render("metrics.dashboard.enabled=true")["ConfigMap"]["data"]["magpie.json"]
+    tap.ok(shipped == read(DASHBOARD), "the chart has the same dashboard",
+           "run: cp %s %s/files" % (DASHBOARD, CHART))
+
+
+def alerts_select_the_pods_of_a_deployment():
+    for name, pod, matches in (("a", "a-5d8f7c9b64-x7k2q", True), ("a", "a-gateway-x7k2q", False),
+                               ("a", "a-b-5d8f7c9b64-x7k2q", False),  # of another release
+                               ("a" * 52, "a" * 52 + "-5d8f7x7k2q", True)):
+        rule = render("workload=Deployment,metrics.prometheusRule.enabled=true,"
+                      "fullnameOverride=" + name)["PrometheusRule"]
+        pattern = re.search(r'pod=~"(.*?)"', str(rule))[1]
+        tap.is_(bool(re.fullmatch(pattern, pod)), matches, pod)
 
 
 def magpied_gets_the_memory_that_kubernetes_means():
@@ -441,6 +502,8 @@ def chart_of_the_last_release_upgrades(kubectl, top):
         notes = release.upgrade(values, *more)
         tap.ok("deployed" in notes, "the last release upgrades, " + namespace, notes)
         tap.is_(release.spec()["volumeClaimTemplates"], before, "its claims stay")
+        tap.is_(run(*release.kubectl, "get", "service/a-magpie-gateway", "-o",
+                    "jsonpath={.spec.internalTrafficPolicy}"), "Cluster", "its gateways fall back")
 
 
 def volumes_grow_as_the_error_says(kubectl, top):
@@ -470,6 +533,7 @@ def flash_volume_keeps_its_size(kubectl, top):
     before = release.spec()["volumeClaimTemplates"]
     for values, said in (("flash.size=20Gi", "flash.size of a StatefulSet cannot change from 11Gi"),
                          ("flash.storageClass=fast", "flash.storageClass of a StatefulSet"),
+                         ("flash.emptyDir=true", "flash.emptyDir of a StatefulSet"),
                          ("flash.enabled=false", "flash.enabled of a StatefulSet"),
                          ("resources.limits.memory=700Mi", "deployed")):
         text = release.upgrade(values, "--reuse-values")
@@ -478,6 +542,19 @@ def flash_volume_keeps_its_size(kubectl, top):
     file = variables(spec["template"]["spec"])["MAGPIE_FLASH_PATH"]
     tap.is_((spec["volumeClaimTemplates"], file),
             (before, "/flash/values:10137m"), "with less memory, the volumes and the file stay")
+
+
+def workload_changes_as_the_error_says(kubectl, top):
+    release = Release(kubectl, top, "changes", CHART, "")
+    for old, new in ("StatefulSet", "Deployment"), ("Deployment", "StatefulSet"):
+        advice = re.search(r'run "kubectl -n \w+ (.*?)"', release.upgrade("workload=" + new))[1]
+        run(*release.kubectl, *advice.split())
+        text = release.upgrade("workload=" + new)
+        tap.is_(len(run(*release.kubectl, "get", "statefulset,deployment", "-o", "name").split()),
+                2, "the %s stays beside the %s" % (old, new), text)
+        run(*release.kubectl, "delete", old, "a-magpie")
+        tap.ok("cannot form one cluster" in release.upgrade("auth.enabled=true,workload=" + new),
+               "which refuses to add logins")
 
 
 def api_server_takes_the_chart():
@@ -490,6 +567,7 @@ def api_server_takes_the_chart():
         tap.guarded(released_chart_upgrades, kubectl, top)
         tap.guarded(chart_of_the_last_release_upgrades, kubectl, top)
         tap.guarded(volumes_grow_as_the_error_says, kubectl, top)
+        tap.guarded(workload_changes_as_the_error_says, kubectl, top)
         tap.guarded(flash_volume_keeps_its_size, kubectl, top)
 
 
@@ -499,7 +577,10 @@ def main():
         tap.skip_all("PyYAML is not installed")
     tap.run([values_of_other_charts_mean_the_same, values_that_cannot_work_are_refused,
              harmless_values_only_warn, chart_and_magpied_need_the_same_memory,
-             sizes_follow_the_memory, flash_has_a_volume_of_its_own,
+             sizes_follow_the_memory, flash_has_a_volume_of_its_own, flash_needs_no_claim,
+             readiness_awaits_the_copies_if_the_image_can, dashboard_is_that_of_contrib,
+             policy_admits_the_named_clients_and_the_own_jobs,
+             alerts_select_the_pods_of_a_deployment,
              magpied_gets_the_memory_that_kubernetes_means,
              each_release_alerts_for_its_own_pods, api_server_takes_the_chart]
             if has("chart", "helm") else [])

@@ -25,6 +25,8 @@ ZONE = "topology.kubernetes.io/zone"
 # By pool.  Most machines are in one zone, and the first is so large that it would get every pod.
 MACHINES = {"zoned": ["northamerica-northeast1-" + letter for letter in "aaaabc"],
             "plain": [None] * 3}
+TOOLS = ("helm", "etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager", "kubectl",
+         "openssl", "busybox", "dpkg-query", "unshare")
 INSIDE = ["unshare", *(["-r"] if os.geteuid() else []), "-R"]
 
 
@@ -43,7 +45,8 @@ def kubernetes(top):
     with api_server(top, options) as kubectl, contextlib.ExitStack() as stack:
         for command in (["kube-scheduler"],
                         ["kube-controller-manager",
-                         "--controllers=statefulset,daemonset,endpointslice,serviceaccount"]):
+                         "--controllers=statefulset,daemonset,endpointslice,serviceaccount,"
+                         "deployment,replicaset"]):
             process = stack.enter_context(subprocess.Popen(
                 [*command, "--kubeconfig", top + "/kubeconfig", "--secure-port=0",
                  "--leader-elect=false"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
@@ -155,12 +158,21 @@ def each_version_gets_what_it_has():
                  preference in text), (has_role, has_role, True, True), "Kubernetes " + version)
 
 
+def clients_prefer_the_closest_gateway():
+    for version, values, wanted in (("1.27.0", "", "Auto"), ("1.33.0", "", "PreferClose"),
+                                    ("1.34.0", "", "PreferSameNode"),
+                                    ("1.34.0", "gateway.localOnly=true", "Local")):
+        text = run("helm", "template", "a", CHART, "--kube-version", version, "--set",
+                   "gateway.enabled=true," + values)
+        tap.is_(re.findall(r"(?:topology-mode|trafficDistribution|TrafficPolicy): (\w+)", text),
+                [wanted], "gateways in Kubernetes %s %s" % (version, values))
+
+
 def main():
     program_exists()
-    tools = ("helm", "etcd", "kube-apiserver", "kube-scheduler", "kube-controller-manager",
-             "kubectl", "openssl", "busybox", "dpkg-query", "unshare")
-    tap.run([each_version_gets_what_it_has, pods_are_spread_and_find_their_zones]
-            if has("zones", *tools) else [])
+    tap.run([each_version_gets_what_it_has, clients_prefer_the_closest_gateway,
+             pods_are_spread_and_find_their_zones]
+            if has("zones", *TOOLS) else [])
 
 
 if __name__ == "__main__":

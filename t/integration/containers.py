@@ -186,6 +186,9 @@ def secure_pods_serve(objects, top):
         tap.ok(not passes(re.sub(r"--user \S+ \S+ \S+", "", script.split("\n")[-2])),
                "the gateway requires the login")
         tap.ok(not passes(re.sub(r"--user \S+ \S+ \S+", "", script)), "and so does the node")
+        with open(top + "/node/etc/magpie/password", "w") as file:
+            file.write("renewed")
+        tap.ok(wait_until(lambda: passes(ctl + "nodes"), PATIENCE), "it loads a renewed password")
 
 
 def only_gateways_and_nodes_reach_the_cluster_port(objects):
@@ -197,7 +200,7 @@ def only_gateways_and_nodes_reach_the_cluster_port(objects):
             "only nodes and gateways reach the cluster port")
     service = objects["Service", "a-magpie-gateway"]["spec"]
     tap.is_((service["selector"], service["internalTrafficPolicy"], labels["cache_role"]),
-            ({"app": labels["app"]}, "Local", "gateway"), "their Service stays on the machine")
+            ({"app": labels["app"]}, "Cluster", "gateway"), "their Service can fall back")
 
 
 def api_server_accepts_the_manifests():
@@ -214,7 +217,8 @@ def api_server_accepts_the_manifests():
             tap.is_((spec["selector"], spec["serviceName"], spec["podManagementPolicy"]),
                     ({"matchLabels": {"app": "magpie"}}, "magpie-nodes", "Parallel"),
                     "the %s manifest is valid and keeps the immutable fields of 0.1.0" % name)
-        chart = run("helm", "template", "a", CHART, "--set", EVERYTHING + ",replicaCount=1")
+        chart = run("helm", "template", "a", CHART, "--kube-version", "1.34.0", "--set",
+                    EVERYTHING + ",replicaCount=1")
         monitor = re.search(r"^apiVersion: monitoring.*?(?=^---)", chart, re.M | re.S)[0]
         objects = accepted(kubectl, chart.replace(monitor, ""))  # only the operator has its schema
         wanted = re.findall(r"name: (a-magpie-\w+)(?:,|\s+) ?key: \"?([\w.]+)", monitor)

@@ -116,8 +116,7 @@ redis:
 
 # The chart generates the password, certificate and cluster key that are not given, and keeps them
 # on upgrades.  "helm template" and Argo CD generate new ones each time: use existingSecret there.
-# Choose auth and tls at installation.  Pods read Secrets when they start: after renewing one, run
-# "kubectl rollout restart".
+# Choose auth and tls at installation.  Pods load a renewed Secret without a restart.
 
 # Require a login from clients, also for HTTP.
 auth:
@@ -173,6 +172,22 @@ flash:
 # As in a StatefulSet, since Kubernetes 1.27: whenDeleted and whenScaled, each Retain or Delete.
 persistentVolumeClaimRetentionPolicy: {}
 
+# A CronJob saves all items to the folder NAME of a volume.  To load them again, run
+# "kubectl create job restore --from=cronjob/NAME-restore".
+backup:
+  enabled: false
+  # A PersistentVolumeClaim of yours, which outlives the release.  It needs room for keep + 1 files.
+  existingClaim: ""
+  schedule: "30 3 * * *"
+  # Number of files.  Older ones are deleted after a complete backup.
+  keep: 7
+  # The file that a restore loads.  Empty: the newest.
+  restoreFile: ""
+  # Arguments of "magpiectl backup" and "restore", such as [--rate=32m].
+  extraArgs: []
+  # Empty: {requests: {cpu: 100m}, limits: {memory: 256Mi}}.
+  resources: {}
+
 # Every pod serves /metrics on port 8080.
 metrics:
   # Give the pods the annotations prometheus.io/scrape, port and scheme.
@@ -199,10 +214,20 @@ metrics:
     additionalLabels: {}
     # More rules.  Helm expands the templates in their expr, and Prometheus all others.
     rules: []
+  # The Grafana dashboard as a ConfigMap.  It shows all releases, so enable it in only one.
+  dashboard:
+    enabled: false
+    namespace: ""
+    # Empty: {grafana_dashboard: "1"}, by which the sidecar of Grafana's chart finds it.
+    labels: {}
+    annotations: {}
 
 # Admit only nodes and gateways to the cluster port, which gives full access without a cluster key.
 networkPolicy:
   enabled: false
+  # The clients, as in a NetworkPolicy's "from".  Include Prometheus, because this also limits HTTP.
+  # Empty: all.
+  from: []
   # Pods with a gateway as a sidecar, as in a NetworkPolicy's "from".
   gateways: []
 

@@ -31,6 +31,9 @@
 {{- if include "magpie.isDeployment" . }}
 {{- include "magpie.validateDeployment" . }}
 {{- end }}
+{{- if and (.Values.backup).enabled (include "magpie.isOldImage" .) }}
+{{- fail "backup.enabled needs an image that is newer than 0.2.0" }}
+{{- end }}
 {{- include "magpie.validateRunning" . }}
 {{- if include "magpie.existing" . | fromJson }}
 {{- if not (include "magpie.isDeployment" .) }}{{ include "magpie.validateChange" . }}{{ end }}
@@ -174,6 +177,9 @@ A pod with {{ int $sizes.items }}Mi of items can be killed when it is full: rais
 {{ include "magpie.problems" . }}
 {{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
 tls.existingSecret has no effect, because tls.enabled is false.
+{{- end }}
+{{- if and .Values.networkPolicy.from (not .Values.networkPolicy.enabled) }}
+networkPolicy.from has no effect, because networkPolicy.enabled is false.
 {{- end }}
 {{- range $key := list "commonLabels" "podLabels" }}
 {{- if ne (get (get $.Values $key | default dict) "app" | default (include "magpie.name" $)) (include "magpie.name" $) }}

@@ -40,7 +40,8 @@ projected:
 {{- $before := rest . }}
 {{- if include "magpie.zoneSource" $top }}{{ $before = append $before "with-zone" }}{{ end }}
 {{- if include "magpie.hasKeys" $top -}}
-# magpied rewrites its copy of the cluster keys when they are rotated.
+# magpied rewrites its key file, and needs the user's name before the password.  So it reads copies,
+# which are replaced when their Secret changes.
 command:
   {{- range $before }}
   - {{ . }}
@@ -49,10 +50,20 @@ command:
   - -ec
   - |
     umask 077
-    test -s /run/magpie/cluster.keys || cat /etc/magpie/cluster.keys > /run/magpie/cluster.keys
-    {{- if $top.Values.auth.enabled }}
-    printf '%s:%s\n' {{ $top.Values.auth.username }} "$(head -n 1 /etc/magpie/password)" > /run/magpie/users
-    {{- end }}
+    renew() { # file of the Secret, copy, prefix, lines
+      text=$(head -n "$4" "/etc/magpie/$1") && copy=/run/magpie/$2 || return
+      test -e "$copy.source" && test "$text" = "$(cat "$copy.source")" && return
+      printf '%s\n' "${text:+$3$text}" > "$copy.next" && mv "$copy.next" "$copy" &&
+        printf '%s\n' "$text" > "$copy.source"
+    }
+    renew_all() {
+      renew cluster.keys cluster.keys '' 9999
+      {{- if $top.Values.auth.enabled }}
+      renew password users {{ $top.Values.auth.username }}: 1
+      {{- end }}
+    }
+    renew_all
+    while sleep 5 && kill -0 "${$}"; do renew_all || :; done &
     exec magpied "$@"
   - magpied
 {{- else -}}

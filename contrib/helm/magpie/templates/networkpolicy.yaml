@@ -1,5 +1,11 @@
 {{- if .Values.networkPolicy.enabled }}
-{{- $name := include "magpie.name" . -}}
+{{- $name := include "magpie.name" . }}
+{{- $clients := .Values.networkPolicy.from }}
+{{- if $clients }}
+{{- /* magpiectl runs in the pods of nodes, gateways, backups and the test. */}}
+{{- $own := dict "key" "app" "operator" "In" "values" (list $name (print $name "-gateway") (print $name "-client")) }}
+{{- $clients = list $own | dict "matchExpressions" | dict "podSelector" | append $clients }}
+{{- end -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -18,6 +24,10 @@ spec:
         {{- range .Values.service.extraPorts }}
         - {port: {{ .targetPort | default .port }}, protocol: {{ .protocol | default "TCP" }}}
         {{- end }}
+      {{- with $clients }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
     - from:
         - podSelector:
             matchLabels: {app: {{ $name }}}
@@ -51,5 +61,9 @@ spec:
         {{- if .Values.redis.enabled }}
         - {port: 6379}
         {{- end }}
+      {{- with $clients }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
 {{- end }}
 {{- end }}

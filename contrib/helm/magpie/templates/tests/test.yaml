@@ -5,17 +5,10 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ $name }}-test
-  {{- /* With the label "app", the Services would select this pod. */}}
-  {{- with omit (.Values.commonLabels | default dict) "app" }}
-  labels:
-    {{- toYaml . | nindent 4 }}
-  {{- end }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
-    {{- with .Values.commonAnnotations }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- /* A pod that has failed stays, for its log. */}}
+  {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+  {{- $own := dict "Values" .Values "Release" .Release "app" (print $name "-client") }}
+  {{- include "magpie.metadata" (list $own dict $hook) | nindent 2 }}
 spec:
   {{- include "magpie.pod" . | nindent 2 }}
   restartPolicy: Never
@@ -27,9 +20,13 @@ spec:
         - -ec
         - |
           ctl() { magpiectl -s {{ $name }}:{{ include "magpie.port" . }}{{ include "magpie.ctlOptions" . }} "$@"; }
-          ctl sync-status --wait 120
           ctl nodes
-          ctl sync-status | grep -q ' {{ .Values.replicaCount }} node'
+          # The old pods of a Deployment still drain when its rollout is complete.
+          end=$((`date +%s` + 120))
+          until ctl sync-status | grep '^in sync.* {{ .Values.replicaCount }} node'; do
+            test `date +%s` -lt $end || { ctl sync-status; exit 1; }
+            sleep 2
+          done
           ctl set helm-test "$HOSTNAME" --ttl 60
           test "`ctl get helm-test`" = "$HOSTNAME"
           {{- if (.Values.gateway).enabled }}
