@@ -514,6 +514,36 @@ view_has_same_owners(const struct view *v)
 /* -- all keys ---------------------------------------------------------------------------------- */
 
 bool
+view_inherits_at(const struct view *v, uint16_t place, uint32_t position)
+{
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+
+    if (v->next == v->ring || !(v->node[place].info.features & CLUSTER_PARTIAL)) {
+        return false;
+    }
+    for (unsigned i = 0, count = ring_owners_at(v->next, position, owner); i < count; i++) {
+        if (owner[i] == place) {
+            return view_primary_at(v, position) != place;
+        }
+        if (!view_node_is_out(&v->node[owner[i]])) {
+            break;
+        }
+    }
+    return false;
+}
+
+bool
+view_inherits(const struct view *v)
+{
+    for (size_t i = 0; v->next != v->ring && i < ring_points(v->ring); i++) {
+        if (view_inherits_at(v, v->self, ring_position_at(v->ring, i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 view_gains(const struct view *v)
 {
     const struct ring *of[] = { v->ring, v->next };

@@ -138,6 +138,7 @@ struct view {
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */
     bool              will_return; /* it steps down, and keeps its records for its return */
+    bool              drains;      /* it steps down, and leaves the ring */
     bool              keeps_deletions; /* a member may come back with old records */
     uint64_t          compare_round;   /* a new number: all other nodes are to compare */
     uint32_t          complete_ring;   /* names the last ring in which all nodes served and this one
@@ -275,6 +276,11 @@ view_is_serving(const struct view *v)
 
 /* True if the next ring gives keys to this node that this one does not. */
 bool view_gains(const struct view *v);
+/* True if the node at this index has been full, and becomes the primary with the next ring. Even
+ * as a replica it has only some of these keys, so its resync includes them. */
+bool view_inherits_at(const struct view *v, uint16_t place, uint32_t position);
+/* True if that holds for this node at any position. */
+bool view_inherits(const struct view *v);
 /* True if only the next ring makes this node the first owner of some keys. */
 bool view_is_promoted(const struct view *v);
 /* True if some keys have no serving owner. */

@@ -485,7 +485,7 @@ resync_instruct(struct membership *c, struct view *v)
     struct membership_anti_entropy *s = c->anti_entropy;
 
     if (c->self.phase != PHASE_SYNCING && !s->misses_some &&
-        !(view_is_serving(v) && view_gains(v))) {
+        !(view_is_serving(v) && (view_gains(v) || view_inherits(v)))) {
         c->self.ready = v->next_ring_id;
     }
     s->copy_round += c->view->next_ring_id != v->next_ring_id;

@@ -84,6 +84,7 @@ view_instruct(struct membership *c, struct view *v)
     v->minority = c->majority.state == MAJORITY_NO || c->majority.skipped != 0;
     v->is_foreign = c->complete.came_from != 0;
     v->will_return = membership_takeover_will_return(c);
+    v->drains = c->stop.stage == STOP_DRAINING;
     membership_anti_entropy_instruct(c, v);
 }
 

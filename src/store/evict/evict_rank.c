@@ -6,7 +6,7 @@
 
 /* Worth at age 0 of the groups in evict_rank.h.  The groups are far apart at any age. */
 #define WORTH_SPARE     1e-20f
-#define WORTH_ANCIENT   1e-15f
+#define WORTH_ANCIENT   EVICT_RANK_LEAST_WORTH
 #define WORTH_WINDOW    EVICT_RANK_WINDOW_WORTH
 #define WORTH_TEMPORARY 1e12f
 

@@ -22,6 +22,7 @@
 #include <math.h>
 
 #define EVICT_RANK_WINDOW_WORTH 1e6f /* of an ordinary item at age 0 */
+#define EVICT_RANK_LEAST_WORTH  1e-15f /* only spare copies and dead items have less */
 
 /* A rank is the bits of a float, its worth, followed by the second of the last access. */
 #define EVICT_RANK_DEAD UINT64_C(0)

@@ -165,6 +165,23 @@ standing_raise(struct store_txn *t, const struct store_record *r)
     }
 }
 
+/* True if spare copies would make room for the record. The last victim does not tell: one class may
+ * have run out of them, and a store that declines all records never gets another victim. */
+static bool
+spares_make_room(struct store_ctx *c, const struct store_record *r)
+{
+    struct slab *s = &c->store->slab;
+    uint32_t bytes = (uint32_t)(sizeof(struct item) + r->key.len + r->value.len);
+    uint8_t id = slab_class_for(&s->table, bytes);
+
+    alloc_survey_next(c);
+    const struct slab_class *own = &s->classes[id], *donor = alloc_cheapest_class(c->store, 0);
+
+    return ((atomic_load(&s->with_pages) & slab_class_bit(own)) != 0 &&
+            atomic_load(&own->survey.chunk_price) < EVICT_RANK_LEAST_WORTH) ||
+           (donor != NULL && atomic_load(&donor->survey.page_price) < EVICT_RANK_LEAST_WORTH);
+}
+
 /* True if the store would evict an item of more worth for the record. */
 static bool
 record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
@@ -179,8 +196,10 @@ record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
     }
     /* The compressor may make room without evicting; else the record competes by its rank. */
     return r->standing == STORE_SPARE ||
-           (!shrinks && evict_rank_worth_of_new(c, r, standing_seen(c, r)) <
-                            atomic_load_explicit(&s->victim_worth, memory_order_relaxed));
+           (!shrinks &&
+            evict_rank_worth_of_new(c, r, standing_seen(c, r)) <
+                atomic_load_explicit(&s->victim_worth, memory_order_relaxed) &&
+            !spares_make_room(c, r));
 }
 
 bool

@@ -78,6 +78,12 @@ struct step {
 
 /* -- records ----------------------------------------------------------------------------------- */
 
+static bool
+taker_needs(const struct view *v, uint16_t taker, uint32_t position, bool all)
+{
+    return view_lacks_at(v, taker, position, all) || view_inherits_at(v, taker, position);
+}
+
 bool
 page_scan_wants(const struct worker *w, const struct page_query *q, const struct store_record *r,
                 uint64_t hash)
@@ -97,7 +103,8 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
                (!v->will_return || copy_role_is_hot(w->node, r, hash) ||
                 write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE);
     }
-    return is_own && view_lacks(v, q->target, r->key, hash, (q->flags & PEER_ALL) != 0);
+    return is_own && taker_needs(v, q->target, ring_position(v->ring, r->key, hash),
+                                 (q->flags & PEER_ALL) != 0);
 }
 
 bool
@@ -201,6 +208,17 @@ taker_has_keys(const struct taker *t, unsigned flags)
     return (flags & PEER_REPAIR) || (flags & PEER_ALL ? t->shares : t->lacks);
 }
 
+/* A drain has nothing to take over. The next ring may give a key to another node than its replica,
+ * which would evict its own keys in vain. The resync for that ring moves the keys. */
+static unsigned
+pass_first(const struct view *v, const struct taker *t, unsigned flags)
+{
+    if (!taker_has_keys(t, flags) || ((flags & PEER_FETCH) && v->drains)) {
+        return PASSES;
+    }
+    return flags & PEER_FETCH ? 0 : PASSES - 1;
+}
+
 /* Returns the reader of the query, which may be a new one; NULL if out of memory. */
 static struct reader *
 reader_of(struct worker *w, const struct page_query *q)
@@ -221,9 +239,7 @@ reader_of(struct worker *w, const struct page_query *q)
     r->cursor = s->serial << SERIAL_SHIFT;
     r->began = w->now;
     r->began_second = store_seconds(w->ctx);
-    r->at.pass = !taker_has_keys(&s->taker[q->target], q->flags) ? PASSES
-                 : q->flags & PEER_FETCH                         ? 0
-                                                                 : PASSES - 1;
+    r->at.pass = pass_first(w->view, &s->taker[q->target], q->flags);
     r->next = s->readers;
     return s->readers = r;
 }
@@ -238,7 +254,7 @@ takers_mark(struct taker *taker, const struct view *v, uint32_t position)
 
         for (unsigned i = ring_owners_at(next ? v->next : v->ring, position, owner); i-- > 0;) {
             taker[owner[i]].shares = true;
-            taker[owner[i]].lacks |= view_lacks_at(v, owner[i], position, false);
+            taker[owner[i]].lacks |= taker_needs(v, owner[i], position, false);
         }
     }
 }
