@@ -6,6 +6,16 @@
 #define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
 #define ITEM_HEAD   16u /* bytes, about */
 
+/* True if the node joins, and the key's primary serves until then. A drain waits for joins. */
+static bool
+joiner_is_next(const struct view *v, const struct view_node *n, struct slice key, uint64_t hash)
+{
+    uint16_t primary = n->in_ring || view_node_is_out(n) ? VIEW_NO_NODE : view_primary(v, key, hash);
+
+    return primary != VIEW_NO_NODE &&
+           (!view_node_steps_down(&v->node[primary]) || v->node[primary].place == RING_LEAVING);
+}
+
 bool
 copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t hash)
 {
@@ -18,7 +28,7 @@ copy_role_leads(const struct view *v, uint16_t index, struct slice key, uint64_t
         if (owner[i] == index) {
             return true;
         }
-        if (n->serving && !view_node_steps_down(n)) {
+        if ((n->serving || joiner_is_next(v, n, key, hash)) && !view_node_steps_down(n)) {
             if (v->next == v->ring) {
                 return false;
             }
