@@ -1,13 +1,14 @@
-# Runs `contrib/check ci` on each push and pull request, and the release check on tags and each night.
+# Runs `contrib/check ci` on each push and pull request.  Runs the release check each night, and
+# when release.yml calls it for a tag.
 name: check
 
 on:
   push:
     branches: [main]
-    tags: ['v*']
   pull_request:
   schedule:
     - cron: '47 1 * * *'
+  workflow_call:
   workflow_dispatch:
 
 permissions:

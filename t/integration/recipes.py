@@ -75,7 +75,8 @@ def readme(home):
 def install(home):
     """The sample configuration starts a node, and the page creates the unit's user."""
     port = free_row(1)
-    useradd, steps = pages.blocks("doc/install.md", "sh")[2].split("\n", 1)
+    block = next(text for text in pages.blocks("doc/install.md", "sh") if "useradd" in text)
+    useradd, steps = block.split("\n", 1)
     unit = pathlib.Path(pages.TOP, "systemd", "magpied.service.in").read_text()
     tap.ok("\nUser=%s\n" % useradd.split()[-1] in unit, "the unit runs as the created user")
     setup = localize("export MAGPIE_PORT=11211\n" + SYSTEMCTL + steps, home, port)
