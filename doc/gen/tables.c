@@ -310,7 +310,7 @@ static const char settings_intro[] =
     "`t`. Times take `us`, `ms`, `s` (the default), `m`, `h` or `d`. `magpiectl config check FILE` "
     "validates a file.\n\n"
     "Settings marked **Live** [change at run time](operations.md#changing-settings), by "
-    "`magpiectl config set` or SIGHUP. The others need a restart.\n\n"
+    "`magpiectl config set` or in the file. The others need a restart.\n\n"
     "| task | start with |\n|---|---|\n"
     "| [size the cache](#memory-and-eviction) | `memory_limit`, `item_size_max` |\n"
     "| [accept clients](#network) | `listen`, `port`, `max_connections`, `threads` |\n"

@@ -126,6 +126,26 @@ keyring_remove(struct keyring *r, uint64_t id, usec_t now)
     return ERR_OK;
 }
 
+bool
+keyring_step(struct keyring *r, const struct keyring *goal)
+{
+    unsigned count = r->count;
+    usec_t stamp = r->stamp;
+
+    for (unsigned i = 0; i < goal->count; i++) {
+        if (ring_add(r, goal->key[i].bytes) == ERR_RANGE) {
+            return false;
+        }
+    }
+    if (r->count == count && r->key[0].id != goal->key[0].id) {
+        (void)keyring_use(r, goal->key[0].id, 0);
+    } else if (r->count == count) {
+        *r = *goal;
+    }
+    r->stamp = stamp;
+    return true;
+}
+
 /* -- text -------------------------------------------------------------------------------------- */
 
 /* Consumes a line; returns it without comment and surrounding whitespace. */

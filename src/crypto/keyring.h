@@ -49,6 +49,11 @@ err_t keyring_use(struct keyring *r, uint64_t id, usec_t now);
 /* ERR_UNKNOWN: no such key; ERR_DENIED: it is the first key. */
 err_t keyring_remove(struct keyring *r, uint64_t id, usec_t now);
 
+/* Does the next step of a rotation from r to goal: installs the missing keys, or else uses the
+ * first, or else removes the others.  Nodes that are one step apart understand each other.  Keeps
+ * the stamp.  False if the keys of both exceed KEYRING_MAX. */
+bool keyring_step(struct keyring *r, const struct keyring *goal);
+
 /* ERR_INVALID: no keys, or a bad line, which d names; *ret is unchanged. */
 MUST_CHECK err_t keyring_parse(struct slice text, struct keyring *ret, struct err_detail *d);
 /* Appends the text format.  False if out of memory. */

@@ -112,20 +112,20 @@ row_explain(const struct config_reload *r, const struct node *n, size_t i)
     }
 }
 
-void
-config_reload_run(struct config_reload *r, struct node *n)
+err_t
+config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
 {
-    struct err_detail d = { "" };
+    err_t e = next_read(r, settings_said(n->settings->process.config), d);
 
-    if (next_read(r, settings_said(n->settings->process.config), &d) || next_apply(r, n, &d)) {
-        log_line(LOG_LEVEL_ERROR, "settings: reload failed, %s; nothing changed", d.text);
-    } else {
+    e = e ? e : next_apply(r, n, d);
+    if (!e) {
         r->last = r->next;
         for (size_t i = 0; i < setting_count; i++) {
             row_explain(r, n, i);
         }
     }
     secret_wipe_stack(); /* the parser copies the settings */
+    return e;
 }
 
 /* -- logging ----------------------------------------------------------------------------------- */

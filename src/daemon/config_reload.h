@@ -1,5 +1,5 @@
 /*
- * config_reload.h - reads the configuration file again on SIGHUP, and logs changed settings.
+ * config_reload.h - reads the configuration file again, and logs changed settings.
  *
  * A reload applies each LIVE setting if its line has changed since the last read; a removed line
  * means the default.  The environment and the arguments still win.  A value from "config set" stays
@@ -10,6 +10,7 @@
  */
 #pragma once
 #include "base/clock.h"
+#include "base/err.h"
 #include <stdbool.h>
 
 struct config_reload;
@@ -20,8 +21,8 @@ struct settings;
 struct config_reload *config_reload_new(const struct settings *s);
 void config_reload_free(struct config_reload *r);
 
-/* Reloads the file.  Logs a failure, and lines that have no effect. */
-void config_reload_run(struct config_reload *r, struct node *n);
+/* Reloads the file.  Logs lines that have no effect. */
+MUST_CHECK err_t config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d);
 /* Logs the changes since the last call, from any source.  True if there were any. */
 bool config_reload_log(struct config_reload *r, struct node *n, usec_t now);
 /* Warns if compression=auto was given but cannot work, once for each cause.  config_reload_log()

@@ -20,6 +20,7 @@
 #include "daemon/os/systemd.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/persist/persist.h"
+#include "daemon/renewal.h"
 #include "daemon/server_events.h"
 #include "daemon/watchdog.h"
 #include "net/loop.h"
@@ -179,7 +180,7 @@ server_open_ports(struct server *srv, struct err_detail *d)
     if (e) {
         return e;
     }
-    server_events_check_peer_cert(srv);
+    renewal_check_peer_cert(srv->node, srv->peer_auth);
     return server_open_http(srv, d);
 }
 
@@ -246,6 +247,11 @@ server_build(struct server *srv)
         err_set(&d, ERR_NOMEM, "cannot create an event loop");
         return startup_fail(&d, EX_OSERR);
     }
+    srv->renewal = renewal_new(srv->settings);
+    if (srv->renewal == NULL) {
+        err_set(&d, ERR_NOMEM, "out of memory");
+        return startup_fail(&d, EX_OSERR);
+    }
     if (server_new_node(srv, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
@@ -294,6 +300,22 @@ server_open_flash(struct server *srv, struct err_detail *d)
     return flash_thread_open(&config, &srv->flash, d);
 }
 
+static err_t
+server_watch_files(struct server *srv, struct err_detail *d)
+{
+    struct renewal_parts parts = {
+        .loop = &srv->loop,
+        .node = srv->node,
+        .reload = srv->reload,
+        .certs = srv->certs,
+        .peer_auth = srv->peer_auth,
+        .gossip = srv->gossip,
+        .gateway = srv->gateway,
+    };
+
+    return renewal_start(srv->renewal, &parts, d);
+}
+
 static int
 server_start(struct server *srv)
 {
@@ -332,7 +354,7 @@ server_start(struct server *srv)
         cyrus_start(srv->node, srv->workers, &srv->cyrus, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
-    if (server_events_load(srv, &d)) {
+    if (server_watch_files(srv, &d) || server_events_load(srv, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
     if (srv->gateway != NULL) {
@@ -393,6 +415,7 @@ server_stop(struct server *srv)
     srv->gateway = NULL;
     peer_auth_close(srv->peer_auth);
     srv->peer_auth = NULL;
+    renewal_free(srv->renewal);
     loop_fini(&srv->loop);
     cyrus_close(srv->cyrus); /* last, because it may block */
     srv->cyrus = NULL;

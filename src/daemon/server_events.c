@@ -2,17 +2,14 @@
 
 #include "daemon/server_events.h"
 #include "base/log.h"
-#include "daemon/client/auth_file.h"
-#include "daemon/client/client_certs.h"
 #include "daemon/client/cyrus.h"
 #include "daemon/client/wallclock.h"
 #include "daemon/config_reload.h"
 #include "daemon/maintenance.h"
 #include "daemon/os/logger.h"
-#include "daemon/os/startup_warnings.h"
 #include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
-#include "daemon/peer/peer_auth.h"
+#include "daemon/renewal.h"
 #include "node/core/node.h"
 #include "node/stats/watch.h"
 #include "store/store.h"
@@ -69,13 +66,6 @@ server_obey(struct server *srv)
     }
 }
 
-void
-server_events_check_peer_cert(struct server *srv)
-{
-    startup_warnings_of_certificate("peer_cert", peer_auth_life(srv->peer_auth), &srv->node->shared,
-                                    M_PEER_CERT_BEGIN, M_PEER_CERT_END);
-}
-
 static void
 server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
 {
@@ -90,13 +80,7 @@ server_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
             systemd_notify_reloading();
         }
         logger_reopen();
-        config_reload_run(srv->reload, srv->node);
-        auth_file_reload(srv->node);
-        cluster_io_keys_reload(srv->gossip);
-        gateway_io_keys_reload(srv->gateway);
-        client_certs_reload(srv->certs);
-        peer_auth_reload(srv->peer_auth);
-        server_events_check_peer_cert(srv);
+        renewal_force(srv->renewal);
         if (srv->state == SERVER_SERVING) {
             systemd_notify_reloaded();
         }
@@ -213,6 +197,7 @@ server_events_poll(void *arg)
     cluster_io_poll(srv->gossip);
     gateway_io_poll(srv->gateway);
     if (srv->workers != NULL) {
+        renewal_poll(srv->renewal);
         server_follow_settings(srv);
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }

@@ -32,6 +32,7 @@ enum server_state {
 struct server {
     struct settings       *settings;
     struct config_reload  *reload;
+    struct renewal        *renewal;
     struct config_relay    relay;
     struct startup         startup;
     struct loop            loop;
@@ -74,8 +75,6 @@ void server_events_bind_persist(struct server *srv, struct persist_config *c);
 void server_events_bind_flash(struct server *srv, struct flash_thread_config *c);
 /* Returns the means to ask a member by text commands. */
 struct peer_text server_events_peer_text(const struct server *srv);
-/* Warns if the certificate shown to other nodes expires soon. */
-void server_events_check_peer_cert(struct server *srv);
 /* Loads the flash file and the data directory, if any.  Then the node joins its cluster, or serves
  * at once without one.  Clients get misses and errors until it serves. */
 MUST_CHECK err_t server_events_load(struct server *srv, struct err_detail *d);

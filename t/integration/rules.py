@@ -391,6 +391,15 @@ def certificate():
         r'^(magpie_certificate_\w+{setting="tls_cert"}) (\d+)', text, re.M)})]
 
 
+def invalid_file():
+    """The configuration file gets a wrong line."""
+    with tempfile.NamedTemporaryFile() as conf, Server(HTTP, "--config", conf.name) as s:
+        before = scrape(s)
+        with open(conf.name, "w", encoding="utf-8") as file:
+            file.write("wrong\n")
+        return [(before, scrape_when(s, "magpie_files_not_loaded"))]
+
+
 def start_gateway(seeds):
     return Server(HTTP, "--weight=0", "--join=" + seeds)
 
@@ -452,6 +461,7 @@ CONDITIONS = [
     ("the disk is full", disk, "DiskFailed DiskBehind"),
     ("flash fails", lambda: flash(fails=True), "FlashDegraded"),
     ("a certificate ends", certificate, "CertificateEnds"),
+    ("a file is invalid", invalid_file, "FileNotLoaded"),
     ("a primary hangs", forwarding, "ForwardingFails"),
     ("new items are evicted", evicts_early, "EvictsEarly"),
     ("old items are evicted", evicts_late, ""),

@@ -253,7 +253,6 @@ def refresh():
             old.set(b"k", b"v")
             tap.is_(shown_by(s), "node.example", "the certificate of the start")
             put(WORLD.other)
-            tap.is_(shown_by(s), "node.example", "is used until a refresh")
             tap.is_(old.ask(b"refresh_certs\r\n"), b"OK\r\n", "refresh_certs")
             tap.is_(shown_by(s), "other.example", "then the new one")
             tap.is_(old.get(b"k"), b"v", "and connections live on")

@@ -24,9 +24,8 @@
 
 /* -- the file ------------------------------------------------------------------------------ */
 
-/* Returns the path of the password file, or NULL. */
-static const char *
-file_name(const struct settings *s)
+const char *
+auth_file_path(const struct settings *s)
 {
     const char *variable = getenv(CONFIG_PATHS_USERS);
 
@@ -82,7 +81,7 @@ static err_t
 logins_read(const struct settings *s, struct auth *a, unsigned *ret_count, struct err_detail *d)
 {
     bool ours = s->auth.auth_file[0] != '\0';
-    const char *name = file_name(s);
+    const char *name = auth_file_path(s);
     int fd = open(name, O_RDONLY | O_CLOEXEC);
     struct err_detail why = { "" };
     char *text;
@@ -113,7 +112,7 @@ err_t
 auth_file_open(struct node *n, struct err_detail *d)
 {
     const struct settings *s = n->settings;
-    const char *name = file_name(s);
+    const char *name = auth_file_path(s);
     struct auth_lookup *elsewhere = NULL;
     uint8_t secret[AUTH_SECRET_BYTES];
     unsigned count;
@@ -144,21 +143,21 @@ auth_file_open(struct node *n, struct err_detail *d)
     return name != NULL ? logins_read(s, n->auth, &count, d) : ERR_OK;
 }
 
-void
-auth_file_reload(struct node *n)
+err_t
+auth_file_reload(struct node *n, struct err_detail *d)
 {
-    struct err_detail d = { "" };
     unsigned count = 0;
+    err_t e;
 
     if (n->auth == NULL || auth_get_lookup(n->auth) != NULL) {
-        return;
+        return ERR_OK;
     }
-    if (logins_read(n->settings, n->auth, &count, &d)) {
-        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous users", d.text);
-    } else {
+    e = logins_read(n->settings, n->auth, &count, d);
+    if (!e) {
         log_line(LOG_LEVEL_INFO, "auth: %u users loaded; authenticated connections stay open",
                  count);
     }
+    return e;
 }
 
 /* -- the log ------------------------------------------------------------------------------- */

@@ -1,7 +1,7 @@
 /*
  * auth_file.h - loads the password file and logs failed logins.
  *
- * The file is read at startup, before privileges are dropped, and on SIGHUP as the unprivileged
+ * The file is read at startup, before privileges are dropped, and again as the unprivileged
  * user.  Tested in t/system/auth.py.
  */
 #pragma once
@@ -11,12 +11,15 @@
 #include <stdint.h>
 
 struct node;
+struct settings;
 struct worker;
 
+/* Returns the path of the password file, or NULL. */
+const char *auth_file_path(const struct settings *s);
 /* Sets up authentication, if configured.  Call before workers exist.  Main thread. */
 MUST_CHECK err_t auth_file_open(struct node *n, struct err_detail *d);
-/* Reloads the file and logs the result.  An invalid file changes nothing.  Main thread. */
-void auth_file_reload(struct node *n);
+/* Reloads the file and logs a success.  An invalid file changes nothing.  Main thread. */
+MUST_CHECK err_t auth_file_reload(struct node *n, struct err_detail *d);
 
 /* Logs the failed logins of this loop iteration, rate limited.  The worker's thread. */
 void auth_file_turn(struct log_limit *l, struct worker *w);

@@ -107,9 +107,25 @@ files_look(const struct settings_tls *s, struct stamp ret[FILES])
     }
 }
 
-/* Loads the files if they have changed or anyway is set. */
+/* Frees c if its certificate is outside its validity period. */
 static err_t
-certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
+contexts_check_life(struct contexts *c, const char *path, struct err_detail *d)
+{
+    struct tls_life life = tls_context_life(c->by[LISTEN_ADDR_TLS_UNSAID]);
+    int64_t now = clock_wall() / USEC_PER_SEC;
+
+    if (life.begins <= now && now <= life.ends) {
+        return ERR_OK;
+    }
+    contexts_free(c);
+    return err_set(d, ERR_INVALID, "certificate %.100s: %s", path,
+                   now < life.begins ? "it is not valid yet" : "it has expired");
+}
+
+enum read_if { READ_ALWAYS, READ_IF_CHANGED, READ_IF_CHANGED_AND_CURRENT };
+
+static err_t
+certs_read(struct client_certs *c, enum read_if when, struct err_detail *d)
 {
     struct contexts fresh, old = { { NULL } };
     struct stamp look[FILES];
@@ -117,8 +133,11 @@ certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
 
     (void)pthread_mutex_lock(&c->reading);
     files_look(&c->node->settings->tls, look);
-    if (anyway || memcmp(look, c->read, sizeof look) != 0) {
+    if (when == READ_ALWAYS || memcmp(look, c->read, sizeof look) != 0) {
         e = contexts_make(c, &fresh, d);
+        if (!e && when == READ_IF_CHANGED_AND_CURRENT) {
+            e = contexts_check_life(&fresh, c->node->settings->tls.tls_cert, d);
+        }
         if (!e) {
             startup_warnings_of_certificate("tls_cert",
                                             tls_context_life(fresh.by[LISTEN_ADDR_TLS_UNSAID]),
@@ -143,22 +162,22 @@ certs_read(struct client_certs *c, bool anyway, struct err_detail *d)
 static err_t
 certs_refresh(void *arg, struct err_detail *d)
 {
-    return certs_read(arg, false, d);
+    return certs_read(arg, READ_IF_CHANGED, d);
 }
 
-void
-client_certs_reload(struct client_certs *c)
+err_t
+client_certs_reload(struct client_certs *c, bool is_forced, struct err_detail *d)
 {
-    struct err_detail d = { "" };
+    err_t e;
 
     if (c == NULL) {
-        return;
+        return ERR_OK;
     }
-    if (certs_read(c, true, &d)) {
-        log_line(LOG_LEVEL_ERROR, "tls: %s; keeping the previous certificates", d.text);
-    } else {
+    e = certs_read(c, is_forced ? READ_ALWAYS : READ_IF_CHANGED_AND_CURRENT, d);
+    if (!e) {
         log_line(LOG_LEVEL_INFO, "tls: certificates reloaded; new connections use them");
     }
+    return e;
 }
 
 /* -- opening ----------------------------------------------------------------------------------- */
@@ -185,7 +204,7 @@ client_certs_open(struct node *n, struct client_certs **ret, struct err_detail *
         log_line(LOG_LEVEL_WARNING,
                  "tls_kernel: kernel module \"tls\" not available; encrypting in user space");
     }
-    e = certs_read(c, true, d);
+    e = certs_read(c, READ_ALWAYS, d);
     if (e) {
         client_certs_close(c);
         return e;

@@ -1,7 +1,7 @@
 /*
  * cluster_io_keys.c - connects membership's key ring to the key file and to client requests.
  *
- * Tested in t/cluster/keys.py.
+ * Tested in t/cluster/keys.py and t/cluster/renewed_keys.py.
  */
 #include "base/log.h"
 #include "crypto/secret.h"
@@ -9,6 +9,7 @@
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "net/sockaddr.h"
+#include "node/core/gateway_table.h"
 #include "node/core/node.h"
 
 #include <string.h>
@@ -124,4 +125,57 @@ cluster_io_keys_reload(struct cluster_io *g)
         membership_keys_saved(g->membership, keyring_file_are_saved(keys));
     }
     secret_wipe_stack(); /* it held the key file */
+}
+
+enum peers { PEERS_NONE, PEERS_AGREE, PEERS_DIFFER };
+
+/* Compares the keys of the live members and the connected gateways with this digest. */
+static enum peers
+peers_compare(const struct node *n, uint32_t digest)
+{
+    const struct view *v = atomic_load_explicit(&n->view, memory_order_relaxed);
+    unsigned count = 0, same = 0;
+    struct gateway_row row;
+
+    for (uint16_t i = 0; v != NULL && i < v->count; i++) {
+        if (i != v->self && v->node[i].state < MEMBER_DEAD) {
+            count++;
+            same += v->node[i].info.keys == digest;
+        }
+    }
+    for (size_t at = 0; gateway_table_next(n->gateways, &at, &row); count++) {
+        same += row.report.keys == digest;
+    }
+    return count == 0 ? PEERS_NONE : same == count ? PEERS_AGREE : PEERS_DIFFER;
+}
+
+void
+cluster_io_keys_step(struct cluster_io *g)
+{
+    struct keyring_file *keys =
+        g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.peer_auth);
+    const struct keyring *wanted = keyring_file_wanted(keys);
+    struct membership_out out;
+    struct keyring ring;
+    enum peers peers;
+    bool is_due = true;
+
+    if (wanted == NULL) {
+        return;
+    }
+    ring = keyring_file_ring(keys);
+    peers = peers_compare(g->config.node, keyring_digest(&ring));
+    if (peers == PEERS_NONE || peer_auth_sends_plain(g->config.peer_auth)) {
+        ring = *wanted; /* no link depends on the old keys, which may have locked this node out */
+    } else if (peers == PEERS_AGREE) {
+        is_due = keyring_step(&ring, wanted);
+    } else {
+        is_due = ring.stamp == 0; /* the present keys spread only with a stamp */
+    }
+    if (is_due) {
+        membership_keys(g->membership, &ring, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+    secret_wipe(&ring, sizeof ring);
+    secret_wipe_stack();
 }

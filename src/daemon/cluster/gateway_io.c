@@ -494,6 +494,21 @@ gateway_io_keys_reload(struct gateway_io *g)
 }
 
 void
+gateway_io_keys_step(struct gateway_io *g)
+{
+    const struct keyring *wanted = g == NULL || g->workers == NULL
+                                       ? NULL
+                                       : keyring_file_wanted(peer_auth_keys(g->config.peer_auth));
+    struct gateway_out out;
+
+    if (wanted != NULL && atomic_load(&g->config.node->inbox.problem) != RPL_OK) {
+        gateway_on_keys(g->core, wanted, g->config.loop->now, &out);
+        apply(g, &out);
+        secret_wipe_stack();
+    }
+}
+
+void
 gateway_io_stop(struct gateway_io *g)
 {
     if (g == NULL) {

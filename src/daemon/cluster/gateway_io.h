@@ -25,6 +25,9 @@ void gateway_io_poll(struct gateway_io *g);
 /* Passes on a link's evidence. Any thread, until the workers have stopped. */
 void gateway_io_report(struct gateway_io *g, node_id id, enum member_evidence what);
 void gateway_io_keys_reload(struct gateway_io *g);
+/* Takes keyring_file_wanted() if no node answers.  Otherwise the keys come from the nodes, which
+ * may get their files later.  NULL is allowed. */
+void gateway_io_keys_step(struct gateway_io *g);
 
 /* Closes all sockets and stops callbacks. Call before the workers stop. */
 void gateway_io_stop(struct gateway_io *g);

@@ -31,6 +31,7 @@ static const char *const always[] = {
     "flock", "fcntl", "fcntl64", "dup", "dup2", "dup3", "pipe", "pipe2", "chmod", "fchmod",
     "fchmodat", "umask", "fadvise64", "fadvise64_64", "readahead", "copy_file_range", "sendfile",
     "sendfile64", "memfd_create", "io_setup", "io_submit", "io_getevents", "io_destroy",
+    "inotify_add_watch",
     /* existing sockets */
     "bind", "listen", "accept", "accept4", "connect", "getsockname", "getpeername", "getsockopt",
     "setsockopt", "send", "sendto", "sendmsg", "sendmmsg", "recv", "recvfrom", "recvmsg",

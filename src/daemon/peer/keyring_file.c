@@ -23,6 +23,7 @@ struct keyring_file {
     const char     *cluster;
     pthread_mutex_t lock; /* protects ring, which only the owner thread changes */
     struct keyring  ring;
+    struct keyring  wanted; /* the goal of a rotation; empty: none */
     uint32_t        file; /* keyring_digest() of what the file holds */
     bool            saved; /* the last write attempt succeeded */
 };
@@ -212,12 +213,16 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
         return false;
     }
     found = keyring_digest(&ring);
+    if (found != k->file) {
+        k->wanted = (struct keyring){ 0 };
+    }
     if (found == keyring_digest(&k->ring)) {
         k->file = found;
         keyring_file_try(k);
         return false;
     }
-    if (found == k->file) { /* outdated after a failed save, not edited by an operator */
+    /* Outdated after a failed save, not edited by an operator. */
+    if (found == k->file && found != keyring_digest(&k->wanted)) {
         ring_save(k);
         return false;
     }
@@ -226,10 +231,59 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
     return true;
 }
 
+err_t
+keyring_file_renew(struct keyring_file *k, struct err_detail *d)
+{
+    struct keyring ring, both = k->ring;
+    err_t e = ring_read(k->path, &ring, d);
+
+    if (e || keyring_digest(&ring) == k->file) { /* as after this node's own write */
+        return e;
+    }
+    if (!keyring_step(&both, &ring)) {
+        return err_set(d, ERR_RANGE, "cluster_keys: %.150s: more than %d old and new keys", k->path,
+                       KEYRING_MAX);
+    }
+    k->file = keyring_digest(&ring);
+    k->wanted = (struct keyring){ 0 };
+    if (k->file != keyring_digest(&k->ring)) {
+        k->wanted = ring;
+        log_line(LOG_LEVEL_NOTICE,
+                 "cluster_keys: %.150s has changed; its keys are used once all live nodes have "
+                 "them", k->path);
+    }
+    return ERR_OK;
+}
+
+const struct keyring *
+keyring_file_wanted(const struct keyring_file *k)
+{
+    return k != NULL && k->wanted.count > 0 ? &k->wanted : NULL;
+}
+
+/* True if ring is an unfinished stage of the rotation.  Any other ring ends it, so that nodes with
+ * different files do not undo each other's steps forever. */
+static bool
+ring_is_stage(const struct keyring_file *k, const struct keyring *ring)
+{
+    struct keyring stage = k->ring;
+    bool found = false, has_next = k->wanted.count > 0;
+
+    while (has_next && !found && keyring_digest(&stage) != keyring_digest(&k->wanted)) {
+        found = keyring_digest(&stage) == keyring_digest(ring);
+        has_next = keyring_step(&stage, &k->wanted);
+    }
+    secret_wipe(&stage, sizeof stage);
+    return found;
+}
+
 void
 keyring_file_take(struct keyring_file *k, const struct keyring *ring)
 {
     assert(ring->count > 0);
+    if (!ring_is_stage(k, ring)) {
+        k->wanted = (struct keyring){ 0 };
+    }
     (void)pthread_mutex_lock(&k->lock);
     k->ring = *ring;
     (void)pthread_mutex_unlock(&k->lock);

@@ -26,6 +26,11 @@ void keyring_file_try(struct keyring_file *k);
 /* Reloads the file.  Returns true and fills *ret if its keys were edited; keyring_file_take()
  * applies them.  Otherwise retries a failed save.  Logs errors.  Owner thread. */
 bool keyring_file_reload(struct keyring_file *k, struct keyring *ret);
+/* Reads the file.  Edited keys become the goal of a rotation.  Owner thread. */
+MUST_CHECK err_t keyring_file_renew(struct keyring_file *k, struct err_detail *d);
+/* Returns that goal, or NULL.  It ends when it is reached, or when the keys change in another
+ * direction.  k may be NULL.  Valid until the keys change.  Owner thread. */
+const struct keyring *keyring_file_wanted(const struct keyring_file *k);
 /* Installs and saves the key ring.  Logs errors.  Owner thread. */
 void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
 /* False if the last write attempt failed.  Owner thread. */

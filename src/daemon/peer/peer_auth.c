@@ -173,18 +173,18 @@ peer_auth_keys(const struct peer_auth *t)
     return t != NULL ? t->keys : NULL;
 }
 
-void
-peer_auth_reload(struct peer_auth *t)
+err_t
+peer_auth_reload(struct peer_auth *t, struct err_detail *d)
 {
     struct contexts c, old;
-    struct err_detail d = { "" };
+    err_t e;
 
     if (t == NULL || t->settings->peer_cert[0] == '\0') {
-        return;
+        return ERR_OK;
     }
-    if (contexts_make(t, &c, &d)) {
-        log_line(LOG_LEVEL_ERROR, "cluster: %s; keeping the previous certificates", d.text);
-        return;
+    e = contexts_make(t, &c, d);
+    if (e) {
+        return e;
     }
     (void)pthread_mutex_lock(&t->lock);
     old = t->contexts;
@@ -192,6 +192,7 @@ peer_auth_reload(struct peer_auth *t)
     (void)pthread_mutex_unlock(&t->lock);
     contexts_free(&old);
     log_line(LOG_LEVEL_INFO, "cluster: peer certificates reloaded; new connections use them");
+    return ERR_OK;
 }
 
 /* -- connections ------------------------------------------------------------------------------- */

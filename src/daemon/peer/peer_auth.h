@@ -33,9 +33,9 @@ void peer_auth_close(struct peer_auth *t);
 struct tls_life peer_auth_life(const struct peer_auth *t);
 /* The key ring, which is the main thread's; NULL: there is none. */
 struct keyring_file *peer_auth_keys(const struct peer_auth *t);
-/* Reloads the certificates for new connections and logs the result.  Invalid files change
+/* Reloads the certificates for new connections and logs a success.  Invalid files change
  * nothing.  Main thread.  NULL is allowed. */
-void peer_auth_reload(struct peer_auth *t);
+MUST_CHECK err_t peer_auth_reload(struct peer_auth *t, struct err_detail *d);
 
 /* True if cluster_encrypt allows incoming, or selects outgoing, plaintext connections. */
 bool peer_auth_accepts_plain(const struct peer_auth *t);

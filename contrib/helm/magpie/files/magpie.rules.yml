@@ -166,7 +166,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.setting }} of {{ $labels.instance }} expires soon or has expired"
-          description: "Replace the certificate file, then run systemctl reload magpied."
+          description: "Replace the certificate file. Releases up to 0.3.0 also need systemctl reload magpied."
+      - alert: MagpieFileNotLoaded
+        expr: magpie_files_not_loaded > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A changed file of {{ $labels.instance }} is not in effect"
+          description: "The node keeps its previous settings, users, keys or certificates, and a restart may fail. The log names the file."
       - alert: MagpieForwardingFails
         expr: >
           sum without (answer) (rate(magpie_forward_failures_total[5m]))

@@ -1,0 +1,375 @@
+#define _GNU_SOURCE /* pthread_setname_np() */
+#include "daemon/renewal.h"
+#include "base/hash.h"
+#include "base/log.h"
+#include "crypto/secret.h"
+#include "daemon/client/auth_file.h"
+#include "daemon/client/client_certs.h"
+#include "daemon/cluster/cluster_io.h"
+#include "daemon/cluster/gateway_io.h"
+#include "daemon/config_reload.h"
+#include "daemon/os/startup_warnings.h"
+#include "daemon/os/thread.h"
+#include "daemon/os/watched_file.h"
+#include "daemon/peer/keyring_file.h"
+#include "daemon/peer/peer_auth.h"
+#include "net/loop.h"
+#include "node/core/node.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <unistd.h>
+
+#define CHECK_EVERY   USEC_PER_SEC
+#define QUIET_CHECKS  2U /* without a change, before a group is loaded */
+#define DEFECT_CHECKS 4U /* likewise, before an incomplete file is logged */
+#define RETRY_CHECKS  5U /* between attempts to load the same content */
+#define GROUP_FILES   ((size_t)3)
+
+enum group_id { GROUP_CONFIG, GROUP_USERS, GROUP_KEYS, GROUP_TLS, GROUP_PEER, GROUPS };
+
+struct group {
+    enum group_id id;
+    struct watched_file *files; /* GROUP_FILES of them */
+    uint64_t loaded;            /* digest of the content in use */
+    uint64_t failed;            /* of the content that was logged as invalid; 0: none */
+    uint64_t held;              /* of the content that was logged as incomplete; 0: none */
+    uint64_t quiet;             /* checks since the last change */
+    uint64_t load_at;           /* value of quiet for the next attempt */
+};
+
+struct renewal {
+    struct renewal_parts parts;
+    struct thread_worker thread;
+    bool has_files, has_thread;
+    _Atomic bool is_due;  /* the main thread has work */
+    pthread_mutex_t lock; /* protects the rest */
+    int inotify;
+    unsigned not_loaded; /* as the metric */
+    struct group groups[GROUPS];
+    struct watched_file files[GROUPS * GROUP_FILES];
+};
+
+/* -- loading ----------------------------------------------------------------------------------- */
+
+void
+renewal_check_peer_cert(struct node *n, const struct peer_auth *auth)
+{
+    startup_warnings_of_certificate("peer_cert", peer_auth_life(auth), &n->shared,
+                                    M_PEER_CERT_BEGIN, M_PEER_CERT_END);
+}
+
+static err_t
+files_load(const struct renewal_parts *p, enum group_id id, bool is_forced, struct err_detail *d)
+{
+    err_t e;
+
+    switch (id) {
+    case GROUP_CONFIG:
+        return config_reload_run(p->reload, p->node, d);
+    case GROUP_USERS:
+        return auth_file_reload(p->node, d);
+    case GROUP_KEYS:
+        e = keyring_file_renew(peer_auth_keys(p->peer_auth), d);
+        secret_wipe_stack(); /* it held the key file */
+        return e;
+    case GROUP_TLS:
+        return client_certs_reload(p->certs, is_forced, d);
+    default:
+        e = peer_auth_reload(p->peer_auth, d);
+        if (!e || is_forced) {
+            renewal_check_peer_cert(p->node, p->peer_auth);
+        }
+        return e;
+    }
+}
+
+static void
+failure_log(enum group_id id, const char *why)
+{
+    switch (id) {
+    case GROUP_CONFIG:
+        log_line(LOG_LEVEL_ERROR, "settings: reload failed, %s; nothing changed", why);
+        break;
+    case GROUP_USERS:
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous users", why);
+        break;
+    case GROUP_KEYS:
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous keys", why);
+        break;
+    case GROUP_TLS:
+        log_line(LOG_LEVEL_ERROR, "tls: %s; keeping the previous certificates", why);
+        break;
+    default:
+        log_line(LOG_LEVEL_ERROR, "cluster: %s; keeping the previous certificates", why);
+    }
+}
+
+/* -- groups ------------------------------------------------------------------------------------ */
+
+static bool
+group_has_certificate(const struct group *g)
+{
+    return g->id == GROUP_TLS || g->id == GROUP_PEER;
+}
+
+static uint64_t
+group_digest(const struct group *g)
+{
+    uint64_t parts[GROUP_FILES];
+
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        parts[i] = g->files[i].digest;
+    }
+    return hash_bytes(parts, sizeof parts);
+}
+
+/* Returns true if a file has just changed. */
+static bool
+group_check(const struct renewal *r, struct group *g)
+{
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        if (watched_file_check(&g->files[i], r->inotify)) {
+            g->quiet = 0;
+            g->load_at = QUIET_CHECKS;
+        }
+    }
+    return g->quiet == 0;
+}
+
+static void
+group_accept(struct group *g)
+{
+    g->loaded = group_digest(g);
+    g->failed = g->held = 0;
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        watched_file_accept(&g->files[i]);
+    }
+}
+
+static void
+group_load(struct renewal *r, struct group *g, bool is_forced)
+{
+    struct err_detail d = { "" };
+    err_t e = files_load(&r->parts, g->id, is_forced, &d);
+    /* A certificate becomes valid later if the clock of its issuer is ahead. */
+    bool may_pass = e == ERR_IO || e == ERR_NOMEM || group_has_certificate(g);
+
+    if (!e) {
+        group_accept(g);
+        return;
+    }
+    if (is_forced || g->failed != group_digest(g)) {
+        failure_log(g->id, d.text);
+    }
+    g->failed = group_digest(g);
+    g->load_at = may_pass ? g->quiet + RETRY_CHECKS : UINT64_MAX;
+}
+
+/* Returns true if a file looks incomplete, and logs that once if it lasts. */
+static bool
+group_hold(struct group *g)
+{
+    uint64_t digest = group_digest(g);
+
+    for (size_t i = 0; i < GROUP_FILES; i++) {
+        const char *defect = watched_file_defect(&g->files[i], !group_has_certificate(g));
+
+        if (defect == NULL) {
+            continue;
+        }
+        if (g->quiet >= DEFECT_CHECKS && g->held != digest && g->failed != digest) {
+            log_line(LOG_LEVEL_WARNING, "reload: %.150s %s; not loaded, complete it or send SIGHUP",
+                     g->files[i].path, defect);
+            g->held = digest;
+        }
+        return true;
+    }
+    return false;
+}
+
+static bool
+group_is_due(const struct group *g)
+{
+    return group_digest(g) != g->loaded && g->quiet >= g->load_at;
+}
+
+/* -- the main thread --------------------------------------------------------------------------- */
+
+static void
+metric_update(struct renewal *r)
+{
+    r->not_loaded = keyring_file_wanted(peer_auth_keys(r->parts.peer_auth)) != NULL;
+    for (const struct group *g = r->groups; g < r->groups + GROUPS; g++) {
+        r->not_loaded += group_digest(g) != g->loaded && (g->failed != 0 || g->held != 0);
+    }
+    metric_set(&r->parts.node->shared, M_FILES_NOT_LOADED, r->not_loaded);
+}
+
+void
+renewal_poll(struct renewal *r)
+{
+    /* The thread may wait for the file system.  It wakes the loop again afterwards. */
+    if (!atomic_load(&r->is_due) || pthread_mutex_trylock(&r->lock) != 0) {
+        return;
+    }
+    atomic_store(&r->is_due, false);
+    for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
+        /* A writer may have begun since the thread's check. */
+        if (group_is_due(g) && !group_hold(g) && !group_check(r, g)) {
+            group_load(r, g, false);
+        }
+    }
+    cluster_io_keys_step(r->parts.gossip);
+    gateway_io_keys_step(r->parts.gateway);
+    metric_update(r);
+    (void)pthread_mutex_unlock(&r->lock);
+}
+
+void
+renewal_force(struct renewal *r)
+{
+    (void)pthread_mutex_lock(&r->lock);
+    watched_file_read_events(r->files, GROUPS * GROUP_FILES, r->inotify);
+    for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
+        if (g->id == GROUP_KEYS) { /* replaces the keys without a rotation */
+            cluster_io_keys_reload(r->parts.gossip);
+            gateway_io_keys_reload(r->parts.gateway);
+        } else {
+            (void)group_check(r, g);
+            group_load(r, g, true);
+        }
+    }
+    metric_update(r);
+    (void)pthread_mutex_unlock(&r->lock);
+}
+
+/* -- the watching thread ----------------------------------------------------------------------- */
+
+/* Returns true if the main thread has work. */
+static bool
+groups_check(struct renewal *r)
+{
+    bool is_due;
+
+    (void)pthread_mutex_lock(&r->lock);
+    is_due = r->not_loaded > 0;
+    watched_file_read_events(r->files, GROUPS * GROUP_FILES, r->inotify);
+    for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
+        g->quiet++;
+        (void)group_check(r, g);
+        if (group_digest(g) == g->loaded) {
+            group_accept(g);
+        }
+        is_due = is_due || group_is_due(g);
+    }
+    (void)pthread_mutex_unlock(&r->lock);
+    return is_due;
+}
+
+static void *
+thread_run(void *arg)
+{
+    struct renewal *r = arg;
+    struct thread_worker *t = &r->thread;
+
+    (void)pthread_setname_np(pthread_self(), "mp-files");
+    (void)pthread_mutex_lock(&t->lock);
+    while (!t->stop) {
+        if (groups_check(r)) {
+            atomic_store(&r->is_due, true);
+            loop_wake(r->parts.loop);
+        }
+        thread_cond_wait(&t->changed, &t->lock, CHECK_EVERY);
+    }
+    (void)pthread_mutex_unlock(&t->lock);
+    return NULL;
+}
+
+/* -- life cycle -------------------------------------------------------------------------------- */
+
+static int
+inotify_open(void)
+{
+    int fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+
+    if (fd < 0) {
+        log_line(
+            LOG_LEVEL_WARNING,
+            "reload: inotify is not available, %s; a file may be loaded while its writer pauses",
+            strerror(errno));
+    }
+    return fd;
+}
+
+static void
+group_watch(struct renewal *r, enum group_id id, const char *const paths[GROUP_FILES])
+{
+    struct group *g = &r->groups[id];
+
+    *g = (struct group){ .id = id, .files = &r->files[id * GROUP_FILES] };
+    for (size_t i = 0; i < GROUP_FILES && paths[0] != NULL; i++) {
+        if (!r->has_files) {
+            r->has_files = true;
+            r->inotify = inotify_open();
+        }
+        watched_file_init(&g->files[i], paths[i], r->inotify);
+    }
+    group_accept(g);
+}
+
+struct renewal *
+renewal_new(const struct settings *s)
+{
+    const struct settings_cluster *c = &s->cluster;
+    const char *keys = cluster_io_wanted(s) ? settings_said(c->cluster_keys) : NULL;
+    /* A group without its first file is not in use. */
+    const char *const paths[GROUPS][GROUP_FILES] = {
+        [GROUP_CONFIG] = { settings_said(s->process.config) },
+        [GROUP_USERS] = { auth_file_path(s) },
+        [GROUP_KEYS] = { keys },
+        [GROUP_TLS] = { settings_has_tls(s) ? s->tls.tls_cert : NULL, s->tls.tls_key,
+                        s->tls.tls_ca },
+        [GROUP_PEER] = { keys ? settings_said(c->peer_cert) : NULL, c->peer_key, c->peer_ca },
+    };
+    struct renewal *r = calloc(1, sizeof *r);
+
+    if (r == NULL) {
+        return NULL;
+    }
+    r->inotify = -1;
+    (void)pthread_mutex_init(&r->lock, NULL);
+    for (enum group_id id = 0; id < GROUPS; id++) {
+        group_watch(r, id, paths[id]);
+    }
+    return r;
+}
+
+err_t
+renewal_start(struct renewal *r, const struct renewal_parts *parts, struct err_detail *d)
+{
+    r->parts = *parts;
+    if (!r->has_files) {
+        return ERR_OK;
+    }
+    r->has_thread = thread_worker_start(&r->thread, thread_run, r);
+    return r->has_thread ? ERR_OK : err_set(d, ERR_NOMEM, "cannot start the thread for files");
+}
+
+void
+renewal_free(struct renewal *r)
+{
+    if (r == NULL) {
+        return;
+    }
+    if (r->has_thread) {
+        thread_worker_stop(&r->thread);
+    }
+    if (r->inotify >= 0) {
+        (void)close(r->inotify);
+    }
+    (void)pthread_mutex_destroy(&r->lock);
+    free(r);
+}

@@ -1,0 +1,42 @@
+/*
+ * renewal.h - reloads settings, users, keys and certificates when they change, or on SIGHUP.
+ *
+ * A thread checks the files each second, so that a slow file system stalls no event loop.  Files
+ * that belong together, such as a certificate and its key, form a group.  The main thread loads a
+ * group once its content is new, has stopped changing and looks complete (os/watched_file.h).  A
+ * group that cannot be loaded is logged once, and counts in the metric files_not_loaded.
+ *
+ * Main thread.  Tested in t/system/renewal.py and t/cluster/renewed_keys.py.
+ */
+#pragma once
+#include "base/err.h"
+
+struct renewal;
+struct settings;
+
+/* The users of the files.  Each of the last four is NULL if the server has no such part. */
+struct renewal_parts {
+    struct loop *loop;
+    struct node *node;
+    struct config_reload *reload;
+    struct client_certs *certs;
+    struct peer_auth *peer_auth;
+    struct cluster_io *gossip;
+    struct gateway_io *gateway;
+};
+
+/* Records the content of the files.  Call before they are first loaded, so that no change is
+ * missed.  Stores the paths of s.  Returns NULL if out of memory. */
+struct renewal *renewal_new(const struct settings *s);
+/* Starts the thread, if there is a file to watch.  Copies parts. */
+MUST_CHECK err_t renewal_start(struct renewal *r, const struct renewal_parts *parts,
+                               struct err_detail *d);
+/* Call before the server's loop is destroyed.  NULL is allowed. */
+void renewal_free(struct renewal *r);
+
+/* Loads the groups that are due.  Call after each loop iteration. */
+void renewal_poll(struct renewal *r);
+/* Loads all files at once, also those that are unchanged or look incomplete.  For SIGHUP. */
+void renewal_force(struct renewal *r);
+/* Warns if the certificate shown to other nodes expires soon, and sets its metrics. */
+void renewal_check_peer_cert(struct node *n, const struct peer_auth *auth);
