@@ -34,8 +34,8 @@ def chart_serves_the_addresses_of_the_page():
         return
     if not has("chart", "helm"):
         return
-    ours, *theirs = pages.blocks("doc/loki.md", "yaml")
-    tap.ok(all(map(yaml.safe_load, theirs)), "the values for Loki and Mimir are YAML")
+    image, ours, *theirs = pages.blocks("doc/loki.md", "yaml")
+    tap.ok(all(map(yaml.safe_load, [image, *theirs])), "the values for Loki and Mimir are YAML")
     objects = list(filter(None, yaml.safe_load_all(
         run("helm", "template", "magpie", CHART, "-n", "default", "-f", "-", stdin=ours))))
     services = {"%s.default.svc:%d" % (one["metadata"]["name"], port["port"])
@@ -45,6 +45,22 @@ def chart_serves_the_addresses_of_the_page():
     for kind in "StatefulSet", "DaemonSet":
         pod = next(one for one in objects if one["kind"] == kind)["spec"]["template"]["spec"]
         tap.ok("-I 5m" in " ".join(pod["containers"][0]["args"]), "the %s has the -I" % kind)
+
+
+def arguments_of_lokis_chart_keep_the_chunks():
+    """Option and value are one word.  The volume still has a file of memcached."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as volume:
+        with open(volume + "/file", "wb") as file:
+            file.write(os.urandom(1 << 20))
+        args = ["-m 64", "-I 5m", "-c 1024", "-v",
+                f"--extended=modern,track_sizes,ext_path={volume}/file:256M,ext_wbuf_size=16"]
+        with Server(*args) as node, node.conn() as conn:
+            tap.ok(wait_until(lambda: conn.set(b"chunk", os.urandom(2 << 20)) == b"STORED\r\n",
+                              AGREE), "a node with Loki's arguments stores a chunk")
+            node.stop()
+        with Server(*args) as node, node.conn() as conn:
+            tap.ok(wait_until(lambda: int(conn.stats()["curr_items"]) == 1, AGREE),
+                   "and has it after a restart", node.stderr())
 
 
 def options(command, own):
@@ -105,4 +121,5 @@ def gomemcache_is_served():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([chart_serves_the_addresses_of_the_page, gomemcache_is_served])
+    tap.run([chart_serves_the_addresses_of_the_page, arguments_of_lokis_chart_keep_the_chunks,
+             gomemcache_is_served])
