@@ -98,6 +98,7 @@ bool store_stub_load(struct store_ctx *c, const struct store_record *record, boo
 
 enum store_stub {
     STORE_STUB_GONE,
+    STORE_STUB_SPARE, /* see STORE_SPARE */
     STORE_STUB_COLD,
     STORE_STUB_READ,    /* twice or more, and at least once since its value was written */
     STORE_STUB_RENEWED, /* a touch or a resync has put it into the window of eviction */

@@ -51,6 +51,8 @@ struct flash {
 
     _Atomic bool is_rationed; /* flash_write_rate holds the writes back */
 
+    _Atomic bool gains_keys; /* the ring changes: flash_reclaim.h */
+
     /* flash_latency.c */
     _Atomic bool is_slow;
     _Atomic usec_t late_at; /* end of the last I/O that took FLASH_WRITER_WAIT or more */

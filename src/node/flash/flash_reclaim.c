@@ -5,9 +5,13 @@
 #include "store/store_admin.h"
 #include "store/store_flash.h"
 
+#include <math.h>
+
 #define SCAN_BUCKETS  4096u              /* of one step: some milliseconds */
 #define ORPHANS_SHARE 16u                /* of the regions; so many share one scan */
 #define DEBT_SHARE    2u                 /* of the file */
+#define CREDIT_RATIO  8                  /* bytes that are rewritten to free one, at most */
+#define CREDIT_MAX    8                  /* regions; writers may wait while they are rewritten */
 #define JOIN_BYTES    (16 * FLASH_ALIGN) /* of values; a smaller block has too much padding */
 #define JOIN_BLOCKS   8u                 /* of the victim that one step reads at most */
 
@@ -109,6 +113,17 @@ region_fullness(const struct flash_regions *g, uint32_t region)
     return bytes > bits ? bytes : bits;
 }
 
+/* Notes that the victim has so many bytes of dead values or spare copies. */
+static void
+credit_earn(struct flash_reclaim *r, int64_t bytes)
+{
+    const struct flash_regions *g = r->block->regions;
+    int64_t most = CREDIT_MAX * (int64_t)g->map->shape.region_bytes;
+    int64_t sum = r->credit + CREDIT_RATIO * bytes;
+
+    r->credit = !atomic_load(&g->node->flash->gains_keys) ? 0 : sum < most ? sum : most;
+}
+
 /* Returns false if there is none. */
 static bool
 victim_begin(struct flash_reclaim *r, bool may_rewrite)
@@ -140,6 +155,9 @@ victim_begin(struct flash_reclaim *r, bool may_rewrite)
         (r->rewritable < 0 ? r->rewritable : 0) + (int64_t)g->map->shape.region_bytes / 2;
     r->is_unreadable = false;
     flash_walk_begin(&r->walk, emptiest != FLASH_NO_REGION ? emptiest : oldest);
+    double live = region_fullness(g, r->walk.region) * (double)g->map->shape.region_bytes;
+
+    credit_earn(r, (int64_t)fmax((double)g->region[r->walk.region].filled - live, 0));
     flash_regions_set(g, r->walk.region, FLASH_REGION_VICTIM);
     metric_add(&g->node->flash_metrics, M_FLASH_REGION_EVICTIONS, !compacts);
     return true;
@@ -183,8 +201,12 @@ value_stays(struct flash_reclaim *r, const struct store_record *value, enum stor
                    left >= -(int64_t)(shape->regions * shape->region_bytes / DEBT_SHARE);
 
     if (rewrites == FLASH_REWRITES_ALL &&
-        (r->state == FLASH_RECLAIM_COMPACTS || (stub == STORE_STUB_READ && left >= 0))) {
+        (r->state == FLASH_RECLAIM_COMPACTS || (stub == STORE_STUB_READ && left >= 0) ||
+         (stub != STORE_STUB_SPARE && r->credit > 0))) {
         return true;
+    }
+    if (stub == STORE_STUB_SPARE) {
+        credit_earn(r, (int64_t)flash_value_bytes(value->value.len));
     }
     return (stub == STORE_STUB_RENEWED && may_owe) ||
            !stub_evict(r, value->key, value->place, value->value.len, may_owe);
@@ -201,7 +223,7 @@ entry_sieve(struct store_ctx *ctx, void *arg, unsigned index, struct store_recor
 {
     struct sieve *s = arg;
     enum store_stub stub = store_stub_find(ctx, value);
-    bool is_evicted = stub == STORE_STUB_COLD && s->evicts &&
+    bool is_evicted = (stub == STORE_STUB_COLD || stub == STORE_STUB_SPARE) && s->evicts &&
                       store_stub_evict(ctx, value->key, value->place, true) == STORE_EVICTION_DONE;
 
     if (index < FLASH_BLOCK_VALUES) {
@@ -234,7 +256,8 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
     struct live_map *map = b->regions->map;
     struct flash_entries next = r->walk.entries;
     struct span span = { .kept = b->head.value_bytes };
-    struct sieve sieve = { .evicts = r->state == FLASH_RECLAIM_EVICTS };
+    struct sieve sieve = { .evicts = r->state == FLASH_RECLAIM_EVICTS &&
+                                     !atomic_load(&b->regions->node->flash->gains_keys) };
     struct record entry;
     unsigned index = 0;
 
@@ -258,7 +281,9 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
         span.from = span.end == 0 ? r->walk.entries : span.from;
         span.end = next.offset;
         if (r->state == FLASH_RECLAIM_EVICTS) {
-            r->rewritable -= (int64_t)flash_value_bytes(entry.value.len);
+            int64_t *budget = r->credit > 0 ? &r->credit : &r->rewritable;
+
+            *budget -= (int64_t)flash_value_bytes(entry.value.len);
         }
     }
     r->walk.entries = next;

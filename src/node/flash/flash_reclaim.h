@@ -7,10 +7,14 @@
  * quorum, and items that a touch has renewed.  Later victims pay that back, so the device still
  * gets at most two bytes for each that leaves memory.
  *
+ * While the ring changes, moved keys need the room of dead values and spare copies, which lie
+ * between the node's own values.  Each such byte then earns a credit for rewriting cold values.
+ *
  * The victim's directories name its stubs.  If one is unreadable, a scan of the hash table finds
  * them; the same scan removes leftovers.  A node with replicas marks the region as failed instead.
  *
- * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c.
+ * All calls: the flash thread.  Tested in t/unit/node/flash/flash_writer.c and
+ * t/scenarios/rollouts.py.
  */
 #pragma once
 #include "node/flash/flash_block.h"
@@ -24,6 +28,7 @@ struct flash_reclaim {
     struct flash_walk walk;    /* of the victim */
     enum { FLASH_RECLAIM_IDLE, FLASH_RECLAIM_COMPACTS, FLASH_RECLAIM_EVICTS } state;
     int64_t rewritable;   /* bytes that may still be rewritten; negative: a debt */
+    int64_t credit;       /* further bytes, while the ring changes */
     bool is_unreadable;   /* values of the victim could not be rewritten */
     uint64_t cursor;      /* of the scan */
     bool drops_leftovers; /* as of the start of the scan */

@@ -10,7 +10,8 @@
 static bool
 joiner_is_next(const struct view *v, const struct view_node *n, struct slice key, uint64_t hash)
 {
-    uint16_t primary = n->in_ring || view_node_is_out(n) ? VIEW_NO_NODE : view_primary(v, key, hash);
+    uint16_t primary =
+        n->in_ring || view_node_is_out(n) ? VIEW_NO_NODE : view_primary(v, key, hash);
 
     return primary != VIEW_NO_NODE &&
            (!view_node_steps_down(&v->node[primary]) || v->node[primary].place == RING_LEAVING);

@@ -1,5 +1,6 @@
 #include "node/replication/resync/resync.h"
 #include "cluster/view.h"
+#include "node/flash/flash.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/invalidation.h"
@@ -224,6 +225,9 @@ resync_run(struct peers *p, usec_t now)
     if (w->index == 0) {
         copy_keep_review(w, all && v->copies != 0);
         page_scan_tidy(w);
+    }
+    if (w->index == 0 && w->node->flash) {
+        atomic_store(&w->node->flash->gains_keys, v->next != v->ring);
     }
     atomic_store_explicit(&w->copied, all ? v->copies : 0, memory_order_release);
 }

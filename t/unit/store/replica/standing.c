@@ -2,6 +2,7 @@
  * standing.c - records of other nodes are ranked, declined and kept by their standing.
  */
 #include "engine.h"
+#include "store/store_impl.h"
 #include "store/store_replication.h"
 #include <criterion/new/assert.h>
 
@@ -279,4 +280,17 @@ Test(standing, write_succeeds_when_the_keeper_keeps_everything)
     write_own("own", FITS + 500);
     cr_expect(reported > 0 && reported == engine_metric(&e, M_EVICTIONS), "it learns of each");
     cr_expect(lt(uint, FITS / 2, count_held("own", FITS + 500)));
+}
+
+Test(standing, moved_records_replace_spare_copies_whatever_the_last_victim_was)
+{
+    write_own("own", FITS + FITS / 8);
+    cr_assert(store_is_full(e.store));
+    for (unsigned i = FITS / 2; i < FITS; i++) {
+        store_set_standing(e.ctx, store_hash(engine_text(name("own", i))), UINT64_MAX, STORE_SPARE,
+                           0);
+    }
+    atomic_store(&e.store->victim_worth, 1); /* of a class that has only young items */
+    receive("moved", FITS / 4, STORE_MOVED, 0, true);
+    cr_expect(eq(uint, count_held("moved", FITS / 4), FITS / 4));
 }
