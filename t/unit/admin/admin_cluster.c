@@ -109,6 +109,7 @@ Test(admin_cluster, only_the_first_copying_fails_the_probe_of_an_update)
         cr_expect(eq(uint, r.status, steps[i].status), "%s", steps[i].why);
         buf_free(&r.body);
     }
+    fake_answers = NULL;
 }
 
 Test(admin_cluster, resyncing_node_is_ready_if_it_has_a_place_and_others_serve)

@@ -105,7 +105,7 @@ Test(client_certs, a_reload_reads_them)
 {
     const struct tls_context *first = shown();
 
-    client_certs_reload(certs);
+    cr_expect(client_certs_reload(certs, true, NULL) == ERR_OK);
     cr_expect(ne(ptr, (void *)(uintptr_t)shown(), (void *)(uintptr_t)first));
 }
 
