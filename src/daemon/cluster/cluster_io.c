@@ -88,6 +88,25 @@ ring_report(struct cluster_io *g, const struct view *v)
     buf_free(&saved_ring);
 }
 
+static void
+event_report(struct cluster_io *g, const struct membership_event *e)
+{
+    struct node *n = g->config.node;
+    usec_t now = g->config.loop->now;
+    struct watch_from here = { n->watches, &n->shared, node_time(n, now) };
+
+    cluster_log_event(g->membership, e);
+    cluster_log_comparison(&g->reasons, e, now);
+    cluster_log_tell(g->membership, &here, e);
+    cluster_log_keep(g->membership, n->history, e);
+    if (e->kind == MEMBERSHIP_MEMBER && e->change == SWIM_CONFLICT) {
+        duplicate_log_note(&g->duplicates, &e->info, &e->addr, now);
+    }
+    if (e->kind == MEMBERSHIP_AWAITS) {
+        g->config.shut_out(g->config.arg);
+    }
+}
+
 void
 cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
 {
@@ -118,20 +137,7 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
         cluster_conns_call(&g->conns, PEER_PROBE, &out->tcp[i].addr, out->tcp[i].id);
     }
     for (size_t i = 0; i < out->note_count; i++) {
-        struct node *n = g->config.node;
-        struct watch_from here = { n->watches, &n->shared, node_time(n, g->config.loop->now) };
-
-        cluster_log_event(g->membership, &out->note[i]);
-        cluster_log_comparison(&g->reasons, &out->note[i], g->config.loop->now);
-        cluster_log_tell(g->membership, &here, &out->note[i]);
-        cluster_log_keep(g->membership, n->history, &out->note[i]);
-        if (out->note[i].kind == MEMBERSHIP_MEMBER && out->note[i].change == SWIM_CONFLICT) {
-            duplicate_log_note(&g->duplicates, &out->note[i].info, &out->note[i].addr,
-                               g->config.loop->now);
-        }
-        if (out->note[i].kind == MEMBERSHIP_AWAITS) {
-            g->config.shut_out(g->config.arg);
-        }
+        event_report(g, &out->note[i]);
     }
     cluster_log_dead_members(&g->dead, membership_view(g->membership), g->config.loop->now);
     wake_at(g, out->wake_at);

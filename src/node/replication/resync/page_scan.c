@@ -209,14 +209,18 @@ taker_has_keys(const struct taker *t, unsigned flags)
 }
 
 /* A drain has nothing to take over. The next ring may give a key to another node than its replica,
- * which would evict its own keys in vain. The resync for that ring moves the keys. */
+ * which would evict its own keys in vain. The resync for that ring moves the keys. Release 0.3.0
+ * lacks CLUSTER_AGES, and may not ask for that resync. */
 static unsigned
-pass_first(const struct view *v, const struct taker *t, unsigned flags)
+pass_first(const struct view *v, const struct taker *t, const struct page_query *q)
 {
-    if (!taker_has_keys(t, flags) || ((flags & PEER_FETCH) && v->drains)) {
+    if (!taker_has_keys(t, q->flags)) {
         return PASSES;
     }
-    return flags & PEER_FETCH ? 0 : PASSES - 1;
+    if (!(q->flags & PEER_FETCH)) {
+        return PASSES - 1;
+    }
+    return v->drains && (v->node[q->target].info.features & CLUSTER_AGES) ? PASSES : 0;
 }
 
 /* Returns the reader of the query, which may be a new one; NULL if out of memory. */
@@ -239,7 +243,7 @@ reader_of(struct worker *w, const struct page_query *q)
     r->cursor = s->serial << SERIAL_SHIFT;
     r->began = w->now;
     r->began_second = store_seconds(w->ctx);
-    r->at.pass = pass_first(w->view, &s->taker[q->target], q->flags);
+    r->at.pass = pass_first(w->view, &s->taker[q->target], q);
     r->next = s->readers;
     return s->readers = r;
 }
