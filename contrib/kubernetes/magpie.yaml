@@ -200,7 +200,10 @@ spec:
             periodSeconds: 10
           readinessProbe:
             httpGet:
-              path: /health/ready
+              httpHeaders:
+              - name: Prefer
+                value: ready
+              path: /health
               port: http
               scheme: HTTP
             periodSeconds: 2

@@ -18,6 +18,7 @@ admin_header_name(enum admin_header which)
         [ADMIN_IF_MATCH] = "If-Match",
         [ADMIN_IF_NONE_MATCH] = "If-None-Match",
         [ADMIN_REQUESTED_WITH] = "X-Requested-With",
+        [ADMIN_PREFER] = "Prefer",
     };
 
     assert(which < ADMIN_HEADERS);

@@ -54,6 +54,7 @@ enum admin_header {
     ADMIN_IF_MATCH,
     ADMIN_IF_NONE_MATCH,
     ADMIN_REQUESTED_WITH,
+    ADMIN_PREFER,
     ADMIN_HEADERS,
 };
 /* "Host" and so on. */

@@ -168,7 +168,8 @@ health_answer(struct call *c, bool needs_copies)
 void
 admin_health(struct call *c)
 {
-    health_answer(c, false);
+    /* For a probe that may meet an older release, which refuses unknown routes and parameters. */
+    health_answer(c, slice_is(c->request->header[ADMIN_PREFER], "ready"));
 }
 
 void

@@ -364,9 +364,9 @@ def flash_needs_no_claim():
 
 
 def readiness_awaits_the_copies_if_the_image_can():
-    for tag, path in ("", "/health/ready"), ("0.3.0", "/health"):
-        probe = pod_of(render("image.tag=" + tag))["containers"][0]["readinessProbe"]
-        tap.is_(probe["httpGet"]["path"], path, "image.tag=" + tag)
+    probe = pod_of(render("image.tag=any"))["containers"][0]["readinessProbe"]["httpGet"]
+    tap.is_((probe["path"], probe["httpHeaders"]),
+            ("/health", [{"name": "Prefer", "value": "ready"}]), "a probe that every release takes")
 
 
 def policy_admits_the_named_clients_and_the_own_jobs():

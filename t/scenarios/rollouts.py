@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Replaces every node as Kubernetes does, paced by /health/ready, and counts the lost items."""
+"""Replaces every node as Kubernetes does, paced by its readiness, and counts the lost items."""
 
 import os
 import signal
@@ -34,7 +34,8 @@ def items(cluster, keys):
 
 
 def is_ready(node):
-    return web.status(node, "GET", "/health/ready") == 200
+    """The probe of the chart."""
+    return web.status(node, "GET", "/health", headers={"Prefer": "ready"}) == 200
 
 
 def node_may_die_once_the_restarted_one_is_ready():

@@ -175,6 +175,9 @@ A pod with {{ int $sizes.items }}Mi of items can be killed when it is full: rais
 {{- define "magpie.warnings" -}}
 {{ include "magpie.memoryProblem" . }}
 {{ include "magpie.problems" . }}
+{{- if and (include "magpie.isDeployment" .) (eq (toString .Values.podAntiAffinityPreset) "hard") (semverCompare "<1.31.0-0" .Capabilities.KubeVersion.Version) }}
+Before Kubernetes 1.31, a rollout with podAntiAffinityPreset=hard waits until there is one more machine than pods.
+{{- end }}
 {{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
 tls.existingSecret has no effect, because tls.enabled is false.
 {{- end }}

@@ -5,9 +5,9 @@
 {{- if toString .Values.image.tag | regexMatch "^0\\.[12]\\.0" }}yes{{ end }}
 {{- end }}
 
-{{/* Not empty for images that lack /health/ready, drain_timeout=auto and wait-for-successor. */}}
+{{/* Not empty for images that lack drain_timeout=auto and wait-for-successor. */}}
 {{- define "magpie.isBefore040" -}}
-{{- if toString .Values.image.tag | regexMatch "^0\\.[123]\\.0" }}yes{{ end }}
+{{- if toString .Values.image.tag | regexMatch "^v?0\\.[123]\\.0" }}yes{{ end }}
 {{- end }}
 
 {{/* A volume with the files for ask-kubernetes.  Takes the seconds for which the token is valid. */}}
@@ -50,16 +50,21 @@ command:
   - -ec
   - |
     umask 077
-    renew() { # file of the Secret, copy, prefix, lines
+    renew() { # file of the Secret, copy, prefix, lines, pattern of a valid line
       text=$(head -n "$4" "/etc/magpie/$1") && copy=/run/magpie/$2 || return
       test -e "$copy.source" && test "$text" = "$(cat "$copy.source")" && return
+      if test -e "$copy" && ! printf '%s\n' "$text" | grep -Eq "$5"; then
+        echo "$1 of the Secret is invalid; keeping the previous one" >&2
+        printf '%s\n' "$text" > "$copy.source"
+        return
+      fi
       printf '%s\n' "${text:+$3$text}" > "$copy.next" && mv "$copy.next" "$copy" &&
         printf '%s\n' "$text" > "$copy.source"
     }
     renew_all() {
-      renew cluster.keys cluster.keys '' 9999
+      renew cluster.keys cluster.keys '' 9999 '^[[:space:]]*[A-Za-z0-9+/]{43}='
       {{- if $top.Values.auth.enabled }}
-      renew password users {{ $top.Values.auth.username }}: 1
+      renew password users {{ $top.Values.auth.username }}: 1 .
       {{- end }}
     }
     renew_all
@@ -113,8 +118,11 @@ envFrom:
 
 {{- define "magpie.probes" -}}
 {{- $scheme := .Values.tls.enabled | ternary "HTTPS" "HTTP" }}
-{{- $path := or .app (include "magpie.isBefore040" .) | empty | ternary "/health/ready" "/health" }}
-{{- $ready := dict "httpGet" (dict "path" $path "port" "http" "scheme" $scheme) }}
+{{- $ready := dict "httpGet" (dict "path" "/health" "port" "http" "scheme" $scheme) }}
+{{- if not .app }}
+{{- /* This means /health/ready.  An older image, which may have any tag, lacks that route. */}}
+{{- $_ := dict "name" "Prefer" "value" "ready" | list | set $ready.httpGet "httpHeaders" }}
+{{- end }}
 {{- $live := dict "httpGet" (dict "path" "/health/live" "port" "http" "scheme" $scheme) }}
 {{- $probes := dict "startupProbe" (merge (dict "enabled" false "failureThreshold" 30) $live) }}
 {{- $_ := merge (dict "periodSeconds" 2) $ready | set $probes "readinessProbe" }}

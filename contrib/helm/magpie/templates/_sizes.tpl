@@ -101,7 +101,7 @@ The sizes of a pod, as JSON:
 {{- $grace := int .Values.terminationGracePeriodSeconds -}}
 {{- $successor := 0 -}}
 {{- if and (include "magpie.isDeployment" .) (not (.Values.lifecycleHooks).preStop) }}
-{{- $successor = div $grace 3 | default 120 | min 120 }}
+{{- $successor = div $grace 3 | default 86400 | min (div $fullDrain 2 | add 120) }}
 {{- end }}
 {{- $rest := $flash | empty | ternary 15 35 | add $successor -}}
 {{- $drain := $fullDrain -}}
