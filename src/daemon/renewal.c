@@ -33,7 +33,7 @@ enum group_id { GROUP_CONFIG, GROUP_USERS, GROUP_KEYS, GROUP_TLS, GROUP_PEER, GR
 struct group {
     enum group_id id;
     struct watched_file *files; /* GROUP_FILES of them */
-    uint64_t loaded;            /* digest of the content in use */
+    uint64_t loaded;            /* digest of the content in use; 0: unknown */
     uint64_t failed;            /* of the content that was logged as invalid; 0: none */
     uint64_t held;              /* of the content that was logged as incomplete; 0: none */
     uint64_t quiet;             /* checks since the last change */
@@ -134,6 +134,8 @@ group_check(const struct renewal *r, struct group *g)
         if (watched_file_check(&g->files[i], r->inotify)) {
             g->quiet = 0;
             g->load_at = QUIET_CHECKS;
+            /* The node writes its key file too, so the content loaded last may be out of use. */
+            g->loaded = g->id == GROUP_KEYS ? 0 : g->loaded;
         }
     }
     return g->quiet == 0;
@@ -354,6 +356,7 @@ renewal_start(struct renewal *r, const struct renewal_parts *parts, struct err_d
     if (!r->has_files) {
         return ERR_OK;
     }
+    metric_update(r); /* a key rotation may be unfinished */
     r->has_thread = thread_worker_start(&r->thread, thread_run, r);
     return r->has_thread ? ERR_OK : err_set(d, ERR_NOMEM, "cannot start the thread for files");
 }

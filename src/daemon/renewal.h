@@ -6,7 +6,8 @@
  * group once its content is new, has stopped changing and looks complete (os/watched_file.h).  A
  * group that cannot be loaded is logged once, and counts in the metric files_not_loaded.
  *
- * Main thread.  Tested in t/system/renewal.py and t/cluster/renewed_keys.py.
+ * Main thread.  Tested in t/system/renewal.py, t/scenarios/renewal_faults.py,
+ * t/cluster/renewed_keys.py and t/scenarios/renewed_keys_faults.py.
  */
 #pragma once
 #include "base/err.h"

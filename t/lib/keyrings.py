@@ -6,7 +6,10 @@ import shutil
 import subprocess
 import tempfile
 
+import sealed
+import tap
 from cluster import AGREE, CTL, Cluster
+from server import wait_until
 
 DONE, NO, USAGE, FAILED = range(4)
 SCRATCH = tempfile.TemporaryDirectory(prefix="magpie-keys.")
@@ -39,6 +42,25 @@ def new_cluster(count=3, **settings):
     for index in range(count + 1):
         shutil.copy(first, path(index))
     return Cluster(count, cluster_keys=path("%d"), **settings)
+
+
+def new_key(name):
+    """Creates a key file.  Returns its IDs, as ring() does."""
+    assert ctl("keys", "new", path(name)) == (DONE, "")
+    return [f"{sealed.key_id(key):016x}" for key in sealed.keys_in(path(name))]
+
+
+def deliver(name, index):
+    """Replaces a key file atomically."""
+    shutil.copy(path(name), path("next"))
+    os.replace(path("next"), path(index))
+
+
+def expect(name, nodes, *choices):
+    """Waits until all nodes have the same one of these key rings."""
+    wanted = [[keys] * len(nodes) for keys in choices]
+    found = wait_until(lambda: [ring(node) for node in nodes] in wanted, AGREE)
+    tap.ok(found, name, [(ring(node), node.stderr()) for node in nodes])
 
 
 def figures(c, index=0):

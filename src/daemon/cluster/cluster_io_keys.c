@@ -1,7 +1,7 @@
 /*
  * cluster_io_keys.c - connects membership's key ring to the key file and to client requests.
  *
- * Tested in t/cluster/keys.py and t/cluster/renewed_keys.py.
+ * Tested in t/cluster/keys.py, t/cluster/renewed_keys.py and t/scenarios/renewed_keys_faults.py.
  */
 #include "base/log.h"
 #include "crypto/secret.h"
@@ -149,30 +149,64 @@ peers_compare(const struct node *n, uint32_t digest)
     return count == 0 ? PEERS_NONE : same == count ? PEERS_AGREE : PEERS_DIFFER;
 }
 
+/* True if a member that is down and may return has keys with another digest. */
+static bool
+absent_member_differs(const struct node *n, uint32_t digest)
+{
+    const struct view *v = atomic_load_explicit(&n->view, memory_order_relaxed);
+
+    for (uint16_t i = 0; v != NULL && i < v->count; i++) {
+        const struct view_node *m = &v->node[i];
+
+        if (m->state >= MEMBER_DEAD && (m->in_ring || m->in_next) && m->info.keys != digest) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Moves ring towards the goal of keys.  Returns false if the rotation must wait. */
+static bool
+ring_advance(const struct cluster_io *g, const struct keyring_file *keys, struct keyring *ring)
+{
+    const struct keyring *wanted = keyring_file_wanted(keys);
+    enum peers peers = peers_compare(g->config.node, keyring_digest(ring));
+    unsigned count = ring->count;
+
+    if (peers == PEERS_NONE && keyring_file_is_resumed(keys)) {
+        return false;
+    }
+    /* No link depends on the old keys, which may have locked this node out.  A later stamp marks
+     * the file of a member: this node has missed a rotation. */
+    if (peer_auth_sends_plain(g->config.peer_auth) ||
+        (peers == PEERS_NONE && (wanted->stamp > ring->stamp ||
+                                 !absent_member_differs(g->config.node, keyring_digest(wanted))))) {
+        *ring = *wanted;
+        return true;
+    }
+    if (peers == PEERS_DIFFER) {
+        return ring->stamp == 0; /* the present keys spread only with a stamp */
+    }
+    /* Until a key is removed, a member can return with the old file or with the new one. */
+    if (absent_member_differs(g->config.node, keyring_digest(ring))) {
+        return keyring_step(ring, wanted) && ring->count >= count;
+    }
+    return keyring_step(ring, wanted);
+}
+
 void
 cluster_io_keys_step(struct cluster_io *g)
 {
     struct keyring_file *keys =
         g == NULL || g->workers == NULL ? NULL : peer_auth_keys(g->config.peer_auth);
-    const struct keyring *wanted = keyring_file_wanted(keys);
     struct membership_out out;
     struct keyring ring;
-    enum peers peers;
-    bool is_due = true;
 
-    if (wanted == NULL) {
+    if (keyring_file_wanted(keys) == NULL) {
         return;
     }
     ring = keyring_file_ring(keys);
-    peers = peers_compare(g->config.node, keyring_digest(&ring));
-    if (peers == PEERS_NONE || peer_auth_sends_plain(g->config.peer_auth)) {
-        ring = *wanted; /* no link depends on the old keys, which may have locked this node out */
-    } else if (peers == PEERS_AGREE) {
-        is_due = keyring_step(&ring, wanted);
-    } else {
-        is_due = ring.stamp == 0; /* the present keys spread only with a stamp */
-    }
-    if (is_due) {
+    if (ring_advance(g, keys, &ring)) {
         membership_keys(g->membership, &ring, g->config.loop->now, &out);
         cluster_io_apply(g, &out);
     }

@@ -501,7 +501,8 @@ gateway_io_keys_step(struct gateway_io *g)
                                        : keyring_file_wanted(peer_auth_keys(g->config.peer_auth));
     struct gateway_out out;
 
-    if (wanted != NULL && atomic_load(&g->config.node->inbox.problem) != RPL_OK) {
+    if (wanted != NULL && !keyring_file_is_resumed(peer_auth_keys(g->config.peer_auth)) &&
+        atomic_load(&g->config.node->inbox.problem) != RPL_OK) {
         gateway_on_keys(g->core, wanted, g->config.loop->now, &out);
         apply(g, &out);
         secret_wipe_stack();

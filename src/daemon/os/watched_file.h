@@ -4,7 +4,8 @@
  * Changes are found by stat(), which follows swapped symbolic links and works on every file system.
  * inotify only tells whether a writer still has the file open.
  *
- * Calls may block on the file system.  One thread at a time.  Tested in t/system/renewal.py.
+ * Calls may block on the file system.  One thread at a time.
+ * Tested in t/system/renewal.py and t/scenarios/renewal_faults.py.
  */
 #pragma once
 #include <limits.h>

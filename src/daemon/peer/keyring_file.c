@@ -1,5 +1,6 @@
 #include "daemon/peer/keyring_file.h"
 #include "base/buf.h"
+#include "base/lines.h"
 #include "base/log.h"
 #include "crypto/hmac.h"
 #include "crypto/secret.h"
@@ -18,6 +19,12 @@
 #define FILE_MAX   8192            /* bytes: eight keys and comments */
 #define PEERS_TEXT "magpie peers " /* key derivation label; the cluster name follows */
 
+#define RETIRED_MAX 256 /* ids of removed keys; the oldest is forgotten */
+
+/* Starts each line of the goal of a rotation: a comment, so that releases up to 0.3.0 skip it.
+ * The number is the digest of the file's keys, so that editing them cancels the goal. */
+#define GOAL_FORMAT "# secret: rotating from %08x to "
+
 struct keyring_file {
     const char     *path;
     const char     *cluster;
@@ -26,6 +33,9 @@ struct keyring_file {
     struct keyring  wanted; /* the goal of a rotation; empty: none */
     uint32_t        file; /* keyring_digest() of what the file holds */
     bool            saved; /* the last write attempt succeeded */
+    bool            is_resumed; /* wanted is from before the start */
+    uint64_t        retired[RETIRED_MAX];
+    size_t          retired_count; /* including the forgotten ones */
 };
 
 /* -- the file ---------------------------------------------------------------------------------- */
@@ -47,8 +57,55 @@ file_read(const char *path, char text[FILE_MAX], size_t *ret_len, struct stat *r
     return e;
 }
 
+/* Appends the goal's lines, if there is a goal.  False if out of memory. */
+static bool
+goal_print(const struct keyring *ring, const struct keyring *goal, struct buf *out)
+{
+    struct buf text = { 0 };
+    bool ok;
+
+    if (!buf_reserve(&text, FILE_MAX)) {
+        return false;
+    }
+    ok = keyring_print(goal, &text);
+    for (struct slice rest = slice_of(text.ptr, text.len); ok && rest.len > 0;) {
+        struct slice line = lines_trim(lines_take(&rest));
+
+        ok = line.ptr[0] == '#' ||
+             buf_printf(out, GOAL_FORMAT "%.*s\n", keyring_digest(ring), (int)line.len, line.ptr);
+    }
+    secret_wipe(text.ptr, text.cap);
+    buf_free(&text);
+    return ok;
+}
+
+/* Returns an empty ring if text, of at most FILE_MAX bytes, has no valid goal for ring. */
+static struct keyring
+goal_parse(struct slice text, const struct keyring *ring)
+{
+    char lines[FILE_MAX] = "", start[sizeof GOAL_FORMAT + 8];
+    size_t at = (size_t)snprintf(start, sizeof start, GOAL_FORMAT, keyring_digest(ring)), len = 0;
+    struct err_detail unused;
+    struct keyring goal;
+    err_t e;
+
+    while (text.len > 0) {
+        struct slice line = lines_take(&text);
+
+        if (line.len > at && memcmp(line.ptr, start, at) == 0) {
+            memcpy(lines + len, line.ptr + at, line.len - at);
+            len += line.len - at;
+            lines[len++] = '\n';
+        }
+    }
+    e = keyring_parse(slice_of(lines, len), &goal, &unused);
+    secret_wipe(lines, sizeof lines);
+    return e ? (struct keyring){ 0 } : goal;
+}
+
+/* ret_goal may be NULL. */
 static err_t
-ring_read(const char *path, struct keyring *ret, struct err_detail *d)
+ring_read(const char *path, struct keyring *ret, struct keyring *ret_goal, struct err_detail *d)
 {
     char text[FILE_MAX];
     struct err_detail why = { "" };
@@ -61,6 +118,9 @@ ring_read(const char *path, struct keyring *ret, struct err_detail *d)
     }
     e = e ? err_set(&why, ERR_INVALID, "file too large")
           : keyring_parse(slice_of(text, len), ret, &why);
+    if (!e && ret_goal != NULL) {
+        *ret_goal = goal_parse(slice_of(text, len), ret);
+    }
     explicit_bzero(text, sizeof text);
     if (e) {
         return err_set(d, e, "cluster_keys: %.150s: %s", path, why.text);
@@ -128,14 +188,15 @@ keyring_file_try(struct keyring_file *k)
 
 /* Replaces the file atomically.  Returns false on failure. */
 static bool
-ring_write(const char *path, const struct keyring *ring)
+ring_write(const char *path, const struct keyring *ring, const struct keyring *goal)
 {
     struct buf name = { 0 }, text = { 0 };
     int error = ENOMEM;
 
     /* Reserve the full size: a growing buffer would leave copies of keys in freed memory. */
     if (buf_printf(&name, "%s.new", path) && buf_add(&name, "", 1) &&
-        buf_reserve(&text, FILE_MAX) && keyring_print(ring, &text)) {
+        buf_reserve(&text, FILE_MAX) && keyring_print(ring, &text) &&
+        goal_print(ring, goal, &text)) {
         (void)unlink(name.ptr); /* left by an interrupted write */
         error = file_write(name.ptr, slice_of(text.ptr, text.len));
         error = error == 0 && rename(name.ptr, path) < 0 ? errno : error;
@@ -163,8 +224,8 @@ err_t
 keyring_file_open(const char *path, const char *cluster, struct keyring_file **ret,
                   struct err_detail *d)
 {
-    struct keyring ring;
-    err_t e = ring_read(path, &ring, d);
+    struct keyring ring, goal = { 0 };
+    err_t e = ring_read(path, &ring, &goal, d);
     struct keyring_file *k = e ? NULL : secret_new(sizeof *k);
 
     if (k == NULL) {
@@ -172,6 +233,8 @@ keyring_file_open(const char *path, const char *cluster, struct keyring_file **r
     }
     *k = (struct keyring_file){ .path = path, .cluster = cluster, .ring = ring,
                                 .file = keyring_digest(&ring), .saved = true };
+    k->wanted = goal;
+    k->is_resumed = goal.count > 0;
     (void)pthread_mutex_init(&k->lock, NULL);
     *ret = k;
     return ERR_OK;
@@ -195,7 +258,7 @@ keyring_file_ring(const struct keyring_file *k)
 static void
 ring_save(struct keyring_file *k)
 {
-    k->saved = ring_write(k->path, &k->ring);
+    k->saved = ring_write(k->path, &k->ring, &k->wanted);
     if (k->saved) {
         k->file = keyring_digest(&k->ring);
     }
@@ -208,7 +271,7 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
     struct keyring ring;
     uint32_t found;
 
-    if (ring_read(k->path, &ring, &d)) {
+    if (ring_read(k->path, &ring, NULL, &d)) {
         log_line(LOG_LEVEL_ERROR, "%s; keeping the previous keys", d.text);
         return false;
     }
@@ -231,14 +294,30 @@ keyring_file_reload(struct keyring_file *k, struct keyring *ret)
     return true;
 }
 
+/* True if ring would bring back a key that this process has removed. */
+static bool
+ring_has_retired(const struct keyring_file *k, const struct keyring *ring)
+{
+    for (size_t i = 0; i < k->retired_count && i < RETIRED_MAX; i++) {
+        if (keyring_find(ring, k->retired[i]) && !keyring_find(&k->ring, k->retired[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 err_t
 keyring_file_renew(struct keyring_file *k, struct err_detail *d)
 {
     struct keyring ring, both = k->ring;
-    err_t e = ring_read(k->path, &ring, d);
+    err_t e = ring_read(k->path, &ring, NULL, d);
 
     if (e || keyring_digest(&ring) == k->file) { /* as after this node's own write */
         return e;
+    }
+    if (ring_has_retired(k, &ring)) {
+        return err_set(d, ERR_DENIED, "cluster_keys: %.150s: %s", k->path,
+                       "has a retired key, copy a member's file before a restart");
     }
     if (!keyring_step(&both, &ring)) {
         return err_set(d, ERR_RANGE, "cluster_keys: %.150s: more than %d old and new keys", k->path,
@@ -248,6 +327,7 @@ keyring_file_renew(struct keyring_file *k, struct err_detail *d)
     k->wanted = (struct keyring){ 0 };
     if (k->file != keyring_digest(&k->ring)) {
         k->wanted = ring;
+        k->is_resumed = false;
         log_line(LOG_LEVEL_NOTICE,
                  "cluster_keys: %.150s has changed; its keys are used once all live nodes have "
                  "them", k->path);
@@ -259,6 +339,12 @@ const struct keyring *
 keyring_file_wanted(const struct keyring_file *k)
 {
     return k != NULL && k->wanted.count > 0 ? &k->wanted : NULL;
+}
+
+bool
+keyring_file_is_resumed(const struct keyring_file *k)
+{
+    return k->is_resumed;
 }
 
 /* True if ring is an unfinished stage of the rotation.  Any other ring ends it, so that nodes with
@@ -283,6 +369,11 @@ keyring_file_take(struct keyring_file *k, const struct keyring *ring)
     assert(ring->count > 0);
     if (!ring_is_stage(k, ring)) {
         k->wanted = (struct keyring){ 0 };
+    }
+    for (unsigned i = 0; i < k->ring.count; i++) {
+        if (keyring_find(ring, k->ring.key[i].id) == NULL) {
+            k->retired[k->retired_count++ % RETIRED_MAX] = k->ring.key[i].id;
+        }
     }
     (void)pthread_mutex_lock(&k->lock);
     k->ring = *ring;

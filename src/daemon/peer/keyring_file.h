@@ -3,6 +3,8 @@
  *
  * The main thread owns it and changes it on reload, or when gossip brings a new key ring, which is
  * then saved.  Any thread may ask for keys.
+ *
+ * Tested in t/cluster/keys.py and t/scenarios/renewed_keys_faults.py.
  */
 #pragma once
 #include "base/err.h"
@@ -26,11 +28,15 @@ void keyring_file_try(struct keyring_file *k);
 /* Reloads the file.  Returns true and fills *ret if its keys were edited; keyring_file_take()
  * applies them.  Otherwise retries a failed save.  Logs errors.  Owner thread. */
 bool keyring_file_reload(struct keyring_file *k, struct keyring *ret);
-/* Reads the file.  Edited keys become the goal of a rotation.  Owner thread. */
+/* Reads the file.  Edited keys become the goal of a rotation, which is saved with the keys.
+ * ERR_DENIED: this process has retired one of them.  Owner thread. */
 MUST_CHECK err_t keyring_file_renew(struct keyring_file *k, struct err_detail *d);
 /* Returns that goal, or NULL.  It ends when it is reached, or when the keys change in another
  * direction.  k may be NULL.  Valid until the keys change.  Owner thread. */
 const struct keyring *keyring_file_wanted(const struct keyring_file *k);
+/* True if the goal is from before the start.  It may be outdated or unknown to the cluster, so it
+ * must wait for contact with a member.  Owner thread. */
+bool keyring_file_is_resumed(const struct keyring_file *k);
 /* Installs and saves the key ring.  Logs errors.  Owner thread. */
 void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
 /* False if the last write attempt failed.  Owner thread. */
