@@ -121,14 +121,14 @@ ring_node_of(const struct ring_entry *op, uint16_t index)
 
 /* Returns a digest of all inputs of a ring over these nodes, the same on all machines. */
 static uint64_t
-owners_digest(const struct view *v, const struct ring_node *nodes, size_t count)
+owners_digest(const struct view *v, const struct ring_node *nodes, size_t count, bool has_addresses)
 {
     uint64_t sum = (uint64_t)v->placement << 8 | v->replicas;
 
     for (size_t i = 0; i < count; i++) {
         const struct ring_node *n = &nodes[i];
-        uint64_t part[4] = { n->id, (uint64_t)n->port << 16 | n->weight,
-                             hash_bytes(n->host, strlen(n->host)),
+        uint64_t part[4] = { n->id, (has_addresses ? (uint64_t)n->port << 16 : 0) | n->weight,
+                             has_addresses ? hash_bytes(n->host, strlen(n->host)) : 0,
                              hash_bytes(n->zone, strlen(n->zone)) };
 
         sum += hash_bytes(part, sizeof part);
@@ -179,7 +179,10 @@ rings_make(struct view *v, const struct view *before, const struct ring_entries 
                 nodes[count++] = ring_node_of(ring_entries_find(ops, v->node[i].info.id), i);
             }
         }
-        *places = owners_digest(v, nodes, count);
+        *places = owners_digest(v, nodes, count, true);
+        if (!next) {
+            v->owners_id = owners_digest(v, nodes, count, v->placement != RING_NATIVE);
+        }
         *ring = next && *places == v->ring_id ? ring_hold(v->ring)
                                                   : ring_known(before, v, *places);
         if (!*ring) {

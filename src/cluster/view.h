@@ -111,6 +111,7 @@ struct view {
     struct ring      *next;        /* the next ring; equals ring if no keys are moving */
     uint64_t          ring_id; /* digest of what ring is made of */
     uint64_t          next_ring_id; /* the same of next: the target of all resyncs */
+    uint64_t          owners_id; /* like ring_id, without the addresses if they move no key */
     bool              waits;       /* in a ring barrier: this node executes no commands */
     struct view      *before;      /* if waits: it still serves its keys of this view; may be
                                       NULL */

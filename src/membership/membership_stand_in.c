@@ -64,7 +64,7 @@ membership_stand_in_step(struct membership *c)
 static uint64_t
 others_digest(const struct view *v, node_id absent)
 {
-    uint64_t sum = v->ring_id + v->next_ring_id;
+    uint64_t sum = v->owners_id + (v->next_ring_id - v->ring_id);
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         uint64_t part[] = { n->info.id, (uint64_t)n->entry_stamp, n->place, n->serving };
@@ -89,7 +89,7 @@ absent_find(const struct view *v)
 static uint64_t
 node_digest(const struct view *v, const struct view_node *n)
 {
-    return n->info.nonce + (uint64_t)n->entry_stamp + v->ring_id;
+    return n->info.nonce + (uint64_t)n->entry_stamp + v->owners_id;
 }
 
 static void

@@ -12,7 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import tap  # noqa: E402
 import web  # noqa: E402
 from cache_aside import CacheAside, Zipf  # noqa: E402
-from cluster import AGREE, Cluster, poll  # noqa: E402
+from cluster import AGREE, Cluster, free_ports, poll  # noqa: E402
 from server import program_exists  # noqa: E402
 
 NODES = 3
@@ -51,6 +51,22 @@ def node_may_die_once_the_restarted_one_is_ready():
         tap.ok(poll(lambda: items(cluster, keys) == keys), "no item is lost")
 
 
+def full_nodes_return_at_new_addresses():
+    """The others have evicted so much that their notes on removals cast doubt on most keys."""
+    keys = 3 * FITS
+    with tempfile.TemporaryDirectory() as folder, \
+            cluster_with(keys, data_dir=folder + "/%d") as cluster:
+        cluster.rest()
+        before = items(cluster, keys)
+        for index in range(NODES):
+            cluster.leave(index)
+            cluster.client_ports[index], cluster.cluster_ports[index] = free_ports(2)
+            cluster.start(index)
+            cluster.agree()
+            cluster.rest()
+        tap.between(items(cluster, keys) / before, 0.97, 1.01, "the items are kept")
+
+
 def surge(keys, **settings):
     """Each new node joins while the one before it drains, in the zone of the next to go."""
     with cluster_with(keys, leave_on_stop="yes", **settings) as cluster:
@@ -85,5 +101,5 @@ def surge_keeps_full_flash():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([node_may_die_once_the_restarted_one_is_ready, surge_keeps_a_full_memory,
-             surge_keeps_full_flash])
+    tap.run([node_may_die_once_the_restarted_one_is_ready, full_nodes_return_at_new_addresses,
+             surge_keeps_a_full_memory, surge_keeps_full_flash])
