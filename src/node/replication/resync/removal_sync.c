@@ -10,7 +10,7 @@
 #include "store/store_replication.h"
 
 #define NOTES_MAX  (PEER_BODY_MAX / BLOCK_NOTE) /* in one frame */
-#define READS_MAX  512u                         /* calls of store_read_removals() for one frame */
+#define READS_MAX  256u                         /* calls of store_read_removals() for one frame */
 #define FLOORS_MAX 2048u                        /* in one frame */
 
 /* Fills a body with the next notes, up to about so many exact ones. Returns true after the last. */
