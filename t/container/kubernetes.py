@@ -1,14 +1,11 @@
 #!/usr/bin/python3
-"""Runs contrib/kubernetes/magpie.yaml on a real cluster, 85 % full, and disturbs it under load.
+"""Installs the chart on a real Kubernetes, and updates, kills, drains and scales its pods.
 
-usage: make check-kubernetes KUBE_CONTEXT=NAME [KUBE_IMAGE=IMAGE] [KUBE_ARGS=ARGUMENTS]
+usage: make check-kubernetes [KUBE_CONTEXT=NAME [KUBE_IMAGE=IMAGE]] [KUBE_ARGS=ARGUMENTS]
 
-KUBE_ARGS go to magpied: --peer-timeout=2s suits busy machines, and --resync-rate=4m makes small
-pods copy for as long as large ones.
-
-The cluster must have the image.  The test works in a namespace of its own, which it deletes.  It
-cordons one machine for a while, and evicts only its own pods.  Only the manifest's image and
-memory limit are changed.  The load opens new connections all the time, through the Service.
+Without a context, the test runs in sandbox.py, with an image of the build.  Another cluster must
+have the image.  The test works in namespaces of its own, which it deletes.  It cordons one machine
+for a while, and evicts only its own pods.  KUBE_ARGS go to magpied.
 """
 
 import contextlib
@@ -20,98 +17,80 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 
 sys.dont_write_bytecode = True
-TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
-sys.path.insert(0, os.path.join(TOP, "t", "lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 
+import certs  # noqa: E402
+import images  # noqa: E402
+import sandbox  # noqa: E402
 import tap  # noqa: E402
+from installation import Installation, name_of  # noqa: E402
+from kube import read, run  # noqa: E402
 
-CONTEXT = os.environ.get("KUBE_CONTEXT", "")
-NAMESPACE = "magpie-test-" + os.urandom(4).hex()
-POD_MEMORY = "200Mi"
+IMAGE = images.MAGPIE if sandbox.is_active() else (
+    os.environ.get("KUBE_IMAGE") or "magpie:" + run("contrib/version").strip())
 ITEM_BYTES = 1060  # key, value and header
-PATIENCE = 400  # seconds for one step
 BENCH = "magpie-bench -s magpie --output json --connections 4"
 KEYS = " --value-size 1000 --keys %d"
 
 
-def command(*args):
-    """Returns kubectl's command line for the test's namespace."""
-    return ["kubectl", "--context", CONTEXT, "-n", NAMESPACE, *args]
+def small_cache(*arguments, **values):
+    arguments = ["--peer-timeout=5s", *arguments, *os.environ.get("KUBE_ARGS", "").split()]
+    return Installation(IMAGE, resources={"limits": {"memory": "200Mi"}}, extraArgs=arguments,
+                        **values)
 
 
-def kubectl(*args, stdin=None):
-    """Returns the output; raises an error if kubectl fails."""
-    done = subprocess.run(command(*args), input=stdin, capture_output=True, text=True,
-                          timeout=PATIENCE, check=False)
-    if done.returncode != 0:
-        raise RuntimeError("kubectl %s: %s%s" % (" ".join(args), done.stdout, done.stderr))
-    return done.stdout
+def start(cache):
+    """Starts the nodes and the client's pod."""
+    cache.kubectl("run", "client", "--image", IMAGE, "--restart=Never", "--labels=app=client",
+                  "--command", "--", "sh", "-c", "trap exit TERM; sleep 7200 & wait")
+    cache.install()
+    cache.wait_for_pods("client", 1)
+    sandbox.wait_for("the Service", lambda: client(cache, "nc magpie 11211 -e true && echo open"))
 
 
-def client(script):
+def client(cache, script):
     """Runs a shell command in the client's pod and returns its output."""
-    return kubectl("exec", "client", "--", "sh", "-c", script)
+    return cache.kubectl("exec", "client", "--", "sh", "-c", script)
 
 
-def pods():
-    """Returns the nodes' pods, stopping ones included."""
-    return json.loads(kubectl("get", "pods", "-l", "app=magpie", "-o", "json"))["items"]
-
-
-def stats():
+def stats(cache):
     """Returns the statistics of each node."""
     return [{name: int(value) for name, value in re.findall(
-        r"^(\w+) +(\d+)$", client("magpiectl -s %s stats" % pod["status"]["podIP"]), re.M)}
-        for pod in pods()]
+        r"^(\w+) +(\d+)$", client(cache, "magpiectl -s %s stats" % pod["status"]["podIP"]), re.M)}
+        for pod in cache.pods()]
 
 
-def settle(count):
-    """Waits until exactly count pods run and hold all replicas."""
-    kubectl("rollout", "status", "statefulset/magpie")
-    end = time.monotonic() + PATIENCE
-    while True:
-        said = client("magpiectl -s magpie sync-status 2>&1 || true")
-        if len(pods()) == count and "in sync: %d nodes" % count in said:
-            return
-        if time.monotonic() > end:
-            raise RuntimeError("%d pods are not in sync: %s" % (count, said))
-        time.sleep(1)
-
-
-def scale(count):
-    kubectl("scale", "statefulset/magpie", "--replicas=%d" % count)
-    settle(count)
-
-
-def fill(nodes):
-    """Replaces the items by as many as fill that many nodes to 85 %.  Returns their number."""
-    keys = int(0.85 * stats()[0]["limit_maxbytes"] * nodes / 2 / ITEM_BYTES)
-    client("magpiectl -s magpie flush && %s --requests 1" % (BENCH + KEYS % keys))
+def fill(cache, nodes, share=0.85):
+    """Replaces the items by as many as fill that many nodes to a share.  Returns the count."""
+    keys = int(share * stats(cache)[0]["limit_maxbytes"] * nodes / 2 / ITEM_BYTES)
+    client(cache, "magpiectl -s magpie flush && %s --requests 1" % (BENCH + KEYS % keys))
     return keys
 
 
-def count_lost(keys):
+def count_lost(cache, keys):
     """Deletes every key and returns the misses.  With gets, the tool would store missed keys."""
     rows = r'BEGIN { print "key,op,size"; while (i < %d) printf "k-%%022d,delete,0\n", i++ }' % keys
-    report = json.loads(client("awk '%s' > /tmp/keys && %s --trace /tmp/keys" % (rows, BENCH)))
-    return keys - report["delete_hits"]
+    report = client(cache, "awk '%s' > /tmp/keys && %s --trace /tmp/keys" % (rows, BENCH))
+    return keys - json.loads(report)["delete_hits"]
 
 
 @contextlib.contextmanager
-def load(keys):
+def load(cache, keys):
     """Runs up to 1,000 requests/s, 10 % sets.  Yields a dictionary for the sums at the end."""
     loop = ("for i in $(seq 4000); do test -e /tmp/stop && break; %s --no-prefill "
             "--requests 200 --rate 1000 --seed $i 2>&1 || sleep 0.2; done" % (BENCH + KEYS % keys))
     sums = {}
-    client("rm -f /tmp/stop")
+    client(cache, "rm -f /tmp/stop")
     with tempfile.TemporaryFile("w+") as output:
-        with subprocess.Popen(command("exec", "client", "--", "sh", "-c", loop), stdout=output):
+        command = cache.command("exec", "client", "--", "sh", "-c", loop)
+        with subprocess.Popen(command, stdout=output):
             try:
                 yield sums
             finally:
-                client("touch /tmp/stop")
+                client(cache, "touch /tmp/stop")
         output.seek(0)
         text = output.read()
     reports = [json.loads(report) for report in re.findall(r"^\{.*?\}$", text, re.M | re.S)]
@@ -121,15 +100,16 @@ def load(keys):
     sums["failures"] += [report["complaint"] for report in reports if report["complaint"]]
 
 
-def under_load(name, keys, action, fits=True, kills=False):
+def under_load(cache, name, keys, action, fits=True, kills=False):
     """Runs action under load and checks what the clients saw.  A killed pod may close the
     connections of one run of the load."""
-    used = max(node["bytes"] / node["limit_maxbytes"] for node in stats())
+    used = max(node["bytes"] / node["limit_maxbytes"] for node in stats(cache))
     start = time.monotonic()
-    with load(keys) as sums:
+    with load(cache, keys) as sums:
         action()
-    seconds, after = time.monotonic() - start, stats()
-    misses, lost = sums["gets"] - sums["get_hits"], count_lost(keys)
+        cache.settle()
+    seconds, after = time.monotonic() - start, stats(cache)
+    misses, lost = sums["gets"] - sums["get_hits"], count_lost(cache, keys)
     evictions = sum(node["evictions"] for node in after)
     tap.note("%s: %.0f %% full, %.0f s, %d operations on %d connections, %d failures, %d errors, "
              "%d misses; %d of %d items lost, %d evictions"
@@ -147,75 +127,120 @@ def under_load(name, keys, action, fits=True, kills=False):
                [(node["curr_items"], node["bytes"], node["evictions"]) for node in after])
 
 
-def rolling_update():
-    def action():
-        kubectl("rollout", "restart", "statefulset/magpie")
-        settle(3)
-    under_load("rolling update", fill(3), action)
+@contextlib.contextmanager
+def readiness(cache):
+    """Yields a dictionary that gets each pod's states of readiness before its deletion."""
+    fields = ('jsonpath={.metadata.uid},{.status.conditions[?(@.type=="Ready")].status},'
+              '{.metadata.deletionTimestamp}{"\\n"}')
+    command = cache.command("get", "pods", "-l", "app=magpie", "--watch", "-o", fields)
+    states = {}
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watch:
+        try:
+            first = watch.stdout.readline()
+            yield states
+        finally:
+            watch.terminate()
+        for uid, ready in re.findall(r"(?m)^(.*),(.*),$", first + watch.stdout.read()):
+            states[uid] = states.get(uid, "") + ready
 
 
-def deleted_pod():
-    def action():
-        kubectl("delete", "pod", "magpie-1", "--force", "--grace-period=0")
-        kubectl("wait", "--for=create", "pod/magpie-1")
-        kubectl("wait", "--for=condition=Ready", "pod/magpie-1", "--timeout=%ds" % PATIENCE)
-        settle(3)
-    under_load("pod deleted by force", fill(3), action, kills=True)
+def kill_after_rollout(workload):
+    # At this rate, small pods copy for longer than Kubernetes needs to replace one.
+    with small_cache("--resync-rate=2m", workload=workload) as cache:
+        start(cache)
+        keys = fill(cache, 3, share=0.5)
+        with readiness(cache) as states:
+            cache.restart()
+        cache.kill(cache.pods()[-2])  # shares keys with the newest pod
+        cache.settle()
+        tap.is_(count_lost(cache, keys), 0, workload + ": a rollout and a kill lose no item",
+                cache.logs())
+        tap.ok(len(states) == 6 and not any("TrueFalse" in seen for seen in states.values()),
+               workload + ": pods that stay remain ready", states)
 
 
-def drained_machine():
-    machines = {pod["spec"]["nodeName"] for pod in pods()}
+def statefulset_survives_kill_after_rollout():
+    kill_after_rollout("StatefulSet")
+
+
+def deployment_survives_kill_after_rollout():
+    kill_after_rollout("Deployment")
+
+
+def renewed_certificate_is_served_without_restart():
+    authority = certs.Authority()
+
+    def issue():
+        issued = authority.issue("magpie")
+        files = {"tls.crt": issued.cert, "tls.key": issued.key, "ca.crt": authority.cert}
+        cache.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "certificate"},
+                     "stringData": {name: read(path) for name, path in files.items()}})
+        return read(issued.cert).strip()
+
+    def pods():
+        return cache.pods() + cache.pods("magpie-gateway")
+
+    def containers():
+        return {pod["status"]["containerStatuses"][0]["containerID"] for pod in pods()}
+
+    def is_served(certificate):
+        script = "openssl s_client -connect %s:11211 < /dev/null"
+        return all(certificate in client(cache, script % pod["status"]["podIP"]) for pod in pods())
+
+    with small_cache(tls={"enabled": True, "existingSecret": "certificate"},
+                     gateway={"enabled": True}) as cache:
+        first = issue()
+        start(cache)
+        cache.kubectl("rollout", "status", "daemonset/magpie-gateway")
+        tap.ok(is_served(first), "nodes and gateways serve the certificate of the Secret")
+        before, second = containers(), issue()
+        # The kubelet updates the files of a changed pod at once, and otherwise after a minute.
+        cache.kubectl("annotate", "pods", "--all", "renewed=yes")
+        sandbox.wait_for("the renewed certificate", lambda: is_served(second))
+        tap.is_(containers(), before, "the same containers serve the renewed certificate")
+        tap.ok("Succeeded" in cache.helm("test", "magpie"), "helm test passes")
+        tap.ok("magpie-test" not in map(name_of, cache.get("pods")["items"]),
+               "helm test removes its pod")
+
+
+def drain_under_load(cache):
+    machines = {pod["spec"]["nodeName"] for pod in cache.pods()}
     if len(machines) < 2:
         tap.skip("drained machine", "all pods run on one machine")
         return
-    machine, label = min(machines), "test=" + NAMESPACE
-
-    def action():
-        kubectl("drain", machine, "--pod-selector", label)
-        settle(3)
-    kubectl("label", "pods", "-l", "app=magpie", label)
+    machine, label = min(machines), "test=" + cache.namespace
+    cache.kubectl("label", "pods", "-l", "app=magpie", label)
     try:
-        under_load("drained machine", fill(3), action)
+        under_load(cache, "drained machine", fill(cache, 3), lambda: cache.kubectl(
+            "drain", machine, "--pod-selector", label, "--delete-emptydir-data"))
     finally:
-        kubectl("uncordon", machine)
+        cache.kubectl("uncordon", machine)
 
 
-def scaling():
-    under_load("3 to 5 pods", fill(3), lambda: scale(5))
-    under_load("5 to 2 pods, which the items fill to 85 %", fill(2), lambda: scale(2))
-
-
-def scaling_below_the_data():
-    scale(5)
-    under_load("5 full pods to 2", fill(5), lambda: scale(2), fits=False)
-
-
-def install():
-    """Starts the nodes and the client's pod."""
-    with open(os.path.join(TOP, "contrib", "kubernetes", "magpie.yaml")) as file:
-        manifest = re.sub(r"memory: \d+Mi", "memory: " + POD_MEMORY, file.read())
-    own = re.search(r'^ +image: "(.*)"', manifest, re.M)[1]
-    image = os.environ.get("KUBE_IMAGE") or own
-    arguments = json.dumps(os.environ.get("KUBE_ARGS", "").split())
-    manifest = re.sub(r"(?m)^( +)command: .*\n", r"\g<0>\1args: %s\n" % arguments, manifest)
-    kubectl("wait", "--for=create", "serviceaccount/default")
-    kubectl("apply", "-f", "-", stdin=manifest.replace('"%s"' % own, '"%s"' % image))
-    kubectl("run", "client", "--image", image, "--restart=Never", "--command", "--",
-            "sh", "-c", "trap exit TERM; sleep 7200 & wait")
-    kubectl("wait", "--for=condition=Ready", "pod/client", "--timeout=%ds" % PATIENCE)
-    settle(3)
+def operations_under_load_keep_what_fits():
+    """The load opens new connections all the time, through the Service."""
+    # In zones of different sizes, the items would not fill the pods evenly.
+    with small_cache(zones={"source": "none"}) as cache:
+        start(cache)
+        under_load(cache, "rolling update", fill(cache, 3), cache.restart)
+        under_load(cache, "pod deleted by force", fill(cache, 3), lambda: cache.kubectl(
+            "delete", "pod", "magpie-1", "--force", "--grace-period=0"), kills=True)
+        drain_under_load(cache)
+        under_load(cache, "3 to 5 pods", fill(cache, 3), lambda: cache.scale(5))
+        under_load(cache, "5 to 2 pods, which the items fill to 85 %", fill(cache, 2),
+                   lambda: cache.scale(2))
+        cache.scale(5)
+        under_load(cache, "5 full pods to 2", fill(cache, 5), lambda: cache.scale(2), fits=False)
 
 
 def main():
-    if not CONTEXT:
+    if not os.environ.get("KUBE_CONTEXT"):
         sys.exit(__doc__)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    kubectl("create", "namespace", NAMESPACE)
-    try:
-        install()
-        tap.run([rolling_update, deleted_pod, drained_machine, scaling, scaling_below_the_data])
-    finally:
-        kubectl("delete", "namespace", NAMESPACE)
+    if sandbox.is_active():
+        images.load_magpie(os.path.dirname(os.environ["MAGPIED"]))
+    tap.run([statefulset_survives_kill_after_rollout, deployment_survives_kill_after_rollout,
+             renewed_certificate_is_served_without_restart, operations_under_load_keep_what_fits])
 
 
 if __name__ == "__main__":

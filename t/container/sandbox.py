@@ -103,8 +103,7 @@ def isolate(cgroup, wrapper, *arguments):
         for parent in own_cgroups().values():
             child = parent / cgroup
             child.mkdir()
-            # With the default weight, all pods together would get the CPU time of one process.
-            settings = {"memory.limit_in_bytes": MEMORY_BYTES, "cpu.shares": 4096}
+            settings = {"memory.limit_in_bytes": MEMORY_BYTES}
             settings.update({name: (parent / name).read_text()
                              for name in ("cpuset.cpus", "cpuset.mems") if (child / name).exists()})
             for name, value in {**settings, "cgroup.procs": 0}.items():

@@ -22,11 +22,11 @@ SHORT_GO_RUN = {"GOGC": "800", "GOMAXPROCS": "1"}
 os.environ["PATH"] = os.path.join(TOP, "build-check/tools/bin:") + os.environ["PATH"]
 
 
-def run(*command, stdin=None, cwd=TOP, env=None):
+def run(*command, stdin=None, cwd=TOP, env=None, timeout=PATIENCE):
     """Returns the output; raises an error with it if the command fails."""
     done = subprocess.run(command, input=stdin, cwd=cwd,
                           env={**os.environ, **SHORT_GO_RUN, **(env or {})},
-                          capture_output=True, text=True, timeout=PATIENCE, check=False)
+                          capture_output=True, text=True, timeout=timeout, check=False)
     if done.returncode != 0:
         raise RuntimeError("%s: %s%s" % (" ".join(command), done.stdout[-999:], done.stderr))
     return done.stdout
