@@ -82,6 +82,15 @@ def pod_waits_only_for_a_successor(kubectl, top):
         soon(1, "another pod waits")
         run(*kubectl, *change, "deployment/c-magpie")
         soon(0, "but not after kubectl " + change[0])
+    create = [*kubectl, "create", "deployment", "--image=none", "c-magpie"]
+    run(*create)
+    tap.is_(subprocess.run([*command, "20"], env=env, capture_output=True, check=False).returncode,
+            1, "it waits to the end for a successor that is pending")
+    run(*kubectl, "delete", "deployment/c-magpie")
+    run(*kubectl, "label", "namespace/default", "pod-security.kubernetes.io/enforce=restricted")
+    run(*create[:-2], "--image=other", "--replicas=9", "c-magpie")
+    tap.is_(subprocess.run([*command, str(PATIENCE)], env=env, check=False).returncode, 0,
+            "but not for one that Kubernetes refuses to create")
 
 
 def deployment_replaces_its_pods():
