@@ -124,6 +124,16 @@ credit_earn(struct flash_reclaim *r, int64_t bytes)
     r->credit = !atomic_load(&g->node->flash->gains_keys) ? 0 : sum < most ? sum : most;
 }
 
+/* The last free region is for the values that are promised to stay. */
+static bool
+credit_is_usable(const struct flash_reclaim *r)
+{
+    const struct flash_regions *g = r->block->regions;
+
+    return r->credit > 0 && g->count[FLASH_REGION_FREE] > 0 &&
+           atomic_load(&g->node->flash->gains_keys);
+}
+
 /* Returns false if there is none. */
 static bool
 victim_begin(struct flash_reclaim *r, bool may_rewrite)
@@ -202,7 +212,7 @@ value_stays(struct flash_reclaim *r, const struct store_record *value, enum stor
 
     if (rewrites == FLASH_REWRITES_ALL &&
         (r->state == FLASH_RECLAIM_COMPACTS || (stub == STORE_STUB_READ && left >= 0) ||
-         (stub != STORE_STUB_SPARE && r->credit > 0))) {
+         (stub != STORE_STUB_SPARE && credit_is_usable(r)))) {
         return true;
     }
     if (stub == STORE_STUB_SPARE) {
@@ -281,7 +291,7 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
         span.from = span.end == 0 ? r->walk.entries : span.from;
         span.end = next.offset;
         if (r->state == FLASH_RECLAIM_EVICTS) {
-            int64_t *budget = r->credit > 0 ? &r->credit : &r->rewritable;
+            int64_t *budget = credit_is_usable(r) ? &r->credit : &r->rewritable;
 
             *budget -= (int64_t)flash_value_bytes(entry.value.len);
         }
@@ -379,6 +389,7 @@ flash_reclaim_step(struct flash_reclaim *r, uint32_t wanted, enum flash_rewrites
     struct flash_regions *g = r->block->regions;
     bool waits = rewrites == FLASH_REWRITES_LATER;
 
+    wanted += credit_is_usable(r); /* for the cold values */
     if (r->state == FLASH_RECLAIM_IDLE && g->count[FLASH_REGION_FREE] < wanted && !waits) {
         flash_regions_free_empty(g);
         /* An orphan will be free after the scan, which takes as long for several. */
