@@ -30,7 +30,7 @@ member_table_share_update(const struct member_table *r, const struct member_info
 {
     struct member_info whole;
 
-    if (!cluster_member_is_stripped(info)) {
+    if (!cluster_member_is_stripped(info) || info->release[0] != '\0') {
         return member_table_share(r, info);
     }
     whole = *info;

@@ -15,7 +15,7 @@ replicas_count(const struct view *v, uint32_t position)
     uint16_t owner[VIEW_REPLICAS_MAX];
     unsigned count = ring_owners_at(v->ring, position, owner), reached = 0;
 
-    count += ring_owners_at(v->next, position, owner + count);
+    count += ring_owners_at(view_next_alike(v), position, owner + count);
     for (unsigned i = 0; i < count; i++) {
         unsigned first = 0;
 

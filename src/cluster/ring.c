@@ -493,6 +493,12 @@ ring_free(struct ring *r)
     free(r);
 }
 
+enum ring_placement
+ring_placement(const struct ring *r)
+{
+    return r->placement;
+}
+
 uint32_t
 ring_position(const struct ring *r, struct slice key, uint64_t hash)
 {

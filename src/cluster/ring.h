@@ -47,6 +47,17 @@ const struct ring_entry *ring_entries_at(const struct ring_entries *o, size_t i)
 /* Returns a node's entry (0: the placement), or NULL. Valid until the next merge. */
 const struct ring_entry *ring_entries_find(const struct ring_entries *o, node_id node);
 
+/* What the placement entry says beside the current placement and replicas. */
+struct ring_terms {
+    enum ring_placement next_placement; /* to which keys are to move */
+    unsigned            next_replicas;
+    uint32_t            rules; /* cluster_config_rules_digest(); 0: of an older release */
+};
+
+/* The terms are in the entry's proposer, which all releases keep and relay. NULL is allowed. */
+struct ring_terms ring_entry_terms(const struct ring_entry *placement);
+void ring_entry_set_terms(struct ring_entry *placement, struct ring_terms terms);
+
 /* True if the entries have the same content. */
 bool ring_entry_is_same(const struct ring_entry *a, const struct ring_entry *b);
 
@@ -81,6 +92,7 @@ struct ring *ring_new(enum ring_placement placement, unsigned replicas,
 struct ring *ring_hold(struct ring *r);
 void ring_free(struct ring *r);
 
+enum ring_placement ring_placement(const struct ring *r);
 /* The first owner's index, or RING_NO_NODE.  hash: XXH3 of the key. */
 uint16_t ring_owner(const struct ring *r, struct slice key, uint64_t hash);
 /* Writes the owners in order. Returns their number: replicas, or less if there are fewer nodes. */

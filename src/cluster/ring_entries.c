@@ -9,6 +9,9 @@
 /* Size of a serialized entry: the fixed fields, and two strings with their lengths. */
 #define RING_ENTRY_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
 
+/* A proposer with terms: this mark (27 bits), placement (2), replicas - 1 (3), rules (32). */
+#define TERMS_MARK UINT64_C(0x5e771a6)
+
 struct ring_entries {
     struct ring_entry *op; /* sorted by .node, unique */
     uint32_t           count;
@@ -140,6 +143,30 @@ ring_entry_is_same(const struct ring_entry *a, const struct ring_entry *b)
            a->client_port == b->client_port && a->weight == b->weight &&
            a->placement == b->placement && a->replicas == b->replicas &&
            strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0;
+}
+
+struct ring_terms
+ring_entry_terms(const struct ring_entry *placement)
+{
+    if (!placement) {
+        return (struct ring_terms){ RING_NATIVE, 1, 0 };
+    }
+    uint64_t bits = placement->proposer;
+
+    if (bits >> 37 != TERMS_MARK || (bits >> 35 & 3) > RING_KETAMA_OAT) {
+        return (struct ring_terms){ (enum ring_placement)placement->placement,
+                                    placement->replicas, 0 };
+    }
+    return (struct ring_terms){ (enum ring_placement)(bits >> 35 & 3),
+                                (unsigned)(bits >> 32 & 7) + 1, (uint32_t)bits };
+}
+
+void
+ring_entry_set_terms(struct ring_entry *placement, struct ring_terms terms)
+{
+    assert(terms.next_replicas - 1 < CLUSTER_OWNERS_MAX);
+    placement->proposer = TERMS_MARK << 37 | (uint64_t)terms.next_placement << 35 |
+                          (uint64_t)(terms.next_replicas - 1) << 32 | terms.rules;
 }
 
 /* True if the entry is valid. */

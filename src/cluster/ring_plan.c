@@ -150,7 +150,8 @@ entry_owns(const struct ring_entry *op)
 static bool
 entry_switches(const struct ring_entries *entries, const struct ring_entry *op)
 {
-    return entry_owns(op) != entry_owns(ring_entries_find(entries, op->node));
+    return op->kind == RING_ENTRY_PLACEMENT ||
+           entry_owns(op) != entry_owns(ring_entries_find(entries, op->node));
 }
 
 void

@@ -264,6 +264,7 @@ packet_step(struct swim *s, const struct swim_event *ev)
         case GOSSIP_FORMER_SIZE:
         case GOSSIP_LINK:
         case GOSSIP_RELAYED:
+        case GOSSIP_CONFIG:
             break;
         }
     }

@@ -219,6 +219,7 @@ info_equal(const struct member_info *a, const struct member_info *b)
            a->version_min == b->version_min && a->version_max == b->version_max &&
            a->features == b->features && a->ring_ops == b->ring_ops &&
            a->ring_digest == b->ring_digest && a->ready == b->ready && a->keys == b->keys &&
+           cluster_config_diff(&a->asks, &b->asks) == 0 && a->unsaved == b->unsaved &&
            strcmp(a->host, b->host) == 0 && strcmp(a->zone, b->zone) == 0 &&
            strcmp(a->name, b->name) == 0 && strcmp(a->release, b->release) == 0;
 }

@@ -121,9 +121,10 @@ ring_node_of(const struct ring_entry *op, uint16_t index)
 
 /* Returns a digest of all inputs of a ring over these nodes, the same on all machines. */
 static uint64_t
-owners_digest(const struct view *v, const struct ring_node *nodes, size_t count, bool has_addresses)
+owners_digest(enum ring_placement placement, unsigned replicas, const struct ring_node *nodes,
+              size_t count, bool has_addresses)
 {
-    uint64_t sum = (uint64_t)v->placement << 8 | v->replicas;
+    uint64_t sum = (uint64_t)placement << 8 | replicas;
 
     for (size_t i = 0; i < count; i++) {
         const struct ring_node *n = &nodes[i];
@@ -163,6 +164,19 @@ ring_known(const struct view *before, const struct view *v, uint64_t places)
                                            : NULL;
 }
 
+/* The two rings differ in their nodes or in their terms, never in both. Otherwise the end of one
+ * change would give a ring that no node has copied. So a failure, join or drain comes first. */
+static bool
+terms_apply(const struct view *v)
+{
+    bool apply = v->terms.next_placement != v->placement || v->terms.next_replicas != v->replicas;
+
+    for (const struct view_node *n = v->node; apply && n < v->node + v->count; n++) {
+        apply = (!n->in_ring && !n->in_next) || n->place == RING_UP;
+    }
+    return apply;
+}
+
 /* Builds the current and the next ring. Returns false if out of memory. */
 static bool
 rings_make(struct view *v, const struct view *before, const struct ring_entries *ops)
@@ -173,20 +187,24 @@ rings_make(struct view *v, const struct view *before, const struct ring_entries 
         uint64_t     *places = next ? &v->next_ring_id : &v->ring_id;
         struct ring **ring = next ? &v->next : &v->ring;
         size_t        count = 0;
+        bool          is_new = next && v->is_reshaping;
+        unsigned      replicas = is_new ? v->terms.next_replicas : v->replicas;
+        enum ring_placement placement = is_new ? v->terms.next_placement : v->placement;
 
         for (uint16_t i = 0; i < v->count; i++) {
             if (next ? v->node[i].in_next : v->node[i].in_ring) {
                 nodes[count++] = ring_node_of(ring_entries_find(ops, v->node[i].info.id), i);
             }
         }
-        *places = owners_digest(v, nodes, count, true);
+        *places = owners_digest(placement, replicas, nodes, count, true);
         if (!next) {
-            v->owners_id = owners_digest(v, nodes, count, v->placement != RING_NATIVE);
+            v->owners_id =
+                owners_digest(placement, replicas, nodes, count, placement != RING_NATIVE);
         }
         *ring = next && *places == v->ring_id ? ring_hold(v->ring)
                                                   : ring_known(before, v, *places);
         if (!*ring) {
-            *ring = ring_new(v->placement, v->replicas, nodes, count);
+            *ring = ring_new(placement, replicas, nodes, count);
         }
     }
     free(nodes);
@@ -259,6 +277,8 @@ view_next(const struct view *before, uint64_t number, node_id self,
     }
     v->self = view_find(v, self);
     nodes_judge(v, ops);
+    v->terms = ring_entry_terms(placement);
+    v->is_reshaping = terms_apply(v);
     if (!rings_make(v, before, ops)) {
         view_free(v);
         return NULL;
@@ -403,7 +423,9 @@ view_primary_at(const struct view *v, uint32_t position)
     if (only_owner_keeps(v, position)) {
         return i;
     }
-    i = i == VIEW_NO_NODE && v->next != v->ring ? ring_primary(v, v->next, position) : i;
+    if (i == VIEW_NO_NODE && v->next != v->ring && !v->is_reshaping) {
+        i = ring_primary(v, v->next, position);
+    }
     return i == VIEW_NO_NODE && v->fallback ? fallback_at(v, position) : i;
 }
 
@@ -483,7 +505,18 @@ view_lacks_at(const struct view *v, uint16_t place, uint32_t position, bool all)
     if (ring_names_at(v->ring, place, position)) {
         return !has;
     }
-    return v->next != v->ring && ring_names_at(v->next, place, position);
+    return v->next != v->ring && ring_names_at(view_next_alike(v), place, position);
+}
+
+bool
+view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash, bool all)
+{
+    uint32_t position = ring_position(v->ring, key, hash);
+
+    if (view_next_alike(v) != v->next && !ring_names_at(v->ring, place, position)) {
+        return ring_names(v->next, place, key, hash);
+    }
+    return view_lacks_at(v, place, position, all);
 }
 
 bool
@@ -517,14 +550,14 @@ view_has_same_owners(const struct view *v)
 /* -- all keys ---------------------------------------------------------------------------------- */
 
 bool
-view_inherits_at(const struct view *v, uint16_t place, uint32_t position)
+view_inherits_at(const struct view *v, uint16_t place, uint32_t position, uint32_t next_position)
 {
     uint16_t owner[CLUSTER_OWNERS_MAX];
 
     if (v->next == v->ring || !(v->node[place].info.features & CLUSTER_PARTIAL)) {
         return false;
     }
-    for (unsigned i = 0, count = ring_owners_at(v->next, position, owner); i < count; i++) {
+    for (unsigned i = 0, count = ring_owners_at(v->next, next_position, owner); i < count; i++) {
         if (owner[i] == place) {
             return view_primary_at(v, position) != place;
         }
@@ -538,8 +571,10 @@ view_inherits_at(const struct view *v, uint16_t place, uint32_t position)
 bool
 view_inherits(const struct view *v)
 {
-    for (size_t i = 0; v->next != v->ring && i < ring_points(v->ring); i++) {
-        if (view_inherits_at(v, v->self, ring_position_at(v->ring, i))) {
+    for (size_t i = 0; view_next_alike(v) != v->ring && i < ring_points(v->ring); i++) {
+        uint32_t at = ring_position_at(v->ring, i);
+
+        if (view_inherits_at(v, v->self, at, at)) {
             return true;
         }
     }
@@ -553,6 +588,9 @@ view_gains(const struct view *v)
 
     if (v->next == v->ring || v->self == VIEW_NO_NODE) {
         return false;
+    }
+    if (view_next_alike(v) != v->next) {
+        return v->node[v->self].in_next && v->node[v->self].info.weight > 0;
     }
     for (unsigned k = 0; k < 2; k++) {
         for (size_t i = 0; i < ring_points(of[k]); i++) {
@@ -570,7 +608,7 @@ view_gains(const struct view *v)
 bool
 view_is_promoted(const struct view *v)
 {
-    for (size_t i = 0; v->next != v->ring && i < ring_points(v->next); i++) {
+    for (size_t i = 0; view_next_alike(v) != v->ring && i < ring_points(v->next); i++) {
         uint16_t now[CLUSTER_OWNERS_MAX], next[CLUSTER_OWNERS_MAX];
         uint32_t at = ring_position_at(v->next, i);
 
@@ -603,7 +641,7 @@ view_has_orphans(const struct view *v)
 static bool
 position_of_either(const struct view *v, const struct view *before, size_t i, uint32_t *ret)
 {
-    const struct ring *of[] = { v->ring, before->ring, before->next };
+    const struct ring *of[] = { v->ring, before->ring, view_next_alike(before) };
     size_t rings = v->placement == RING_NATIVE ? 1 : sizeof of / sizeof of[0];
 
     for (size_t k = 0; k < rings; i -= ring_points(of[k++])) {
@@ -622,19 +660,19 @@ view_under_replicated(const struct view *v, const struct view *before, bool copi
     bool acted = view_is_serving(before);
     uint32_t at;
 
-    if (v->placement != before->placement) {
-        return VIEW_UNCOPIED_PRIMARY;
-    }
     if (v->ring_id == before->ring_id ? copied || (acted && !before->copies_all)
                                               : copied && v->ring_id == before->next_ring_id) {
         return VIEW_UNCOPIED_NONE;
+    }
+    if (v->placement != before->placement) {
+        return VIEW_UNCOPIED_PRIMARY;
     }
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
         if (!ring_names_at(v->ring, v->self, at)) {
             continue;
         }
         bool owned = ring_names_at(before->ring, before->self, at);
-        if (copied ? owned || ring_names_at(before->next, before->self, at)
+        if (copied ? owned || ring_names_at(view_next_alike(before), before->self, at)
                    : (acted && owned && !before->copies_all) ||
                          view_primary_at(before, at) == before->self) {
             continue;
@@ -652,8 +690,14 @@ view_take_over(struct view *v, const struct view *before)
 {
     uint32_t at;
 
-    assert(!v->before && v->placement == before->placement);
+    assert(!v->before);
     v->before = view_copy(before, before->number);
+    if (v->placement != before->placement) {
+        for (uint16_t i = 0; i < v->count; i++) {
+            v->node[i].hands_over = i != v->self && v->node[i].in_ring;
+        }
+        return;
+    }
     for (size_t i = 0; position_of_either(v, before, i, &at); i++) {
         uint16_t was =
             view_primary_at(v, at) == v->self ? view_primary_at(before, at) : before->self;

@@ -107,6 +107,10 @@ struct view {
     uint16_t          count;
     enum ring_placement placement;
     unsigned          replicas;    /* copies of a key, at most */
+    struct ring_terms terms;       /* next has their placement and replicas if is_reshaping */
+    bool              is_reshaping; /* they are new, and all entries are UP */
+    struct cluster_config config;  /* the values in force; unknown: this node's own apply */
+    uint64_t          asked;       /* the node_config.changes that this node has announced */
     struct ring      *ring;        /* over the nodes in the ring; its indices are those of node[] */
     struct ring      *next;        /* the next ring; equals ring if no keys are moving */
     uint64_t          ring_id; /* digest of what ring is made of */
@@ -249,7 +253,15 @@ view_primary(const struct view *v, struct slice key, uint64_t hash)
     return view_primary_other(v, key, hash);
 }
 
-/* The same for the keys at a position of the ring. */
+/* Returns the next ring if its positions are those of the current one, and else the current one.
+ * While the placement changes, only the key itself tells its next owners. */
+static inline const struct ring *
+view_next_alike(const struct view *v)
+{
+    return v->is_reshaping && v->terms.next_placement != v->placement ? v->ring : v->next;
+}
+
+/* Returns the primary of the keys at a position of the ring. */
 uint16_t view_primary_at(const struct view *v, uint32_t position);
 
 #define VIEW_REPLICAS_MAX (2 * CLUSTER_OWNERS_MAX)
@@ -261,12 +273,9 @@ unsigned view_replicas(const struct view *v, struct slice key, uint64_t hash,
 bool view_holds(const struct view *v, struct slice key, uint64_t hash);
 /* True if the node at this index has to resync the key: it owns the key but does not serve, or
  * owns it only in the next ring. all: it requests every key that it owns. */
+bool view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash, bool all);
+/* The same for the keys at a position, by view_next_alike(). */
 bool view_lacks_at(const struct view *v, uint16_t place, uint32_t position, bool all);
-static inline bool
-view_lacks(const struct view *v, uint16_t place, struct slice key, uint64_t hash, bool all)
-{
-    return view_lacks_at(v, place, ring_position(v->ring, key, hash), all);
-}
 
 /* True if this node executes commands. */
 static inline bool
@@ -278,8 +287,10 @@ view_is_serving(const struct view *v)
 /* True if the next ring gives keys to this node that this one does not. */
 bool view_gains(const struct view *v);
 /* True if the node at this index has been full, and becomes the primary with the next ring. Even
- * as a replica it has only some of these keys, so its resync includes them. */
-bool view_inherits_at(const struct view *v, uint16_t place, uint32_t position);
+ * as a replica it has only some of these keys, so its resync includes them. position and
+ * next_position: of the keys in each ring. */
+bool view_inherits_at(const struct view *v, uint16_t place, uint32_t position,
+                      uint32_t next_position);
 /* True if that holds for this node at any position. */
 bool view_inherits(const struct view *v);
 /* True if only the next ring makes this node the first owner of some keys. */

@@ -67,7 +67,8 @@ changes_add(struct changes *c, const struct view *v, const struct view *before,
     uint16_t is[CLUSTER_OWNERS_MAX], was[CLUSTER_OWNERS_MAX];
     unsigned count = ring_owners_at(v->ring, ring_position_at(at->ring, i), is);
     unsigned was_count = ring_owners_at(before->ring, ring_position_at(at->ring, i), was);
-    bool moved = count != was_count, failed = false;
+    bool moved = v->replicas < before->replicas ? count > was_count : count != was_count;
+    bool failed = false;
 
     for (unsigned k = 0; k < count; k++) {
         const struct view_node *n = &v->node[is[k]];
@@ -98,13 +99,25 @@ changes_add(struct changes *c, const struct view *v, const struct view *before,
     }
 }
 
+/* True if the view has the placement and replicas for which the nodes have copied their keys. */
+static bool
+is_reshaped(const struct view *v, const struct view *before)
+{
+    return before->is_reshaping && v->ring_id == before->next_ring_id;
+}
+
 static void
 changes_find(struct changes *c, const struct view *v, const struct view *before)
 {
     bool has_other_points = v->ring_id != before->ring_id &&
                             (v->placement != RING_NATIVE || ring_points(v->ring) == 0);
 
-    if (v->placement != before->placement || v->replicas != before->replicas) {
+    if (v->placement != before->placement && is_reshaped(v, before)) {
+        memset(c, 0xff, sizeof *c); /* any group may have keys of a node that has failed since */
+        return;
+    }
+    if (v->placement != before->placement ||
+        (v->replicas != before->replicas && !is_reshaped(v, before))) {
         memset(c->any, 0xff, sizeof c->any);
         memset(c->primary, 0xff, sizeof c->primary);
         return;
@@ -155,7 +168,8 @@ view_quorum_follow(struct view *v, const struct view *before)
         v->quorum.agreed[w] &= ~(v->quorum.follows ? changes.primary[w] : changes.any[w]);
         v->quorum.moved[w] |= changes.moved[w];
     }
-    if (ring_points(v->ring) == 0 || v->placement != before->placement) {
+    if (ring_points(v->ring) == 0 ||
+        (v->placement != before->placement && !is_reshaped(v, before))) {
         memset(v->quorum.orphaned, 0xff, sizeof v->quorum.orphaned);
     }
     owners_find(&owners, v);
@@ -199,7 +213,7 @@ void
 view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
                    const struct view *before)
 {
-    const struct ring *rings[] = { before->ring, v->ring, v->next };
+    const struct ring *rings[] = { before->ring, v->ring, view_next_alike(v) };
 
     if (v->ring_id == before->ring_id && v->next_ring_id == before->ring_id) {
         return;
@@ -213,7 +227,7 @@ view_quorum_differ(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v,
             uint32_t at = ring_position_at(rings[r], i);
 
             if (self_owns(before, before->ring, at) !=
-                (self_owns(v, v->ring, at) || self_owns(v, v->next, at))) {
+                (self_owns(v, v->ring, at) || self_owns(v, view_next_alike(v), at))) {
                 groups_add_of(bits, v, rings[r], i);
             }
         }
@@ -239,12 +253,13 @@ void
 view_quorum_drop_owned(uint64_t bits[VIEW_QUORUM_WORDS], const struct view *v)
 {
     uint64_t foreign[VIEW_QUORUM_WORDS] = { 0 };
+    const struct ring *next = view_next_alike(v);
 
-    for (size_t i = 0; i < ring_points(v->next); i++) {
-        uint32_t at = ring_position_at(v->next, i);
+    for (size_t i = 0; i < ring_points(next); i++) {
+        uint32_t at = ring_position_at(next, i);
 
-        if (!self_owns(v, v->next, at) && !self_owns(v, v->ring, at)) {
-            groups_add_of(foreign, v, v->next, i);
+        if (!self_owns(v, next, at) && !self_owns(v, v->ring, at)) {
+            groups_add_of(foreign, v, next, i);
         }
     }
     for (unsigned w = 0; w < VIEW_QUORUM_WORDS; w++) {

@@ -140,9 +140,16 @@ note_log(const struct node *n, const struct node_config_note *note)
         conn_addr_print(&note->by, client, sizeof client);
         snprintf(by, sizeof by, ", by %s", client);
     }
+    if (note->kind == NODE_CONFIG_ASKED) {
+        log_line(LOG_LEVEL_NOTICE,
+                 "settings: this node asks for %s=%s (%s%s); it applies once all members do",
+                 setting_table[note->id].name, note->after, settings_source_name(note->source), by);
+        return;
+    }
     log_line(LOG_LEVEL_NOTICE, "settings: %s changed from %s to %s (%s%s)",
              setting_table[note->id].name, note->before, note->after,
-             settings_source_name(note->source), by);
+             note->kind == NODE_CONFIG_ADOPTED ? "cluster" : settings_source_name(note->source),
+             by);
     if (note->id == SETTING_memory_limit && n->settings->ext.memory_file[0] == '\0') {
         struct settings_machine m = machine_memory_read("");
 

@@ -1,5 +1,6 @@
 #include "gateway/gateway_state.h"
 #include "base/hash.h"
+#include "cluster/agreement.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -62,7 +63,12 @@ gateway_state_digest(const struct view *v)
     for (uint16_t i = 0; i < v->count; i++) {
         sum += node_digest(&v->node[i]);
     }
-    return sum | 1;
+    struct agreement a = agreement_of(v);
+    /* A gateway that has its state from a node without the rules gets another. */
+    bool has_rules = a.state != AGREEMENT_OLDER &&
+                     cluster_config_rules_digest(&v->config.values) == v->terms.rules;
+
+    return (sum + a.digest + (has_rules ? 2 : 0)) | 1;
 }
 
 static bool
@@ -85,8 +91,10 @@ gateway_state_write(const struct view *v, uint16_t label, usec_t now, struct buf
     struct vote_message vote = { .kind = VOTE_NEWS, .ring = v->quorum.ring };
     struct gossip_message news = { .kind = GOSSIP_VOTE, .vote = &vote };
     struct gossip_message digest = { .kind = GOSSIP_DIGEST, .digest = gateway_state_digest(v) };
+    struct gossip_message rules = { .kind = GOSSIP_CONFIG, .config = &v->config };
     bool ok = header_append(&v->node[v->self].info, label, out) &&
               gossip_codec_append(&digest, out) &&
+              (!cluster_config_is_known(&v->config.values) || gossip_codec_append(&rules, out)) &&
               (vote.ring.generation == 0 || gossip_codec_append(&news, out));
 
     for (uint16_t i = 0; ok && i < v->count; i++) {
@@ -164,6 +172,8 @@ message_take(const struct gossip_message *m, struct gateway_state *s)
         s->installation = m->digest;
     } else if (m->kind == GOSSIP_VOTE && (m->vote->flags & VOTE_FACTS) == 0) {
         s->ring = m->vote->ring;
+    } else if (m->kind == GOSSIP_CONFIG) {
+        s->config = *m->config;
     } else if (m->kind == GOSSIP_KEYS) {
         s->keys_stamp = m->stamp;
         s->keys = m->keys;

@@ -20,6 +20,7 @@ struct gateway_state {
     uint64_t digest;       /* equals gateway_state_digest() only in a worker's state */
     struct vote_ring ring; /* generation 0: no voters decide it */
     struct ring_entries *entries;
+    struct cluster_config config; /* in force on the sender; may be unknown */
     struct view_node *node; /* sorted by id, with room for one more */
     size_t count;
     usec_t keys_stamp;

@@ -32,6 +32,12 @@ gateway_view_new(const struct view *before, const struct member_info *self,
     v->state_digest = s->digest;
     v->minority = gateway_state_is_minority(s);
     v->quorum.ring = s->ring;
+    v->config = cluster_config_rules_digest(&s->config.values) == v->terms.rules ? s->config
+                                                                                 : before->config;
+    if (cluster_config_is_known(&v->config.values)) {
+        v->config.values.of[CLUSTER_SET_REPLICAS] = v->replicas;
+        v->config.values.of[CLUSTER_SET_PLACEMENT] = v->placement;
+    }
     return v;
 }
 

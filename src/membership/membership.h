@@ -264,6 +264,7 @@ struct membership_progress {
     uint64_t restart;    /* cluster_restart_bits() for its data */
     uint64_t slow;       /* enum slow_judge_verdict on this node */
     uint64_t device;     /* enum cluster_device */
+    uint64_t asked;       /* node_config.changes */
     uint64_t uses_quorum; /* not 0: by the settings; a change has to be announced at once */
     uint64_t votes_saved; /* membership_out.votes_number: the disk has no earlier votes */
 };

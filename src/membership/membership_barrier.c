@@ -54,7 +54,7 @@ membership_barrier_lead(struct membership *c, bool takes_over, usec_t now)
         uint32_t at = ring_position_at(v->ring, i);
         uint16_t owner[VIEW_REPLICAS_MAX];
         unsigned first = ring_owners_at(v->ring, at, owner);
-        unsigned count = first + ring_owners_at(v->next, at, owner + first);
+        unsigned count = first + ring_owners_at(view_next_alike(v), at, owner + first);
         bool moves = first > 0 && count > first && owner[0] != owner[first];
 
         for (unsigned k = 0; k < count; k++) {

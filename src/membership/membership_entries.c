@@ -8,8 +8,10 @@
 static void
 placement_check(struct membership *c, const struct ring_entry *op)
 {
-    if (op->placement != (uint8_t)c->settings->cluster.placement ||
-        op->replicas != (uint8_t)c->settings->cluster.replicas) {
+    struct ring_terms terms = ring_entry_terms(op);
+
+    if (terms.next_placement != c->self.asks.of[CLUSTER_SET_PLACEMENT] ||
+        terms.next_replicas != c->self.asks.of[CLUSTER_SET_REPLICAS]) {
         struct membership_event *n = membership_note_add(c, MEMBERSHIP_PLACEMENT);
 
         if (n) {
@@ -52,6 +54,9 @@ static bool
 ring_entry_rescales(const struct membership *c, const struct ring_entry *was,
                     const struct ring_entry *op)
 {
+    if (was->kind == RING_ENTRY_PLACEMENT) {
+        return was->placement != op->placement;
+    }
     return ring_entry_weight(was) != ring_entry_weight(op) &&
            (c->view->placement == RING_KETAMA_WEIGHTED ||
             (was->state == RING_JOINING && op->node != c->self.id && view_is_promoted(c->view)));

@@ -48,10 +48,18 @@ group_is_possible(const struct membership *c)
     return membership_is_voted(c) && c->votes.draft == 0;
 }
 
-static bool
-member_is_caught_up(const struct membership *c, const struct member_info *m)
+bool
+membership_group_is_caught_up(const struct membership *c, const struct member_info *m)
 {
     return (m->ring_ops & CLUSTER_CAUGHT_UP) != 0 && m->ring_digest == c->digest;
+}
+
+void
+membership_group_announce(struct membership *c, usec_t now)
+{
+    c->self.ring_ops = ring_entries_count(c->ops) | CLUSTER_CAUGHT_UP;
+    c->self.ring_digest = c->digest;
+    membership_announce(c, now);
 }
 
 static bool
@@ -62,7 +70,8 @@ group_is_caught_up(const struct membership *c)
         struct swim_member m;
 
         if (entry_is_joining(op) && (!membership_find_live(c, op->node, &m) ||
-                                     m.info->nonce != op->run || !member_is_caught_up(c, m.info))) {
+                                     m.info->nonce != op->run ||
+                                     !membership_group_is_caught_up(c, m.info))) {
             return false;
         }
     }
@@ -78,11 +87,8 @@ membership_group_take_over(struct membership *c, usec_t now)
     if (membership_group_others(c) == 0 || !group_is_possible(c)) {
         return false;
     }
-    if (!member_is_caught_up(c, &c->self)) {
-        /* Its next membership_ring_announce() withdraws this. */
-        c->self.ring_ops = ring_entries_count(c->ops) | CLUSTER_CAUGHT_UP;
-        c->self.ring_digest = c->digest;
-        membership_announce(c, now);
+    if (!membership_group_is_caught_up(c, &c->self)) {
+        membership_group_announce(c, now);
         c->change = (struct membership_change){ CHANGE_TAKE_OVER, RING_UP, now, now };
     }
     if (!group_is_caught_up(c)) {

@@ -132,10 +132,31 @@ void membership_former_keys_on_view(struct membership *c, struct view *v);
 /* No node lacks a write of this one any more, or it has no records. Frees the state. */
 void membership_former_keys_forget(struct membership *c);
 
+/* -- membership_config.c ----------------------------------------------------------------------- */
+
+void membership_config_init(struct membership *c);
+void membership_config_step(struct membership *c, usec_t now);
+/* Returns the placement entry of a cluster that this node starts, without a stamp. */
+struct ring_entry membership_config_first(const struct membership *c);
+/* Sets v->config. */
+void membership_config_on_view(struct membership *c, struct view *v, usec_t now);
+/* Takes the GOSSIP_CONFIG of a state. */
+void membership_config_heard(struct membership *c, const struct cluster_config *config);
+/* Makes that of this node, which points to room. Returns false if there is none. */
+bool membership_config_message(const struct membership *c, struct cluster_config *room,
+                               struct gossip_message *ret);
+/* True if the ring names rules that this node does not know. */
+bool membership_config_lacks_rules(const struct membership *c);
+/* True if the member's state may bring them, or an announcement for which a change waits. */
+bool membership_config_awaits(const struct membership *c, const struct member_info *m);
+
 /* -- membership_group.c ------------------------------------------------------------------------ */
 
 /* Returns how many other nodes join at the same time; 0 unless this node's entry is JOINING. */
 unsigned membership_group_others(const struct membership *c);
+/* Announces CLUSTER_CAUGHT_UP for the current ring, until the next membership_ring_announce(). */
+void membership_group_announce(struct membership *c, usec_t now);
+bool membership_group_is_caught_up(const struct membership *c, const struct member_info *m);
 /* Call while this node is ready to take over. Returns false if it has to request that alone. */
 bool membership_group_take_over(struct membership *c, usec_t now);
 

@@ -366,6 +366,8 @@ packet_sort(struct membership *c, enum membership_way way, const struct gossip_c
             membership_clock_received(c, from, &m[i], now);
         } else if (state && m[i].kind == GOSSIP_FORMER_SIZE) {
             membership_superseded_heard(c, &m[i]);
+        } else if (state && m[i].kind == GOSSIP_CONFIG) {
+            membership_config_heard(c, m[i].config);
         } else if (m[i].kind == GOSSIP_LINK) {
             membership_unreachable_received(c, from, &m[i], now);
         } else if (m[i].kind == GOSSIP_KEYS) {

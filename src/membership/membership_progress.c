@@ -42,6 +42,7 @@ membership_progress_get(const struct node *n, struct membership_progress *ret)
         .restart = cluster_restart_bits(restart_time(n)),
         .slow = (uint64_t)atomic_load(&n->slow.verdict),
         .device = (uint64_t)atomic_load(&n->slow.device),
+        .asked = atomic_load(&n->config.changes),
         .uses_quorum = write_level_uses_quorum(n->settings),
         .votes_saved = atomic_load_explicit(&n->votes_saved, memory_order_acquire),
     };

@@ -368,7 +368,11 @@ lease_publish(struct membership *c)
 void
 membership_quorum_announce(struct membership *c, usec_t now)
 {
-    if (write_level_uses_quorum(c->settings) != ((c->self.features & CLUSTER_QUORUM) != 0)) {
+    bool is_due = c->config.agreement.state >= AGREEMENT_FEW_NODES ||
+                  (c->node && c->quorum.seen < c->view->number); /* the settings follow the view */
+    bool is_needed = write_level_uses_quorum(c->settings) || (is_due && c->config.needs_leases);
+
+    if (is_needed != ((c->self.features & CLUSTER_QUORUM) != 0)) {
         c->self.features ^= CLUSTER_QUORUM;
         membership_announce(c, now);
         c->view_stale = true;

@@ -45,6 +45,9 @@ former_read(struct membership *c, usec_t until, struct slice saved_ring, usec_t 
     usec_t whole_at = last_record, covered_at = last_record, complete = 0;
 
     while (result == GOSSIP_CODEC_OK && (result = gossip_codec_next(&r, &m)) == GOSSIP_CODEC_OK) {
+        if (m.kind == GOSSIP_CONFIG) {
+            c->config.in_force = *m.config;
+        }
         if (membership_rings_add(c, &c->restore.saved, &m) || m.kind != GOSSIP_DIGEST ||
             membership_former_keys_read(c, &m)) {
             continue;

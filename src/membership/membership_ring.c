@@ -57,7 +57,7 @@ membership_replicas(const struct membership *c)
 {
     const struct ring_entry *op = ring_entries_find(c->ops, 0);
 
-    return op ? op->replicas : (unsigned)c->settings->cluster.replicas;
+    return op ? op->replicas : c->self.asks.of[CLUSTER_SET_REPLICAS];
 }
 
 /* Changes the ring state of an unresponsive node. Every node derives the identical entry. The stamp
@@ -420,6 +420,9 @@ membership_ring_taken(struct membership *c, usec_t now)
 static bool
 member_may_be_ahead(const struct membership *c, const struct member_info *m, usec_t now)
 {
+    if (membership_config_awaits(c, m)) {
+        return true;
+    }
     if (c->facts.in_use) {
         return m->ring_digest != c->digest &&
                now - c->ring_changed_at >= membership_timeout(c, RESYNC_EVERY, 100);

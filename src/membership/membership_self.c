@@ -335,13 +335,9 @@ entry_resync(struct membership *c, usec_t now)
 static void
 placement_propose(struct membership *c, usec_t now)
 {
-    struct ring_entry op = {
-        .kind = RING_ENTRY_PLACEMENT,
-        .stamp = STAMP_UNASKED(membership_clock_wall(c, now)),
-        .placement = (uint8_t)c->settings->cluster.placement,
-        .replicas = (uint8_t)c->settings->cluster.replicas,
-    };
+    struct ring_entry op = membership_config_first(c);
 
+    op.stamp = STAMP_UNASKED(membership_clock_wall(c, now));
     membership_ring_propose(c, op, now);
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 #include "base/buf.h"
 #include "base/rng.h"
+#include "cluster/agreement.h"
 #include "cluster/consensus.h"
 #include "cluster/ring.h"
 #include "cluster/slow_judge.h"
@@ -70,6 +71,16 @@ struct membership_rings {
     struct vote_message  vote;  /* zero if there is none */
     struct ring_entries *used;  /* its GOSSIP_RING messages */
     struct ring_entries *voted; /* its GOSSIP_VOTED messages */
+};
+
+/* See membership_config.c. */
+struct membership_config_state {
+    struct cluster_config asked;     /* by this node's settings, */
+    uint64_t              changes;   /* ... as of this node_config.changes */
+    struct cluster_config in_force;  /* by the latest view, the saved ring or the settings */
+    struct cluster_config heard;     /* in force on another node */
+    struct agreement      agreement; /* of the latest view */
+    bool                  needs_leases; /* its target has keys at level quorum */
 };
 
 /* See membership_disk.c. */
@@ -332,6 +343,7 @@ struct membership {
     struct membership_change   change;
     struct membership_clock    clock;
     struct membership_complete complete;
+    struct membership_config_state config;
     struct membership_disk     disk;
     struct membership_exchange exchange;
     struct membership_facts    facts;

@@ -97,6 +97,13 @@ is_alive_at(const struct membership *c, const struct addr *addr)
     return false;
 }
 
+/* True if this node needs the full state even if the digests match, as in an id conflict. */
+static bool
+self_is_unsure(const struct membership *c)
+{
+    return c->taken || c->self.phase == PHASE_JOINING || membership_config_lacks_rules(c);
+}
+
 /* True if the full state has to be sent. */
 static bool
 is_whole(struct membership *c, bool calls, const struct addr *to)
@@ -113,7 +120,7 @@ is_whole(struct membership *c, bool calls, const struct addr *to)
     if (tell) {
         c->exchange.tell = (struct addr){ .port = 0 };
     }
-    if (tell || c->taken || c->self.phase == PHASE_JOINING || !is_alive_at(c, to)) {
+    if (tell || self_is_unsure(c) || !is_alive_at(c, to)) {
         return true;
     }
     c->exchange.asked[c->exchange.asked_next++ % MEMBERSHIP_ASKED_MAX] = *to;
@@ -141,7 +148,8 @@ state_add_ring(const struct membership *c, const struct ring_entries *used, stru
     const struct consensus_status *s = consensus_status(c->votes.consensus);
     struct vote_message vote = { .kind = VOTE_NEWS, .flags = VOTE_FACTS,
                                  .ring = c->facts.replaced };
-    struct gossip_message news = { .kind = GOSSIP_VOTE, .vote = &vote };
+    struct gossip_message news = { .kind = GOSSIP_VOTE, .vote = &vote }, rules;
+    struct cluster_config room;
 
     if (!c->facts.in_use) {
         vote = (struct vote_message){ .kind = VOTE_NEWS,
@@ -149,7 +157,8 @@ state_add_ring(const struct membership *c, const struct ring_entries *used, stru
                                       .digest = ring_entries_digest(used) };
         vote.number = c->votes.draft + (vote.digest != c->digest);
     }
-    if (!state_add_entries(used, GOSSIP_RING, out)) {
+    if (!state_add_entries(used, GOSSIP_RING, out) ||
+        (membership_config_message(c, &room, &rules) && !gossip_codec_append(&rules, out))) {
         return false;
     }
     return vote.ring.generation == 0 ||
@@ -256,8 +265,7 @@ membership_write_state(struct membership *c, bool calls, bool secret, const stru
         .digest = members_digest(c),
         .ring_digest = c->digest,
     };
-    /* A node that may have an id conflict needs the full state, even if the digests match. */
-    bool unsure = calls && (c->taken || c->self.phase == PHASE_JOINING);
+    bool unsure = calls && self_is_unsure(c);
     bool refuses = !calls && c->exchange.is_refused;
     bool whole = is_whole(c, calls, to);
     struct gossip_message origin;

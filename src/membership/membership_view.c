@@ -22,6 +22,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
            old->version_max != m->version_max || old->features != m->features ||
            old->keys != m->keys || old->voter_run != m->voter_run ||
+           cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||
            strcmp(old->name, m->name) != 0 || strcmp(old->release, m->release) != 0;
 }
@@ -179,6 +180,7 @@ membership_view_step(struct membership *c, usec_t now)
     if (v->orphans != c->view->orphans || membership_barrier_is_open(c)) {
         membership_wake_by(c, now + 1);
     }
+    membership_config_on_view(c, v, now);
     membership_anti_entropy_on_view(c, v, now);
     membership_former_keys_on_view(c, v);
     membership_stand_in_on_view(c, v, now);

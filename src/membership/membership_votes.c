@@ -248,6 +248,9 @@ draft_step(struct membership *c, usec_t now)
 {
     usec_t at = c->votes.request_at + (c->votes.draft != 0 ? 0 : DRAFT_WAIT);
 
+    if (ring_changes_find(&c->votes.request, 0) && ring_entries_find(c->ops, 0)) {
+        return; /* only the voters change the cluster's settings; the request expires */
+    }
     if (c->votes.request.count > 0 && self_is_cut_off(c) && !status_of(c)->is_founding &&
         !c->view_stale && membership_is_due(c, at, now)) {
         ring_use(c, c->ops, &c->votes.request, c->votes.draft + 1, now);

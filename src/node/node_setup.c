@@ -301,7 +301,7 @@ node_free(struct node *n)
     free(n->slow_history);
     free(n->flash);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
-    free(n->config.relay);
+    node_config_fini(n);
     free(n->latency_base);
     free(n);
 }

@@ -1,6 +1,7 @@
 #include "proto/gossip_codec.h"
 #include "base/hash.h"
 #include "crypto/keyring.h"
+#include "proto/config_codec.h"
 #include "proto/gossip_bytes.h"
 #include "proto/vote_codec.h"
 
@@ -57,6 +58,8 @@ get_addr(struct input *in, struct addr *ret)
 static char *
 put_info(char *p, const struct member_info *i)
 {
+    bool asks = cluster_config_is_known(&i->asks);
+
     p = put(p, i->id, 8);
     p = put(p, i->incarnation, 8);
     p = put(p, i->nonce, 8);
@@ -74,11 +77,12 @@ put_info(char *p, const struct member_info *i)
     p = put_text(p, i->host);
     p = put_text(p, i->zone);
     p = put(p, i->keys, 4);
-    if (i->name[0] != '\0' || i->release[0] != '\0' || i->voter_run != 0) {
+    if (i->name[0] != '\0' || i->release[0] != '\0' || i->voter_run != 0 || asks) {
         p = put_text(p, i->name);
         p = put_text(p, i->release);
     }
-    return i->voter_run != 0 ? put(p, i->voter_run, 8) : p;
+    p = i->voter_run != 0 || asks ? put(p, i->voter_run, 8) : p;
+    return asks ? put(config_codec_write_values(p, &i->asks), i->unsaved, 1) : p;
 }
 
 static void
@@ -101,10 +105,14 @@ get_info(struct input *in, struct member_info *ret)
     get_text(in, ret->host, CLUSTER_HOST_MAX);
     get_text(in, ret->zone, CLUSTER_ZONE_MAX);
     ret->keys = (uint32_t)get(in, 4);
-    if ((ret->features & CLUSTER_NAMED) != 0 && in->rest.len > 0) {
+    if ((ret->features & (CLUSTER_NAMED | CLUSTER_ASKS)) != 0 && in->rest.len > 0) {
         get_text(in, ret->name, CLUSTER_NODE_MAX);
         get_text(in, ret->release, CLUSTER_RELEASE_MAX);
         ret->voter_run = in->rest.len >= 8 ? get(in, 8) : 0;
+    }
+    if ((ret->features & CLUSTER_ASKS) != 0 && in->rest.len > 0) {
+        config_codec_read_values(in, &ret->asks);
+        ret->unsaved = (uint32_t)get(in, 1) & CLUSTER_CONFIG_ALL;
     }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;
 }
@@ -382,6 +390,8 @@ put_body(char *p, const struct gossip_message *m)
         return put_link(p, m);
     case GOSSIP_RELAYED:
         return put_relayed(p, m);
+    case GOSSIP_CONFIG:
+        return config_codec_write(p, m->config);
     }
     return p;
 }
@@ -545,6 +555,10 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
     case GOSSIP_KEYS:
         get_keys(in, m);
         break;
+    case GOSSIP_CONFIG:
+        config_codec_read(in, &r->config);
+        m->config = &r->config;
+        break;
     }
 }
 
@@ -563,7 +577,7 @@ gossip_codec_next(struct gossip_codec_reader *r, struct gossip_message *ret)
         }
         r->rest = slice_from(in.rest, (size_t)len);
         if ((type < GOSSIP_PING || type > GOSSIP_CLOCK) &&
-            (type < GOSSIP_VOTE || type > GOSSIP_RELAYED)) {
+            (type < GOSSIP_VOTE || type > GOSSIP_CONFIG)) {
             continue;
         }
         in.rest.len = (size_t)len;

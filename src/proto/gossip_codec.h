@@ -14,8 +14,8 @@
  * state follows, or nothing.
  *
  * Texts (host, zone, name, release) must be printable ASCII without spaces and "|", so they are
- * safe to print.  Name, release and voter_run end a member's info, and are optional; see
- * CLUSTER_NAMED.
+ * safe to print.  The fields of a member's info from name on are optional; see CLUSTER_NAMED and
+ * CLUSTER_ASKS.
  *
  * The caller owns all buffers. Only the functions that append allocate.
  */
@@ -61,6 +61,7 @@ struct gossip_codec_reader {
     struct gossip_codec_header header;
     struct member_info         info; /* of the message read last */
     struct vote_message        vote; /* of the last GOSSIP_VOTE */
+    struct cluster_config      config; /* of the last GOSSIP_CONFIG */
 };
 
 /* Reads the header.  After GOSSIP_CODEC_SEALED, r->rest is ciphertext, key id and tag. */

@@ -9,7 +9,7 @@
  * as MB, Mi or MiB), bare: bytes; USEC a number with us, ms, s, m, h or d, bare: seconds; OCTAL
  * digits 0..7; CHOICE one of its words.  memory_limit also takes megabytes and "auto".
  *
- * struct settings has no pointers and may be copied.  A module receives only its own section.  One
+ * struct settings owns no memory and may be copied.  A module receives only its own section.  One
  * thread at a time changes settings; others read LIVE ones with SETTINGS_LIVE().
  */
 #pragma once
@@ -112,7 +112,17 @@ struct settings {
     unsigned char given[SETTINGS]; /* enum settings_source: nonzero if set explicitly */
     bool chosen[SETTINGS];         /* set, and not to a default that is a word (NOMINAL) */
     struct settings_machine machine; /* the caller sets it right after the defaults */
+    const char *new_levels; /* not NULL: replaces write_levels, which other threads may read */
 };
+
+/* Returns write_levels. The text never changes. Any thread. */
+static inline const char *
+settings_write_levels(const struct settings *s)
+{
+    const char *levels = __atomic_load_n(&s->new_levels, __ATOMIC_ACQUIRE);
+
+    return levels != NULL ? levels : s->cluster.write_levels;
+}
 
 /* In rising precedence. */
 enum settings_source {

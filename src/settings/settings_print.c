@@ -157,7 +157,9 @@ field_print(const struct settings *s, const struct setting *row, char *out, size
         n = snprintf(out, size, "%llo", (unsigned long long)settings_number(s, row));
         break;
     case SETTING_TYPE_TEXT:
-        n = snprintf(out, size, "%s", (const char *)s + row->offset);
+        n = snprintf(out, size, "%s",
+                     settings_id(row) == SETTING_write_levels ? settings_write_levels(s)
+                                                              : (const char *)s + row->offset);
         break;
     case SETTING_TYPE_CHOICE:
         word = choice_word(row, settings_number(s, row));

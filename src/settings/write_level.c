@@ -45,6 +45,9 @@ write_level_of(const char *rules, struct slice key, enum write_level otherwise)
 err_t
 write_level_check(const char *rules, struct err_detail *d)
 {
+    if (strpbrk(rules, "\r\n")) {
+        return err_set(d, ERR_INVALID, "write_levels: a prefix must not contain a line break");
+    }
     while (*rules != '\0') {
         const char *rule = rules;
         enum write_level level;

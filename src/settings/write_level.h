@@ -17,16 +17,25 @@ enum write_level write_level_of(const char *rules, struct slice key, enum write_
 static inline enum write_level
 write_level_of_key(const struct settings *s, struct slice key)
 {
-    return write_level_of(s->cluster.write_levels, key,
-                          (enum write_level)SETTINGS_LIVE(s->cluster.write_level));
+    enum write_level otherwise = (enum write_level)SETTINGS_LIVE(s->cluster.write_level);
+    const char *rules = settings_write_levels(s);
+
+    return rules[0] == '\0' ? otherwise : write_level_of(rules, key, otherwise);
 }
 
-/* True if any key has the level quorum. Any thread. */
+/* True if any key has the level quorum. */
+static inline bool
+write_level_any_is_quorum(const char *rules, enum write_level otherwise)
+{
+    return otherwise == WRITE_LEVEL_QUORUM || (rules[0] != '\0' && strstr(rules, "=quorum"));
+}
+
+/* The same by the settings. Any thread. */
 static inline bool
 write_level_uses_quorum(const struct settings *s)
 {
-    return SETTINGS_LIVE(s->cluster.write_level) == WRITE_LEVEL_QUORUM ||
-           (s->cluster.write_levels[0] != '\0' && strstr(s->cluster.write_levels, "=quorum"));
+    return write_level_any_is_quorum(settings_write_levels(s),
+                                     (enum write_level)SETTINGS_LIVE(s->cluster.write_level));
 }
 
 /* The same for the level one. */
@@ -34,14 +43,14 @@ static inline bool
 write_level_uses_one(const struct settings *s)
 {
     return SETTINGS_LIVE(s->cluster.write_level) == WRITE_LEVEL_ONE ||
-           strstr(s->cluster.write_levels, "=one");
+           strstr(settings_write_levels(s), "=one");
 }
 
 /* False only if all keys have the level one. Any thread. */
 static inline bool
 write_level_may_exceed_one(const struct settings *s)
 {
-    return s->cluster.write_levels[0] != '\0' ||
+    return settings_write_levels(s)[0] != '\0' ||
            SETTINGS_LIVE(s->cluster.write_level) != WRITE_LEVEL_ONE;
 }
 

@@ -93,7 +93,9 @@ addr_size(const struct addr *a)
 static size_t
 info_size(const struct member_info *i)
 {
-    size_t optional = strlen(i->name) + strlen(i->release) + (i->voter_run != 0 ? 8 : 0);
+    size_t asks = cluster_config_is_known(&i->asks) ? CLUSTER_CONFIG_BYTES + 1 : 0;
+    size_t optional =
+        strlen(i->name) + strlen(i->release) + (i->voter_run != 0 || asks > 0 ? 8 + asks : 0);
 
     return 8 + 8 + 8 + addr_size(&i->addr) + 2 + 2 + 2 + 1 + 1 + 1 + 8 + 4 + 8 + 8 + 1 +
            strlen(i->host) + 1 + strlen(i->zone) + 4 + (optional > 0 ? 1 + 1 + optional : 0);
@@ -140,6 +142,8 @@ gossip_size(const struct gossip_message *m)
         return TLV + 8 + 8 + 1;
     case GOSSIP_RELAYED:
         return TLV + 8 + 8 + 8 + 1;
+    case GOSSIP_CONFIG:
+        return TLV + CLUSTER_CONFIG_BYTES + 2 + strlen(m->config->write_levels);
     case GOSSIP_ORIGIN:
         return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:

@@ -8,6 +8,7 @@
 #include "base/addr.h"
 #include "base/clock.h"
 #include "base/slice.h"
+#include "types/cluster_config.h"
 #include "types/vote.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -66,6 +67,7 @@ enum cluster_gap {
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
 #define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/copies/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
+#define CLUSTER_ASKS         0x4000u /* it announces member_info.asks; older nodes drop that */
 /* it counts as dead, because its data links fail (membership/membership_unreachable.c) */
 #define CLUSTER_UNREACHABLE  0x8000u
 /* it takes PEER_RELAY, PEER_ECHO, GOSSIP_LINK and GOSSIP_RELAYED (node/peer/link_route.h) */
@@ -86,7 +88,8 @@ enum cluster_gap {
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
 
-/* In member_info.ring_ops: the joining node is ready to take over from the ring of ring_digest. */
+/* In member_info.ring_ops: the node is ready for the change that follows the ring of ring_digest.
+ * That is its takeover if it joins, and else a change of the cluster's settings. */
 #define CLUSTER_CAUGHT_UP (1u << 31)
 
 /* The state of a node's flash device, in rising order of severity. */
@@ -128,6 +131,8 @@ struct member_info {
     char                name[CLUSTER_NODE_MAX + 1];       /* its node_id; empty: none or unknown */
     char                release[CLUSTER_RELEASE_MAX + 1]; /* Magpie's version; empty: unknown */
     uint64_t            voter_run;   /* under which it saves its votes; 0: it has no disk */
+    struct cluster_values asks;      /* by its own settings */
+    uint32_t            unsaved;     /* the set of those that a restart would change */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */
@@ -141,11 +146,12 @@ const char *cluster_name_of_id(const char *given, char out[CLUSTER_NODE_MAX + 1]
 const char *cluster_member_name(const struct member_info *m, char out[CLUSTER_NAME_MAX]);
 /* Returns the member's version of Magpie, or "-" if it is unknown. */
 const char *cluster_member_release(const struct member_info *m);
-/* True if an older node has relayed the info without name, release and voter_run. */
+/* True if an older node has relayed the info without some of the fields from name on. */
 static inline bool
 cluster_member_is_stripped(const struct member_info *m)
 {
-    return (m->features & CLUSTER_NAMED) != 0 && m->release[0] == '\0';
+    return ((m->features & CLUSTER_NAMED) != 0 && m->release[0] == '\0') ||
+           ((m->features & CLUSTER_ASKS) != 0 && !cluster_config_is_known(&m->asks));
 }
 
 static inline uint32_t
@@ -274,6 +280,7 @@ enum gossip_kind {
                         it does not work. Only in a datagram */
     GOSSIP_RELAYED,  /* ring_digest; from, id: the two ends, with a third node between them; seq:
                         GOSSIP_AGREE or GOSSIP_AGREED, which it stands for. Only in a datagram */
+    GOSSIP_CONFIG,   /* config: the sender's values in force. Only in a state */
 };
 
 struct gossip_message {
@@ -292,6 +299,7 @@ struct gossip_message {
     usec_t                    stamp;
     struct slice              keys;        /* as from keyring_pack(); borrowed like info */
     const struct vote_message *vote;       /* borrowed like info */
+    const struct cluster_config *config;   /* likewise */
 };
 
 #define GOSSIP_PACKET_MAX 1232 /* bytes of a datagram: fits every path of IPv6, in tunnels too */

@@ -62,6 +62,10 @@ check_message(const struct gossip_message *m)
     case GOSSIP_ORIGIN:
     case GOSSIP_LINK:
         break;
+    case GOSSIP_CONFIG:
+        assert(cluster_config_is_sound(&m->config->values) &&
+               strlen(m->config->write_levels) <= CLUSTER_CONFIG_TEXT_MAX);
+        break;
     case GOSSIP_RELAYED:
         assert(m->from != m->id && (m->seq == GOSSIP_AGREE || m->seq == GOSSIP_AGREED));
         break;

@@ -4,7 +4,8 @@
  * Unlike nodes.c it has no probe in the nodes: judged/judge.h sees only the replies that clients
  * get, and the failures of the scenario.
  *
- * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--copies] [--trace] [--watch KEY]
+ * usage: promises [--seed N] [--seeds N] [--only FAILURE] [--changes] [--copies] [--trace]
+ *                 [--watch KEY]
  *
  * Without arguments it runs each failure once, and with LONG_RUN (effort.h) 60 more seeds and
  * the mutants. Each of several seeds runs in a process of its own, so that all failing ones are
@@ -30,7 +31,7 @@
 struct options {
     uint64_t seed, seeds;
     enum failure only;
-    bool traces, asserts_copies;
+    bool traces, asserts_copies, changes;
     const char *watched;
 };
 
@@ -84,17 +85,40 @@ episode_load(struct workload *w, struct episode *e)
 }
 
 static void
+sync_await(struct workload *w)
+{
+    w->pace = WORKLOAD_IDLES;
+    workload_await_sync(w);
+    testbed_assert_settings(w->testbed);
+}
+
+/* The judge knows of no failure yet, so it lets no error and no older value pass. */
+static void
+settings_change(struct workload *w, unsigned changes, usec_t lead)
+{
+    testbed_change(w->testbed, changes, rng_next(&w->rng));
+    w->pace = WORKLOAD_RUNS;
+    testbed_run(w->testbed, lead != 0 ? lead : SECONDS(1));
+    if (lead == 0) {
+        sync_await(w);
+    }
+}
+
+static void
 episode_run(struct workload *w, struct episode *e)
 {
     w->pace = WORKLOAD_HURRIES;
     testbed_run(w->testbed, 300 * USEC_PER_MSEC);
+    if (e->changes != 0) {
+        settings_change(w, e->changes, e->lead);
+    }
+    e->replicas = (e->changes & CHANGES_REPLICAS) && e->lead != 0 ? 2 : w->testbed->replicas;
     (e->is_audited ? episode_audit : episode_load)(w, e);
     testbed_mend(w->testbed, e);
     e->ended = w->testbed->world.now;
     w->pace = WORKLOAD_RUNS;
     testbed_run(w->testbed, SECONDS(1));
-    w->pace = WORKLOAD_IDLES;
-    workload_await_sync(w);
+    sync_await(w);
     e->healed = w->testbed->world.now;
 }
 
@@ -108,11 +132,11 @@ seed_choose(const struct options *o, uint64_t seed)
 {
     static char repeat[96];
 
-    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s", seed,
+    snprintf(repeat, sizeof repeat, "t/sim/promises --seed %" PRIu64 "%s%s%s%s", seed,
              o->only != FAILURES ? " --only " : "",
              o->only != FAILURES ? scenario_word(o->only) : "",
-             o->asserts_copies ? " --copies" : "");
-    scenario_draw(&scenario, seed, o->only);
+             o->asserts_copies ? " --copies" : "", o->changes ? " --changes" : "");
+    scenario_draw(&scenario, seed, o->only, o->changes);
     testbed.world.repeat = repeat;
 }
 
@@ -129,6 +153,11 @@ family_begin(const struct options *o, uint64_t seed)
     workload_init(&workload, &testbed);
     workload_await_sync(&workload);
     workload_fill(&workload);
+    if (scenario.gets_levels_late) {
+        settings_change(&workload, CHANGES_RULES, 0);
+        workload_rest(&workload);
+        copies_assert(&testbed);
+    }
     workload.judge.reads = workload.judge.exact = 0;
 }
 
@@ -230,8 +259,10 @@ options_parse(int argc, char **argv)
         while (failure < FAILURES && strcmp(value, scenario_word((enum failure)failure)) != 0) {
             failure++;
         }
-        if (strcmp(name, "--trace") == 0 || strcmp(name, "--copies") == 0) {
-            *(name[2] == 't' ? &o.traces : &o.asserts_copies) = true;
+        bool *flag = strcmp(name, "--trace") == 0 ? &o.traces : strcmp(name, "--copies") == 0 ? &o.asserts_copies : strcmp(name, "--changes") == 0 ? &o.changes : NULL;
+
+        if (flag != NULL) {
+            *flag = true;
             continue;
         }
         if (strcmp(name, "--seed") == 0 || strcmp(name, "--seeds") == 0) {

@@ -143,7 +143,7 @@ local_member_correct(const struct settings *s, struct cluster_sockets *places,
     memcpy(self->addr.ip, a.ip, sizeof a.ip);
     /* Clients keep a host that the operator has named, and one that ketama hashes. */
     if (s->net.host[0] == '\0' && !cluster_sockets_address(places, &listed) &&
-        s->cluster.placement == SETTINGS_PLACEMENT_NATIVE) {
+        SETTINGS_LIVE(s->cluster.placement) == SETTINGS_PLACEMENT_NATIVE) {
         memset(self->host, 0, sizeof self->host);
         snprintf(self->host, sizeof self->host, "%.63s", addr_print_ip(&a, text));
     }

@@ -1,13 +1,32 @@
 #include "node/core/node_config.h"
 #include "crypto/secret.h"
 #include "node/core/node.h"
+#include "settings/settings_cluster.h"
 #include "store/store_admin.h"
+
+#include <stdlib.h>
+
+struct node_config_text {
+    struct node_config_text *next;
+    char text[];
+};
+
+static void
+config_lock(struct node *n)
+{
+    spin_lock(&n->config.lock);
+    if (!cluster_config_is_known(&n->config.asked.values)) {
+        settings_cluster_get(n->settings, &n->config.asked);
+        n->config.saved = n->config.asked.values;
+    }
+}
 
 struct settings *
 node_config_begin(struct node *n)
 {
-    spin_lock(&n->config.lock);
+    config_lock(n);
     n->config.draft = *n->settings;
+    settings_cluster_put(&n->config.draft, &n->config.asked, NULL);
     return &n->config.draft;
 }
 
@@ -18,7 +37,8 @@ node_config_end(struct node *n)
     spin_unlock(&n->config.lock);
 }
 
-static void
+/* Returns NULL if there is no room. */
+static struct node_config_note *
 note_add(struct node *n, const struct setting *row, const struct conn_addr *by, bool is_tuning)
 {
     struct node_config *c = &n->config;
@@ -26,24 +46,143 @@ note_add(struct node *n, const struct setting *row, const struct conn_addr *by, 
 
     if (c->count >= (is_tuning ? NODE_CONFIG_NOTES : NODE_CONFIG_RING)) {
         c->missed++;
-        return;
+        return NULL;
     }
     c->count++;
     note->id = settings_id(row);
     note->source = (enum settings_source)c->draft.given[note->id];
     note->is_tuning = is_tuning;
+    note->kind = c->view != 0 && settings_cluster_has(row) ? NODE_CONFIG_ASKED
+                                                           : NODE_CONFIG_APPLIED;
     note->by = by != NULL ? *by : (struct conn_addr){ 0 };
     settings_print(n->settings, row, note->before, sizeof note->before);
     settings_print(&c->draft, row, note->after, sizeof note->after);
     atomic_store_explicit(&c->has_notes, true, memory_order_relaxed);
+    return note;
 }
+
+/* -- the settings of the cluster --------------------------------------------------------------- */
+
+/* Returns a copy of the draft's write_levels that lasts, or NULL if out of memory. */
+static const char *
+levels_keep(struct node *n)
+{
+    const char *text = n->config.draft.cluster.write_levels;
+    struct node_config_text *t = n->config.texts;
+
+    if (strcmp(text, n->settings->cluster.write_levels) == 0) {
+        return n->settings->cluster.write_levels;
+    }
+    while (t != NULL && strcmp(t->text, text) != 0) {
+        t = t->next;
+    }
+    if (t == NULL && (t = malloc(sizeof *t + strlen(text) + 1)) != NULL) {
+        memcpy(t->text, text, strlen(text) + 1);
+        t->next = n->config.texts;
+        n->config.texts = t;
+    }
+    return t != NULL ? t->text : NULL;
+}
+
+/* Asks for the draft's values. */
+static void
+draft_ask(struct node *n, const struct conn_addr *by, const char *levels)
+{
+    struct node_config *c = &n->config;
+    struct cluster_values asked = c->asked.values, saved = c->saved;
+
+    settings_cluster_get(&c->draft, &c->asked);
+    for (unsigned i = 0; i < CLUSTER_SETTINGS; i++) {
+        const struct setting *row = settings_cluster_row((enum cluster_setting)i);
+        unsigned char source = c->draft.given[settings_id(row)];
+
+        if (asked.of[i] != c->asked.values.of[i]) {
+            (void)note_add(n, row, by, false);
+        }
+        c->saved.of[i] = source == SETTINGS_FROM_LIVE ? saved.of[i] : c->asked.values.of[i];
+        __atomic_store_n(&n->settings->given[settings_id(row)], source, __ATOMIC_RELAXED);
+    }
+    if (cluster_config_diff(&asked, &c->asked.values) | cluster_config_diff(&saved, &c->saved)) {
+        c->changes++;
+    }
+    if (c->view == 0) {
+        settings_cluster_put(n->settings, &c->asked, levels);
+    }
+}
+
+unsigned
+node_config_asked(struct node *n, struct cluster_config *ret)
+{
+    config_lock(n);
+    unsigned unsaved = cluster_config_diff(&n->config.asked.values, &n->config.saved);
+
+    *ret = n->config.asked;
+    spin_unlock(&n->config.lock);
+    return unsaved;
+}
+
+/* Returns false if out of memory. */
+static bool
+values_adopt_locked(struct node *n, const struct cluster_config *to)
+{
+    struct cluster_config from;
+
+    settings_cluster_get(n->settings, &from);
+    settings_cluster_put(&n->config.draft, to, NULL);
+    const char *levels = levels_keep(n);
+
+    if (levels == NULL) {
+        return false;
+    }
+    for (unsigned i = 0; i < CLUSTER_SETTINGS; i++) {
+        const struct setting *row = settings_cluster_row((enum cluster_setting)i);
+        struct node_config_note *note =
+            from.values.of[i] != to->values.of[i] ? note_add(n, row, NULL, false) : NULL;
+
+        if (note != NULL) {
+            note->kind = NODE_CONFIG_ADOPTED;
+        }
+    }
+    settings_cluster_put(n->settings, to, levels);
+    return true;
+}
+
+bool
+node_config_follow(struct node *n, uint64_t view, const struct cluster_config *to)
+{
+    if (!cluster_config_is_known(&to->values) || view <= n->config.view) {
+        return true;
+    }
+    config_lock(n);
+    if (view > n->config.view && values_adopt_locked(n, to)) {
+        n->config.view = view;
+    }
+    spin_unlock(&n->config.lock);
+    return view <= n->config.view;
+}
+
+void
+node_config_fini(struct node *n)
+{
+    for (struct node_config_text *t; (t = n->config.texts) != NULL; free(t)) {
+        n->config.texts = t->next;
+        n->settings->new_levels = NULL;
+    }
+    free(n->config.relay);
+}
+
+/* -- changes ----------------------------------------------------------------------------------- */
 
 /* Publishes the draft.  Only the store can still refuse, so it comes first. */
 static err_t
 draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct err_detail *d)
 {
     const struct settings *draft = &n->config.draft;
+    const char *levels = levels_keep(n);
 
+    if (levels == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory");
+    }
     if (draft->store.memory_limit != n->settings->store.memory_limit &&
         !store_set_limit(n->store, draft->store.memory_limit)) {
         if (draft->store.preallocate) {
@@ -52,14 +191,15 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
         return err_set(d, ERR_DENIED, "memory_limit needs a restart beyond %zu MiB, the reserved "
                        "address space (memory_max)", store_limit_max(n->store) >> 20);
     }
+    draft_ask(n, by, levels);
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
 
-        if (row->when != SETTING_WHEN_LIVE) {
+        if (row->when != SETTING_WHEN_LIVE || settings_cluster_has(row)) {
             continue;
         }
         if (!settings_equal(n->settings, draft, row)) {
-            note_add(n, row, by, is_tuning);
+            (void)note_add(n, row, by, is_tuning);
         } else if (n->settings->given[i] != draft->given[i]) {
             /* No note, but the daemon warns of a default that is asked for and cannot work. */
             atomic_store_explicit(&n->config.has_notes, true, memory_order_relaxed);

@@ -4,6 +4,9 @@
  * Every change goes through here.  A spin lock orders the writers; readers use SETTINGS_LIVE() and
  * take no lock.  The node does not log, so each change leaves a note for the daemon.
  *
+ * A change of one of the cluster's settings (settings_cluster.h) is only a request.  The node's
+ * settings have the values of its view, or the requested ones until a view has any.
+ *
  * Any thread.  Tested in t/unit/node/command/exec_config.c and t/system/live_settings.py.
  */
 #pragma once
@@ -24,6 +27,7 @@ struct node_config_note {
     enum settings_source source;
     struct conn_addr     by; /* the client; CONN_NONE for a reload */
     bool                 is_tuning; /* by node_config_tune(), which any client may call */
+    enum { NODE_CONFIG_APPLIED, NODE_CONFIG_ASKED, NODE_CONFIG_ADOPTED } kind;
     char                 before[NODE_CONFIG_VALUE], after[NODE_CONFIG_VALUE];
 };
 
@@ -48,6 +52,12 @@ struct node_config {
     _Atomic bool    has_notes;
     unsigned        first, count; /* of the ring note[] */
     uint64_t        missed;       /* notes without room */
+    /* The settings of the cluster. */
+    struct cluster_config asked;  /* unknown: the settings still have the values of the start */
+    struct cluster_values saved;  /* what a restart would ask for */
+    _Atomic uint64_t changes;     /* of those two */
+    _Atomic uint64_t view;        /* number of the view with the values in force; 0: none */
+    struct node_config_text *texts; /* each write_levels so far; readers may still use any */
     struct node_config_note note[NODE_CONFIG_RING];
     struct node_config_relay *relay; /* the latest, or NULL; owned */
     _Atomic(struct node_config_relay *) unsent; /* the same, until the daemon takes it */
@@ -67,6 +77,12 @@ void node_config_end(struct node *n);
  * False if the value is refused. */
 bool node_config_tune(struct node *n, const struct conn_addr *by, const char *name,
                       const char *text);
+
+/* Gets the values that this node asks for.  Returns the set of those that a restart would undo. */
+unsigned node_config_asked(struct node *n, struct cluster_config *ret);
+/* Puts the values of the view with that number in force.  Returns false if out of memory. */
+MUST_CHECK bool node_config_follow(struct node *n, uint64_t view, const struct cluster_config *to);
+void node_config_fini(struct node *n);
 
 /* Takes the oldest note; false if there is none.  Adds the number of lost notes to *missed. */
 bool node_config_take_note(struct node *n, struct node_config_note *ret, uint64_t *missed);

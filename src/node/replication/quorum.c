@@ -116,7 +116,7 @@ quorum_has_all_writes(const struct worker *w, struct slice key, uint64_t hash)
 static bool
 key_has_stayed(const struct view *v, struct slice key, uint64_t hash)
 {
-    return view_lacks(v, v->self, key, hash, true) &&
+    return view_lacks_at(v, v->self, ring_position(v->ring, key, hash), true) &&
            !view_quorum_has(v->quorum.changed, view_quorum_group(v, key, hash));
 }
 

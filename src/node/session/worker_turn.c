@@ -38,6 +38,10 @@ worker_adopt(struct worker *w)
     if (w->now < w->slept_until && v->paused < w->paused) {
         w->slept_view = v->number; /* it was made before the pause */
     }
+    if (!node_config_follow(w->node, v->number, &v->config)) {
+        metric_add(&w->metrics, M_MALLOC_FAILS, 1);
+        return;
+    }
     w->view = v;
     w->replicates = w->admits = true;
     if (w->flash && view_is_serving(v) && v->copies == 0) {

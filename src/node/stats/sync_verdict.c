@@ -1,4 +1,5 @@
 #include "node/stats/sync_verdict.h"
+#include "cluster/agreement.h"
 #include "cluster/quorum_status.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -52,7 +53,8 @@ ring_is_whole(const struct view *v)
     }
     struct quorum_status quorum = quorum_status_of(v);
 
-    return v->next_ring_id == v->ring_id && !quorum.is_pending && quorum.orphaned == 0;
+    return v->next_ring_id == v->ring_id && !quorum.is_pending && quorum.orphaned == 0 &&
+           agreement_of(v).state < AGREEMENT_WAITING;
 }
 
 /* True if the voters may have changed the ring without this node. Its view learns that later. */
@@ -76,6 +78,7 @@ records_judge(const struct node *n, const struct view *v, struct sync_verdict *s
                   (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v));
     if (!s->is_ready || s->is_skewed || work.unverified != 0 || view_has_past(v) ||
         (v->copies_all && !all) || !ring_is_whole(v) ||
+        (cluster_config_is_known(&v->config.values) && work.asked != v->asked) ||
         (work.device > CLUSTER_DEVICE_SLOW && v->replicas > 1 && v->count > 1)) {
         fault_add(s, SYNC_FAULT_BUSY, 0);
     }

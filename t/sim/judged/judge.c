@@ -447,7 +447,7 @@ may_fail(const struct judge *j, const struct call *c)
         return true;
     }
     return c->door == e->victim || e->failure == FAILURE_LOST_REPLIES ||
-           (is_quorum && j->scenario->replicas == 2);
+           (is_quorum && e->replicas == 2);
 }
 
 static const char *

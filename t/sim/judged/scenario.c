@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #define BURST_LARGE 90000u /* more writes than the smallest table of requests holds */
+#define LEAD_MAX (1200 * USEC_PER_MSEC) /* most changes of settings are complete by then */
 
 static const struct {
     const char *word;
@@ -43,7 +44,7 @@ episode_draw(const struct scenario *s, struct rng *r, enum failure only)
 }
 
 void
-scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
+scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes)
 {
     struct rng r;
 
@@ -55,6 +56,7 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
     s->resyncs_slowly = rng_below(&r, 5) == 0;
     s->rations_flash = rng_below(&r, 5) == 0;
     s->has_long_values = rng_below(&r, 3) == 0;
+    s->gets_levels_late = rng_below(&r, 3) == 0;
     rng_init(&r, seed ^ UINT64_C(0x657069736f6465));
     s->burst = rng_below(&r, 8) == 0 ? BURST_LARGE : 1000;
     s->count = 1 + (rng_below(&r, 5) == 0);
@@ -65,18 +67,29 @@ scenario_draw(struct scenario *s, uint64_t seed, enum failure only)
     struct episode *last = &s->episode[s->count - 1];
 
     last->flushes = !last->is_audited && rng_below(&r, 4) == 0;
+    for (struct episode *e = s->episode; e <= last; e++) {
+        e->changes = changes || rng_below(&r, 5) == 0 ? 1u << rng_below(&r, 3) : 0;
+        e->changes |= e->changes != 0 && rng_below(&r, 4) == 0 ? 1u << rng_below(&r, 3) : 0;
+        e->lead = e->is_audited ? 0 : (usec_t)rng_below(&r, LEAD_MAX);
+    }
 }
 
 void
 scenario_print(const struct scenario *s)
 {
-    fprintf(stderr, "%u nodes, %u replicas, %u workers, %s%s%s%s\n", s->nodes, s->replicas,
+    fprintf(stderr, "%u nodes, %u replicas, %u workers, %s%s%s%s%s\n", s->nodes, s->replicas,
             s->workers, s->has_disks ? "data directories" : "no data directories",
             s->resyncs_slowly ? ", slow resync" : "", s->rations_flash ? ", flash_write_rate" : "",
-            s->has_long_values ? ", long values" : "");
+            s->has_long_values ? ", long values" : "", s->gets_levels_late ? ", late levels" : "");
     for (const struct episode *e = s->episode; e < s->episode + s->count; e++) {
         fprintf(stderr, "  %s of node %u%s%s", scenario_word(e->failure), e->victim,
                 e->is_audited ? ", audited" : "", e->flushes ? ", with flush_all" : "");
+        if (e->changes != 0) {
+            fprintf(stderr, ", %.3f s after a change of%s%s%s", (double)e->lead / 1e6,
+                    e->changes & CHANGES_REPLICAS ? " replicas" : "",
+                    e->changes & CHANGES_PLACEMENT ? " placement" : "",
+                    e->changes & CHANGES_RULES ? " rules" : "");
+        }
         const usec_t at[] = { e->began, e->ended, e->healed };
 
         for (unsigned i = 0; i < 3 && at[i] != INT64_MAX; i++) {

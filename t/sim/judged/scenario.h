@@ -30,13 +30,19 @@ enum failure {
     FAILURES
 };
 
+/* Settings of the cluster that an operator changes; bits. */
+enum { CHANGES_REPLICAS = 1, CHANGES_PLACEMENT = 2, CHANGES_RULES = 4 };
+
 struct episode {
     enum failure failure;
     unsigned victim;
     usec_t span;
     bool is_audited; /* no values are written, and all sessions are looked up before and during */
     bool flushes;    /* a client sends flush_all meanwhile */
+    unsigned changes; /* before the failure, */
+    usec_t lead;      /* ... by this time; 0: the failure waits until all are in sync again */
     /* Set by the run. */
+    unsigned replicas; /* the fewest that keys may have during the failure */
     usec_t began, ended;
     usec_t healed; /* when all nodes said "in sync" again */
 };
@@ -45,13 +51,14 @@ struct scenario {
     unsigned nodes, replicas, workers;
     bool has_disks, resyncs_slowly, rations_flash;
     bool has_long_values; /* which travel between nodes in parts */
+    bool gets_levels_late; /* all keys have the level one until the cache is full */
     unsigned burst;       /* writes during FAILURE_LOST_REPLIES */
     unsigned count;
     struct episode episode[SCENARIO_EPISODES_MAX];
 };
 
-/* only: the failure of all episodes, or FAILURES for any. */
-void scenario_draw(struct scenario *s, uint64_t seed, enum failure only);
+/* only: the failure of all episodes, or FAILURES for any. changes: each changes settings. */
+void scenario_draw(struct scenario *s, uint64_t seed, enum failure only, bool changes);
 void scenario_print(const struct scenario *s);
 /* Returns a static word, such as "crash". */
 const char *scenario_word(enum failure failure);

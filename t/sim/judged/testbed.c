@@ -2,7 +2,10 @@
 #include "../cluster/host_flash.h"
 #include "../cluster/sim_conn.h"
 #include "../engine/sim_tcp.h"
+#include "node/core/node.h"
+#include <stdio.h>
 
+#define SHARED_OPTIONS 5u /* the first options are settings of the cluster */
 #define STOP_MAX (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
 
 static void
@@ -38,14 +41,25 @@ on_accept(void *arg, struct tcp_end *end, int port)
 static void
 options_choose(struct testbed *t)
 {
+    static const char *const placements[] = { "placement=native", "placement=ketama-weighted",
+                                              "placement=ketama-oat" };
+    /* The last two give the keys of the ledger the same levels. */
+    static const char *const rules[][3] = {
+        { "write_level=one", "write_levels=", "item_size_max=1m" },
+        { "write_level=one", "write_levels=a:=all,q:=quorum", "item_size_max=1m" },
+        { "write_level=all", "write_levels=o:=one,f=one,b=one,q:=quorum", "item_size_max=512k" },
+    };
     const char **o = t->options;
 
+    *o++ = t->replicas == 3 ? "replicas=3" : "replicas=2";
+    *o++ = placements[t->placement];
+    for (unsigned i = 0; i < 3; i++) {
+        *o++ = rules[t->rules][i];
+    }
     *o++ = "join=unused.invalid"; /* seeds are given as addresses */
     *o++ = "memory_limit=3m";
     *o++ = "flash_path=flash:16m"; /* simulated by host_flash.h */
-    *o++ = "write_levels=a:=all,q:=quorum";
     *o++ = "peer_error=error";
-    *o++ = t->scenario->replicas == 3 ? "replicas=3" : "replicas=2";
     if (t->scenario->resyncs_slowly) {
         *o++ = "resync_rate=1m";
     }
@@ -66,6 +80,8 @@ void
 testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
 {
     t->scenario = s;
+    t->replicas = s->replicas;
+    t->rules = !s->gets_levels_late;
     sim_clock_init(&t->world, seed);
     sim_network_init(&t->paths, &t->world, s->nodes + 2);
     options_choose(t);
@@ -89,6 +105,51 @@ testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
     t->paths.site[s->nodes] =
         (struct site){ .powered = true, .accept_gateway = on_accept, .gateways = &t->gateway };
     host_start(&t->gateway);
+}
+
+static const struct setting *
+option_row(const char *option)
+{
+    char name[32];
+
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(option, "="), option);
+    return settings_find(name);
+}
+
+void
+testbed_change(struct testbed *t, unsigned changes, uint64_t random)
+{
+    t->replicas = changes & CHANGES_REPLICAS ? 5 - t->replicas : t->replicas;
+    t->placement = (t->placement + (changes & CHANGES_PLACEMENT ? 1 + (unsigned)(random % 2) : 0)) % 3;
+    t->rules = changes & CHANGES_RULES ? 1 + (t->rules == 1) : t->rules;
+    options_choose(t);
+    sim_trace(&t->world, "change: %s %s %s", t->options[0], t->options[1], t->options[3]);
+    for (struct host *h = t->host; h < t->host + t->scenario->nodes; h++) {
+        struct settings *draft = node_config_begin(h->node);
+
+        for (const char **o = t->options; o < t->options + SHARED_OPTIONS; o++) {
+            sim_need(!settings_set_live(draft, option_row(*o)->name, strchr(*o, '=') + 1, NULL));
+        }
+        sim_need(!node_config_commit(h->node, NULL, NULL));
+        node_config_end(h->node);
+    }
+}
+
+void
+testbed_assert_settings(struct testbed *t)
+{
+    for (unsigned i = 0; i <= t->scenario->nodes; i++) {
+        const struct host *h = i < t->scenario->nodes ? &t->host[i] : &t->gateway;
+        char value[SETTINGS_TEXT_MAX];
+
+        for (const char **o = t->options; o < t->options + SHARED_OPTIONS; o++) {
+            settings_print(h->node->settings, option_row(*o), value, sizeof value);
+            if (strcmp(value, strchr(*o, '=') + 1) != 0) {
+                scenario_print(t->scenario);
+                sim_fail(&t->world, "all say \"in sync\", but door %u lacks %s", i, *o);
+            }
+        }
+    }
 }
 
 static void

@@ -116,11 +116,17 @@ ring_has_owner(const struct ring *ring, uint32_t partition, uint16_t index)
     return count > 0;
 }
 
+static bool
+rings_are_native(const struct ring *ring, const struct ring *next)
+{
+    return ring_placement(ring) == RING_NATIVE && ring_placement(next) == RING_NATIVE;
+}
+
 /* False if this node has only gained keys since its last walk, and has missed no writes. */
 static bool
 strays_may_exist(const struct view *v)
 {
-    if (v->past_lost || v->placement != RING_NATIVE || !view_is_serving(v)) {
+    if (v->past_lost || !rings_are_native(v->ring, v->next) || !view_is_serving(v)) {
         return true;
     }
     for (uint32_t at = 0; at < CLUSTER_PARTITIONS; at++) {
@@ -130,7 +136,8 @@ strays_may_exist(const struct view *v)
             bool held =
                 ring_has_owner(p->ring, at, p->self) || ring_has_owner(p->next, at, p->self);
 
-            if ((held && !holds) || p->has_orphans || ring_points(p->ring) != CLUSTER_PARTITIONS) {
+            if ((held && !holds) || p->has_orphans || ring_points(p->ring) == 0 ||
+                !rings_are_native(p->ring, p->next)) {
                 return true;
             }
             holds = held;
@@ -143,14 +150,15 @@ strays_may_exist(const struct view *v)
 static bool
 roles_change(struct ownership_cursor *walk, const struct view *v)
 {
-    bool has_changed = walk->roles_ring == 0 || v->placement != RING_NATIVE;
+    bool is_native = rings_are_native(v->ring, v->next);
+    bool has_changed = walk->roles_ring == 0 || !is_native;
 
     /* A node outside the ring does not know yet which keys will be its own. */
     if (walk->roles_ring == v->ring_number || !v->node[v->self].in_ring) {
         return false;
     }
     walk->roles_ring = v->ring_number;
-    for (uint64_t at = 0; v->placement == RING_NATIVE && at < CLUSTER_PARTITIONS; at++) {
+    for (uint64_t at = 0; is_native && at < CLUSTER_PARTITIONS; at++) {
         enum copy_role role = copy_role_of(v, SLICE(""), at << RING_PARTITION_SHIFT);
 
         has_changed |= walk->role[at] != COPY_ROLE_NONE && walk->role[at] != role;

@@ -79,9 +79,11 @@ struct step {
 /* -- records ----------------------------------------------------------------------------------- */
 
 static bool
-taker_needs(const struct view *v, uint16_t taker, uint32_t position, bool all)
+taker_needs(const struct view *v, uint16_t taker, struct slice key, uint64_t hash, bool all)
 {
-    return view_lacks_at(v, taker, position, all) || view_inherits_at(v, taker, position);
+    return view_lacks(v, taker, key, hash, all) ||
+           (v->next != v->ring && view_inherits_at(v, taker, ring_position(v->ring, key, hash),
+                                                   ring_position(v->next, key, hash)));
 }
 
 bool
@@ -103,8 +105,7 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
                (!v->will_return || copy_role_is_hot(w->node, r, hash) ||
                 write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE);
     }
-    return is_own && taker_needs(v, q->target, ring_position(v->ring, r->key, hash),
-                                 (q->flags & PEER_ALL) != 0);
+    return is_own && taker_needs(v, q->target, r->key, hash, (q->flags & PEER_ALL) != 0);
 }
 
 bool
@@ -258,7 +259,8 @@ takers_mark(struct taker *taker, const struct view *v, uint32_t position)
 
         for (unsigned i = ring_owners_at(next ? v->next : v->ring, position, owner); i-- > 0;) {
             taker[owner[i]].shares = true;
-            taker[owner[i]].lacks |= taker_needs(v, owner[i], position, false);
+            taker[owner[i]].lacks |= view_lacks_at(v, owner[i], position, false) ||
+                                     view_inherits_at(v, owner[i], position, position);
         }
     }
 }
@@ -273,6 +275,12 @@ takers_follow(struct page_scan *s, const struct view *v)
     free(s->taker);
     s->taker = calloc(v->count, sizeof *s->taker);
     s->view = s->taker != NULL ? v->number : 0;
+    if (s->taker != NULL && view_next_alike(v) != v->next) {
+        for (uint16_t i = 0; i < v->count; i++) {
+            s->taker[i].shares = s->taker[i].lacks = v->node[i].info.weight > 0;
+        }
+        return true;
+    }
     for (int next = 0; s->taker != NULL && next <= (v->next != v->ring); next++) {
         const struct ring *ring = next ? v->next : v->ring;
 

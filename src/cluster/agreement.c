@@ -1,0 +1,101 @@
+#include "cluster/agreement.h"
+#include "base/hash.h"
+
+/* What the members of a view say. */
+struct poll {
+    const struct cluster_values *first; /* NULL: no member counts */
+    unsigned unanimous;
+    unsigned count;
+    uint16_t older, unready;
+    bool uses_quorum;
+    uint64_t digest;
+};
+
+static void
+poll_add(struct poll *p, const struct view_node *n, uint16_t index)
+{
+    /* A node that only the ring names has no nonce, and no features. */
+    if (n->info.nonce != 0 && (n->info.features & CLUSTER_ASKS) == 0) {
+        p->older = index;
+    }
+    if (n->state != MEMBER_ALIVE || n->info.phase != PHASE_UP || !n->serving ||
+        n->place != RING_UP) {
+        p->unready = index;
+    }
+    if (!agreement_counts(n)) {
+        return;
+    }
+    uint64_t part[] = { n->info.id, hash_bytes(&n->info.asks, sizeof n->info.asks),
+                        n->info.unsaved };
+
+    p->first = p->first != NULL ? p->first : &n->info.asks;
+    p->unanimous &= cluster_config_is_known(&n->info.asks)
+                        ? ~cluster_config_diff(p->first, &n->info.asks)
+                        : 0;
+    p->uses_quorum |= (n->info.features & CLUSTER_QUORUM) != 0;
+    p->digest += hash_bytes(part, sizeof part);
+    p->count++;
+}
+
+static struct poll
+poll_of(const struct view *v)
+{
+    struct poll p = {
+        .unanimous = CLUSTER_CONFIG_ALL, .older = VIEW_NO_NODE, .unready = VIEW_NO_NODE
+    };
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        if (view_is_member(v, i) && (n->state < MEMBER_DEAD || n->in_ring || n->in_next)) {
+            poll_add(&p, n, i);
+        }
+    }
+    return p;
+}
+
+/* The ring of an older release has no rules. It gets them once the members agree on all. */
+static bool
+terms_are_due(const struct view *v, const struct agreement *a)
+{
+    bool has_rules = cluster_config_rules_digest(&v->config.values) == v->terms.rules ||
+                     (a->unanimous & CLUSTER_CONFIG_RULES) == CLUSTER_CONFIG_RULES;
+
+    return a->target.of[CLUSTER_SET_REPLICAS] != v->terms.next_replicas ||
+           a->target.of[CLUSTER_SET_PLACEMENT] != v->terms.next_placement ||
+           (has_rules && cluster_config_rules_digest(&a->target) != v->terms.rules);
+}
+
+struct agreement
+agreement_of(const struct view *v)
+{
+    struct poll p = poll_of(v);
+    struct agreement a = { .cause = p.older, .target = v->config.values };
+    uint32_t *replicas = &a.target.of[CLUSTER_SET_REPLICAS];
+
+    if (p.older != VIEW_NO_NODE || p.first == NULL) {
+        a.state = p.older != VIEW_NO_NODE ? AGREEMENT_OLDER : AGREEMENT_STABLE;
+        return a;
+    }
+    a.digest = p.digest;
+    a.unanimous = p.unanimous;
+    *replicas = v->terms.next_replicas;
+    a.target.of[CLUSTER_SET_PLACEMENT] = v->terms.next_placement;
+    for (unsigned i = 0; i < CLUSTER_SETTINGS; i++) {
+        a.target.of[i] = p.unanimous >> i & 1 ? p.first->of[i] : a.target.of[i];
+    }
+    if (p.uses_quorum && *replicas > v->replicas && 2 * p.count <= *replicas) {
+        *replicas = v->replicas;
+        a.state = AGREEMENT_FEW_NODES;
+    }
+    if (terms_are_due(v, &a)) {
+        a.state = AGREEMENT_ADOPTING;
+    } else if (*replicas != v->replicas || v->terms.next_placement != v->placement) {
+        a.state = AGREEMENT_MOVING;
+    }
+    if (a.state >= AGREEMENT_ADOPTING && p.unready != VIEW_NO_NODE) {
+        a.state = AGREEMENT_WAITING;
+        a.cause = p.unready;
+    }
+    return a;
+}

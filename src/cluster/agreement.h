@@ -1,0 +1,37 @@
+/*
+ * agreement.h - finds the values that a cluster is to adopt for its settings.
+ *
+ * A setting gets another value once all members with keys ask for that one. A dead member counts
+ * with its last announcement until it leaves the ring. Rules come into force when they are adopted.
+ * Placement and replicas follow when the keys have moved: membership/membership_config.c.
+ *
+ * Pure functions. Any thread.
+ */
+#pragma once
+#include "cluster/view.h"
+
+enum agreement_state {
+    AGREEMENT_STABLE,    /* nothing is to change; single members may ask for other values */
+    AGREEMENT_OLDER,     /* nothing can change beside a member of an older release */
+    AGREEMENT_FEW_NODES, /* all ask for so many replicas that quorum keys would have no majority */
+    AGREEMENT_WAITING,   /* a change waits until all members serve */
+    AGREEMENT_ADOPTING,  /* the members prepare for it */
+    AGREEMENT_MOVING,    /* they copy the keys of the new placement or replicas */
+};
+
+struct agreement {
+    enum agreement_state state;
+    uint16_t cause;               /* the member behind OLDER or WAITING; else VIEW_NO_NODE */
+    unsigned unanimous;           /* the set of settings for which all ask the same */
+    struct cluster_values target; /* what is in force once the change is complete */
+    uint64_t digest;              /* of what the members ask for; 0 with AGREEMENT_OLDER */
+};
+
+struct agreement agreement_of(const struct view *v);
+
+/* True if the values that the member asks for count. */
+static inline bool
+agreement_counts(const struct view_node *n)
+{
+    return n->info.weight > 0 && (n->in_ring || n->in_next);
+}

@@ -1,0 +1,239 @@
+/*
+ * membership_config.c - changes the settings of the cluster when its members agree on other values.
+ *
+ * cluster/agreement.h says what is due. Each step is a new placement entry. Any node requests it
+ * once all members have announced that they are ready for it (CLUSTER_CAUGHT_UP):
+ *
+ * 1. The terms are adopted. Before that, every member holds a lease if keys are to get the level
+ *    quorum, because a first lease would have to wait for the comparison that follows.
+ * 2. Their placement and replicas become current. Before that, every member has copied its keys.
+ *
+ * A member has asked for the new rules, so it finds them by their digest. Other nodes get them
+ * with a state. Until then, or if the ring has none, a node keeps the rules that it has.
+ */
+#include "cluster/agreement.h"
+#include "membership/membership_impl.h"
+#include "node/core/node.h"
+#include "settings/settings_cluster.h"
+#include "settings/write_level.h"
+
+/* -- this node's values ------------------------------------------------------------------------ */
+
+static void
+asked_read(struct membership *c)
+{
+    if (c->node != NULL) {
+        c->config.changes = atomic_load(&c->node->config.changes);
+        c->self.unsaved = node_config_asked(c->node, &c->config.asked);
+    } else {
+        settings_cluster_get(c->settings, &c->config.asked);
+    }
+    c->self.asks = c->config.asked.values;
+}
+
+void
+membership_config_init(struct membership *c)
+{
+    asked_read(c);
+    c->config.in_force = c->config.asked;
+    c->self.features |= CLUSTER_ASKS;
+}
+
+struct ring_entry
+membership_config_first(const struct membership *c)
+{
+    const struct cluster_values *asks = &c->config.asked.values;
+    struct ring_entry op = { .kind = RING_ENTRY_PLACEMENT,
+                             .placement = (uint8_t)asks->of[CLUSTER_SET_PLACEMENT],
+                             .replicas = (uint8_t)asks->of[CLUSTER_SET_REPLICAS] };
+    struct ring_terms terms = ring_entry_terms(&op);
+
+    terms.rules = cluster_config_rules_digest(asks);
+    ring_entry_set_terms(&op, terms);
+    return op;
+}
+
+/* -- the rules in force ------------------------------------------------------------------------ */
+
+static bool
+rules_are(const struct cluster_config *config, uint32_t digest)
+{
+    return cluster_config_is_known(&config->values) &&
+           cluster_config_rules_digest(&config->values) == digest;
+}
+
+/* Makes *config the rules with that digest. Returns false if this node does not know them. */
+static bool
+rules_find(const struct membership_config_state *s, uint32_t digest, struct cluster_config *config)
+{
+    if (rules_are(&s->heard, digest)) {
+        *config = s->heard;
+        return true;
+    }
+    for (unsigned set = 0; set <= CLUSTER_CONFIG_RULES; set += 1u << CLUSTER_SET_WRITE_LEVEL) {
+        struct cluster_config mixed = *config;
+
+        cluster_config_copy(&mixed, &s->asked, set);
+        if (rules_are(&mixed, digest)) {
+            *config = mixed;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+membership_config_lacks_rules(const struct membership *c)
+{
+    return c->view->terms.rules != 0 && !rules_are(&c->view->config, c->view->terms.rules);
+}
+
+void
+membership_config_heard(struct membership *c, const struct cluster_config *config)
+{
+    uint32_t wanted = ring_entry_terms(ring_entries_find(c->ops, 0)).rules;
+
+    if (!rules_are(&c->config.heard, wanted) || rules_are(&c->config.in_force, wanted)) {
+        c->config.heard = *config; /* else the next view needs the former one */
+    }
+    c->view_stale |= membership_config_lacks_rules(c) && rules_are(config, wanted);
+}
+
+bool
+membership_config_message(const struct membership *c, struct cluster_config *room,
+                          struct gossip_message *ret)
+{
+    *room = c->config.in_force;
+    *ret = (struct gossip_message){ .kind = GOSSIP_CONFIG, .config = room };
+    return rules_find(&c->config, ring_entry_terms(ring_entries_find(c->ops, 0)).rules, room);
+}
+
+void
+membership_config_on_view(struct membership *c, struct view *v, usec_t now)
+{
+    struct membership_config_state *s = &c->config;
+
+    if (ring_entries_find(c->ops, 0) == NULL) {
+        return;
+    }
+    v->asked = s->changes;
+    v->config = s->in_force;
+    bool is_found = rules_find(s, v->terms.rules, &v->config);
+
+    v->config.values.of[CLUSTER_SET_REPLICAS] = v->replicas;
+    v->config.values.of[CLUSTER_SET_PLACEMENT] = v->placement;
+    s->agreement = agreement_of(v);
+    struct cluster_config target = v->config;
+    unsigned shared = ~cluster_config_diff(&s->agreement.target, &s->asked.values);
+
+    cluster_config_copy(&target, &s->asked, shared & CLUSTER_CONFIG_RULES);
+    s->needs_leases = write_level_any_is_quorum(
+        target.write_levels, (enum write_level)target.values.of[CLUSTER_SET_WRITE_LEVEL]);
+    if (!is_found && (s->agreement.unanimous & CLUSTER_CONFIG_RULES) != CLUSTER_CONFIG_RULES) {
+        v->config = target; /* a dispute about one rule must not block the others */
+    }
+    if ((cluster_config_diff(&v->config.values, &s->in_force.values) & CLUSTER_CONFIG_LEVELS) &&
+        (v->config.write_levels[0] != '\0' ||
+         v->config.values.of[CLUSTER_SET_WRITE_LEVEL] != WRITE_LEVEL_ONE)) {
+        membership_anti_entropy_request(c, REASON_LEVELS_CHANGED, now);
+    }
+    if (s->agreement.state >= AGREEMENT_ADOPTING) {
+        membership_wake_by(c, now + 1);
+    }
+    s->in_force = v->config;
+}
+
+/* -- changes ----------------------------------------------------------------------------------- */
+
+static bool
+self_is_ready(const struct membership *c, usec_t now)
+{
+    const struct view_quorum *q = &c->view->quorum;
+
+    return c->config.agreement.state >= AGREEMENT_ADOPTING && c->stop.stage == STOP_NONE &&
+           membership_majority_decides(c, now) && c->votes.draft == 0 &&
+           membership_is_settled(c) && c->applied_digest == c->digest &&
+           (c->config.agreement.state == AGREEMENT_ADOPTING ||
+            c->self.ready == c->view->next_ring_id) &&
+           membership_anti_entropy_is_verified(c) &&
+           (!c->config.needs_leases || (q->is_used && (q->is_agreed || !q->has_leases)));
+}
+
+/* An announcement may be for the other step, if the members have changed their minds since. */
+static bool
+member_is_ready(const struct membership *c, const struct member_info *m)
+{
+    return membership_group_is_caught_up(c, m) &&
+           (c->config.agreement.state == AGREEMENT_ADOPTING || m->ready == c->view->next_ring_id);
+}
+
+bool
+membership_config_awaits(const struct membership *c, const struct member_info *m)
+{
+    return (m->features & CLUSTER_ASKS) != 0 &&
+           (membership_config_lacks_rules(c) ||
+            (c->config.agreement.state >= AGREEMENT_ADOPTING && !member_is_ready(c, m)));
+}
+
+static bool
+all_are_ready(const struct membership *c)
+{
+    for (const struct view_node *n = c->view->node; n < c->view->node + c->view->count; n++) {
+        struct swim_member m;
+
+        if (agreement_counts(n) &&
+            (!membership_find_live(c, n->info.id, &m) || !member_is_ready(c, m.info))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Every node derives the identical entry. */
+static void
+step_request(struct membership *c, usec_t now)
+{
+    const struct agreement *a = &c->config.agreement;
+    struct ring_entry op = *ring_entries_find(c->ops, 0);
+    struct ring_terms terms = { (enum ring_placement)a->target.of[CLUSTER_SET_PLACEMENT],
+                                a->target.of[CLUSTER_SET_REPLICAS], c->view->terms.rules };
+
+    if (a->state == AGREEMENT_MOVING) {
+        op.placement = (uint8_t)terms.next_placement;
+        op.replicas = (uint8_t)terms.next_replicas;
+    } else if (rules_are(&c->view->config, terms.rules) ||
+               (a->unanimous & CLUSTER_CONFIG_RULES) == CLUSTER_CONFIG_RULES) {
+        terms.rules = cluster_config_rules_digest(&a->target);
+    }
+    ring_entry_set_terms(&op, terms);
+    membership_ring_propose(c, op, now);
+}
+
+void
+membership_config_step(struct membership *c, usec_t now)
+{
+    const struct view *v = c->view;
+
+    if (c->node != NULL && c->config.changes != atomic_load(&c->node->config.changes)) {
+        asked_read(c);
+        c->self.ring_ops &= c->self.phase == PHASE_UP ? ~CLUSTER_CAUGHT_UP : ~0u;
+        membership_announce(c, now);
+        c->view_stale = true;
+    }
+    if (c->view_stale || c->self.phase != PHASE_UP || ring_entries_find(c->ops, 0) == NULL) {
+        return;
+    }
+    bool is_ready = self_is_ready(c, now);
+    /* An older node knows nothing of the next ring, so the move is called off. */
+    bool calls_off = c->config.agreement.state == AGREEMENT_OLDER &&
+                     (v->terms.next_placement != v->placement ||
+                      v->terms.next_replicas != v->replicas) &&
+                     membership_majority_decides(c, now) && c->votes.draft == 0;
+
+    if (is_ready != membership_group_is_caught_up(c, &c->self)) {
+        (is_ready ? membership_group_announce : membership_ring_announce)(c, now);
+    }
+    if (calls_off || (is_ready && all_are_ready(c))) {
+        step_request(c, now);
+    }
+}

@@ -1,0 +1,16 @@
+/*
+ * config_codec.h - encodes and decodes the settings of a cluster, for gossip_codec.c.
+ *
+ * Values: replicas (1 byte), placement (1), write_level (1), digest of write_levels (4),
+ * item_size_max (4). A config continues with the length (2) and the text of write_levels.
+ */
+#pragma once
+#include "proto/gossip_bytes.h"
+#include "types/cluster_config.h"
+
+/* These return the end of what they have written. */
+char *config_codec_write_values(char *p, const struct cluster_values *v);
+char *config_codec_write(char *p, const struct cluster_config *c);
+/* These set in->bad if a value is out of range, or the text does not have its digest. */
+void config_codec_read_values(struct input *in, struct cluster_values *ret);
+void config_codec_read(struct input *in, struct cluster_config *ret);
