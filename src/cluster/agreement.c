@@ -5,7 +5,7 @@
 struct poll {
     const struct cluster_values *first; /* NULL: no member counts */
     unsigned unanimous;
-    unsigned count;
+    unsigned count, ready;
     uint16_t older, unready;
     bool uses_quorum;
     uint64_t digest;
@@ -29,9 +29,8 @@ poll_add(struct poll *p, const struct view_node *n, uint16_t index)
                         n->info.unsaved };
 
     p->first = p->first != NULL ? p->first : &n->info.asks;
-    p->unanimous &= cluster_config_is_known(&n->info.asks)
-                        ? ~cluster_config_diff(p->first, &n->info.asks)
-                        : 0;
+    p->unanimous &=
+        cluster_config_is_known(&n->info.asks) ? ~cluster_config_diff(p->first, &n->info.asks) : 0;
     p->uses_quorum |= (n->info.features & CLUSTER_QUORUM) != 0;
     p->digest += hash_bytes(part, sizeof part);
     p->count++;
@@ -40,15 +39,16 @@ poll_add(struct poll *p, const struct view_node *n, uint16_t index)
 static struct poll
 poll_of(const struct view *v)
 {
-    struct poll p = {
-        .unanimous = CLUSTER_CONFIG_ALL, .older = VIEW_NO_NODE, .unready = VIEW_NO_NODE
-    };
+    struct poll p = { .unanimous = CLUSTER_CONFIG_ALL,
+                      .older = VIEW_NO_NODE,
+                      .unready = VIEW_NO_NODE };
 
     for (uint16_t i = 0; i < v->count; i++) {
         const struct view_node *n = &v->node[i];
 
         if (view_is_member(v, i) && (n->state < MEMBER_DEAD || n->in_ring || n->in_next)) {
             poll_add(&p, n, i);
+            p.ready += v->is_reshaping && agreement_counts(n) && n->info.ready == v->next_ring_id;
         }
     }
     return p;
@@ -70,21 +70,25 @@ struct agreement
 agreement_of(const struct view *v)
 {
     struct poll p = poll_of(v);
-    struct agreement a = { .cause = p.older, .target = v->config.values };
+    struct agreement a = { .cause = p.older,
+                           .members = p.count,
+                           .ready = p.ready,
+                           .uses_quorum = p.uses_quorum,
+                           .target = v->config.values };
     uint32_t *replicas = &a.target.of[CLUSTER_SET_REPLICAS];
 
     if (p.older != VIEW_NO_NODE || p.first == NULL) {
         a.state = p.older != VIEW_NO_NODE ? AGREEMENT_OLDER : AGREEMENT_STABLE;
         return a;
     }
-    a.digest = p.digest;
+    a.digest = p.digest + 4 * (uint64_t)p.ready;
     a.unanimous = p.unanimous;
     *replicas = v->terms.next_replicas;
     a.target.of[CLUSTER_SET_PLACEMENT] = v->terms.next_placement;
     for (unsigned i = 0; i < CLUSTER_SETTINGS; i++) {
         a.target.of[i] = p.unanimous >> i & 1 ? p.first->of[i] : a.target.of[i];
     }
-    if (p.uses_quorum && *replicas > v->replicas && 2 * p.count <= *replicas) {
+    if (p.uses_quorum && *replicas > v->replicas && !agreement_can_hold(&a, *replicas)) {
         *replicas = v->replicas;
         a.state = AGREEMENT_FEW_NODES;
     }

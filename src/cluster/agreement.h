@@ -24,10 +24,19 @@ struct agreement {
     uint16_t cause;               /* the member behind OLDER or WAITING; else VIEW_NO_NODE */
     unsigned unanimous;           /* the set of settings for which all ask the same */
     struct cluster_values target; /* what is in force once the change is complete */
-    uint64_t digest;              /* of what the members ask for; 0 with AGREEMENT_OLDER */
+    unsigned members, ready;      /* that count; of those, that have copied their new keys */
+    bool uses_quorum;             /* one of them has such keys, or is about to */
+    uint64_t digest;              /* of what they announce; 0 with AGREEMENT_OLDER */
 };
 
 struct agreement agreement_of(const struct view *v);
+
+/* True if the members are a majority of so many replicas, as quorum keys require. */
+static inline bool
+agreement_can_hold(const struct agreement *a, unsigned replicas)
+{
+    return 2 * a->members > replicas;
+}
 
 /* True if the values that the member asks for count. */
 static inline bool

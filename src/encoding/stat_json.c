@@ -15,7 +15,8 @@ row_is_name(struct slice name)
     static const char *const names[] = { "self", "name", "node", "ring_digest", "digest",
                                          "zone", "hash", "client", "data_dir", "key",
                                          "clock_peer", "sync_peer", "magpie_version",
-                                         "worst_node", "node_name", "prefix", "primary" };
+                                         "worst_node", "node_name", "prefix", "primary",
+                                         "settings_digest" };
 
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (slice_is(name, names[i])) {

@@ -21,7 +21,7 @@ struct gateway_state {
     struct vote_ring ring; /* generation 0: no voters decide it */
     struct ring_entries *entries;
     struct cluster_config config; /* in force on the sender; may be unknown */
-    struct view_node *node; /* sorted by id, with room for one more */
+    struct view_node *node;       /* sorted by id, with room for one more */
     size_t count;
     usec_t keys_stamp;
     struct slice keys; /* as from keyring_pack(); points into the bytes that were read */

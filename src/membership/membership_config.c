@@ -151,8 +151,8 @@ self_is_ready(const struct membership *c, usec_t now)
     const struct view_quorum *q = &c->view->quorum;
 
     return c->config.agreement.state >= AGREEMENT_ADOPTING && c->stop.stage == STOP_NONE &&
-           membership_majority_decides(c, now) && c->votes.draft == 0 &&
-           membership_is_settled(c) && c->applied_digest == c->digest &&
+           membership_majority_decides(c, now) && c->votes.draft == 0 && membership_is_settled(c) &&
+           c->applied_digest == c->digest &&
            (c->config.agreement.state == AGREEMENT_ADOPTING ||
             c->self.ready == c->view->next_ring_id) &&
            membership_anti_entropy_is_verified(c) &&
@@ -225,10 +225,10 @@ membership_config_step(struct membership *c, usec_t now)
     }
     bool is_ready = self_is_ready(c, now);
     /* An older node knows nothing of the next ring, so the move is called off. */
-    bool calls_off = c->config.agreement.state == AGREEMENT_OLDER &&
-                     (v->terms.next_placement != v->placement ||
-                      v->terms.next_replicas != v->replicas) &&
-                     membership_majority_decides(c, now) && c->votes.draft == 0;
+    bool calls_off =
+        c->config.agreement.state == AGREEMENT_OLDER &&
+        (v->terms.next_placement != v->placement || v->terms.next_replicas != v->replicas) &&
+        membership_majority_decides(c, now) && c->votes.draft == 0;
 
     if (is_ready != membership_group_is_caught_up(c, &c->self)) {
         (is_ready ? membership_group_announce : membership_ring_announce)(c, now);

@@ -69,9 +69,9 @@ group_is_caught_up(const struct membership *c)
         const struct ring_entry *op = ring_entries_at(c->ops, i);
         struct swim_member m;
 
-        if (entry_is_joining(op) && (!membership_find_live(c, op->node, &m) ||
-                                     m.info->nonce != op->run ||
-                                     !membership_group_is_caught_up(c, m.info))) {
+        if (entry_is_joining(op) &&
+            (!membership_find_live(c, op->node, &m) || m.info->nonce != op->run ||
+             !membership_group_is_caught_up(c, m.info))) {
             return false;
         }
     }

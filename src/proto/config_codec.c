@@ -44,6 +44,7 @@ config_codec_read(struct input *in, struct cluster_config *ret)
     memcpy(ret->write_levels, in->rest.ptr, len);
     in->rest = slice_from(in->rest, len);
     /* The text becomes a line of "stats settings all". */
-    in->bad |= strcspn(ret->write_levels, "\r\n") != len ||
-               cluster_config_text_digest(ret->write_levels) != ret->values.of[CLUSTER_SET_WRITE_LEVELS];
+    in->bad |=
+        strcspn(ret->write_levels, "\r\n") != len ||
+        cluster_config_text_digest(ret->write_levels) != ret->values.of[CLUSTER_SET_WRITE_LEVELS];
 }

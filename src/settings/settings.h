@@ -372,6 +372,8 @@ bool settings_has_geometry(const struct settings *s);
 int64_t settings_number(const struct settings *s, const struct setting *row);
 /* Prints the value in the syntax of settings_set().  Truncates and returns as snprintf(). */
 size_t settings_print(const struct settings *s, const struct setting *row, char *out, size_t size);
+/* The same for a value of a COUNT, BYTES, USEC or CHOICE row; for other rows it prints nothing. */
+size_t settings_print_number(const struct setting *row, int64_t value, char *out, size_t size);
 /* Appends the options for --help.  False if out of memory. */
 MUST_CHECK bool settings_print_help(struct buf *out);
 

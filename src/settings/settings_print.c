@@ -57,6 +57,9 @@ settings_equal(const struct settings *a, const struct settings *b, const struct 
     if (value_is_word(a, row) != value_is_word(b, row)) {
         return false;
     }
+    if (settings_id(row) == SETTING_write_levels) {
+        return strcmp(settings_write_levels(a), settings_write_levels(b)) == 0;
+    }
     if (row->type == SETTING_TYPE_TEXT) {
         return strcmp((const char *)a + row->offset, (const char *)b + row->offset) == 0;
     }
@@ -168,6 +171,19 @@ field_print(const struct settings *s, const struct setting *row, char *out, size
     }
     assert(n >= 0);
     return (size_t)n;
+}
+
+size_t
+settings_print_number(const struct setting *row, int64_t value, char *out, size_t size)
+{
+    struct slice word = row->type == SETTING_TYPE_CHOICE ? choice_word(row, value) : SLICE("");
+
+    if (row->type == SETTING_TYPE_BYTES || row->type == SETTING_TYPE_USEC) {
+        return (size_t)scaled_print(value, row->type, out, size);
+    }
+    return (size_t)(row->type == SETTING_TYPE_COUNT
+                        ? snprintf(out, size, "%lld", (long long)value)
+                        : snprintf(out, size, "%.*s", (int)word.len, word.ptr));
 }
 
 size_t

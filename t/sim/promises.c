@@ -259,7 +259,10 @@ options_parse(int argc, char **argv)
         while (failure < FAILURES && strcmp(value, scenario_word((enum failure)failure)) != 0) {
             failure++;
         }
-        bool *flag = strcmp(name, "--trace") == 0 ? &o.traces : strcmp(name, "--copies") == 0 ? &o.asserts_copies : strcmp(name, "--changes") == 0 ? &o.changes : NULL;
+        bool *flag = strcmp(name, "--trace") == 0     ? &o.traces
+                     : strcmp(name, "--copies") == 0  ? &o.asserts_copies
+                     : strcmp(name, "--changes") == 0 ? &o.changes
+                                                      : NULL;
 
         if (flag != NULL) {
             *flag = true;

@@ -9,20 +9,23 @@
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/settings_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
-#include "settings/settings.h"
+#include "settings/settings_cluster.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 
 #define ASK_EVERY (20 * USEC_PER_MSEC)
+#define ADOPTION_MAX (10 * USEC_PER_SEC) /* of the wait for the cluster */
 
 /* A reply has the values as its first rows, and their sources as its second; 0.1.0 has none. */
 struct members {
     struct member_poll poll;
     struct buf         cluster; /* rows of "stats cluster"; empty without --all */
+    struct buf         state;   /* the same in any case, as of the end of the poll */
 };
 
 /* -- asking ------------------------------------------------------------------------------------ */
@@ -32,6 +35,7 @@ members_free(struct members *m)
 {
     member_poll_fini(&m->poll);
     buf_free(&m->cluster);
+    buf_free(&m->state);
 }
 
 static bool
@@ -82,6 +86,9 @@ members_ask(struct subcommand_call *c, struct members *m, struct err_detail *d)
     if (!e) {
         qsort(m->poll.reply, m->poll.count, sizeof *m->poll.reply, member_compare);
     }
+    if (!e && !text_client_reopen(&c->link, NULL) && cmd_cluster_rows(&c->link, &m->state, NULL)) {
+        m->state.len = 0;
+    }
     return e;
 }
 
@@ -108,6 +115,39 @@ member_source(const struct member_reply *one, const struct setting *row)
     return source.len > 0 ? source : SLICE("-");
 }
 
+/* Finds the value that a member asks for. False unless the cluster has another in force. */
+static bool
+member_asks(const struct member_reply *one, const struct setting *row, struct slice *ret)
+{
+    struct slice rest = stat_query_of(&one->second), name;
+    char wanted[80];
+
+    snprintf(wanted, sizeof wanted, "%s:asks", row->name);
+    while (settings_cluster_has(row) && stat_rows_next(&rest, &name, ret)) {
+        if (slice_is(name, wanted)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the set of the cluster's settings that are wanted, and for which that holds. */
+static unsigned
+members_asks(const struct members *m, const bool wanted[SETTINGS])
+{
+    struct slice value;
+    unsigned set = 0;
+
+    for (unsigned k = 0; k < CLUSTER_SETTINGS; k++) {
+        const struct setting *row = settings_cluster_row((enum cluster_setting)k);
+
+        for (size_t i = 0; wanted[settings_id(row)] && i < m->poll.count; i++) {
+            set |= (unsigned)member_asks(&m->poll.reply[i], row, &value) << k;
+        }
+    }
+    return set;
+}
+
 /* -- selecting --------------------------------------------------------------------------------- */
 
 /* True if the members disagree, except in what tells one node from another. */
@@ -126,6 +166,9 @@ row_differs(const struct members *m, const struct setting *row)
     bool has_first = false;
 
     for (size_t i = 0; !is_own[settings_id(row)] && i < m->poll.count; i++) {
+        if (member_asks(&m->poll.reply[i], row, &value)) {
+            return true;
+        }
         if (!member_value(&m->poll.reply[i], row, &value)) {
             continue;
         }
@@ -143,8 +186,9 @@ row_is_changed(const struct member_reply *one, const struct setting *row)
 {
     struct slice value;
 
-    return member_value(one, row, &value) && !slice_is(value, row->def) &&
-           !slice_is(member_source(one, row), "default");
+    return member_asks(one, row, &value) ||
+           (member_value(one, row, &value) && !slice_is(value, row->def) &&
+            !slice_is(member_source(one, row), "default"));
 }
 
 /* Marks the setting that word names, up to an equals sign. */
@@ -166,6 +210,26 @@ rows_mark(const char *word, bool wanted[SETTINGS], struct err_detail *d)
 
 /* -- printing ---------------------------------------------------------------------------------- */
 
+static void
+line_add(struct text_table *t, const struct member_reply *one, const struct setting *row)
+{
+    bool is_live = row->when == SETTING_WHEN_LIVE && one->second.len > 0;
+    struct slice value;
+
+    if (!member_value(one, row, &value)) {
+        return;
+    }
+    text_table_addf(t, "%s", row->name);
+    text_table_addf(t, "%s", one->name);
+    text_table_add(t, value);
+    text_table_add(t, member_source(one, row));
+    text_table_addf(t, "%s", is_live ? "at once" : "restart");
+    if (!member_asks(one, row, &value)) {
+        value = SLICE("-");
+    }
+    text_table_add(t, value.len > 0 ? value : SLICE("(empty)"));
+}
+
 /* Prints a line for each wanted setting and member.  Reports the members that did not answer. */
 static err_t
 rows_print(const struct subcommand_call *c, const struct members *m, const bool wanted[SETTINGS],
@@ -177,30 +241,23 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
         { .title = "VALUE", .name = "value" },
         { .title = "SOURCE", .name = "source" },
         { .title = "CHANGE", .name = "change", .spare = 1 },
+        { .title = members_asks(m, wanted) != 0 ? "ASKS" : NULL, .name = "asks" },
     };
     struct text_table t = TABLE(columns);
-    struct slice value;
     struct output s;
     err_t e = ERR_OK;
 
     for (const struct setting *row = setting_table; row < setting_table + SETTINGS; row++) {
         for (size_t i = 0; wanted[settings_id(row)] && i < m->poll.count; i++) {
-            const struct member_reply *one = &m->poll.reply[i];
-
-            if (member_value(one, row, &value)) {
-                bool is_live = row->when == SETTING_WHEN_LIVE && one->second.len > 0;
-
-                text_table_addf(&t, "%s", row->name);
-                text_table_addf(&t, "%s", one->name);
-                text_table_add(&t, value);
-                text_table_add(&t, member_source(one, row));
-                text_table_addf(&t, "%s", is_live ? "at once" : "restart");
-            }
+            line_add(&t, &m->poll.reply[i], row);
         }
     }
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
         text_table_json(&s.json, "settings", &t);
+        if (m->state.len > 0) {
+            settings_text_say(&s.json, stat_query_of(&m->state));
+        }
         e = output_end(&s, d);
     } else if (t.cells > 0 || t.failed) {
         e = output_list(&t, d);
@@ -258,6 +315,9 @@ cmd_config_live_diff(struct subcommand_call *c, enum subcommand_exit *ret, struc
     if (!e && among_nodes && *ret == SUBCOMMAND_OK && (c->given & SUBCOMMAND_JSON) == 0) {
         printf("no differences: %zu %s\n", m.poll.count, m.poll.count == 1 ? "node" : "nodes");
     }
+    if (!e && (c->given & SUBCOMMAND_JSON) == 0) {
+        settings_text_print(stat_query_of(&m.state), "");
+    }
     members_free(&m);
     return e;
 }
@@ -282,7 +342,9 @@ changes_join(const struct subcommand_call *c, struct buf *ret, bool wanted[SETTI
                 e = err_set(d, ERR_DENIED, "%s needs a restart", setting_table[id].name);
             }
         }
-        e = e ? e : server_request_check(value, "a value", d);
+        if (!e && !(sign && value[0] == '\0' && wanted[SETTING_write_levels])) {
+            e = server_request_check(value, "a value", d);
+        }
         if (!e && !buf_printf(ret, " %.*s=%s", (int)strcspn(word, "="), word, value)) {
             e = err_set(d, ERR_NOMEM, "out of memory");
         }
@@ -358,6 +420,49 @@ outcome_report(struct slice outcome, struct slice cluster)
     return failed;
 }
 
+static bool
+outcome_is_good(struct slice outcome)
+{
+    struct slice id, answer;
+    bool is_good = true;
+
+    while (stat_rows_next(&outcome, &id, &answer)) {
+        is_good &= slice_is(id, "pending") || slice_is(answer, "OK");
+    }
+    return is_good;
+}
+
+/* True if the cluster is about to adopt some of the values. Keys may take long to move then. */
+static bool
+adoption_is_near(const struct members *m, const bool wanted[SETTINGS])
+{
+    struct slice rows = stat_query_of(&m->state), state = stat_rows_find(rows, "settings");
+    unsigned asks = members_asks(m, wanted);
+
+    if (m->cluster.len == 0 && stat_query_number(rows, "members") > 1) {
+        return false;
+    }
+    return slice_is(state, "moving")
+               ? (asks & CLUSTER_CONFIG_RULES) != 0
+               : asks != 0 && (slice_is(state, "stable") || slice_is(state, "adopting"));
+}
+
+/* Asks the members for their values, once the cluster has had the time to adopt them. */
+static err_t
+adoption_wait(struct subcommand_call *c, struct members *m, const bool wanted[SETTINGS],
+              struct err_detail *d)
+{
+    usec_t until = clock_now() + ADOPTION_MAX;
+    err_t e;
+
+    while (!(e = members_ask(c, m, d)) && adoption_is_near(m, wanted) && !interrupt_came() &&
+           clock_now() < until) {
+        members_free(m);
+        nanosleep(&(struct timespec){ .tv_nsec = 5 * ASK_EVERY * 1000 }, NULL);
+    }
+    return e;
+}
+
 err_t
 cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -370,8 +475,16 @@ cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret, struct
     e = e ? e : text_client_reopen(&c->link, d);
     e = e ? e : changes_send(&c->link, spreads ? "spread" : "set", changes.ptr, &ticket, d);
     e = e || !spreads ? e : outcome_wait(&c->link, ticket, &outcome, d);
-    e = e ? e : members_ask(c, &m, d);
+    if (!e) {
+        e = outcome_is_good(stat_query_of(&outcome)) ? adoption_wait(c, &m, wanted, d)
+                                                     : members_ask(c, &m, d);
+    }
     e = e ? e : rows_print(c, &m, wanted, ret, d);
+    if (!e && members_asks(&m, wanted) != 0 && (c->given & SUBCOMMAND_JSON) == 0) {
+        puts(spreads ? "not in force yet; magpiectl sync-status waits for a change under way"
+                     : "the cluster adopts this value once all its members ask for it; see --all");
+        settings_text_print(spreads ? stat_query_of(&m.state) : SLICE(""), "");
+    }
     if (!e) { /* a member may have the change although its client port is out of reach */
         *ret = outcome_report(stat_query_of(&outcome), stat_query_of(&m.cluster))
                    ? SUBCOMMAND_FAILED

@@ -8,6 +8,7 @@
 #include "ctl/cli/prefix_poll.h"
 #include "ctl/cli/release_text.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/settings_text.h"
 #include "ctl/cli/sizing_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
@@ -323,6 +324,8 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
     printf("keys         %s\n", prefix_poll_keys_text(count, text));
     status_print_survival(rows);
     release_text_print(rows);
+    settings_text_print(rows, "settings     ");
+    settings_text_print_advice(rows);
     if (stat_query_number(rows, "gateways") > 0) {
         printf("gateways     %llu connected\n",
                (unsigned long long)stat_query_number(rows, "gateways"));
@@ -460,6 +463,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     if (cluster.len > 0) {
         prefix_poll_keys_json(&st->keys, &s.json);
         release_text_say(&s, cluster);
+        settings_text_say(&s.json, cluster);
         status_say_dead(&s, cluster, false);
         status_say_dead(&s, cluster, true);
         status_say_slow(&s, cluster);

@@ -86,6 +86,16 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
 
 /* -- checking all nodes ------------------------------------------------------------------------ */
 
+/* True during a change, or if only one of two nodes knows what a member asks for. */
+static bool
+settings_are_pending(struct slice a, struct slice first)
+{
+    return says(a, "settings", "adopting") || says(a, "settings", "moving") ||
+           (says(a, "settings", "stable") && says(first, "settings", "stable") &&
+            !slice_eq(stat_rows_find(a, "settings_digest"),
+                      stat_rows_find(first, "settings_digest")));
+}
+
 /* Describes the problem that a node reports about itself; empty if there is none. */
 static void
 answer_judge(struct slice a, struct slice first, char *out, size_t size)
@@ -119,6 +129,8 @@ answer_judge(struct slice a, struct slice first, char *out, size_t size)
         snprintf(out, size, "has a different ring than %.*s", (int)name.len, name.ptr);
     } else if (pending) {
         snprintf(out, size, "waits until the voters agree on the ring of quorum keys");
+    } else if (settings_are_pending(a, first)) {
+        snprintf(out, size, "waits for a change of the cluster's settings");
     }
 }
 

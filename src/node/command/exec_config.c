@@ -1,7 +1,8 @@
 /*
  * exec_config.c - executes the "config" commands, which show and change settings.
  *
- *     config sources               STAT NAME default|file|environment|command line|live
+ *     config sources               STAT NAME default|file|environment|command line|live|cluster
+ *                                  and with cluster, on a member, STAT NAME:asks VALUE
  *     config set NAME=VALUE...     OK, or CLIENT_ERROR and the reason; all or nothing
  *     config spread NAME=VALUE...  the same, but STAT ticket N; the daemon tells all members
  *     config outcome N             STAT ID OK|REASON for each member so far, and STAT pending N
@@ -11,8 +12,10 @@
 #include "node/command/exec_impl.h"
 
 #include "base/num.h"
-#include "cluster/view.h"
+#include "cluster/agreement.h"
 #include "encoding/tokenize.h"
+#include "settings/settings_cluster.h"
+#include "settings/write_level.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,17 +28,33 @@ blob_reply(struct worker *w, bool is_whole, struct reply *r)
     r->value = slice_of(w->blob.ptr, is_whole ? w->blob.len : 0);
 }
 
+/* True if the cluster has another value in force than this node asks for. */
+static bool
+row_is_overruled(const struct worker *w, const struct settings *asked, const struct setting *row)
+{
+    return settings_cluster_has(row) && !settings_equal(asked, w->node->settings, row);
+}
+
 static void
 config_sources(struct worker *w, struct reply *r)
 {
-    bool ok = true;
+    const struct settings *asked = node_config_begin(w->node);
+    const struct view *v = w->view;
+    bool ok = true, counts = v && v->self != VIEW_NO_NODE && v->node[v->self].info.weight > 0;
+    char value[SETTINGS_TEXT_MAX];
 
     for (size_t i = 0; ok && i < setting_count; i++) {
-        enum settings_source source = SETTINGS_LIVE(w->node->settings->given[i]);
+        const struct setting *row = &setting_table[i];
+        bool is_overruled = row_is_overruled(w, asked, row);
 
-        ok = buf_printf(&w->blob, "STAT %s %s\r\n", setting_table[i].name,
-                        settings_source_name(source));
+        ok = buf_printf(&w->blob, "STAT %s %s\r\n", row->name,
+                        is_overruled ? "cluster" : settings_source_name(asked->given[i]));
+        if (ok && is_overruled && counts) {
+            settings_print(asked, row, value, sizeof value);
+            ok = buf_printf(&w->blob, "STAT %s:asks %s\r\n", row->name, value);
+        }
     }
+    node_config_end(w->node);
     blob_reply(w, ok && buf_printf(&w->blob, "END\r\n"), r);
 }
 
@@ -173,6 +192,25 @@ changes_parse(struct settings *draft, struct slice changes, struct err_detail *d
     return e;
 }
 
+/* Refuses further replicas if they would make the cluster refuse all its quorum keys. */
+static err_t
+replicas_check(const struct worker *w, const struct settings *draft, struct err_detail *d)
+{
+    unsigned replicas = (unsigned)draft->cluster.replicas;
+
+    if (!w->view || replicas <= w->view->replicas ||
+        replicas == w->node->config.asked.values.of[CLUSTER_SET_REPLICAS]) {
+        return ERR_OK;
+    }
+    struct agreement a = agreement_of(w->view);
+
+    if ((a.uses_quorum || write_level_uses_quorum(draft)) && !agreement_can_hold(&a, replicas)) {
+        return err_set(d, ERR_RANGE, "replicas: quorum keys with %u replicas need %u nodes, and "
+                       "the cluster has %u", replicas, replicas / 2 + 1, a.members);
+    }
+    return ERR_OK;
+}
+
 /* The changes are echoed in errors and relayed as a line, so control characters are refused. */
 static bool
 changes_are_plain(struct slice changes)
@@ -201,7 +239,7 @@ config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply 
     draft = node_config_begin(w->node);
     if (spreads && relay_pending(w->node->config.relay) > 0) {
         r->code = RPL_CLUSTER_BUSY;
-    } else if (changes_parse(draft, changes, &d) ||
+    } else if (changes_parse(draft, changes, &d) || replicas_check(w, draft, &d) ||
                (is_own && node_config_commit(w->node, client_address(x->client), &d))) {
         blob_reply(w, buf_printf(&w->blob, "CLIENT_ERROR %s\r\n", d.text), r);
     } else if (spreads) {

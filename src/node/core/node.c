@@ -51,6 +51,15 @@ node_has_key(const struct node *n, uint64_t id)
     return found;
 }
 
+int64_t
+node_copied_bytes(struct node *n)
+{
+    struct metrics_sum sum;
+
+    node_metrics(n, &sum);
+    return sum.value[M_PULLED_BYTES];
+}
+
 void
 node_metrics(struct node *n, struct metrics_sum *ret)
 {

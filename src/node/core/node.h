@@ -147,6 +147,7 @@ struct node {
     struct node_config    config;
     _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
+    _Atomic int64_t       copied_before_move; /* node_copied_bytes() when view.is_reshaping began */
     _Atomic uint64_t      missed[CLUSTER_PARTITIONS]; /* node/replication/missed_writes.h */
     struct key_filter    *missed_keys;                /* likewise */
     struct key_heat      *heat;       /* node/replication/copies/key_heat.h */
@@ -192,5 +193,7 @@ struct store_tuning node_tuning(const struct settings *s);
 /* Applies the LIVE settings to the store. node_config.h calls it. Any thread. */
 void node_tune(struct node *n);
 
+/* Returns the bytes of all resyncs so far.  Any thread. */
+int64_t node_copied_bytes(struct node *n);
 /* Sums all rows.  Any thread. */
 void node_metrics(struct node *n, struct metrics_sum *ret);

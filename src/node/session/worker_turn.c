@@ -42,6 +42,9 @@ worker_adopt(struct worker *w)
         metric_add(&w->metrics, M_MALLOC_FAILS, 1);
         return;
     }
+    if (w->index == 0 && v->is_reshaping && !(w->view && w->view->is_reshaping)) {
+        w->node->copied_before_move = node_copied_bytes(w->node);
+    }
     w->view = v;
     w->replicates = w->admits = true;
     if (w->flash && view_is_serving(v) && v->copies == 0) {

@@ -24,7 +24,8 @@ struct stats_sink {
     struct sync_member   *members; /* during "stats cluster", by view index */
     struct survival_member *hits;  /* likewise */
     char                  prefix[48]; /* see stats_set_prefix() */
-    char                  text[192];  /* holds the value of the current row */
+    char                  text[320];  /* holds the value of the current row */
+    const struct agreement *agreement; /* during "stats cluster" */
 };
 
 /* One row; arg is a struct stats_sink. */

@@ -10,6 +10,7 @@
 #include "cluster/view.h"
 #include "node/core/conn_table.h"
 #include "node/peer/link_stats.h"
+#include "node/stats/agreement_text.h"
 #include "node/stats/stats.h"
 #include "store/store_census.h"
 #include "node/stats/survival.h"
@@ -157,6 +158,15 @@ problem_text(const struct node *n)
     return reply_is_error(problem) ? strchr(reply_text(problem), ' ') + 1 : NULL;
 }
 
+static const char *
+change_text(struct stats_sink *s, const struct view *v)
+{
+    struct node *n = s->worker->node;
+    int64_t copied = v->is_reshaping ? node_copied_bytes(n) - n->copied_before_move : 0;
+
+    return agreement_text_change(s->agreement, v, copied, s->text);
+}
+
 /* Also fills s->members.  s->hits must be filled. */
 static void
 cluster_emit_totals(struct stats_sink *s, const struct view *v)
@@ -189,6 +199,9 @@ stats_cluster_emit(struct stats_sink *s)
         stats_emit(s, "cluster", "no");
         return;
     }
+    struct agreement agreement = agreement_of(v);
+
+    s->agreement = &agreement;
     s->members = calloc(v->count + 1u, sizeof *s->members);
     s->hits = calloc(v->count + 1u, sizeof *s->hits);
     if (!s->members || !s->hits) {
@@ -201,6 +214,7 @@ stats_cluster_emit(struct stats_sink *s)
 out:
     free(s->members);
     free(s->hits);
+    s->agreement = NULL;
 }
 
 /* -- stats ring -------------------------------------------------------------------------------- */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #define BURST_LARGE 90000u /* more writes than the smallest table of requests holds */
-#define LEAD_MAX (1200 * USEC_PER_MSEC) /* most changes of settings are complete by then */
+#define LEAD_MAX    (1200 * USEC_PER_MSEC) /* most changes of settings are complete by then */
 
 static const struct {
     const char *word;

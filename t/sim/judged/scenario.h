@@ -37,8 +37,8 @@ struct episode {
     enum failure failure;
     unsigned victim;
     usec_t span;
-    bool is_audited; /* no values are written, and all sessions are looked up before and during */
-    bool flushes;    /* a client sends flush_all meanwhile */
+    bool is_audited;  /* no values are written, and all sessions are looked up before and during */
+    bool flushes;     /* a client sends flush_all meanwhile */
     unsigned changes; /* before the failure, */
     usec_t lead;      /* ... by this time; 0: the failure waits until all are in sync again */
     /* Set by the run. */
@@ -50,9 +50,9 @@ struct episode {
 struct scenario {
     unsigned nodes, replicas, workers;
     bool has_disks, resyncs_slowly, rations_flash;
-    bool has_long_values; /* which travel between nodes in parts */
+    bool has_long_values;  /* which travel between nodes in parts */
     bool gets_levels_late; /* all keys have the level one until the cache is full */
-    unsigned burst;       /* writes during FAILURE_LOST_REPLIES */
+    unsigned burst;        /* writes during FAILURE_LOST_REPLIES */
     unsigned count;
     struct episode episode[SCENARIO_EPISODES_MAX];
 };

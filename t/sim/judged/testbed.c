@@ -5,8 +5,8 @@
 #include "node/core/node.h"
 #include <stdio.h>
 
-#define SHARED_OPTIONS 5u /* the first options are settings of the cluster */
-#define STOP_MAX (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
+#define SHARED_OPTIONS 5u                   /* the first options are settings of the cluster */
+#define STOP_MAX       (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
 
 static void
 on_nothing(void *arg, struct host *h)
@@ -120,7 +120,8 @@ void
 testbed_change(struct testbed *t, unsigned changes, uint64_t random)
 {
     t->replicas = changes & CHANGES_REPLICAS ? 5 - t->replicas : t->replicas;
-    t->placement = (t->placement + (changes & CHANGES_PLACEMENT ? 1 + (unsigned)(random % 2) : 0)) % 3;
+    t->placement =
+        (t->placement + (changes & CHANGES_PLACEMENT ? 1 + (unsigned)(random % 2) : 0)) % 3;
     t->rules = changes & CHANGES_RULES ? 1 + (t->rules == 1) : t->rules;
     options_choose(t);
     sim_trace(&t->world, "change: %s %s %s", t->options[0], t->options[1], t->options[3]);

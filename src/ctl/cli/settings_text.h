@@ -1,0 +1,16 @@
+/*
+ * settings_text.h - prints the state of the cluster's settings, for "status" and "config".
+ *
+ * cluster: the rows of "stats cluster". Tested in t/cluster/cluster_changes.py.
+ */
+#pragma once
+#include "base/json.h"
+#include "base/slice.h"
+
+/* Prints a line for a change, for the nodes that ask for other values, and for those that a restart
+ * would take back. Each begins with the label. */
+void settings_text_print(struct slice cluster, const char *label);
+/* Prints the server's advice as a line of "status", if it has any. */
+void settings_text_print_advice(struct slice cluster);
+/* Adds all that as the member "cluster_settings". */
+void settings_text_say(struct json *j, struct slice cluster);
