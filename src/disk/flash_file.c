@@ -204,7 +204,6 @@ static const char *
 last_run_check(struct flash_file *f, const struct flash_file_config *config)
 {
     const char *why = NULL;
-    struct flash_layout fresh;
 
     for (unsigned i = 0; i < f->files && why == NULL; i++) {
         why = header_take(f, i);
@@ -214,11 +213,6 @@ last_run_check(struct flash_file *f, const struct flash_file_config *config)
     }
     if (config->owner == FLASH_STANDALONE && f->last.owner != FLASH_STANDALONE) {
         return "the file is that of a cluster node";
-    }
-    if (f->last.layout.region_bytes < 2 * (uint64_t)config->value_max &&
-        flash_layout_choose(f->wanted_bytes, f->files, config->value_max, &fresh) &&
-        fresh.region_bytes > 2 * f->last.layout.region_bytes) {
-        return "item_size_max (-I) has grown beyond its regions";
     }
     for (unsigned i = 0; i < f->files; i++) {
         if (file_can_grow(f, i)) {

@@ -25,7 +25,7 @@ settings_buffer_total(const struct settings *s)
     size_t limit = SETTINGS_LIVE(s->store.memory_limit), total = BUFFERS_BASE + limit / 8;
     size_t most = limit / BUFFERS_PART > BUFFERS_USUAL ? limit / BUFFERS_PART : BUFFERS_USUAL;
     /* The Redis protocol buffers whole values. */
-    size_t given = s->net.read_buf_mem_limit, value = s->store.item_size_max;
+    size_t given = s->net.read_buf_mem_limit, value = SETTINGS_LIVE(s->store.item_size_max);
     size_t needed = 2 * (given > value ? given : value);
     uint64_t clients = (uint64_t)s->net.max_connections * BUFFERS_CLIENT;
 

@@ -245,10 +245,8 @@ store_extend_bytes(const struct store *s, const struct value_cursor *v, size_t n
 size_t
 store_classic_size(const struct store *s, const struct store_spec *spec)
 {
-    /* memcached's item header and cas, the key's NUL, the flags, and the value's "\r\n". */
-    size_t header = 48 + (s->config.no_cas ? 0u : 8u);
-
-    return header + spec->key.len + 1 + (spec->client_flags != 0 ? 4u : 0u) + spec->value_len + 2u;
+    return s->classic_overhead + spec->key.len + (spec->client_flags != 0 ? 4u : 0u) +
+           spec->value_len;
 }
 
 /* True if memcached would chunk the item; with a small slab_chunk_max even below ITEM_BIG. */
@@ -479,9 +477,9 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
 /* -- interface --------------------------------------------------------------------------------- */
 
 bool
-store_fits(const struct store *s, const struct store_spec *spec)
+store_fits(const struct store *s, const struct store_spec *spec, size_t max_bytes)
 {
-    return store_classic_size(s, spec) <= s->config.item_size_max;
+    return store_classic_size(s, spec) <= max_bytes;
 }
 
 bool

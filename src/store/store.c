@@ -95,7 +95,7 @@ store_tune(struct store *s, const struct store_tuning *t)
 struct store *
 store_new(const struct store_config *config, struct err_detail *d)
 {
-    assert(config->memory_limit > 0 && config->item_size_max <= VALUE_MAX);
+    assert(config->memory_limit > 0);
     struct slab_class_table table;
     struct store *s = aligned_alloc(64, (sizeof *s + 63) / 64 * 64);
     struct prefix_shard *shards = calloc(PREFIX_SHARDS, sizeof *shards); /* mostly untouched */
@@ -108,6 +108,7 @@ store_new(const struct store_config *config, struct err_detail *d)
     }
     memset(s, 0, sizeof *s);
     s->config = *config;
+    s->classic_overhead = 48 + (config->no_cas ? 0u : 8u) + 1 + 2;
     s->prefixes.shard = shards;
     uint32_t page = config->page_size != 0 ? (uint32_t)config->page_size : DEFAULT_PAGE;
     const struct slab_class_shape shape = { .page_size = page,

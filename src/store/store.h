@@ -67,7 +67,7 @@ struct store_config {
     size_t memory_limit;
     size_t memory_max;   /* bytes of address space, the bound of store_set_limit(); 0: automatic */
     size_t reserve_max;  /* bytes of that which the process can spare; 0: no limit */
-    size_t item_size_max; /* bytes, counted as memcached counts an item (see store_fits) */
+    size_t item_size_max; /* limits nothing; releases up to 0.3.0 expect it in a memory file */
     size_t page_size;     /* bytes, a power of two, 64 KiB..1 MiB; 0: 64 KiB */
     double factor; /* memcached's -f, with its classes and item sizes; 0 and no chunk_sizes: the
                       finer default table */
@@ -276,9 +276,9 @@ struct store_spec {
     bool key_binary;
 };
 
-/* False if an item of this shape exceeds item_size_max by memcached's sum:
+/* False if an item of this shape exceeds max_bytes by memcached's sum:
  * 48 + 8 (cas) + key + 1 + (flags ? 4 : 0) + value + 2. */
-bool store_fits(const struct store *s, const struct store_spec *spec);
+bool store_fits(const struct store *s, const struct store_spec *spec, size_t max_bytes);
 /* True if memcached would chunk the item: that sum exceeds the largest chunk, which is 512 KiB
  * unless this store's classic table has another. */
 bool store_is_chunked(const struct store *s, const struct store_spec *spec);

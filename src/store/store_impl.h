@@ -203,6 +203,7 @@ struct store {
     struct slab slab;
     struct hashtable table;
     struct store_config config;
+    size_t classic_overhead; /* memcached's item header and cas, the key's NUL, and "\r\n" */
     struct tuning tuning;
     struct sizing_feed *feed; /* a part of sizing */
     struct evict_ghosts ghosts;

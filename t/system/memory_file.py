@@ -78,9 +78,8 @@ def cold_starts():
         cold(place, "it is new", stop=signal.SIGKILL)
         cold(place, "did not exit cleanly")
         cold(place, "(-m) was 64 MiB and is 128 MiB", "-m", "128")
-        cold(place, "(-I)", "-m", "128", "-I", "2m")
-        cold(place, "(-C)", "-m", "128", "-I", "2m", "-C")
-        cold(place, "(-f, -n", "-m", "128", "-I", "2m", "-C", "-f", "1.5")
+        cold(place, "(-C)", "-m", "128", "-C")
+        cold(place, "(-f, -n", "-m", "128", "-C", "-f", "1.5")
         cold(place, "was 128 MiB and is 64 MiB")
         with open(place.file, "r+b") as f:
             f.seek(1000)

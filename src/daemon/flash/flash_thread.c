@@ -64,7 +64,7 @@ files_open(struct flash_thread *t, struct err_detail *d)
     struct settings_flash_file named[SETTINGS_FLASH_FILES_MAX];
     struct flash_file_config config = {
         .files = settings_flash_files(s, named),
-        .value_max = s->store.item_size_max,
+        .value_max = SETTINGS_LIVE(s->store.item_size_max),
         .memory_limit = s->store.memory_limit,
         .owner = c->id == 0        ? FLASH_STANDALONE
                  : c->has_data_dir ? FLASH_CLUSTER_WITH_DISK

@@ -268,13 +268,14 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
         }
         return http_reply(connection, &r);
     }
+    v->body.max = 2 * SETTINGS_LIVE(s->store.item_size_max) + HTTP_HEAD_MAX; /* for escapes */
     if (MHD_lookup_connection_value(connection, MHD_HEADER_KIND,
                                     MHD_HTTP_HEADER_TRANSFER_ENCODING) != NULL ||
         !num_parse_u64(length, &len)) {
-        len = h->bodies.body_max; /* chunked */
+        len = v->body.max; /* chunked */
     }
-    if (len > h->bodies.body_max + (waits ? 0 : HTTP_BODY_DROPPED_MAX)) {
-        http_body_refuse_size(&h->bodies, &r);
+    if (len > v->body.max + (waits ? 0 : HTTP_BODY_DROPPED_MAX)) {
+        http_body_refuse_size(&v->body, &r);
         return http_reply(connection, &r);
     }
     v->body.expected = (size_t)len;
@@ -455,7 +456,7 @@ http_fits(void *arg, struct slice key, size_t value_len, uint32_t flags)
                                      .value_len = (uint32_t)value_len,
                                      .client_flags = flags };
 
-    return value_len <= UINT32_MAX && store_fits(((const struct node *)arg)->store, &spec);
+    return value_len <= UINT32_MAX && node_item_fits(arg, &spec);
 }
 
 /* Describes this node to admin/. */
@@ -482,7 +483,6 @@ http_describe(struct http *h)
     h->admin.fits = http_fits;
     h->admin.fits_arg = h->config.node;
     h->admin.commands = (enum settings_commands)s->admin.cluster_commands;
-    h->bodies.body_max = 2 * (size_t)s->store.item_size_max + HTTP_HEAD_MAX; /* for escapes */
 }
 
 err_t

@@ -64,9 +64,9 @@ refusal_send(int fd, struct admin_response *r)
 }
 
 void
-http_body_refuse_size(const struct http_body_pool *p, struct admin_response *r)
+http_body_refuse_size(const struct http_body *b, struct admin_response *r)
 {
-    admin_refuse(r, 413, "a body has at most %zu bytes (item_size_max)", p->body_max);
+    admin_refuse(r, 413, "a body has at most %zu bytes (item_size_max)", b->max);
 }
 
 static void
@@ -107,10 +107,10 @@ http_body_take(struct http_body_pool *p, struct http_body *b, struct MHD_Connect
 
     if (b->dropped > 0) {
         b->dropped += bytes.len;
-        return b->dropped <= p->body_max + HTTP_BODY_DROPPED_MAX;
+        return b->dropped <= b->max + HTTP_BODY_DROPPED_MAX;
     }
-    if (b->expected > p->body_max || bytes.len > p->body_max - b->bytes.len) {
-        http_body_refuse_size(p, &r);
+    if (b->expected > b->max || bytes.len > b->max - b->bytes.len) {
+        http_body_refuse_size(b, &r);
     } else if (!body_admit(p, b, bytes.len)) {
         room_refuse(&r);
     } else {

@@ -21,13 +21,13 @@ struct http_body_pool {
     struct node *node;   /* not owned */
     struct admin *admin; /* not owned */
     int stop;            /* readable at shutdown; not owned */
-    size_t body_max;     /* bytes of one request */
     _Atomic size_t used; /* bytes */
 };
 
-/* One request. Starts zeroed, except for expected. */
+/* One request. Starts zeroed, except for max and expected. */
 struct http_body {
     struct buf bytes;
+    size_t max;      /* bytes that it may have, by item_size_max when it began */
     size_t expected; /* bytes that it has at most */
     size_t reserved; /* in the pool, for the request or its response */
     size_t dropped;  /* bytes since it was refused; the connection must then close */
@@ -43,4 +43,4 @@ void http_body_answer(struct http_body_pool *p, struct http_body *b, const struc
 /* Call when the response is sent. */
 void http_body_free(struct http_body_pool *p, struct http_body *b);
 /* Fills *r with the 413 for an oversized body. */
-void http_body_refuse_size(const struct http_body_pool *p, struct admin_response *r);
+void http_body_refuse_size(const struct http_body *b, struct admin_response *r);

@@ -117,7 +117,7 @@ sum_publish(struct worker *w, struct store_txn *t, struct store_spec *spec, stru
 
     spec->key = t->key;
     spec->value_len = (uint32_t)digits.len;
-    if (!store_fits(w->node->store, spec)) {
+    if (!node_item_fits(w->node, spec)) {
         return RPL_NOT_STORED;
     }
     item = store_alloc(w->ctx, spec);

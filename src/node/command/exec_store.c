@@ -163,7 +163,7 @@ put_refuse(struct exec_ctx *x, const struct command *c, const struct put *p, enu
 static inline bool
 put_fits(const struct worker *w, const struct command *c, const struct store_spec *spec)
 {
-    return store_fits(w->node->store, spec) ||
+    return node_item_fits(w->node, spec) ||
            (op_has(c->op, CMD_TRANSACTION) && c->value_len <= exec_transaction_max(w));
 }
 
@@ -298,7 +298,7 @@ put_join(struct worker *w, const struct command *c, const struct put *p, struct 
     };
 
     /* memcached replies as for a missing key, and clients expect that. */
-    if (!store_fits(w->node->store, &whole)) {
+    if (!node_item_fits(w->node, &whole)) {
         return RPL_NOT_STORED;
     }
     time_slice_copy(&w->time_slice, c->op, whole.value_len);

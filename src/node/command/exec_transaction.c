@@ -32,6 +32,7 @@ struct draft {
     bool exists;
     enum { DRAFT_UNCHANGED, DRAFT_TOUCHED, DRAFT_WRITTEN } change;
     bool lacks_memory;
+    uint32_t stored_len; /* of the value before the first step */
 };
 
 size_t
@@ -39,7 +40,7 @@ exec_transaction_max(const struct worker *w)
 {
     const struct settings *s = w->node->settings;
     size_t part = SETTINGS_LIVE(s->store.memory_limit) / MEMORY_PART;
-    size_t most = s->store.item_size_max + WORDS_BYTES;
+    size_t most = SETTINGS_LIVE(s->store.item_size_max) + WORDS_BYTES;
 
     most = part <= most ? most : part < most + RESP_MULTI_BYTES ? part : most + RESP_MULTI_BYTES;
     return most < VALUE_MAX ? most : VALUE_MAX;
@@ -63,8 +64,10 @@ static void
 reply_add(struct draft *d, const struct command *step, const struct reply *r)
 {
     size_t len = r->code == RPL_HIT ? r->value.len : 0;
+    size_t total = d->out->len + len;
 
-    if (d->out->len + len > exec_transaction_max(d->x->worker) ||
+    /* The stored value always fits once, because it may be older than item_size_max. */
+    if ((total > exec_transaction_max(d->x->worker) && total > d->stored_len + WORDS_BYTES) ||
         !buf_reserve(d->out, PROTO_HEAD_MAX + len + PROTO_TAIL_MAX)) {
         d->lacks_memory = true;
         return;
@@ -128,7 +131,7 @@ draft_fits(const struct draft *d, const struct command *step, size_t len)
                                .value_len = len < VALUE_MAX ? (uint32_t)len : VALUE_MAX,
                                .client_flags = d->client_flags };
 
-    return store_fits(d->x->worker->node->store, &spec);
+    return node_item_fits(d->x->worker->node, &spec);
 }
 
 /* True unless the step compares the value, and that comparison fails. */
@@ -362,7 +365,7 @@ draft_load(struct draft *d, struct store_txn *t, bool with_value)
     struct worker *w = d->x->worker;
 
     d->exists = true;
-    d->len = t->hit.value_len;
+    d->len = d->stored_len = t->hit.value_len;
     d->expires = t->hit.expires;
     d->client_flags = t->hit.client_flags;
     d->class_id = t->hit.class_id;

@@ -17,6 +17,7 @@
 #include "node/core/node_config.h"
 #include "node/core/slow_nodes.h"
 #include "settings/settings.h"
+#include "store/store.h"
 #include "types/cluster.h"
 #include "types/metrics.h"
 #include <stdatomic.h>
@@ -197,3 +198,10 @@ void node_tune(struct node *n);
 int64_t node_copied_bytes(struct node *n);
 /* Sums all rows.  Any thread. */
 void node_metrics(struct node *n, struct metrics_sum *ret);
+
+/* True if item_size_max lets a client write this item. Stored items may be larger. Any thread. */
+static inline bool
+node_item_fits(const struct node *n, const struct store_spec *spec)
+{
+    return store_fits(n->store, spec, SETTINGS_LIVE(n->settings->store.item_size_max));
+}

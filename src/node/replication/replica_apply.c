@@ -166,6 +166,15 @@ record_lose(struct worker *w, const struct store_record *r)
     }
 }
 
+/* A record may have been written under another item_size_max. So its bound is the highest value
+ * that this node's memory allows for that setting. */
+static bool
+value_fits(const struct node *n, const struct store_spec *spec)
+{
+    return node_item_fits(n, spec) ||
+           store_fits(n->store, spec, SETTINGS_LIVE(n->settings->store.memory_limit) / 2);
+}
+
 /* Allocates a value that comes in parts. If out of memory, drops the old value and returns
  * false. */
 static bool
@@ -181,7 +190,7 @@ value_begin(struct worker *w, struct replica_apply *in, const struct source *fro
         .key_binary = r->key_binary,
     };
     struct replica_apply_value *v = in->count < VALUES_MAX ? malloc(sizeof *v) : NULL;
-    struct item *item = v && store_fits(w->node->store, &spec) ? store_begin(w->ctx, &spec) : NULL;
+    struct item *item = v && value_fits(w->node, &spec) ? store_begin(w->ctx, &spec) : NULL;
 
     if (!item) {
         free(v);

@@ -213,12 +213,18 @@ queue_add(struct client *d, const struct resp_env *env)
 
 /* Precedes batch_add() from MULTI to the end of its batch. *ret_parses: that is to be called. */
 static __attribute__((noinline)) enum step
-multi_add(struct client *d, const struct resp_env *env, unsigned n, bool *ret_parses)
+multi_add(struct client *d, struct resp_env *env, unsigned n, bool *ret_parses)
 {
+    struct redis_multi *m = &d->redis->multi;
+
     *ret_parses = false;
-    if (redis_multi_is_open(&d->redis->multi)) {
+    if (redis_multi_is_open(m)) {
+        m->word_max = env->word_max > m->word_max ? env->word_max : m->word_max;
         return multi_read(d, env);
     }
+    /* The queue must parse as it did before, even if item_size_max has been lowered since. */
+    env->word_max = m->word_max;
+    env->fits = NULL;
     if (d->parser.resp.at_queue) {
         return admit_waits_for_replies(d) ? STEP_STOP : queue_add(d, env);
     }
@@ -229,11 +235,11 @@ multi_add(struct client *d, const struct resp_env *env, unsigned n, bool *ret_pa
 }
 
 static bool
-item_fits(const void *store, size_t key_len, size_t value_len)
+item_fits(const void *node, size_t key_len, size_t value_len)
 {
     struct store_spec spec = { .key.len = key_len, .value_len = (uint32_t)value_len };
 
-    return store_fits(store, &spec);
+    return node_item_fits(node, &spec);
 }
 
 unsigned
@@ -253,11 +259,11 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
            reply_writer_has_room(w, &d->out)) {
         struct resp_env env = {
             .now_ms = worker_wall_ms(w),
-            .word_max = w->node->settings->store.item_size_max + WORDS_BYTES,
+            .word_max = SETTINGS_LIVE(w->node->settings->store.item_size_max) + WORDS_BYTES,
             .room = n == 0 ? r->room.ptr : NULL, /* its content must last until the batch has run */
             .room_size = n == 0 ? r->room.cap : 0,
             .fits = item_fits,
-            .arg = w->node->store,
+            .arg = w->node,
         };
         bool parses = true;
 

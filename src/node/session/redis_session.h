@@ -31,6 +31,7 @@ struct redis_multi {
     uint8_t refusal;   /* ... for this enum resp_refusal */
     uint32_t commands; /* in the queue */
     size_t bytes;      /* of the queue, at the front of the input */
+    size_t word_max;   /* the highest limit under which the queue was read */
 };
 
 struct redis_session {

@@ -416,7 +416,7 @@ large_seek(struct store_ctx *c, uint32_t pages)
                 continue;
             }
             uint32_t len = item_size(it, ITEM_IS_BIG);
-            len = len <= c->store->config.item_size_max ? len : 0; /* the chunk may be in reuse */
+            len = len <= share_of_limit(c->store, 2) ? len : 0; /* the chunk may be in reuse */
             l->largest = len > l->largest ? len : l->largest;
             if (!item_is_spared(c, &l->pass, it, len)) {
                 return it;

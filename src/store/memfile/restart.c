@@ -72,9 +72,7 @@ shape_is_same(const struct store *s, const struct restart_shape *had, struct err
                       (unsigned long long)now.memory_limit >> 20);
         return false;
     }
-    if (had->item_size_max != now.item_size_max) {
-        what = "the largest item (-I)";
-    } else if (had->no_cas != now.no_cas) {
+    if (had->no_cas != now.no_cas) {
         what = "CAS support (-C)";
     } else if (had->tombstone_life != now.tombstone_life) {
         what = "tombstone lifetime (tombstone_life, or cluster mode)";

@@ -20,7 +20,8 @@
 struct restart_shape {
     uint32_t format;
     uint32_t first; /* page of the arena */
-    uint64_t memory_limit, item_size_max;
+    uint64_t memory_limit;
+    uint64_t item_size_max; /* only releases up to 0.3.0 compare it */
     uint32_t no_cas;
     uint32_t tombstone_life;
     struct {

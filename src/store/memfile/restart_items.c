@@ -137,7 +137,7 @@ compressed_is_sound(struct store_ctx *c, struct item *it, uint32_t meta)
     if (meta & ITEM_IS_BIG) {
         return zstd_block_is_available() && !c->store->slab.table.classic &&
                item_size(it, meta) > PACKED_OVERHEAD && packed_note(it) >= ITEM_BIG &&
-               packed_note(it) <= c->store->config.item_size_max &&
+               packed_note(it) <= VALUE_MAX &&
                (packed_value_dictionary(c->store, it) == 0 ||
                 compressed_item_dictionary(c->store, it)->decoding != NULL) &&
                (!c->store->config.assert_intact || packed_value_is_intact(c->store, it));

@@ -252,21 +252,12 @@ Test(flash_file, changed_files_start_empty_and_say_why)
     }
 }
 
-Test(flash_file, larger_item_size_keeps_the_file_unless_it_can_have_larger_regions)
+Test(flash_file, larger_item_size_keeps_the_file)
 {
+    config.file[0].bytes = config.file[1].bytes = 40 * MB; /* room for larger regions */
     run_once(false);
-    config.value_max = 64 * MB;
-    cr_expect(reopen() == FLASH_FILE_KILLED && has_value(), "these files are too small anyway");
-
-    config.value_max = MB;
-    config.file[1].bytes = 72 * MB;
-    cr_assert_eq(reopen(), FLASH_FILE_DISCARDED);
-    config.file[0].bytes = config.file[1].bytes = 40 * MB;
-    cr_assert_eq(reopen(), FLASH_FILE_DISCARDED);
     config.value_max = 8 * MB;
-    cr_expect(reopen() == FLASH_FILE_DISCARDED && strstr(f.why.text, "item_size_max"));
-    config.value_max = MB;
-    cr_expect_eq(reopen(), FLASH_FILE_KILLED, "a smaller one fits");
+    cr_expect(reopen() == FLASH_FILE_KILLED && has_value());
 }
 
 Test(flash_file, map_that_is_lost_or_not_private_is_not_used)

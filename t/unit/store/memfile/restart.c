@@ -120,7 +120,6 @@ Test(restart, deletions_are_remembered)
 Test(restart, other_settings_begin_empty, LONG_ONLY)
 {
     EXPECT_COLD(config.memory_limit *= 2, "was 8 MiB and is 16 MiB");
-    EXPECT_COLD(config.item_size_max *= 2, "-I");
     EXPECT_COLD(config.no_cas = true, "-C");
     EXPECT_COLD(config.factor = 1.25, "-f");
     EXPECT_COLD(config.tombstone_life = 60, "tombstone_life");
