@@ -164,7 +164,7 @@ enum {
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_LACKS = 8,   /* of MERGED: the sender lacks a value that the frame has left out */
-    PEER_GONE = 8,    /* of LOOKUP */
+    PEER_GONE = 8,    /* of LOOKUP and FOUND */
     PEER_OWNED = 8,   /* with REPAIR: only the keys that the sender owns */
     PEER_FOREIGN = 8, /* of OFFER: the sender has brought its records from another cluster */
     PEER_WITH_FLOORS = 16, /* of RESYNC: the sender accepts FLOORS, and ring is its digest */

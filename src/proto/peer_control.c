@@ -125,7 +125,8 @@ struct peer_frame
 peer_control_write_found(const struct peer_found *m)
 {
     return (struct peer_frame){ .type = PEER_FOUND,
-                                .flags = m->is_each ? PEER_EACH : 0,
+                                .flags = (uint8_t)((m->is_each ? PEER_EACH : 0) |
+                                                   (m->is_gone ? PEER_GONE : 0)),
                                 .id = m->ring,
                                 .ring = m->as_of,
                                 .count = m->count,
@@ -137,6 +138,7 @@ struct peer_found
 peer_control_read_found(const struct peer_frame *f)
 {
     return (struct peer_found){ .is_each = (f->flags & PEER_EACH) != 0,
+                                .is_gone = (f->flags & PEER_GONE) != 0,
                                 .count = f->count,
                                 .present = f->first,
                                 .ring = f->id,

@@ -53,8 +53,7 @@ enum peer_lookup_kind {
     PEER_LOOKUP_SAMPLE, /* to the next primary: how many of these keys, which were hit, has it? */
     PEER_LOOKUP_HOT,    /* to a replica: count a read, and fetch a missing key; no reply */
     PEER_LOOKUP_KEPT,   /* to the primary: which of the keys does it still have? */
-    PEER_LOOKUP_GONE,   /* to a replica: the sender has evicted the keys; no reply */
-    PEER_LOOKUP_KINDS
+    PEER_LOOKUP_GONE,   /* to a replica: the sender has evicted the keys */
 };
 
 /* A frame of type LOOKUP or HOT. Its body has the hashes (peer_write_hash()). */
@@ -73,6 +72,7 @@ struct peer_lookup peer_control_read_lookup(const struct peer_frame *f);
 
 struct peer_found {
     bool is_each; /* it answers KEPT, and its body has each key */
+    bool is_gone; /* it acknowledges GONE */
     uint16_t count;
     uint16_t present;     /* of a sample */
     uint64_t ring, as_of; /* of each key's state: a digest and a version */

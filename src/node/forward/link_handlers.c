@@ -8,6 +8,7 @@
 #include "node/peer/link_ping.h"
 #include "node/replication/copies/copy_fetch.h"
 #include "node/replication/copies/copy_keep.h"
+#include "node/replication/copies/eviction_report.h"
 #include "node/replication/copies/key_lookup.h"
 #include "node/replication/copies/replica_heat.h"
 #include "node/replication/invalidation.h"
@@ -32,6 +33,7 @@ on_fini(struct link *l)
 {
     resync_free(l);
     copy_fetch_free(l);
+    eviction_report_free(l);
     free(l->invalidation);
     free(l->lookups);
 }
@@ -41,6 +43,7 @@ on_disconnected(struct link *l)
 {
     resync_disconnected(l);
     copy_fetch_disconnected(l);
+    eviction_report_disconnected(l);
     l->prefixes_sent = 0;
 }
 

@@ -187,6 +187,7 @@ struct link {
     struct invalidation   *invalidation; /* being collected; may be NULL: invalidation.h */
     struct copy_fetch     *fetch;      /* may be NULL: copy_fetch.h */
     struct key_lookup     *lookups;    /* to be sent; may be NULL: key_lookup.h */
+    struct eviction_report *evictions; /* may be NULL: eviction_report.h */
     uint64_t               prefixes_sent; /* store_prefix_changes() then: prefix_sync.h */
     usec_t                 prefixes_at;   /* the earliest time for further ones */
     struct link_stats_row *row;        /* of "stats peers" */

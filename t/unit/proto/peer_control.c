@@ -51,5 +51,6 @@ Test(peer_control, pull_lookup_and_found_keep_their_bytes)
     PIN(lookup, "15 6 0 0 3 0 0 0 0", .kind = PEER_LOOKUP_KEPT, .ring = 3, .evicts = true);
     PIN(lookup, "15 8 0 4 3 0 0 0 0", .kind = PEER_LOOKUP_GONE, .ring = 3, .as_of = 4);
     PIN(found, "16 0 0 0 0 2 1 0 0", .count = 2, .present = 1);
+    PIN(found, "16 8 0 0 0 2 0 0 0", .is_gone = true, .count = 2);
     PIN(found, "16 2 18 3 4 2 0 0 0", .is_each = true, .count = 2, .ring = 3, .as_of = 4);
 }

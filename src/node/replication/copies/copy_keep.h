@@ -2,8 +2,8 @@
  * copy_keep.h - keeps a replica's copies at levels all and quorum for as long as the primary does.
  *
  * The store asks before it evicts an item, from memory or from flash. Such a copy stays until its
- * primary has evicted the key, and is then dropped. The primary reports that (key_lookup.h). The
- * report may be lost, so this node also asks about each copy that it keeps. The answer brings the
+ * primary has evicted the key, and is then dropped. The primary reports that (eviction_report.h).
+ * Queues are limited, so this node also asks about each copy that it keeps. The answer brings the
  * primary's count of reads, so that hot keys are asked about less often. If the copy had to go
  * all the same, the answer makes this node fetch it again.
  *

@@ -4,6 +4,7 @@
 #include "node/replication/copies/copy_fetch.h"
 #include "node/replication/copies/copy_keep.h"
 #include "node/replication/copies/copy_role.h"
+#include "node/replication/copies/eviction_report.h"
 #include "node/replication/replicate.h"
 #include "store/store_replication.h"
 #include "types/record.h"
@@ -15,9 +16,12 @@
 #define SEND_EVERY USEC_PER_SEC
 #define KEPT_LOOK  (10 * USEC_PER_MSEC) /* for more questions, while there have been some */
 
+_Static_assert(EVICTION_REPORT_BATCH <= BATCH_ROOM, "a longer frame is refused");
+
+/* By kind. */
 struct key_lookup {
-    uint16_t count[PEER_LOOKUP_KINDS];
-    char hashes[PEER_LOOKUP_KINDS][BATCH_ROOM * PEER_HASH];
+    uint16_t count[PEER_LOOKUP_GONE];
+    char hashes[PEER_LOOKUP_GONE][BATCH_ROOM * PEER_HASH];
 };
 
 /* -- requests ---------------------------------------------------------------------------------- */
@@ -59,7 +63,8 @@ struct absence {
 
 /* No node may serve a key of which its replicas have no copy, and any replica may be the next
  * primary. So each drops the key. One that has taken over meanwhile sends it to the others again.
- * Under another ring a third node may be the primary by now, unless this one is about to be. */
+ * Under another ring a third node may be the primary by now, unless this one is about to be.
+ * The present primary then decides. */
 static void
 absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
 {
@@ -79,6 +84,9 @@ absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
     } else if ((uint32_t)v->node[primary].info.id == a->sender &&
                (a->ring == v->ring_digest || copy_role_leads(v, v->self, r->key, hash))) {
         store_drop_outdated(w->ctx, r->key, hash, r->version);
+    } else if (peers_at(w->peers, primary) && (v->node[primary].info.features & CLUSTER_COPIES)) {
+        key_lookup_add(peers_at(w->peers, primary), PEER_LOOKUP_KEPT, hash);
+        w->peers->due = w->now;
     }
 }
 
@@ -102,27 +110,6 @@ presence_note(struct link *primary, uint64_t hash, uint64_t as_of, unsigned freq
     }
 }
 
-/* Leaves out the keys that are there after all. Returns the version as of which the others are
- * absent. */
-static uint64_t
-gone_confirm(struct worker *w, struct key_lookup *k)
-{
-    char *hashes = k->hashes[PEER_LOOKUP_GONE];
-    struct slice rest = slice_of(hashes, (size_t)k->count[PEER_LOOKUP_GONE] * PEER_HASH);
-    uint64_t as_of = store_absence_version(w->ctx), hash;
-
-    k->count[PEER_LOOKUP_GONE] = 0;
-    while (peer_read_hash(&rest, &hash) == PEER_OK) {
-        char state = 0;
-
-        store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, state_set, &state);
-        if (state == 0) {
-            peer_write_hash(hash, hashes + (size_t)k->count[PEER_LOOKUP_GONE]++ * PEER_HASH);
-        }
-    }
-    return as_of;
-}
-
 /* A bad device must not cost the other nodes any key. */
 static bool
 room_is_wanted(const struct worker *w)
@@ -136,18 +123,16 @@ batch_send(struct link *l, enum peer_lookup_kind kind)
 {
     struct worker *w = l->peers->worker;
     struct key_lookup *k = l->lookups;
-    uint64_t as_of = kind == PEER_LOOKUP_GONE ? gone_confirm(w, k) : 0;
     struct peer_lookup lookup = { .kind = kind,
                                   .count = k->count[kind],
                                   .from = w->view->node[w->view->self].info.id,
                                   .ring = w->view->ring_digest,
-                                  .as_of = as_of,
                                   .evicts = kind == PEER_LOOKUP_KEPT && room_is_wanted(w) };
     struct peer_frame f = peer_control_write_lookup(&lookup);
 
     k->count[kind] = 0;
     if (f.count > 0 && l->state == LINK_UP &&
-        l->out.unsent < (kind >= PEER_LOOKUP_KEPT ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
+        l->out.unsent < (kind == PEER_LOOKUP_KEPT ? LINK_QUEUE_MAX : SENDQ_BLOCK) &&
         link_send_frame(l, &f, k->hashes[kind])) {
         metric_add(&w->metrics, M_HINTS_SENT, kind == PEER_LOOKUP_HOT ? f.count : 0);
         metric_add(&w->metrics, M_HINT_BYTES, PEER_HEADER + f.body_len);
@@ -165,8 +150,10 @@ questions_queue(struct peers *p)
     for (unsigned i = 0; i < count; i++) {
         struct link *l = peers_at(p, view_find(v, some[i].node));
 
-        if (l) {
-            key_lookup_add(l, some[i].is_gone ? PEER_LOOKUP_GONE : PEER_LOOKUP_KEPT, some[i].hash);
+        if (l && some[i].is_gone) {
+            eviction_report_add(l, some[i].hash);
+        } else if (l) {
+            key_lookup_add(l, PEER_LOOKUP_KEPT, some[i].hash);
         }
     }
     p->due = count == BATCH_ROOM ? p->worker->now : p->due;
@@ -198,8 +185,8 @@ key_lookup_run(struct peers *p, usec_t now)
         if (k) {
             batch_send(l, PEER_LOOKUP_KEPT);
         }
-        if (k && k->count[PEER_LOOKUP_GONE] > 0 && absence_is_certain(p->worker)) {
-            batch_send(l, PEER_LOOKUP_GONE);
+        if (l->evictions && absence_is_certain(p->worker)) {
+            eviction_report_send(l);
         }
     }
 }
@@ -211,6 +198,9 @@ key_lookup_on_reply(struct link *l, const struct peer_frame *f, struct slice bod
     struct peer_found found = peer_control_read_found(f);
     uint64_t hash;
 
+    if (found.is_gone) {
+        return body.len == 0 && eviction_report_acked(l, found.count);
+    }
     if (!found.is_each) {
         if (body.len != 0 || found.present > found.count) {
             return false;
@@ -255,7 +245,7 @@ gone_serve(struct worker *w, const struct peer_lookup *lookup, struct slice body
 {
     uint64_t hash;
 
-    while (peer_read_hash(&body, &hash) == PEER_OK) {
+    while (w->view && peer_read_hash(&body, &hash) == PEER_OK) {
         absence_note((struct absence){ w, lookup->ring, lookup->as_of, (uint32_t)lookup->from },
                      hash);
     }
@@ -296,7 +286,8 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
 {
     struct worker *w = d->worker;
     struct peer_lookup lookup = peer_control_read_lookup(f);
-    struct peer_found found = { .is_each = lookup.kind == PEER_LOOKUP_KEPT };
+    struct peer_found found = { .is_each = lookup.kind == PEER_LOOKUP_KEPT,
+                                .is_gone = lookup.kind == PEER_LOOKUP_GONE };
     uint64_t hash;
 
     if (body.len != (size_t)lookup.count * PEER_HASH ||
@@ -304,18 +295,21 @@ key_lookup_serve(struct client *d, const struct peer_frame *f, struct slice body
         d->closing = d->broken = true;
         return true;
     }
-    if (!w->view) {
+    if (!w->view && !found.is_gone) {
         return true;
     }
-    if (lookup.kind == PEER_LOOKUP_HOT || lookup.kind == PEER_LOOKUP_GONE) {
-        (lookup.kind == PEER_LOOKUP_HOT ? hot_serve : gone_serve)(w, &lookup, body);
+    if (lookup.kind == PEER_LOOKUP_HOT) {
+        hot_serve(w, &lookup, body);
         return true;
     }
     if (WORKER_TX_BYTES - w->tx_used <
         REPLY_WRITER_ROOM + PEER_HEADER + BATCH_ROOM * PEER_FOUND_KEY) {
         return false;
     }
-    if (!found.is_each) {
+    if (found.is_gone) {
+        gone_serve(w, &lookup, body);
+        found.count = lookup.count;
+    } else if (!found.is_each) {
         sample_serve(w, body, &found);
     } else if (lookup.ring == w->view->ring_digest && absence_is_certain(w)) {
         for (struct slice rest = body; lookup.evicts && peer_read_hash(&rest, &hash) == PEER_OK;) {

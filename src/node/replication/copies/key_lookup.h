@@ -12,7 +12,8 @@
 struct link;
 struct peers;
 
-/* Queues the hash for the link's node. It is sent within a second, sooner among many. */
+/* Queues the hash for the link's node. It is sent within a second, sooner among many.
+ * Not for PEER_LOOKUP_GONE, which must not be lost: eviction_report.h. */
 void key_lookup_add(struct link *l, enum peer_lookup_kind kind, uint64_t hash);
 /* Sends what is due, and the questions of copy_keep.h. */
 void key_lookup_run(struct peers *p, usec_t now);

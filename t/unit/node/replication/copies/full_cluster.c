@@ -413,6 +413,92 @@ Test(full_cluster, report_of_an_eviction_counts_while_the_ring_changes)
     stand_in_evicts(true);
 }
 
+/* Node 0 has evicted keys at level all. Node 1 has room, so it never asks about its copies. */
+static const struct keys *
+primary_evicts(void (*fault)(void))
+{
+    static struct keys session;
+    static char value[VALUE];
+    char key[32];
+
+    begin(2, "write_levels=s:=all");
+    keys_set(&session, "s:", 600);
+    pass(100);
+    fault();
+    for (unsigned i = 0; i < 30 * FITS && (i % FITS != 0 || keys_on(&session, 0) > 10); i++) {
+        struct store_ctx *ctx = m.node[0].worker->ctx;
+        struct store_record r = { .key = slice_of(key, (size_t)sprintf(key, "local%u", i)),
+                                  .value = slice_of(value, VALUE),
+                                  .version = store_last_version(ctx) + 1 };
+
+        (void)store_merge(ctx, &r);
+    }
+    pass(20);
+    cr_assert(le(uint, keys_on(&session, 0), 10));
+    cr_assert(eq(uint, keys_on(&session, 1), session.count));
+    return &session;
+}
+
+static void
+link_cut(void)
+{
+    m.cut[0][1] = true;
+    mesh_break(&m, 0, 1);
+}
+
+Test(full_cluster, reports_of_evictions_wait_for_a_connection)
+{
+    const struct keys *session = primary_evicts(link_cut);
+
+    m.cut[0][1] = false;
+    pass(100);
+    cr_expect(eq(uint, keys_on(session, 1), keys_on(session, 0)));
+}
+
+Test(full_cluster, replica_that_takes_over_before_the_reports_restores_the_copies)
+{
+    const struct keys *session = primary_evicts(link_cut);
+
+    cr_assert(store_set_limit(m.node[0].node->store, 8u << 20));
+    m.place[0] = RING_SYNCING;
+    mesh_settle(&m);
+    atomic_load(&m.node[0].node->view)->lacks = false;
+    m.cut[0][1] = false;
+    pass(100);
+    cr_expect(eq(uint, keys_on(session, 0), session->count));
+}
+
+static void
+link_hold(void)
+{
+    m.held[0][1] = true;
+}
+
+Test(full_cluster, reports_of_evictions_that_a_connection_loses_are_sent_again)
+{
+    const struct keys *session = primary_evicts(link_hold);
+
+    mesh_break(&m, 0, 1);
+    m.held[0][1] = false;
+    pass(100);
+    cr_expect(eq(uint, keys_on(session, 1), keys_on(session, 0)));
+}
+
+static void
+primary_lack(void)
+{
+    atomic_load(&m.node[0].node->view)->lacks = true;
+}
+
+Test(full_cluster, many_reports_of_evictions_wait_for_the_resync_of_the_primary)
+{
+    const struct keys *session = primary_evicts(primary_lack);
+
+    mesh_settle(&m);
+    pass(100);
+    cr_expect(eq(uint, keys_on(session, 1), keys_on(session, 0)));
+}
+
 Test(full_cluster, copy_that_had_to_go_is_fetched_when_its_primary_still_has_the_key)
 {
     static struct keys session;
