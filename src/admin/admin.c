@@ -157,7 +157,8 @@ static bool
 origin_check(const struct admin *a, const struct admin_request *q, const struct admin_route *route,
              struct admin_response *ret)
 {
-    bool is_closed = a->token[0] != '\0' || a->logins;
+    /* Logins may have been turned on since credentials_check(). */
+    bool is_closed = a->token[0] != '\0' || (a->logins && (q->known || route->open));
 
     if (a->loopback && !is_closed && !host_is_ours(a, q->header[ADMIN_HOST])) {
         admin_refuse(ret, 403, "Host header not allowed; use the node's address or localhost");

@@ -34,7 +34,7 @@ struct admin {
     const char *name;                /* node_id, else the client address */
     const char *host;                /* host name of the HTTP listener */
     const char *token;               /* required bearer token; empty: none */
-    bool logins;                     /* true if a user login is required when no token is set */
+    _Atomic bool logins;             /* true if a user login is required when no token is set */
     bool loopback;                   /* true if HTTP listens on loopback only */
     bool clustered;                  /* true if the node is in a cluster or joining one */
     bool hides_keys;                 /* true with -X, which also covers other nodes' replies */

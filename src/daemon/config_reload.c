@@ -1,10 +1,12 @@
 #include "daemon/config_reload.h"
 #include "base/log.h"
 #include "crypto/secret.h"
+#include "daemon/client/auth_file.h"
 #include "daemon/options.h"
 #include "daemon/os/log_limit.h"
 #include "daemon/os/machine_memory.h"
 #include "daemon/os/startup_warnings.h"
+#include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/stats/stats.h"
 
@@ -70,6 +72,26 @@ next_read(struct config_reload *r, const char *path, struct err_detail *d)
     return e ? e : settings_refuse(&r->next, d);
 }
 
+/* Loads the users of a new auth_file, so that a bad one changes nothing.  Else *ret stays. */
+static err_t
+next_load_users(const struct config_reload *r, struct auth **ret, struct err_detail *d)
+{
+    const char *path = r->next.auth.auth_file;
+
+    if (strcmp(path, r->last.auth.auth_file) == 0) {
+        return ERR_OK;
+    }
+    /* A configuration that has lost a line must not open the node. */
+    if (path[0] == '\0' || r->first.auth.sasl) {
+        return err_set(d, ERR_DENIED, "auth_file: removing it, or changing it with sasl, needs a "
+                                      "restart");
+    }
+    if (path[0] != '/' && r->first.process.daemonize) {
+        return err_set(d, ERR_INVALID, "auth_file: a running daemon (-d) needs an absolute path");
+    }
+    return auth_file_open(&r->next, ret, d) ? ERR_IO : ERR_OK; /* which the caller retries */
+}
+
 static err_t
 next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
 {
@@ -85,7 +107,9 @@ next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
             settings_copy(draft, &r->next, row);
         }
     }
-    e = node_config_commit(n, NULL, d);
+    e = config_guard_check_peers(n->view, n->gateways, n->settings, draft, d)
+            ? ERR_IO /* which the caller retries */
+            : node_config_commit(n, NULL, d);
     node_config_end(n);
     return e;
 }
@@ -104,7 +128,7 @@ row_explain(const struct config_reload *r, const struct node *n, size_t i)
             log_line(LOG_LEVEL_WARNING, "settings: %s changed in the file and needs a restart",
                      row->name);
         }
-    } else if (in_file && i != SETTING_config &&
+    } else if (in_file && i != SETTING_config && source != SETTINGS_FROM_FILE &&
                !settings_equal(&r->file, row->when == SETTING_WHEN_BOOT ? &r->first : n->settings,
                                row)) {
         log_line(LOG_LEVEL_NOTICE, "settings: %s in the file is overridden (%s)", row->name,
@@ -116,8 +140,16 @@ err_t
 config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
 {
     err_t e = next_read(r, settings_said(n->settings->process.config), d);
+    struct auth *users = NULL;
 
+    e = e ? e : next_load_users(r, &users, d);
     e = e ? e : next_apply(r, n, d);
+    if (!e && users != NULL && n->auth == NULL) {
+        n->auth = users;
+        startup_warnings_of_settings(&r->next);
+    } else {
+        auth_free(users);
+    }
     if (!e) {
         r->last = r->next;
         for (size_t i = 0; i < setting_count; i++) {

@@ -47,7 +47,8 @@ struct renewal {
     _Atomic bool is_due;  /* the main thread has work */
     pthread_mutex_t lock; /* protects the rest */
     int inotify;
-    unsigned not_loaded; /* as the metric */
+    char users[SETTINGS_TEXT_MAX]; /* the auth_file that is watched */
+    unsigned not_loaded;           /* as the metric */
     struct group groups[GROUPS];
     struct watched_file files[GROUPS * GROUP_FILES];
 };
@@ -200,6 +201,20 @@ group_is_due(const struct group *g)
 
 /* -- the main thread --------------------------------------------------------------------------- */
 
+/* Follows a reload of the configuration that has changed auth_file. */
+static void
+users_follow(struct renewal *r)
+{
+    const char *path = r->parts.node->settings->auth.auth_file;
+
+    if (strcmp(path, r->users) != 0) {
+        memcpy(r->users, path, sizeof r->users);
+        watched_file_init(r->groups[GROUP_USERS].files, r->users, r->inotify);
+        group_load(r, &r->groups[GROUP_USERS], false);
+        group_load(r, &r->groups[GROUP_TLS], true); /* new contexts wipe passwords from buffers */
+    }
+}
+
 static void
 metric_update(struct renewal *r)
 {
@@ -224,6 +239,7 @@ renewal_poll(struct renewal *r)
             group_load(r, g, false);
         }
     }
+    users_follow(r);
     cluster_io_keys_step(r->parts.gossip);
     gateway_io_keys_step(r->parts.gateway);
     metric_update(r);
@@ -244,6 +260,7 @@ renewal_force(struct renewal *r)
             group_load(r, g, true);
         }
     }
+    users_follow(r);
     metric_update(r);
     (void)pthread_mutex_unlock(&r->lock);
 }
@@ -342,6 +359,7 @@ renewal_new(const struct settings *s)
         return NULL;
     }
     r->inotify = -1;
+    memcpy(r->users, s->auth.auth_file, sizeof r->users);
     (void)pthread_mutex_init(&r->lock, NULL);
     for (enum group_id id = 0; id < GROUPS; id++) {
         group_watch(r, id, paths[id]);

@@ -125,13 +125,27 @@ static unsigned
 server_gateway_links_max(const struct settings *s)
 {
     struct rlimit limit = { 0 };
-    rlim_t clients = (rlim_t)s->net.max_connections, half;
+    rlim_t clients = (rlim_t)SETTINGS_LIVE(s->net.max_connections), half;
 
     (void)getrlimit(RLIMIT_NOFILE, &limit);
     half = (limit.rlim_cur > 2 * clients ? limit.rlim_cur - clients : limit.rlim_cur / 2) / 2;
     return limit.rlim_cur >= clients + server_reserved_fds(s) || half > SERVER_GATEWAY_FDS
                ? SERVER_GATEWAY_FDS
                : (unsigned)half;
+}
+
+/* Returns how far max_connections can grow.  The reserve is for the largest cluster, so it gets
+ * half of a low limit at most. */
+static int64_t
+server_connections_max(const struct settings *s)
+{
+    struct rlimit limit = { 0 };
+    int64_t files, reserved = (int64_t)server_reserved_fds(s);
+
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    files = limit.rlim_cur < INT32_MAX ? (int64_t)limit.rlim_cur : INT32_MAX;
+    files -= reserved < files / 2 ? reserved : files / 2;
+    return files > s->net.max_connections ? files : s->net.max_connections;
 }
 
 /* Opens the cluster port and determines this node's identity. */
@@ -143,7 +157,7 @@ server_join(struct server *srv, struct err_detail *d)
         .loop = &srv->loop,
         .peer_auth = srv->peer_auth,
         .client_port = acceptor_port(&srv->acceptor),
-        .gateway_links_max = server_gateway_links_max(srv->settings),
+        .gateway_links_max = server_gateway_links_max,
     };
 
     server_events_bind_cluster(srv, &config);
@@ -239,6 +253,7 @@ server_build(struct server *srv)
 {
     struct err_detail d = { "" };
     const char *ports = getenv("MEMCACHED_PORT_FILENAME");
+    struct auth *users;
     err_t e;
 
     srv->loop.turn_end = server_events_poll;
@@ -255,9 +270,11 @@ server_build(struct server *srv)
     if (server_new_node(srv, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
-    if (auth_file_open(srv->node, &d)) {
+    if (auth_file_open(srv->settings, &users, &d)) {
         return startup_fail(&d, EX_CONFIG);
     }
+    srv->node->auth = users;
+    srv->node->config.guard.connections_max = server_connections_max(srv->settings);
     if (client_certs_open(srv->node, &srv->certs, &d)) {
         return startup_fail(&d, EX_USAGE);
     }

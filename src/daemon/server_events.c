@@ -5,10 +5,12 @@
 #include "daemon/client/cyrus.h"
 #include "daemon/client/wallclock.h"
 #include "daemon/config_reload.h"
+#include "daemon/http/http.h"
 #include "daemon/maintenance.h"
 #include "daemon/os/logger.h"
 #include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
+#include "daemon/peer/peer_auth.h"
 #include "daemon/renewal.h"
 #include "node/core/node.h"
 #include "node/stats/watch.h"
@@ -145,16 +147,39 @@ server_events_peer_text(const struct server *srv)
                                                             : cluster_io_hello(srv->gossip) };
 }
 
+/* Follows a node that requires encryption.  If that would cut off a process without keys, the next
+ * refused connection causes another attempt. */
+static void
+server_require_encryption(struct node *n)
+{
+    struct settings *draft = node_config_begin(n);
+    bool has_changed = draft->cluster.cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT &&
+                       !settings_set_live(draft, "cluster_encrypt", "require", NULL) &&
+                       !config_guard_check_peers(n->view, n->gateways, n->settings, draft, NULL) &&
+                       !node_config_commit(n, NULL, NULL);
+
+    node_config_end(n);
+    if (has_changed) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: another node requires encryption, so this process "
+                 "does too; remove cluster_encrypt from its configuration");
+    }
+}
+
 /* Logs changed settings, wakes the threads that cache them, and relays "config spread". */
 static void
 server_follow_settings(struct server *srv)
 {
     struct node *n = srv->node;
 
+    if (peer_auth_take_demand(srv->peer_auth)) {
+        server_require_encryption(n);
+    }
     if (config_reload_log(srv->reload, n, srv->loop.now)) {
         udp_follow_rate(&srv->udp);
         maintenance_wake(srv->maintenance);
-        worker_threads_wake(srv->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
+        acceptor_follow_settings(&srv->acceptor);
+        http_follow_settings(srv->http);
+        worker_threads_follow_settings(srv->workers);
     }
     if (config_reload_has_missed(srv->reload) && !ev_is_active(&srv->missed) &&
         !ev_is_pending(&srv->missed)) {

@@ -82,14 +82,20 @@ wal_open(const struct wal_config *config, struct wal **ret, struct err_detail *d
         return err_set(d, ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
     l->dir = config->dir;
-    l->ahead = config->ahead;
-    l->mode = config->eager ? VFS_EAGER : VFS_CREATE;
+    wal_tune(l, config->ahead, config->eager);
     l->last.number = l->dir->next - 1;
     l->last.end = l->last.synced = l->dir->end;
     l->error = EBADF;
     l->now.end = FILE_HEAD;
     *ret = l;
     return ERR_OK;
+}
+
+void
+wal_tune(struct wal *l, uint64_t ahead, bool eager)
+{
+    l->ahead = ahead;
+    l->mode = eager ? VFS_EAGER : VFS_CREATE;
 }
 
 void

@@ -28,6 +28,8 @@ struct wal_config {
 MUST_CHECK err_t wal_open(const struct wal_config *config, struct wal **ret, struct err_detail *d);
 /* Does not sync. NULL is allowed. */
 void wal_close(struct wal *l);
+/* Changes these fields of the wal_config.  eager applies from the next segment on. */
+void wal_tune(struct wal *l, uint64_t ahead, bool eager);
 
 /*
  * Appends a block with 0 to BLOCK_MAX bytes of entries, and with the fields flushed, flush_version

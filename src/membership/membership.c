@@ -536,7 +536,7 @@ void
 membership_leave(struct membership *c, bool for_good, usec_t now, struct membership_out *out)
 {
     membership_begin(c);
-    for_good = for_good || c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_YES;
+    for_good = for_good || SETTINGS_LIVE(c->settings->cluster.leave_on_stop) == SETTINGS_LEAVE_YES;
     if (c->stop.stage < (for_good ? STOP_DRAINING : STOP_ANNOUNCED) && !c->stop.is_done) {
         membership_leave_begin(c, for_good, now);
     }

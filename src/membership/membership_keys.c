@@ -29,7 +29,8 @@ membership_keys_init(struct membership *c, const struct membership_config *confi
 uint64_t
 membership_keys_first(const struct membership *c)
 {
-    if (!c->crypto || c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT) {
+    if (!c->crypto ||
+        SETTINGS_LIVE(c->settings->cluster.cluster_encrypt) == SETTINGS_ENCRYPT_ACCEPT) {
         return 0;
     }
     return gossip_crypto_keyring(c->crypto)->key[0].id;

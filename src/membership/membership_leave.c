@@ -144,7 +144,8 @@ membership_leave_is_shutdown(const struct membership *c, const struct swim_membe
 static bool
 stop_is_for_good(const struct membership *c)
 {
-    return c->settings->cluster.leave_on_stop == SETTINGS_LEAVE_AUTO && c->view->replicas < 2;
+    return SETTINGS_LIVE(c->settings->cluster.leave_on_stop) == SETTINGS_LEAVE_AUTO &&
+           c->view->replicas < 2;
 }
 
 /* True if another live node can keep records: it has announced no stop, or may save them. */

@@ -233,7 +233,7 @@ packet_open(struct membership *c, bool state, struct gossip_codec_reader *r, str
         }
         result = gossip_codec_unsealed(r, messages);
     } else if (result == GOSSIP_CODEC_OK && !state && c->crypto &&
-               c->settings->cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE) {
+               settings_refuse_plain(&c->settings->cluster)) {
         seal_refuse(c, GOSSIP_CRYPTO_OK, 0, from, now);
         return false;
     }

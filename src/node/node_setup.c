@@ -84,9 +84,9 @@ worker_new(struct node *n, unsigned index)
     w->hotkeys = heavy_hitters_new(KEY_MAX);
     w->clients = heavy_hitters_new(CLIENT_LOAD_NAME_MAX);
     w->slow = calloc(1, sizeof *w->slow);
-    w->login_state = n->auth ? calloc(1, sizeof *w->login_state) : NULL;
+    w->login_state = calloc(1, sizeof *w->login_state);
     if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->clients || !w->slow ||
-        (n->auth && !w->login_state) || (n->flash && !flash_reader_init(w))) {
+        !w->login_state || (n->flash && !flash_reader_init(w))) {
         worker_free(w);
         return NULL;
     }
@@ -231,6 +231,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     }
     memset(n, 0, sizeof *n);
     n->settings = settings;
+    n->config.awaits_fsync = strcmp(settings->disk.fsync, "always") == 0;
     n->facts = *facts;
     atomic_store_explicit(&n->accepting, 1, memory_order_relaxed);
     n->store = store_new(&config, d);

@@ -2,6 +2,7 @@
 
 #include "base/lines.h"
 #include "base/num.h"
+#include "base/spin.h"
 #include "settings/zone_name.h"
 
 #include <assert.h>
@@ -401,6 +402,20 @@ memory_parse(const struct settings *s, const char *text, enum setting_unit unit,
 
 /* -- storing ------------------------------------------------------------------------------- */
 
+/* Protects all TEXT values.  It is not in struct settings, which is copied. */
+static struct spin text_lock;
+
+const char *
+settings_text(const struct settings *s, enum setting_id id, char out[SETTINGS_TEXT_MAX])
+{
+    const char *at = (const char *)s + setting_table[id].offset;
+
+    spin_lock(&text_lock);
+    memcpy(out, at, strlen(at) + 1);
+    spin_unlock(&text_lock);
+    return out;
+}
+
 /* Numbers are stored atomically: other threads may be reading LIVE ones. */
 static void
 value_store(struct settings *s, const struct setting *row, struct value *v)
@@ -430,7 +445,11 @@ value_store(struct settings *s, const struct setting *row, struct value *v)
         __atomic_store_n((setting_CHOICE *)at, (unsigned)v->number, __ATOMIC_RELAXED);
         break;
     case SETTING_TYPE_TEXT:
-        memcpy(at, v->text, (size_t)v->number + 1);
+        if (strcmp(at, v->text) != 0) { /* the only thread that changes a text needs no lock */
+            spin_lock(&text_lock);
+            memcpy(at, v->text, (size_t)v->number + 1);
+            spin_unlock(&text_lock);
+        }
         break;
     }
 }
@@ -566,6 +585,10 @@ settings_set_live(struct settings *s, const char *name, const char *text, struct
 
     if (row != NULL && row->when == SETTING_WHEN_BOOT) {
         return err_set(d, ERR_DENIED, "%s needs a restart", row->name);
+    }
+    if (row == &setting_table[SETTING_auth_file]) { /* a client must not make the node read files */
+        return err_set(d, ERR_DENIED, "auth_file: only the configuration file can name a file; "
+                                      "the node reloads it without a restart");
     }
     return settings_set_from(s, name, text, SETTINGS_FROM_LIVE, d);
 }

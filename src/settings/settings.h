@@ -10,7 +10,8 @@
  * digits 0..7; CHOICE one of its words.  memory_limit also takes megabytes and "auto".
  *
  * struct settings owns no memory and may be copied.  A module receives only its own section.  One
- * thread at a time changes settings; others read LIVE ones with SETTINGS_LIVE().
+ * thread at a time changes settings; others read LIVE ones with SETTINGS_LIVE(), or with
+ * settings_text() if they are a TEXT.
  */
 #pragma once
 #include "base/buf.h"
@@ -72,6 +73,7 @@ enum settings_encrypt {
     SETTINGS_ENCRYPT_REQUIRE,
     SETTINGS_ENCRYPT_PREFER,
     SETTINGS_ENCRYPT_ACCEPT,
+    SETTINGS_ENCRYPT_KEY,
 };
 
 /* struct settings_store, struct settings_net, ... */
@@ -220,6 +222,9 @@ bool settings_is_below(const struct setting *row, const char *text, enum setting
 /* As settings_set(), for a running node: ERR_DENIED if the setting needs a restart. */
 MUST_CHECK err_t settings_set_live(struct settings *s, const char *name, const char *text,
                                    struct err_detail *d);
+/* Copies a TEXT value to out, and returns out.  Takes a lock.  Any thread. */
+const char *settings_text(const struct settings *s, enum setting_id id,
+                          char out[SETTINGS_TEXT_MAX]);
 /* Copies one value and its source.  Other threads may be reading a LIVE one in *to. */
 void settings_copy(struct settings *to, const struct settings *from, const struct setting *row);
 /* True if the row has the same value in both.  Any thread. */
@@ -395,6 +400,18 @@ settings_is_gateway(const struct settings *s)
 {
     return s->cluster.weight == 0 && s->cluster.join[0] != '\0';
 }
+
+/* True if a process with cluster_keys refuses unencrypted traffic.  Any thread. */
+static inline bool
+settings_refuse_plain(const struct settings_cluster *c)
+{
+    unsigned encrypt = SETTINGS_LIVE(c->cluster_encrypt);
+
+    return encrypt == SETTINGS_ENCRYPT_REQUIRE || encrypt == SETTINGS_ENCRYPT_KEY;
+}
+
+/* True if clients must log in.  Any thread. */
+bool settings_require_login(const struct settings *s);
 
 /* True if the process keeps values on flash.  A gateway ignores flash_path. */
 static inline bool

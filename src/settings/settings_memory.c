@@ -27,7 +27,7 @@ settings_buffer_total(const struct settings *s)
     /* The Redis protocol buffers whole values. */
     size_t given = s->net.read_buf_mem_limit, value = SETTINGS_LIVE(s->store.item_size_max);
     size_t needed = 2 * (given > value ? given : value);
-    uint64_t clients = (uint64_t)s->net.max_connections * BUFFERS_CLIENT;
+    uint64_t clients = (uint64_t)SETTINGS_LIVE(s->net.max_connections) * BUFFERS_CLIENT;
 
     most = clients < most ? most : clients < total ? (size_t)clients : total;
     total = total < most ? total : most;

@@ -332,7 +332,8 @@ settings_fsync(const struct settings *s, enum settings_fsync *ret, usec_t *inter
                struct err_detail *d)
 {
     static const char every[] = "interval=";
-    const char *text = s->disk.fsync;
+    char room[SETTINGS_TEXT_MAX];
+    const char *text = settings_text(s, SETTING_fsync, room);
     uint32_t ms = 0;
 
     *interval = 0;

@@ -44,6 +44,14 @@ real_get(const struct settings *s, const struct setting *row)
     return value;
 }
 
+/* May use room.  A secret needs a restart, so it leaves no copy on the stack. */
+static const char *
+text_get(const struct settings *s, const struct setting *row, char room[SETTINGS_TEXT_MAX])
+{
+    return row->when == SETTING_WHEN_BOOT ? (const char *)s + row->offset
+                                          : settings_text(s, settings_id(row), room);
+}
+
 /* True if the setting has a default that is a word, such as "auto". */
 static bool
 value_is_word(const struct settings *s, const struct setting *row)
@@ -61,7 +69,9 @@ settings_equal(const struct settings *a, const struct settings *b, const struct 
         return strcmp(settings_write_levels(a), settings_write_levels(b)) == 0;
     }
     if (row->type == SETTING_TYPE_TEXT) {
-        return strcmp((const char *)a + row->offset, (const char *)b + row->offset) == 0;
+        char one[SETTINGS_TEXT_MAX], other[SETTINGS_TEXT_MAX];
+
+        return strcmp(text_get(a, row, one), text_get(b, row, other)) == 0;
     }
     if (row->type == SETTING_TYPE_REAL) {
         double one = real_get(a, row), other = real_get(b, row);
@@ -132,6 +142,7 @@ scaled_print(int64_t value, enum setting_type type, char *out, size_t size)
 static size_t
 field_print(const struct settings *s, const struct setting *row, char *out, size_t size)
 {
+    char         room[SETTINGS_TEXT_MAX];
     struct slice word;
     int          n = 0;
 
@@ -162,7 +173,7 @@ field_print(const struct settings *s, const struct setting *row, char *out, size
     case SETTING_TYPE_TEXT:
         n = snprintf(out, size, "%s",
                      settings_id(row) == SETTING_write_levels ? settings_write_levels(s)
-                                                              : (const char *)s + row->offset);
+                                                              : text_get(s, row, room));
         break;
     case SETTING_TYPE_CHOICE:
         word = choice_word(row, settings_number(s, row));

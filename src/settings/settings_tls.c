@@ -61,7 +61,7 @@ http_asks(const struct settings *s, const struct settings_http *http)
 {
     return http->tls == SETTINGS_TLS_MUTUAL ||
            (http->tls == SETTINGS_TLS_UNSAID && s->tls.tls_verify >= 2) ||
-           s->admin.http_token[0] != '\0' || s->auth.auth_file[0] != '\0' || s->auth.sasl;
+           s->admin.http_token[0] != '\0' || settings_require_login(s);
 }
 
 /* Rejects an unauthenticated listener that would bypass client certificates. */

@@ -120,14 +120,28 @@ blank_pick(const struct settings *s, unsigned *which)
     return row_pick(row, sizeof row / sizeof *row, which);
 }
 
+static bool
+has_users(const struct settings *s)
+{
+    char path[SETTINGS_TEXT_MAX];
+
+    return s->auth.sasl || settings_text(s, SETTING_auth_file, path)[0] != '\0';
+}
+
+bool
+settings_require_login(const struct settings *s)
+{
+    return has_users(s) && SETTINGS_LIVE(s->auth.require_login);
+}
+
 bool
 settings_has_unprotected_cluster(const struct settings *s)
 {
     const struct settings_cluster *c = &s->cluster;
 
     return (c->cluster || c->join[0] != '\0') &&
-           (s->auth.auth_file[0] != '\0' || s->auth.sasl || settings_has_tls(s)) &&
-           (c->cluster_keys[0] == '\0' || c->cluster_encrypt != SETTINGS_ENCRYPT_REQUIRE);
+           (has_users(s) || settings_has_tls(s)) &&
+           (c->cluster_keys[0] == '\0' || !settings_refuse_plain(c));
 }
 
 static const char *
@@ -169,9 +183,12 @@ risk_pick(const struct settings *s, unsigned *which)
           "host that reaches it can read and change all data" },
         { has_keys && c->cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT,
           "cluster_encrypt=accept: traffic is unencrypted and nodes without a key can join; "
-          "continue with prefer, then require" },
+          "continue with require" },
         { has_keys && c->cluster_encrypt == SETTINGS_ENCRYPT_PREFER,
           "cluster_encrypt=prefer: nodes without a key can join; continue with require" },
+        { has_keys && c->cluster_encrypt == SETTINGS_ENCRYPT_KEY && c->peer_cert[0] != '\0',
+          "cluster_encrypt=key: nodes without a certificate can join; continue with require" },
+        { has_users(s) && !s->auth.require_login, "require_login=no: clients need no password" },
     };
 
     return row_pick(row, sizeof row / sizeof *row, which);

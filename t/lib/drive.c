@@ -71,7 +71,8 @@ drive_node_init_log(struct drive_node *n, const char *const *options, bool alway
 {
     node_make(n, options, DRIVE_START);
     n->node->wal = wal_buffer_new(&(struct wal_buffer_config){
-        .store = n->node->store, .queues = 2, .always = always });
+        .store = n->node->store, .queues = 2 });
+    n->node->config.awaits_fsync = always;
     drive_need(n->node->wal, "no write-ahead log");
     node_start(n);
 }

@@ -173,6 +173,8 @@ list_print(const struct text_table *t, const struct ring *ring, struct slice row
         printf("traffic is unencrypted, nodes without a key can join (cluster_encrypt=accept)\n");
     } else if (strcmp(ring->encrypt, "prefer") == 0) {
         printf("nodes without a key can still join (cluster_encrypt=prefer)\n");
+    } else if (strcmp(ring->encrypt, "key") == 0) {
+        printf("nodes without a certificate can join (cluster_encrypt=key)\n");
     }
     return e;
 }

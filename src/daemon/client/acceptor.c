@@ -47,7 +47,8 @@ acceptor_pause(struct acceptor *acceptor)
 static bool
 acceptor_is_full(const struct acceptor *acceptor)
 {
-    return atomic_load(&acceptor->inside) >= acceptor->node->settings->net.max_connections;
+    return atomic_load(&acceptor->inside) >=
+           SETTINGS_LIVE(acceptor->node->settings->net.max_connections);
 }
 
 void
@@ -437,11 +438,12 @@ acceptor_adopt(struct acceptor *acceptor, int first, int count, struct err_detai
 
 /* Warns if passwords would cross the network unencrypted. */
 static void
-acceptor_warn(const struct acceptor *acceptor)
+acceptor_warn(struct acceptor *acceptor)
 {
     char text[160];
 
-    for (size_t i = 0; i < acceptor->count && acceptor->node->auth != NULL; i++) {
+    acceptor->has_users = acceptor->node->auth != NULL;
+    for (size_t i = 0; i < acceptor->count && acceptor->has_users; i++) {
         const struct conn_row alone = { .peer = acceptor->local[i] };
 
         if (acceptor->tls[i] == LISTEN_ADDR_TLS_OFF && !conn_is_local(&alone)) {
@@ -452,6 +454,20 @@ acceptor_warn(const struct acceptor *acceptor)
             return;
         }
     }
+}
+
+void
+acceptor_follow_settings(struct acceptor *acceptor)
+{
+    if (!acceptor->has_users) {
+        acceptor_warn(acceptor);
+    }
+    if (acceptor->workers != NULL && !acceptor->node->settings->net.maxconns_fast &&
+        !atomic_load(&acceptor->paused) && acceptor_is_full(acceptor)) {
+        acceptor_pause(acceptor);
+    }
+    acceptor->retry_due = atomic_load(&acceptor->paused);
+    acceptor_resume(acceptor);
 }
 
 err_t

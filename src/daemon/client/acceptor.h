@@ -38,6 +38,7 @@ struct acceptor {
     struct ev_timer        retry;       /* after the system ran out of resources */
     struct napi            napi;        /* -N: maps network queues to workers */
     bool                   retry_due;
+    bool                   has_users; /* passwords without TLS have been warned of */
     bool                   starved;     /* the shortage has been logged */
     int64_t                left_before; /* value of left when accepting was paused */
     usec_t                 paused_at;
@@ -57,6 +58,8 @@ void acceptor_write_ports(const struct acceptor *acceptor, FILE *out);
 
 /* Starts accepting. */
 void acceptor_start(struct acceptor *acceptor, struct worker_threads *workers);
+/* Applies changed settings. */
+void acceptor_follow_settings(struct acceptor *acceptor);
 /* Resumes accepting if it was paused.  Call after acceptor_client_closed(). */
 void acceptor_resume(struct acceptor *acceptor);
 /* Counts a closed connection.  Any thread. */

@@ -109,20 +109,20 @@ logins_read(const struct settings *s, struct auth *a, unsigned *ret_count, struc
 }
 
 err_t
-auth_file_open(struct node *n, struct err_detail *d)
+auth_file_open(const struct settings *s, struct auth **ret, struct err_detail *d)
 {
-    const struct settings *s = n->settings;
     const char *name = auth_file_path(s);
     struct auth_lookup *elsewhere = NULL;
     uint8_t secret[AUTH_SECRET_BYTES];
     unsigned count;
+    err_t e;
 
+    *ret = NULL;
     if (!s->auth.sasl && s->auth.auth_file[0] == '\0') {
         return ERR_OK;
     }
     if (name == NULL) {
-        err_t e = cyrus_init(d);
-
+        e = cyrus_init(d);
         if (e) {
             return e;
         }
@@ -135,12 +135,17 @@ auth_file_open(struct node *n, struct err_detail *d)
     if (getrandom(secret, sizeof secret, 0) != (ssize_t)sizeof secret) {
         return err_set(d, ERR_IO, "getrandom(): %s", strerror(errno));
     }
-    n->auth = auth_new(secret, &elsewhere);
+    *ret = auth_new(secret, &elsewhere);
     explicit_bzero(secret, sizeof secret);
-    if (n->auth == NULL) {
+    if (*ret == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory");
     }
-    return name != NULL ? logins_read(s, n->auth, &count, d) : ERR_OK;
+    e = name != NULL ? logins_read(s, *ret, &count, d) : ERR_OK;
+    if (e) {
+        auth_free(*ret);
+        *ret = NULL;
+    }
+    return e;
 }
 
 err_t

@@ -10,14 +10,16 @@
 #include "daemon/os/log_limit.h"
 #include <stdint.h>
 
+struct auth;
 struct node;
 struct settings;
 struct worker;
 
 /* Returns the path of the password file, or NULL. */
 const char *auth_file_path(const struct settings *s);
-/* Sets up authentication, if configured.  Call before workers exist.  Main thread. */
-MUST_CHECK err_t auth_file_open(struct node *n, struct err_detail *d);
+/* Loads the users that s configures; *ret is NULL if there are none, or on failure.  The caller
+ * frees the result with auth_free().  Main thread. */
+MUST_CHECK err_t auth_file_open(const struct settings *s, struct auth **ret, struct err_detail *d);
 /* Reloads the file and logs a success.  An invalid file changes nothing.  Main thread. */
 MUST_CHECK err_t auth_file_reload(struct node *n, struct err_detail *d);
 

@@ -23,8 +23,10 @@ struct client_conn {
     bool hidden;
     bool has_held; /* its replies have waited for the links */
     bool is_gateway;
-    uint16_t source_worker; /* of another node, with that process: */
-    uint64_t source_run;    /* 0: none; see client_set_source() */
+    uint8_t refused_sweeps;            /* since peer_auth has ceased to admit it */
+    const struct peer_auth *peer_auth; /* of the cluster port, else NULL */
+    uint16_t source_worker;            /* of another node, with that process: */
+    uint64_t source_run;               /* 0: none; see client_set_source() */
 };
 
 static inline bool

@@ -5,6 +5,7 @@
 #include "daemon/client/client_memory.h"
 #include "daemon/client/wallclock.h"
 #include "daemon/peer/link_io.h"
+#include "daemon/peer/peer_auth.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
 #include "node/core/gateway_table.h"
@@ -19,6 +20,7 @@
 #include <sys/socket.h>
 
 #define CLIENTS_SWEEP_SECONDS 1.
+#define REFUSED_SWEEPS        2 /* for which a link that is no longer admitted may send replies */
 #define FAULT_INTERVAL        (10 * USEC_PER_SEC) /* between two lines about TLS */
 #define HANDSHAKES_MAX        16384u /* at once in the handshake thread; the worker runs the rest */
 
@@ -291,6 +293,12 @@ client_hide(struct client_conn *c)
 }
 
 void
+client_set_peer_auth(struct client_conn *c, const struct peer_auth *auth)
+{
+    c->peer_auth = auth;
+}
+
+void
 client_set_source(struct client_conn *c, node_id node, uint64_t nonce, uint16_t worker)
 {
     c->source_run = (node ^ nonce) | 1;
@@ -425,11 +433,19 @@ client_key(const struct client_conn *c)
 static bool
 client_is_watched(const struct client_conn *c)
 {
-    return client_timeout(c) > 0 || client_key(c) != 0 || client_is_unauthenticated(c);
+    return client_timeout(c) > 0 || c->peer_auth != NULL || client_is_unauthenticated(c);
 }
 
-/* Closes connections that have timed out or use a revoked key.  A node reconnects with another
- * key and retries its unanswered requests. */
+/* True if the client came in while it needed no login, and needs one now. */
+static bool
+client_lacks_login(const struct client_conn *c)
+{
+    return node_requires_login(c->owner->worker->node) && client_counts(c) &&
+           c->phase == CLIENT_STREAM && session_has_skipped_login(c->session);
+}
+
+/* Closes connections that have timed out, use a revoked key, or lack a protection that is now
+ * required.  A node reconnects and retries its unanswered requests. */
 static void
 clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 {
@@ -444,8 +460,12 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 
         next = c->next;
         watch |= client_is_watched(c);
-        if (key != 0 && !node_has_key(all->worker->node, key)) {
+        if ((key != 0 && !node_has_key(all->worker->node, key)) || client_lacks_login(c) ||
+            c->refused_sweeps == REFUSED_SWEEPS) {
             stream_kill(&c->stream);
+        } else if (!peer_auth_admits(c->peer_auth, c->stream.tls)) {
+            c->refused_sweeps++;
+            stream_drain(&c->stream);
         } else if (timeout > 0 && all->loop->now - session_last_active(c->session) > timeout) {
             client_kick(c, timeout);
         }
@@ -456,12 +476,31 @@ clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
 }
 
 void
+client_conns_follow_settings(struct client_conns *all)
+{
+    const struct node *n = all->worker->node;
+    unsigned encrypt = SETTINGS_LIVE(n->settings->cluster.cluster_encrypt);
+    bool requires_login = node_requires_login(n);
+
+    if (!ev_is_active(&all->sweep)) {
+        ev_timer_again(all->loop->ev, &all->sweep);
+    }
+    /* Any client can change other settings, and must not cause a sweep each time. */
+    if (encrypt != all->encrypt || requires_login != all->requires_login) {
+        all->encrypt = encrypt;
+        all->requires_login = requires_login;
+        clients_on_sweep(all->loop->ev, &all->sweep, 0);
+    }
+}
+
+void
 client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,
                   void (*left)(void *arg), void *arg)
 {
     *all = (struct client_conns){ .worker = worker, .loop = loop, .left = left, .arg = arg };
     ev_timer_init(&all->sweep, clients_on_sweep, CLIENTS_SWEEP_SECONDS, CLIENTS_SWEEP_SECONDS);
     all->sweep.data = all;
+    all->encrypt = SETTINGS_LIVE(worker->node->settings->cluster.cluster_encrypt);
     client_memory_init(all);
 }
 

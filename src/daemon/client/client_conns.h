@@ -21,6 +21,7 @@
 
 struct client_conn;
 struct node;
+struct peer_auth;
 struct tls_handshakes;
 struct worker;
 
@@ -36,6 +37,8 @@ struct client_conns {
     struct tls_handshakes *handshakes; /* the thread for TLS handshakes, or NULL */
     unsigned               shaking; /* clients in that thread */
     bool                   ending;     /* the node is shutting down */
+    bool                   requires_login; /* at the last change of the settings */
+    unsigned               encrypt;    /* cluster_encrypt, likewise */
     usec_t                 fault_next; /* earliest time to log the next TLS failure */
     unsigned               faults_missed; /* TLS failures not logged */
     struct ev_timer sweep;             /* runs while a connection may time out */
@@ -47,6 +50,8 @@ void client_conns_init(struct client_conns *all, struct worker *worker, struct l
                        void (*left)(void *arg), void *arg);
 /* Starts a thread for TLS handshakes; client_conns_fini() stops it. */
 MUST_CHECK err_t client_conns_start_handshakes(struct client_conns *all);
+/* Applies changed settings to the open connections. */
+void client_conns_follow_settings(struct client_conns *all);
 /* Sends pending lines to watchers.  Call at the end of a loop iteration. */
 void client_conns_push_watchers(struct client_conns *all);
 /* Runs a session that has output or can resume. */
@@ -73,6 +78,9 @@ void client_hide(struct client_conn *c);
 /* Marks a data link that replaces the earlier ones of the same remote worker.  They are reset, so
  * that frames which a relay still holds are never executed.  Call before a worker gets it. */
 void client_set_source(struct client_conn *c, node_id node, uint64_t nonce, uint16_t worker);
+/* Marks a connection of the cluster port, which ends when auth no longer admits it.  Call before a
+ * worker gets it. */
+void client_set_peer_auth(struct client_conn *c, const struct peer_auth *auth);
 /* Counts a data link as a gateway's until it is closed.  Call before a worker gets it. */
 void client_set_gateway(struct node *n, struct client_conn *c);
 /* Closes and frees a client that never reached a worker.  Any thread. */

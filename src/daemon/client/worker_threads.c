@@ -18,6 +18,7 @@
 #include "net/stream_batch.h"
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
+#include "node/auth/login_check.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_admit.h"
 #include "node/node_setup.h"
@@ -65,6 +66,7 @@ struct thread {
     usec_t                 short_seen; /* all->short_at, as of the last iteration */
     struct verbose         verbose;   /* of the first thread */
     _Atomic int            thread_req; /* enum thread_req */
+    struct ev_async        settings; /* they have changed */
     struct ev_async        beat; /* heartbeat request from the main thread */
     _Atomic bool           beats; /* heartbeat answered */
 };
@@ -259,7 +261,7 @@ thread_turn_end(void *arg)
     }
     session_poll(t->worker);
     link_io_push_woken(&t->links);
-    if (t->worker->login_state != NULL) {
+    if (n->auth != NULL) {
         thread_ask_users(t);
     }
     if (t->worker->watching != NULL) {
@@ -297,7 +299,7 @@ thread_rest(void *arg, usec_t took)
     if (took >= SLOW_MIN || t->worker->peers != NULL) {
         slowlog_turn(&t->slowlog, t->worker, took);
     }
-    if (t->worker->login_state != NULL) {
+    if (t->worker->login_state->count > 0) {
         auth_file_turn(&t->logins_log, t->worker);
     }
     latency_turn(t->worker, took);
@@ -335,6 +337,14 @@ thread_main(void *arg)
     link_io_fini(&t->links); /* after the sessions that wait for links */
     panic_thread_stop();
     return NULL;
+}
+
+static void
+thread_on_settings(struct ev_loop *ev, struct ev_async *w, int events)
+{
+    (void)ev;
+    (void)events;
+    client_conns_follow_settings(w->data);
 }
 
 static void
@@ -395,6 +405,9 @@ thread_init(struct thread *t, struct worker_threads *all, struct uring *ring)
     }
     ev_timer_init(&t->deadline, thread_on_deadline, WORKER_THREADS_GRACE_SECONDS, 0.);
     t->deadline.data = t;
+    ev_async_init(&t->settings, thread_on_settings);
+    t->settings.data = &t->clients;
+    ev_async_start(t->loop.ev, &t->settings);
     ev_async_init(&t->beat, thread_on_beat);
     t->beat.data = t;
     t->beats = true;
@@ -479,6 +492,14 @@ worker_threads_wake(struct worker_threads *w, uint64_t set)
 {
     for (; set != 0; set &= set - 1) {
         loop_wake(&w->thread[__builtin_ctzll(set)].loop);
+    }
+}
+
+void
+worker_threads_follow_settings(struct worker_threads *w)
+{
+    for (unsigned i = 0; i < w->config.count; i++) {
+        ev_async_send(w->thread[i].loop.ev, &w->thread[i].settings);
     }
 }
 

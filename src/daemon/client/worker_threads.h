@@ -58,6 +58,9 @@ void worker_threads_relay(struct worker_threads *w, unsigned index, int fd, node
 /* Wakes the workers in the bit set.  Any thread, while they run. */
 void worker_threads_wake(struct worker_threads *w, uint64_t set);
 
+/* Wakes all threads, which apply changed settings to their open connections. */
+void worker_threads_follow_settings(struct worker_threads *w);
+
 /* True if every thread has answered the previous heartbeat; sends the next.  A thread that has
  * not is hung or very busy. */
 bool worker_threads_check(struct worker_threads *w);

@@ -33,7 +33,7 @@ struct cluster_io_config {
     struct loop      *loop; /* main loop; not owned */
     struct peer_auth *peer_auth; /* not owned; NULL: other nodes need no keys */
     unsigned          client_port; /* TCP port where clients are served; 0: none */
-    unsigned          gateway_links_max; /* connections of all gateways */
+    unsigned (*gateway_links_max)(const struct settings *s); /* connections of all gateways */
     /* The node has joined and has its ring entry: it can serve clients.  Called once. */
     void          (*up)(void *arg);
     /* Live nodes reject this one, or do not serve yet; it waits, and clients get an error.  Called

@@ -64,6 +64,7 @@ gossip_on_linked(void *arg, const struct channel *channel, const struct addr *fr
         return;
     }
     client_hide(c);
+    client_set_peer_auth(c, g->config.peer_auth);
     if (h->purpose == PEER_DATA && (h->features & CLUSTER_RELAYS) != 0) {
         client_set_source(c, h->from, h->nonce, h->worker);
     }
@@ -119,13 +120,15 @@ address_check(struct cluster_io *g, const struct addr *peer)
 static bool
 gateway_has_room(struct cluster_io *g)
 {
-    if (gateway_table_links(g->config.node->gateways, 0) < g->config.gateway_links_max) {
+    unsigned most = g->config.gateway_links_max(g->config.node->settings);
+
+    if (gateway_table_links(g->config.node->gateways, 0) < most) {
         return true;
     }
     if (cluster_io_may_log(g, &g->gateways_next)) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: gateways have %u connections, which is the limit; further ones are "
-                 "refused", g->config.gateway_links_max);
+                 "refused", most);
     }
     return false;
 }

@@ -476,13 +476,21 @@ http_describe(struct http *h)
     h->admin.host = h->port.host;
     h->admin.loopback = h->port.is_loopback;
     h->admin.token = s->admin.http_token;
-    h->admin.logins = h->config.node->auth != NULL;
+    http_follow_settings(h);
     h->admin.clustered = h->config.clustered;
     h->admin.was_ready = &h->was_ready;
     h->admin.hides_keys = !s->admin.dump_enabled;
     h->admin.fits = http_fits;
     h->admin.fits_arg = h->config.node;
     h->admin.commands = (enum settings_commands)s->admin.cluster_commands;
+}
+
+void
+http_follow_settings(struct http *h)
+{
+    if (h != NULL) {
+        h->admin.logins = node_requires_login(h->config.node);
+    }
 }
 
 err_t

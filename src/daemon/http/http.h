@@ -47,3 +47,5 @@ void http_write_ports(const struct http *h, FILE *out);
 MUST_CHECK err_t http_start(struct http *h, struct worker_threads *workers, struct err_detail *d);
 /* Ends all connections and threads, and frees.  Before the workers end.  NULL is allowed. */
 void http_stop(struct http *h);
+/* Applies changed settings.  Main thread.  NULL is allowed. */
+void http_follow_settings(struct http *h);

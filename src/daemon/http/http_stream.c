@@ -25,6 +25,8 @@ struct watched {
 
 struct http_stream {
     struct http_backend *backend; /* not owned */
+    const struct admin *admin;    /* not owned */
+    bool is_anonymous;            /* it ends when logins are turned on */
     struct admin_events events;
     struct buf places; /* of the other nodes, see admin_events_addresses() */
     struct buf out;
@@ -187,6 +189,8 @@ http_stream_open(const struct admin *a, const struct admin_response *response,
         return err_set(d, ERR_NOMEM, "out of memory");
     }
     s->backend = backend;
+    s->admin = a;
+    s->is_anonymous = !a->logins && a->token[0] == '\0';
     s->client = client;
     s->stop = stop;
     admin_events_init(&s->events, a, response);
@@ -271,7 +275,7 @@ http_stream_read(struct http_stream *s, char *out, size_t max)
         s->sent = s->out.len = 0;
     }
     while (s->out.len == 0) {
-        if (!wait_for_more(s)) {
+        if (!wait_for_more(s) || (s->is_anonymous && s->admin->logins)) {
             return 0;
         }
     }

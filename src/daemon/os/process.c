@@ -26,19 +26,17 @@ process_limit_files(size_t connections, size_t reserved, struct err_detail *d)
     if (getrlimit(RLIMIT_NOFILE, &limit) < 0) {
         return err_set(d, ERR_IO, "getrlimit(): %s", strerror(errno));
     }
-    if (limit.rlim_cur >= want) {
-        return ERR_OK;
-    }
-    limit.rlim_cur = want;
     if (limit.rlim_max < want) {
         struct rlimit higher = { .rlim_cur = want, .rlim_max = want };
 
         if (setrlimit(RLIMIT_NOFILE, &higher) == 0) {
             return ERR_OK; /* root can raise the hard limit */
         }
-        limit.rlim_cur = limit.rlim_max;
     }
-    if (limit.rlim_cur < connections || setrlimit(RLIMIT_NOFILE, &limit) < 0) {
+    bool is_enough = limit.rlim_cur >= want;
+
+    limit.rlim_cur = limit.rlim_max;
+    if (limit.rlim_cur < connections || (setrlimit(RLIMIT_NOFILE, &limit) < 0 && !is_enough)) {
         return err_set(d, ERR_DENIED,
                        "failed to set rlimit for open files to %zu, the hard limit is %llu. "
                        "Try starting as root or requesting smaller maxconns value (-c).",

@@ -13,7 +13,8 @@
 /* Descriptors beside the connections: listeners, loops, standard streams, what libraries open. */
 #define PROCESS_RESERVED_FDS(threads) (64u + 4u * (unsigned)(threads))
 
-/* Raises RLIMIT_NOFILE to connections + reserved.  A hard limit of at least connections is
+/* Raises RLIMIT_NOFILE to the hard limit, because the sandbox forbids that later, and the hard
+ * limit to connections + reserved if it can.  A hard limit of at least connections is
  * tolerated: accepting then pauses when descriptors run out. */
 MUST_CHECK err_t process_limit_files(size_t connections, size_t reserved, struct err_detail *d);
 /* Raises the limit for core files as far as it goes. */

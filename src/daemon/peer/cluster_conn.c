@@ -188,7 +188,7 @@ cluster_conn_state(const struct cluster_conn *k, struct slice *ret)
 static enum peer_verdict
 cluster_conn_judge(const struct cluster_conn *k)
 {
-    if (k->channel.tls == NULL && !peer_auth_accepts_plain(k->all->peer_auth)) {
+    if (k->channel.tls == NULL && !peer_auth_admits(k->all->peer_auth, NULL)) {
         return PEER_PLAIN;
     }
     return peer_auth_judge(k->all->peer_auth, k->channel.tls, &k->all->self, &k->hello, k->in.ptr);

@@ -1,5 +1,6 @@
 #include "daemon/peer/link_io.h"
 #include "base/log.h"
+#include "daemon/peer/peer_auth.h"
 #include "daemon/peer/peer_dial.h"
 #include "net/stream.h"
 #include "net/stream_batch.h"
@@ -440,6 +441,14 @@ link_io_init(struct link_io *all, const struct link_io_config *config)
     all->timer.data = all;
 }
 
+/* True if cluster_encrypt has changed, and a new connection would have more protection. */
+static bool
+wire_is_outdated(const struct wire *w)
+{
+    return w->stream.loop != NULL && !peer_auth_sends_plain(w->call.peer_auth) &&
+           (w->stream.tls == NULL || !peer_auth_admits(w->call.peer_auth, w->stream.tls));
+}
+
 /* Closes finished links and connects missing ones. */
 static void
 links_walk(struct link_io *all, struct peers *p, usec_t now)
@@ -468,6 +477,8 @@ links_walk(struct link_io *all, struct peers *p, usec_t now)
             } else {
                 all->queued = true;
             }
+        } else if (w != NULL && wire_is_outdated(w) && !link_route_carries_values(link, now)) {
+            wire_abort(w);
         } else if (w != NULL && link_route_take_probe(link, now)) {
             wire_probe(w, now);
         }

@@ -7,6 +7,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,6 +27,8 @@ struct peer_auth {
     struct keyring_file *keys;
     pthread_mutex_t      lock; /* protects the contexts, which are replaced together */
     struct contexts      contexts;
+    struct contexts      either; /* with peer_cert: for cluster_encrypt=key */
+    _Atomic bool         is_demanded;
 };
 
 /* -- contexts ---------------------------------------------------------------------------------- */
@@ -84,7 +87,7 @@ contexts_try(const struct contexts *c, struct err_detail *d)
 }
 
 static err_t
-contexts_make(const struct peer_auth *t, struct contexts *ret, struct err_detail *d)
+contexts_make(const struct peer_auth *t, bool has_keys, struct contexts *ret, struct err_detail *d)
 {
     const struct settings_cluster *s = t->settings;
     struct tls_config config = { .only_13 = true, .groups = GROUPS };
@@ -97,7 +100,8 @@ contexts_make(const struct peer_auth *t, struct contexts *ret, struct err_detail
         config.ca = s->peer_ca;
         config.verify = TLS_VERIFY_REQUIRE;
         config.name = s->peer_name[0] != '\0' ? s->peer_name : s->cluster_name;
-    } else {
+    }
+    if (has_keys) {
         config.keys = (struct tls_keys){ .find = keyring_file_find,
                                          .first = keyring_file_first,
                                          .arg = t->keys };
@@ -115,6 +119,30 @@ contexts_make(const struct peer_auth *t, struct contexts *ret, struct err_detail
         return e;
     }
     *ret = c;
+    return ERR_OK;
+}
+
+/* Replaces all contexts, or none. */
+static err_t
+contexts_load(struct peer_auth *t, struct err_detail *d)
+{
+    bool has_cert = t->settings->peer_cert[0] != '\0';
+    struct contexts usual = { NULL, NULL }, either = { NULL, NULL };
+    err_t e = contexts_make(t, !has_cert, &usual, d);
+
+    if (!e && has_cert) {
+        e = contexts_make(t, true, &either, d);
+    }
+    if (e) {
+        contexts_free(&usual);
+        return e;
+    }
+    (void)pthread_mutex_lock(&t->lock);
+    contexts_free(&t->contexts);
+    contexts_free(&t->either);
+    t->contexts = usual;
+    t->either = either;
+    (void)pthread_mutex_unlock(&t->lock);
     return ERR_OK;
 }
 
@@ -139,7 +167,7 @@ peer_auth_open(const struct settings *settings, struct peer_auth **ret, struct e
     (void)pthread_mutex_init(&t->lock, NULL);
     e = keyring_file_open(s->cluster_keys, s->cluster_name, &t->keys, d);
     if (!e) {
-        e = contexts_make(t, &t->contexts, d);
+        e = contexts_load(t, d);
     }
     if (e) {
         peer_auth_close(t);
@@ -156,6 +184,7 @@ peer_auth_close(struct peer_auth *t)
         return;
     }
     contexts_free(&t->contexts);
+    contexts_free(&t->either);
     keyring_file_close(t->keys);
     (void)pthread_mutex_destroy(&t->lock);
     free(t);
@@ -176,21 +205,15 @@ peer_auth_keys(const struct peer_auth *t)
 err_t
 peer_auth_reload(struct peer_auth *t, struct err_detail *d)
 {
-    struct contexts c, old;
     err_t e;
 
     if (t == NULL || t->settings->peer_cert[0] == '\0') {
         return ERR_OK;
     }
-    e = contexts_make(t, &c, d);
+    e = contexts_load(t, d);
     if (e) {
         return e;
     }
-    (void)pthread_mutex_lock(&t->lock);
-    old = t->contexts;
-    t->contexts = c;
-    (void)pthread_mutex_unlock(&t->lock);
-    contexts_free(&old);
     log_line(LOG_LEVEL_INFO, "cluster: peer certificates reloaded; new connections use them");
     return ERR_OK;
 }
@@ -198,27 +221,48 @@ peer_auth_reload(struct peer_auth *t, struct err_detail *d)
 /* -- connections ------------------------------------------------------------------------------- */
 
 bool
-peer_auth_accepts_plain(const struct peer_auth *t)
+peer_auth_admits(const struct peer_auth *t, const struct tls *tls)
 {
-    return t == NULL || t->settings->cluster_encrypt != SETTINGS_ENCRYPT_REQUIRE;
+    if (t == NULL || !settings_refuse_plain(t->settings)) {
+        return true;
+    }
+    return tls != NULL && (t->settings->peer_cert[0] == '\0' || !tls_is_resumed(tls) ||
+                           SETTINGS_LIVE(t->settings->cluster_encrypt) == SETTINGS_ENCRYPT_KEY);
 }
 
 bool
 peer_auth_sends_plain(const struct peer_auth *t)
 {
-    return t == NULL || t->settings->cluster_encrypt == SETTINGS_ENCRYPT_ACCEPT;
+    return t == NULL || SETTINGS_LIVE(t->settings->cluster_encrypt) == SETTINGS_ENCRYPT_ACCEPT;
+}
+
+void
+peer_auth_note_demand(struct peer_auth *t)
+{
+    atomic_store(&t->is_demanded, true);
+}
+
+bool
+peer_auth_take_demand(struct peer_auth *t)
+{
+    return t != NULL && atomic_exchange(&t->is_demanded, false);
 }
 
 /* Starts TLS with one of the contexts, which a reload may replace concurrently. */
 static struct tls *
-peer_auth_begin(struct peer_auth *t, struct tls_context *const *which, int fd)
+peer_auth_begin(struct peer_auth *t, bool calls, int fd)
 {
+    const struct contexts *pair;
     struct tls_context *c;
     struct tls *tls;
 
     assert(t != NULL);
     (void)pthread_mutex_lock(&t->lock);
-    c = tls_context_share(*which);
+    pair = t->either.call != NULL &&
+                   SETTINGS_LIVE(t->settings->cluster_encrypt) == SETTINGS_ENCRYPT_KEY
+               ? &t->either
+               : &t->contexts;
+    c = tls_context_share(calls ? pair->call : pair->answer);
     (void)pthread_mutex_unlock(&t->lock);
     tls = tls_new(c, fd);
     tls_context_free(c);
@@ -228,19 +272,19 @@ peer_auth_begin(struct peer_auth *t, struct tls_context *const *which, int fd)
 struct tls *
 peer_auth_call(struct peer_auth *t, int fd)
 {
-    return peer_auth_begin(t, &t->contexts.call, fd);
+    return peer_auth_begin(t, true, fd);
 }
 
 struct tls *
 peer_auth_answer(struct peer_auth *t, int fd)
 {
-    return peer_auth_begin(t, &t->contexts.answer, fd);
+    return peer_auth_begin(t, false, fd);
 }
 
 static bool
 is_proof_due(const struct peer_auth *t, const struct tls *tls)
 {
-    return t != NULL && tls != NULL && t->settings->peer_cert[0] != '\0';
+    return t != NULL && tls != NULL && t->settings->peer_cert[0] != '\0' && !tls_is_resumed(tls);
 }
 
 /* Computes one side's proof of the key id for this connection. */

@@ -3,7 +3,8 @@
  *
  * With keys alone, connections use TLS with a pre-shared key.  With certificates, each side
  * requires one signed by peer_ca for peer_name, and proof of a key in the hello.  Gossip always
- * uses the keys.
+ * uses the keys.  With cluster_encrypt=key, a handshake offers both, and the pre-shared key wins
+ * unless the other side requires certificates.
  *
  * NULL stands for a node without keys, which uses only plaintext.  Any thread, unless noted.
  * Tested in t/cluster/security.py.
@@ -37,9 +38,14 @@ struct keyring_file *peer_auth_keys(const struct peer_auth *t);
  * nothing.  Main thread.  NULL is allowed. */
 MUST_CHECK err_t peer_auth_reload(struct peer_auth *t, struct err_detail *d);
 
-/* True if cluster_encrypt allows incoming, or selects outgoing, plaintext connections. */
-bool peer_auth_accepts_plain(const struct peer_auth *t);
+/* True if cluster_encrypt allows a connection with this completed handshake; NULL: plaintext. */
+bool peer_auth_admits(const struct peer_auth *t, const struct tls *tls);
+/* True if cluster_encrypt selects plaintext for outgoing connections. */
 bool peer_auth_sends_plain(const struct peer_auth *t);
+/* Records that a node has refused plaintext, and has then proved that it has a key. */
+void peer_auth_note_demand(struct peer_auth *t);
+/* True if that has happened since the last call. */
+bool peer_auth_take_demand(struct peer_auth *t);
 
 /* Start TLS on a connected socket, as client or server.  t must not be NULL.  Return NULL if out
  * of memory.  The caller owns the result. */

@@ -140,6 +140,9 @@ call_succeed(struct peer_dial *c, const struct peer_hello *answer)
 {
     struct channel channel = call_end(c);
 
+    if (c->is_redial) {
+        peer_auth_note_demand(c->peer_auth);
+    }
     c->done(c->arg, &channel, answer, PEER_FAULT_NONE);
 }
 
@@ -193,6 +196,24 @@ echo_step(struct peer_dial *c)
 }
 
 static void call_open(struct peer_dial *c);
+static void call_on_connected(void *arg, int fd, int error);
+
+/* Starts over with TLS. */
+static void
+call_redial(struct peer_dial *c)
+{
+    int error;
+
+    ev_io_stop(c->loop->ev, &c->io);
+    channel_close(&c->channel);
+    c->is_redial = true;
+    c->asks_relay = c->relay != 0;
+    call_prepare(c);
+    error = connect_start(&c->connect, c->loop, &c->addr, c->timeout, call_on_connected, c);
+    if (error != 0) {
+        call_fail_with(c, error);
+    }
+}
 
 static void
 call_answered(struct peer_dial *c)
@@ -205,6 +226,10 @@ call_answered(struct peer_dial *c)
         return;
     }
     fault = answer_judge(c, &answer);
+    if (fault == PEER_FAULT_PLAIN && c->peer_auth != NULL && c->channel.tls == NULL) {
+        call_redial(c);
+        return;
+    }
     if (fault != PEER_FAULT_NONE) {
         call_fail(c, &answer, fault);
         return;
@@ -251,7 +276,7 @@ call_greet(struct peer_dial *c)
 static void
 call_open(struct peer_dial *c)
 {
-    if (!peer_auth_sends_plain(c->peer_auth)) {
+    if (c->is_redial || !peer_auth_sends_plain(c->peer_auth)) {
         c->channel.tls = peer_auth_call(c->peer_auth, c->channel.fd);
         if (c->channel.tls == NULL) {
             call_fail_with(c, ENOMEM);
@@ -333,6 +358,9 @@ peer_dial_start(struct peer_dial *c, struct loop *loop, const struct addr *addr,
     c->asks_relay = c->relay != 0;
     c->said = *hello;
     c->callee = callee;
+    c->addr = *addr;
+    c->timeout = timeout;
+    c->is_redial = false;
     c->done = done;
     c->arg = arg;
     ev_timer_init(&c->timer, call_on_timer, 0., (double)timeout / (double)USEC_PER_SEC);

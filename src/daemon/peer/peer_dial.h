@@ -35,6 +35,9 @@ struct peer_dial {
     struct ev_timer   timer;
     struct peer_hello said; /* the local hello */
     node_id           callee;
+    struct addr       addr;
+    usec_t            timeout;
+    bool              is_redial; /* with TLS, because a node has refused plaintext */
     call_done         done;
     void             *arg;  /* not owned */
     struct channel    channel;

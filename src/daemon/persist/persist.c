@@ -80,9 +80,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         .store = config->node->store,
         .queues = (unsigned)s->net.threads + 1,
     };
-    enum settings_fsync fsync;
     struct persist *p;
-    usec_t interval;
     err_t e;
 
     *ret = NULL;
@@ -104,10 +102,6 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
     }
     if (!e && p->ring == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for the data directory");
-    }
-    if (!e) {
-        e = settings_fsync(s, &fsync, &interval, d);
-        wal.always = fsync == SETTINGS_FSYNC_ALWAYS;
     }
     if (!e) {
         wal.queue_bytes = wal_buffer_queue_bytes(settings_buffer_total(s) / 2, s->net.threads);

@@ -12,6 +12,7 @@
 
 #include <assert.h>
 #include <pthread.h>
+#include <assert.h>
 #include <stdlib.h>
 
 #define BLOCK_BYTES    (256u << 10)          /* a block ends once it reaches this size */
@@ -201,6 +202,17 @@ segment_renew(struct wal_writer *s)
     return e;
 }
 
+static void
+fsync_follow(struct wal_writer *s)
+{
+    err_t e = settings_fsync(s->config.settings, &s->fsync, &s->every, NULL);
+
+    assert(!e); /* settings_check() has accepted it */
+    s->every /= 2; /* the interval bounds data loss, and fsync itself takes time */
+    wal_tune(s->log, s->fsync == SETTINGS_FSYNC_ALWAYS ? ZEROS_AHEAD : 0,
+             s->fsync == SETTINGS_FSYNC_INTERVAL);
+}
+
 static bool
 sync_is_due(const struct wal_writer *s, usec_t now)
 {
@@ -214,6 +226,7 @@ round_try(struct wal_writer *s, usec_t now, bool cut, bool sync)
     err_t e = queues_write(s);
     bool ends = cut || wal_segment_bytes(s->log) >= SEGMENT_BYTES;
 
+    fsync_follow(s); /* after the buffers: they may hold a write that follows a change to always */
     if (!e && s->dirty &&
         (sync || sync_is_due(s, now) || (ends && s->fsync != SETTINGS_FSYNC_NO))) {
         e = log_settle(s, now);
@@ -328,14 +341,9 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
     s->queues = wal_buffer_queues(config->wal);
     s->queue = calloc(s->queues, sizeof *s->queue);
     s->ctx = store_ctx_new(config->store, config->metrics);
-    e = settings_fsync(config->settings, &s->fsync, &s->every, d);
-    s->every /= 2; /* the interval bounds data loss, and fsync itself takes time */
-    if (!e && (s->queue == NULL || s->ctx == NULL)) {
+    if (s->queue == NULL || s->ctx == NULL) {
         e = err_set(d, ERR_NOMEM, "out of memory for the write-ahead log");
-    }
-    if (!e) {
-        log.ahead = s->fsync == SETTINGS_FSYNC_ALWAYS ? ZEROS_AHEAD : 0;
-        log.eager = s->fsync == SETTINGS_FSYNC_INTERVAL;
+    } else {
         e = wal_open(&log, &s->log, d);
     }
     if (!e && !buf_add(&s->notes, config->notes.ptr, config->notes.len)) {
@@ -345,6 +353,7 @@ wal_writer_new(const struct wal_writer_config *config, usec_t now, struct wal_wr
         wal_writer_free(s);
         return e;
     }
+    fsync_follow(s);
     /* Sync at once: the segment may reuse the number of one that lost its directory entry, and
      * stale blocks of that one must not be taken for its own. */
     (void)round_settle(s, now, round_retry(s, now, false));

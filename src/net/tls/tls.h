@@ -52,7 +52,7 @@ struct tls_config {
     bool            by_kernel;  /* uses kTLS for sending where possible */
     bool            only_data;  /* input has no passwords or keys: skips wiping freed read
                                    buffers, which costs a microsecond */
-    struct tls_keys keys;       /* replace certificates, unless keys.first is NULL */
+    struct tls_keys keys;       /* unless keys.first is NULL; with cert, either suffices */
 };
 
 /* In seconds since 1970. */
@@ -106,7 +106,7 @@ uint64_t tls_key(const struct tls *t);
 MUST_CHECK bool tls_secret(const struct tls *t, bool ours, unsigned char ret[TLS_KEY]);
 /* Records that the peer has proved a key; tls_key() then returns id. */
 void tls_add_key(struct tls *t, uint64_t id);
-/* True if the completed handshake resumed a session. */
+/* True if the completed handshake resumed a session, or used a pre-shared key. */
 bool tls_is_resumed(const struct tls *t);
 /* Continues the handshake.  Returns 1 if done, 0 at EOF, or -1 and errno as tls_recv(). */
 int tls_handshake(struct tls *t);

@@ -62,7 +62,7 @@ keys_on_called(SSL *ssl, const unsigned char *id, size_t len, SSL_SESSION **ret)
 
     *ret = NULL;
     if (len != ID_TEXT) {
-        return 1; /* unknown identity: the handshake then fails for lack of a certificate */
+        return 1; /* unknown identity: the handshake then needs a certificate */
     }
     memcpy(text, id, ID_TEXT);
     t->key = strspn(text, "0123456789abcdef") == ID_TEXT ? strtoull(text, NULL, 16) : 0;
@@ -239,7 +239,7 @@ context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
     return ERR_OK;
 }
 
-/* Requires a pre-shared key; certificates are not accepted. */
+/* Uses a pre-shared key.  No certificate is accepted, unless context_believe() follows. */
 static void
 context_key(SSL_CTX *ssl)
 {
@@ -272,7 +272,8 @@ tls_context_new(const struct tls_config *config, struct tls_context **ret, struc
     }
     if (!e && c->keys.first != NULL) {
         context_key(c->ssl);
-    } else if (!e) {
+    }
+    if (!e && (c->keys.first == NULL || config->cert != NULL)) {
         e = context_show(c->ssl, config, d);
         if (!e) {
             e = context_believe(c->ssl, config, d);

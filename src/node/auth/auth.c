@@ -176,6 +176,15 @@ login_find(struct auth *a, const struct login *asked)
     return line ? AUTH_OK : name ? AUTH_BAD_PASSWORD : AUTH_UNKNOWN_USER;
 }
 
+bool
+auth_has_user(struct auth *a, struct slice name)
+{
+    struct login asked = { 0 };
+
+    digest(a, name, asked.name);
+    return login_find(a, &asked) != AUTH_UNKNOWN_USER;
+}
+
 /* Returns false if the name or password is malformed. */
 static bool
 login_digest(const struct auth *a, struct slice name, struct slice password, struct login *ret)

@@ -1,7 +1,7 @@
 /*
  * auth.h - authenticates clients by user name and password.
  *
- * A node that has a struct auth requires a login (login.h). It stores no passwords, only digests
+ * A node that has a struct auth accepts logins (login.h). It stores no passwords, only digests
  * keyed with a per-process secret. The time of a check does not depend on its result. Any thread.
  */
 #pragma once
@@ -51,6 +51,8 @@ MUST_CHECK err_t auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret
 /* Returns the verdict.  An address may try per_minute wrong passwords for each user; 0: any. */
 enum auth_verdict auth_check(struct auth *a, const struct conn_addr *from, int64_t per_minute,
                              struct slice name, struct slice password, usec_t now);
+/* True if the loaded file has this user. */
+bool auth_has_user(struct auth *a, struct slice name);
 /* Answers the query from auth_lookup_next(). Counts a failure once, even if the client has
  * disconnected, so that closing early does not evade the rate limit. */
 void auth_answer(struct auth *a, const struct auth_lookup_question *q, bool yes, int64_t per_minute,

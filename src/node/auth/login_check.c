@@ -50,6 +50,7 @@ login_conclude(struct client *d, enum auth_verdict verdict, struct slice name)
     }
     metric_add(&w->metrics, M_AUTH_CMDS, 1);
     if (verdict == AUTH_OK) {
+        d->is_logged_in = true;
         return RPL_OK;
     }
     metric_add(&w->metrics, M_AUTH_ERRORS, 1);

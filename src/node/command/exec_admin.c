@@ -76,7 +76,7 @@ void
 exec_flush(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct worker *w = x->worker;
-    bool refused = !w->node->settings->admin.flush_enabled;
+    bool refused = !SETTINGS_LIVE(w->node->settings->admin.flush_enabled);
     struct command of_client = { .exptime = c->exptime, .has_exptime = c->has_exptime };
     const struct command *round = x->request != 0 ? c : &of_client;
 

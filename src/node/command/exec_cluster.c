@@ -172,7 +172,7 @@ client_may_run(const struct exec_ctx *x, struct slice verb)
     }
     return s->admin.cluster_commands == SETTINGS_COMMANDS_YES || client_is_local(x->client) ||
            slice_is(verb, "forget") || slice_is(verb, "join") ||
-           (slice_is(verb, "keys") && s->cluster.cluster_encrypt == SETTINGS_ENCRYPT_REQUIRE);
+           (slice_is(verb, "keys") && settings_refuse_plain(&s->cluster));
 }
 
 static bool

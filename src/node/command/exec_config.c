@@ -223,6 +223,19 @@ changes_are_plain(struct slice changes)
     return changes.len < NODE_CONFIG_LINE - sizeof "config set\r\n";
 }
 
+/* Fails if the draft would lock out this client, a member or a gateway. */
+static err_t
+lockout_check(const struct exec_ctx *x, const struct settings *draft, struct err_detail *d)
+{
+    const struct node *n = x->worker->node;
+
+    if (n->auth && draft->auth.require_login && !x->client->is_logged_in &&
+        x->client->accepts != SESSION_TRUSTED) {
+        return err_set(d, ERR_DENIED, "require_login: log in first, which proves that logins work");
+    }
+    return config_guard_check_peers(x->worker->view, n->gateways, n->settings, draft, d);
+}
+
 static void
 config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply *r)
 {
@@ -240,6 +253,7 @@ config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply 
     if (spreads && relay_pending(w->node->config.relay) > 0) {
         r->code = RPL_CLUSTER_BUSY;
     } else if (changes_parse(draft, changes, &d) || replicas_check(w, draft, &d) ||
+               lockout_check(x, draft, &d) ||
                (is_own && node_config_commit(w->node, client_address(x->client), &d))) {
         blob_reply(w, buf_printf(&w->blob, "CLIENT_ERROR %s\r\n", d.text), r);
     } else if (spreads) {

@@ -42,7 +42,7 @@ walk_begin(struct exec_ctx *x, const struct key_walk *asked)
     if (d->is_datagram) {
         return RPL_ERROR; /* as for a key dump */
     }
-    if (asked->action != WALK_LIST && !s->admin.flush_enabled) {
+    if (asked->action != WALK_LIST && !SETTINGS_LIVE(s->admin.flush_enabled)) {
         return RPL_PREFIX_REFUSED;
     }
     if (asked->kind != KEY_WALK_DELETE && !s->admin.dump_enabled) {

@@ -111,7 +111,7 @@ step_admit(const struct worker *w, const struct walk_step *step)
     const struct settings *s = w->node->settings;
     bool reads = step->action <= WALK_COUNT;
 
-    if (step->action != WALK_LIST && !s->admin.flush_enabled) {
+    if (step->action != WALK_LIST && !SETTINGS_LIVE(s->admin.flush_enabled)) {
         return WALK_NO_FLUSHES;
     }
     if ((step->action == WALK_LIST || step->is_dry_run) && !s->admin.dump_enabled) {

@@ -82,6 +82,7 @@ struct client {
     bool                     flush_again : 1;  /* a node asks for another round: flush_all.h */
     unsigned                 flush_round : 3;
     bool                     is_held_up : 1; /* a peer's input may be seconds old: peer_server.h */
+    bool                     is_logged_in : 1;
     bool                     has_late_values : 1; /* a read from flash has timed out for it */
     uint8_t                  flush_began; /* the second of its flush_all, modulo 256 */
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */

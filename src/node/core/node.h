@@ -99,7 +99,7 @@ struct node {
     /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
     struct wal_buffer    *wal;
     struct flash         *flash;      /* node/flash/flash.h, or NULL. Owned and set likewise */
-    struct auth          *auth;       /* NULL: no login required. Owned and set like journal */
+    struct auth *_Atomic  auth;       /* the users, or NULL. Owned; set once, at any time */
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
@@ -188,6 +188,13 @@ node_is_asked(const struct node *n)
 
 /* True if the key ring has a key with that id. Any thread. */
 bool node_has_key(const struct node *n, uint64_t id);
+
+/* True if clients must log in.  Any thread. */
+static inline bool
+node_requires_login(const struct node *n)
+{
+    return n->auth != NULL && SETTINGS_LIVE(n->settings->auth.require_login);
+}
 
 /* Returns the current values of the store's LIVE settings. */
 struct store_tuning node_tuning(const struct settings *s);

@@ -206,6 +206,7 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
         }
         settings_copy(n->settings, draft, row);
     }
+    atomic_store(&n->config.awaits_fsync, strcmp(draft->disk.fsync, "always") == 0);
     n->settings->machine = draft->machine;
     node_tune(n);
     return ERR_OK;
@@ -218,6 +219,9 @@ node_config_commit(struct node *n, const struct conn_addr *by, struct err_detail
 
     if (!e) {
         e = settings_refuse(&n->config.draft, d);
+    }
+    if (!e) {
+        e = config_guard_check(&n->config.guard, n->settings, &n->config.draft, d);
     }
     return e ? e : draft_apply(n, by, false, d);
 }

@@ -11,6 +11,7 @@
  */
 #pragma once
 #include "base/spin.h"
+#include "node/core/config_guard.h"
 #include "settings/settings.h"
 #include "types/client_addr.h"
 #include "types/cluster.h"
@@ -19,7 +20,7 @@ struct node;
 
 #define NODE_CONFIG_NOTES 64 /* more than there are LIVE settings */
 #define NODE_CONFIG_RING  (2 * NODE_CONFIG_NOTES) /* node_config_tune() may fill only half */
-#define NODE_CONFIG_VALUE 32 /* bytes of a LIVE value as text, with its NUL */
+#define NODE_CONFIG_VALUE 96 /* bytes of a logged value, with its NUL; a longer one is cut */
 #define NODE_CONFIG_LINE  1024 /* bytes of a relayed command, with its NUL */
 
 struct node_config_note {
@@ -61,6 +62,8 @@ struct node_config {
     struct node_config_note note[NODE_CONFIG_RING];
     struct node_config_relay *relay; /* the latest, or NULL; owned */
     _Atomic(struct node_config_relay *) unsent; /* the same, until the daemon takes it */
+    struct config_guard guard;
+    _Atomic bool    awaits_fsync; /* fsync=always: replies to writes wait for the disk */
     struct settings draft;
 };
 

@@ -97,7 +97,7 @@ struct worker {
     struct latency       *latency;
     struct heavy_hitters *hotkeys, *clients;
     struct slow_commands *slow;       /* the daemon drains it after each loop iteration */
-    struct login_state   *login_state; /* NULL: no login required */
+    struct login_state   *login_state;
     bool                  names;      /* slow_log is set: a command of each batch is remembered */
     _Atomic uint64_t      view_seen; /* number of the view in use: older ones may be freed */
     /* number of the view in use, once all records sent under older rings have arrived */

@@ -158,7 +158,8 @@ flush_all_run(struct client *d, const struct command *c)
         d->flush_began = second_of(d->worker);
         d->flush_round = ROUND_PROBE;
         /* A command that this node refuses needs no probe. */
-        d->flush_failed = d->worker->node->settings->admin.flush_enabled && c->error == 0 &&
+        d->flush_failed = SETTINGS_LIVE(d->worker->node->settings->admin.flush_enabled) &&
+                          c->error == 0 &&
                           !(d->worker->observed & WORKER_RECOVERING);
     }
     for (round = round_is_repeated(d) ? d->flush_round : round_next(d, c, &r); round != 0;

@@ -232,9 +232,8 @@ link_route_due(const struct link *l, usec_t now)
     return link_is_relayed(l) && l->route.probe_at > now ? l->route.probe_at : INT64_MAX;
 }
 
-/* A new connection retries all requests, but a client that has a part of a value loses its own. */
-static bool
-link_carries_values(const struct link *l, usec_t now)
+bool
+link_route_carries_values(const struct link *l, usec_t now)
 {
     return l->paused || l->bulk.first || now - l->parts_at < LINK_SILENCE;
 }
@@ -244,8 +243,8 @@ relayed_step(struct link *l, usec_t now)
 {
     struct link_route *r = &l->route;
     const struct view_node *relay = member_find(l->peers, r->relay);
-    unsigned needed =
-        LINK_ROUTE_SERIES + (1u << r->relapses) + (link_carries_values(l, now) ? PROBES_EXTRA : 0);
+    unsigned needed = LINK_ROUTE_SERIES + (1u << r->relapses) +
+                      (link_route_carries_values(l, now) ? PROBES_EXTRA : 0);
 
     if (r->answers >= needed) {
         r->probe = ROUTE_PROBE_PASSED;

@@ -98,3 +98,7 @@ void link_route_watch_self(struct peers *p, usec_t now);
 void link_route_step(struct link *l, usec_t now);
 /* Returns the time of the next probe, or INT64_MAX. */
 usec_t link_route_due(const struct link *l, usec_t now);
+
+/* True if large values are on the way. A new connection retries all requests, but a client that has
+ * a part of a value loses its own. */
+bool link_route_carries_values(const struct link *l, usec_t now);

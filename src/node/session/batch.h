@@ -82,7 +82,7 @@ command_parse(struct client *d, struct command *c)
     } else {
         switch (binary_parse(d->in.rest, c, &used)) {
         case BINARY_CMD:
-            if (__builtin_expect(login_is_sasl(c), 0) && d->worker->login_state) {
+            if (__builtin_expect(login_is_sasl(c), 0) && d->worker->node->auth) {
                 return BATCH_LOGIN;
             }
             break;

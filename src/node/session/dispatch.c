@@ -328,7 +328,9 @@ dispatch_negotiate(struct client *d)
 {
     bool binary = (unsigned char)d->in.rest.ptr[0] == BINARY_REQUEST;
 
-    if (d->worker->node->auth && d->accepts != SESSION_TRUSTED) {
+    /* An optional login can be any binary command, but only the first text command. */
+    if (d->worker->node->auth && d->accepts != SESSION_TRUSTED &&
+        (!binary || node_requires_login(d->worker->node))) {
         d->protocol = binary ? CLIENT_BINARY_LOGIN : CLIENT_TEXT_LOGIN;
     } else {
         d->protocol = binary ? CLIENT_BINARY : CLIENT_TEXT;

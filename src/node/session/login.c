@@ -46,6 +46,35 @@ token_check(struct client *d, struct slice token)
     return code == RPL_OK ? RPL_STORED : code;
 }
 
+/* Lets the client in if logins are optional. Its command stays in the input. */
+static bool
+text_skip_login(struct client *d)
+{
+    if (!node_requires_login(d->worker->node)) {
+        d->protocol = CLIENT_TEXT;
+    }
+    return d->protocol == CLIENT_TEXT;
+}
+
+/* Refuses a line that is no login, unless logins are optional. rest follows the line. */
+static void
+text_refuse(struct client *d, struct slice rest, enum reply_code code)
+{
+    if (!text_skip_login(d)) {
+        d->in.rest = rest;
+        say(d, PROTO_TEXT, code);
+    }
+}
+
+static bool
+token_has_user(const struct client *d, struct slice token)
+{
+    const char *gap = memchr(token.ptr, ' ', token.len);
+
+    return gap &&
+           auth_has_user(d->worker->node->auth, slice_of(token.ptr, (size_t)(gap - token.ptr)));
+}
+
 static bool
 text_step(struct client *d)
 {
@@ -56,7 +85,7 @@ text_step(struct client *d)
     uint32_t len;
 
     if (!end) {
-        d->closing = d->broken = in.len > LINE_MAX_BYTES;
+        d->closing = d->broken = in.len > LINE_MAX_BYTES && !text_skip_login(d);
         return false;
     }
     line = slice_of(in.ptr, (size_t)(end - in.ptr));
@@ -65,17 +94,19 @@ text_step(struct client *d)
     words_split(line, &words);
     if (words.count < 5 || !slice_is(words.word[0], "set") ||
         !num_token_u32(words.word[4], &len)) {
-        d->in.rest = value;
-        say(d, PROTO_TEXT, RPL_STRANGER);
+        text_refuse(d, value, RPL_STRANGER);
         return true;
     }
     if (len > TOKEN_MAX) { /* as in memcached, the next line is a command again */
-        d->in.rest = value;
-        say(d, PROTO_TEXT, RPL_TOKEN_LONG);
+        text_refuse(d, value, RPL_TOKEN_LONG);
         return true;
     }
     if (value.len < len + 2) {
         return false;
+    }
+    if (!node_requires_login(d->worker->node) && !token_has_user(d, slice_of(value.ptr, len))) {
+        d->protocol = CLIENT_TEXT;
+        return true;
     }
     if (value.ptr[len] == '\r' && value.ptr[len + 1] == '\n') {
         code = token_check(d, slice_of(value.ptr, len));
@@ -241,7 +272,7 @@ login_defer(struct client *d, struct slice in, union parser parser)
 {
     struct login_state *s = d->worker->login_state;
 
-    if (!s || !s->put_off) {
+    if (!s->put_off) {
         return false;
     }
     s->put_off = false;

@@ -5,6 +5,9 @@
  * access check. Text uses memcached's "set" with any key and the value "name password". Binary uses
  * SASL. Redis uses AUTH, or HELLO with AUTH.
  *
+ * With require_login=no, the first text command is a login if it is such a "set" with the name of a
+ * user. The password then stays out of the cache.
+ *
  * All calls: the worker's thread.
  */
 #pragma once

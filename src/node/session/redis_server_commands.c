@@ -259,7 +259,8 @@ own_reset(struct own *o)
     d->parser.resp = (struct resp_parser){ 0 };
     d->redis->multi = (struct redis_multi){ 0 };
     d->redis->name_len = 0;
-    d->protocol = d->worker->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
+    d->is_logged_in = false;
+    d->protocol = node_requires_login(d->worker->node) ? CLIENT_RESP_LOGIN : CLIENT_RESP;
     SAY(o, "+RESET\r\n");
 }
 
@@ -424,7 +425,7 @@ own_info(struct own *o)
     }
     if (info_section(o, "Clients")) {
         SAY(o, "connected_clients:%" PRId64 "\r\nmaxclients:%" PRId64 "\r\n",
-            m.value[M_CURR_CONNS], n->settings->net.max_connections);
+            m.value[M_CURR_CONNS], SETTINGS_LIVE(n->settings->net.max_connections));
     }
     if (info_section(o, "Memory")) {
         SAY(o, "used_memory:%" PRId64 "\r\nmaxmemory:%zu\r\n", m.value[M_CURR_BYTES],

@@ -45,7 +45,8 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
             s->client_state.bulk = peer_server_bulkq(s->client_state.serve);
         }
         if (accepts == SESSION_RESP) {
-            s->client_state.protocol = w->node->auth ? CLIENT_RESP_LOGIN : CLIENT_RESP;
+            s->client_state.protocol =
+                node_requires_login(w->node) ? CLIENT_RESP_LOGIN : CLIENT_RESP;
             s->client_state.redis = redis_session_new(w);
             if (!s->client_state.redis) {
                 free(s);
@@ -595,7 +596,14 @@ session_is_unauthenticated(const struct session *s)
 {
     const struct client *d = &s->client_state;
 
-    return d->protocol < CLIENT_TEXT && d->worker->node->auth && d->accepts != SESSION_TRUSTED;
+    return d->protocol < CLIENT_TEXT && node_requires_login(d->worker->node) &&
+           d->accepts != SESSION_TRUSTED;
+}
+
+bool
+session_has_skipped_login(const struct session *s)
+{
+    return s->client_state.protocol >= CLIENT_TEXT && !s->client_state.is_logged_in;
 }
 
 bool

@@ -126,6 +126,8 @@ bool session_pins_scarce_memory(const struct session *s);
 
 /* True if the client still has to log in, so that login_timeout applies. */
 bool session_is_unauthenticated(const struct session *s);
+/* True if it may send commands although it has not logged in. */
+bool session_has_skipped_login(const struct session *s);
 /* True during "watch" or a key dump, when the client only receives. */
 bool session_is_streaming(const struct session *s);
 

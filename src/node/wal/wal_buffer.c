@@ -350,12 +350,6 @@ wal_buffer_is_synced(const struct wal_buffer *j, unsigned queue, uint64_t positi
     return ACQUIRE(j->queue[queue].synced) >= position;
 }
 
-bool
-wal_buffer_is_always(const struct wal_buffer *j)
-{
-    return j->config.always;
-}
-
 /* -- the writer -------------------------------------------------------------------------------- */
 
 /* A cursor in a buffer. */

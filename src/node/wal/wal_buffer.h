@@ -26,7 +26,6 @@ struct wal_buffer_config {
     struct store *store;
     unsigned      queues;     /* one per worker, and one for the maintenance thread */
     size_t        queue_bytes; /* per buffer, a power of two; 0: the maximum, 8 MiB */
-    bool          always;     /* replies wait for fsync */
 };
 
 /* Returns the queue_bytes with which the buffers of so many workers fit total bytes, if any do. */
@@ -70,7 +69,6 @@ bool wal_buffer_turn_end(struct worker *w);
  * this position. Any thread. */
 uint64_t wal_buffer_position(const struct wal_buffer *j, unsigned queue);
 bool wal_buffer_is_synced(const struct wal_buffer *j, unsigned queue, uint64_t position);
-bool wal_buffer_is_always(const struct wal_buffer *j);
 
 /* -- the writer -------------------------------------------------------------------------------- */
 

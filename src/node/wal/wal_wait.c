@@ -52,7 +52,7 @@ wal_wait_open(struct client *d, struct replyq_segment **slot)
     struct replyq_segment *behind;
     struct wal_wait *g;
 
-    if (!w->node->wal || !wal_buffer_is_always(w->node->wal)) {
+    if (!w->node->wal || !w->node->config.awaits_fsync) {
         return NULL;
     }
     g = wait_new(d, *slot);
@@ -133,7 +133,7 @@ wal_wait_admit(struct client *d, const struct command *c)
         blocked_begin(d, BLOCKED_WAL);
         return false;
     }
-    if (!wal_buffer_is_always(w->node->wal) || w->wal_waits.now) {
+    if (!w->node->config.awaits_fsync || w->wal_waits.now) {
         return true;
     }
     w->wal_waits.now = wait_new(d, NULL);

@@ -67,9 +67,7 @@ static void
 node_make(struct persist_sim *v)
 {
     static const struct process_info facts = { .event_library = "none" };
-    struct wal_buffer_config wal = { .queues = v->workers + 1,
-                                         .queue_bytes = LANE_BYTES,
-                                         .always = v->fsync == SETTINGS_FSYNC_ALWAYS };
+    struct wal_buffer_config wal = { .queues = v->workers + 1, .queue_bytes = LANE_BYTES };
     struct err_detail d = { "" };
 
     v->node = node_new(&v->settings, &facts, v->now, &d);

@@ -131,15 +131,15 @@ Test(exec_config, each_change_leaves_a_note_or_is_counted)
     stop();
 }
 
-/* Other threads read a LIVE value with one atomic load, and a note must hold it. */
-Test(exec_config, no_live_setting_is_text)
+/* A change is logged with its values. */
+Test(exec_config, no_live_setting_is_secret)
 {
     size_t live = 0;
 
     for (size_t i = 0; i < setting_count; i++) {
         live += setting_table[i].when == SETTING_WHEN_LIVE;
         cr_expect(setting_table[i].when == SETTING_WHEN_BOOT ||
-                  setting_table[i].type != SETTING_TYPE_TEXT, "%s", setting_table[i].name);
+                  !settings_is_secret(&setting_table[i]), "%s", setting_table[i].name);
     }
     cr_expect(live >= 34 && live <= NODE_CONFIG_NOTES);
 }
