@@ -19,7 +19,7 @@ poll_add(struct poll *p, const struct view_node *n, uint16_t index)
         p->older = index;
     }
     if (n->state != MEMBER_ALIVE || n->info.phase != PHASE_UP || !n->serving ||
-        n->place != RING_UP) {
+        n->place != RING_UP || view_node_steps_down(n)) {
         p->unready = index;
     }
     if (!agreement_counts(n)) {
@@ -61,7 +61,7 @@ terms_are_due(const struct view *v, const struct agreement *a)
     bool has_rules = cluster_config_rules_digest(&v->config.values) == v->terms.rules ||
                      (a->unanimous & CLUSTER_CONFIG_RULES) == CLUSTER_CONFIG_RULES;
 
-    return a->target.of[CLUSTER_SET_REPLICAS] != v->terms.next_replicas ||
+    return v->terms.is_suspended || a->target.of[CLUSTER_SET_REPLICAS] != v->terms.next_replicas ||
            a->target.of[CLUSTER_SET_PLACEMENT] != v->terms.next_placement ||
            (has_rules && cluster_config_rules_digest(&a->target) != v->terms.rules);
 }

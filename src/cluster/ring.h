@@ -52,6 +52,7 @@ struct ring_terms {
     enum ring_placement next_placement; /* to which keys are to move */
     unsigned            next_replicas;
     uint32_t            rules; /* cluster_config_rules_digest(); 0: of an older release */
+    bool                is_suspended; /* no keys move for now */
 };
 
 /* The terms are in the entry's proposer, which all releases keep and relay. NULL is allowed. */

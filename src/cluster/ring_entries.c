@@ -9,8 +9,9 @@
 /* Size of a serialized entry: the fixed fields, and two strings with their lengths. */
 #define RING_ENTRY_BYTES_MAX (40 + 1 + CLUSTER_HOST_MAX + 1 + CLUSTER_ZONE_MAX)
 
-/* A proposer with terms: this mark (27 bits), placement (2), replicas - 1 (3), rules (32). */
-#define TERMS_MARK UINT64_C(0x5e771a6)
+/* The bits of a proposer with terms: this mark (26), is_suspended (1), placement (2),
+ * replicas - 1 (3), rules (32). */
+#define TERMS_MARK UINT64_C(0x2e771a6)
 
 struct ring_entries {
     struct ring_entry *op; /* sorted by .node, unique */
@@ -149,23 +150,24 @@ struct ring_terms
 ring_entry_terms(const struct ring_entry *placement)
 {
     if (!placement) {
-        return (struct ring_terms){ RING_NATIVE, 1, 0 };
+        return (struct ring_terms){ RING_NATIVE, 1, 0, false };
     }
     uint64_t bits = placement->proposer;
 
-    if (bits >> 37 != TERMS_MARK || (bits >> 35 & 3) > RING_KETAMA_OAT) {
+    if (bits >> 38 != TERMS_MARK || (bits >> 35 & 3) > RING_KETAMA_OAT) {
         return (struct ring_terms){ (enum ring_placement)placement->placement,
-                                    placement->replicas, 0 };
+                                    placement->replicas, 0, false };
     }
     return (struct ring_terms){ (enum ring_placement)(bits >> 35 & 3),
-                                (unsigned)(bits >> 32 & 7) + 1, (uint32_t)bits };
+                                (unsigned)(bits >> 32 & 7) + 1, (uint32_t)bits, bits >> 37 & 1 };
 }
 
 void
 ring_entry_set_terms(struct ring_entry *placement, struct ring_terms terms)
 {
     assert(terms.next_replicas - 1 < CLUSTER_OWNERS_MAX);
-    placement->proposer = TERMS_MARK << 37 | (uint64_t)terms.next_placement << 35 |
+    placement->proposer = TERMS_MARK << 38 | (uint64_t)terms.is_suspended << 37 |
+                          (uint64_t)terms.next_placement << 35 |
                           (uint64_t)(terms.next_replicas - 1) << 32 | terms.rules;
 }
 

@@ -174,7 +174,7 @@ terms_apply(const struct view *v)
     for (const struct view_node *n = v->node; apply && n < v->node + v->count; n++) {
         apply = (!n->in_ring && !n->in_next) || n->place == RING_UP;
     }
-    return apply;
+    return apply && !v->terms.is_suspended;
 }
 
 /* Builds the current and the next ring. Returns false if out of memory. */

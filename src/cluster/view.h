@@ -108,7 +108,7 @@ struct view {
     enum ring_placement placement;
     unsigned          replicas;    /* copies of a key, at most */
     struct ring_terms terms;       /* next has their placement and replicas if is_reshaping */
-    bool              is_reshaping; /* they are new, and all entries are UP */
+    bool              is_reshaping; /* they are new and not suspended, and all entries are UP */
     struct cluster_config config;  /* the values in force; unknown: this node's own apply */
     uint64_t          asked;       /* the node_config.changes that this node has announced */
     struct ring      *ring;        /* over the nodes in the ring; its indices are those of node[] */
@@ -125,6 +125,7 @@ struct view {
     bool              orphans;     /* some keys have no serving owner */
     uint64_t          copies;      /* not 0: the resync round to run; a new number restarts it */
     bool              copies_all;  /* the resync includes the keys that it already owns */
+    bool              fills;       /* the same, but the copies that it has are current */
     usec_t            told_from;   /* a sender with an older entry stamp for this node does not
                                       know of its resync yet */
     bool              lacks;       /* it needs a resync, now or later */

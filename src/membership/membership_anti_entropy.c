@@ -152,6 +152,15 @@ membership_anti_entropy_on_resync(struct membership *c, usec_t now)
 }
 
 void
+membership_anti_entropy_on_levels(struct membership *c)
+{
+    if (c->self.phase != PHASE_JOINING && c->self.weight > 0) {
+        c->anti_entropy->fills = true;
+        c->anti_entropy->copy_round++;
+    }
+}
+
+void
 membership_anti_entropy_on_catch_up(struct membership *c)
 {
     c->anti_entropy->caught_up = c->anti_entropy->copied;
@@ -170,10 +179,10 @@ membership_anti_entropy_on_progress(struct membership *c, const struct membershi
     struct membership_anti_entropy *s = c->anti_entropy;
 
     if (work->copied == c->view->copies && c->view->copies == s->copy_round &&
-        c->view->copies != 0 && !s->copied && work->seen >= c->view->ring_number) {
+        c->view->copies != 0 && (!s->copied || s->fills) && work->seen >= c->view->ring_number) {
         c->view_stale = true;
         s->copied = true;
-        s->misses_some = false;
+        s->misses_some = s->fills = false;
         c->self.ready = c->view->next_ring_id;
         membership_ring_announce(c, now);
     }
@@ -490,7 +499,10 @@ resync_instruct(struct membership *c, struct view *v)
     }
     s->copy_round += c->view->next_ring_id != v->next_ring_id;
     v->lacks = c->self.ready != v->next_ring_id;
-    v->copies = v->lacks && !membership_barrier_is_open(c) && !view_has_past(v) ? s->copy_round : 0;
+    v->fills = s->fills && view_is_serving(v);
+    v->copies = (v->lacks || v->fills) && !membership_barrier_is_open(c) && !view_has_past(v)
+                    ? s->copy_round
+                    : 0;
     v->copies_all = s->misses_some;
     if (v->lacks) {
         /* If the ring change is reverted, the data for the old ring has missed updates. */

@@ -23,6 +23,7 @@ struct membership_anti_entropy {
     usec_t sure_until;      /* this node has received all writes up to this time */
     bool ring_missed;       /* the next view marks all replicas as unverified */
     bool misses_some;       /* it serves, but its replicas have missed updates */
+    bool fills;             /* struct view */
     bool copied;            /* the resync for the current view is complete */
     bool caught_up;         /* the barrier after the resync has begun; it drains writes in flight */
     bool owns_orphans;      /* only a resyncing node may have some of its keys */

@@ -5,8 +5,10 @@
  * once all members have announced that they are ready for it (CLUSTER_CAUGHT_UP):
  *
  * 1. The terms are adopted. Before that, every member holds a lease if keys are to get the level
- *    quorum, because a first lease would have to wait for the comparison that follows.
+ *    quorum. Afterwards each fetches the copies that the new levels require.
  * 2. Their placement and replicas become current. Before that, every member has copied its keys.
+ *
+ * A node that is about to give up its keys suspends the move, and step 1 resumes it.
  *
  * A member has asked for the new rules, so it finds them by their digest. Other nodes get them
  * with a state. Until then, or if the ring has none, a node keeps the rules that it has.
@@ -135,7 +137,7 @@ membership_config_on_view(struct membership *c, struct view *v, usec_t now)
     if ((cluster_config_diff(&v->config.values, &s->in_force.values) & CLUSTER_CONFIG_LEVELS) &&
         (v->config.write_levels[0] != '\0' ||
          v->config.values.of[CLUSTER_SET_WRITE_LEVEL] != WRITE_LEVEL_ONE)) {
-        membership_anti_entropy_request(c, REASON_LEVELS_CHANGED, now);
+        membership_anti_entropy_on_levels(c);
     }
     if (s->agreement.state >= AGREEMENT_ADOPTING) {
         membership_wake_by(c, now + 1);
@@ -196,7 +198,7 @@ step_request(struct membership *c, usec_t now)
     const struct agreement *a = &c->config.agreement;
     struct ring_entry op = *ring_entries_find(c->ops, 0);
     struct ring_terms terms = { (enum ring_placement)a->target.of[CLUSTER_SET_PLACEMENT],
-                                a->target.of[CLUSTER_SET_REPLICAS], c->view->terms.rules };
+                                a->target.of[CLUSTER_SET_REPLICAS], c->view->terms.rules, false };
 
     if (a->state == AGREEMENT_MOVING) {
         op.placement = (uint8_t)terms.next_placement;
@@ -205,6 +207,18 @@ step_request(struct membership *c, usec_t now)
                (a->unanimous & CLUSTER_CONFIG_RULES) == CLUSTER_CONFIG_RULES) {
         terms.rules = cluster_config_rules_digest(&a->target);
     }
+    ring_entry_set_terms(&op, terms);
+    membership_ring_propose(c, op, now);
+}
+
+/* The nodes that take over from this one go by the next ring, so that has to be the current one. */
+static void
+move_suspend(struct membership *c, usec_t now)
+{
+    struct ring_entry op = *ring_entries_find(c->ops, 0);
+    struct ring_terms terms = ring_entry_terms(&op);
+
+    terms.is_suspended = true;
     ring_entry_set_terms(&op, terms);
     membership_ring_propose(c, op, now);
 }
@@ -219,6 +233,10 @@ membership_config_step(struct membership *c, usec_t now)
         c->self.ring_ops &= c->self.phase == PHASE_UP ? ~CLUSTER_CAUGHT_UP : ~0u;
         membership_announce(c, now);
         c->view_stale = true;
+    }
+    if (v->is_reshaping && v->ring_digest == c->digest && c->votes.draft == 0 &&
+        view_node_steps_down(&v->node[v->self]) && membership_majority_decides(c, now)) {
+        move_suspend(c, now);
     }
     if (c->view_stale || c->self.phase != PHASE_UP || ring_entries_find(c->ops, 0) == NULL) {
         return;

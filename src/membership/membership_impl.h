@@ -361,6 +361,8 @@ bool membership_anti_entropy_has_copied(const struct membership *c);
 bool membership_anti_entropy_has_caught_up(const struct membership *c);
 /* True from a request until the end of that comparison. A resync does not count. */
 bool membership_anti_entropy_is_comparing(const struct membership *c);
+/* The write levels have changed: this node fetches the copies that it has done without. */
+void membership_anti_entropy_on_levels(struct membership *c);
 /* True from a join or resync until this node serves, and has verified its earlier records. */
 bool membership_anti_entropy_was_away(const struct membership *c);
 /* True if the store has unverified records. */

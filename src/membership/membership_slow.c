@@ -98,7 +98,8 @@ ring_survey(const struct membership *c, bool *ret_is_calm)
                m.info->phase < PHASE_DRAINING;
         serves = runs && op->state == RING_UP;
         r.away += !serves && op->state != RING_JOINING;
-        *ret_is_calm &= serves ? m.info->ready != 0 : runs && cluster_entry_is_demoted(op);
+        *ret_is_calm &= serves ? (m.info->ready != 0 || c->view->is_reshaping)
+                               : runs && cluster_entry_is_demoted(op);
     }
     return r;
 }

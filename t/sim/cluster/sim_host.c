@@ -732,7 +732,8 @@ host_start_control(struct host *h)
         .settings = &h->settings,
         .metrics = &h->node->shared,
         .heartbeat = &h->node->heartbeat,
-        .node = write_level_uses_quorum(&h->settings) ? h->node : NULL, /* for its lease */
+        /* for its lease and its settings */
+        .node = write_level_uses_quorum(&h->settings) || h->changes_settings ? h->node : NULL,
         .seed = h->world->seed * 64 + h->index + (uint64_t)h->runs * 4096,
         .keys = h->keys.count > 0 ? &h->keys : NULL,
         .self = { .id = host_id(h->index),

@@ -94,6 +94,7 @@ struct host {
     bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool compresses;   /* its maintenance runs the compressor */
+    bool changes_settings;
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
     struct disk disk;

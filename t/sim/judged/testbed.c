@@ -95,7 +95,7 @@ testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
         h->weight = 1;
         h->has_disk = s->has_disks;
         h->disk_every = 8 * USEC_PER_SEC;
-        h->compresses = true;
+        h->compresses = h->changes_settings = true;
         host_flash_new(h, SCENARIO_FLASH);
         host_start(h);
         testbed_run(t, 20 * USEC_PER_MSEC);

@@ -77,7 +77,7 @@ resync_since(const struct worker *w)
 {
     const struct store *s = w->node->store;
 
-    if (store_is_full(s) || (w->view->copies_all && store_has_been_full(s))) {
+    if (store_is_full(s) || w->view->fills || (w->view->copies_all && store_has_been_full(s))) {
         return RECORD_VERSION_MAX;
     }
     uint64_t own = store_unverified(s) > 0 ? store_version_at(s, w->view->sure_until) : 0;
@@ -88,7 +88,7 @@ resync_since(const struct worker *w)
 static uint8_t
 resync_flags(const struct view *v)
 {
-    return PEER_WITH_FLOORS | PEER_WITH_REMOVALS | (v->copies_all ? PEER_ALL : 0);
+    return PEER_WITH_FLOORS | PEER_WITH_REMOVALS | (v->copies_all || v->fills ? PEER_ALL : 0);
 }
 
 static void
