@@ -555,6 +555,11 @@ def workload_changes_as_the_error_says(kubectl, top):
         run(*release.kubectl, "delete", old, "a-magpie")
         tap.ok("cannot form one cluster" in release.upgrade("auth.enabled=true,workload=" + new),
                "which refuses to add logins")
+    keys = "workload=StatefulSet,clusterKeys.existingSecret=keys"
+    tap.ok("--cluster-encrypt=accept" in release.upgrade(keys), "keys alone are refused too")
+    text = release.upgrade(keys + ",extraArgs={--cluster-encrypt=accept}")
+    tap.ok("cluster.keys" in run(*release.kubectl, "get", "statefulset", "-o", "json"),
+           "unless the new pods accept plain text", text)
 
 
 def api_server_takes_the_chart():

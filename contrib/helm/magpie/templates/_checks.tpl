@@ -89,8 +89,10 @@
 {{- /* The memcached that this release replaces may have the same name. */}}
 {{- if and ($old.spec).replicas (toJson $old.spec | contains "MAGPIE_JOIN") }}
 {{- $hadKeys := toJson $old.spec | contains "/run/magpie/cluster.keys" }}
-{{- if ne $hadKeys (include "magpie.hasKeys" $ | empty | not) }}
-{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release" }}
+{{- $addsOnlyKeys := not (or $hadKeys $.Values.auth.enabled $.Values.tls.enabled) }}
+{{- $accepts := toJson $.Values.extraArgs | regexMatch "--cluster[-_]encrypt=accept" }}
+{{- if and (ne $hadKeys (include "magpie.hasKeys" $ | empty | not)) (not (and $addsOnlyKeys $accepts)) }}
+{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release.  To add only clusterKeys, put --cluster-encrypt=accept into extraArgs" }}
 {{- end }}
 {{- if and (ne $kind (include "magpie.workload" $)) (ne (dig "annotations" "helm.sh/resource-policy" "" $old.metadata) "keep") }}
 {{- fail (printf "a change of workload would stop all pods at once: run \"kubectl -n %s annotate %s %s helm.sh/resource-policy=keep\", upgrade with --wait, and then delete that %s" $.Release.Namespace (lower $kind) $name $kind) }}
