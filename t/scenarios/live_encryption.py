@@ -142,6 +142,35 @@ def cluster_with_keys_gets_certificates():
     roll_out(keys, {**keys, **certificate(authority), "cluster_encrypt": "key"})
 
 
+def key_is_needed_while_certificates_are_optional():
+    authority = certs.Authority()
+    keys, mode = key_files(), {**certificate(authority), "cluster_encrypt": "key"}
+    new_key("wrong")
+    wrong = {"cluster_keys": path("wrong")}
+    with Cluster(2, "-t", "2", **keys, **mode) as c:
+        for name, settings, reply in (
+            ("the key alone", keys, b"STORED"),
+            ("no key", {}, b"SERVER_ERROR"),
+            ("a wrong key", wrong, b"SERVER_ERROR"),
+            ("a wrong key and a certificate", {**wrong, **mode}, b"SERVER_ERROR"),
+        ):
+            with gateway(c, 3, settings) as g:
+                tap.is_(g.once(b"set k 0 0 1\r\nx\r\n").split()[0], reply, name)
+
+
+def reload_of_one_node_encrypts_all():
+    for index in range(2):
+        with open(path(f"conf{index}"), "w") as file:
+            file.write("cluster_encrypt = accept\n")
+    with Cluster(2, "-t", "2", config=path("conf%d"), **key_files()) as c:
+        with load("during the reload", c.nodes):
+            with open(path("conf0"), "w") as file:
+                file.write("# the default\n")
+            tap.ok(poll(lambda: all(map(requires, c.nodes))), "both nodes require it")
+        said = c.node(0).ctl("config", "set", "cluster_encrypt=prefer")[1]
+        tap.ok("configured protection" in said, "a client cannot lift it", said)
+
+
 def prefer_replaces_plain_links():
     with Cluster(2, "-t", "2", cluster_encrypt="accept", **key_files()) as c:
         weak = links(c)
@@ -180,6 +209,8 @@ if __name__ == "__main__":
             plain_cluster_gets_keys,
             plain_cluster_gets_certificates,
             cluster_with_keys_gets_certificates,
+            key_is_needed_while_certificates_are_optional,
+            reload_of_one_node_encrypts_all,
             prefer_replaces_plain_links,
             nodes_and_gateway_get_logins_and_limits,
         ]

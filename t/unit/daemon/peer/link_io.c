@@ -224,6 +224,14 @@ link_route_probed(struct link *l, bool is_answered, usec_t now)
 }
 
 bool
+link_route_carries_values(const struct link *l, usec_t now)
+{
+    (void)l;
+    (void)now;
+    return false;
+}
+
+bool
 link_route_returns(const struct link *l)
 {
     (void)l;
