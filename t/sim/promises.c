@@ -298,6 +298,8 @@ main(int argc, char **argv)
     }
     if (argc == 1) {
         family_run((struct options){ .seed = 1, .seeds = 1 }, FAILURES - 1, sum);
+        family_run((struct options){ .seed = 100, .seeds = 4, .changes = true }, FAILURE_CRASH,
+                   sum);
         o.seeds = effort(0, 60);
         o.asserts_copies = true;
     }

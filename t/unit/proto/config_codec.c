@@ -1,0 +1,62 @@
+/*
+ * config_codec.c - tests the encoding of a cluster's settings.
+ */
+#include "proto/config_codec.h"
+
+#include <criterion/criterion.h>
+
+static struct cluster_config config = { { { 3, 1, 2, 0, 1u << 21 } }, "lock:=quorum" }, got;
+static char bytes[2 * sizeof config];
+
+static size_t
+encode(void)
+{
+    config.values.of[CLUSTER_SET_WRITE_LEVELS] = cluster_config_text_digest(config.write_levels);
+    return (size_t)(config_codec_write(bytes, &config) - bytes);
+}
+
+static bool
+decodes(size_t len)
+{
+    struct input in = { .rest = slice_of(bytes, len) };
+
+    config_codec_read(&in, &got);
+    return !in.bad;
+}
+
+Test(config_codec, longest_text_returns_whole_and_no_part_of_it_does)
+{
+    memset(config.write_levels, 'x', CLUSTER_CONFIG_TEXT_MAX);
+    size_t len = encode();
+
+    cr_expect(decodes(len) && memcmp(&got, &config, sizeof got) == 0);
+    while (len-- > 0) {
+        cr_assert(!decodes(len));
+    }
+}
+
+Test(config_codec, bad_values_are_refused)
+{
+    static const struct {
+        size_t at;
+        char byte;
+        const char *why;
+    } row[] = {
+        { 0, 0, "no replica" },
+        { 0, 9, "too many" },
+        { 1, 3, "unknown placement" },
+        { 2, 3, "unknown level" },
+        { 9, 0, "items of no size" },
+        { 10, 0x40, "above 1g" },
+        { 12, 4, "the text is too long" },
+        { 13, 'b', "another digest" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        cr_assert(decodes(encode()));
+        bytes[row[i].at] = row[i].byte;
+        cr_expect(!decodes(sizeof bytes), "%s", row[i].why);
+    }
+    config.write_levels[1] = '\n';
+    cr_expect(!decodes(encode()), "it would break a line of stats");
+}
