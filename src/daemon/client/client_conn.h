@@ -41,3 +41,6 @@ client_counts(const struct client_conn *c)
 {
     return !client_is_peer(c) && !c->hidden;
 }
+
+/* Closes the connection in any phase. */
+void client_kill(struct client_conn *c);

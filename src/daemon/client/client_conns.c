@@ -3,9 +3,9 @@
 #include "daemon/client/client_batch.h"
 #include "daemon/client/client_conn.h"
 #include "daemon/client/client_memory.h"
+#include "daemon/client/client_sweep.h"
 #include "daemon/client/wallclock.h"
 #include "daemon/peer/link_io.h"
-#include "daemon/peer/peer_auth.h"
 #include "daemon/peer/tls_handshakes.h"
 #include "net/stream.h"
 #include "node/core/gateway_table.h"
@@ -19,8 +19,6 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define CLIENTS_SWEEP_SECONDS 1.
-#define REFUSED_SWEEPS        2 /* for which a link that is no longer admitted may send replies */
 #define FAULT_INTERVAL        (10 * USEC_PER_SEC) /* between two lines about TLS */
 #define HANDSHAKES_MAX        16384u /* at once in the handshake thread; the worker runs the rest */
 
@@ -367,7 +365,7 @@ client_start(struct client_conns *all, struct client_conn *c)
 }
 
 /* Closes the client, now or when the handshake thread has seen the shutdown. */
-static void
+void
 client_kill(struct client_conn *c)
 {
     if (c->phase == CLIENT_STREAM) {
@@ -387,120 +385,12 @@ client_conns_start_handshakes(struct client_conns *all)
 
 /* -- all clients ------------------------------------------------------------------------------- */
 
-/* True until the handshake and authentication are done; login_timeout applies. */
-static bool
-client_is_unauthenticated(const struct client_conn *c)
-{
-    return c->phase != CLIENT_STREAM || stream_is_shaking(&c->stream) ||
-           session_is_unauthenticated(c->session);
-}
-
-/* Returns the client's timeout; 0: none.  A client is not idle during an upload or while it
- * waits for another node.  The login timeout applies regardless of activity. */
-static usec_t
-client_timeout(const struct client_conn *c)
-{
-    const struct settings *s = c->owner->worker->node->settings;
-
-    if (client_is_unauthenticated(c)) {
-        return c->phase == CLIENT_CANCELLED ? 0 : SETTINGS_LIVE(s->auth.login_timeout);
-    }
-    return client_counts(c) && !session_is_busy(c->session) ? SETTINGS_LIVE(s->net.idle_timeout)
-                                                            : 0;
-}
-
-static void
-client_kick(struct client_conn *c, usec_t timeout)
-{
-    bool pre_auth = client_is_unauthenticated(c);
-
-    metric_add(&c->owner->worker->metrics, pre_auth ? M_LOGIN_KICKS : M_IDLE_KICKS, 1);
-    if (log_wants(LOG_LEVEL_DEBUG)) {
-        log_line(LOG_LEVEL_DEBUG, "clients: <%d %s for over %llds, closed", c->row->fd,
-                 pre_auth ? "not logged in" : "idle", (long long)(timeout / USEC_PER_SEC));
-    }
-    client_kill(c);
-}
-
-/* Returns the ID of the key that authenticated another node, or 0. */
-static uint64_t
-client_key(const struct client_conn *c)
-{
-    return c->stream.tls != NULL ? tls_key(c->stream.tls) : 0;
-}
-
-/* True if the sweep must run.  Also without a login_timeout, because that may change. */
-static bool
-client_is_watched(const struct client_conn *c)
-{
-    return client_timeout(c) > 0 || c->peer_auth != NULL || client_is_unauthenticated(c);
-}
-
-/* True if the client came in while it needed no login, and needs one now. */
-static bool
-client_lacks_login(const struct client_conn *c)
-{
-    return node_requires_login(c->owner->worker->node) && client_counts(c) &&
-           c->phase == CLIENT_STREAM && session_has_skipped_login(c->session);
-}
-
-/* Closes connections that have timed out, use a revoked key, or lack a protection that is now
- * required.  A node reconnects and retries its unanswered requests. */
-static void
-clients_on_sweep(struct ev_loop *ev, struct ev_timer *w, int events)
-{
-    struct client_conns *all = w->data;
-    bool watch = SETTINGS_LIVE(all->worker->node->settings->net.idle_timeout) > 0;
-    struct client_conn *next;
-
-    (void)events;
-    for (struct client_conn *c = all->first; c != NULL; c = next) {
-        usec_t timeout = client_timeout(c);
-        uint64_t key = client_key(c);
-
-        next = c->next;
-        watch |= client_is_watched(c);
-        if ((key != 0 && !node_has_key(all->worker->node, key)) || client_lacks_login(c) ||
-            c->refused_sweeps == REFUSED_SWEEPS) {
-            stream_kill(&c->stream);
-        } else if (!peer_auth_admits(c->peer_auth, c->stream.tls)) {
-            c->refused_sweeps++;
-            stream_drain(&c->stream);
-        } else if (timeout > 0 && all->loop->now - session_last_active(c->session) > timeout) {
-            client_kick(c, timeout);
-        }
-    }
-    if (all->first == NULL || !watch) {
-        ev_timer_stop(ev, w);
-    }
-}
-
-void
-client_conns_follow_settings(struct client_conns *all)
-{
-    const struct node *n = all->worker->node;
-    unsigned encrypt = SETTINGS_LIVE(n->settings->cluster.cluster_encrypt);
-    bool requires_login = node_requires_login(n);
-
-    if (!ev_is_active(&all->sweep)) {
-        ev_timer_again(all->loop->ev, &all->sweep);
-    }
-    /* Any client can change other settings, and must not cause a sweep each time. */
-    if (encrypt != all->encrypt || requires_login != all->requires_login) {
-        all->encrypt = encrypt;
-        all->requires_login = requires_login;
-        clients_on_sweep(all->loop->ev, &all->sweep, 0);
-    }
-}
-
 void
 client_conns_init(struct client_conns *all, struct worker *worker, struct loop *loop,
                   void (*left)(void *arg), void *arg)
 {
     *all = (struct client_conns){ .worker = worker, .loop = loop, .left = left, .arg = arg };
-    ev_timer_init(&all->sweep, clients_on_sweep, CLIENTS_SWEEP_SECONDS, CLIENTS_SWEEP_SECONDS);
-    all->sweep.data = all;
-    all->encrypt = SETTINGS_LIVE(worker->node->settings->cluster.cluster_encrypt);
+    client_sweep_init(all);
     client_memory_init(all);
 }
 
@@ -549,9 +439,7 @@ client_conns_add(struct client_conns *all, struct client_conn *c)
     if (client_is_peer(c)) {
         stream_limit_unsent(&c->stream, LINK_IO_UNSENT_MAX);
     }
-    if (client_is_watched(c) && !ev_is_active(&all->sweep)) {
-        ev_timer_again(all->loop->ev, &all->sweep);
-    }
+    client_sweep_watch(all, c);
 }
 
 void

@@ -50,8 +50,6 @@ void client_conns_init(struct client_conns *all, struct worker *worker, struct l
                        void (*left)(void *arg), void *arg);
 /* Starts a thread for TLS handshakes; client_conns_fini() stops it. */
 MUST_CHECK err_t client_conns_start_handshakes(struct client_conns *all);
-/* Applies changed settings to the open connections. */
-void client_conns_follow_settings(struct client_conns *all);
 /* Sends pending lines to watchers.  Call at the end of a loop iteration. */
 void client_conns_push_watchers(struct client_conns *all);
 /* Runs a session that has output or can resume. */

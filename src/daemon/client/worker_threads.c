@@ -5,6 +5,7 @@
 #include "daemon/client/auth_file.h"
 #include "daemon/client/client_conns.h"
 #include "daemon/client/client_memory.h"
+#include "daemon/client/client_sweep.h"
 #include "daemon/client/slowlog.h"
 #include "daemon/client/udp.h"
 #include "daemon/client/verbose.h"
@@ -344,7 +345,7 @@ thread_on_settings(struct ev_loop *ev, struct ev_async *w, int events)
 {
     (void)ev;
     (void)events;
-    client_conns_follow_settings(w->data);
+    client_sweep_follow_settings(w->data);
 }
 
 static void
