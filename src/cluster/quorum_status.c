@@ -2,6 +2,8 @@
 #include "cluster/ring_plan.h"
 #include "cluster/view_quorum.h"
 
+#include <string.h>
+
 static bool
 node_is_reachable(const struct view_node *n)
 {
@@ -31,17 +33,17 @@ replicas_count(const struct view *v, uint32_t position)
 static bool
 replicas_are_few(const struct view *v)
 {
-    unsigned present = 0, absent = 0;
+    unsigned present = 0, absent = 0, replicas = view_quorum_replicas(v);
 
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        present += n->in_ring && node_is_reachable(n);
+        present += n->in_ring && n->info.weight > 0 && node_is_reachable(n);
         absent += n->in_ring && !node_is_reachable(n);
     }
-    if (2 * present > v->replicas && 2 * absent < v->replicas) {
+    if (2 * present > replicas && 2 * absent < replicas) {
         return false;
     }
     for (size_t i = 0; i < ring_points(v->ring); i++) {
-        if (2 * replicas_count(v, ring_position_at(v->ring, i)) <= v->replicas) {
+        if (2 * replicas_count(v, ring_position_at(v->ring, i)) <= replicas) {
             return true;
         }
     }
@@ -75,4 +77,59 @@ bool
 quorum_status_is_voter(const struct view *v, node_id id)
 {
     return ring_plan_voter(&v->quorum.ring, id) >= 0;
+}
+
+/* -- zones ------------------------------------------------------------------------------------- */
+
+/* Returns NULL if the i-th voter is unknown. */
+static const struct view_node *
+voter_at(const struct view *v, unsigned i)
+{
+    uint16_t at = view_find(v, v->quorum.ring.voter[i].id);
+
+    return at != VIEW_NO_NODE ? &v->node[at] : NULL;
+}
+
+bool
+quorum_status_has_voter_per_zone(const struct view *v)
+{
+    bool has = v->quorum.ring.voter_count == RING_PLAN_FEW_VOTERS;
+
+    for (unsigned i = 0; has && i < RING_PLAN_FEW_VOTERS; i++) {
+        const struct view_node *a = voter_at(v, i);
+        const struct view_node *b = voter_at(v, (i + 1) % RING_PLAN_FEW_VOTERS);
+
+        has = a && b && strcmp(a->info.zone, b->info.zone) != 0;
+    }
+    return has;
+}
+
+static bool
+zone_is_critical(const struct view *v, const char *zone)
+{
+    bool has_others = false;
+    unsigned left = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        int voter = ring_plan_voter(&v->quorum.ring, n->info.id);
+
+        if (n->in_ring && strcmp(n->info.zone, zone) != 0) {
+            has_others = true;
+            left |= voter >= 0 && n->state < MEMBER_DEAD ? 1u << voter : 0;
+        }
+    }
+    return has_others && !ring_plan_is_majority(&v->quorum.ring, left);
+}
+
+const char *
+quorum_status_critical_zone(const struct view *v)
+{
+    for (unsigned i = 0; i < v->quorum.ring.voter_count; i++) {
+        const struct view_node *n = voter_at(v, i);
+
+        if (n && n->state < MEMBER_DEAD && zone_is_critical(v, n->info.zone)) {
+            return n->info.zone;
+        }
+    }
+    return NULL;
 }

@@ -25,6 +25,11 @@ struct quorum_status {
 
 struct quorum_status quorum_status_of(const struct view *v);
 bool quorum_status_is_voter(const struct view *v, node_id id);
+/* True if three members vote, each in another zone. Further members may then have no vote. */
+bool quorum_status_has_voter_per_zone(const struct view *v);
+/* Returns a zone without which the live voters are no majority; "" stands for the nodes without a
+ * zone. Returns NULL if there is none, or if the ring has only one zone. Valid as long as v. */
+const char *quorum_status_critical_zone(const struct view *v);
 
 /* True if leases are in force, and the voters do not answer. */
 static inline bool

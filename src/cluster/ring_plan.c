@@ -128,14 +128,16 @@ ring_plan_absent_may_serve(const struct ring_entries *entries, struct plan_membe
 {
     const struct ring_entry *placement = ring_entries_find(entries, 0);
     unsigned absent = 0;
+    bool has_witness = false;
 
     for (size_t i = 0; i < all.count; i++) {
         const struct plan_member *m = &all.at[i];
         const struct ring_entry *op = ring_entries_find(entries, m->id);
 
         absent += m->state == PLAN_ABSENT && op && op->kind == RING_ENTRY_MEMBER && op->weight > 0;
+        has_witness |= m->is_witness;
     }
-    return placement && 2 * absent > placement->replicas;
+    return placement && 2 * absent > (has_witness ? 1 : placement->replicas);
 }
 
 /* -- the next entries -------------------------------------------------------------------------- */
@@ -181,6 +183,7 @@ struct choice {
     const struct ring_entries *entries;
     const struct plan_member  *at[VOTERS_MAX];
     unsigned                   count;
+    bool                       takes_witness;
 };
 
 /* Returns how well a member would do as the next voter: higher is better, 0 is not at all. */
@@ -209,7 +212,8 @@ choice_add(const struct vote_ring *r, struct choice *chosen, struct plan_members
         unsigned score = voter_score(r, chosen, &all.at[i]);
 
         if (score > best_score &&
-            cluster_entry_votes(ring_entries_find(chosen->entries, all.at[i].id))) {
+            cluster_entry_votes(ring_entries_find(chosen->entries, all.at[i].id),
+                                chosen->takes_witness && all.at[i].is_witness)) {
             best = &all.at[i];
             best_score = score;
         }
@@ -222,7 +226,58 @@ choice_add(const struct vote_ring *r, struct choice *chosen, struct plan_members
     }
     chosen->at[at] = best;
     chosen->count++;
+    chosen->takes_witness &= !best->is_witness;
     return true;
+}
+
+/* Returns the choice with the best members added, up to that count. */
+static struct choice
+choice_fill(const struct vote_ring *r, struct choice chosen, struct plan_members all,
+            unsigned count)
+{
+    while (chosen.count < count && choice_add(r, &chosen, all)) {
+    }
+    return chosen;
+}
+
+/* True if the voters that keep running are a majority without any one zone. */
+static bool
+choice_survives_zones(const struct choice *chosen)
+{
+    const struct vote_ring r = { .voter_count = (uint8_t)chosen->count };
+
+    for (unsigned lost = 0; lost < chosen->count; lost++) {
+        unsigned left = 0;
+
+        for (unsigned i = 0; i < chosen->count; i++) {
+            const struct plan_member *m = chosen->at[i];
+
+            if (m->state == PLAN_LIVE && !m->is_stopping && m->zone != chosen->at[lost]->zone) {
+                left |= 1u << i;
+            }
+        }
+        if (!ring_plan_is_majority(&r, left)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static struct choice
+choice_make(const struct vote_ring *r, struct plan_members all, const struct ring_entries *entries)
+{
+    struct choice few = { .entries = entries, .takes_witness = true }, many;
+    bool has_old = false;
+
+    for (size_t i = 0; i < all.count; i++) {
+        has_old |= all.at[i].is_old;
+    }
+    few = choice_fill(r, few, all, RING_PLAN_FEW_VOTERS);
+    if (has_old || few.count < RING_PLAN_FEW_VOTERS) {
+        return choice_fill(r, (struct choice){ .entries = entries }, all, VOTERS_MAX);
+    }
+    many = choice_fill(r, few, all, VOTERS_MAX);
+    return choice_survives_zones(&few) && !choice_survives_zones(&many) ? few : many;
 }
 
 uint32_t
@@ -241,14 +296,12 @@ ring_plan_next(const struct vote_ring *r, struct plan_members all,
                const struct ring_entries *entries)
 {
     struct vote_ring next = *r;
-    struct choice chosen = { .entries = entries };
+    struct choice chosen = choice_make(r, all, entries);
     uint32_t size = ring_plan_size(entries);
 
     next.epoch++;
     next.digest = ring_entries_digest(entries);
     next.rank = size > r->rank ? size : r->rank;
-    while (chosen.count < VOTERS_MAX && choice_add(r, &chosen, all)) {
-    }
     memset(next.voter, 0, sizeof next.voter);
     next.voter_count = (uint8_t)chosen.count;
     for (unsigned i = 0; i < chosen.count; i++) {

@@ -7,6 +7,8 @@
 #include "cluster/ring.h"
 #include "types/vote.h"
 
+#define RING_PLAN_FEW_VOTERS 3u /* the fewest that survive the loss of any one */
+
 enum plan_state {
     PLAN_LIVE,
     PLAN_ABSENT, /* declared dead; it may run behind a partition */
@@ -23,6 +25,8 @@ struct plan_member {
     bool            is_given_up; /* has left or is forgotten, and has lost its place */
     bool            is_stopping;
     bool            serves;
+    bool            is_witness;
+    bool            is_old; /* its release would undo the choice of a witness, or of fewer voters */
 };
 
 /* The members, sorted by id. */
@@ -37,6 +41,10 @@ const struct plan_member *ring_plan_find(struct plan_members all, node_id id);
 /*
  * Returns the ring after r, for these entries. Up to five members that own keys by them vote.
  * Members that keep running come first, then those in another zone, then r's voters, then low ids.
+ *
+ * One witness may vote too, beside at least two other voters. So every majority has a node with
+ * keys. Only three members vote if those survive the loss of any zone and more would not, as with
+ * zones of 3, 1 and 1 nodes. Neither applies while a member is old.
  */
 struct vote_ring ring_plan_next(const struct vote_ring *r, struct plan_members all,
                                 const struct ring_entries *entries);
@@ -64,7 +72,8 @@ bool ring_plan_has_majority(const struct vote_ring *r, struct plan_members all);
 /* True if so many voters have lost their votes that there can be no next epoch. Saved votes are
  * lost only when their node returns without them, or is given up. */
 bool ring_plan_votes_are_lost(const struct vote_ring *r, struct plan_members all);
-/* True if enough nodes of the ring are absent to be the quorum of a key. */
+/* True if enough nodes of the ring are absent to be the quorum of a key. With a witness, one is
+ * enough: see view_quorum_replicas(). */
 bool ring_plan_absent_may_serve(const struct ring_entries *entries, struct plan_members all);
 
 #define RING_PLAN_JUMP_MAX (UINT64_C(1) << 40)

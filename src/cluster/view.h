@@ -74,6 +74,7 @@ struct view_quorum {
     bool             follows;     /* no lease holder uses an earlier ring than its last one */
     bool             lacks_lease; /* the voters do not answer */
     bool             is_overdue;  /* commands have waited long enough for a lease or an epoch */
+    uint16_t         owners_max;  /* with a witness: nodes with keys in the ring; else 0 */
     uint64_t         doubts;      /* consensus_status.doubts */
     struct vote_ring ring;
     /* No other lease holder serves the group, and this node is verified. */

@@ -46,3 +46,18 @@ bool view_quorum_awaits(const struct view *v,
                         bool (*may_have_records)(const void *arg, uint16_t index), const void *arg);
 /* Returns the number of orphaned groups, of CLUSTER_PARTITIONS. */
 unsigned view_quorum_orphaned_count(const struct view *v);
+
+/*
+ * Returns the number of replicas of which a command needs more than half.
+ *
+ * With a witness, one site has to go on alone, even if it has too few nodes for most of `replicas`.
+ * So only the owners in the current ring count. An orphaned group waits for most of the same
+ * owners, and a node that has left the ring returns only by copying its keys.
+ */
+static inline unsigned
+view_quorum_replicas(const struct view *v)
+{
+    unsigned most = v->quorum.owners_max;
+
+    return most != 0 && most < v->replicas ? most : v->replicas;
+}

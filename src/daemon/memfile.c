@@ -78,7 +78,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
 {
     err_t e;
 
-    m->path = settings_is_gateway(s) || settings_has_flash(s) ? "" : s->ext.memory_file;
+    m->path = !settings_holds_keys(s) || settings_has_flash(s) ? "" : s->ext.memory_file;
     if (m->path[0] == '\0') {
         return ERR_OK;
     }

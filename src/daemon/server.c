@@ -47,6 +47,9 @@
 static void
 server_bound_threads(struct settings *s)
 {
+    if (s->cluster.witness && !s->given[SETTING_threads]) {
+        s->net.threads = 1;
+    }
     if (s->net.threads > NODE_WORKERS_MAX) {
         log_line(LOG_LEVEL_WARNING,
                  "warning: %lld worker threads (-t) exceed the maximum; starting %d",

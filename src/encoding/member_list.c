@@ -99,3 +99,21 @@ member_list_is_superseded(const struct listed_member *m)
 {
     return member_list_is_replaced(m) && slice_is(member_list_value(m, "superseded"), "yes");
 }
+
+bool
+member_list_is_witness(const struct listed_member *m)
+{
+    return slice_is(member_list_value(m, "witness"), "yes");
+}
+
+size_t
+member_list_count_holders(struct slice reply)
+{
+    struct listed_member m;
+    size_t count = 0;
+
+    while (member_list_next(&reply, &m)) {
+        count += !member_list_is_down(&m) && !member_list_is_witness(&m);
+    }
+    return count;
+}

@@ -39,3 +39,7 @@ bool member_list_is_down(const struct listed_member *m);
 bool member_list_is_replaced(const struct listed_member *m);
 /* True if such a member's capacity is back, so that it fails no check. */
 bool member_list_is_superseded(const struct listed_member *m);
+/* True if the member is a witness, which holds no keys. */
+bool member_list_is_witness(const struct listed_member *m);
+/* Returns the number of members that are neither down nor witnesses. */
+size_t member_list_count_holders(struct slice reply);

@@ -294,7 +294,7 @@ gateway_state_is_minority(const struct gateway_state *s)
         const struct ring_entry *op = ring_entries_at(s->entries, i);
         const struct view_node *n = gateway_state_find(s, op->node);
 
-        if (cluster_entry_votes(op)) {
+        if (cluster_entry_votes(op, n && cluster_member_is_witness(&n->info))) {
             owners++;
             live += n && n->state < MEMBER_DEAD && op->state != RING_SYNCING_DISPUTED;
         }

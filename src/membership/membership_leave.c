@@ -229,6 +229,9 @@ offers_are_due(const struct membership *c)
 static bool
 entry_is_needed(struct membership *c, usec_t now)
 {
+    if (c->settings->cluster.witness) {
+        return false;
+    }
     return (entry_is_kept(c) && c->change.kind == CHANGE_NONE &&
             membership_takeover_is_due(c, now)) ||
            (offers_are_due(c) && transfer_awaits(c, UNFINISHED_OFFERS, now)) ||
@@ -277,7 +280,7 @@ entry_can_go(const struct membership *c)
 
     for (uint16_t i = 0; v->replicas > 1 && !v->minority && i < v->count; i++) {
         if (node_stays(c, v->node[i].info.id)) {
-            return c->self.weight > 0;
+            return c->self.weight > 0 || c->settings->cluster.witness;
         }
     }
     return false;

@@ -4,7 +4,8 @@
  * Only a majority changes ring entries, so the two sides of a partition cannot depose each other.
  * The voters are the nodes that own keys, dead ones included. Of two equal halves, the one with the
  * lowest id counts as the majority. Of two nodes, each does, unless a former voter is away. With
- * keys at level quorum, only the up to five voters of cluster/consensus.h count.
+ * keys at level quorum, only the up to five voters of cluster/consensus.h count. A witness counts
+ * while it is one of those.
  *
  * The nodes behind a partition are suspected one after the other, so "not suspected yet" proves
  * nothing. After each suspicion this node pings the voters and counts only those that answer.
@@ -25,7 +26,8 @@
 static bool
 ring_entry_votes(const struct membership *c, const struct ring_entry *op)
 {
-    return cluster_entry_votes(op) && membership_quorum_votes(c, op->node);
+    return op && cluster_entry_votes(op, quorum_status_is_voter(c->view, op->node)) &&
+           membership_quorum_votes(c, op->node);
 }
 
 static size_t

@@ -41,6 +41,35 @@ node_state(const struct view_node *n)
     return n->state < MEMBER_DEAD ? PLAN_LIVE : n->state == MEMBER_LEFT ? PLAN_ENDED : PLAN_ABSENT;
 }
 
+/* True if the node may vote, and its release knows no witness. An unknown node has no features. */
+static bool
+node_is_old(const struct view_node *n)
+{
+    return n->info.weight > 0 && (n->state < MEMBER_DEAD || n->in_ring) && n->info.features != 0 &&
+           (n->info.features & CLUSTER_WITNESSES) == 0;
+}
+
+/* Returns view_quorum.owners_max. */
+static uint16_t
+owners_max_of(const struct membership *c, const struct view *v)
+{
+    bool has_witness = false;
+    unsigned count = 0;
+
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (node_is_old(n)) {
+            return 0;
+        }
+        has_witness |= cluster_member_is_witness(&n->info);
+    }
+    for (size_t i = 0; has_witness && i < ring_entries_count(c->ops); i++) {
+        const struct ring_entry *op = ring_entries_at(c->ops, i);
+
+        count += op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING;
+    }
+    return (uint16_t)count;
+}
+
 /* Adds the voters that have left and are in no view any more, keeping the order of ids. Voters that
  * stay unknown count too: they are of another cluster, and an operator could not forget them. */
 static size_t
@@ -88,6 +117,8 @@ members_tell(struct membership *c, const struct view *v, usec_t now)
             .is_given_up = n->state == MEMBER_LEFT && (!n->in_ring || n->place == RING_REPLACED),
             .is_stopping = n->info.phase >= PHASE_DRAINING,
             .serves = n->serving,
+            .is_witness = cluster_member_is_witness(&n->info),
+            .is_old = node_is_old(n),
         };
     }
     count = former_voters_add(c, all, count, now);
@@ -224,6 +255,7 @@ membership_quorum_on_view(struct membership *c, struct view *v, usec_t now)
 
     v->quorum = c->view->quorum;
     v->quorum.has_leases = !c->facts.in_use;
+    v->quorum.owners_max = v->quorum.has_leases ? owners_max_of(c, v) : 0;
     v->quorum.is_used = quorum_is_used(v);
     if (!members_tell(c, v, now)) {
         return false;
@@ -434,7 +466,8 @@ membership_quorum_votes(const struct membership *c, node_id id)
 {
     const struct view_quorum *state = &c->view->quorum;
 
-    return !c->quorum.has_begun || !state->has_leases || state->ring.voter_count < VOTERS_MAX ||
+    return !c->quorum.has_begun || !state->has_leases ||
+           (state->ring.voter_count < VOTERS_MAX && !quorum_status_has_voter_per_zone(c->view)) ||
            consensus_status(c->votes.consensus)->has_lost_votes ||
            quorum_status_is_voter(c->view, id);
 }

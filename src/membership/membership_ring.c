@@ -1,6 +1,7 @@
 /*
  * membership_ring.c - requests the failover, replacement and removal of dead nodes.
  */
+#include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
 #include "settings/write_level.h"
 
@@ -121,7 +122,8 @@ restarted_step(struct membership *c, usec_t now)
 bool
 membership_quorum_is_lost(const struct membership *c, bool without_self)
 {
-    unsigned replicas = membership_replicas(c), gone = without_self, serving = 0;
+    unsigned replicas = membership_replicas(c), serving = 0;
+    unsigned gone = without_self && c->self.weight > 0;
 
     if (!write_level_uses_quorum(c->settings)) {
         return false;
@@ -133,6 +135,9 @@ membership_quorum_is_lost(const struct membership *c, bool without_self)
             gone += n->state >= MEMBER_DEAD;
             serving += n->state < MEMBER_DEAD && n->serving;
         }
+    }
+    if (c->view->quorum.owners_max != 0) { /* a smaller ring needs fewer replicas */
+        return 2 * gone >= view_quorum_replicas(c->view) && serving > 0;
     }
     return 2 * gone >= replicas && 2 * serving > replicas;
 }
@@ -289,7 +294,9 @@ membership_self_is_lowest(const struct membership *c)
     struct swim_member m;
 
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state < MEMBER_DEAD && m.info->id < c->self.id) {
+        bool waits = cluster_member_is_witness(m.info) && m.info->phase == PHASE_JOINING;
+
+        if (m.state < MEMBER_DEAD && m.info->id < c->self.id && !waits) {
             return false;
         }
     }
@@ -367,7 +374,8 @@ entry_is_needless(const struct membership *c, const struct ring_entry *op)
 {
     struct swim_member m;
 
-    return op->weight == 0 && swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_LEFT;
+    return op->weight == 0 && swim_member_find(c->swim, op->node, &m) && m.state == MEMBER_LEFT &&
+           !cluster_member_is_witness(m.info);
 }
 
 /* Takes members off the ring that have been dead for remove_dead_after, or are needless. */
@@ -465,9 +473,11 @@ membership_ring_step(struct membership *c, usec_t now)
 {
     given_up_step(c, now);
     restarted_step(c, now);
-    depose_step(c, now);
-    lost_step(c, now);
-    forget_step(c, now);
+    if (!c->settings->cluster.witness) { /* its own delays and data directory must not count */
+        depose_step(c, now);
+        lost_step(c, now);
+        forget_step(c, now);
+    }
     membership_facts_step(c, now);
     resync_step(c, now);
 }

@@ -371,6 +371,9 @@ join_step(struct membership *c, usec_t now)
     if (!membership_memfile_is_settled(c, now)) {
         return;
     }
+    if (c->settings->cluster.witness && !ring_entries_find(c->ops, 0)) {
+        return; /* a node with keys starts the cluster, with its settings */
+    }
     if (!ring_entries_find(c->ops, 0)) {
         placement_propose(c, now);
     }

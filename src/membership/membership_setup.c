@@ -18,7 +18,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
 
     c->self = *given;
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
-    c->self.weight = (uint16_t)set->weight;
+    c->self.weight = set->witness ? 0 : (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
     c->self.features |= CLUSTER_REMOVALS | CLUSTER_COPIES | CLUSTER_WALKS | CLUSTER_TOUCHES |
                         CLUSTER_EVICTIONS | CLUSTER_FLUSH_PROBES | CLUSTER_AGES |
@@ -27,6 +27,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
                         (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     c->self.features |= CLUSTER_IDENTITY | CLUSTER_GROUP_JOINS | CLUSTER_RELAYS | CLUSTER_VIEWS;
     membership_config_init(c);
+    c->self.features |= set->witness || set->weight > 0 ? CLUSTER_WITNESSES : 0;
     (void)membership_identity_set_seeds(c, NULL, 0);
     c->self.version_min = CLUSTER_VERSION_MIN;
     c->self.version_max = CLUSTER_VERSION;

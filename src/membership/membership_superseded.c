@@ -17,6 +17,7 @@
 #include <string.h>
 
 #define SIZE_UNKNOWN UINT32_MAX
+#define SIZE_NEVER   (UINT32_MAX - 1) /* of a witness: more nodes do not make up for it */
 #define SIZE_LASTS   (600 * USEC_PER_SEC)
 
 struct death {
@@ -152,9 +153,11 @@ deaths_update(struct membership *c)
         if (death && death->incarnation == m.incarnation) {
             death->is_current = true;
         } else {
+            uint32_t keyless = cluster_member_is_witness(m.info) ? SIZE_NEVER : 0;
+
             death_put(c, (struct death){ .id = m.info->id,
                                          .incarnation = m.incarnation,
-                                         .former_size = m.info->weight > 0 ? SIZE_UNKNOWN : 0,
+                                         .former_size = m.info->weight > 0 ? SIZE_UNKNOWN : keyless,
                                          .is_current = true });
         }
     }

@@ -280,7 +280,7 @@ membership_votes_step(struct membership *c, usec_t now)
     bool is_entering = c->self.phase != PHASE_JOINING || v->request.count > 0;
     struct consensus_report report = {
         .request = v->draft == 0 ? &v->request : NULL,
-        .founds = is_entering && is_current ? c->ops : NULL,
+        .founds = is_entering && is_current && !c->settings->cluster.witness ? c->ops : NULL,
         .is_restored = c->restore.is_told && c->self.phase == PHASE_JOINING,
         .saved = c->disk.saved,
     };

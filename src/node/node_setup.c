@@ -114,7 +114,7 @@ node_tag(const struct settings *s, const struct process_info *facts)
     if (name.len > 0) {
         return (uint8_t)(store_hash(name) >> 56);
     }
-    if (s->cluster.cluster || s->cluster.join[0] != '\0') {
+    if (settings_has_cluster(s)) {
         return (uint8_t)(store_hash(slice_of(&run, sizeof run)) >> 56);
     }
     return 0;
@@ -137,7 +137,7 @@ node_memory_max(const struct settings *s)
 static bool
 node_is_alone(const struct settings *s)
 {
-    return !s->cluster.cluster && s->cluster.join[0] == '\0';
+    return !settings_has_cluster(s);
 }
 
 /* Seconds. In a cluster, a tombstone must outlive any record in flight. */

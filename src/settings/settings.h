@@ -394,11 +394,18 @@ void settings_each(const struct settings *s,
 void settings_each_stat(const struct settings *s,
                         void (*emit)(void *arg, const char *key, const char *value), void *arg);
 
+/* True if the process is a member or a gateway of a cluster. */
+static inline bool
+settings_has_cluster(const struct settings *s)
+{
+    return s->cluster.cluster || s->cluster.witness || s->cluster.join[0] != '\0';
+}
+
 /* True if the process is a gateway: it stores no keys, and is no member of its cluster. */
 static inline bool
 settings_is_gateway(const struct settings *s)
 {
-    return s->cluster.weight == 0 && s->cluster.join[0] != '\0';
+    return s->cluster.weight == 0 && s->cluster.join[0] != '\0' && !s->cluster.witness;
 }
 
 /* True if a process with cluster_keys refuses unencrypted traffic.  Any thread. */
@@ -413,9 +420,16 @@ settings_refuse_plain(const struct settings_cluster *c)
 /* True if clients must log in.  Any thread. */
 bool settings_require_login(const struct settings *s);
 
-/* True if the process keeps values on flash.  A gateway ignores flash_path. */
+/* False for a gateway and a witness, which ignore flash_path and memory_file. */
+static inline bool
+settings_holds_keys(const struct settings *s)
+{
+    return !settings_is_gateway(s) && !s->cluster.witness;
+}
+
+/* True if the process keeps values on flash. */
 static inline bool
 settings_has_flash(const struct settings *s)
 {
-    return s->flash.flash_path[0] != '\0' && !settings_is_gateway(s);
+    return s->flash.flash_path[0] != '\0' && settings_holds_keys(s);
 }

@@ -38,7 +38,7 @@ unsigned
 settings_helper_count(const struct settings *s)
 {
     /* One thread keeps up with a few workers, and a small machine has no cores for more. */
-    return s->net.threads >= HELPED_MIN && !settings_is_gateway(s) ? (unsigned)s->net.threads / 2
+    return s->net.threads >= HELPED_MIN && settings_holds_keys(s) ? (unsigned)s->net.threads / 2
                                                                    : 0;
 }
 
@@ -135,7 +135,7 @@ static size_t
 process_bytes(const struct settings *s)
 {
     size_t limit = SETTINGS_LIVE(s->store.memory_limit), buffers = settings_buffer_total(s);
-    bool is_member = s->cluster.cluster || s->cluster.join[0] != '\0';
+    bool is_member = settings_has_cluster(s);
     size_t flash = settings_has_flash(s) ? FLASH_BYTES + limit / 128 : 0; /* with the live map */
 
     /* The hash table takes up to 5 %, and so do the notes on removed keys. */

@@ -97,7 +97,7 @@ settings_cluster_port(const struct settings *s, int64_t client_port)
 static err_t
 cluster_port(const struct settings *s, int64_t client, int64_t *ret, struct err_detail *d)
 {
-    bool is_member = (s->cluster.cluster || s->cluster.join[0] != '\0') && !settings_is_gateway(s);
+    bool is_member = settings_has_cluster(s) && !settings_is_gateway(s);
 
     *ret = is_member ? settings_cluster_port(s, client) : 0;
     if (!is_member || s->cluster.cluster_port != 0) {

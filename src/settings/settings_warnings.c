@@ -100,7 +100,7 @@ variable_is_blank(const struct settings *s, enum setting_id id)
 static const char *
 blank_pick(const struct settings *s, unsigned *which)
 {
-    bool is_member = s->cluster.cluster || s->cluster.join[0] != '\0';
+    bool is_member = settings_has_cluster(s);
     const struct warning row[] = {
         { settings_is_blank(s, SETTING_listen),
           "listen is empty: the node listens on all addresses; write * if that is intended" },

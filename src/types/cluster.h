@@ -76,6 +76,8 @@ enum cluster_gap {
 #define CLUSTER_SLOW         0x40000u /* it is slow: about to hand over, or out of the ring */
 #define CLUSTER_GATEWAY      0x80000u /* it is a gateway, and no member: gateway/gateway.h */
 #define CLUSTER_VIEWS        0x100000u /* it sends PEER_VIEW to gateways */
+/* it lets a witness vote, and limits the voters by zones; without a weight, it is a witness */
+#define CLUSTER_WITNESSES    0x200000u
 #define CLUSTER_TALLIES      0x400000u /* its WALK_SWEEP counts the deleted keys */
 #define CLUSTER_WALKS        0x800000u /* it takes WALK_STEP, and notes of kind PREFIX */
 /* it applies the expiry time of a record without its value (node/replication/replicate.h) */
@@ -154,6 +156,13 @@ cluster_member_is_stripped(const struct member_info *m)
            ((m->features & CLUSTER_ASKS) != 0 && !cluster_config_is_known(&m->asks));
 }
 
+/* True if the member holds no keys, but may vote: cluster/ring_plan.h. */
+static inline bool
+cluster_member_is_witness(const struct member_info *m)
+{
+    return m->weight == 0 && (m->features & CLUSTER_WITNESSES) != 0;
+}
+
 static inline uint32_t
 cluster_member_seeds(const struct member_info *m)
 {
@@ -226,12 +235,13 @@ cluster_entry_is_demoted(const struct ring_entry *op)
            op->proposer == ~op->node;
 }
 
-/* True if the entry's node owns keys, and so counts for a majority. NULL is allowed. */
+/* True if the entry's node counts for a majority: it owns keys, or is a witness.
+ * NULL is allowed. */
 static inline bool
-cluster_entry_votes(const struct ring_entry *op)
+cluster_entry_votes(const struct ring_entry *op, bool is_witness)
 {
-    return op && op->kind == RING_ENTRY_MEMBER && op->weight > 0 && op->state != RING_JOINING &&
-           op->state != RING_REPLACED;
+    return op && op->kind == RING_ENTRY_MEMBER && (op->weight > 0 || is_witness) &&
+           op->state != RING_JOINING && op->state != RING_REPLACED;
 }
 
 #define RING_CHANGES_MAX 7u /* of one epoch; they fit a datagram beside any vote */

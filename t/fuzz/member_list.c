@@ -51,6 +51,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         rows += rows_count(m.rows, m.id);
     }
     assert(rows == rows_count(reply, any));
+    assert(member_list_count_holders(reply) <= rows);
     assert(found.id.len == 0 || slice_eq(found.id, wanted));
     assert(member_list_name(reply, wanted, SLICE("?")).len > 0);
     return 0;

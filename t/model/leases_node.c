@@ -182,7 +182,7 @@ node_view(unsigned i)
                              ? 0
                              : world.node[j].disk.voter_run,
             .state = has_ended ? PLAN_ENDED : n->absent >> j & 1 ? PLAN_ABSENT : PLAN_LIVE,
-            .is_placed = cluster_entry_votes(op),
+            .is_placed = cluster_entry_votes(op, false),
             .serves = cluster_entry_is_serving(op) && (n->skipped >> j & 1) == 0,
         };
         serving |= (unsigned)all[j].serves << j;

@@ -13,6 +13,7 @@ import { DEVICES, flashOf, LIMITS } from "./flash.js";
 import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
 import { combine } from "./history.js";
 import { copiedKeys, copiesText, survivalText } from "./survival.js";
+import { criticalZone, lostWitnesses } from "./voters.js";
 
 export const LEVELS = ["bad", "warn", "busy", "note", "good"];
 
@@ -29,7 +30,7 @@ const are = (nodes) => (nodes.length > 1 ? "are" : "is");
 
 // Nodes that are away and have a place: dead, or stopped and expected back.
 function* away({ nodes, cluster, at }) {
-    const gone = nodes.filter(({ member }) => isGone(member) && member.place);
+    const gone = nodes.filter(({ member }) => isGone(member) && member.place && !member.witness);
     if (gone.length === 0) {
         return;
     }
@@ -58,7 +59,9 @@ function* away({ nodes, cluster, at }) {
 
 // Dead nodes whose keys belong to the other nodes by now.
 function* replaced({ nodes }) {
-    const dead = nodes.filter(({ member }) => member.state === "dead" && !member.place);
+    const dead = nodes.filter(
+        ({ member }) => member.state === "dead" && !member.place && !member.witness,
+    );
     if (dead.length > 0) {
         const longest = Math.max(...dead.map(({ member }) => member.since));
         yield {
@@ -322,7 +325,8 @@ export function isFull({ error, rates, lastMinute, lists }) {
         lists.general?.now.hash_bytes ?? 0,
     );
     const share = lastMinute?.evictions > 0 ? NEARLY : FULL;
-    return !error && (rates.evictions > 0 || rates.refused > 0 || used >= share * rates.limit);
+    const isUsedUp = rates.limit > 0 && used >= share * rates.limit; // a witness has no limit
+    return !error && (rates.evictions > 0 || rates.refused > 0 || isUsedUp);
 }
 
 // A cache is meant to be full.  The age of evicted items tells whether it is large enough.
@@ -549,6 +553,8 @@ const CHECKS = [
     disks,
     flashDevices,
     replaced,
+    lostWitnesses,
+    criticalZone,
     unprotected,
     starting,
     copying,

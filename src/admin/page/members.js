@@ -40,6 +40,9 @@ function state(node) {
 const live = (format, value) => (node) => (node.error ? NOTHING : format(value(node)));
 
 function share({ member, color }) {
+    if (member.witness) {
+        return { text: "witness" };
+    }
     const { share: now, next_share: next } = member;
     const changes = typeof next === "number" && Math.abs(next - now) > 0.0005;
     return { text: percent(now), note: changes ? `→ ${percent(next)}` : "", bar: now, color };
@@ -60,6 +63,9 @@ function memory({ lists, error, isFull }) {
 
 // With flash, full memory is normal, and the files tell how full the node is.
 function storage(node) {
+    if (node.member.witness) {
+        return NOTHING;
+    }
     const flash = flashOf(node);
     if (!flash) {
         return memory(node);

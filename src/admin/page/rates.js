@@ -46,7 +46,7 @@ export function ratesOf(node, recent) {
         connections: general?.now.curr_connections,
         memory: general?.now.bytes,
         saved: compression?.now.saved_bytes,
-        limit: general?.now.limit_maxbytes,
+        limit: node.member?.witness ? 0 : general?.now.limit_maxbytes,
         ...(general?.now.get_extstore !== undefined && {
             flashHits: rate(general, ["get_extstore"]),
             flashRead: rate(general, ["extstore_bytes_read"]),

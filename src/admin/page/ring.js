@@ -43,7 +43,9 @@ function replicasText({ ring, nodes }) {
 }
 
 function caption(nodes, ring) {
-    const placed = nodes.filter(({ member }) => member.place || member.state === "dead");
+    const placed = nodes.filter(
+        ({ member }) => !member.witness && (member.place || member.state === "dead"),
+    );
     const serving = placed.filter(({ member }) => member.acts);
     return [
         draw("text", { x: MIDDLE, y: 92 }, `${serving.length} of ${placed.length}`),

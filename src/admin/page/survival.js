@@ -17,7 +17,8 @@ export function copiedKeys({ nodes }) {
 
 // "each key on 2", in the words of magpiectl.
 export function copiesText(view) {
-    const copies = Math.min(view.cluster.replicas, view.nodes.filter(isLive).length);
+    const holders = view.nodes.filter((node) => isLive(node) && !node.member.witness);
+    const copies = Math.min(view.cluster.replicas, holders.length);
     const words = { all: "each key on", hot: "hot keys on", unknown: "keys on up to" };
     const keys = copies > 1 ? copiedKeys(view) : "all";
     return `${words[keys]} ${keys === "hot" && copies > 2 ? "2 to " : ""}${copies}`;

@@ -84,7 +84,7 @@ bool
 member_poll_is_idle(const struct member_reply *r)
 {
     return !slice_is(member_list_value(&r->member, "acts"), "yes") ||
-           member_list_is_down(&r->member);
+           member_list_is_down(&r->member) || member_list_is_witness(&r->member);
 }
 
 err_t

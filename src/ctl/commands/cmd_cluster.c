@@ -59,6 +59,7 @@ static const struct text_table_column node_columns[] = {
     { "PHASE", "phase", TEXT_TABLE_STATE, .spare = 1 },
     { "PLACE", "place", .kind = TEXT_TABLE_STATE },
     { "WEIGHT", "weight", TEXT_TABLE_NUMBER, .spare = 6, .usual = "1" },
+    { "WITNESS", "witness", TEXT_TABLE_NUMBER, .usual = "no" },
     { "ZONE", "zone", TEXT_TABLE_TEXT, .spare = 5, .usual = "-" },
     { "SHARE", "share", .kind = TEXT_TABLE_SHARE },
     { "NEXT", "next_share", TEXT_TABLE_SHARE, .spare = 2, .repeats = "share" },

@@ -150,7 +150,8 @@ members_asks(const struct members *m, const bool wanted[SETTINGS])
 
 /* -- selecting --------------------------------------------------------------------------------- */
 
-/* True if the members disagree, except in what tells one node from another. */
+/* True if the members disagree, except in what tells one node from another. A witness has
+ * settings of its own. */
 static bool
 row_differs(const struct members *m, const struct setting *row)
 {
@@ -166,6 +167,9 @@ row_differs(const struct members *m, const struct setting *row)
     bool has_first = false;
 
     for (size_t i = 0; !is_own[settings_id(row)] && i < m->poll.count; i++) {
+        if (member_list_is_witness(&m->poll.reply[i].member)) {
+            continue;
+        }
         if (member_asks(&m->poll.reply[i], row, &value)) {
             return true;
         }

@@ -13,6 +13,7 @@
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
+#include "ctl/cli/voters_text.h"
 #include "ctl/commands/commands.h"
 #include "types/sync_fault.h"
 #include "encoding/member_list.h"
@@ -319,7 +320,8 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
            (int)name.len, name.ptr, (unsigned long long)alive,
            (unsigned long long)stat_query_number(rows, "members"),
            copies_text_keys(is_in_sync ? keys : COPIES_TEXT_UNKNOWN,
-                            stat_query_number(rows, "replicas"), alive, copies),
+                            stat_query_number(rows, "replicas"), member_list_count_holders(rows),
+                            copies),
            is_in_sync ? "in sync" : "not in sync", (int)phase.len, phase.ptr);
     printf("keys         %s\n", prefix_poll_keys_text(count, text));
     status_print_survival(rows);
@@ -330,6 +332,7 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
         printf("gateways     %llu connected\n",
                (unsigned long long)stat_query_number(rows, "gateways"));
     }
+    voters_text_print(rows);
     status_print_trouble(rows);
     status_put_faults(NULL, rows);
     status_print_slow(rows);
@@ -423,7 +426,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     };
     static const char *const of_cluster[] = {
         "self", "name", "phase", "in_sync", "ready", "partial_copies", "surviving_hits",
-        "worst_node", "gateway", "gateways", "problem", "unprotected",
+        "worst_node", "gateway", "gateways", "problem", "unprotected", "critical_zone",
     };
     static const char *const counts[] = { "alive", "members", "replicas" };
     struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self),

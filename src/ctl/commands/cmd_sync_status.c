@@ -314,7 +314,8 @@ round_print_in_sync(const struct round *r)
     char text[COPIES_TEXT_MAX];
 
     printf("in sync: %zu nodes, %s", r->nodes,
-           copies_text_keys(r->keys, stat_query_number(a, "replicas"), r->nodes, text));
+           copies_text_keys(r->keys, stat_query_number(a, "replicas"), member_list_count_holders(a),
+                            text));
     if (r->keys != COPIES_TEXT_ALL &&
         copies_text_survival(stat_rows_find(a, "surviving_hits"), text)) {
         printf("; %s a node", text);

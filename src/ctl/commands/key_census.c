@@ -110,7 +110,8 @@ absent_count(struct key_census *k, const struct member_poll *p)
         const struct member_reply *r = &p->reply[i];
         size_t len = strlen(k->absent_names);
 
-        if (r->is_skipped && slice_is(member_list_value(&r->member, "in_ring"), "yes")) {
+        if (r->is_skipped && slice_is(member_list_value(&r->member, "in_ring"), "yes") &&
+            !member_list_is_witness(&r->member)) {
             snprintf(k->absent_names + len, sizeof k->absent_names - len, "%s%.*s",
                      k->absent++ > 0 ? ", " : "", KEY_CENSUS_NAMES_MAX - 3, r->name);
             k->is_returning |= !member_list_is_down(&r->member);

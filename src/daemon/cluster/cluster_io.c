@@ -22,7 +22,7 @@
 bool
 cluster_io_wanted(const struct settings *s)
 {
-    return s->cluster.cluster || s->cluster.join[0] != '\0';
+    return settings_has_cluster(s);
 }
 
 usec_t
@@ -45,7 +45,10 @@ alone_log(struct cluster_io *g)
 
     g->is_alone = g->is_up && g->settings->cluster.join[0] != '\0' &&
                   membership_alive(g->membership) <= 1;
-    if (g->is_alone && !was) {
+    if (g->is_alone && !was && g->settings->cluster.witness) {
+        log_line(LOG_LEVEL_NOTICE, "cluster: the witness waits for nodes at \"%.100s\" (join)",
+                 g->settings->cluster.join);
+    } else if (g->is_alone && !was) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
                  g->settings->cluster.join);
@@ -151,7 +154,9 @@ cluster_io_apply(struct cluster_io *g, const struct membership_out *out)
                      (double)cluster_io_scale(g, GOSSIP_LEAVE_WAIT) / (double)USEC_PER_SEC, 0.);
         ev_timer_start(g->config.loop->ev, &g->leaving);
     }
-    if (!g->is_up && membership_phase(g->membership) != PHASE_JOINING) {
+    /* A witness waits for a cluster without limit, and its start must not. */
+    if (!g->is_up &&
+        (membership_phase(g->membership) != PHASE_JOINING || g->settings->cluster.witness)) {
         g->is_up = true;
         g->config.up(g->config.arg);
         alone_log(g);

@@ -59,12 +59,12 @@ name_is_plain(const char *name)
     return *name != '\0';
 }
 
-/* True if clients should use the node: it is in the ring and not declared dead. */
+/* True if clients should use the node: it is in the ring, not declared dead, and no witness. */
 static bool
 list_has(const struct view_node *n)
 {
     return n->in_ring && (n->state == MEMBER_ALIVE || n->state == MEMBER_SUSPECT) &&
-           name_is_plain(n->info.host);
+           name_is_plain(n->info.host) && !cluster_member_is_witness(&n->info);
 }
 
 /* Returns the time of the last view change. Nodes agree once gossip converges, so a client may

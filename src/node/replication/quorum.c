@@ -48,10 +48,11 @@ replicas_suffice(const struct worker *w, const struct command *c)
                    n->place != RING_SYNCING_DISPUTED;
         is_unlinked |= n->serving && !l;
     }
-    return 2 * reached > w->view->replicas && !is_unlinked;
+    return 2 * reached > view_quorum_replicas(w->view) && !is_unlinked;
 }
 
-/* True if the key has just lost a replica, and enough nodes live for another to take its place. */
+/* True if the key has just lost a replica, and enough nodes live for another to take its place.
+ * With a witness, the ring may shrink instead. */
 static bool
 replacement_is_near(const struct worker *w, const struct command *c)
 {
@@ -70,7 +71,7 @@ replacement_is_near(const struct worker *w, const struct command *c)
     for (unsigned i = 0; is_recent && i < v->count; i++) {
         live += v->node[i].serving && v->node[i].state < MEMBER_DEAD;
     }
-    return 2 * live > v->replicas;
+    return 2 * live > v->replicas || (is_recent && v->quorum.owners_max != 0);
 }
 
 enum quorum_verdict

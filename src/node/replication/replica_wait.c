@@ -1,5 +1,5 @@
 #include "node/replication/replica_wait.h"
-#include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "node/core/deferred.h"
 #include "node/flash/flash_reply.h"
 #include "node/peer/peers.h"
@@ -198,7 +198,7 @@ held_start(struct exec_ctx *x, struct held_reply *m)
     m->have = 1;
     m->is_quorum = t->level == WRITE_LEVEL_QUORUM;
     m->quorum = quorum_write_begin(x->worker);
-    m->need = m->is_quorum ? x->worker->view->replicas / 2 + 1 : 1;
+    m->need = m->is_quorum ? view_quorum_replicas(x->worker->view) / 2 + 1 : 1;
     for (unsigned i = 0; i < t->count; i++) {
         m->wait[i] = (struct held_wait){ .of = m, .next = t->frame[i]->held_replies };
         t->frame[i]->held_replies = &m->wait[i];

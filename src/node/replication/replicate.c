@@ -1,5 +1,5 @@
 #include "node/replication/replicate.h"
-#include "cluster/view.h"
+#include "cluster/view_quorum.h"
 #include "node/peer/peers.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
@@ -230,7 +230,7 @@ demoted_is_skipped(const struct exec_ctx *x, struct slice key)
     for (unsigned n = ring_owners(v->ring, key, store_hash(key), owner); n-- > 0;) {
         serving += v->node[owner[n]].serving && v->node[owner[n]].state < MEMBER_DEAD;
     }
-    return 2 * serving > v->replicas;
+    return 2 * serving > view_quorum_replicas(v);
 }
 
 /* Sends the record to one current or future replica.  A known one has its value all the same,
@@ -290,7 +290,8 @@ send_to_replicas(struct exec_ctx *x, const struct store_txn *t, const struct sto
             sent += !view_node_is_out(&w->view->node[target[i]]);
         }
     }
-    if (x->acks.level == WRITE_LEVEL_QUORUM && x->acks.count == 0 && w->view->replicas > 1) {
+    if (x->acks.level == WRITE_LEVEL_QUORUM && x->acks.count == 0 &&
+        view_quorum_replicas(w->view) > 1) {
         x->acks.missed = true; /* the only other replica does not serve, and its queue is full */
     }
 }

@@ -298,9 +298,9 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     s.value[CONNECTIONS] = (float)m.value[M_CURR_CONNS];
     s.value[MEMORY] = (float)m.value[M_CURR_BYTES];
     s.value[SAVED] = (float)m.value[M_COMPRESSION_SAVED];
-    s.value[LIMIT] = (float)store.limit;
+    s.value[LIMIT] = n->settings->cluster.witness ? 0 : (float)store.limit;
     s.value[IDLE] = (float)metric_get(&n->maintenance, M_EVICTED_IDLE);
-    s.value[SAFE] = !settings_is_gateway(n->settings) && store_safe_time(n->store, now, &safe)
+    s.value[SAFE] = settings_holds_keys(n->settings) && store_safe_time(n->store, now, &safe)
                         ? (float)safe / USEC_PER_SEC
                         : -1;
     if (is_first) {

@@ -176,13 +176,13 @@ cluster_emit_totals(struct stats_sink *s, const struct view *v)
     struct sync_verdict own = sync_verdict_of_worker(s->worker, s->members);
     struct quorum_status quorum = quorum_status_of(v);
     struct survival survival = survival_of(v, s->hits);
-    const char *problem = problem_text(n);
+    const char *problem = problem_text(n), *zone = quorum_status_critical_zone(v);
     int64_t in_state[MEMBER_LEFT + 1] = { 0 }, acting = 0, superseded = 0;
     struct metrics_sum counts;
 
     for (uint16_t i = 0; i < v->count; i++) {
         in_state[v->node[i].state] += view_is_member(v, i);
-        acting += v->node[i].serving;
+        acting += v->node[i].serving && !cluster_member_is_witness(&v->node[i].info);
         superseded += v->node[i].is_superseded;
     }
     stats_counts(n, &counts);

@@ -9,7 +9,7 @@
 static struct plan_member member[16];
 
 /* A letter for each member, with ids from 1: l is live, s stopping, a absent, e ended, r restarted,
- * and - has no place. */
+ * w a witness, o of an old release, and - has no place. */
 static struct plan_members
 members_of(const char *states, const char *zones)
 {
@@ -25,6 +25,8 @@ members_of(const char *states, const char *zones)
             .state = c == 'a' ? PLAN_ABSENT : c == 'e' ? PLAN_ENDED : PLAN_LIVE,
             .is_placed = c != '-',
             .is_stopping = c == 's',
+            .is_witness = c == 'w',
+            .is_old = c == 'o',
         };
     }
     return (struct plan_members){ member, count };
@@ -39,7 +41,7 @@ entries_of(struct plan_members all)
     for (size_t i = 0; i < all.count; i++) {
         struct ring_entry op = { .kind = RING_ENTRY_MEMBER,
                                  .node = all.at[i].id,
-                                 .weight = 1,
+                                 .weight = !all.at[i].is_witness,
                                  .state = all.at[i].is_placed ? RING_UP : RING_JOINING };
 
         cr_assert(ring_entries_merge(entries, &op));
@@ -72,6 +74,16 @@ Test(ring_plan, next_voters_are_running_spread_over_zones_and_stable)
         { "llaal", NULL, "12345", "12345", "without a replacement it keeps its vote" },
         { "l-ll", NULL, "123", "134", "a node without a place has none" },
         { "llllllll", "aaaaabbc", "12345", "12678", "no zone has a majority" },
+        { "llllllw", "aaabbbc", "12345", "12457", "a witness that joins later gets a vote" },
+        { "lllll", "aaabc", "12345", "145", "five voters would give one zone the majority" },
+        { "llll", "aabc", "1234", "134", "so would four, by the first of them" },
+        { "llllll", "aaabcb", "145", "12456", "five vote again when the zones allow it" },
+        { "alllw", "aabbc", "12345", "235", "an absent voter would make a zone critical" },
+        { "llll", "aabb", "1234", "1234", "fewer voters do not help two zones" },
+        { "wl", "ca", "2", "2", "a witness alone is never a majority" },
+        { "wwll", "cdab", "34", "134", "nor are two" },
+        { "olllw", "aabbc", "1234", "1234", "an old voter would remove the witness again" },
+        { "ollll", "aaabc", "12345", "12345", "it would also add voters again" },
         { "aaall", NULL, "45", "45", "voters that could decide nothing are not chosen" },
     };
 
