@@ -73,8 +73,8 @@ struct swim_silence {
     unsigned rounds;     /* so far */
     unsigned nacks;
     unsigned nack_round; /* rounds at the last nack */
-    node_id  witness;    /* the sender of that nack */
-    bool     has_two;    /* nacks came from different helpers */
+    node_id  helper;     /* the sender of that nack */
+    bool     has_two;    /* nacks came from different helpers, or from a witness */
 };
 
 /* An indirect ping for another node. */
@@ -222,7 +222,7 @@ void swim_ping_req(struct swim *s, const struct swim_event *ev, const struct gos
 void swim_ack(struct swim *s, uint32_t seq);
 void swim_nack(struct swim *s, uint32_t seq, node_id from);
 void swim_heard(struct swim *s, node_id id, bool on_link);
-/* Asks random helpers to ping m with p->seq, and lists them in p. */
+/* Asks a witness and random helpers to ping m with p->seq, and lists them in p. */
 void swim_ask_helpers(struct swim *s, struct probe *p, const struct member *m);
 /* Requests a TCP probe. */
 void swim_ask_by_tcp(struct swim *s, const struct member *m);

@@ -47,6 +47,22 @@ helper_draw(struct swim *s, const struct probe *p)
     return index;
 }
 
+/* Returns a live witness, or MEMBER_TABLE_NONE. If the link between two sites fails, no other
+ * helper reaches both, and random ones would let each side declare the other dead. */
+static uint16_t
+helper_witness(const struct swim *s, const struct probe *p)
+{
+    for (size_t i = 1; i < s->table.count; i++) {
+        const struct member *m = &s->table.at[i];
+
+        if (m->state == MEMBER_ALIVE && cluster_member_is_witness(m->info) &&
+            m->info->id != p->id) {
+            return (uint16_t)i;
+        }
+    }
+    return MEMBER_TABLE_NONE;
+}
+
 void
 swim_ask_by_tcp(struct swim *s, const struct member *m)
 {
@@ -60,9 +76,10 @@ void
 swim_ask_helpers(struct swim *s, struct probe *p, const struct member *m)
 {
     unsigned wanted = s->config.indirect < HELPERS_MAX ? s->config.indirect : HELPERS_MAX;
+    uint16_t first = helper_witness(s, p);
 
     for (unsigned tries = 0; tries < 10 * wanted && p->helpers < wanted; tries++) {
-        uint16_t      helper = helper_draw(s, p);
+        uint16_t      helper = tries == 0 && first != MEMBER_TABLE_NONE ? first : helper_draw(s, p);
         struct draft *d;
 
         if (helper == MEMBER_TABLE_NONE) {

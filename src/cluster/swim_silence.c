@@ -69,6 +69,8 @@ swim_silence_heard(struct swim *s, node_id id)
 void
 swim_silence_answer(struct swim *s, const struct gossip_message *m, node_id from)
 {
+    uint16_t helper = member_table_find(&s->table, from);
+
     for (size_t i = 0; i < s->silence_count; i++) {
         struct swim_silence *w = &s->silence[i];
 
@@ -77,9 +79,11 @@ swim_silence_answer(struct swim *s, const struct gossip_message *m, node_id from
         }
         if (m->kind == GOSSIP_ACK) {
             silence_end(s, w);
-        } else if (member_table_find(&s->table, from) != MEMBER_TABLE_NONE) {
-            w->has_two |= w->nacks > 0 && w->witness != from;
-            w->witness = from;
+        } else if (helper != MEMBER_TABLE_NONE) {
+            /* After the loss of a site, a witness may be the only helper that is left. */
+            w->has_two |= (w->nacks > 0 && w->helper != from) ||
+                          cluster_member_is_witness(s->table.at[helper].info);
+            w->helper = from;
             w->nack_round = w->rounds;
             w->nacks++;
         }

@@ -40,6 +40,7 @@ static const struct row {
     { "aaabw", "replicas=3", "one site has most nodes" },
     { "aabbwx", "replicas=3", "one witness is a spare" },
     { "aaabc", "replicas=3", "three zones need no witness" },
+    { "aaaaabbbbbw", "replicas=3", "random helpers and relays would miss the witness" },
 };
 
 struct trial {
@@ -273,7 +274,7 @@ int
 main(int argc, char **argv)
 {
     uint64_t first = argc > 1 ? strtoull(argv[1], NULL, 10) : 0;
-    uint64_t count = argc > 2 ? strtoull(argv[2], NULL, 10) : argc > 1 ? 1 : effort(4, 32);
+    uint64_t count = argc > 2 ? strtoull(argv[2], NULL, 10) : argc > 1 ? 1 : effort(4, 36);
 
     for (uint64_t seed = first; seed < first + count; seed++) {
         trial_run(seed);

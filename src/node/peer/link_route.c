@@ -2,6 +2,8 @@
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 
+#include <string.h>
+
 #define OVERDUE      (500 * USEC_PER_MSEC) /* without input after a ping: the link is in doubt */
 #define ENDING       (100 * USEC_PER_MSEC) /* after a disconnect, a process may be ending */
 #define PROBE_EVERY  USEC_PER_SEC
@@ -76,6 +78,25 @@ relay_after(const struct peers *p, node_id after, bool is_slow, usec_t now)
     return lowest;
 }
 
+/* Returns the link to a witness if the peer is in another zone. If the link between two sites
+ * fails, only the witness reaches both. */
+static const struct link *
+relay_witness(const struct link *l, usec_t now)
+{
+    const struct peers *p = l->peers;
+    const struct view *v = p->worker->view;
+    bool is_remote = v->self != VIEW_NO_NODE &&
+                     strcmp(member_find(p, l->node)->info.zone, v->node[v->self].info.zone) != 0;
+
+    for (unsigned i = 0; is_remote && i < p->at_count; i++) {
+        if (v->node[i].state == MEMBER_ALIVE && cluster_member_is_witness(&v->node[i].info) &&
+            link_works_directly(p->at[i], now)) {
+            return p->at[i];
+        }
+    }
+    return NULL;
+}
+
 /* True if another relay is worth an attempt. One would only delay the refusal by which an ended
  * process is found. */
 static bool
@@ -97,6 +118,12 @@ relay_next(struct link *l, usec_t now, struct addr *ret)
     if (!dial_may_relay(l, now)) {
         return false;
     }
+    if (r->relays_tried == 0 && (relay = relay_witness(l, now)) != NULL) {
+        r->relays_tried++;
+        r->relay = relay->node;
+        *ret = relay->addr;
+        return true;
+    }
     if (r->last_relay == 0) { /* spreads the links of all workers over the relays */
         r->last_relay = l->node + l->peers->origin * UINT64_C(0x9e3779b97f4a7c15);
     }
@@ -108,7 +135,8 @@ relay_next(struct link *l, usec_t now, struct addr *ret)
     if (!relay) {
         return false;
     }
-    r->first_relay = r->relays_tried++ == 0 ? relay->node : r->first_relay;
+    r->relays_tried++;
+    r->first_relay = r->first_relay == 0 ? relay->node : r->first_relay;
     r->relay = r->last_relay = relay->node;
     *ret = relay->addr;
     return true;
