@@ -188,6 +188,26 @@ outage_run(struct trial *t, char site, enum outage kind)
     locks_ask(t, lost, 0, first + LOCKS, false);
 }
 
+/* A planned restart changes the voters, but no other node may refuse a lock. */
+static void
+restart_run(struct trial *t, unsigned node)
+{
+    unsigned other = (node + 1) % t->count, key = 0;
+
+    caller_hang_up(&t->caller[node]);
+    host_leave(&t->host[node], false);
+    while (t->host[node].running) {
+        locks_ask(t, other, key++ % LEDGER_KEYS, 1, false);
+        time_pass(t, STEP);
+    }
+    host_start(&t->host[node]);
+    for (usec_t until = t->world.now + 2 * USEC_PER_SEC; t->world.now < until;) {
+        locks_ask(t, other, key++ % LEDGER_KEYS, 1, false);
+        time_pass(t, STEP);
+    }
+    sync_await(t);
+}
+
 /* -- a trial ----------------------------------------------------------------------------------- */
 
 static void
@@ -260,6 +280,7 @@ trial_run(uint64_t seed)
     sync_await(t);
     outage_run(t, 'a', (enum outage)(seed / row_count % OUTAGES));
     outage_run(t, 'b', (enum outage)rng_below(&rng, OUTAGES));
+    restart_run(t, (unsigned)rng_below(&rng, t->count));
     for (unsigned i = 0; i < t->count; i++) {
         caller_hang_up(&t->caller[i]);
         host_fini(&t->host[i]);
