@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define NAMES_MAX 5u /* in one line */
+#define NAMES_MAX 3u /* in one line */
 
 static bool
 is_said(struct slice value)
@@ -41,14 +41,22 @@ names_print(struct slice cluster, const struct listed_member *first, const char 
 }
 
 void
-settings_text_print(struct slice cluster, const char *label)
+settings_text_print_change(struct slice cluster, const char *label)
 {
     struct slice text = stat_rows_find(cluster, "settings_change");
-    struct listed_member m;
 
     if (is_said(text)) {
         printf("%s%.*s\n", label, (int)text.len, text.ptr);
     }
+}
+
+void
+settings_text_print(struct slice cluster, const char *label)
+{
+    struct listed_member m;
+    struct slice text;
+
+    settings_text_print_change(cluster, label);
     for (struct slice rest = cluster; member_list_next(&rest, &m);) {
         unsigned count = names_print(cluster, &m, "asks", label);
 

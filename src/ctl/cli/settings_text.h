@@ -10,6 +10,8 @@
 /* Prints a line for a change, for the nodes that ask for other values, and for those that a restart
  * would take back. Each begins with the label. */
 void settings_text_print(struct slice cluster, const char *label);
+/* Prints only the line for a change. */
+void settings_text_print_change(struct slice cluster, const char *label);
 /* Prints the server's advice as a line of "status", if it has any. */
 void settings_text_print_advice(struct slice cluster);
 /* Adds all that as the member "cluster_settings". */

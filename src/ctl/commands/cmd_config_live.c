@@ -215,8 +215,10 @@ rows_mark(const char *word, bool wanted[SETTINGS], struct err_detail *d)
 /* -- printing ---------------------------------------------------------------------------------- */
 
 static void
-line_add(struct text_table *t, const struct member_reply *one, const struct setting *row)
+line_add(struct text_table *t, const struct member_reply *one, const struct setting *row,
+         bool has_agreement)
 {
+    const char *when = has_agreement && settings_cluster_has(row) ? "all nodes" : "at once";
     bool is_live = row->when == SETTING_WHEN_LIVE && one->second.len > 0;
     struct slice value;
 
@@ -227,7 +229,7 @@ line_add(struct text_table *t, const struct member_reply *one, const struct sett
     text_table_addf(t, "%s", one->name);
     text_table_add(t, value);
     text_table_add(t, member_source(one, row));
-    text_table_addf(t, "%s", is_live ? "at once" : "restart");
+    text_table_addf(t, "%s", is_live ? when : "restart");
     if (!member_asks(one, row, &value)) {
         value = SLICE("-");
     }
@@ -247,13 +249,14 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
         { .title = "CHANGE", .name = "change", .spare = 1 },
         { .title = members_asks(m, wanted) != 0 ? "ASKS" : NULL, .name = "asks" },
     };
+    bool has_agreement = stat_rows_find(stat_query_of(&m->state), "settings").len > 0;
     struct text_table t = TABLE(columns);
     struct output s;
     err_t e = ERR_OK;
 
     for (const struct setting *row = setting_table; row < setting_table + SETTINGS; row++) {
         for (size_t i = 0; wanted[settings_id(row)] && i < m->poll.count; i++) {
-            line_add(&t, &m->poll.reply[i], row);
+            line_add(&t, &m->poll.reply[i], row, has_agreement);
         }
     }
     if ((c->given & SUBCOMMAND_JSON) != 0) {
@@ -467,6 +470,31 @@ adoption_wait(struct subcommand_call *c, struct members *m, const bool wanted[SE
     return e;
 }
 
+/* Says what remains to be done, if a setting of the cluster is among the wanted ones. */
+static void
+adoption_print(const struct members *m, const bool wanted[SETTINGS], bool spreads)
+{
+    struct slice rows = stat_query_of(&m->state), state = stat_rows_find(rows, "settings");
+    bool is_concerned = false, is_pending = members_asks(m, wanted) != 0;
+
+    for (unsigned k = 0; k < CLUSTER_SETTINGS; k++) {
+        is_concerned |= wanted[settings_id(settings_cluster_row((enum cluster_setting)k))];
+    }
+    if (!is_concerned || state.len == 0) {
+        return;
+    }
+    if (spreads) {
+        settings_text_print(rows, "");
+    }
+    if (!spreads && slice_is(stat_rows_find(rows, "gateway"), "yes")) {
+        puts("a gateway has the value of its cluster; change that with --all");
+    } else if (is_pending && (slice_is(state, "adopting") || slice_is(state, "moving"))) {
+        puts("not in force yet; wait for it with magpiectl sync-status --wait SECONDS");
+    } else if (is_pending) {
+        printf("not in force%s\n", spreads ? "" : " until all nodes ask for it; see --all");
+    }
+}
+
 err_t
 cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
@@ -484,10 +512,8 @@ cmd_config_live_set(struct subcommand_call *c, enum subcommand_exit *ret, struct
                                                      : members_ask(c, &m, d);
     }
     e = e ? e : rows_print(c, &m, wanted, ret, d);
-    if (!e && members_asks(&m, wanted) != 0 && (c->given & SUBCOMMAND_JSON) == 0) {
-        puts(spreads ? "not in force yet; magpiectl sync-status waits for a change under way"
-                     : "the cluster adopts this value once all its members ask for it; see --all");
-        settings_text_print(spreads ? stat_query_of(&m.state) : SLICE(""), "");
+    if (!e && (c->given & SUBCOMMAND_JSON) == 0) {
+        adoption_print(&m, wanted, spreads);
     }
     if (!e) { /* a member may have the change although its client port is out of reach */
         *ret = outcome_report(stat_query_of(&outcome), stat_query_of(&m.cluster))

@@ -9,6 +9,7 @@
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
+#include "ctl/cli/settings_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
@@ -380,6 +381,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         e = round_say(&r, all, d);
     } else if (!e && all) {
         round_print_in_sync(&r);
+        settings_text_print_change(r.poll.cluster, "");
         if (says(r.poll.cluster, "quorum", "refused")) {
             fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
                   stderr);
@@ -390,6 +392,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         while (report_next(&rest, &name, &client, &problem)) {
             printf("%.*s %.*s\n", (int)name.len, name.ptr, (int)problem.len, problem.ptr);
         }
+        settings_text_print_change(r.poll.cluster, "");
         puts("not in sync");
     }
     *ret = all ? SUBCOMMAND_OK : SUBCOMMAND_NO;

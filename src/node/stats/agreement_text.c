@@ -109,6 +109,7 @@ agreement_text_advice(const struct agreement *a)
 {
     return a->uses_quorum && a->target.of[CLUSTER_SET_REPLICAS] == 2 && a->members > 2
                ? "with quorum keys and two replicas, every stop is a drain, which makes full nodes "
-                 "evict; run magpiectl config set --all replicas=3"
+                 "evict; a third replica ends that, but needs room: "
+                 "run magpiectl config set --all replicas=3"
                : "-";
 }
