@@ -351,6 +351,14 @@ def says_no_majority(page):
         cluster.kill(2)
 
 
+def names_a_node_with_other_settings(page):
+    with Cluster(0, wait=False) as cluster:
+        open_page(page, serving(cluster, 2)[0])
+        cluster.node(1).ctl("config", "set", "replicas=3")
+        tap.ok(shows(page, "asks for a value that is not in force: replicas=3", "#verdict"),
+               "a node asks for other replicas", page.value(VERDICT))
+
+
 def wants_a_token(page):
     """A node with http_token: the page asks for it, and again if it is wrong."""
     with Cluster(0, wait=False) as cluster:
@@ -370,6 +378,7 @@ def wants_a_token(page):
 # A node with flash, and therefore with full memory: its state, and what limits it.
 FLASH = ("nodes[1].isFull = true; nodes[1].lists.flash = { now: { flash: true, state: '%s', "
          "limited_by: %s, bytes: 1, limit_bytes: 4 } }")
+SETTINGS = "Object.assign(nodes[1].lists.cluster.now, { settings: '%s', %s })"
 # What is changed in a cluster that is well, and the level and the key of what is then told first.
 FINDINGS = [
     ("", "good", "good"),
@@ -421,6 +430,10 @@ FINDINGS = [
     ("nodes[1].member.slow = true", "bad", "slow 1"),
     ("nodes[1].member.slow = 'demoted'", "warn", "slow 1"),
     ("view.cluster.in_sync = false", "busy", "sync"),
+    (SETTINGS % ("stable", "settings_change: null, 1: { asks: null }"), "good", "good"),
+    (SETTINGS % ("moving", "settings_change: 'changing'"), "busy", "settings"),
+    (SETTINGS % ("waiting", "settings_change: 'changing'"), "warn", "settings"),
+    (SETTINGS % ("older_node", "settings_change: 'stay'"), "note", "settings"),
     ("view.cluster.surviving_hits = 0.8", "warn", "fragile"),
     ("view.cluster.surviving_hits = 0.8; view.cluster.replicas = 1", "good", "good"),
     ("view.cluster.surviving_hits = 0.8; view.cluster.in_sync = false", "busy", "sync"),
@@ -442,6 +455,10 @@ COPIES = [
     ("Object.assign(nodes[1].member, { slow: 'demoted', round_trip: 0.18 })",
      "n1 is demoted for being slow, round trip 180 ms."),
     ("nodes[1].member.partial_copies = true", "3 nodes, hot keys on 2."),
+    (SETTINGS % ("stable", "0: { asks: 'replicas=3' }, 2: { asks: 'replicas=3' }"),
+     "n0, n2 ask for a value that is not in force: replicas=3."),
+    (SETTINGS % ("stable", "2: { unsaved: 'replicas=3' }"), "restart of n2 would undo replicas=3."),
+    (SETTINGS % ("stable", "settings_advice: 'run this'"), "Advice: run this"),
     (OLDER % 0, "3 nodes, each key on 2."),
     (OLDER % 1, "3 nodes, keys on up to 2."),
     ("nodes[1].member.state = 'dead'", "replicas of its keys."),
@@ -568,6 +585,7 @@ def in_a_browser():
         tap.guarded(says_no_majority, page)
         tap.guarded(lists_a_superseded_node, page)
         tap.guarded(lists_gateways, page)
+        tap.guarded(names_a_node_with_other_settings, page)
         tap.guarded(wants_a_token, page)
 
 

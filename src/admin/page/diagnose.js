@@ -12,6 +12,7 @@ import { largestPrefix, memoryAdvice } from "./advice.js";
 import { DEVICES, flashOf, LIMITS } from "./flash.js";
 import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
 import { combine } from "./history.js";
+import { settingsFindings } from "./settings.js";
 import { copiedKeys, copiesText, survivalText } from "./survival.js";
 import { criticalZone, lostWitnesses } from "./voters.js";
 
@@ -557,6 +558,7 @@ const CHECKS = [
     criticalZone,
     unprotected,
     starting,
+    (view) => settingsFindings(view, names),
     copying,
     suspects,
     versions,
