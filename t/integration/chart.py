@@ -226,9 +226,17 @@ def values_of_other_charts_mean_the_same():
                 values)
 
 
+def replicas_reach_the_nodes():
+    for values, wanted in (("replicas=3", ["3"]), ("replicas=1,replicaCount=0", ["1"]),
+                           ("replicas=2", []), ("replicas=null", [])):  # as with --reuse-values
+        env = pod_of(render(values))["containers"][0]["env"]
+        tap.is_([row["value"] for row in env if row["name"] == "MAGPIE_REPLICAS"], wanted, values)
+
+
 def values_that_cannot_work_are_refused():
     for values, word in (
-            ("replicas=5", "replicas"),  # the name of other charts
+            ("replicas=5", "exceeds replicaCount"),  # the number of pods in other charts
+            ("replicas=3,extraArgs={--replicas=2}", "only once"),
             ("auth.username=a;b", "username"),  # it stands in a shell command
             ("workload=Deployment,persistence.enabled=true", "no claims"),
             ("workload=Deployment,flash.enabled=true", "flash.emptyDir"),
@@ -581,6 +589,7 @@ def main():
     if not yaml:
         tap.skip_all("PyYAML is not installed")
     tap.run([values_of_other_charts_mean_the_same, values_that_cannot_work_are_refused,
+             replicas_reach_the_nodes,
              harmless_values_only_warn, chart_and_magpied_need_the_same_memory,
              sizes_follow_the_memory, flash_has_a_volume_of_its_own, flash_needs_no_claim,
              readiness_awaits_the_copies_if_the_image_can, dashboard_is_that_of_contrib,

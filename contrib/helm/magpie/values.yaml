@@ -1,5 +1,7 @@
-# Number of pods.  A key is stored on up to two of them.
+# Number of pods.
 replicaCount: 3
+# Number of pods that store each key.  A new value applies after the rollout, and keeps the data.
+replicas: 2
 # Deployment: a new pod copies its items before an old one stops, so a full cache keeps them.  Choose
 # it unless the pods need claims.  It creates a Role with which the pods read their Deployment.
 workload: StatefulSet

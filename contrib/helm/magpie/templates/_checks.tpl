@@ -22,6 +22,15 @@
 {{- if and (eq (toString .Values.architecture) "standalone") (gt (int .Values.replicaCount) 1) }}
 {{- fail "architecture=standalone needs replicaCount=1" }}
 {{- end }}
+{{- with include "magpie.replicas" . }}
+{{- /* In other charts, this is the number of pods. */}}
+{{- if and $.Values.replicaCount (gt (int .) (int $.Values.replicaCount)) }}
+{{- fail (printf "replicas=%s is the number of pods that store each key, and exceeds replicaCount, the number of all pods" .) }}
+{{- end }}
+{{- if list $.Values.extraArgs $.Values.extraEnvVars "replicas" | include "magpie.setting" | default . | ne . }}
+{{- fail "extraArgs or extraEnvVars would override replicas: set it only once" }}
+{{- end }}
+{{- end }}
 {{- if (.Values.gateway).enabled }}
 {{- include "magpie.validateGateway" . }}
 {{- end }}

@@ -1,3 +1,8 @@
+{{/* The value "replicas".  Empty for the default, which must not override extraEnvVarsCM. */}}
+{{- define "magpie.replicas" -}}
+{{- if ne (.Values.replicas | default 2 | int) 2 }}{{ int .Values.replicas }}{{ end }}
+{{- end }}
+
 {{/* The pod template of the nodes, for the StatefulSet and the Deployment. */}}
 {{- define "magpie.node" -}}
 {{- $name := include "magpie.name" . }}
@@ -55,6 +60,9 @@ spec:
         - {name: MAGPIE_HOST, value: $(POD_IP)}
         {{- if not (has "MAGPIE_MEMORY_LIMIT" $extraEnv) }}
         - {name: MAGPIE_MEMORY_LIMIT, value: {{ include "magpie.memoryLimit" . }}}
+        {{- end }}
+        {{- if and (include "magpie.replicas" .) (not (has "MAGPIE_REPLICAS" $extraEnv)) }}
+        - {name: MAGPIE_REPLICAS, value: {{ include "magpie.replicas" . | quote }}}
         {{- end }}
         {{- if $isDeployment }}
         # The name of a pod never returns.
