@@ -30,7 +30,7 @@ config_codec_read_values(struct input *in, struct cluster_values *ret)
     in->bad |= !cluster_config_is_sound(ret);
 }
 
-void
+struct cluster_config *
 config_codec_read(struct input *in, struct cluster_config *ret)
 {
     *ret = (struct cluster_config){ .write_levels = "" };
@@ -39,7 +39,7 @@ config_codec_read(struct input *in, struct cluster_config *ret)
 
     if (len > CLUSTER_CONFIG_TEXT_MAX || len > in->rest.len) {
         in->bad = true;
-        return;
+        return ret;
     }
     memcpy(ret->write_levels, in->rest.ptr, len);
     in->rest = slice_from(in->rest, len);
@@ -47,4 +47,5 @@ config_codec_read(struct input *in, struct cluster_config *ret)
     in->bad |=
         strcspn(ret->write_levels, "\r\n") != len ||
         cluster_config_text_digest(ret->write_levels) != ret->values.of[CLUSTER_SET_WRITE_LEVELS];
+    return ret;
 }

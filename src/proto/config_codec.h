@@ -13,4 +13,5 @@ char *config_codec_write_values(char *p, const struct cluster_values *v);
 char *config_codec_write(char *p, const struct cluster_config *c);
 /* These set in->bad if a value is out of range, or the text does not have its digest. */
 void config_codec_read_values(struct input *in, struct cluster_values *ret);
-void config_codec_read(struct input *in, struct cluster_config *ret);
+/* Returns ret. */
+struct cluster_config *config_codec_read(struct input *in, struct cluster_config *ret);

@@ -556,8 +556,7 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         get_keys(in, m);
         break;
     case GOSSIP_CONFIG:
-        config_codec_read(in, &r->config);
-        m->config = &r->config;
+        m->config = config_codec_read(in, &r->config);
         break;
     }
 }

@@ -87,14 +87,17 @@ page_heat(const struct page *p, const struct store_record *r)
     return r->frequency < RECORD_HEAT_MAX ? r->frequency : RECORD_HEAT_MAX - 1;
 }
 
-/* At level one, the new keys of all primaries together would displace the hot ones. */
+/* At level one, the new keys of all primaries together would displace the hot ones. But a new
+ * placement moves most keys, which would then all count as old. */
 static bool
 page_marks_new(const struct page *p, const struct store_record *r)
 {
     const struct worker *w = p->d->worker;
 
     return r->is_new && (w->view->node[p->query.target].info.features & CLUSTER_AGES) != 0 &&
-           write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE;
+           (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
+            (w->view->is_reshaping &&
+             copy_role_leads(w->view, p->query.target, r->key, store_hash(r->key))));
 }
 
 static void
