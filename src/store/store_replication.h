@@ -219,6 +219,8 @@ uint32_t store_epoch_of_writes(const struct store *s);
 /* True if the store has no record of the key, and would evict an item of more worth for this one.
  * The record then counts as evicted. Needs only the length of the value. */
 bool store_decline(struct store_ctx *c, const struct store_record *record);
+/* The same, however much room there is. */
+bool store_do_without(struct store_ctx *c, const struct store_record *r);
 /* Changes the standing of the item with this key hash, if its version is at most newest. */
 void store_set_standing(struct store_ctx *c, uint64_t hash, uint64_t newest,
                         enum store_standing standing, unsigned frequency);

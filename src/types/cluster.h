@@ -20,7 +20,6 @@
 #define CLUSTER_RELEASE_MAX 15    /* bytes of Magpie's version */
 #define CLUSTER_LABEL_MAX   63    /* bytes of the cluster's name */
 #define CLUSTER_MEMBERS_MAX 16384 /* further members are refused and counted */
-#define CLUSTER_OWNERS_MAX  8     /* copies of a key, at most */
 #define CLUSTER_WEIGHT_MAX  1000  /* a higher weight is rejected */
 #define CLUSTER_PARTITIONS  4096  /* of the hash space: its top 12 bits */
 #define CLUSTER_VERSION_MIN 1     /* protocol versions that this build supports */
@@ -179,8 +178,6 @@ const char *cluster_state_text(enum member_state state);
 const char *cluster_phase_text(unsigned phase);
 
 /* -- the ring ---------------------------------------------------------------------------------- */
-
-enum ring_placement { RING_NATIVE, RING_KETAMA_WEIGHTED, RING_KETAMA_OAT };
 
 /* The ring is a function of the set of its entries: one for each node, and one for the placement.
  * An entry replaces another of the same node if its (stamp, proposer) is greater. */

@@ -1,6 +1,5 @@
 #include "types/cluster_config.h"
 #include "base/hash.h"
-#include "types/cluster.h"
 
 #include <string.h>
 

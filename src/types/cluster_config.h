@@ -11,6 +11,9 @@
 
 #define CLUSTER_CONFIG_TEXT_MAX 1023u /* bytes of write_levels */
 #define CLUSTER_CONFIG_BYTES    11u   /* of encoded values */
+#define CLUSTER_OWNERS_MAX      8     /* copies of a key, at most */
+
+enum ring_placement { RING_NATIVE, RING_KETAMA_WEIGHTED, RING_KETAMA_OAT };
 
 enum cluster_setting {
     CLUSTER_SET_REPLICAS,

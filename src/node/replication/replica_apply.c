@@ -279,11 +279,22 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
     }
 }
 
+/* True if a resync brings a cold copy that this node has done without. Flash would seem to have
+ * room for all of them, until it evicts a region with the node's own keys. */
+static bool
+record_is_needless(const struct worker *w, const struct store_record *r)
+{
+    const struct view *v = w->view;
+
+    return r->is_bulk && r->standing == STORE_SPARE && w->flash && v && !v->has_missed &&
+           (v->copies_all || v->fills || v->is_reshaping) && store_has_been_full(w->node->store);
+}
+
 /* True if the store has no room for the record, which then counts as evicted. */
 static bool
 record_decline(struct worker *w, const struct store_record *r)
 {
-    if (!store_decline(w->ctx, r)) {
+    if (!(record_is_needless(w, r) ? store_do_without(w->ctx, r) : store_decline(w->ctx, r))) {
         return false;
     }
     if (w->node->wal) { /* the log may hold an older record that was evicted */

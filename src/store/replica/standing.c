@@ -205,9 +205,15 @@ record_is_too_cheap(struct store_ctx *c, const struct store_record *r)
 bool
 store_decline(struct store_ctx *c, const struct store_record *r)
 {
+    return record_is_too_cheap(c, r) && store_do_without(c, r);
+}
+
+bool
+store_do_without(struct store_ctx *c, const struct store_record *r)
+{
     struct store_txn t;
 
-    if (!record_is_too_cheap(c, r) || store_is_future(c, r->version)) {
+    if (store_is_future(c, r->version)) {
         return false;
     }
     store_observe_version(c, r->version);
