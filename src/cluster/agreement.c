@@ -6,8 +6,8 @@ struct poll {
     const struct cluster_values *first; /* NULL: no member counts */
     unsigned unanimous;
     unsigned count, ready;
-    uint16_t older, unready;
-    bool uses_quorum;
+    uint16_t older, unready, objector;
+    bool uses_quorum, has_witness;
     uint64_t digest;
 };
 
@@ -17,6 +17,10 @@ poll_add(struct poll *p, const struct view_node *n, uint16_t index)
     /* A node that only the ring names has no nonce, and no features. */
     if (n->info.nonce != 0 && (n->info.features & CLUSTER_ASKS) == 0) {
         p->older = index;
+    }
+    p->has_witness |= cluster_member_is_witness(&n->info);
+    if (view_node_is_idle(n)) {
+        return;
     }
     if (n->state != MEMBER_ALIVE || n->info.phase != PHASE_UP || !n->serving ||
         n->place != RING_UP || view_node_steps_down(n)) {
@@ -36,12 +40,29 @@ poll_add(struct poll *p, const struct view_node *n, uint16_t index)
     p->count++;
 }
 
+/* Counts the last request of a dead member that has lost its place. */
+static void
+poll_add_absent(struct poll *p, const struct view *v, uint16_t index)
+{
+    const struct view_node *n = &v->node[index];
+
+    if (view_node_is_replaced(n) && !n->is_superseded && n->info.weight > 0 &&
+        cluster_config_is_known(&n->info.asks)) {
+        unsigned objects = p->unanimous & cluster_config_diff(p->first, &n->info.asks);
+
+        p->objector =
+            objects & cluster_config_diff(p->first, &v->config.values) ? index : p->objector;
+        p->unanimous &= ~objects;
+    }
+}
+
 static struct poll
 poll_of(const struct view *v)
 {
     struct poll p = { .unanimous = CLUSTER_CONFIG_ALL,
                       .older = VIEW_NO_NODE,
-                      .unready = VIEW_NO_NODE };
+                      .unready = VIEW_NO_NODE,
+                      .objector = VIEW_NO_NODE };
 
     for (uint16_t i = 0; i < v->count; i++) {
         const struct view_node *n = &v->node[i];
@@ -50,6 +71,9 @@ poll_of(const struct view *v)
             poll_add(&p, n, i);
             p.ready += v->is_reshaping && agreement_counts(n) && n->info.ready == v->next_ring_id;
         }
+    }
+    for (uint16_t i = 0; p.first != NULL && i < v->count; i++) {
+        poll_add_absent(&p, v, i);
     }
     return p;
 }
@@ -70,7 +94,8 @@ struct agreement
 agreement_of(const struct view *v)
 {
     struct poll p = poll_of(v);
-    struct agreement a = { .cause = p.older,
+    struct agreement a = { .cause = p.older != VIEW_NO_NODE ? p.older : p.objector,
+                           .has_witness = p.has_witness,
                            .members = p.count,
                            .ready = p.ready,
                            .uses_quorum = p.uses_quorum,

@@ -2,8 +2,9 @@
  * agreement.h - finds the values that a cluster is to adopt for its settings.
  *
  * A setting gets another value once all members with keys ask for that one. A dead member counts
- * with its last announcement until it leaves the ring. Rules come into force when they are adopted.
- * Placement and replicas follow when the keys have moved: membership/membership_config.c.
+ * with its last announcement until it is superseded or forgotten: it may run behind a partition.
+ * Rules come into force when they are adopted. Placement and replicas follow when the keys have
+ * moved: membership/membership_config.c.
  *
  * Pure functions. Any thread.
  */
@@ -21,12 +22,13 @@ enum agreement_state {
 
 struct agreement {
     enum agreement_state state;
-    uint16_t cause;               /* the member behind OLDER or WAITING; else VIEW_NO_NODE */
+    uint16_t cause;               /* the member that holds a change up, or VIEW_NO_NODE */
     unsigned unanimous;           /* the set of settings for which all ask the same */
     struct cluster_values target; /* what is in force once the change is complete */
     unsigned members, ready;      /* that count; of those, that have copied their new keys */
     bool uses_quorum;             /* one of them has such keys, or is about to */
-    uint64_t digest;              /* of what they announce; 0 with AGREEMENT_OLDER */
+    bool has_witness;
+    uint64_t digest; /* of what they announce; 0 with AGREEMENT_OLDER */
 };
 
 struct agreement agreement_of(const struct view *v);
@@ -35,7 +37,7 @@ struct agreement agreement_of(const struct view *v);
 static inline bool
 agreement_can_hold(const struct agreement *a, unsigned replicas)
 {
-    return 2 * a->members > replicas;
+    return 2 * a->members > replicas || a->has_witness; /* view_quorum_replicas() */
 }
 
 /* True if the values that the member asks for count. */

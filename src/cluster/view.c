@@ -172,7 +172,7 @@ terms_apply(const struct view *v)
     bool apply = v->terms.next_placement != v->placement || v->terms.next_replicas != v->replicas;
 
     for (const struct view_node *n = v->node; apply && n < v->node + v->count; n++) {
-        apply = (!n->in_ring && !n->in_next) || n->place == RING_UP;
+        apply = (!n->in_ring && !n->in_next) || n->place == RING_UP || view_node_is_idle(n);
     }
     return apply && !v->terms.is_suspended;
 }

@@ -205,6 +205,13 @@ view_node_is_out(const struct view_node *n)
     return (n->state >= MEMBER_DEAD || n->place == RING_SYNCING_DISPUTED) && !n->serving;
 }
 
+/* True for a node without keys that is away, and keeps its entry. It holds up no move of keys. */
+static inline bool
+view_node_is_idle(const struct view_node *n)
+{
+    return n->info.weight == 0 && n->place == RING_SYNCING;
+}
+
 /* True if the node has announced that it will give up its keys: it stops, or it is slow. */
 static inline bool
 view_node_steps_down(const struct view_node *n)

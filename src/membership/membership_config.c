@@ -19,6 +19,8 @@
 #include "settings/settings_cluster.h"
 #include "settings/write_level.h"
 
+#define RESTART_TIME (60 * USEC_PER_SEC) /* for which a drained member may be restarting */
+
 /* -- this node's values ------------------------------------------------------------------------ */
 
 static void
@@ -147,6 +149,27 @@ membership_config_on_view(struct membership *c, struct view *v, usec_t now)
 
 /* -- changes ----------------------------------------------------------------------------------- */
 
+/* Some restarts are drains. True if the members are no majority beside the nodes that have just
+ * left, and have asked for other values. */
+static bool
+members_may_be_minority(const struct membership *c, usec_t now)
+{
+    const struct agreement *a = &c->config.agreement;
+    struct cluster_values adopted = c->view->config.values;
+    struct swim_member m;
+    unsigned gone = 0;
+
+    adopted.of[CLUSTER_SET_REPLICAS] = c->view->terms.next_replicas;
+    adopted.of[CLUSTER_SET_PLACEMENT] = c->view->terms.next_placement;
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        gone += m.state == MEMBER_LEFT && m.info->weight > 0 && m.info->phase >= PHASE_DRAINING &&
+                m.since >= c->config.asked_at && now - m.since < RESTART_TIME &&
+                (cluster_config_diff(&m.info->asks, &a->target) &
+                 cluster_config_diff(&adopted, &a->target)) != 0;
+    }
+    return gone >= a->members;
+}
+
 static bool
 self_is_ready(const struct membership *c, usec_t now)
 {
@@ -157,7 +180,7 @@ self_is_ready(const struct membership *c, usec_t now)
            c->applied_digest == c->digest &&
            (c->config.agreement.state == AGREEMENT_ADOPTING ||
             c->self.ready == c->view->next_ring_id) &&
-           membership_anti_entropy_is_verified(c) &&
+           membership_anti_entropy_is_verified(c) && !members_may_be_minority(c, now) &&
            (!c->config.needs_leases || (q->is_used && (q->is_agreed || !q->has_leases)));
 }
 
@@ -230,6 +253,7 @@ membership_config_step(struct membership *c, usec_t now)
 
     if (c->node != NULL && c->config.changes != atomic_load(&c->node->config.changes)) {
         asked_read(c);
+        c->config.asked_at = now;
         c->self.ring_ops &= c->self.phase == PHASE_UP ? ~CLUSTER_CAUGHT_UP : ~0u;
         membership_announce(c, now);
         c->view_stale = true;

@@ -77,6 +77,7 @@ struct membership_rings {
 struct membership_config_state {
     struct cluster_config asked;     /* by this node's settings, */
     uint64_t              changes;   /* ... as of this node_config.changes */
+    usec_t                asked_at;  /* the last of those; 0: none */
     struct cluster_config in_force;  /* by the latest view, the saved ring or the settings */
     struct cluster_config heard;     /* in force on another node */
     struct agreement      agreement; /* of the latest view */

@@ -11,7 +11,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
-from changes import copies, have, in_force, says, set_all, succeed, sync  # noqa: E402
+from changes import copies, have, in_force, roll, says, set_all, succeed, sync  # noqa: E402
 from cluster import poll  # noqa: E402
 from levels import REFUSED, STORED, answers  # noqa: E402
 from machines import Machines, Verifier, records, run, store  # noqa: E402
@@ -56,6 +56,14 @@ def minority_and_wrong_values_change_nothing():
         succeed(node, "config", "set", "replicas=3")
         sync(c)
         have(c.running(), "each setting counts by itself", replicas="3", write_level="one")
+
+
+def restart_of_one_of_two_nodes_changes_nothing():
+    with Machines(2, replicas=1) as c:
+        succeed(c.node(0), "config", "set", "write_level=all")
+        roll(c, [1])
+        have(c.running(), "the other was alone only for a moment", write_level="one")
+        says(c.node(1), "asks for a value that is not in force", "sync-status")
 
 
 def new_node_and_gateways_take_the_values():
@@ -110,6 +118,7 @@ if __name__ == "__main__":
         [
             command_moves_the_keys,
             minority_and_wrong_values_change_nothing,
+            restart_of_one_of_two_nodes_changes_nothing,
             new_node_and_gateways_take_the_values,
             reload_asks_for_good,
             first_quorum_prefix_holds_after_sync_status,

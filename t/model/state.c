@@ -127,7 +127,8 @@ put_entry(struct paper *p, const struct ring_entry *op)
     put_rank(p, STAMPS + (unsigned)(op->node == 0 ? MODEL_NODES : op->node - MODEL_ID),
              (uint64_t)op->stamp);
     put(p, op->node << 8 | (uint64_t)op->kind << 4 | op->state);
-    put(p, op->proposer << 8 | op->run);
+    /* The terms in the proposer of the placement never change here. */
+    put(p, op->kind == RING_ENTRY_PLACEMENT ? 0 : op->proposer << 8 | op->run);
 }
 
 static void

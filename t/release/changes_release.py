@@ -26,6 +26,9 @@ def values_follow_the_last_upgrade():
             have(c.running()[:2], f"beside {version}", replicas="2")
             name = f"127.0.0.1:{c.node(2).port}" if version == "0.1.0" else "n2"
             says(c.node(0), f"the values in force stay while {name} runs an older release")
+            code, said = c.node(0).ctl("config", "set", "--all", "write_level=all")
+            tap.ok(code != 0 and "older release" in said, "no node gets another level", said)
+            have(c.running(), "not even the older one", write_level="one")
             with Verifier(c.node(0), dict(values)):
                 roll(c, [2], replicas=3)
             have(c.running(), "after the last upgrade", replicas="3")

@@ -51,6 +51,23 @@ settings_text_print_change(struct slice cluster, const char *label)
 }
 
 void
+settings_text_warn(struct slice cluster)
+{
+    struct listed_member m;
+
+    while (member_list_next(&cluster, &m)) {
+        if (is_said(member_list_value(&m, "asks"))) {
+            fflush(stdout);
+            fprintf(stderr,
+                    "magpiectl: warning: %.*s asks for a value that is not in force; see "
+                    "\"magpiectl status\"\n",
+                    (int)m.name.len, m.name.ptr);
+            return;
+        }
+    }
+}
+
+void
 settings_text_print(struct slice cluster, const char *label)
 {
     struct listed_member m;

@@ -12,7 +12,8 @@ vote_text(struct slice cluster, const struct listed_member *witness)
     }
     return slice_is(member_list_value(witness, "voter"), "yes")
                ? "votes, and holds no keys"
-               : "has no vote: it is not needed, or a node is older than 0.4.0";
+               : "has no vote: the voters are enough without it, or too few, or a node is older "
+                 "than 0.4.0";
 }
 
 void

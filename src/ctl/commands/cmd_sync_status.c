@@ -382,6 +382,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
     } else if (!e && all) {
         round_print_in_sync(&r);
         settings_text_print_change(r.poll.cluster, "");
+        settings_text_warn(r.poll.cluster);
         if (says(r.poll.cluster, "quorum", "refused")) {
             fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
                   stderr);

@@ -192,21 +192,33 @@ changes_parse(struct settings *draft, struct slice changes, struct err_detail *d
     return e;
 }
 
-/* Refuses further replicas if they would make the cluster refuse all its quorum keys. */
+/* Refuses a request that would make the cluster refuse all its quorum keys, or would reach only
+ * some nodes. A witness has no say, so it drops the request. */
 static err_t
-replicas_check(const struct worker *w, const struct settings *draft, struct err_detail *d)
+request_check(const struct worker *w, struct settings *draft, bool spreads, struct err_detail *d)
 {
+    const struct cluster_config *asked = &w->node->config.asked;
     unsigned replicas = (unsigned)draft->cluster.replicas;
+    char name[CLUSTER_NAME_MAX];
 
-    if (!w->view || replicas <= w->view->replicas ||
-        replicas == w->node->config.asked.values.of[CLUSTER_SET_REPLICAS]) {
+    if (!w->view) {
         return ERR_OK;
     }
     struct agreement a = agreement_of(w->view);
+    bool grows = replicas > w->view->replicas && replicas != asked->values.of[CLUSTER_SET_REPLICAS];
 
-    if ((a.uses_quorum || write_level_uses_quorum(draft)) && !agreement_can_hold(&a, replicas)) {
+    if (spreads && a.state == AGREEMENT_OLDER &&
+        draft->cluster.write_level != asked->values.of[CLUSTER_SET_WRITE_LEVEL]) {
+        return err_set(d, ERR_DENIED, "write_level stays while %s runs an older release",
+                       cluster_member_name(&w->view->node[a.cause].info, name));
+    }
+    if (grows && (a.uses_quorum || write_level_uses_quorum(draft)) &&
+        !agreement_can_hold(&a, replicas)) {
         return err_set(d, ERR_RANGE, "replicas: quorum keys with %u replicas need %u nodes, and "
                        "the cluster has %u", replicas, replicas / 2 + 1, a.members);
+    }
+    if (draft->cluster.witness) {
+        settings_cluster_put(draft, asked, NULL);
     }
     return ERR_OK;
 }
@@ -252,7 +264,7 @@ config_set(struct exec_ctx *x, struct slice changes, bool spreads, struct reply 
     draft = node_config_begin(w->node);
     if (spreads && relay_pending(w->node->config.relay) > 0) {
         r->code = RPL_CLUSTER_BUSY;
-    } else if (changes_parse(draft, changes, &d) || replicas_check(w, draft, &d) ||
+    } else if (changes_parse(draft, changes, &d) || request_check(w, draft, spreads, &d) ||
                lockout_check(x, draft, &d) ||
                (is_own && node_config_commit(w->node, client_address(x->client), &d))) {
         blob_reply(w, buf_printf(&w->blob, "CLIENT_ERROR %s\r\n", d.text), r);

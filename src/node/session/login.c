@@ -104,7 +104,9 @@ text_step(struct client *d)
     if (value.len < len + 2) {
         return false;
     }
-    if (!node_requires_login(d->worker->node) && !token_has_user(d, slice_of(value.ptr, len))) {
+    /* With a mistyped user, the usual key must not store the password for others to read. */
+    if (!node_requires_login(d->worker->node) && !slice_is(words.word[1], "auth") &&
+        !token_has_user(d, slice_of(value.ptr, len))) {
         d->protocol = CLIENT_TEXT;
         return true;
     }

@@ -98,6 +98,12 @@ agreement_text_change(const struct agreement *a, const struct view *v, int64_t c
         snprintf(out, AGREEMENT_TEXT_MAX, "changing %.128s",
                  agreement_text_values(&a->target, changing, text));
         progress_add(a, v, copied_bytes, out);
+    } else if (a->state == AGREEMENT_STABLE && a->cause != VIEW_NO_NODE) {
+        snprintf(out, AGREEMENT_TEXT_MAX,
+                 "the values in force stay for the dead node %.80s; start it or forget it",
+                 cluster_member_name(&v->node[a->cause].info, text));
+    } else if (v->terms.rules == 0 && (dissent & CLUSTER_CONFIG_RULES) != 0) {
+        return "each node uses its own write levels and item_size_max until all ask for the same";
     } else {
         return "-";
     }

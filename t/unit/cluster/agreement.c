@@ -83,12 +83,14 @@ Test(agreement, each_setting_changes_once_all_members_ask)
     }
 }
 
-Test(agreement, dead_member_counts_until_it_leaves_the_ring)
+Test(agreement, dead_member_counts_until_another_has_superseded_it)
 {
     ask(NODES - 1, CLUSTER_SET_REPLICAS, 3);
     member[NODES - 1].state = MEMBER_DEAD;
     cr_expect(judge().state == AGREEMENT_STABLE);
     entry[NODES - 1].kind = RING_ENTRY_REMOVED;
+    cr_expect(judge().state == AGREEMENT_STABLE && judge().cause == NODES - 1);
+    member[NODES - 1].is_superseded = true;
     cr_expect(judge().state == AGREEMENT_ADOPTING);
 }
 
@@ -97,6 +99,10 @@ Test(agreement, member_without_keys_has_no_say)
     ask(NODES - 1, CLUSTER_SET_REPLICAS, 3);
     member[NODES - 1].info.weight = entry[NODES - 1].weight = 0;
     cr_expect(judge().target.of[CLUSTER_SET_REPLICAS] == 3);
+    member[NODES - 1].state = MEMBER_DEAD;
+    entry[NODES - 1].state = RING_SYNCING;
+    terms.next_replicas = 3;
+    cr_expect(judge().state == AGREEMENT_MOVING && v->is_reshaping, "its death delays nothing");
 }
 
 Test(agreement, move_goes_on_unless_all_take_it_back)
