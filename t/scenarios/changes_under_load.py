@@ -21,6 +21,9 @@ from machines import Load, Machines, read, run, write  # noqa: E402
 from web import ask  # noqa: E402
 
 FULL, ROOMY = 24000, 5000  # keys of 8 KB; a node has 16 MiB of memory and 32 MiB of flash
+CHANGES = "replicas=3", "replicas=2", "placement=ketama-weighted", "replicas=3"
+# For quorum keys, two dead nodes are replaced at once, and full survivors evict for that.
+NO_QUORUM = "all:=all,quorum:=all"
 MIX = [b"all", b"quorum"] + 8 * [b"one"]
 
 
@@ -50,12 +53,11 @@ class Client(Load):
 class Cache(Machines):
     """The cluster, with its gateways and the idle keys that it still has."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, levels):
         self.gateways, self.idle = [], {}
         flash = os.path.join(folder, "flash-%d:32m")
-        super().__init__(
-            5, memory_limit="16m", flash_path=flash, compression="no", http="127.0.0.1:0", **LEVELS
-        )
+        settings = dict(LEVELS, write_levels=levels, compression="no", http="127.0.0.1:0")
+        super().__init__(5, memory_limit="16m", flash_path=flash, **settings)
 
     def fill(self, count):
         for first in range(0, count, 100):
@@ -82,15 +84,15 @@ class Cache(Machines):
             yield
         wrong = [row for row in a.wrong + b.wrong if not (has_death and row[0].startswith(b"one"))]
         tap.is_(wrong[:5], [], f"{name}: no error, miss or old value", len(wrong))
-        tap.note(f"{a.rounds} rounds, the longest took {max(a.longest, b.longest):.2f} s")
+        tap.note(f"{a.rounds} rounds; {self.stat('evictions')} evictions on the running nodes")
         lost = self.count_losses(name)
         if not evicts:
             tap.is_(dict(lost), {}, f"{name}: no idle key is lost")
 
 
 @contextlib.contextmanager
-def cache(count):
-    with tempfile.TemporaryDirectory() as folder, Cache(folder) as c:
+def cache(count, levels=LEVELS["write_levels"]):
+    with tempfile.TemporaryDirectory() as folder, Cache(folder, levels) as c:
         c.fill(count)
         tap.is_(len(c.idle) < count, count == FULL, "only the full cluster has evicted")
         with c.gateway() as first, c.gateway() as second:
@@ -112,25 +114,32 @@ def two_die(c):
     tap.is_(sum(got[key] != sessions[key] for key in sessions), 0, "two die: none of them misses")
 
 
-def by_command(count):
-    with cache(count) as c:
-        for change in "replicas=3", "replicas=2", "placement=ketama-weighted", "replicas=3":
-            with c.step(change, evicts=count == FULL):
-                set_all(c, change)
-            have(c.running(), "it is in force", **dict([change.split("=")]))
-        if count == FULL:
-            # For quorum keys, the survivors would replace the two at once, and evict for that.
-            set_all(c, "write_levels=all:=all,quorum:=all")
-            c.quorum_is("unused")
-        two_die(c)
+def by_command(c, *changes, evicts):
+    for change in changes:
+        with c.step(change, evicts=evicts):
+            set_all(c, change)
+        have(c.running(), "it is in force", **dict([change.split("=", 1)]))
 
 
 def cluster_with_room_loses_no_key():
-    by_command(ROOMY)
+    with cache(ROOMY) as c:
+        by_command(c, *CHANGES, evicts=False)
+        two_die(c)
 
 
 def full_cluster_changes_by_command():
-    by_command(FULL)
+    with cache(FULL) as c:
+        by_command(c, *CHANGES, evicts=True)
+        # Both steps compare the replicas, which must not fetch cold copies and evict for them.
+        by_command(c, "write_levels=" + NO_QUORUM, evicts=False)
+        c.quorum_is("unused")
+        two_die(c)
+
+
+def full_cluster_survives_two_deaths_after_the_change():
+    with cache(FULL, NO_QUORUM) as c:
+        by_command(c, "replicas=3", evicts=True)
+        two_die(c)
 
 
 def full_cluster_changes_by_restarts():
@@ -186,6 +195,7 @@ if __name__ == "__main__":
         [
             cluster_with_room_loses_no_key,
             full_cluster_changes_by_command,
+            full_cluster_survives_two_deaths_after_the_change,
             full_cluster_changes_by_restarts,
             death_suspends_the_move,
             death_during_the_move_to_three_replicas,
