@@ -111,7 +111,10 @@ def two_die(c):
     c.agree()
     got = read(c.gateways[0], sessions)
     tap.ok(len(sessions) > 100, "the cluster had keys at the level all")
-    tap.is_(sum(got[key] != sessions[key] for key in sessions), 0, "two die: none of them misses")
+    wrong = {key: got[key] and got[key][:60] for key in sessions if got[key] != sessions[key]}
+    if not tap.is_(dict(collections.Counter(wrong.values())), {}, "two die: none of them misses"):
+        tap.note(f"copies that are left of those: {copies(c, wrong)}")
+        tap.note("\n".join(node.stderr()[-2000:] for node in c.running()))
 
 
 def by_command(c, *changes, evicts):
