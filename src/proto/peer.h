@@ -162,6 +162,7 @@ enum {
     PEER_EVICT = 4,   /* of LOOKUP with EACH: evict the old ones first; older releases ignore it */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
+    PEER_AUDIT = 4,   /* of OFFER, with CLUSTER_ASKS: only asks whether the keys exist */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_LACKS = 8,   /* of MERGED: the sender lacks a value that the frame has left out */
     PEER_GONE = 8,    /* of LOOKUP and FOUND */
@@ -326,6 +327,7 @@ enum peer_offer_verdict {
     PEER_OFFER_SEND, /* offer it again with its value */
     PEER_OFFER_DROP, /* the replicas have it or something newer, or it is outdated */
     PEER_OFFER_VERIFY, /* it is current, and stays with the sender, which is about to serve it */
+    PEER_OFFER_GONE,   /* of PEER_AUDIT: the primary has no record of the key */
 };
 void peer_write_offer(const struct peer_offer *o, char out[PEER_OFFER_HEAD]);
 enum peer_result peer_read_offer(struct slice *body, struct peer_offer *ret);

@@ -25,7 +25,7 @@ GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "item
           "clients", "slow", "sizing", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
-NEED_FAULT = {"problem"}  # of a gateway; t/cluster/gateways.py has it
+NEED_FAULT = {"problem", "critical_zone"}  # t/cluster/gateways.py, t/scenarios/sites.py
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
              *('magpie_slab_%s{class="N"}' % name for name in (
                  "compressed_items", "compression_ratio", "compression_saved_bytes"))}

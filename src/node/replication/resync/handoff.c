@@ -73,6 +73,7 @@ handoff_flush(struct link *l)
     f.flags |= v->node[v->self].info.phase != PHASE_DRAINING ? PEER_STAYS : 0;
     f.flags |= flush_was_missed(w) ? PEER_MISSED_FLUSH : 0;
     f.flags |= w->view->is_foreign ? PEER_FOREIGN : 0;
+    f.flags |= l->peers->offers->audits ? PEER_AUDIT : 0;
     f.body_len = r->len - PEER_HEADER;
     f.id = r->id;
     f.count = r->count;
@@ -260,6 +261,8 @@ verdicts_obey(struct request *offer, const char *verdict)
         if (verdict[i] == PEER_OFFER_DROP ||
             (verdict[i] == PEER_OFFER_KEEP && record_is_given_up(offer, &r))) {
             record_drop(offer->peers->worker, &r);
+        } else if (verdict[i] == PEER_OFFER_GONE) {
+            store_drop_outdated(ctx, r.key, store_hash(r.key), r.version);
         } else if (verdict[i] == PEER_OFFER_VERIFY) {
             record_verify(offer, &r);
         } else if (verdict[i] == PEER_OFFER_SEND && r.known) {
@@ -376,6 +379,15 @@ strays_offer(struct peers *p)
 }
 
 static void
+frames_flush(struct peers *p)
+{
+    for (struct link *l = p->first; l; l = l->next) {
+        handoff_flush(l);
+    }
+    peers_finish(p);
+}
+
+static void
 walk_on(struct peers *p)
 {
     struct worker *w = p->worker;
@@ -389,11 +401,55 @@ walk_on(struct peers *p)
     for (unsigned i = 0; !end && !has_strays && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
         end = store_scan_kinds(w->ctx, &o->cursor, 1, STORE_UNVERIFIED, walk_record, p);
     }
-    for (struct link *l = p->first; l; l = l->next) {
-        handoff_flush(l);
-    }
-    peers_finish(p);
+    frames_flush(p);
     o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
+}
+
+static void
+audit_record(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct peers *p = arg;
+    const struct view *v = p->worker->view;
+    struct store_record bare = { .key = r->key, .value = SLICE(""), .version = r->version };
+
+    (void)class_id;
+    if (r->tombstone || write_level_of_key(p->worker->node->settings, r->key) == WRITE_LEVEL_ONE) {
+        return;
+    }
+    uint16_t primary = view_primary(v, r->key, store_hash(r->key));
+
+    if (primary != VIEW_NO_NODE && primary != v->self &&
+        (v->node[primary].info.features & CLUSTER_ASKS) != 0) {
+        p->offers->bytes += RECORD_CODEC_HEAD_MAX;
+        p->offers->failed |= !peers_at(p, primary) || !frame_add(peers_at(p, primary), &bare, true);
+    }
+}
+
+static void
+audit_on(struct peers *p)
+{
+    struct handoff *o = p->offers;
+    bool end = false;
+
+    frames_flush(p);
+    o->audits = true;
+    o->bytes = 0;
+    for (unsigned i = 0; !end && i < STEP_BUCKETS && o->bytes < STEP_BYTES; i++) {
+        end = store_scan_kinds(p->worker->ctx, &o->cursor, 1, STORE_VERIFIED | STORE_NO_VALUES,
+                               audit_record, p);
+    }
+    frames_flush(p);
+    o->audits = false;
+    o->state = end ? HANDOFF_ENDING : HANDOFF_WALKING;
+}
+
+/* Returns the stage after a walk in which every offer has got its verdict. A comparison has offered
+ * all copies that a primary lacks. */
+static enum handoff_stage
+stage_after(const struct handoff *o, const struct view *v)
+{
+    return o->stage == HANDOFF_MAIN && v->fills && !v->copies_all ? HANDOFF_AUDIT
+                                                                  : HANDOFF_COMPLETE;
 }
 
 /* True while the values of the last step are still being sent. */
@@ -419,7 +475,7 @@ walk_step(struct peers *p, usec_t now)
         o->stage = HANDOFF_MAIN;
     } else if (o->state == HANDOFF_ENDING) {
         o->state = HANDOFF_IDLE;
-        o->stage = o->failed ? o->stage : HANDOFF_COMPLETE;
+        o->stage = o->failed ? o->stage : stage_after(o, p->worker->view);
         o->walks = o->failed || store_unverified(p->worker->node->store) == 0 ? 0 : o->walks + 1;
         o->pause = o->pause < PAUSE_MAX / 2 ? 2 * o->pause + PAUSE_MIN : PAUSE_MAX;
         o->next = now + o->pause;
@@ -429,7 +485,7 @@ walk_step(struct peers *p, usec_t now)
         if (o->state == HANDOFF_IDLE) {
             walk_begin(p);
         }
-        walk_on(p);
+        (o->stage == HANDOFF_AUDIT ? audit_on : walk_on)(p);
         o->next = now + (o->flight == 0 ? USEC_PER_MSEC : 0);
     }
 }
@@ -487,7 +543,7 @@ handoff_step(struct peers *p, usec_t now)
     struct handoff *o = p->offers;
 
     round_follow(o, p->worker->view);
-    if (o->stage == HANDOFF_MAIN ||
+    if (o->stage == HANDOFF_MAIN || o->stage == HANDOFF_AUDIT ||
         (o->stage == HANDOFF_COMPLETE && store_unverified(p->worker->node->store) != 0)) {
         walk_run(p, now);
     }

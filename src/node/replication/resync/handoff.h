@@ -10,6 +10,9 @@
  *
  * Before a repair (repair.h), an early walk offers the records that other nodes may have missed.
  *
+ * At level one, a copy may outlive the key on its primary. At the other levels it must not. So after
+ * a change of the levels, a last walk audits the copies, and drops those that the primary lacks.
+ *
  * All calls: the worker's thread.
  */
 #pragma once
@@ -26,7 +29,7 @@ struct worker;
 /* Returns true if the early walk is to offer the record. */
 typedef bool handoff_select_fn(const struct worker *w, const struct store_record *r, uint64_t hash);
 
-enum handoff_stage { HANDOFF_EARLY, HANDOFF_MAIN, HANDOFF_COMPLETE };
+enum handoff_stage { HANDOFF_EARLY, HANDOFF_MAIN, HANDOFF_AUDIT, HANDOFF_COMPLETE };
 
 /* A zeroed struct is an idle one. */
 struct handoff {
@@ -40,6 +43,7 @@ struct handoff {
     unsigned walks;    /* such walks in a row that have left records */
     unsigned flight;   /* frames without an answer, and values that are being read from flash */
     unsigned losses;   /* counts the offers that got no verdict, in all rounds */
+    bool     audits;   /* during a step of that walk */
     bool     is_pruned; /* missed_writes_prune() has run for this round and ring */
     size_t   bytes;    /* of the records of this step */
     usec_t   next;     /* no step before then */

@@ -202,6 +202,23 @@ touch_take(struct worker *w, const struct store_record *r)
     return true;
 }
 
+static void
+verdict_keep(void *verdict, const struct store_record *r, uint8_t class_id)
+{
+    (void)r;
+    (void)class_id;
+    *(enum peer_offer_verdict *)verdict = PEER_OFFER_KEEP;
+}
+
+static enum peer_offer_verdict
+verdict_of_audit(struct worker *w, uint64_t hash)
+{
+    enum peer_offer_verdict verdict = PEER_OFFER_GONE;
+
+    store_show(w->ctx, hash, STORE_ANY | STORE_NO_VALUES, verdict_keep, &verdict);
+    return verdict;
+}
+
 static enum peer_offer_verdict
 verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 {
@@ -211,6 +228,9 @@ verdict_on(const struct offer *o, uint16_t number, const struct record *r)
 
     if (view_primary(w->view, r->key, hash) != w->view->self) {
         return PEER_OFFER_KEEP;
+    }
+    if (o->frame->flags & PEER_AUDIT) {
+        return verdict_of_audit(w, hash);
     }
     handoff_revive(w, r->key, hash);
     if (r->version > store_version_limit(w->ctx)) {
@@ -258,6 +278,9 @@ offer_is_welcome(const struct offer *o)
 {
     const struct worker *w = o->w;
 
+    if ((o->frame->flags & PEER_AUDIT) && w->view->copies_all) {
+        return false; /* this node may still get keys that it lacks */
+    }
     return o->sender != VIEW_NO_NODE && o->frame->ring == w->view->ring_digest &&
            view_is_serving(w->view) && !worker_is_blocked(w) && !replicate_has_backlog(w);
 }

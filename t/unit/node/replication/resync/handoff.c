@@ -631,3 +631,34 @@ Test(handoff, offers_of_a_former_owner_do_not_age_the_items_of_the_primary)
     }
     cr_expect_eq(store_epoch_of_writes(m.node[PRIMARY].node->store), epoch);
 }
+
+Test(handoff, new_level_drops_only_the_copies_that_the_primary_lacks)
+{
+    static const struct {
+        const char *level;
+        bool primary_has, stays;
+    } row[] = {
+        { "write_level=all", false, false },
+        { "write_level=all", true, true },
+        { "write_level=one", false, true },
+    };
+    struct store_hit hit;
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        end();
+        level = row[i].level;
+        begin();
+        for (unsigned k = row[i].primary_has ? PRIMARY : REPLICA; k <= REPLICA; k++) {
+            put(k, 150, 9);
+        }
+        struct worker *w = m.node[REPLICA].worker;
+        struct view *v = (struct view *)(uintptr_t)w->view;
+
+        v->fills = true;
+        v->copies = 99;
+        pass(3 * SEC);
+        cr_expect(w->copied == 99, "row %zu", i);
+        cr_expect((store_get(w->ctx, key, hash, STORE_PEEK, &hit) == STORE_HIT) == row[i].stays,
+                  "row %zu", i);
+    }
+}
