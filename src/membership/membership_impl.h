@@ -414,6 +414,8 @@ bool membership_others_drain(const struct membership *c);
 /* True if another live node is joining, and has a majority to take its keys over. Until it has, a
  * ring without a draining node would give some of them to nodes that have not copied them. */
 bool membership_others_join(const struct membership *c);
+/* True if another primary compares its replicas, or copies further ones. */
+bool membership_others_compare(const struct membership *c);
 /* True if all other live nodes of the next ring have finished their resync for it, and no failover
  * is due. */
 bool membership_others_ready(const struct membership *c);

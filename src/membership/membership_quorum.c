@@ -295,20 +295,6 @@ membership_quorum_on_handover(struct membership *c, struct view *v)
     }
 }
 
-static bool
-primary_compares(const struct membership *c)
-{
-    struct swim_member m;
-
-    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->ready == 0 &&
-            cluster_entry_is_serving(membership_entry(c, m.info->id))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 bool
 membership_quorum_delays_takeover(struct membership *c, usec_t now)
 {
@@ -318,7 +304,8 @@ membership_quorum_delays_takeover(struct membership *c, usec_t now)
     if (!state->is_used || !state->has_leases || state->is_settled) {
         return false;
     }
-    if (!c->view->orphans && primary_compares(c)) { /* else some keys have no owner that serves */
+    /* With orphans, some keys have no owner that serves. */
+    if (!c->view->orphans && membership_others_compare(c)) {
         q->compared_at = now;
     }
     bool delays = now < c->barrier.since + SETTLE_WAIT || now < q->compared_at + SETTLE_WAIT;

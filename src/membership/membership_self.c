@@ -75,6 +75,20 @@ membership_others_join(const struct membership *c)
     return false;
 }
 
+bool
+membership_others_compare(const struct membership *c)
+{
+    struct swim_member m;
+
+    for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
+        if (m.state < MEMBER_DEAD && m.info->weight > 0 && m.info->ready == 0 &&
+            cluster_entry_is_serving(membership_entry(c, m.info->id))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True shortly after a ring change if the ring names other primaries: gossip may lag behind. */
 static bool
 others_may_serve(struct membership *c, usec_t now)

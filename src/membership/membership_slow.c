@@ -119,11 +119,14 @@ ring_can_spare(const struct membership *c)
     return ring_is_agreed(c) && slow_judge_can_spare(ring_survey(c, &is_calm));
 }
 
-/* True if each key keeps a serving owner without this node. */
+/* True if each key keeps a serving owner without this node. A replaced node that joins again gives
+ * its place to nodes that may still be copying its keys. Until they have them, it counts as away.
+ */
 static bool
 keys_have_other_owners(const struct membership *c)
 {
-    unsigned away = 0;
+    unsigned away =
+        c->self.phase == PHASE_UP && membership_others_join(c) && membership_others_compare(c);
 
     for (size_t i = 0; i < ring_entries_count(c->ops); i++) {
         const struct ring_entry *op = ring_entries_at(c->ops, i);
