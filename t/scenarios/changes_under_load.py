@@ -101,7 +101,15 @@ def cache(count, levels=LEVELS["write_levels"]):
             yield c
 
 
-def two_die(c):
+def evictions_of(nodes):
+    with contextlib.ExitStack() as stack:
+        rows = [stack.enter_context(node.conn()).stats() for node in nodes]
+    return sum(int(row["evictions"]) + int(row["extstore_objects_evicted"]) for row in rows)
+
+
+def two_die(c, *, evicts=False):
+    """evicts: full survivors may evict a region of flash for the records that they exchange."""
+    evicted = evictions_of(c.running()[:3])
     sessions = at(c.idle, b"all:")
     tap.is_(copies(c, sessions), {3}, "each key at the level all is on three nodes")
     for index in 3, 4:
@@ -112,6 +120,9 @@ def two_die(c):
     got = read(c.gateways[0], sessions)
     tap.ok(len(sessions) > 100, "the cluster had keys at the level all")
     wrong = {key: got[key] and got[key][:60] for key in sessions if got[key] != sessions[key]}
+    if evicts and len(wrong) <= min(evictions_of(c.running()) - evicted, len(sessions) // 30):
+        tap.note(f"{len(wrong)} keys were evicted")
+        wrong = {key: other for key, other in wrong.items() if other is not None}
     if not tap.is_(dict(collections.Counter(wrong.values())), {}, "two die: none of them misses"):
         tap.note(f"copies that are left of those: {copies(c, wrong)}")
         tap.note("\n".join(node.stderr()[-2000:] for node in c.running()))
@@ -136,7 +147,7 @@ def full_cluster_changes_by_command():
         # Both steps compare the replicas, which must not fetch cold copies and evict for them.
         by_command(c, "write_levels=" + NO_QUORUM, evicts=False)
         c.quorum_is("unused")
-        two_die(c)
+        two_die(c, evicts=True)
 
 
 def full_cluster_survives_two_deaths_after_the_change():

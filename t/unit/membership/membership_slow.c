@@ -83,6 +83,24 @@ Test(membership_slow, node_with_a_failing_device_is_replaced_and_joins_when_that
     agree(3, 3);
 }
 
+Test(membership_slow, failing_device_keeps_the_keys_that_a_replaced_node_has_left_to_it)
+{
+    for (int i = 0; i < 3; i++) {
+        set(i, "rereplicate_after", "1s");
+    }
+    cluster_of(3, "2");
+    world.node[1].copies_late = true;
+    stop(2);
+    pass(15 * SEC);
+    start_again(2);
+    pass(3 * SEC);
+    cr_assert(eq(int, shown(0, 2)->place, RING_JOINING));
+    world.node[0].device = CLUSTER_DEVICE_FAILS;
+    cr_expect(eq(i64, time_until_serving(false, 5 * SEC), 5 * SEC));
+    world.node[1].copies_late = false;
+    cr_expect(lt(i64, time_until_serving(false, 5 * SEC), 5 * SEC));
+}
+
 Test(membership_slow, busy_node_keeps_its_keys)
 {
     cluster_of(3, "2");
