@@ -81,6 +81,7 @@ SAMPLES = {
     "podAntiAffinityPreset": "hard",
     "podSecurityContext": {"enabled": False},
     "readinessProbe.enabled": False,
+    "replicas": 3,
     "resources": {"limits": {"cpu": 2}},
     "service.clusterIP": "None",
     "service.externalTrafficPolicy": "Local",

@@ -10,8 +10,8 @@
  *
  * Before a repair (repair.h), an early walk offers the records that other nodes may have missed.
  *
- * At level one, a copy may outlive the key on its primary. At the other levels it must not. So after
- * a change of the levels, a last walk audits the copies, and drops those that the primary lacks.
+ * At level one, a copy may outlive the key on its primary. At the other levels it must not. So
+ * after a change of the levels, a last walk drops the copies that the primary lacks.
  *
  * All calls: the worker's thread.
  */
