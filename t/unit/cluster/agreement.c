@@ -152,8 +152,8 @@ Test(agreement, rings_never_differ_in_both_nodes_and_terms)
 
     terms.next_replicas = 3;
     ask(NODES, CLUSTER_SET_REPLICAS, 3);
-    for (uint8_t state = RING_UP; state <= RING_REPLACED_DISPUTED; state++) {
-        entry[1].state = state;
+    for (unsigned state = RING_UP; state <= RING_REPLACED_DISPUTED; state++) {
+        entry[1].state = (uint8_t)state;
         cr_expect(judge().state == (state == RING_UP ? AGREEMENT_MOVING : AGREEMENT_WAITING));
         cr_expect(ring_owners_at(v->next, 0, owner) == (state == RING_UP ? 3u : 2u));
     }
