@@ -29,6 +29,10 @@ def wakes(node, name):
     return min(found)
 
 
+def serves_all(node, items):
+    return len(served(node, items)) == stat(node, "curr_items")
+
+
 def flash():
     """More values than the file holds, then a clean stop and a crash."""
     items = {b"k%d" % n: value(b"k%d" % n, 70000 if n % 999 == 0 else 700) for n in range(40000)}
@@ -43,8 +47,9 @@ def flash():
         for end in "a stop", "a crash":
             node = Server("-v", *options, env=files.env)
             node.logs("values restored")
-            # A full node goes on making room after its start.
-            tap.ok(wait_until(lambda n=node: len(served(n, items)) == stat(n, "curr_items")),
+            # A full node goes on making room after its start, so the first pass may count too many.
+            # On a busy machine, that pass alone can use up the time of the wait.
+            tap.ok(serves_all(node, items) or wait_until(lambda n=node: serves_all(n, items)),
                    "right after " + end)
             tap.ok(stat(node, "curr_items") > 8000, "and there are many")
             node.kill()
