@@ -34,7 +34,7 @@ struct view_node {
     bool               is_unchanged; /* they are still those of complete_as */
     bool               has_served;  /* with this run and stamp, in every view since that ring */
     bool               is_superseded; /* it is dead and off the ring, and another node has brought
-                                         its capacity back. Only for reports */
+                                         its capacity back. Not for majorities or repairs */
 };
 
 #define VIEW_PAST_MAX    8u

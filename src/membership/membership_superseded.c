@@ -9,8 +9,8 @@
  * lasted too.
  *
  * All nodes derive this from their views. Push/pull carries the sizes for nodes that start later,
- * and the lowest size of a death wins. Only reports use the result: a superseded member may still
- * run behind a partition, so majorities and repairs count it as dead.
+ * and the lowest size of a death wins. Only reports and the agreement on settings use the result. A
+ * superseded member may still run behind a partition, so majorities and repairs count it as dead.
  */
 #include "membership/membership_impl.h"
 

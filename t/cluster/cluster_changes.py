@@ -66,6 +66,17 @@ def restart_of_one_of_two_nodes_changes_nothing():
         says(c.node(1), "asks for a value that is not in force", "sync-status")
 
 
+def superseded_node_delays_no_change():
+    with Machines(3, rereplicate_after="1s") as c:
+        node = c.node(0)
+        c.kill(2)
+        tap.ok(poll(lambda: node.cluster()["dead"] == "1"), "a node is dead")
+        c.add()
+        tap.ok(poll(lambda: node.cluster()["superseded"] == "1"), "a new one makes up for it")
+        set_all(c, "replicas=3")
+        have(c.running(), "its last request no longer counts", replicas="3")
+
+
 def new_node_and_gateways_take_the_values():
     values = {"replicas": "3", "write_levels": "s:=all", "item_size_max": "2m"}
     with Machines(2) as c, c.gateway() as early:
@@ -119,6 +130,7 @@ if __name__ == "__main__":
             command_moves_the_keys,
             minority_and_wrong_values_change_nothing,
             restart_of_one_of_two_nodes_changes_nothing,
+            superseded_node_delays_no_change,
             new_node_and_gateways_take_the_values,
             reload_asks_for_good,
             first_quorum_prefix_holds_after_sync_status,

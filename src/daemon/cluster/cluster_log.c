@@ -203,7 +203,7 @@ ring_log(const struct membership *c, const struct membership_event *n)
                  "ring: placement %s, %u replicas%s",
                  known ? placement[op->placement] : "unknown", op->replicas,
                  n->kind == MEMBERSHIP_PLACEMENT
-                     ? "; this node's settings differ and are ignored"
+                     ? "; this node's settings differ, and apply once all nodes have them"
                      : "");
         return;
     }
