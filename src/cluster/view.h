@@ -141,6 +141,7 @@ struct view {
     bool              lags_since_split; /* a node may have been behind before degraded_at */
     uint64_t          former[VIEW_QUORUM_WORDS]; /* with VIEW_LAG_ANY: groups (view_quorum.h) of
                                                     keys that it has served, but does not own */
+    usec_t            former_since; /* their owners have its writes from before this; 0: unknown */
     bool              was_away;    /* it has unverified records from before it began to serve */
     bool              has_missed;  /* the same, or from before a report of missed updates */
     bool              is_foreign;  /* its unverified records are those of another cluster */

@@ -6,7 +6,8 @@
  * (node/replication/resync/repair.h) has to cover them. That ends when the node is in sync again.
  *
  * Keys count by groups (cluster/view_quorum.h), which are saved with the ring. A doubt in a repair
- * can delete an untouched key, so few nodes may count any one group.
+ * can delete an untouched key, so few nodes may count any one group. For the same reason, only
+ * writes since the last complete change of the ring count: the owners have all earlier ones.
  */
 #include "cluster/view_quorum.h"
 #include "membership/membership_impl.h"
@@ -42,11 +43,25 @@ membership_former_keys_restore(struct membership *c)
     c->former_keys.saved = view_new(0, c->self.id, NULL, 0, c->restore.saved.used);
 }
 
+/* True if the ring has changed in order, and all members serve. Each has then copied its keys. */
+static bool
+change_is_complete(const struct membership *c, const struct view *v)
+{
+    for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
+        if (n->state != MEMBER_ALIVE || !n->serving) {
+            return false;
+        }
+    }
+    return v->ring_digest != c->view->ring_digest && view_is_serving(c->view) &&
+           !c->view->minority && !c->view->orphans && !membership_anti_entropy_is_comparing(c);
+}
+
 void
-membership_former_keys_on_view(struct membership *c, struct view *v)
+membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now)
 {
     struct membership_former_keys *s = &c->former_keys;
 
+    v->former_since = change_is_complete(c, v) ? now : c->view->former_since;
     if (s->saved && ring_points(v->ring) > 0) {
         view_quorum_differ(s->groups, v, s->saved);
     }

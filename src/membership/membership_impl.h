@@ -128,7 +128,7 @@ bool membership_former_keys_message(const struct membership *c, unsigned word,
 /* Call it once the saved ring is read. */
 void membership_former_keys_restore(struct membership *c);
 /* Updates a view that is about to replace c->view, after its lag is known. */
-void membership_former_keys_on_view(struct membership *c, struct view *v);
+void membership_former_keys_on_view(struct membership *c, struct view *v, usec_t now);
 /* No node lacks a write of this one any more, or it has no records. Frees the state. */
 void membership_former_keys_forget(struct membership *c);
 

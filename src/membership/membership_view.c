@@ -184,7 +184,7 @@ membership_view_step(struct membership *c, usec_t now)
     membership_superseded_on_view(c, v, now); /* the agreement on settings reads its result */
     membership_config_on_view(c, v, now);
     membership_anti_entropy_on_view(c, v, now);
-    membership_former_keys_on_view(c, v);
+    membership_former_keys_on_view(c, v, now);
     membership_stand_in_on_view(c, v, now);
     c->view_ring_digest = c->digest;
     membership_view_take(c, v);

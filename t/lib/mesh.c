@@ -91,6 +91,8 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v->will_return = m->will_return && m->stops[i];
     v->minority = m->minority;
     v->lag = m->lag;
+    v->former_since = m->former_since;
+    memset(v->former, m->former_since != 0 ? 0xff : 0, sizeof v->former);
     for (unsigned k = 0; k < m->count; k++) {
         v->node[view_find(v, mesh_id(k))].is_behind = m->is_behind[k];
         v->node[view_find(v, mesh_id(k))].has_served = m->has_served[k];

@@ -40,6 +40,7 @@ struct mesh {
     bool              was_away[MESH_MAX];       /* its unverified records predate its return */
     bool              is_foreign[MESH_MAX];     /* they are those of another cluster */
     enum view_lag     lag;
+    usec_t            former_since;             /* if set, the nodes have served all keys */
     bool              is_behind[MESH_MAX], has_served[MESH_MAX];
     bool              compares[MESH_MAX];       /* it serves, and resyncs all its keys */
     bool              is_ketama;

@@ -104,3 +104,23 @@ Test(membership_former_keys, repair_that_a_restart_interrupts_is_still_owed)
     cr_assert(not(serving(RETURNS)));
     cr_assert(eq(int, world.node[RETURNS].view->lag, VIEW_LAG_ANY));
 }
+
+Test(membership_former_keys, writes_count_from_the_last_change_that_all_members_have_completed)
+{
+    cluster_with_copies(COUNT);
+    usec_t formed = world.node[RETURNS].view->former_since;
+
+    start(NEW);
+    seeds(NEW, 0, 1);
+    pass(20 * SEC);
+    usec_t joined = world.node[RETURNS].view->former_since;
+
+    cr_assert(lt(i64, formed, joined));
+    world.node[RETURNS].copies_late = true;
+    partition("aaabaa");
+    pass(15 * SEC);
+    partition("aaaaaa");
+    pass(10 * SEC);
+    cr_assert(not(serving(RETURNS)));
+    cr_assert(eq(i64, world.node[RETURNS].view->former_since, joined), "a healing proves nothing");
+}

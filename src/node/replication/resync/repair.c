@@ -185,6 +185,24 @@ value_may_lag(const struct worker *w, const struct record *r, uint64_t hash)
            view_quorum_has(w->view->former, view_quorum_group(w->view, r->key, hash));
 }
 
+/* Returns the version from which this node may have seen such a later value. */
+static uint64_t
+key_lag_from(const struct worker *w, struct slice key, uint64_t hash)
+{
+    struct missed_writes_range missed;
+    uint64_t from = lag_from(w);
+
+    if (w->view->former_since == 0 || view_holds(w->view, key, hash)) {
+        return from;
+    }
+    uint64_t since = store_version_at(w->node->store, w->view->former_since - VIEW_SURE_MARGIN);
+
+    if (missed_writes_find(w, key, hash, &missed) && missed.from < since) {
+        since = missed.from;
+    }
+    return since > from ? since : from;
+}
+
 /* Sets which of this node's doubts apply to the value. */
 static void
 doubts_select(const struct worker *w, const struct record *r, uint64_t hash,
@@ -201,7 +219,7 @@ doubts_select(const struct worker *w, const struct record *r, uint64_t hash,
             probe->ignores = 0;
         }
     } else if (value_may_lag(w, r, hash)) {
-        probe->as_of = lag_from(w);
+        probe->as_of = key_lag_from(w, r->key, hash);
     } else if (missed_writes_find(w, r->key, hash, &missed) && r->version < missed.until) {
         probe->as_of = missed.from;
     }

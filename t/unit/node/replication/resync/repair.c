@@ -634,6 +634,34 @@ Test(repair, older_value_goes_if_a_node_in_a_minority_has_written_and_removed_a_
     }
 }
 
+/* FORMER does not own the key, and one of its filters matches. */
+Test(repair, doubt_from_before_a_complete_ring_change_spares_the_key_of_other_owners)
+{
+    for (int is_before = 0; is_before < 2; is_before++) {
+        unsigned cursor = 0;
+
+        end();
+        begin();
+        struct worker *w = m.node[FORMER].worker;
+        uint64_t version = store_version_at(w->node->store, w->now - 10 * SEC);
+
+        do {
+            sprintf(key, "key%u", cursor++);
+        } while (view_holds(w->view, key_slice(), store_hash(key_slice())));
+        for (unsigned i = 0; i < NODES; i++) {
+            put(i, "a", version);
+        }
+        evict();
+        removals_flood(version + 256);
+        m.sure_until = m.degraded_at = w->now;
+        m.former_since = w->now - (is_before ? 0 : 15 * SEC);
+        m.lag = VIEW_LAG_ANY;
+        take_over(true);
+        resync_await();
+        cr_expect_eq(has_value(NEXT), is_before);
+    }
+}
+
 /* A full replica has evicted most of its copies, so its doubts would delete their keys. */
 Test(repair, evicted_copy_deletes_its_key_only_if_a_node_may_have_missed_that_write)
 {
