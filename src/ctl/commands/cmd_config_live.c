@@ -274,7 +274,7 @@ rows_print(const struct subcommand_call *c, const struct members *m, const bool 
         const struct member_reply *one = &m->poll.reply[i];
         const char *gone = slice_is(one->member.state, "left") ? "it is stopped" : "it is dead";
 
-        if (one->error || one->is_skipped) {
+        if (one->error || (one->is_skipped && !member_list_is_superseded(&one->member))) {
             fflush(stdout);
             fprintf(stderr, "magpiectl: %s: %s\n", one->name, one->error ? one->why.text : gone);
             *ret = SUBCOMMAND_FAILED;

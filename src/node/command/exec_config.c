@@ -86,7 +86,7 @@ relay_new(const struct view *v, struct slice changes)
     }
     snprintf(relay->line, sizeof relay->line, "config set%.*s\r\n", (int)changes.len, changes.ptr);
     for (uint16_t i = 0; i < count; i++) {
-        if (i != v->self) {
+        if (i != v->self && !v->node[i].is_superseded) {
             struct node_config_member *m = &relay->member[relay->count++];
 
             m->id = v->node[i].info.id;
