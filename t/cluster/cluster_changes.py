@@ -75,7 +75,7 @@ def superseded_node_delays_no_change():
         tap.ok(poll(lambda: node.cluster()["superseded"] == "1"), "a new one makes up for it")
         set_all(c, "replicas=3")
         have(c.running(), "its last request no longer counts", replicas="3")
-        succeed(node, "config", "get", "--all", "replicas")
+        says(node, "no differences: 3 nodes", "config", "diff", "--all")
 
 
 def new_node_and_gateways_take_the_values():

@@ -320,7 +320,12 @@ cmd_config_live_diff(struct subcommand_call *c, enum subcommand_exit *ret, struc
     *ret = any && among_nodes ? SUBCOMMAND_NO : SUBCOMMAND_OK;
     e = e ? e : rows_print(c, &m, wanted, ret, d);
     if (!e && among_nodes && *ret == SUBCOMMAND_OK && (c->given & SUBCOMMAND_JSON) == 0) {
-        printf("no differences: %zu %s\n", m.poll.count, m.poll.count == 1 ? "node" : "nodes");
+        size_t asked = 0;
+
+        for (size_t i = 0; i < m.poll.count; i++) {
+            asked += !m.poll.reply[i].is_skipped;
+        }
+        printf("no differences: %zu %s\n", asked, asked == 1 ? "node" : "nodes");
     }
     if (!e && (c->given & SUBCOMMAND_JSON) == 0) {
         settings_text_print(stat_query_of(&m.state), "");
