@@ -451,6 +451,35 @@ put_flash(struct prom *p, struct call *c, struct slice latency)
     buf_free(&rows);
 }
 
+/* Exports "stats apps". A gateway does not, because the nodes include its figures. */
+static void
+put_apps(struct prom *p, struct call *c, struct slice cluster)
+{
+    const char *alone = c->admin->name;
+    struct buf rows = { 0 };
+    struct listed_member m;
+
+    if (!admin_row_equals(cluster, "gateway", "yes")) {
+        admin_ask_optional(c, "stats apps", &rows);
+    }
+    if (put_durations(p, slice_of_buf(&rows), "", "app_duration_seconds")) {
+        put_exports(p, "stats apps", slice_of_buf(&rows));
+        family(p, "app_delay_seconds");
+    }
+    for (struct slice rest = slice_of_buf(&rows); member_list_next(&rest, &m);) {
+        if (member_list_value(&m, "cause").len > 0) {
+            add_text(p, "magpie_app_delay_seconds{peer=\"");
+            add_label_value(p, slice_is(m.name, "-") ? slice_of(alone, strlen(alone)) : m.name);
+            add_text(p, "\",cause=\"");
+            add_label_value(p, member_list_value(&m, "cause"));
+            add_text(p, "\"} ");
+            put_seconds(p, member_list_value(&m, "longest_us"));
+            add_text(p, "\n");
+        }
+    }
+    buf_free(&rows);
+}
+
 void
 admin_metrics(struct call *c)
 {
@@ -489,6 +518,7 @@ admin_metrics(struct call *c)
             put_turns(&p, slice_of_buf(&latency));
             put_flash(&p, c, slice_of_buf(&latency));
         }
+        put_apps(&p, c, slice_of_buf(&cluster));
         put_prefixes(&p, c);
         if (p.open) {
             add_text(&p, "# EOF\n");

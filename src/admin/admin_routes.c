@@ -96,7 +96,7 @@ const struct admin_route admin_routes[] = {
       .answer = JSON_TYPE,
       .help = "Returns the output of \"stats\".",
       .query = { { "of",
-                   "clients, cluster, compression, conns, flash, gateways, history, hotkeys, "
+                   "apps, clients, cluster, compression, conns, flash, gateways, history, hotkeys, "
                    "items, latency, metrics, peers, persist, prefixes, ring, settings, sizes, "
                    "sizing, slabs or slow; default: general statistics." },
                  { "node", "A node's name or ID, or all." },

@@ -145,6 +145,20 @@ hist_count_to(const struct hist *h, uint64_t value)
     return count;
 }
 
+void
+hist_add_to_ranges(const struct hist *h, const uint32_t *bounds, unsigned n, uint64_t *counts)
+{
+    size_t end = buckets_end(h), at = 0;
+
+    for (unsigned i = 0; i <= n; i++) {
+        size_t beyond = i < n ? bucket_of((uint64_t)bounds[i] + 1) : end;
+
+        for (; at < beyond && at < end; at++) {
+            counts[i] += cell_get(&h->bucket[at]);
+        }
+    }
+}
+
 uint64_t
 hist_sum(const struct hist *h)
 {

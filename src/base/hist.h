@@ -58,6 +58,9 @@ void hist_clear(struct hist *h);
 uint64_t hist_count(const struct hist *h);
 /* Counts the values <= value.  Excludes a bucket that extends beyond it. */
 uint64_t hist_count_to(const struct hist *h, uint64_t value);
+/* Adds to counts[i] the values above bounds[i - 1] up to bounds[i], as hist_count_to() divides
+ * them, and the rest to counts[n].  Reads each bucket once, so no count falls between calls. */
+void hist_add_to_ranges(const struct hist *h, const uint32_t *bounds, unsigned n, uint64_t *counts);
 uint64_t hist_sum(const struct hist *h);
 /* Average, rounded down; 0 if empty. */
 uint64_t hist_mean(const struct hist *h);

@@ -9,6 +9,7 @@
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
 #include "node/replication/resync/ownership.h"
+#include "node/stats/client_load.h"
 #include "node/stats/history.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
@@ -33,6 +34,7 @@ struct maintenance {
     int64_t                trainings; /* at the last heap_trim() */
     unsigned               trims_left;
     usec_t                 trim_at;   /* the earliest time of the next */
+    usec_t                 clients_at; /* when a gateway ranks its clients next */
     unsigned               flash_troubles; /* that are logged */
     usec_t                 now;       /* of this step */
     struct thread_worker thread;
@@ -150,6 +152,10 @@ maintenance_step(struct maintenance *u)
     }
     maintenance_trim(u, clock_now());
     u->flash_troubles = flash_report(n, u->flash_troubles, u->now);
+    if (settings_is_gateway(n->settings) && u->now >= u->clients_at) {
+        u->clients_at = u->now + SLEEP_MAX / 2;
+        client_load_report(n, u->now);
+    }
     history_sample(n, clock_now(), clock_wall());
     maintenance_publish(u, u->ctx);
     return sleep < SLEEP_MIN ? SLEEP_MIN

@@ -370,6 +370,7 @@ server_start(struct server *srv)
         http_start(srv->http, srv->workers, &d)) {
         return startup_fail(&d, EX_OSERR);
     }
+    srv->pauses = pause_watch_start(srv->node, &srv->loop); /* it serves without, too */
     if (srv->node->auth != NULL && auth_get_lookup(srv->node->auth) != NULL &&
         cyrus_start(srv->node, srv->workers, &srv->cyrus, &d)) {
         return startup_fail(&d, EX_OSERR);
@@ -402,6 +403,7 @@ server_stop(struct server *srv)
     maintenance_stop(srv->maintenance); /* it wakes workers */
     worker_threads_stop(srv->workers, srv->graceful);
     srv->workers = NULL;
+    pause_watch_stop(srv->pauses);
     worker_rings_close(&srv->rings);
     udp_close(&srv->udp);
     if (srv->loop.ev != NULL) {

@@ -539,9 +539,18 @@ server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
     c->arg = srv;
 }
 
+static void
+server_on_worker_runs(void *arg)
+{
+    struct server *srv = arg;
+
+    pause_watch_keep(srv->pauses);
+}
+
 void
 server_events_bind_workers(struct server *srv, struct worker_threads_config *c)
 {
+    c->runs = server_on_worker_runs;
     c->left = server_on_left;
     c->requested = server_on_request;
     c->wal = server_on_wal;

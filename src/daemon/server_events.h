@@ -14,6 +14,7 @@
 #include "daemon/flash/flash_thread.h"
 #include "daemon/memfile.h"
 #include "daemon/os/startup.h"
+#include "daemon/pause_watch.h"
 #include "daemon/persist/persist.h"
 #include "daemon/watchdog.h"
 #include "net/loop.h"
@@ -53,6 +54,7 @@ struct server {
     struct persist        *persist; /* NULL: no persistence */
     struct flash_thread   *flash;   /* NULL: no flash file */
     struct watchdog        watchdog;
+    struct pause_watch *_Atomic pauses; /* NULL until the workers have started */
     struct ev_signal       signal[SERVER_SIGNALS];
     struct ev_timer        backlog;   /* ends the wait of clients during a cluster node's start */
     struct ev_timer        missed;    /* wakes the loop for config_reload_has_missed() */

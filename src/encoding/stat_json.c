@@ -14,7 +14,7 @@ row_is_name(struct slice name)
 {
     static const char *const names[] = { "self", "name", "node", "ring_digest", "digest",
                                          "zone", "hash", "client", "data_dir", "key",
-                                         "critical_zone",
+                                         "critical_zone", "via",
                                          "clock_peer", "sync_peer", "magpie_version",
                                          "worst_node", "node_name", "prefix", "primary",
                                          "settings_digest" };

@@ -26,6 +26,7 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
                         (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     c->self.features |= CLUSTER_IDENTITY | CLUSTER_GROUP_JOINS | CLUSTER_RELAYS | CLUSTER_VIEWS;
+    c->self.features |= CLUSTER_APP_REPORTS;
     membership_config_init(c);
     c->self.features |= set->witness || set->weight > 0 ? CLUSTER_WITNESSES : 0;
     (void)membership_identity_set_seeds(c, NULL, 0);

@@ -1,6 +1,7 @@
 #include "node/node_setup.h"
 #include "node/auth/auth.h"
 #include "node/auth/login_check.h"
+#include "node/core/app_stats.h"
 #include "node/core/conn_table.h"
 #include "node/core/gateway_table.h"
 #include "node/core/hit_meter.h"
@@ -208,7 +209,8 @@ node_init_usage(struct node *n)
     n->stats_survey = stats_survey_new();
     n->prefix_traffic = shows_keys ? prefix_traffic_new(n->store) : NULL;
     n->slow_history = calloc(1, sizeof *n->slow_history);
-    return n->stats_survey && (n->prefix_traffic || !shows_keys) && n->slow_history;
+    n->apps = app_stats_new();
+    return n->apps && n->stats_survey && (n->prefix_traffic || !shows_keys) && n->slow_history;
 }
 
 struct node *
@@ -300,6 +302,7 @@ node_free(struct node *n)
     stats_survey_free(n->stats_survey);
     prefix_traffic_free(n->prefix_traffic);
     free(n->slow_history);
+    free(n->apps);
     free(n->flash);
     free(atomic_load_explicit(&n->join, memory_order_relaxed));
     node_config_fini(n);

@@ -24,7 +24,7 @@ gateway_codec_write(const struct gateway_report *r, char out[GATEWAY_CODEC_MAX])
     return (size_t)(p - out);
 }
 
-bool
+size_t
 gateway_codec_read(struct slice body, struct gateway_report *ret)
 {
     struct input in = { .rest = body };
@@ -42,5 +42,5 @@ gateway_codec_read(struct slice body, struct gateway_report *ret)
     get_text(&in, ret->name, sizeof ret->name - 1);
     get_text(&in, ret->zone, sizeof ret->zone - 1);
     get_text(&in, ret->release, sizeof ret->release - 1);
-    return !in.bad && ret->id != 0 && ret->name[0] != '\0';
+    return !in.bad && ret->id != 0 && ret->name[0] != '\0' ? body.len - in.rest.len : 0;
 }

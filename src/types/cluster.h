@@ -63,6 +63,7 @@ enum cluster_gap {
 #define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
 #define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
 #define CLUSTER_REMOVALS     256u /* it takes the frames of removal_sync.h */
+#define CLUSTER_APP_REPORTS  512u /* it adds up what gateways report: node/core/app_stats.h */
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
 #define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/copies/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */

@@ -8,6 +8,7 @@
 #include "gateway/gateway.h"
 #include "frames.h"
 #include "gateway_states.h"
+#include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 
 #define STEPS_MAX 100
@@ -84,12 +85,26 @@ state_bring(struct script *s, unsigned what)
 }
 
 static void
+apps_check(struct slice body)
+{
+    char again[APP_CODEC_MAX];
+    struct app_report r;
+
+    if (app_codec_read(body, 0, &r)) {
+        size_t len = app_codec_write(&r, 0, again);
+
+        assert(len <= body.len && memcmp(again, body.ptr, len) == 0);
+    }
+}
+
+static void
 report_check(struct slice body)
 {
     char once[GATEWAY_CODEC_MAX], twice[GATEWAY_CODEC_MAX];
     struct gateway_report r;
     size_t len;
 
+    apps_check(body);
     if (gateway_codec_read(body, &r)) {
         assert(!strpbrk(r.name, " \r\n") && !strpbrk(r.zone, " \r\n") &&
                !strpbrk(r.release, " \r\n"));

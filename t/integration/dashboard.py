@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import browser  # noqa: E402
 import compressing  # noqa: E402
 import flashing  # noqa: E402
+import pauses  # noqa: E402
 import tap  # noqa: E402
 import values  # noqa: E402
 from browser import Browser  # noqa: E402
@@ -22,8 +23,8 @@ from web import ask, port_of  # noqa: E402
 HOSTILE = b"<img/src=x/onerror=document.title='taken'>"
 OWN = "0" * 16
 NAMES = ("node-10", "node-2", "node-3")
-PANELS = ("[...document.querySelectorAll('.verdict, .panel, #members th')].map((one) => "
-          "[one.offsetLeft, one.offsetTop, one.offsetWidth, one.offsetHeight])")
+PANELS = ("[...document.querySelectorAll('.verdict, .panel:not(.lists *), #members th')]"
+          ".map((one) => [one.offsetLeft, one.offsetTop, one.offsetWidth, one.offsetHeight])")
 VERDICT = "document.querySelector('#verdict').innerText"
 
 
@@ -158,7 +159,7 @@ def sees_a_death(page, cluster):
 
 
 def stays_in_place(page, before):
-    """Load, a key's value and a dead node move nothing."""
+    """Load, a key's value and a dead node move nothing above the lists."""
     tap.is_(page.value(PANELS), before, "the layout has not moved")
 
 
@@ -195,6 +196,39 @@ def lists_gateways(page):
             tap.ok(shows(page, "web-1", "#gateways"), "and lists it too")
             cluster.kill(2)
             tap.ok(shows(page, "dead", "#verdict"), "it sees a death", page.value(VERDICT))
+
+
+def names_a_paused_node(page):
+    """All clients use a gateway, and a node is paused six times."""
+    with Cluster(0, wait=False, gossip_profile=None, peer_timeout=None) as cluster:
+        of_node = serving(cluster, 3)[0]
+        cluster.serves()
+        with cluster.gateway("--node-id=web-1", "--http=127.0.0.1:0") as gateway, \
+                pauses.Traffic(gateway, pauses.reads(), clients=4) as traffic:
+            open_page(page, "http://127.0.0.1:%d/" % port_of(gateway))
+            for _ in range(6):
+                traffic.go_on(1000)
+                pauses.pause(cluster.node(2))
+            for where in "gateway", "node":
+                tap.ok(page.wait("/Commands for node-3 took up to [\\d.]+ m?s in the last minute/"
+                                 ".test(document.querySelector('#first').innerText)", 10),
+                       "the page of a %s names the node within 10 s" % where, page.value(VERDICT))
+                tap.ok(shows(page, "web-1 → node-3", "#slow"), "it lists the slow commands")
+                tap.ok(shows(page, "web-1: 127.0.0.1", "#clients"), "and the client")
+                tap.is_(page.value("document.querySelectorAll('#clients tbody tr').length"), 1,
+                        "but not itself")
+                tap.ok(wait_until(lambda: figure(page, "Connections") == "4"), "four connections")
+                page.go("about:blank")
+                page.wait("location.href === 'about:blank'")
+                open_page(page, of_node)
+
+
+def has_no_half_empty_card(page):
+    """The room below the content of each list is the card's padding."""
+    tap.between(page.value(
+        "Math.max(...[...document.querySelectorAll('.lists .panel')].map((card) => "
+        "card.getBoundingClientRect().bottom - Math.max(...[...card.children].map("
+        "(part) => part.getBoundingClientRect().bottom))))"), 0, 30, "cards fit their content")
 
 
 def fill(node):
@@ -400,6 +434,7 @@ FINDINGS = [
     ("nodes[1].lists.cluster.now.keys_behind = 1", "warn", "keys"),
     ("nodes[1].lists.cluster.now.clock_skew = -60", "bad", "clocks"),
     ("view.rates.unanswered = 3", "bad", "unanswered"),
+    ("view.rates.rejected = 3", "bad", "connections"),
     ("view.rates.refused = 3", "bad", "memory"),
     ("nodes[1].isFull = true", "note", "full"),
     ("nodes[1].isFull = true; nodes[1].lastMinute = { evictions: 1, idle: 540 }", "note", "full"),
@@ -450,7 +485,13 @@ SIZING = ("view.sizing = { cluster_hit_ratio: 0.84, cluster_hit_ratio_double: %s
 
 # The same as FINDINGS, and what the first finding then says of copies, memory or flash.
 OLDER = "delete nodes[1].member.partial_copies; nodes[1].lists.general.now.evictions = %d"
+DELAYS = ("nodes[0].lists.apps = { now: { delay_0: { name: 'a', cause: 'node', longest_us: 5e5 }, "
+          "delay_1: { name: 'b', cause: '%s', longest_us: %d } } }")
 COPIES = [
+    (DELAYS % ("node", 450000), "Commands for a took up to 500 ms in the last minute."),
+    (DELAYS % ("replica", 450000), "Commands for b took up to 450 ms"),
+    (DELAYS % ("pause", 110000), "Commands for a"),
+    (DELAYS % ("gateway", 600000), "Commands through gateway b"),
     ("", "3 nodes, each key on 2."),
     ("Object.assign(nodes[1].member, { slow: 'demoted', round_trip: 0.18 })",
      "n1 is demoted for being slow, round trip 180 ms."),
@@ -571,6 +612,7 @@ def in_a_browser():
         address = serving(cluster, 3)[0]
         page.size(1280, 900)
         tap.guarded(shows_the_cluster, page, cluster, address)
+        tap.guarded(has_no_half_empty_card, page)
         layout = page.value(PANELS)
         for function, *args in (
                 (updates, cluster), (finds_keys, cluster), (stays_in_place, layout), (can_be_read,),
@@ -585,6 +627,7 @@ def in_a_browser():
         tap.guarded(says_no_majority, page)
         tap.guarded(lists_a_superseded_node, page)
         tap.guarded(lists_gateways, page)
+        tap.guarded(names_a_paused_node, page)
         tap.guarded(names_a_node_with_other_settings, page)
         tap.guarded(wants_a_token, page)
 

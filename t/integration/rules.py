@@ -60,6 +60,7 @@ def text_of(path):
 
 
 USED = set(re.findall(r"\bmagpie_\w+", text_of(RULES) + text_of(grafana.FILE)))
+USED.remove("magpie_app_delay_seconds")  # it depends on the load of this machine
 
 
 def scrape(node):
@@ -371,12 +372,20 @@ def connections(*options):
 
 
 def slow(kind, seconds):
-    """The busy cluster, if its commands of one kind had taken that long."""
+    """The busy cluster, if its commands of one kind had taken that long.  None: all commands, as
+    applications see them."""
+    start = '_seconds_bucket{command="%s",' % kind if kind else "_app_duration_seconds_bucket{"
+
     def is_below(name):
-        bound = re.search(r'_seconds_bucket{command="%s",le="([^"]+)"}' % kind, name)
+        bound = re.search(start + r'le="([^"]+)"}', name)
         return bound and float(bound[1]) < seconds
     return [(before, {name: (before if is_below(name) else during)[name] for name in before})
             for before, during in BUSY]
+
+
+def reported(name, value):
+    """The busy cluster, if a gateway that is not scraped had reported this."""
+    return [(before, {**during, name: value}) for before, during in BUSY]
 
 
 def certificate():
@@ -462,7 +471,7 @@ CONDITIONS = [
     ("flash fails", lambda: flash(fails=True), "FlashDegraded"),
     ("a certificate ends", certificate, "CertificateEnds"),
     ("a file is invalid", invalid_file, "FileNotLoaded"),
-    ("a primary hangs", forwarding, "ForwardingFails"),
+    ("a primary hangs", forwarding, "ForwardingFails AppsUnanswered"),
     ("new items are evicted", evicts_early, "EvictsEarly"),
     ("old items are evicted", evicts_late, ""),
     ("all hits have a copy", surviving, ""),
@@ -473,6 +482,13 @@ CONDITIONS = [
     ("gets take 5 ms", lambda: slow("get", 0.005), ""),
     ("gets take 20 ms", lambda: slow("get", 0.02), "Slow"),
     ("forwarding takes 20 ms", lambda: slow("forwarded", 0.02), "Slow"),
+    ("clients of gateways wait 20 ms", lambda: slow(None, 0.02), "AppsSlow"),
+    ("a node pauses again and again",
+     lambda: reported('magpie_app_delay_seconds{peer="n1",cause="pause"}', 0.45), "AppsDelayed"),
+    ("a gateway gets no answers", lambda: reported("magpie_app_unanswered_total", 50),
+     "AppsUnanswered"),
+    ("a gateway rejects connections", lambda: reported("magpie_app_rejected_connections_total", 5),
+     "AppsRejected"),
 ]
 
 

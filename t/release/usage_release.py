@@ -12,8 +12,9 @@ import releases  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from gateway_checks import forwards  # noqa: E402
 from prefix_reports import ctl, fill, keys_in  # noqa: E402
-from server import program_exists  # noqa: E402
+from server import program_exists, wait_until  # noqa: E402
 
 
 def older_node_makes_the_answer_partial():
@@ -39,6 +40,19 @@ def older_node_makes_the_answer_partial():
         tap.ok("only 1 of 2 nodes" in text and "1 of 2 servers are too old" in text, "top", text)
 
 
+def gateway_and_nodes_differ_in_release():
+    """Release 0.3.0 has gateways, but no reports about applications."""
+    old = {"program": releases.magpied(releases.RELEASES["0.3.0"])}
+    for of_nodes, of_gateway, words in (
+        (old, {}, "1 connection; only this gateway reports"),
+        ({}, old, "1 at gateways; gateways too old to report more: 1"),
+    ):
+        with Cluster(2, **of_nodes) as cluster, cluster.gateway(**of_gateway) as gateway:
+            tap.ok(forwards(gateway), "the gateway forwards")
+            with gateway.conn():
+                tap.ok(wait_until(lambda w=words: w in ctl(gateway, "status")[1]), words)
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([older_node_makes_the_answer_partial])
+    tap.run([older_node_makes_the_answer_partial, gateway_and_nodes_differ_in_release])

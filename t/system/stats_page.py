@@ -18,14 +18,17 @@ from cluster import Cluster  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
-                "NAME": '[^"]+', "VERSION": r"[\d.]+",
+                "NAME": '[^"]+', "VERSION": r"[\d.]+", "CAUSE": r"\w+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
           "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
-          "clients", "slow", "sizing", "extstore")
+          "clients", "slow", "sizing", "apps", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_FAULT = {"problem", "critical_zone"}  # t/cluster/gateways.py, t/scenarios/sites.py
+NEED_GATEWAY_OR_DELAY = {  # t/cluster/apps.py
+    "client_N:address", "client_N:via", "client_N:rate", "client_N:byte_rate", "delay_N:name",
+    "delay_N:cause", "delay_N:longest_us", 'magpie_app_delay_seconds{peer="NAME",cause="CAUSE"}'}
 NEED_ZSTD = {"N:compressed_items", "N:ratio", "N:saved_bytes",
              *('magpie_slab_%s{class="N"}' % name for name in (
                  "compressed_items", "compression_ratio", "compression_saved_bytes"))}
@@ -121,7 +124,7 @@ def page_matches_running_nodes():
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
     metrics += collect_survival() + collect_flash(shown) + (more or "")
-    absent = NEED_TLS | NEED_FAULT | (set() if more else NEED_ZSTD)
+    absent = NEED_TLS | NEED_GATEWAY_OR_DELAY | NEED_FAULT | (set() if more else NEED_ZSTD)
     text = page("statistics.md")
     sections = dict(part.split("\n", 1) for part in text.split("\n## "))
     shown["settings"] -= set(re.findall(r"^\| `.* `(\w+)` \|$", page("settings.md"), re.M))

@@ -2,11 +2,12 @@
 //
 // contrib/monitoring/grafana.json has a panel with the same title for each.
 
+import { ofGateways } from "./apps.js";
 import { Chart } from "./chart.js";
 import { byId, make, say } from "./dom.js";
 import { flashOf } from "./flash.js";
-import { bytes, cores, count, percent, roughly, usec } from "./format.js";
-import { combine } from "./history.js";
+import { bytes, cores, count, many, percent, roughly, usec } from "./format.js";
+import { combine, combineAll } from "./history.js";
 import { sum } from "./rates.js";
 
 // The top of an axis: a round number that is not below the highest value.
@@ -41,7 +42,7 @@ export const CHARTS = [
     },
     {
         title: "Latency",
-        hint: "Time from receiving a command to its reply, with forwarding, on the slowest node",
+        hint: "Time from receiving a command to its reply, at gateways and nodes together",
         format: usec,
         big: (f) => f.p99,
         note: () => "p99",
@@ -63,7 +64,7 @@ export const CHARTS = [
     },
     {
         title: "Connections",
-        hint: "Open client connections, and those rejected at max_connections",
+        hint: "Client connections at gateways and nodes, and those rejected at max_connections",
         format: count,
         top: DECIMAL,
         lines: [
@@ -190,7 +191,8 @@ export class Charts {
         const id = byId("of").value;
         const nodes = view.nodes.filter((node) => !id || node.id === id);
         const rows = view.history.rows(id, Number(byId("span").value));
-        const now = combine(nodes.map((node) => node.rates));
+        const figures = nodes.map((node) => node.rates);
+        const now = id ? combine(figures) : { ...combineAll(figures), ...view.rates };
         if (!this.#flashCharts && view.nodes.some(flashOf)) {
             byId("flash-charts").hidden = false;
             this.#flashCharts = FLASH_CHARTS.map((spec) => new Chart(byId("flash-charts"), spec));
@@ -201,7 +203,13 @@ export class Charts {
             lacking.length > 2
                 ? `${lacking.length} nodes`
                 : lacking.map(({ name }) => name).join(", ");
-        say(byId("scope-note"), lacking.length > 0 ? `the past of ${names} is missing` : "");
+        const older = ofGateways(view, "older_gateways");
+        const notes = [
+            lacking.length > 0 && `the past of ${names} is missing`,
+            id && Object.keys(view.gateways).length > 0 && "measured at the node, not at gateways",
+            !id && older > 0 && `without latency and errors at ${many(older, "older gateway")}`,
+        ];
+        say(byId("scope-note"), notes.filter(Boolean).join("; "));
     }
 
     // Rebuilds the list only if it changed: the reader may have it open.

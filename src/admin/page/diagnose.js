@@ -9,6 +9,7 @@
 //   good
 
 import { largestPrefix, memoryAdvice } from "./advice.js";
+import { crowded, delayed } from "./apps.js";
 import { DEVICES, flashOf, LIMITS } from "./flash.js";
 import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
 import { combine } from "./history.js";
@@ -290,24 +291,6 @@ function* flashDevices({ nodes }) {
     }
 }
 
-function* full({ nodes }) {
-    const crowded = nodes.filter(
-        (node) =>
-            node.rates.rejected > 0 ||
-            node.lists.general?.now.accepting_conns === 0 ||
-            node.lists.general?.now.accepting_conns === false,
-    );
-    if (crowded.length > 0) {
-        yield {
-            level: "bad",
-            key: "connections",
-            patience: 2000,
-            what: `${names(crowded)} ${are(crowded)} at max_connections: new clients fail.`,
-            todo: "Raise max_connections, or find the client that opens so many.",
-        };
-    }
-}
-
 function* memory({ rates }) {
     if (rates.refused > 0) {
         yield {
@@ -544,7 +527,7 @@ const CHECKS = [
     unanswered,
     away,
     memory,
-    full,
+    (view) => crowded(view, names),
     disagreeing,
     clocks,
     silent,
@@ -553,6 +536,7 @@ const CHECKS = [
     slow,
     disks,
     flashDevices,
+    delayed,
     replaced,
     lostWitnesses,
     criticalZone,

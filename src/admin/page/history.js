@@ -3,7 +3,7 @@
 // Each node has its own history ("stats history").  The page keeps what it has read, so the past
 // of a node that dies stays in the charts.
 
-import { sum } from "./rates.js";
+import { percentiles, sum } from "./rates.js";
 
 const STEP = 5; // seconds between samples
 const HOUR = 3600;
@@ -59,6 +59,22 @@ const lowest = (rows, name) => {
     return values.length > 0 ? Math.min(...values) : null;
 };
 
+// A node's share of what applications have experienced; null if it is too old to tell.
+function appsOf(samples) {
+    if (samples[0].app_errors === undefined) {
+        return null;
+    }
+    const rate = (name) => (1000 * total(samples, name)) / (total(samples, "ms") || 1);
+    const buckets = Object.keys(samples[0]).filter((name) => /^app_(\d+|longer)$/.test(name));
+    return {
+        errors: rate("app_errors"),
+        unanswered: rate("app_unanswered"),
+        rejected: rate("app_rejected"),
+        connections: total(samples, "gateway_connections") / samples.length,
+        buckets: buckets.map((name) => [Number(name.slice(4)) || Infinity, total(samples, name)]),
+    };
+}
+
 // The figures of one node over some of its samples.  Rates are per second.
 function figuresOf(samples) {
     return {
@@ -67,6 +83,7 @@ function figuresOf(samples) {
         ...mapped(WAITS, (name) => highest(samples, name)),
         idle: meanIdle(samples, "evicted_idle_seconds"),
         safe: lowest(samples, "safe_seconds"),
+        apps: appsOf(samples),
     };
 }
 
@@ -82,6 +99,28 @@ export function combine(figures) {
         ),
         safe: lowest(figures, "safe"),
     };
+}
+
+// The same for all nodes, with the clients of gateways.  Histograms do add up.
+export function combineAll(figures) {
+    const all = combine(figures);
+    const shares = figures.flatMap(({ apps }) => apps ?? []);
+    const older = figures.filter(({ apps }) => !apps);
+    const times = new Map();
+    for (const { buckets } of shares) {
+        let upTo = 0;
+        for (const [bound, commands] of buckets) {
+            upTo += commands;
+            times.set(bound, (times.get(bound) ?? 0) + upTo);
+        }
+    }
+    for (const name of ["errors", "unanswered", "rejected"]) {
+        all[name] = total([...shares, ...older], name);
+    }
+    for (const name of times.get(Infinity) > 0 ? ["p50", "p99", "p999"] : []) {
+        all[name] = highest([percentiles(times), ...older], name);
+    }
+    return { ...all, connections: sum([all.connections, highest(shares, "connections")]) };
 }
 
 class NodeHistory {
@@ -193,7 +232,7 @@ export class History {
         for (let from = Math.floor((end - shown) / step) * step; from < end; from += step) {
             const time = Math.min(from + step, end);
             const figures = nodes.map((node) => node.between(from, time)).filter(Boolean);
-            rows.push({ time, ...combine(figures) });
+            rows.push({ time, ...(id ? combine : combineAll)(figures) });
         }
         return rows;
     }

@@ -1,10 +1,12 @@
-// lists.js - what causes the load: the busiest clients, hot keys, and the last slow commands.
+// lists.js - what causes the load: the busiest clients, hot keys, and slow commands.
 
+import { entriesOf as appEntriesOf, serversOf } from "./apps.js";
 import { byId, say } from "./dom.js";
 import { bytes, clock, count, NOTHING, printable, usec, word } from "./format.js";
 import { Table } from "./table.js";
 
 const ROWS = 6;
+const RECENT = 60000; // ms
 
 function decoded(text) {
     try {
@@ -59,18 +61,31 @@ function ranking(id, caption, first, empty) {
     return new Table(byId(id), caption, columns, empty);
 }
 
-function slowCommands(nodes) {
-    return listsOf(nodes, "slow")
-        .flatMap((list, i) => entriesOf(list).map((one) => ({ ...one, node: nodes[i].name })))
-        .sort((a, b) => a.age_ms - b.age_ms)
+// Each node lists the clients of all gateways, so the highest figure of each counts.
+function gatewayClients(servers) {
+    const all = servers
+        .flatMap((server) => appEntriesOf(server, "client"))
+        .map((one) => ({ ...one, address: one.via ? `${one.via}: ${one.address}` : one.address }))
+        .sort((a, b) => a.rate - b.rate);
+    return [...new Map(all.map((one) => [one.address, one])).values()];
+}
+
+// The slowest of the last minute come first, then the newest.
+function slowCommands(servers) {
+    const weight = (one) => (one.age_ms < RECENT ? one.us : -one.age_ms);
+    const listOf = (server) =>
+        server.lists.apps ? appEntriesOf(server, "slow") : entriesOf(server.lists.slow?.now);
+    return servers
+        .flatMap((server) => listOf(server).map((one) => ({ ...one, at: one.via ?? server.name })))
+        .sort((a, b) => weight(b) - weight(a))
         .slice(0, ROWS);
 }
 
-function slowCommand({ command, key, node, primary, commands }) {
+function slowCommand({ command, key, at, primary, commands }) {
     const text = printable(`${command ?? NOTHING} ${decoded(key ?? "")}`);
-    const where = primary ? `${node}, forwarded to ${printable(primary)}` : node;
+    const where = printable(primary ? `${at} → ${primary}` : at);
     const batch = commands > 1 ? `, with ${commands - 1} other commands` : "";
-    return { text, note: key ? "" : node, title: `${text} on ${where}${batch}` };
+    return { text, note: where, title: `${text} on ${where}${batch}` };
 }
 
 export class Lists {
@@ -87,12 +102,14 @@ export class Lists {
         "No slow commands.",
     );
 
-    show({ nodes, gatewayClients }) {
-        const clients = [...listsOf(nodes, "clients"), gatewayClients];
+    show(view) {
+        const { nodes } = view;
+        const servers = serversOf(view);
+        const clients = [...listsOf(servers, "clients"), gatewayClients(servers)];
         const limits = listsOf(nodes, "slow").flatMap((list) => list?.limit_us ?? []);
         this.#clients.show(busiest(clients, "address"), ({ name }) => name);
         this.#hot.show(busiest(listsOf(nodes, "hot"), "key"), ({ name }) => name);
-        this.#slow.show(slowCommands(nodes), (_, at) => at);
+        this.#slow.show(slowCommands(servers), (_, at) => at);
         say(byId("slow-note"), limits.length > 0 ? `above ${usec(Math.min(...limits))}` : "");
     }
 }

@@ -1,6 +1,7 @@
 // main.js - looks at the cluster once a second and shows what it sees.
 
 import { hasToken, keepToken, TokenWanted } from "./api.js";
+import { appFigures } from "./apps.js";
 import { Charts } from "./charts.js";
 import { nodeColor } from "./colors.js";
 import { Doctor, isFull } from "./diagnose.js";
@@ -42,10 +43,13 @@ function complete(view) {
         node.lastMinute = view.history.recent(node.id, 60);
         node.isFull = isFull(node);
     }
-    const names = ["refused", "unanswered"];
-    view.rates = Object.fromEntries(
-        names.map((name) => [name, sum(view.nodes.map((node) => node.rates[name]))]),
-    );
+    if (view.gateway) {
+        view.gateway.rates = { connections: view.gateway.lists.general?.now.curr_connections };
+    }
+    view.rates = {
+        refused: sum(view.nodes.map((node) => node.rates.refused)),
+        ...appFigures(view),
+    };
     return view;
 }
 

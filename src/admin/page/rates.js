@@ -59,11 +59,7 @@ export function ratesOf(node, recent) {
     return {
         ...recent,
         ...Object.fromEntries(Object.entries(live).filter(([, value]) => value !== null)),
-        ...(isLive && {
-            p50: quantile(times, 0.5),
-            p99: quantile(times, 0.99),
-            p999: quantile(times, 0.999),
-        }),
+        ...(isLive && percentiles(times)),
     };
 }
 
@@ -76,7 +72,7 @@ export function sum(values) {
 // -- latency ------------------------------------------------------------------------------------
 
 // Adds how often each bound was kept between two looks to totals: bound -> count.
-function addBuckets(totals, now, before) {
+export function addBuckets(totals, now, before) {
     for (const [name, value] of Object.entries(now)) {
         if (name.startsWith("le_")) {
             const bound = Number(name.slice(3));
@@ -93,7 +89,7 @@ function addBuckets(totals, now, before) {
 //
 // A node executes about as many commands for other nodes as it forwards.  Those have no client
 // here, so that many are taken from its own.
-function waits({ lists: { latency } }) {
+export function waits({ lists: { latency } }) {
     const own = new Map(),
         forwarded = new Map();
     for (const [kind, now] of Object.entries(latency?.before ? latency.now : {})) {
@@ -110,6 +106,12 @@ function waits({ lists: { latency } }) {
     }
     return totals;
 }
+
+export const percentiles = (totals) => ({
+    p50: quantile(totals, 0.5),
+    p99: quantile(totals, 0.99),
+    p999: quantile(totals, 0.999),
+});
 
 // The time that a share of the commands did not exceed, read off a straight line between bounds.
 function quantile(totals, share) {

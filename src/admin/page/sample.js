@@ -24,6 +24,19 @@ const SLOW = [
 const SLOW_EVERY = 3;
 const USAGE_EVERY = 5000; // ms at least; each node surveys its items for the answer
 
+// Each list is kept with the one of two looks before: over one second the moments at which nodes
+// are asked would count for too much.
+function keep(lists, name, stats) {
+    const last = lists[name];
+    lists[name] = { at: performance.now(), now: stats, last, before: last?.last ?? last };
+    if (last) {
+        last.last = last.before = null; // no chain of all that ever was
+    }
+}
+
+// An older node would count each request for "stats apps" as an error of a client.
+const isOlder = (member) => /^0\.[123]\./.test(member.magpie_version ?? "0.1.0");
+
 export class Sampler {
     #turn = 0;
     #nodes = new Map(); // by id
@@ -31,7 +44,7 @@ export class Sampler {
     #ring = null;
     #ringView = null;
     #gateways = {}; // by id
-    #gatewayClients = null; // if the page is that of a gateway
+    #gateway = null; // the page's own, while no node reports for it
     #sizing = null;
     #usage = null;
     #usageDue = 0;
@@ -40,23 +53,24 @@ export class Sampler {
     async look() {
         const isSlow = this.#turn++ % SLOW_EVERY === 0;
         const lists = isSlow ? [...FAST, ...SLOW] : FAST;
-        const [cluster, ...answers] = await Promise.all([
-            ask("cluster"),
+        const members = ask("cluster");
+        const [cluster, apps, ...answers] = await Promise.all([
+            members,
+            members.then((answer) => this.#listApps(answer)),
             ...lists.map(([of]) => this.#list(of)),
         ]);
         this.#members(cluster);
         answers.forEach((nodes, i) => this.#take(lists[i][1], nodes));
+        this.#take("apps", apps);
+        const isUnreported = cluster.gateway && !apps.some(({ stats }) => stats);
+        this.#gateway = isUnreported ? await this.#lookAtOwnGateway() : null;
         const hasChanged = await this.#lookAtRing(cluster);
         if (isSlow || hasChanged) {
             const since = this.#history.since();
             this.#history.take(await this.#list(`history&since=${since}`), since);
         }
         if (isSlow) {
-            [this.#sizing, this.#gatewayClients] = await Promise.all([
-                this.#own("sizing"),
-                cluster.gateway ? this.#own("clients") : null,
-                this.#lookAtGateways(),
-            ]);
+            [this.#sizing] = await Promise.all([this.#own("sizing"), this.#lookAtGateways()]);
         }
         if (performance.now() >= this.#usageDue) {
             this.#lookAtUsage();
@@ -66,7 +80,7 @@ export class Sampler {
             cluster,
             ring: this.#ring,
             gateways: this.#gateways,
-            gatewayClients: this.#gatewayClients,
+            gateway: this.#gateway,
             sizing: this.#sizing,
             usage: this.#usage,
             history: this.#history,
@@ -90,6 +104,26 @@ export class Sampler {
     // A list of the page's own node, or null.
     async #own(of) {
         return (await ask(`stats?of=${of}`).catch(() => null))?.stats ?? null;
+    }
+
+    async #listApps(cluster) {
+        const living = cluster.members.filter(({ state }) => !["dead", "left"].includes(state));
+        const newer = living.filter((member) => !isOlder(member));
+        if (newer.length === living.length) {
+            return this.#list("apps");
+        }
+        return Promise.all(
+            newer.map(({ node }) => ask(`stats?of=apps&node=${node}`).catch(() => ({ node }))),
+        );
+    }
+
+    async #lookAtOwnGateway() {
+        const gateway = this.#gateway ?? { name: "this gateway", lists: {} };
+        keep(gateway.lists, "general", (await ask("stats")).stats);
+        for (const name of ["apps", "clients"]) {
+            keep(gateway.lists, name, (await this.#own(name)) ?? {});
+        }
+        return gateway;
     }
 
     // No look waits for this.  It is rarer where it takes long, in a large cluster.
@@ -117,26 +151,22 @@ export class Sampler {
             node.client = member.client;
             node.name = nameOf(member);
             node.member = member;
+            if (isOlder(member)) {
+                delete node.lists.apps; // after a rollback
+            }
             node.isSelf = member.node === cluster.self;
             this.#nodes.set(member.node, node);
         }
     }
 
-    // Each list is kept with the one of two looks before: over one second the moments at which
-    // nodes are asked would count for too much.
     #take(name, answers) {
-        const now = performance.now();
         for (const answer of answers) {
             const node = this.#nodes.get(answer.node);
             if (!node) {
                 continue; // it came between two questions
             }
             if (answer.stats) {
-                const last = node.lists[name];
-                node.lists[name] = { at: now, now: answer.stats, last, before: last?.last ?? last };
-                if (last) {
-                    last.last = last.before = null; // no chain of all that ever was
-                }
+                keep(node.lists, name, answer.stats);
             }
             if (name === "general") {
                 node.error = answer.error ?? null;

@@ -96,7 +96,7 @@ export class Usage {
             more?.text ??
                 (hasFlash
                     ? "There is no estimate for nodes with flash."
-                    : sizing?.state === "off" && !view.gatewayClients
+                    : sizing?.state === "off" && !view.cluster.gateway
                       ? "There is no estimate with -M or an item limit."
                       : "Not known yet: too few reads, or a node does not report."),
         );

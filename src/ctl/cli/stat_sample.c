@@ -28,10 +28,23 @@ bound_add(struct stat_sample *s, uint64_t us, uint64_t count)
 }
 
 static void
+row_add(struct stat_sample *s, struct slice what, uint64_t n)
+{
+    uint64_t us;
+
+    if (slice_is(what, "count")) {
+        s->timed += n;
+    } else if (what.len > 3 && memcmp(what.ptr, "le_", 3) == 0 &&
+               num_parse_u64(slice_from(what, 3), &us)) {
+        bound_add(s, us, n);
+    }
+}
+
+static void
 latency_read(struct stat_sample *s, struct slice rows)
 {
     struct slice name, value;
-    uint64_t n, us;
+    uint64_t n;
 
     while (stat_rows_next(&rows, &name, &value)) {
         const char *colon = name.len > 0 ? memchr(name.ptr, ':', name.len) : NULL;
@@ -42,11 +55,20 @@ latency_read(struct stat_sample *s, struct slice rows)
              memcmp(name.ptr, FORWARDED, sizeof FORWARDED - 1) == 0)) {
             continue;
         }
-        if (slice_is(what, "count")) {
-            s->timed += n;
-        } else if (what.len > 3 && memcmp(what.ptr, "le_", 3) == 0 &&
-                   num_parse_u64(slice_from(what, 3), &us)) {
-            bound_add(s, us, n);
+        row_add(s, what, n);
+    }
+}
+
+void
+stat_sample_add_latency(struct stat_sample *s, struct slice rows, struct slice prefix)
+{
+    struct slice name, value;
+    uint64_t n;
+
+    while (stat_rows_next(&rows, &name, &value)) {
+        if (name.len > prefix.len && memcmp(name.ptr, prefix.ptr, prefix.len) == 0 &&
+            num_parse_u64(value, &n)) {
+            row_add(s, slice_from(name, prefix.len), n);
         }
     }
 }

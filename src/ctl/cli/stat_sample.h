@@ -23,6 +23,8 @@ struct stat_sample {
 
 /* Rows of "stats" and of "stats latency" (maybe empty), see stat_query.h. */
 void stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct slice latency);
+/* Adds the rows PREFIXcount and PREFIXle_N to the histogram. */
+void stat_sample_add_latency(struct stat_sample *s, struct slice rows, struct slice prefix);
 /* Returns a counter's increase per second between the samples. */
 double stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now,
                         uint64_t from, uint64_t to);

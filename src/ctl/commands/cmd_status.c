@@ -2,6 +2,7 @@
  * cmd_status.c - implements status and version. Tested in t/system/ctl.py.
  */
 #include "base/num.h"
+#include "ctl/cli/app_sum.h"
 #include "ctl/cli/copies_text.h"
 #include "ctl/cli/flash_text.h"
 #include "ctl/cli/output.h"
@@ -385,7 +386,17 @@ struct status {
     struct buf rows, self, cluster, recovery, compression, sizing;
     struct buf flash, latency; /* empty without flash */
     struct prefix_poll_keys keys; /* of a cluster */
+    struct app_sum apps;
 };
+
+/* text may be NULL. */
+static void
+status_print_line(const char *label, const char *text)
+{
+    if (text) {
+        printf("%-12s %s\n", label, text);
+    }
+}
 
 static err_t
 status_ask_flash(struct text_client *l, struct status *st, struct err_detail *d)
@@ -454,6 +465,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     if (st->flash.len > 0) {
         status_say_flash(&s, st);
     }
+    app_sum_json(&st->apps, &s.json);
     sizing_text_say(&s.json, stat_query_of(&st->sizing));
     json_put_bool(&s.json, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
@@ -481,6 +493,8 @@ err_t
 cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
     struct status st = { .rows = { 0 } };
+    struct member_poll poll = { .link = &c->link, .connector = &c->members };
+    char text[APP_SUM_TEXT_MAX];
     err_t e = stat_query_ask(&c->link, "stats", &st.rows, d);
 
     (void)ret;
@@ -490,14 +504,23 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     e = e ? e : status_ask_optional(&c->link, "stats compression", &st.compression, d);
     e = e ? e : status_ask_optional(&c->link, "stats sizing", &st.sizing, d);
     e = e ? e : status_ask_flash(&c->link, &st, d);
+    if (!e) {
+        poll.cluster = stat_query_of(&st.cluster);
+        app_sum_fetch(&poll, &st.apps);
+    }
     if (!e && st.cluster.len > 0) {
         st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
     }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         e = status_say(c, &st, d);
     } else if (!e) {
+        status_print_line("warning", app_sum_delay_text(&st.apps, text));
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
         status_print(stat_query_of(&st.rows), stat_query_of(&st.cluster));
+        if (st.cluster.len > 0) {
+            status_print_line("applications", app_sum_connections_text(&st.apps, text));
+        }
+        status_print_line("last minute", app_sum_minute_text(&st.apps, text));
         sizing_text_print(stdout, stat_query_of(&st.sizing), st.cluster.len > 0);
         status_print_compression(stat_query_of(&st.compression));
         if (st.flash.len > 0) {

@@ -3,6 +3,7 @@
  *
  * Tested in t/system/ctl.py and t/integration/shell_terminal.py.
  */
+#include "ctl/cli/app_sum.h"
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/output.h"
 #include "ctl/cli/prefix_poll.h"
@@ -35,6 +36,7 @@ struct top {
     size_t                  places;
     char                    asked[CLUSTER_NAME_MAX]; /* fallback source of the member list */
     struct top_load         load;
+    struct app_sum          apps;
     struct prefix_poll_keys keys;
     usec_t                  keys_at; /* when they were counted; 0: never */
     bool                    is_cluster;
@@ -131,7 +133,8 @@ top_ask(struct top *t, struct buf *ret, struct err_detail *d)
     return e;
 }
 
-/* Adds up the lists of the nodes that have answered, and those of the gateway that was asked. */
+/* Adds up the lists of the nodes that have answered, which include the gateways.  Adds those of
+ * the gateway that was asked if it or the nodes are too old for that. */
 static void
 top_take_load(struct top *t, const struct member_poll *poll)
 {
@@ -147,9 +150,13 @@ top_take_load(struct top *t, const struct member_poll *poll)
             top_load_add(&t->load, r->name, rows);
         }
     }
-    t->load.gateways = (unsigned)stat_query_number(poll->cluster, "gateways");
+    t->load.gateways = t->apps.answered > 0
+                           ? (unsigned)t->apps.older_gateways
+                           : (unsigned)stat_query_number(poll->cluster, "gateways");
     if (slice_is(stat_rows_find(poll->cluster, "gateway"), "yes") &&
-        !top_load_ask(poll->link, &own, &ignored)) {
+        (t->apps.answered == 0 || t->load.gateways > 0) &&
+        !top_load_ask(poll->link, &own, &ignored) &&
+        (t->apps.answered == 0 || !top_load_has_apps(stat_query_of(&own)))) {
         top_load_add(&t->load, poll->link->address, stat_query_of(&own));
         t->load.gateways -= t->load.gateways > 0;
     }
@@ -193,6 +200,7 @@ top_look(struct top *t, struct err_detail *d)
         }
     }
     if (!e) {
+        app_sum_of_poll(&poll, &t->apps);
         top_take_load(t, &poll);
         top_count_keys(t, &poll);
     }
@@ -264,6 +272,24 @@ top_sum(const struct top *t, struct buf *out)
            (!t->is_cluster || buf_printf(out, "%s\n", prefix_poll_keys_text(&t->keys, keys)));
 }
 
+/* text may be NULL.  Returns false if out of memory. */
+static bool
+line_add(struct buf *out, const char *label, const char *text)
+{
+    return !text || buf_printf(out, "%s%s\n", label, text);
+}
+
+/* Appends the lines above the table of nodes. */
+static bool
+top_head(const struct top *t, struct buf *out)
+{
+    char text[APP_SUM_TEXT_MAX];
+
+    return line_add(out, "", app_sum_delay_text(&t->apps, text)) && top_sum(t, out) &&
+           line_add(out, "applications: ", app_sum_connections_text(&t->apps, text)) &&
+           line_add(out, "last minute: ", app_sum_minute_text(&t->apps, text));
+}
+
 static err_t
 top_show(struct top *t, struct screen *live, struct err_detail *d)
 {
@@ -282,11 +308,12 @@ top_show(struct top *t, struct screen *live, struct err_detail *d)
         output_begin(&s);
         text_table_json(&s.json, "nodes", &table);
         prefix_poll_keys_json(&t->keys, &s.json);
+        app_sum_json(&t->apps, &s.json);
         top_load_json(&t->load, &s.json);
         e = output_end(&s, d);
         fflush(stdout);
     } else {
-        e = top_sum(t, &text) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
+        e = top_head(t, &text) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
         e = e ? e : text_table_print(&table, &text, d);
         e = e ? e : top_load_print(&t->load, screen_room(live) - live->has_keys, &text, d);
         if (!e && live->has_keys && !buf_printf(&text, "q ends\n")) {

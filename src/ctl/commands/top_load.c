@@ -1,5 +1,6 @@
 #include "ctl/commands/top_load.h"
 #include "base/num.h"
+#include "ctl/cli/app_sum.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/text_table.h"
 #include "encoding/key_prefix.h"
@@ -13,12 +14,15 @@
 
 #define ROWS_TEXT 5u  /* of each ranking, if the screen has room */
 #define ROWS_JSON 20u /* likewise */
+#define RECENT_MS 60000u
 #define KEY_WIDTH 48u /* bytes on the screen */
 
 struct source {
     char name[KEY_PREFIX_TEXT_MAX(KEY_MAX)];
+    char gateway[CLUSTER_NAME_MAX]; /* of a client on that gateway's machine */
     uint64_t rate, byte_rate;
-    bool has_bytes; /* an older node reports none */
+    uint64_t gateway_rate, gateway_byte_rate; /* their parts through gateways */
+    bool has_bytes;                           /* an older node reports none */
     bool is_shown;
 };
 
@@ -32,6 +36,7 @@ static const struct text_table_column client_columns[] = {
     { "BUSIEST CLIENTS", "address", .kind = TEXT_TABLE_TEXT },
     { "COMMANDS/S", "ops_per_second", .kind = TEXT_TABLE_NUMBER },
     { "BYTES/S", "bytes_per_second", .kind = TEXT_TABLE_BYTES },
+    { "GATEWAY", "gateway", TEXT_TABLE_TEXT, .usual = "" },
 };
 
 static const struct text_table_column key_columns[] = {
@@ -67,7 +72,13 @@ top_load_ask(struct text_client *l, struct buf *ret, struct err_detail *d)
             return err_set(d, ERR_NOMEM, "out of memory");
         }
     }
-    return ERR_OK;
+    return app_sum_ask(l, ret, d);
+}
+
+bool
+top_load_has_apps(struct slice rows)
+{
+    return stat_rows_find(rows, "minute_count").len > 0;
 }
 
 /* -- adding up --------------------------------------------------------------------------------- */
@@ -99,20 +110,38 @@ key_copy(char out[KEY_PREFIX_TEXT_MAX(KEY_MAX)], struct slice text)
     }
 }
 
+/* Each node reports all gateways, so only the highest figure counts.  Raises *highest, and returns
+ * the part of figure that has been counted. */
+static uint64_t
+overlap(uint64_t *highest, uint64_t figure)
+{
+    uint64_t counted = figure < *highest ? figure : *highest;
+
+    *highest += figure - counted;
+    return counted;
+}
+
 static void
 source_add(struct top_load *t, struct buf *list, const struct listed_member *entry,
            struct slice name)
 {
     struct source *all = (struct source *)(void *)list->ptr;
+    struct slice via = member_list_value(entry, "via");
     struct source one = { .rate = number_of(entry, "rate"),
                           .byte_rate = number_of(entry, "byte_rate"),
                           .has_bytes = member_list_value(entry, "byte_rate").len > 0 };
 
     key_copy(one.name, name);
+    text_copy(one.gateway, sizeof one.gateway, slice_is(via, "-") ? SLICE("") : via);
+    if (via.len > 0) {
+        one.gateway_rate = one.rate;
+        one.gateway_byte_rate = one.byte_rate;
+    }
     for (size_t i = 0; i < list->len / sizeof one; i++) {
-        if (strcmp(all[i].name, one.name) == 0) {
-            all[i].rate += one.rate;
-            all[i].byte_rate += one.byte_rate;
+        if (strcmp(all[i].name, one.name) == 0 && strcmp(all[i].gateway, one.gateway) == 0) {
+            all[i].rate += one.rate - overlap(&all[i].gateway_rate, one.gateway_rate);
+            all[i].byte_rate +=
+                one.byte_rate - overlap(&all[i].gateway_byte_rate, one.gateway_byte_rate);
             return;
         }
     }
@@ -127,8 +156,10 @@ slow_add(struct top_load *t, const char *node, const struct listed_member *entry
                         .took_us = number_of(entry, "us"),
                         .commands = number_of(entry, "commands") };
     struct slice key = member_list_value(entry, "key");
+    struct slice via = member_list_value(entry, "via");
+    bool is_own = via.len == 0 || slice_is(via, "-");
 
-    text_copy(one.node, sizeof one.node, slice_of(node, strlen(node)));
+    text_copy(one.node, sizeof one.node, is_own ? slice_of(node, strlen(node)) : via);
     text_copy(one.primary, sizeof one.primary, member_list_value(entry, "primary"));
     text_copy(one.command, sizeof one.command, member_list_value(entry, "command"));
     key_copy(one.key, slice_is(key, "-") ? SLICE("") : key);
@@ -139,6 +170,7 @@ void
 top_load_add(struct top_load *t, const char *name, struct slice rows)
 {
     struct slice logged = stat_rows_find(rows, "logged");
+    const char *slow_mark = top_load_has_apps(rows) ? "via" : "us"; /* else "stats slow" */
     struct listed_member entry;
 
     t->servers++;
@@ -148,10 +180,12 @@ top_load_add(struct top_load *t, const char *name, struct slice rows)
             source_add(t, &t->clients, &entry, member_list_value(&entry, "address"));
         } else if (member_list_value(&entry, "rate").len > 0) {
             source_add(t, &t->keys, &entry, member_list_value(&entry, "key"));
-        } else if (member_list_value(&entry, "us").len > 0) {
+        } else if (member_list_value(&entry, slow_mark).len > 0) {
             slow_add(t, name, &entry);
-            t->lacks_slow_keys |=
-                slice_is(logged, "no") && slice_is(member_list_value(&entry, "primary"), "-");
+            t->lacks_slow_keys |= slice_is(logged, "no") &&
+                                  slice_is(member_list_value(&entry, "key"), "-") &&
+                                  slice_is(member_list_value(&entry, "primary"), "-") &&
+                                  !slice_is(member_list_value(&entry, "command"), "(pause)");
         }
     }
 }
@@ -196,6 +230,19 @@ by_age(const void *a, const void *b)
     return (x->age_ms > y->age_ms) - (x->age_ms < y->age_ms);
 }
 
+/* The slowest of the last minute come first, then the newest. */
+static int
+by_weight(const void *a, const void *b)
+{
+    const struct slow *x = a;
+    const struct slow *y = b;
+
+    if (x->age_ms >= RECENT_MS || y->age_ms >= RECENT_MS) {
+        return by_age(a, b);
+    }
+    return (x->took_us < y->took_us) - (x->took_us > y->took_us);
+}
+
 /* Shortens a long text, between two characters, unless it is for JSON. */
 static void
 cell_add_name(struct text_table *table, const char *text, bool is_json)
@@ -238,6 +285,9 @@ sources_fill(struct text_table *table, struct buf *list, size_t most)
         } else {
             text_table_add(table, SLICE(""));
         }
+        if (table->columns == sizeof client_columns / sizeof *client_columns) {
+            text_table_addf(table, "%s", all[i].gateway);
+        }
     }
 }
 
@@ -248,7 +298,8 @@ slow_fill(struct text_table *table, struct buf *list, size_t most)
     size_t count = list->len / sizeof *all;
 
     if (count > 0) {
-        qsort(all, count, sizeof *all, by_age);
+        qsort(all, count, sizeof *all, by_weight);
+        qsort(all, count < most ? count : most, sizeof *all, by_age);
     }
     for (size_t i = 0; i < count && i < most; i++) {
         text_table_addf(table, "%s", all[i].command);
@@ -285,7 +336,7 @@ notes_print(const struct top_load *t, struct buf *ret)
             buf_printf(ret, "%u of %u servers are too old to report clients and slow commands\n",
                        t->older, t->servers)) &&
            (t->gateways == 0 ||
-            buf_printf(ret, "clients of gateways are listed by top on each gateway (%u missing)\n",
+            buf_printf(ret, "with older releases, run top on each gateway too (%u missing)\n",
                        t->gateways));
 }
 

@@ -1,6 +1,6 @@
 /*
  * top_load.h - collects what causes the load of a cluster, for the lower part of `magpiectl top`:
- * the busiest clients, the hot keys and the last slow commands.  Tested in t/cluster/usage.py.
+ * the busiest clients, the hot keys and the slow commands.  Tested in t/cluster/usage.py.
  */
 #pragma once
 #include "base/json.h"
@@ -18,6 +18,8 @@ struct top_load {
 
 /* Appends a server's lists to *ret.  Fails only if the connection does.  Any thread. */
 MUST_CHECK err_t top_load_ask(struct text_client *l, struct buf *ret, struct err_detail *d);
+/* True if those lists include "stats apps". */
+bool top_load_has_apps(struct slice rows);
 /* Adds what top_load_ask() has got of the server with this name. */
 void top_load_add(struct top_load *t, const char *name, struct slice rows);
 

@@ -20,11 +20,13 @@
 #include "node/auth/auth.h"
 #include "node/auth/auth_lookup.h"
 #include "node/auth/login_check.h"
+#include "node/core/app_stats.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_admit.h"
 #include "node/node_setup.h"
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
+#include "node/stats/slow_commands.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
@@ -90,6 +92,9 @@ thread_turn(void *arg, usec_t now)
     if (now >= t->clock_next) {
         t->clock_next = now + WALLCLOCK_EVERY;
         wallclock_follow(t->worker->node);
+        if (t->all->config.runs != NULL) {
+            t->all->config.runs(t->all->config.arg);
+        }
     }
     now = node_time(t->worker->node, now);
     worker_turn(t->worker, now);
@@ -291,13 +296,31 @@ thread_turn_end(void *arg)
     }
 }
 
+static __attribute__((noinline)) void
+thread_rest_in_cluster(struct thread *t, usec_t took)
+{
+    struct worker *w = t->worker;
+    uint32_t direct = worker_direct_commands(w);
+
+    if (w->slow->count > 0 ||
+        (took >= SLOW_MIN && (slow_commands_is(w, took) || took >= APP_STATS_DELAY_MIN))) {
+        slowlog_turn(&t->slowlog, w, took);
+    }
+    w->indirect = 0;
+    if (direct > 0) {
+        hist_add(&w->latency->direct, (uint64_t)took, direct);
+    }
+}
+
 /* Runs after all replies of a loop iteration are sent. */
 static void
 thread_rest(void *arg, usec_t took)
 {
     struct thread *t = arg;
 
-    if (took >= SLOW_MIN || t->worker->peers != NULL) {
+    if (t->worker->peers != NULL) {
+        thread_rest_in_cluster(t, took);
+    } else if (took >= SLOW_MIN) {
         slowlog_turn(&t->slowlog, t->worker, took);
     }
     if (t->worker->login_state->count > 0) {

@@ -27,6 +27,8 @@ struct worker_threads_config {
     struct read_pool *read_pool; /* not owned; NULL without flash.  ended() must stop it */
     /* The flash thread has work.  Called in a worker's thread. */
     void (*flash_asked)(void *arg);
+    /* A worker runs.  Called in its thread, at most every WALLCLOCK_EVERY; may be NULL. */
+    void (*runs)(void *arg);
     /* A client has closed.  Called in a worker's thread. */
     void (*left)(void *arg);
     /* node->request is set.  Called in a worker's thread, after its loop iteration. */

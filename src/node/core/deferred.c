@@ -148,6 +148,8 @@ deferred_reply(struct client *client, const struct deferred_target *target, cons
         text.tail = slice_of(tail, reply_writer_tail(c, r, tail));
     } else if (r->code == RPL_BLOB) {
         text.value = r->value;
+    } else if (reply_is_error(r->code)) {
+        client->worker->deferred_errors++;
     }
     /* A missing reply would make the client take each later one for that of another command. */
     assert(text.head.len + text.value.len > 0 || reply_may_be_empty(c));

@@ -76,6 +76,24 @@ gateway_table_next(struct gateway_table *t, size_t *cursor, struct gateway_row *
     return has;
 }
 
+struct gateway_table_sum
+gateway_table_sum(struct gateway_table *t, usec_t now)
+{
+    struct gateway_table_sum sum = { 0 };
+
+    spin_lock(&t->lock);
+    for (size_t i = 0; i < t->rows.count; i++) {
+        const struct gateway_row *row = row_table_at(&t->rows, i);
+
+        if (row->is_open && now - row->heard < GATEWAY_TABLE_SILENT) {
+            sum.connections += row->report.load.connections;
+            sum.older += !row->reports_apps;
+        }
+    }
+    spin_unlock(&t->lock);
+    return sum;
+}
+
 unsigned
 gateway_table_links(struct gateway_table *t, int change)
 {

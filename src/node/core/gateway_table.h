@@ -5,10 +5,13 @@
  */
 #pragma once
 #include "base/clock.h"
+#include "types/app_report.h"
 #include "types/client_addr.h"
 #include "types/gateway_report.h"
 #include <stdbool.h>
 #include <stddef.h>
+
+#define GATEWAY_TABLE_SILENT (15 * USEC_PER_SEC) /* an older report is out of date */
 
 struct gateway_row {
     void *link; /* reserved for base/row_table.h */
@@ -16,6 +19,8 @@ struct gateway_row {
     struct conn_addr from;
     usec_t heard; /* time of the report */
     struct gateway_report report;
+    bool reports_apps; /* false for an older release */
+    struct app_clients clients;
 };
 
 struct gateway_table;
@@ -35,6 +40,14 @@ void gateway_table_close(struct gateway_table *t, struct gateway_row *row);
 bool gateway_table_has(struct gateway_table *t, node_id id, uint64_t nonce);
 /* Copies the next open row; *cursor starts at 0. Returns false at the end. */
 bool gateway_table_next(struct gateway_table *t, size_t *cursor, struct gateway_row *ret);
+
+struct gateway_table_sum {
+    uint64_t connections; /* of clients */
+    unsigned older;       /* gateways without reports_apps */
+};
+
+/* Adds up the gateways that are not silent. */
+struct gateway_table_sum gateway_table_sum(struct gateway_table *t, usec_t now);
 
 /* Adds change to the number of all their connections, and returns the result. */
 unsigned gateway_table_links(struct gateway_table *t, int change);

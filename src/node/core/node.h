@@ -12,6 +12,7 @@
 #include "crypto/keyring.h"
 #include "node/core/buffer_budget.h"
 #include "node/core/clock_skew.h"
+#include "node/core/delay_cause.h"
 #include "node/core/gateway_inbox.h"
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
@@ -24,6 +25,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct app_stats;
 struct auth;
 struct flash;
 struct store;
@@ -105,6 +107,7 @@ struct node {
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
     struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h; NULL: keys are hidden */
     struct slow_commands_history *slow_history; /* node/stats/slow_commands.h: "stats slow" */
+    struct app_stats     *apps;       /* node/core/app_stats.h: "stats apps" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */
     struct history       *history;    /* node/stats/history.h: "stats history" */
     struct hit_meter     *hit_meter;  /* node/core/hit_meter.h */
@@ -132,6 +135,7 @@ struct node {
     _Atomic uint64_t      votes_saved; /* for struct membership_progress */
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
+    struct delay_cause_gaps gaps;
     struct slow_nodes     slow;
     _Atomic bool failover_is_near; /* its data links fail: node/peer/link_route.h */
     struct buffer_budget  buffers;

@@ -94,6 +94,7 @@ struct worker {
     _Atomic uint32_t      lookup_interval; /* the least that this worker needs: replica_heat.c */
     struct worker_samplers samplers;
     uint32_t              done[LATENCY_TURN_KINDS]; /* commands of this loop iteration, by kind */
+    uint32_t              indirect;   /* of these, with a key but timed elsewhere: latency.h */
     struct latency       *latency;
     struct heavy_hitters *hotkeys, *clients;
     struct slow_commands *slow;       /* the daemon drains it after each loop iteration */
@@ -136,6 +137,7 @@ struct worker {
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
+    _Atomic uint64_t      deferred_errors; /* error replies that M_SESSION_ERRORS lacks */
 };
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */
@@ -149,6 +151,23 @@ static inline void
 worker_set_session(struct worker *w, struct session *s)
 {
     atomic_store_explicit(&w->session, s, memory_order_relaxed);
+}
+
+/* Returns the commands with a key that this loop iteration has executed. */
+static inline uint32_t
+worker_key_commands(const struct worker *w)
+{
+    return w->done[LATENCY_GET] + w->done[LATENCY_STORE] + w->done[LATENCY_DELETE] +
+           w->done[LATENCY_ARITH] + w->done[LATENCY_TOUCH];
+}
+
+/* Returns those of them that have answered a client of this process. */
+static inline uint32_t
+worker_direct_commands(const struct worker *w)
+{
+    uint32_t all = worker_key_commands(w);
+
+    return all > w->indirect ? all - w->indirect : 0;
 }
 
 /* Returns the client that has been blocked longest for this reason, or NULL. */

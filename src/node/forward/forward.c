@@ -1,4 +1,5 @@
 #include "node/forward/forward.h"
+#include "node/core/app_stats.h"
 #include "node/core/deferred.h"
 #include "node/forward/conditional_read.h"
 #include "node/forward/forward_coalesce.h"
@@ -209,18 +210,30 @@ forward_end(struct request *r)
     peers_request_free(p, r);
 }
 
+static __attribute__((cold, noinline)) void
+record_slow(const struct request *r, unsigned i, usec_t took)
+{
+    struct worker *w = r->peers->worker;
+    node_id awaited = request_awaited(r, w->now);
+    struct frame_iter_walk k;
+
+    awaited = delay_cause_note(w, awaited, APP_CAUSE_NODE, took) ? awaited : 0;
+    if (slow_commands_is(w, took) && slow_commands_has_room(w)) {
+        frame_iter_find(&k, r, i);
+        slow_commands_forwarded(w, &k.c, r->link ? r->link->node : 0, awaited, took);
+    }
+}
+
 void
 forward_record_latency(const struct request *r, unsigned i)
 {
     struct worker *w = r->peers->worker;
     usec_t took = w->now - r->asked;
-    struct frame_iter_walk k;
 
     latency_add(w, LATENCY_FORWARDED, took, 1);
     PROBE(forwarded, w->index, r->link ? r->link->node : 0, took);
-    if (__builtin_expect(slow_commands_is(w, took), 0) && slow_commands_has_room(w)) {
-        frame_iter_find(&k, r, i);
-        slow_commands_forwarded(w, &k.c, r->link ? r->link->node : 0, took);
+    if (__builtin_expect(slow_commands_is(w, took) || took >= APP_STATS_DELAY_MIN, 0)) {
+        record_slow(r, i, took);
     }
 }
 

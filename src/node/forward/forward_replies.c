@@ -40,6 +40,7 @@ forward_copy(struct request *one, const struct request *r, unsigned i)
     one->len = PEER_HEADER + (uint32_t)k.entry.len;
     one->deadline = r->deadline;
     one->asked = r->asked;
+    one->awaited = request_awaited(r, r->peers->worker->now);
     one->is_unsure = r->is_unsure;
     one->slot[0] = r->slot[i];
     one->count = 1;

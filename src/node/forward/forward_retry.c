@@ -66,6 +66,7 @@ forward_retry_start(struct request *r, usec_t at)
     }
     r->deferred.client->ring = CLIENT_RING_RETRY;
     r->origin = r->origin != 0 ? r->origin : p->origin;
+    r->awaited = request_awaited(r, p->worker->now);
     r->link = NULL;
     r->next = NULL;
     if (p->retrying_last) {
@@ -173,6 +174,8 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
     }
     link_add(l, n, r->slot[i])->deadline = r->deadline;
     l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
+    l->open_frame->awaited = r->awaited;
+    l->open_frame->resent = l->peers->worker->now;
     l->open_frame->turned_away = r->turned_away;
     l->open_frame->is_hearsay = l->open_frame->is_hearsay || is_hearsay;
     l->open_frame->is_unsure = l->open_frame->is_unsure || r->is_unsure;
@@ -213,7 +216,10 @@ command_send(struct request *r, unsigned i, struct frame_iter_walk *k)
             return RETRY_DONE;
         }
         if (admission.verdict == ADMIT_RUN) {
+            uint32_t direct = worker_key_commands(w) - w->indirect;
+
             command_run_here(r, r->slot[i], k);
+            w->indirect = worker_key_commands(w) - direct; /* it counts as forwarded */
             forward_record_latency(r, i);
             return RETRY_DONE;
         }

@@ -1,8 +1,10 @@
 #include "node/forward/gateway_server.h"
 #include "gateway/gateway_state.h"
+#include "node/core/app_stats.h"
 #include "node/core/gateway_table.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
+#include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 
 static void
@@ -58,6 +60,19 @@ gateway_server_step(struct peers *p)
     }
 }
 
+/* Takes the rest of a ping. A malformed one is only ignored: statistics must not cost a link. */
+static void
+apps_note(const struct worker *w, struct slice rest, struct gateway_row *value)
+{
+    struct app_report apps = { 0 };
+
+    value->reports_apps = app_codec_read(rest, w->now, &apps);
+    if (value->reports_apps) {
+        value->clients = apps.clients;
+        app_stats_add_report(w->node->apps, value->report.name, &apps);
+    }
+}
+
 static void
 report_note(struct client *d, struct gateway_server *s, struct gateway_row *value)
 {
@@ -89,11 +104,13 @@ gateway_server_ping(struct client *d, struct gateway_server *s, const struct pee
 {
     struct peers *p = d->worker->peers;
     struct gateway_row value = { 0 };
+    size_t len = gateway_codec_read(body, &value.report);
 
-    if (!gateway_codec_read(body, &value.report)) {
+    if (len == 0) {
         return false;
     }
     if (ping->worker == LINK_PING_REPORTER) {
+        apps_note(d->worker, slice_from(body, len), &value);
         report_note(d, s, &value);
     }
     watch_end(s);

@@ -81,6 +81,8 @@ struct request {
             uint64_t        held;        /* bit i: the primary holds its value: forward_pull.h */
             uint64_t        pulled;      /* bit i: that value has a part of the client's credit */
             node_id         named;       /* the primary that the last NOT_OWNER named, or 0 */
+            node_id         awaited;     /* the node that has delayed earlier attempts, or 0 */
+            usec_t          resent;      /* with awaited: when this attempt began */
             struct request *joiners;     /* COALESCED requests that share one of its replies */
             uint32_t        origin;      /* of its first attempt, once it is retried */
             uint8_t         renewals;    /* of its deadline */
@@ -194,6 +196,15 @@ struct link {
     struct link_route      route;
     struct link_pace       pace;
 };
+
+/* Returns the node that a request of commands has waited for longest, or 0. */
+static inline node_id
+request_awaited(const struct request *r, usec_t now)
+{
+    bool is_earlier = !r->link || (r->awaited != 0 && now - r->resent <= r->resent - r->asked);
+
+    return is_earlier ? r->awaited : r->link->node;
+}
 
 /* Returns NULL if out of memory. */
 struct link *link_new(struct peers *p, const struct view_node *n, usec_t now);

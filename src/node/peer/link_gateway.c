@@ -1,7 +1,9 @@
 #include "node/peer/link_gateway.h"
 #include "base/hash.h"
+#include "node/core/app_stats.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
+#include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 #include "proto/peer_control.h"
 
@@ -115,6 +117,39 @@ connections_count(const struct node *n)
     return count > 0 ? (uint32_t)count : 0;
 }
 
+static bool
+node_takes_apps(const struct view *v, unsigned i)
+{
+    return i != VIEW_NO_NODE && i != v->self &&
+           (v->node[i].info.features & CLUSTER_APP_REPORTS) != 0;
+}
+
+/* Writes the report about applications if the link's node takes it. Returns its length. */
+static size_t
+apps_write(const struct link *l, const char *self, char *out, usec_t now)
+{
+    const struct worker *w = l->peers->worker;
+    struct app_report apps;
+
+    if (node_takes_apps(w->view, view_find(w->view, l->node))) {
+        /* A node that does not answer may never read it. */
+        bool is_late = l->first && now - l->heard >= LINK_SILENCE;
+
+        app_stats_make_report(w->node->apps, self, now, &apps);
+        if (!is_late && l->breaker.state == BREAKER_CLOSED) {
+            app_stats_take_news(w->node, now, &apps);
+        }
+        return app_codec_write(&apps, now, out);
+    }
+    for (unsigned i = 0; i < w->view->count; i++) {
+        if (node_takes_apps(w->view, i)) {
+            return 0;
+        }
+    }
+    app_stats_take_news(w->node, now, &apps); /* or the first upgraded node would get it all */
+    return 0;
+}
+
 void
 link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t now)
 {
@@ -138,6 +173,9 @@ link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t n
     ping->watches = l->is_watched;
     ping->worker = (uint16_t)w->index;
     ping->body_len = (uint32_t)gateway_codec_write(&r, body);
+    if (is_reporter(p)) {
+        ping->body_len += (uint32_t)apps_write(l, r.name, body + ping->body_len, now);
+    }
     l->reported = now;
 }
 

@@ -2,6 +2,7 @@
 #include "node/core/hit_meter.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/peers.h"
+#include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 #include "proto/peer_control.h"
 
@@ -60,7 +61,7 @@ void
 link_ping_send(struct link *l, usec_t now)
 {
     struct peer_ping ping = { .id = (uint64_t)now };
-    char body[GATEWAY_CODEC_MAX] = "";
+    char body[GATEWAY_CODEC_MAX + APP_CODEC_MAX] = "";
 
     ping.wants_hits = l->peers->worker->index == LINK_PING_REPORTER;
     link_pace_ask(l, &ping);

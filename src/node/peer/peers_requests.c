@@ -94,7 +94,7 @@ peers_request_new(struct peers *p)
     r->is_paused = r->in_parts = r->is_hearsay = r->has_no_id = r->is_unsure = false;
     r->origin = 0;
     r->turned_away = 0;
-    r->named = 0;
+    r->named = r->awaited = 0;
     r->peers = p;
     return r;
 }

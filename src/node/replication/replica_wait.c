@@ -17,6 +17,7 @@ struct held_reply {
     unsigned               need;         /* minimum of have for success */
     bool                   failed;
     bool                   is_quorum;
+    usec_t                 asked;        /* 0: the client is a peer, which times the command */
     struct quorum_write    quorum;       /* if is_quorum */
     struct held_reply     *unagreed_next;
     struct held_wait {
@@ -62,6 +63,12 @@ held_end(struct worker *w, struct held_reply *held)
 {
     struct deferred_text text = { .head = slice_of(held->text + held->good_len, held->bad_len) };
 
+    if (held->asked != 0) {
+        hist_record(&w->latency->direct, (uint64_t)(w->now - held->asked));
+    }
+    if (held->failed) {
+        w->deferred_errors++;
+    }
     if (held->on_flash) {
         flash_reply_resume(w, held->on_flash, held->failed ? &text : NULL);
         deferred_free(w, &held->deferred);
@@ -219,6 +226,8 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
                                      : held_make(x->client, target, c, r);
     if (held) {
         held_start(x, held);
+        held->asked = target->is_peer ? 0 : x->worker->now;
+        x->worker->indirect += !target->is_peer;
         return true;
     }
     /* No replica was reachable, or there is no memory to wait. */
@@ -246,6 +255,9 @@ replica_wait_acked(struct request *r, enum replica_wait_end end)
 {
     struct worker *w = r->link->peers->worker;
 
+    if (r->held_replies) {
+        (void)delay_cause_note(w, r->link->node, APP_CAUSE_REPLICA, w->now - r->sent_at);
+    }
     while (r->held_replies) {
         struct held_reply *m = r->held_replies->of;
 

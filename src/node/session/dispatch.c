@@ -472,7 +472,9 @@ dispatch_run(struct client *d)
     }
     time_slice_begin(&d->worker->time_slice);
     if (d->protocol == CLIENT_PEER) {
+        d->worker->indirect -= worker_key_commands(d->worker);
         peer_server_run(d);
+        d->worker->indirect += worker_key_commands(d->worker);
     } else if (d->protocol >= CLIENT_TEXT || login_run(d)) {
         unsigned done = 0;
 

@@ -2,8 +2,8 @@
  * client_load.h - samples the commands and bytes of clients by their address, for "stats clients".
  *
  * A client counts at the node that it is connected to, whichever node executes its commands.  Its
- * bytes are the keys and values that it sends, and all replies.  Other nodes are no clients.  Large
- * transfers have a sampler of their own, as in hotkeys.h.
+ * bytes are the keys and values that it sends, and all replies.  Other nodes and the dashboard are
+ * no clients.  Large transfers have a sampler of their own, as in hotkeys.h.
  *
  * All calls: the worker's thread, unless noted.  Tested in t/cluster/usage.py.
  */
@@ -42,5 +42,7 @@ client_load_bytes(const struct client *d, struct worker *w, size_t bytes)
 
 /* Lists the busiest addresses.  Returns false if out of memory.  Any thread. */
 MUST_CHECK bool client_load_list(const struct node *n, usec_t now, struct heavy_hitters_list *ret);
+/* Puts the busiest of them into a gateway's next reports.  Any thread. */
+void client_load_report(const struct node *n, usec_t now);
 /* Returns the address of a row as text, which may be in out. */
 const char *client_load_print(const struct heavy_hitters_row *row, char out[ADDR_TEXT_MAX]);

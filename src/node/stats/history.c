@@ -1,6 +1,8 @@
 #include "node/stats/history.h"
 #include "base/num.h"
 #include "base/spin.h"
+#include "node/core/app_stats.h"
+#include "node/core/gateway_table.h"
 #include "node/core/latency.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
@@ -16,20 +18,27 @@
 #define IDLE_DECAY  0.8 /* per step: the mean idle time covers about the last minute */
 #define CLASS_IDS   256
 
-/* The columns before COUNTERS hold growth during the sample; the others hold a level. */
+/* The columns before COUNTERS hold growth during the sample; the others hold a level, except for
+ * those from APPS on, which are the growth of each enum app_counter. */
 enum column {
     MS, READS, HITS, WRITES, EVICTIONS, ERRORS, UNANSWERED, REJECTED, RECEIVED, SENT,
     FLASH_HITS, FLASH_READ, FLASH_WRITTEN, CPU,
     COUNTERS,
     CONNECTIONS = COUNTERS, MEMORY, LIMIT, IDLE, P50, P99, P999, SAVED, SAFE,
     FLASH_USED, FLASH_SIZE, FLASH_P50, FLASH_P99,
-    COLUMNS
+    GATEWAY_CONNECTIONS, APPS,
+    COLUMNS = APPS + APP_WAITED_USEC
 };
+
+#define APP_NAMES                                                                                \
+    ",gateway_connections,app_50,app_100,app_200,app_500,app_1000,app_2000,app_5000,app_10000,"  \
+    "app_20000,app_50000,app_100000,app_200000,app_500000,app_1000000,app_longer,app_errors,"    \
+    "app_unanswered,app_rejected"
 
 #define COLUMN_NAMES(flash_counters, flash_levels)                                            \
     "ms,reads,hits,writes,evictions,errors,unanswered,rejected,received_bytes,sent_bytes,"    \
     flash_counters "cpu_us,connections,memory_bytes,limit_bytes,evicted_idle_seconds,p50_us," \
-    "p99_us,p999_us,saved_bytes,safe_seconds" flash_levels
+    "p99_us,p999_us,saved_bytes,safe_seconds" flash_levels APP_NAMES
 
 static const char column_names[] = COLUMN_NAMES("", "");
 static const char column_names_with_flash[] =
@@ -39,7 +48,7 @@ static const char column_names_with_flash[] =
 static bool
 column_is_of_flash(enum column c)
 {
-    return (c >= FLASH_HITS && c < CPU) || c >= FLASH_USED;
+    return (c >= FLASH_HITS && c < CPU) || (c >= FLASH_USED && c <= FLASH_P99);
 }
 
 /* Node states that cause an event when they begin and end. */
@@ -268,6 +277,20 @@ flash_take(const struct node *n, const struct metrics_sum *m, struct sample *ret
     ret->value[FLASH_P99] = waits_quantile(counts, 0.99);
 }
 
+static void
+apps_take(const struct node *n, usec_t now, struct sample *ret)
+{
+    struct app_counts total, more;
+
+    app_stats_total(n, &total);
+    app_stats_step(n->apps, &total, &more);
+    for (unsigned c = APPS; c < COLUMNS; c++) {
+        ret->value[c] = (float)more.value[c - APPS];
+    }
+    ret->value[GATEWAY_CONNECTIONS] =
+        (float)gateway_table_sum(n->gateways, node_time(n, now)).connections;
+}
+
 void
 history_sample(struct node *n, usec_t now, usec_t wall)
 {
@@ -287,6 +310,7 @@ history_sample(struct node *n, usec_t now, usec_t wall)
     store_get_stats(n->store, &store);
     counters_take(n, m.value, now, &s);
     waits_take(n, &s);
+    apps_take(n, now, &s);
     if (settings_has_flash(n->settings)) {
         flash_take(n, &m, &s);
     }

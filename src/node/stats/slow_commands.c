@@ -1,7 +1,9 @@
 #include "node/stats/slow_commands.h"
+#include "node/core/app_stats.h"
 #include "node/core/route.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 bool
 slow_commands_has_room(struct worker *w)
@@ -55,6 +57,23 @@ history_add(const struct worker *w, const struct slow_commands_note *n)
     spin_unlock(&h->lock);
 }
 
+/* Lists the command among those that applications have waited for. */
+static void
+apps_add(const struct worker *w, const struct slow_commands_note *n, node_id awaited)
+{
+    struct app_slow slow = { .ended = n->ended, .took = n->took, .commands = n->commands };
+
+    if (n->op != OP_ERROR && n->op != OP_STATS && op_word(n->op)) {
+        snprintf(slow.command, sizeof slow.command, "%s", op_word(n->op));
+        slow.key_len = n->key_len;
+        memcpy(slow.key, n->key, n->key_len);
+    }
+    if (awaited != 0) {
+        view_name(w->view, awaited, slow.primary);
+    }
+    app_stats_add_slow(w->node->apps, &slow);
+}
+
 unsigned
 slow_commands_list(const struct node *n, struct slow_commands_note ret[SLOW_COMMANDS_KEPT])
 {
@@ -87,11 +106,18 @@ slow_commands_turn(struct worker *w, usec_t took)
         n->took = took;
         n->commands = commands;
         history_add(w, n);
+        if (worker_direct_commands(w) > 0) {
+            apps_add(w, n, 0);
+        }
+    }
+    if (took >= APP_STATS_DELAY_MIN && worker_direct_commands(w) > 0) {
+        delay_cause_note_own(w->node, APP_CAUSE_NODE, w->now + took, took);
     }
 }
 
 void
-slow_commands_forwarded(struct worker *w, const struct command *c, node_id node, usec_t took)
+slow_commands_forwarded(struct worker *w, const struct command *c, node_id node, node_id awaited,
+                        usec_t took)
 {
     struct slow_commands_note *n = &w->slow->note[w->slow->count++];
 
@@ -99,4 +125,5 @@ slow_commands_forwarded(struct worker *w, const struct command *c, node_id node,
     *n = (struct slow_commands_note){ .ended = w->now, .took = took, .commands = 1, .node = node };
     note_name(w, n, c);
     history_add(w, n);
+    apps_add(w, n, awaited);
 }

@@ -48,8 +48,10 @@ unsigned slow_commands_list(const struct node *n,
 void slow_commands_name(struct worker *w, const struct command *c);
 /* Reports the duration of a loop iteration.  Call before latency_turn(). */
 void slow_commands_turn(struct worker *w, usec_t took);
-/* Reports the duration of a command forwarded to node (0: none). */
-void slow_commands_forwarded(struct worker *w, const struct command *c, node_id node, usec_t took);
+/* Reports the duration of a command forwarded to node (0: none).  awaited: the node that has
+ * delayed it, which differs after a retry. */
+void slow_commands_forwarded(struct worker *w, const struct command *c, node_id node,
+                             node_id awaited, usec_t took);
 
 /* True if there is room for one more; else it is counted. */
 bool slow_commands_has_room(struct worker *w);

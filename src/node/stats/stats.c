@@ -437,7 +437,7 @@ static const struct {
     { "cluster", stats_cluster_emit, true }, { "ring", stats_ring_emit, true },
     { "peers", stats_peers_emit, true },     { "persist", stats_persist_emit, true },
     { "latency", stats_latency_emit, true }, { "hotkeys", stats_hotkeys_emit, true },
-    { "sizing", stats_sizing_emit, true },
+    { "sizing", stats_sizing_emit, true },   { "apps", stats_apps_emit, true },
     { "node", stats_node_emit, true },       { "compression", stats_compression_emit, true },
     { "clients", stats_clients_emit, true }, { "slow", stats_slow_emit, true },
     { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },

@@ -83,6 +83,9 @@ void stats_node_emit(struct stats_sink *s);
 void stats_ring_emit(struct stats_sink *s);
 void stats_peers_emit(struct stats_sink *s);
 
+/* The rows of "stats apps". */
+void stats_apps_emit(struct stats_sink *s);
+
 /* The rows of "stats gateways". */
 void stats_gateways_emit(struct stats_sink *s);
 

@@ -217,3 +217,43 @@ groups:
         annotations:
           summary: "1 % of the {{ $labels.command }} commands at {{ $labels.instance }} take longer than 10 ms"
           description: "Check CPU load, hot keys (magpiectl stats hotkeys) and the other nodes (magpiectl stats peers)."
+
+      # The nodes' magpie_app_ metrics include all gateways, also those that are not scraped.
+      - alert: MagpieAppsDelayed
+        expr: max by (cluster, namespace, job, service, app, peer) (magpie_app_delay_seconds) > 0.25
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.peer }} of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} delays commands by up to {{ $value | humanizeDuration }}"
+          description: "Check the log of that node or gateway for pauses, and its CPU quota, swap, host and network."
+      - alert: MagpieAppsSlow
+        expr: >
+          histogram_quantile(0.99, sum by (cluster, namespace, job, service, app, le)
+          (rate(magpie_app_duration_seconds_bucket[5m]))) > 0.01
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Applications wait over 10 ms for 1 % of their commands to {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }}"
+          description: "magpiectl top lists the slow commands with their gateways and nodes."
+      - alert: MagpieAppsUnanswered
+        expr: >
+          sum by (cluster, namespace, job, service, app) (rate(magpie_app_unanswered_total[5m]))
+          > 0.01 * sum by (cluster, namespace, job, service, app)
+          (rate(magpie_app_duration_seconds_bucket{le="+Inf"}[5m]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1 % of the commands to {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} get no answer from a node"
+          description: "Applications see misses and errors. Run magpiectl status, and check the network between gateways and nodes."
+      - alert: MagpieAppsRejected
+        # MagpieRefusesConnections covers the servers that are scraped.
+        expr: >
+          sum by (cluster, namespace, job, service, app)
+          (rate(magpie_app_rejected_connections_total[5m])) > 0
+          unless on (cluster, namespace, job, service, app)
+          rate(magpie_connections_rejected_total[5m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A gateway of {{ with $labels.namespace }}{{ . }}/{{ end }}{{ or $labels.service $labels.app $labels.job }} is at max_connections: new clients are not served"
+          description: "magpiectl gateways shows the clients of each. Raise its max_connections."

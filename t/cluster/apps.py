@@ -1,0 +1,149 @@
+#!/usr/bin/python3
+"""Every node and gateway tells what applications experience, and names the cause of delays."""
+
+import contextlib
+import json
+import os
+import re
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import web  # noqa: E402
+from cluster import AGREE, Cluster  # noqa: E402
+from pauses import Traffic, pause, reads, stopped  # noqa: E402
+from prefix_reports import ctl  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
+
+LONG = 0.9  # seconds; a busy machine causes no longer delay
+
+
+@contextlib.contextmanager
+def site(*options, **settings):
+    """Yields three nodes and a gateway, which has served no command yet."""
+    with Cluster(0, *options, wait=False, http="127.0.0.1:0", **settings) as cluster:
+        for i in range(3):
+            cluster.add(node_id=f"cache-{i}")
+        cluster.agree()
+        cluster.serves()
+        with cluster.gateway("--node-id=web-1", "--http=127.0.0.1:0") as gateway:
+            wait_until(lambda: gateway.ctl("sync-status")[0] == 0, AGREE)
+            yield cluster, gateway
+
+
+def status(server):
+    return json.loads(ctl(server, "status", "--json")[1])["applications"]
+
+
+def top(server):
+    return json.loads(ctl(server, "top", "--count", "1", "--json")[1])
+
+
+def scraped(servers):
+    """Returns the sums of commands, errors and unanswered commands."""
+    text = "".join(web.ask(server, "GET", "/metrics")[2].decode() for server in servers)
+    return [
+        sum(map(int, re.findall(rf"^magpie_app_{name} (\d+)", text, re.M)))
+        for name in ("duration_seconds_count", "errors_total", "unanswered_total")
+    ]
+
+
+def names_first(server, subject, *words):
+    def line():
+        return ctl(server, *(words or ["status"]))[1].partition("\n")[0]
+
+    pattern = rf"Commands {subject} took up to \d+ ms in the last minute"
+    found = wait_until(lambda: re.search(pattern, line()))
+    tap.ok(found, f"the first line says {subject}", found or line())
+
+
+def each_command_counts_once():
+    with site(write_level="all") as (cluster, gateway):
+        servers = [*cluster.running(), gateway]
+        commands, errors, unanswered = scraped(servers)
+        wanted = [commands + 180, errors + 60, unanswered]
+        with gateway.conn() as remote, cluster.conn() as direct:
+            for conn in remote, direct:
+                for i in range(30):
+                    conn.set(b"k%d" % i, b"text")
+                    conn.get(b"k%d" % i)
+                    conn.ask(b"incr k%d 1\r\n" % i)
+            wait_until(lambda: scraped(servers) == wanted)
+            tap.is_(scraped(servers), wanted, "the metrics of all servers add up")
+            for server in cluster.node(1), gateway:
+                tap.ok(wait_until(lambda s=server: status(s)["connections"] == 2), "connections")
+            gateway.stop()
+            tap.ok(wait_until(lambda: status(servers[1])["connections"] == 1), "a gateway ends")
+            tap.is_(scraped(cluster.running()), wanted, "and its counts stay")
+
+
+def paused_node_is_named():
+    with site() as (cluster, gateway), Traffic(gateway, reads()) as traffic:
+        pause(cluster.node(2), LONG)
+        traffic.go_on()
+        names_first(cluster.node(0), "for cache-2")
+        names_first(gateway, "for cache-2", "top", "--count", "1")
+        tap.ok(cluster.node(2).logs("process: paused for about"), "its log says so")
+        seen = wait_until(lambda: (one := top(cluster.node(1)))["clients"] and one)
+        busiest = seen["clients"][0]
+        tap.is_([busiest["address"], busiest["gateway"]], ["127.0.0.1", "web-1"], "the client")
+        slow = [(one["name"], one["primary"], one["key"]) for one in seen["slow_commands"]]
+        tap.ok(any(one[:2] == ("web-1", "cache-2") and one[2] for one in slow), "commands", slow)
+
+
+def retried_command_names_the_first_node():
+    """Another node answers after the failover. The nodes have -X, unlike the gateway."""
+    with site("-X", gossip_profile="lan") as (cluster, gateway):
+        with Traffic(gateway, reads()) as traffic, stopped(cluster.node(2)):
+            wait_until(lambda: traffic.longest > 0.1, AGREE)
+            names_first(gateway, "for cache-2")
+        rows = b"".join(node.once(b"stats apps\r\n") for node in cluster.running())
+        tap.ok(b":primary cache-2" in rows and b"key%3A" not in rows, "-X hides the keys", rows)
+
+
+def paused_replica_is_named():
+    with site(write_level="all", replicas=3, gossip_profile="lan") as (cluster, gateway):
+        writes = [b"set %s 0 0 1\r\nx\r\n" % key for key in cluster.keys_of(0, 1)]
+        with Traffic(gateway, writes) as traffic, stopped(cluster.node(2)):
+            wait_until(lambda: traffic.longest > 0.1, AGREE)
+            names_first(gateway, "for cache-2")
+
+
+def paused_gateway_blames_no_node():
+    with site() as (cluster, gateway), Traffic(gateway, reads()):
+        pause(gateway, LONG)
+        names_first(cluster.node(0), "through gateway web-1")
+        tap.ok(gateway.logs("process: paused for about"), "its log says so")
+
+
+def single_node_notices_its_pause():
+    with Server("--node-id=solo") as node, Traffic(node, reads()):
+        pause(node)
+        names_first(node, "for solo")
+        tap.ok(node.logs("process: paused for about"), "its log says so")
+
+
+def monitoring_is_no_client():
+    with Server("--http=127.0.0.1:0") as node:
+        for _ in range(300):
+            clients = web.ask(node, "GET", "/stats?of=clients")[2]["stats"]
+        tap.is_(clients, {}, "requests for statistics are not listed")
+        seen = status(node)
+        tap.is_([seen["commands"], seen["delay"]], [0, None], "nor timed")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run(
+        [
+            each_command_counts_once,
+            paused_node_is_named,
+            retried_command_names_the_first_node,
+            paused_replica_is_named,
+            paused_gateway_blames_no_node,
+            single_node_notices_its_pause,
+            monitoring_is_no_client,
+        ]
+    )
