@@ -5,6 +5,7 @@
 #include "daemon/os/log_limit.h"
 #include "daemon/os/thread.h"
 #include "node/core/app_stats.h"
+#include "node/core/delay_cause.h"
 #include "node/core/worker.h"
 
 #include <signal.h>

@@ -69,7 +69,7 @@ function adviceFor({ gateway, pause, replica }) {
     }
     return (
         (replica ? "Writes waited for it as a replica. " : "") +
-        "Check its log, load and network, and the slow commands below."
+        "Check its log, load, disk and network, and the slow commands below."
     );
 }
 

@@ -178,13 +178,12 @@ app_stats_delays(struct app_stats *a, const char *self, usec_t now,
     return count;
 }
 
-void
-app_stats_add_slow(struct app_stats *a, const struct app_slow *slow)
+static void
+slow_add_locked(struct app_stats *a, const struct app_slow *slow)
 {
     struct app_slow *victim = NULL;
     usec_t lowest = slow->took;
 
-    spin_lock(&a->lock);
     for (struct app_slow *s = a->slow; s < a->slow + APP_STATS_SLOW; s++) {
         if (s->ended == slow->ended && s->took == slow->took &&
             strcmp(s->primary, slow->primary) == 0) { /* they were forwarded together */
@@ -200,6 +199,18 @@ app_stats_add_slow(struct app_stats *a, const struct app_slow *slow)
     if (victim) {
         *victim = *slow;
     }
+}
+
+void
+app_stats_add_slow(struct app_stats *a, const struct app_slow *slow)
+{
+    /* On a distant gateway every command is slow, and its workers must not wait for each other. */
+    if (slow->took >= APP_STATS_DELAY_MIN) {
+        spin_lock(&a->lock);
+    } else if (!spin_try(&a->lock)) {
+        return;
+    }
+    slow_add_locked(a, slow);
     spin_unlock(&a->lock);
 }
 

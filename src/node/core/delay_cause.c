@@ -4,7 +4,7 @@
 
 /* Returns how much of the time since then lies in the last gap. */
 static usec_t
-gap_since(const struct delay_cause_gaps *g, usec_t then, usec_t now)
+gap_since(const struct node_gaps *g, usec_t then, usec_t now)
 {
     usec_t began = g->ticked;
     usec_t ended = now; /* the worker may wake up before the next tick */

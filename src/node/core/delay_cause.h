@@ -9,19 +9,12 @@
  */
 #pragma once
 #include "types/app_report.h"
-#include <stdatomic.h>
 
 #define DELAY_CAUSE_TICK (50 * USEC_PER_MSEC)
 #define DELAY_CAUSE_GAP  (2 * DELAY_CAUSE_TICK) /* between two ticks: the process did not run */
 
 struct node;
 struct worker;
-
-/* Steady times. Zeroed: no gap is known. */
-struct delay_cause_gaps {
-    _Atomic(usec_t) ticked;       /* written last; 0: the ticks rest, because the process is idle */
-    _Atomic(usec_t) began, ended; /* of the last gap */
-};
 
 /* Records a wait for a node that ends now, if it is long. Returns false if this process has
  * caused it. The worker's thread. */

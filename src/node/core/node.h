@@ -12,7 +12,6 @@
 #include "crypto/keyring.h"
 #include "node/core/buffer_budget.h"
 #include "node/core/clock_skew.h"
-#include "node/core/delay_cause.h"
 #include "node/core/gateway_inbox.h"
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
@@ -90,6 +89,12 @@ struct node_certs {
     _Atomic(usec_t) read_at;         /* time of the last load */
 };
 
+/* When the process did not run, in steady time: see delay_cause.h. */
+struct node_gaps {
+    _Atomic(usec_t) ticked;       /* written last; 0: the ticks rest, because the process is idle */
+    _Atomic(usec_t) began, ended; /* of the last gap */
+};
+
 struct node {
     struct settings      *settings;   /* LIVE values may change at any time */
     struct store         *store;
@@ -135,7 +140,7 @@ struct node {
     _Atomic uint64_t      votes_saved; /* for struct membership_progress */
     struct clock_skew     skew;
     struct heartbeat      heartbeat;
-    struct delay_cause_gaps gaps;
+    struct node_gaps      gaps;
     struct slow_nodes     slow;
     _Atomic bool failover_is_near; /* its data links fail: node/peer/link_route.h */
     struct buffer_budget  buffers;

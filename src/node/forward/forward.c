@@ -1,6 +1,7 @@
 #include "node/forward/forward.h"
 #include "node/core/app_stats.h"
 #include "node/core/deferred.h"
+#include "node/core/delay_cause.h"
 #include "node/forward/conditional_read.h"
 #include "node/forward/forward_coalesce.h"
 #include "node/forward/forward_pull.h"

@@ -1,6 +1,7 @@
 #include "node/replication/replica_wait.h"
 #include "cluster/view_quorum.h"
 #include "node/core/deferred.h"
+#include "node/core/delay_cause.h"
 #include "node/flash/flash_reply.h"
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"

@@ -1,5 +1,6 @@
 #include "node/stats/slow_commands.h"
 #include "node/core/app_stats.h"
+#include "node/core/delay_cause.h"
 #include "node/core/route.h"
 
 #include <assert.h>

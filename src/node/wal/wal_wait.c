@@ -1,5 +1,7 @@
 #include "node/wal/wal_wait.h"
+#include "node/core/app_stats.h"
 #include "node/core/deferred.h"
+#include "node/core/delay_cause.h"
 #include "node/wal/wal_buffer.h"
 
 #include <assert.h>
@@ -8,6 +10,7 @@ struct wal_wait {
     struct deferred  deferred;
     struct wal_wait *next;
     uint64_t         position; /* in the log buffer: at creation, later after the last change */
+    usec_t           began;
 };
 
 bool
@@ -85,6 +88,7 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
         return;
     }
     g->position = position;
+    g->began = w->now;
     g->next = NULL;
     if (w->wal_waits.last) {
         w->wal_waits.last->next = g;
@@ -92,6 +96,15 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
         w->wal_waits.first = g;
     }
     w->wal_waits.last = g;
+}
+
+/* Reports a long wait of a client. A peer times its commands itself. */
+static void
+wait_note(const struct worker *w, const struct wal_wait *g)
+{
+    if (w->now - g->began >= APP_STATS_DELAY_MIN && g->deferred.client->protocol != CLIENT_PEER) {
+        delay_cause_note_own(w->node, APP_CAUSE_NODE, w->now, w->now - g->began);
+    }
 }
 
 /* Releases the replies to writes that are on disk. In read-only mode the outcome of unsynced
@@ -106,6 +119,7 @@ waits_release(struct worker *w)
         struct client *d = g->deferred.client;
 
         if (d && wal_buffer_is_synced(wal, w->index, g->position)) {
+            wait_note(w, g);
             deferred_release(&g->deferred);
             blocked_wake(d);
         } else if (d && !d->aborted) {

@@ -3,6 +3,7 @@
  */
 #include "node/core/app_stats.h"
 #include "drive.h"
+#include "node/core/delay_cause.h"
 #include "proto/app_codec.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
