@@ -493,7 +493,7 @@ admin_metrics(struct call *c)
     p.open = accept.len >= sizeof word - 1 &&
              memmem(accept.ptr, accept.len, word, sizeof word - 1) != NULL;
     if (admin_ask_rows(c, NULL, "stats metrics", &counted) &&
-        admin_ask_rows(c, NULL, "stats", &general) &&
+        admin_ask_rows(c, NULL, "stats local", &general) &&
         admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
         admin_ask_rows(c, NULL, "stats items", &items)) {
         admin_ask_optional(c, "stats compression", &compression);

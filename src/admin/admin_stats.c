@@ -9,7 +9,7 @@
 
 /* Read-only groups; excludes "reset" and similar commands. */
 static const char *const lists[] = {
-    "cluster", "conns",   "hotkeys", "items",    "latency", "metrics", "apps",
+    "cluster", "conns",   "hotkeys", "items",    "latency", "metrics", "apps", "local", "totals",
     "peers",   "persist", "ring",    "settings", "sizes",   "slabs",
     "node",    "compression", "gateways", "flash", "clients", "slow", "prefixes", "sizing",
 };

@@ -234,6 +234,23 @@ peer_read_sizes(struct slice body, struct size_report *ret)
     return PEER_OK;
 }
 
+void
+peer_write_totals(const struct cache_totals *t, char out[PEER_TOTALS])
+{
+    _Static_assert(sizeof t->of == PEER_TOTALS, "the format is fixed");
+    memcpy(out, t->of, PEER_TOTALS);
+}
+
+enum peer_result
+peer_read_totals(struct slice body, struct cache_totals *ret)
+{
+    if (body.len < PEER_HITS + PEER_SIZES + PEER_TOTALS) {
+        return PEER_MALFORMED;
+    }
+    memcpy(ret->of, body.ptr + PEER_HITS + PEER_SIZES, PEER_TOTALS);
+    return PEER_OK;
+}
+
 /* -- commands ---------------------------------------------------------------------------------- */
 
 /* Byte 1, with the opcode: a request id follows byte 4. */
@@ -333,6 +350,33 @@ peer_write_command(const struct command *c, enum peer_value value, char *out)
     put(&p, c->key.len > 0 ? c->key.ptr : "", c->key.len);
     assert((size_t)(p - out) <= PEER_COMMAND_MAX);
     return (size_t)(p - out);
+}
+
+enum op
+peer_skip_plain(struct slice *body, enum protocol *ret)
+{
+    const unsigned char *head = (const unsigned char *)body->ptr;
+    enum op op = head[0] < BIT_REQUEST ? (enum op)op_of_wire[head[0]] : OP_ERROR;
+    unsigned mask = head[3];
+    uint32_t fields = 4, value_len = 0;
+
+    if (op != OP_GET && op != OP_GETS && op != OP_SET) {
+        return OP_ERROR;
+    }
+    if (mask != 0) {
+        if (mask & (HAS_CAS | HAS_DELTA)) {
+            return OP_ERROR;
+        }
+        fields += (mask & HAS_CLIENT_FLAGS ? 4u : 0) + (mask & HAS_EXPTIME ? 8u : 0) +
+                  (mask & HAS_INITIAL ? 8u : 0) + (mask & HAS_OPCODE ? 5u : 0);
+        if (head[1] >> 6 == PEER_VALUE_HERE) {
+            memcpy(&value_len, head + fields, sizeof value_len);
+        }
+        fields += mask & HAS_VALUE ? 4u : 0;
+    }
+    *ret = (enum protocol)(head[1] & 3);
+    *body = slice_from(*body, (size_t)fields + head[2] + value_len);
+    return op;
 }
 
 /* True if the return flags are known and unique, which bounds the reply's size. */

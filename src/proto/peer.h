@@ -79,6 +79,7 @@
  */
 #pragma once
 #include "base/slice.h"
+#include "types/cache_totals.h"
 #include "types/cluster.h"
 #include "types/command.h"
 #include "types/hit_report.h"
@@ -150,6 +151,8 @@ enum {
     PEER_WITH_HITS = 1, /* of PING; older releases ignore it */
     PEER_GATEWAY = 2, /* of PING; likewise */
     PEER_WATCH = 4,   /* with GATEWAY */
+    PEER_WITH_TOTALS = 8, /* with WITH_HITS; likewise */
+    PEER_SKEW = 4,    /* of PONG: the clock of a member differs from the sender's */
     PEER_CUT_OFF = 2, /* of PONG: the sender cannot replicate, so its writes fail; likewise */
     PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */
     PEER_DROP = 1,    /* of PULL */
@@ -212,6 +215,11 @@ void peer_write_sizes(const struct size_report *r, char out[PEER_SIZES]);
 /* body: the whole body of the PONG. PEER_MALFORMED also if an older release has sent it. */
 enum peer_result peer_read_sizes(struct slice body, struct size_report *ret);
 
+#define PEER_TOTALS 64u /* bytes that follow those if the PING asks: each enum cache_total as u64 */
+void peer_write_totals(const struct cache_totals *t, char out[PEER_TOTALS]);
+/* As peer_read_sizes(). Leaves *ret unchanged on failure. */
+enum peer_result peer_read_totals(struct slice body, struct cache_totals *ret);
+
 /* -- commands ---------------------------------------------------------------------------------- */
 
 /* How a command's value is sent. */
@@ -254,6 +262,10 @@ size_t peer_write_command(const struct command *c, enum peer_value value, char *
 /* Reads one command with its inline value, if any, and advances *body.  Does not set c->hash.  c
  * points into the body. */
 enum peer_result peer_read_command(struct slice *body, struct command *c, enum peer_value *value);
+/* Skips a get or a set of any protocol but meta without decoding it, and returns its op. Returns
+ * OP_ERROR and skips nothing for other commands and for one with a cas value. This process
+ * must have written the command. */
+enum op peer_skip_plain(struct slice *body, enum protocol *ret);
 
 /* -- replies ----------------------------------------------------------------------------------- */
 

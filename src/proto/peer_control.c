@@ -6,6 +6,7 @@ peer_control_write_ping(const struct peer_ping *m)
     return (struct peer_frame){
         .type = PEER_PING,
         .flags = (uint8_t)((m->wants_hits ? PEER_WITH_HITS : 0) |
+                           (m->wants_totals ? PEER_WITH_TOTALS : 0) |
                            (m->is_gateway ? PEER_GATEWAY : 0) | (m->watches ? PEER_WATCH : 0)),
         .id = m->id,
         .ring = m->from,
@@ -24,6 +25,7 @@ peer_control_read_ping(const struct peer_frame *f)
                                .cpu = f->origin,
                                .traffic = f->deadline_ms,
                                .wants_hits = (f->flags & PEER_WITH_HITS) != 0,
+                               .wants_totals = (f->flags & PEER_WITH_TOTALS) != 0,
                                .is_gateway = (f->flags & PEER_GATEWAY) != 0,
                                .watches = (f->flags & PEER_WATCH) != 0,
                                .worker = f->count,
@@ -35,7 +37,8 @@ peer_control_write_pong(const struct peer_pong *m)
 {
     return (struct peer_frame){
         .type = PEER_PONG,
-        .flags = (uint8_t)((m->is_busier ? PEER_BUSIER : 0) | (m->is_cut_off ? PEER_CUT_OFF : 0)),
+        .flags = (uint8_t)((m->is_busier ? PEER_BUSIER : 0) | (m->is_cut_off ? PEER_CUT_OFF : 0) |
+                           (m->has_skew ? PEER_SKEW : 0)),
         .id = m->id,
         .count = m->fault,
         .ring = m->concerns,
@@ -56,6 +59,7 @@ peer_control_read_pong(const struct peer_frame *f)
                                .lag_ms = f->deadline_ms,
                                .round_trip_ms = f->first,
                                .is_busier = (f->flags & PEER_BUSIER) != 0,
+                               .has_skew = (f->flags & PEER_SKEW) != 0,
                                .is_cut_off = (f->flags & PEER_CUT_OFF) != 0,
                                .body_len = f->body_len };
 }

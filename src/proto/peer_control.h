@@ -13,6 +13,7 @@ struct peer_ping {
     node_id from;          /* 0: the sender reports no load */
     uint32_t cpu, traffic; /* cluster/slow_judge.h */
     bool wants_hits;
+    bool wants_totals;
     bool is_gateway; /* the body describes it: proto/gateway_codec.h */
     bool watches;    /* the gateway wants a VIEW after each change */
     uint16_t worker; /* of the gateway */
@@ -29,6 +30,7 @@ struct peer_pong {
     uint32_t lag_ms;        /* age of its oldest unacknowledged write */
     uint16_t round_trip_ms; /* not 0: the node that has pinged is slow */
     bool is_busier;         /* that node's load explains it */
+    bool has_skew;          /* a member's clock differs from the sender's */
     bool is_cut_off;        /* the sender cannot replicate, so its writes fail */
     uint32_t body_len;      /* if hits are wanted: peer_write_hits(), then peer_write_sizes() */
 };

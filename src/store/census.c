@@ -210,6 +210,24 @@ store_census_step(struct store_ctx *c, struct store_census *census, store_sample
     return census->round > ROUNDS;
 }
 
+double
+store_census_progress(const struct store_census *census)
+{
+    return census->round > 0 ? (double)(census->round - 1) / ROUNDS : 0;
+}
+
+bool
+store_counts_flushed(struct store *s)
+{
+    struct reclaim *r = &s->reclaim;
+
+    spin_lock(&r->lock);
+    bool is_pending = atomic_load(&r->floor) != store_flush_mark(s) ||
+                      (r->all_pages && !r->review && r->page < r->end);
+    spin_unlock(&r->lock);
+    return is_pending;
+}
+
 void
 store_sample_evictions(struct store *s, store_eviction_fn *each, void *arg)
 {

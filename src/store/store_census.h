@@ -46,6 +46,11 @@ struct store_census {
 bool store_census_step(struct store_ctx *c, struct store_census *census, store_sample_fn *each,
                        void *arg);
 
+/* Returns the fraction of the samples that the finished rounds have taken. */
+double store_census_progress(const struct store_census *census);
+/* True while curr_items may include flushed items.  Any thread. */
+bool store_counts_flushed(struct store *s);
+
 /* Gets a sample of the evicted keys; each stands for `weight` evictions.  Runs in any thread, under
  * the store's locks: it must neither wait nor use the store. */
 typedef void store_eviction_fn(void *arg, struct slice key, uint32_t weight, usec_t now);

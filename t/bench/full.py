@@ -168,7 +168,7 @@ class Magpie(Servers):
 
     def settle(self) -> None:
         def is_in_sync() -> bool:
-            return all(node.cluster().get("in_sync") == "all" for node in self.cluster.running())
+            return all(node.has_settled() for node in self.cluster.running())
 
         self.cluster.agree(seconds=PATIENCE)
         if not wait_until(is_in_sync, PATIENCE):

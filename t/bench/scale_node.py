@@ -34,8 +34,8 @@ def stat(node: Any, name: str, group: bytes = b"") -> int:
 
 def is_settled(nodes: list[Any]) -> bool:
     """True if just these nodes serve, and all have ended their walks."""
-    return all((s["acting"], s["in_sync"], s["copying"], s["sweeping"]) ==
-               (str(len(nodes)), "all", "no", "no") for s in (n.cluster() for n in nodes))
+    return all((s["acting"], s["settled"], s["copying"], s["sweeping"]) ==
+               (str(len(nodes)), "yes", "no", "no") for s in (n.cluster() for n in nodes))
 
 
 def fill(node: Any, count: int, size: int, prefix: bytes = b"k:", ttl: int = 0) -> None:

@@ -21,7 +21,7 @@ from server import Conn, program_exists, wait_until  # noqa: E402
 
 def memory_limit(node):
     with node.conn() as conn:
-        return int(conn.stats()["limit_maxbytes"]) >> 20
+        return int(conn.stats(b"local")["limit_maxbytes"]) >> 20
 
 
 def fails_with(gateway, cause):

@@ -8,8 +8,10 @@
 #include "gateway/gateway.h"
 #include "frames.h"
 #include "gateway_states.h"
+#include "node/forward/reply_peek.h"
 #include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
+#include "proto/peer.h"
 
 #define STEPS_MAX 100
 
@@ -139,6 +141,23 @@ step_run(struct script *s)
     }
 }
 
+/* The input also stands for a node's pong, and for its reply to any command. */
+static void
+replies_peek(struct slice bytes)
+{
+    struct cache_totals totals;
+    struct command c = { 0 };
+
+    (void)peer_read_totals(bytes, &totals);
+    for (unsigned i = 0; i < 4 * OPS; i++) {
+        c.protocol = (enum protocol)(i % 4);
+        c.op = (enum op)(i / 4);
+        assert(reply_peek(&c, bytes) <= PEEK_ERROR);
+        (void)reply_peek_size(&c, bytes);
+        (void)reply_peek_has_failed(c.protocol, bytes);
+    }
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
@@ -150,6 +169,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct keyring keys = { 0 };
 
     s = (struct script){ .in = { bytes, len }, .now = STATES_START };
+    replies_peek(slice_of((const char *)bytes, len));
     settings_defaults(&s.settings);
     if (frames_u8(&s.in) & 1) {
         assert(!keyring_install(&keys, key, s.now));

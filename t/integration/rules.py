@@ -177,7 +177,7 @@ def dead():
         before = scrape_when(c.node(0))
         c.kill(2)
         c.agree()
-        tap.ok(wait_until(lambda: c.node(0).cluster()["in_sync"] == "all"),
+        tap.ok(wait_until(c.node(0).has_settled),
                "its ring entry is removed")
         return [(before, scrape(c.node(0)))]
 

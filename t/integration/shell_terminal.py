@@ -16,7 +16,7 @@ from demos import PATIENT, demo_ports, gone, nodes_of  # noqa: E402
 from screen import Screen, needs_tmux  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
-SETTLED = r"^in sync after .*; [1-9]\d* keys"
+SETTLED = r"^settled after .*; [1-9]\d* keys"
 
 
 def prompt():
@@ -56,7 +56,7 @@ def prompt():
 def wait_colour(screen):
     """The screen with its colours after "nodes"."""
     screen.line("nodes")
-    screen.wait(r"^NODE .*\n.* alive", "a table")
+    screen.wait(r"^NODE .*\n.* serving", "a table")
     return screen.text(colours=True)
 
 
@@ -65,7 +65,7 @@ def plain():
     with Server() as s:
         for env, want in ({}, True), ({"NO_COLOR": "1"}, False):
             with Screen(CTL, "-s", "127.0.0.1:%d" % s.port, "nodes", env=env) as screen:
-                screen.wait(r"alive", "nodes with %r" % env)
+                screen.wait(r"serving", "nodes with %r" % env)
                 tap.is_("\033[32m" in screen.text(colours=True), want, "colours")
 
 

@@ -113,6 +113,11 @@ class Node(Server):
         with self.conn() as c:
             return c.stats(b"cluster")
 
+    def has_settled(self):
+        """True if no copy is missing, even with dead members. Up to 0.3.0, in_sync says that."""
+        rows = self.cluster()
+        return rows["in_sync"] == "all" or rows.get("settled") == "yes"
+
     def ctl(self, *words):
         """Runs magpiectl against the node.  Returns the exit code and all output."""
         done = subprocess.run([CTL, "-s", "%s:%d" % (self.host, self.port), *words], check=False,
@@ -350,7 +355,7 @@ class Cluster:
     def rest(self):
         """Waits until all nodes have finished the last ring change: they have scanned their records
         and no longer consider former owners."""
-        if not poll(lambda: {n.cluster()["in_sync"] for n in self.running()} == {"all"}):
+        if not poll(lambda: all(n.has_settled() for n in self.running())):
             raise NotStarted("not in sync: %s" % [self.describe(n) for n in self.running()])
 
     def describe(self, node):

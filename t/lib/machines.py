@@ -99,7 +99,7 @@ class Machines(Cluster):
         """Waits until these nodes, or all that run, are one cluster with no copy missing."""
         nodes = self.running() if group is None else [self.node(i) for i in group]
         self.until(lambda: self.agreed(nodes, len(nodes)) and
-                   all(node.cluster()["in_sync"] == "all" for node in nodes), "in sync")
+                   all(node.has_settled() for node in nodes), "in sync")
 
     def quorum_is(self, state):
         """Waits until all running nodes report this state of their quorum keys."""

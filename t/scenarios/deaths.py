@@ -18,11 +18,11 @@ from web import ask  # noqa: E402
 def all_count(c, dead, name):
     """Waits until stats and metrics of all nodes count so many dead, with no copy missing."""
     def seen():
-        return {(n.figure("dead"), n.figure("members") - len(c.running()), n.cluster()["in_sync"],
+        return {(n.figure("dead"), n.figure("members") - len(c.running()), n.cluster()["settled"],
                  b"\nmagpie_cluster_dead %d\n" % dead in ask(n, "GET", "/metrics")[2])
                 for n in c.running()}
 
-    tap.ok(wait_until(lambda: seen() == {(dead, dead, "all", True)}, AGREE), name, seen())
+    tap.ok(wait_until(lambda: seen() == {(dead, dead, "yes", True)}, AGREE), name, seen())
 
 
 def reported(node, name):

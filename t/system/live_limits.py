@@ -48,7 +48,8 @@ def max_connections_grows_beyond_the_soft_limit():
         change(c, "max_connections=400")
         many = [stack.enter_context(s.conn()) for _ in range(390)]
         tap.is_({one.ask(PING) for one in many}, {PONG}, "390 clients are served")
-        change(c, "max_connections=10")
+        refused(c, "max_connections=390", "locked out")
+        change(c, "max_connections=391")
         tap.is_(stack.enter_context(s.conn()).line(), pattern(b"ERROR Too many.*\r\n"), "no more")
         tap.is_({one.ask(PING) for one in many}, {PONG}, "open connections stay")
 

@@ -22,7 +22,7 @@ PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
           "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
-          "clients", "slow", "sizing", "apps", "extstore")
+          "clients", "slow", "sizing", "apps", "totals", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_FAULT = {"problem", "critical_zone"}  # t/cluster/gateways.py, t/scenarios/sites.py
@@ -121,6 +121,8 @@ def page_matches_running_nodes():
         collect(node, shown)
     with Cluster(2, http="127.0.0.1:0") as cluster:
         collect(cluster.node(0), shown)
+        with cluster.gateway() as gateway, gateway.conn() as conn:
+            shown["totals"] |= set(conn.stats(b"totals"))
         metrics = web.ask(cluster.node(0), "GET", "/metrics")[2].decode()
     more = collect_compressed(shown)
     metrics += collect_survival() + collect_flash(shown) + (more or "")

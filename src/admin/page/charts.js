@@ -77,7 +77,7 @@ export const CHARTS = [
         hint: "Bytes of items, including replicas. A full cache stays somewhat below its limit",
         format: bytes,
         top: (high) => high || 1024,
-        note: (f) => percent(f.memory / f.limit),
+        note: (f) => (f.evictions > 0 ? "full" : percent(f.memory / f.limit)),
         lines: [
             ["items", (f) => f.memory],
             ["limit", (f) => f.limit],

@@ -55,7 +55,7 @@ function memory({ lists, error, isFull }) {
         text: bytes(used),
         title: saved > 0 ? `${bytes(used + saved)} without compression` : "",
         note: typeof items === "number" ? `of ${bytes(limit)}${isFull ? ", full" : ""}` : "",
-        bar: used / limit || 0,
+        bar: isFull ? 1 : used / limit || 0,
         tone: error ? "old" : "",
         color: isFull ? "var(--line-2)" : null,
     };

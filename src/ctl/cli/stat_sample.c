@@ -73,6 +73,18 @@ stat_sample_add_latency(struct stat_sample *s, struct slice rows, struct slice p
     }
 }
 
+double
+stat_sample_used(struct slice stats, struct slice node)
+{
+    struct slice share = stat_rows_find(node, "memory_used");
+    uint64_t limit = stat_query_number(stats, "limit_maxbytes"), digits;
+
+    if (share.len == sizeof "0.0000" - 1 && num_parse_u64(slice_from(share, 2), &digits)) {
+        return (share.ptr[0] == '1') + (double)digits / 10000;
+    }
+    return limit > 0 ? (double)stat_query_number(stats, "bytes") / (double)limit : 0;
+}
+
 void
 stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct slice latency)
 {
@@ -88,6 +100,7 @@ stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct s
         .items = stat_query_number(stats, "curr_items"),
         .bytes = stat_query_number(stats, "bytes"),
         .limit = stat_query_number(stats, "limit_maxbytes"),
+        .used = stat_sample_used(stats, stats),
         .connections = stat_query_number(stats, "curr_connections"),
     };
     s->commands = s->gets;

@@ -13,6 +13,7 @@ struct stat_sample {
     uint64_t commands; /* key commands only */
     uint64_t gets, hits, evictions;
     uint64_t items, bytes, limit, connections;
+    double   used;     /* stat_sample_used() */
     /* Cumulative latency histogram, by ascending bound. */
     struct {
         uint64_t us, count;
@@ -25,6 +26,8 @@ struct stat_sample {
 void stat_sample_read(struct stat_sample *s, usec_t now, struct slice stats, struct slice latency);
 /* Adds the rows PREFIXcount and PREFIXle_N to the histogram. */
 void stat_sample_add_latency(struct stat_sample *s, struct slice rows, struct slice prefix);
+/* Returns how full the memory is, from 0 to 1. node has the rows of "stats node", if any. */
+double stat_sample_used(struct slice stats, struct slice node);
 /* Returns a counter's increase per second between the samples. */
 double stat_sample_rate(const struct stat_sample *before, const struct stat_sample *now,
                         uint64_t from, uint64_t to);

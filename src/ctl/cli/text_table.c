@@ -163,7 +163,10 @@ word_colour(const char *word)
         { "joining", "yellow" }, { "syncing", "yellow" }, { "leaving", "yellow" },
         { "draining", "yellow" }, { "doubted", "yellow" }, { "missed", "yellow" },
         { "dead", "red" },       { "left", "red" },       { "lost", "red" },
-        { "silent", "red" },
+        { "silent", "red" },     { "stopped", "red" },    { "unreachable", "red" },
+        { "serving", "green" },  { "voting", "green" },   { "stopping", "yellow" },
+        { "slow", "yellow" },    { "catching up", "yellow" }, { "not answering", "yellow" },
+        { "too slow to serve", "yellow" },
     };
 
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {

@@ -6,6 +6,7 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/state_text.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "encoding/base64.h"
@@ -13,6 +14,7 @@
 #include "types/cluster.h"
 #include "types/limits.h"
 #include <stdio.h>
+#include <unistd.h>
 
 err_t
 cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
@@ -74,6 +76,20 @@ static const struct text_table_column node_columns[] = {
     { NULL, "superseded", .kind = TEXT_TABLE_NUMBER },
 };
 
+/* Copies those columns for a terminal, where one summary stands for state, phase and place. */
+static void
+node_columns_sum_up(struct text_table_column *ret, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        ret[i] = node_columns[i];
+        if (strcmp(ret[i].name, "state") == 0) {
+            ret[i].name = "summary";
+        } else if (ret[i].kind == TEXT_TABLE_STATE) {
+            ret[i].title = NULL;
+        }
+    }
+}
+
 /* Returns the member's value for the column with this JSON name. */
 static struct slice
 member_cell(const struct listed_member *m, const char *column)
@@ -92,7 +108,9 @@ node_add(struct text_table *t, const struct listed_member *m, struct slice ring,
     for (size_t i = 0; i < t->columns; i++) {
         const char *column = t->column[i].name;
 
-        if (!is_json && strcmp(column, "state") == 0 && member_list_is_superseded(m)) {
+        if (strcmp(column, "summary") == 0) {
+            text_table_addf(t, "%s", state_text_of(m));
+        } else if (!is_json && strcmp(column, "state") == 0 && member_list_is_superseded(m)) {
             text_table_add(t, SLICE("superseded"));
         } else {
             text_table_add(t, member_cell(strstr(column, "share") ? &in_ring : m, column));
@@ -112,6 +130,7 @@ node_add_alone(struct text_table *t, const char *place, struct slice self)
         { "node", SLICE("0") },  { "state", SLICE("alive") },  { "phase", SLICE("up") },
         { "share", SLICE("1") }, { "next_share", SLICE("1") }, { "client", client },
         { "name", name.len == 0 || slice_is(name, "-") ? client : name },
+        { "summary", SLICE("serving") },
         { "magpie_version", stat_rows_find(self, "magpie_version") },
     };
 
@@ -151,11 +170,16 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
 {
     struct buf cluster = { 0 }, ring = { 0 }, self = { 0 };
     struct text_table t = TABLE(node_columns);
+    struct text_table_column summed[sizeof node_columns / sizeof *node_columns];
     struct listed_member m;
     struct slice rest;
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
     (void)ret;
+    if ((c->given & SUBCOMMAND_JSON) == 0 && isatty(STDOUT_FILENO)) {
+        node_columns_sum_up(summed, t.columns);
+        t.column = summed;
+    }
     if (!e && cluster.len > 0) {
         e = stat_query_ask(&c->link, "stats ring", &ring, d);
     }

@@ -182,16 +182,16 @@ cmd_demo_choose(struct demo *d)
 /* -- settling ---------------------------------------------------------------------------------- */
 
 static bool
-demo_is_in_sync(const struct demo *d, const char *place, unsigned running)
+demo_is_settled(const struct demo *d, const char *place, unsigned running)
 {
     struct text_client l = { .way = d->session->way, .address = place, .timeout = USEC_PER_SEC };
-    bool in_sync = running == 0 || cmd_sync_status_check(&l, running);
+    bool settled = running == 0 || cmd_sync_status_is_settled(&l, running);
 
     text_client_close(&l);
-    return in_sync;
+    return settled;
 }
 
-/* Waits until the nodes are in sync. Shows live progress on a terminal. */
+/* Waits until the nodes have settled. Shows live progress on a terminal. */
 static err_t
 demo_settle(struct demo *d, struct err_detail *detail)
 {
@@ -199,7 +199,7 @@ demo_settle(struct demo *d, struct err_detail *detail)
     usec_t begin = clock_now();
     struct screen live;
     uint64_t copied = 0;
-    bool in_sync = false, ends = false;
+    bool settled = false, ends = false;
     err_t e = ERR_OK;
 
     screen_begin(&live);
@@ -207,8 +207,8 @@ demo_settle(struct demo *d, struct err_detail *detail)
         struct text_table t;
         struct buf text = { 0 };
 
-        in_sync = demo_is_in_sync(d, d->session->place, running);
-        ends = in_sync || clock_now() > begin + SETTLE_MAX;
+        settled = demo_is_settled(d, d->session->place, running);
+        ends = settled || clock_now() > begin + SETTLE_MAX;
         t = demo_display_nodes(d, &copied);
         e = text_table_print(&t, &text, detail);
         if (!e && (live.draws || ends)) {
@@ -221,7 +221,7 @@ demo_settle(struct demo *d, struct err_detail *detail)
     screen_end(&live);
     if (!e) {
         demo_display_moves(d);
-        printf("%s after %.1f s; %llu keys were copied\n", in_sync ? "in sync" : "not in sync",
+        printf("%s after %.1f s; %llu keys were copied\n", settled ? "settled" : "not settled",
                (double)(clock_now() - begin) / (double)USEC_PER_SEC, (unsigned long long)copied);
     }
     return e;
@@ -444,7 +444,7 @@ demo_begin(struct demo *d, uint32_t nodes, uint32_t keys, struct err_detail *det
     if (!e) {
         gateway_add(d);
     }
-    while (!e && !demo_is_in_sync(d, demo_address(d), nodes)) {
+    while (!e && !demo_is_settled(d, demo_address(d), nodes)) {
         if (interrupt_came() || clock_now() > until) {
             return err_set(detail, ERR_TIMEOUT, "the nodes did not form a cluster");
         }

@@ -13,6 +13,7 @@
 #include "ctl/cli/sizing_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/stat_sample.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/voters_text.h"
 #include "ctl/commands/commands.h"
@@ -48,15 +49,15 @@ status_print_server(const char *place, struct slice rows, struct slice self)
 }
 
 static void
-status_print_items(struct slice rows)
+status_print_items(struct slice rows, struct slice self)
 {
     uint64_t bytes = stat_query_number(rows, "bytes"),
              limit = stat_query_number(rows, "limit_maxbytes");
     uint64_t gets = stat_query_number(rows, "cmd_get");
 
-    printf("items        %llu, %.1f of %.0f MiB (%.1f %%), %llu evicted\n",
+    printf("items        %llu, %.1f of %.0f MiB (%.1f %% full), %llu evicted\n",
            (unsigned long long)stat_query_number(rows, "curr_items"), (double)bytes / MIB,
-           (double)limit / MIB, percent(bytes, limit),
+           (double)limit / MIB, 100 * stat_sample_used(rows, self),
            (unsigned long long)stat_query_number(rows, "evictions"));
     printf("requests     %llu gets (%.2f %% hits), %llu sets\n", (unsigned long long)gets,
            percent(stat_query_number(rows, "get_hits"), gets),
@@ -81,7 +82,7 @@ status_print_gateway(struct slice cluster)
 }
 
 static void
-status_print(struct slice rows, struct slice cluster)
+status_print(struct slice rows, struct slice self, struct slice cluster)
 {
     unsigned long long uptime = stat_query_number(rows, "uptime");
 
@@ -92,7 +93,7 @@ status_print(struct slice rows, struct slice cluster)
     if (slice_is(stat_rows_find(cluster, "gateway"), "yes")) {
         status_print_gateway(cluster);
     } else {
-        status_print_items(rows);
+        status_print_items(rows, self);
     }
     printf("connections  %llu of %llu, %llu rejected\n",
            (unsigned long long)stat_query_number(rows, "curr_connections"),
@@ -516,7 +517,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     } else if (!e) {
         status_print_line("warning", app_sum_delay_text(&st.apps, text));
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
-        status_print(stat_query_of(&st.rows), stat_query_of(&st.cluster));
+        status_print(stat_query_of(&st.rows), stat_query_of(&st.self), stat_query_of(&st.cluster));
         if (st.cluster.len > 0) {
             status_print_line("applications", app_sum_connections_text(&st.apps, text));
         }

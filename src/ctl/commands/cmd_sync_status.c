@@ -1,6 +1,9 @@
 /*
  * cmd_sync_status.c - checks that all replicas are in sync, as a rolling restart requires.
  *
+ * The servers decide (node/stats/sync_verdict.h). This file asks them all, because each knows of
+ * the others only after a delay, and it puts their reasons into words.
+ *
  * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
 #include "base/num.h"
@@ -25,6 +28,7 @@ struct round {
     struct member_poll    poll;     /* its link is to the server that the user named */
     struct buf            cluster;  /* that server's "stats cluster" */
     struct buf            report;   /* "STAT name client problem" for each node not in sync */
+    const char           *row, *yes; /* the verdict that it asks for, and its good value */
     size_t                replaced; /* dead members without a ring entry, unless superseded */
     size_t                nodes;    /* members that are not superseded */
     enum copies_text_keys keys;     /* by all members that have answered */
@@ -87,19 +91,32 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
 
 /* -- checking all nodes ------------------------------------------------------------------------ */
 
-/* True during a change, or if only one of two nodes knows what a member asks for. */
+/* True if only one of two nodes knows what a member asks for. */
 static bool
-settings_are_pending(struct slice a, struct slice first)
+settings_differ(struct slice a, struct slice first)
 {
-    return says(a, "settings", "adopting") || says(a, "settings", "moving") ||
-           (says(a, "settings", "stable") && says(first, "settings", "stable") &&
-            !slice_eq(stat_rows_find(a, "settings_digest"),
-                      stat_rows_find(first, "settings_digest")));
+    return says(a, "settings", "stable") && says(first, "settings", "stable") &&
+           !slice_eq(stat_rows_find(a, "settings_digest"),
+                     stat_rows_find(first, "settings_digest"));
+}
+
+static bool
+rings_differ(struct slice a, struct slice first)
+{
+    return !slice_eq(stat_rows_find(a, "ring_digest"), stat_rows_find(first, "ring_digest"));
+}
+
+/* True if a server says yes, and means the same ring and settings as the first one. */
+static bool
+answer_confirms(const struct round *r, struct slice a)
+{
+    return says(a, r->row, r->yes) && !rings_differ(a, r->poll.cluster) &&
+           !settings_differ(a, r->poll.cluster);
 }
 
 /* Describes the problem that a node reports about itself; empty if there is none. */
 static void
-answer_judge(struct slice a, struct slice first, char *out, size_t size)
+answer_explain(struct slice a, struct slice first, char *out, size_t size)
 {
     struct slice skew = stat_rows_find(a, "clock_skew");
     bool refusals = says(a, "clock_refusals", "yes"), pending = says(a, "epoch_pending", "yes");
@@ -124,13 +141,14 @@ answer_judge(struct slice a, struct slice first, char *out, size_t size)
         struct slice phase = stat_rows_find(a, "phase");
 
         snprintf(out, size, "is not ready (%.*s)", (int)phase.len, phase.ptr);
-    } else if (!slice_eq(stat_rows_find(a, "ring_digest"), stat_rows_find(first, "ring_digest"))) {
+    } else if (rings_differ(a, first)) {
         struct slice id = stat_rows_find(first, "self"), name = member_list_name(first, id, id);
 
         snprintf(out, size, "has a different ring than %.*s", (int)name.len, name.ptr);
     } else if (pending) {
         snprintf(out, size, "waits until the voters agree on the ring of quorum keys");
-    } else if (settings_are_pending(a, first)) {
+    } else if (says(a, "settings", "adopting") || says(a, "settings", "moving") ||
+               settings_differ(a, first)) {
         snprintf(out, size, "waits for a change of the cluster's settings");
     }
 }
@@ -179,12 +197,12 @@ member_report(struct round *r, const struct member_reply *m, bool *all)
                                          : answer_keys(a);
 
         r->keys = keys > r->keys ? keys : r->keys;
-        answer_judge(a, r->poll.cluster, why, sizeof why);
+        answer_explain(a, r->poll.cluster, why, sizeof why);
     }
     if (member_list_is_demoted(&m->member)) {
         (void)slow_text_of(&m->member, why);
     }
-    *all = *all && why[0] == '\0' && says(a, "in_sync", "all");
+    *all = *all && (m->is_skipped || (!m->error && answer_confirms(r, a)));
     return (why[0] == '\0' ||
             buf_printf(&r->report, "STAT %s %s %s\r\n", m->name, m->client, why)) &&
            member_report_links(r, m);
@@ -226,7 +244,8 @@ static struct round
 round_of(struct text_client *l, const struct connector *members)
 {
     return (struct round){ .poll = { .link = l, .connector = members, .timeout = l->timeout,
-                                     .skips = member_is_down, .ask = member_ask } };
+                                     .skips = member_is_down, .ask = member_ask },
+                           .row = "in_sync", .yes = "all" };
 }
 
 static void
@@ -237,7 +256,7 @@ round_fini(struct round *r)
     buf_free(&r->report);
 }
 
-/* Queries each member once. *ret_all: true if no replica is missing, even with dead members. */
+/* Queries each member once. *ret_all: true if all confirm the verdict. */
 static err_t
 round_run(struct round *r, bool *ret_all, struct err_detail *d)
 {
@@ -247,9 +266,9 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
     r->cluster.len = r->report.len = 0;
     r->replaced = r->nodes = 0;
     r->keys = COPIES_TEXT_ALL;
-    *ret_all = true;
     e = e ? e : answer_read(r->poll.link, &r->cluster, d);
     r->poll.cluster = stat_query_of(&r->cluster);
+    *ret_all = answer_confirms(r, r->poll.cluster);
     e = e ? e : member_poll_run(&r->poll, d);
     for (size_t i = 0; !e && i < r->poll.count; i++) {
         const struct member_reply *m = &r->poll.reply[i];
@@ -263,6 +282,11 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
             return err_set(d, ERR_NOMEM, "out of memory for the report");
         }
     }
+    if (!e && says(r->poll.cluster, "gateway", "yes")) {
+        struct member_reply own = { .name = "gateway", .client = "-", .is_self = true };
+
+        e = member_report_links(r, &own) ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
+    }
     if (!e && !*ret_all && r->report.len == 0 && !round_report_busy(r)) {
         return err_set(d, ERR_NOMEM, "out of memory for the report");
     }
@@ -270,13 +294,14 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
 }
 
 bool
-cmd_sync_status_check(struct text_client *l, size_t nodes)
+cmd_sync_status_is_settled(struct text_client *l, size_t nodes)
 {
     struct round r = round_of(l, l->way);
     bool all = false;
-    err_t e = round_run(&r, &all, NULL);
 
-    all = !e && all && r.nodes - r.replaced == nodes;
+    r.row = "settled";
+    r.yes = "yes";
+    all = !round_run(&r, &all, NULL) && all && r.nodes - r.replaced == nodes;
     round_fini(&r);
     return all;
 }
@@ -370,7 +395,6 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
     until = clock_now() + wait * USEC_PER_SEC;
     for (;;) {
         e = round_run(&r, &all, d);
-        all = all && r.replaced == 0;
         if ((!e && all) || (e && e != ERR_IO && e != ERR_TIMEOUT) ||
             clock_now() >= until || interrupt_came()) {
             break;

@@ -92,6 +92,7 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
     err_t e = stat_query_ask(l, "stats", &r->first, &r->why);
 
     (void)p;
+    e = e ? e : cmd_cluster_self(l, &r->first, &r->why);
     /* An error reply to "stats latency" only leaves the latency column empty. */
     if (e || stat_query_ask(l, "stats latency", &r->second, &r->why) == ERR_IO) {
         return e ? e : ERR_IO;
@@ -243,7 +244,8 @@ place_add(struct text_table *t, const struct place *p)
     }
     text_table_addf(t, "%llu", (unsigned long long)b->items);
     text_table_addf(t, "%llu", (unsigned long long)b->bytes);
-    text_table_addf(t, "%.4f", b->limit > 0 ? (double)b->bytes / (double)b->limit : 0);
+    text_table_addf(t, "%.4f",
+                    p->before.when != 0 && b->evictions > p->before.evictions ? 1 : b->used);
     text_table_addf(t, "%.0f", stat_sample_rate(a, b, a->evictions, b->evictions));
     text_table_addf(t, "%llu", (unsigned long long)b->connections);
 }

@@ -5,6 +5,7 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
+#include "ctl/commands/watch_all.h"
 #include "encoding/sanitize.h"
 #include "encoding/stat_json.h"
 #include <stdio.h>
@@ -71,38 +72,32 @@ lines_print(const struct subcommand_call *c, struct buf *come, uint32_t *left, s
                                               : e;
 }
 
-/* Sends "watch" and expects "OK". */
+/* Leaves words unchanged if the user has named no log. */
 static err_t
-watch_begin(struct subcommand_call *c, struct err_detail *d)
+words_join(const struct subcommand_call *c, char *words, size_t size, struct err_detail *d)
 {
-    char words[512] = STANDARD;
     size_t len = 0;
-    struct slice line;
     err_t e = ERR_OK;
 
     for (int i = 0; !e && i < c->argc; i++) {
         e = server_request_check(c->argv[i], "a log name", d);
-        if (!e && len + strlen(c->argv[i]) + 2 > sizeof words) {
+        if (!e && len + strlen(c->argv[i]) + 2 > size) {
             e = err_set(d, ERR_INVALID, "too many logs to watch");
         }
-        len += e ? 0 : (size_t)snprintf(words + len, sizeof words - len, "%s%s", len > 0 ? " " : "",
+        len += e ? 0 : (size_t)snprintf(words + len, size - len, "%s%s", len > 0 ? " " : "",
                                         c->argv[i]);
     }
-    e = e ? e : server_request_line(&c->link, &line, d, "watch %s", words);
-    return e || slice_is(line, "OK") ? e : server_request_refuse(&c->link, line, d);
+    return e;
 }
 
-err_t
-cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+static err_t
+watch_one(struct subcommand_call *c, const char *words, uint32_t left, struct err_detail *d)
 {
     struct buf come = { 0 };
     struct slice part;
     struct screen live;
-    uint32_t left;
-    err_t e = server_request_number(c->count, "count", 1, UINT32_MAX, UINT32_MAX, &left, d);
+    err_t e = watch_all_subscribe(&c->link, words, d);
 
-    (void)ret;
-    e = e ? e : watch_begin(c, d);
     if (e) {
         return e;
     }
@@ -127,5 +122,29 @@ cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
     }
     screen_end(&live);
     buf_free(&come);
+    return e;
+}
+
+err_t
+cmd_watch_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    char words[512] = STANDARD;
+    struct buf cluster = { 0 };
+    uint32_t left;
+    err_t e = server_request_number(c->count, "count", 1, UINT32_MAX, UINT32_MAX, &left, d);
+
+    (void)ret;
+    e = e ? e : words_join(c, words, sizeof words, d);
+    if (!e && (c->given & SUBCOMMAND_ALL) != 0) {
+        e = cmd_cluster_rows(&c->link, &cluster, d);
+    }
+    if (!e && cluster.len > 0) {
+        struct watch_all_job job = { .call = c, .logs = words, .count = left, .print = line_print };
+
+        e = watch_all_run(&job, stat_query_of(&cluster), d);
+    } else if (!e) {
+        e = watch_one(c, words, left, d);
+    }
+    buf_free(&cluster);
     return e;
 }

@@ -89,7 +89,8 @@ const struct subcommand command_table_rows[] = {
       "show keys, memory and hits by key prefix", cmd_prefixes_run },
     { "top", "Monitor", 0, 0, SUBCOMMAND_EVERY | SUBCOMMAND_COUNT, false, WORDS_ANY,
       " [OPTION]...", "show the live load by node, client and key", cmd_top_run },
-    { "watch", "Monitor", 0, 9, SUBCOMMAND_COUNT, false, WORDS_LOGS, " [LOG]... [--count N]",
+    { "watch", "Monitor", 0, 9, SUBCOMMAND_COUNT | SUBCOMMAND_ALL, false, WORDS_LOGS,
+      " [LOG]... [--all] [--count N]",
       "stream events; LOG: sysevents (the default), connevents, fetchers, mutations, evictions, "
       "deletions", cmd_watch_run },
     { "sync-status", "Monitor", 0, 0, SUBCOMMAND_WAIT, false, WORDS_ANY, " [--wait S]",

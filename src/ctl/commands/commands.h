@@ -157,8 +157,8 @@ err_t cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret,
 err_t cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret,
                           struct err_detail *d);
 
-/* Reconnects and checks once. True if the cluster has exactly this many nodes, all in sync. */
-bool cmd_sync_status_check(struct text_client *l, size_t nodes);
+/* Reconnects and checks once. True if the cluster has settled with this many nodes in its ring. */
+bool cmd_sync_status_is_settled(struct text_client *l, size_t nodes);
 
 /* -- cmd_top.c --------------------------------------------------------------------------------- */
 

@@ -4,6 +4,7 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
 #include "daemon/cluster/local_member.h"
+#include "daemon/cluster/view_events.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "gateway/gateway.h"
@@ -199,6 +200,7 @@ apply(struct gateway_io *g, const struct gateway_out *out)
                  out->keys->count, (unsigned long long)out->keys->key[0].id);
     }
     if (out->view != NULL) {
+        view_events_tell(n, out->view, g->config.loop->now);
         view_reclaim_publish(&g->views, out->view);
         worker_threads_wake(g->workers, UINT64_MAX >> (NODE_WORKERS_MAX - n->worker_count));
         g->config.changed(g->config.arg);

@@ -235,6 +235,24 @@ changes_are_plain(struct slice changes)
     return changes.len < NODE_CONFIG_LINE - sizeof "config set\r\n";
 }
 
+/* Fails if the other clients would fill a lowered limit, so that no operator could raise it. */
+static err_t
+connections_check(const struct exec_ctx *x, int64_t limit, struct err_detail *d)
+{
+    struct metrics_sum m;
+
+    node_metrics(x->worker->node, &m);
+    int64_t others = m.value[M_CURR_CONNS] - (x->client->accepts != SESSION_TRUSTED);
+
+    if (limit < x->worker->node->settings->net.max_connections && limit <= others) {
+        return err_set(d, ERR_DENIED,
+                       "max_connections: %lld other connections are open, so you would be locked "
+                       "out; choose a higher value",
+                       (long long)others);
+    }
+    return ERR_OK;
+}
+
 /* Fails if the draft would lock out this client, a member or a gateway. */
 static err_t
 lockout_check(const struct exec_ctx *x, const struct settings *draft, struct err_detail *d)
@@ -245,7 +263,9 @@ lockout_check(const struct exec_ctx *x, const struct settings *draft, struct err
         x->client->accepts != SESSION_TRUSTED) {
         return err_set(d, ERR_DENIED, "require_login: log in first, which proves that logins work");
     }
-    return config_guard_check_peers(x->worker->view, n->gateways, n->settings, draft, d);
+    err_t e = connections_check(x, draft->net.max_connections, d);
+
+    return e ? e : config_guard_check_peers(x->worker->view, n->gateways, n->settings, draft, d);
 }
 
 static void

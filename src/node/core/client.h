@@ -85,6 +85,7 @@ struct client {
     bool                     is_logged_in : 1;
     bool                     has_late_values : 1; /* a read from flash has timed out for it */
     uint8_t                  flush_began; /* the second of its flush_all, modulo 256 */
+    bool                     flush_refused; /* a node does not allow flush_all */
     bool                     part_first;   /* peer_server_tx() put a chunk before the replies */
     enum blocked_reason      blocked;
     enum client_resume_point begun;

@@ -138,6 +138,7 @@ struct worker {
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
     _Atomic uint64_t      deferred_errors; /* error replies that M_SESSION_ERRORS lacks */
+    struct metrics        forwarded;  /* outcomes at a gateway: node/forward/outcomes.h */
 };
 
 /* Returns the session that uses rx and tx, or NULL. Set by session.c. Any thread. */

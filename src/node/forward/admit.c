@@ -96,11 +96,33 @@ admit_waits_for_busy_link(struct client *client, const struct command *c)
 }
 
 bool
+admit_waits_for_totals(struct client *client)
+{
+    const struct worker *w = client->worker;
+
+    if (!w->view || !w->view->is_gateway) {
+        return false;
+    }
+    if (admit_waits_for_replies(client)) {
+        return true;
+    }
+    if (link_gateway_awaits_totals(w->peers, client->active, w->now)) {
+        peers_hold(w->peers, client);
+        return true;
+    }
+    client->active = w->now; /* its next request needs a later round */
+    return false;
+}
+
+bool
 admit_waits_for_reports(struct client *client, const struct command *c)
 {
     const struct worker *w = client->worker;
     struct slice args = c->args, list = token_next(&args);
 
+    if (list.len == 0 || slice_is(list, "totals")) {
+        return admit_waits_for_totals(client);
+    }
     if (!w->view || !w->view->is_gateway ||
         (!slice_is(list, "cluster") && !slice_is(list, "metrics")) ||
         !link_gateway_awaits_reports(w->peers, w->now)) {

@@ -80,6 +80,8 @@ bool admit_waits_for_new_ring(struct client *client, const struct command *c);
 bool admit_waits_for_busy_link(struct client *client, const struct command *c);
 /* Blocks a gateway's client that asks for the cluster's status until the nodes have reported. */
 bool admit_waits_for_reports(struct client *client, const struct command *c);
+/* The same for the cluster's totals, which are to include the client's earlier writes. */
+bool admit_waits_for_totals(struct client *client);
 
 /* Runs the checks for flash, which the node has. A retry is not blocked. */
 bool admit_waits_for_flash(struct client *client, const struct command *c,

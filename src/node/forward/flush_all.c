@@ -119,7 +119,7 @@ static unsigned
 round_next(struct client *d, const struct command *c, struct reply *r)
 {
     if (d->flush_round == ROUND_PROBE && d->flush_failed) {
-        r->code = RPL_FLUSH_UNREACHED;
+        r->code = d->flush_refused ? RPL_FLUSH_REFUSED : RPL_FLUSH_UNREACHED;
         return 0;
     }
     if (d->flush_round == ROUND_PROBE) {
@@ -140,7 +140,7 @@ round_next(struct client *d, const struct command *c, struct reply *r)
 static bool
 round_is_repeated(const struct client *d)
 {
-    return d->flush_failed && flush_is_patient(d) &&
+    return d->flush_failed && !d->flush_refused && flush_is_patient(d) &&
            (d->flush_round != ROUND_PROBE || reach_of(d->worker->view) != REACH_MINORITY);
 }
 
@@ -155,6 +155,7 @@ flush_all_run(struct client *d, const struct command *c)
     }
     if (d->begun != BEGUN_FLUSH) {
         d->begun = BEGUN_FLUSH;
+        d->flush_refused = false;
         d->flush_began = second_of(d->worker);
         d->flush_round = ROUND_PROBE;
         /* A command that this node refuses needs no probe. */

@@ -7,6 +7,7 @@
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/forward_stall.h"
+#include "node/forward/outcomes.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "node/replication/replicate.h"
@@ -53,6 +54,9 @@ forward_fail_reply(struct client *d, struct replyq_segment *slot, const struct c
     struct reply r;
 
     forward_error_reply(d->worker, c, why, &r);
+    if (settings_is_gateway(d->worker->node->settings)) {
+        outcomes_note_failure(d, c, r.code == RPL_MISS);
+    }
     if (c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET) && !c->last &&
         r.code != RPL_MISS) {
         d->line_failed = true; /* a multiget reports the error once, at its end */

@@ -8,6 +8,7 @@
 #include "node/forward/forward.h"
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
+#include "node/forward/outcomes.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "store/store_replication.h"
@@ -81,6 +82,8 @@ answer_flush(struct client *d, struct slice reply)
 
     if (reply.len < 2 || !num_parse_u64(slice_of(reply.ptr, reply.len - 2), &version)) {
         d->flush_failed |= !slice_is(reply, "OK\r\n");
+        d->flush_refused |= reply.len >= 2 && slice_is(slice_of(reply.ptr, reply.len - 2),
+                                                       reply_text(RPL_FLUSH_REFUSED));
         return;
     }
     d->flush_again |= (version & PEER_FLUSH_AGAIN) != 0;
@@ -215,7 +218,7 @@ request_answered(struct link *l, struct request *r, unsigned answered)
 }
 
 /* Delivers the reply to the coalesced requests. */
-static void
+static inline __attribute__((always_inline)) void
 joiners_take(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
 {
     for (struct request **at = &r->joiners, *j; (j = *at) != NULL;) {
@@ -247,8 +250,9 @@ request_find(const struct link *l, uint64_t id)
     return r->kind == REQUEST_COMMANDS || r->kind == REQUEST_FLUSH ? r : NULL;
 }
 
-bool
-forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body)
+/* Inlined, so that a node pays nothing for what only a gateway does. */
+static inline __attribute__((always_inline)) bool
+replies_take(struct link *l, const struct peer_frame *f, struct slice body, const bool is_gateway)
 {
     struct request *r = request_find(l, f->id);
     unsigned answered = 0;
@@ -264,6 +268,8 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
     if (__builtin_expect(r->item != NULL, 0)) { /* a refusal comes before the value's end */
         bulkq_cancel(&l->bulk, l->peers->worker->ctx, r->id);
     }
+    struct outcomes_cursor commands = outcomes_begin(r);
+
     for (unsigned i = f->first; i < (unsigned)f->first + f->count; i++) {
         struct peer_entry e;
         struct slice bytes;
@@ -279,6 +285,9 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
         if (__builtin_expect(e.has_tag || l->read_credit > 0, 0) && r->slot[i]) {
             conditional_read_keep(r, i, &e, bytes);
         }
+        if (is_gateway && r->slot[i] && e.kind != PEER_NOT_OWNER && e.kind != PEER_EXPIRED) {
+            outcomes_note(&commands, r, i, bytes);
+        }
         if (r->slot[i] || r->kind == REQUEST_FLUSH) {
             joiners_take(r, i, &e, bytes);
             answered += answer_take(r, i, &e, bytes);
@@ -286,6 +295,18 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
     }
     request_answered(l, r, answered);
     return good && body.len == 0;
+}
+
+bool
+forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    return replies_take(l, f, body, false);
+}
+
+bool
+forward_on_gateway_replies(struct link *l, const struct peer_frame *f, struct slice body)
+{
+    return replies_take(l, f, body, true);
 }
 
 /* Delivers a chunk of the reply to the i-th command. */

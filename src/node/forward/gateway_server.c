@@ -130,6 +130,7 @@ void
 gateway_server_send(struct client *d, struct gateway_server *s)
 {
     struct worker *w = d->worker;
+    const struct peers_gateways *g = &w->peers->gateways;
     uint16_t label = gossip_codec_label(w->node->settings->cluster.cluster_name);
     struct peer_frame f = { .type = PEER_VIEW };
 
@@ -140,7 +141,7 @@ gateway_server_send(struct client *d, struct gateway_server *s)
         return;
     }
     s->owes_state = false;
-    if (gateway_state_digest(w->view) == 0) {
+    if ((g->view == w->view->number ? g->digest : gateway_state_digest(w->view)) == 0) {
         return;
     }
     w->blob.len = 0;

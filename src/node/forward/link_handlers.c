@@ -53,7 +53,7 @@ ring_differs(struct link *l, const struct peer_frame *f, usec_t now)
 {
     const struct request *r = peers_request(l->peers, f->id);
 
-    if (!l->peers->worker->view->is_gateway || f->ring == 0) {
+    if (f->ring == 0) {
         return;
     }
     link_gateway_doubt(l, now);
@@ -66,9 +66,6 @@ static bool
 on_answers(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
 {
     breaker_success(&l->breaker, now);
-    if (__builtin_expect(f->ring != l->peers->worker->view->ring_digest, 0)) {
-        ring_differs(l, f, now);
-    }
     return forward_on_replies(l, f, body);
 }
 
@@ -135,6 +132,19 @@ on_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t n
 }
 
 static bool
+on_gateway_frame(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    if (f->type != PEER_ANSWERS) {
+        return on_frame(l, f, body, now);
+    }
+    breaker_success(&l->breaker, now);
+    if (__builtin_expect(f->ring != l->peers->worker->view->ring_digest, 0)) {
+        ring_differs(l, f, now);
+    }
+    return forward_on_gateway_replies(l, f, body);
+}
+
+static bool
 on_peers_init(struct peers *p)
 {
     p->offers = calloc(1, sizeof *p->offers);
@@ -189,23 +199,18 @@ on_peers_tick(struct peers *p, usec_t now)
     replica_wait_step(w);
     invalidation_step(p);
     if (p->invalidated_at != 0 && now - p->invalidated_at > LINK_PING_TRUST &&
-        sync_verdict_of_worker(w, NULL).is_in_sync) {
+        sync_verdict_of_worker(w, NULL).is_settled) {
         p->invalidated_at = 0; /* the records have followed */
     }
     prefix_sync_step(p);
 }
 
-const struct link_ops link_handlers = {
-    .init = on_init,
-    .fini = on_fini,
-    .frame = on_frame,
-    .flush_records = replicate_flush,
-    .disconnected = on_disconnected,
-    .reroute = forward_retry_link,
-    .hand_over = replicate_hand_over,
-    .expire = forward_expire,
-    .report_gap = replicate_report_gap,
-    .peers_init = on_peers_init,
-    .peers_fini = on_peers_fini,
-    .peers_tick = on_peers_tick,
-};
+#define SHARED_HANDLERS \
+    .init = on_init, .fini = on_fini, .flush_records = replicate_flush, \
+    .disconnected = on_disconnected, .reroute = forward_retry_link, \
+    .hand_over = replicate_hand_over, .expire = forward_expire, \
+    .report_gap = replicate_report_gap, .peers_init = on_peers_init, \
+    .peers_fini = on_peers_fini, .peers_tick = on_peers_tick
+
+const struct link_ops link_handlers = { SHARED_HANDLERS, .frame = on_frame };
+const struct link_ops link_handlers_of_gateway = { SHARED_HANDLERS, .frame = on_gateway_frame };

@@ -20,6 +20,7 @@
 #include "node/replication/resync/page_server.h"
 #include "node/replication/resync/removal_sync.h"
 #include "node/stats/sync_verdict.h"
+#include "node/stats/totals.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer_control.h"
 #include "store/store_sizing.h"
@@ -385,6 +386,12 @@ serve_ping(struct client *d, const struct peer_frame *f, struct slice body)
         peer_write_sizes(&sizes, w->tx + w->tx_used + PEER_HEADER + PEER_HITS);
         peer_write_hits(&hits, w->tx + w->tx_used + PEER_HEADER);
         pong.body_len = PEER_HITS + PEER_SIZES;
+    }
+    if (ping.wants_hits && ping.wants_totals) {
+        struct cache_totals totals = totals_report(w);
+
+        peer_write_totals(&totals, w->tx + w->tx_used + PEER_HEADER + pong.body_len);
+        pong.body_len += PEER_TOTALS;
     }
     struct peer_frame reply = peer_control_write_pong(&pong);
 

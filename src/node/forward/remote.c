@@ -3,6 +3,7 @@
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
+#include "node/forward/outcomes.h"
 #include "store/store.h"
 
 #include <assert.h>
@@ -13,6 +14,9 @@ remote_fail(struct client *d, const struct command *c, enum reply_code why)
     struct reply r;
 
     forward_error_reply(d->worker, c, why, &r);
+    if (settings_is_gateway(d->worker->node->settings)) {
+        outcomes_note_failure(d, c, r.code == RPL_MISS);
+    }
     if (d->line_reports_error && !c->last && r.code != RPL_MISS) {
         d->line_failed = true;
         return;

@@ -195,6 +195,9 @@ struct link {
     struct link_stats_row *row;        /* of "stats peers" */
     struct link_route      route;
     struct link_pace       pace;
+    usec_t                 totals_asked; /* when a gateway last did: link_gateway.h */
+    bool                   has_totals;
+    struct cache_totals    totals;
 };
 
 /* Returns the node that a request of commands has waited for longest, or 0. */

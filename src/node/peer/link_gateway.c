@@ -13,6 +13,8 @@
 #define DIAL_SPREAD   USEC_PER_SEC
 #define REPORTS_WAIT  (250 * USEC_PER_MSEC)
 #define REPORTS_REUSE (300 * USEC_PER_MSEC)
+#define TOTALS_REUSE  USEC_PER_MSEC      /* for the clients that have waited together */
+#define TOTALS_STALE  (2 * USEC_PER_SEC) /* the client of such an open round has left */
 #define LOAD_EVERY    (2 * USEC_PER_SEC)
 
 static const struct member_info *
@@ -170,6 +172,7 @@ link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t n
     memcpy(r.zone, self->zone, sizeof r.zone);
     memcpy(r.release, self->release, sizeof r.release);
     ping->is_gateway = ping->wants_hits = true;
+    ping->wants_totals = l->totals_asked == now;
     ping->watches = l->is_watched;
     ping->worker = (uint16_t)w->index;
     ping->body_len = (uint32_t)gateway_codec_write(&r, body);
@@ -209,11 +212,49 @@ link_gateway_awaits_reports(struct peers *p, usec_t now)
     return now - g->observed_at < REPORTS_WAIT && reports_are_due(p);
 }
 
+/* Pings the links that the open round has not asked. Returns true if a pong is worth a wait. */
+static bool
+totals_ask(struct peers *p, usec_t now)
+{
+    bool is_due = false;
+
+    for (struct link *l = p->first; l; l = l->next) {
+        if (link_is_idle(l) && l->totals_asked < p->gateway.totals_asked) {
+            l->totals_asked = now;
+            link_ping_send(l, now);
+        }
+        is_due |= l->state == LINK_UP ? l->pinged != 0 && now - l->pinged < REPORTS_WAIT
+                                      : l->failures == 0 && !l->stood;
+    }
+    return is_due && reports_are_due(p) && now - p->gateway.totals_asked < REPORTS_WAIT;
+}
+
+bool
+link_gateway_awaits_totals(struct peers *p, usec_t since, usec_t now)
+{
+    struct peers_gateway *g = &p->gateway;
+
+    since = since < now ? since : now;
+    while (g->totals_began < since || now - g->totals_ended > TOTALS_REUSE) {
+        if (g->totals_asked == 0 || now - g->totals_asked > TOTALS_STALE) {
+            g->totals_asked = now;
+        }
+        if (totals_ask(p, now)) {
+            return true;
+        }
+        g->totals_began = g->totals_asked;
+        g->totals_ended = now;
+        g->totals_asked = 0;
+    }
+    return false;
+}
+
 void
-link_gateway_answered(struct link *l, usec_t now)
+link_gateway_answered(struct link *l, struct slice body, usec_t now)
 {
     struct peers *p = l->peers;
 
+    l->has_totals |= peer_read_totals(body, &l->totals) == PEER_OK;
     atomic_store_explicit(&p->worker->node->inbox.answered_at, now, memory_order_relaxed);
     if (worker_first_blocked(p->worker, BLOCKED_VIEW) && !reports_are_due(p)) {
         p->due = now;

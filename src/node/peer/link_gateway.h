@@ -37,7 +37,7 @@ usec_t link_gateway_pause(struct peers *p);
 /* Adds the gateway's report to a ping. body needs GATEWAY_CODEC_MAX + APP_CODEC_MAX bytes. */
 void link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t now);
 /* Call for each pong. */
-void link_gateway_answered(struct link *l, usec_t now);
+void link_gateway_answered(struct link *l, struct slice body, usec_t now);
 /* Handles a PEER_VIEW. */
 void link_gateway_on_view(struct link *l, struct slice body);
 /* Reports that the link's node uses another ring. */
@@ -47,3 +47,6 @@ void link_gateway_doubt(struct link *l, usec_t now);
 bool link_gateway_reaches_any(const struct peers *p);
 /* True while the worker waits for the nodes' reports. Asks for them unless they are recent. */
 bool link_gateway_awaits_reports(struct peers *p, usec_t now);
+/* True until the links have totals that were asked for at `since` or later. Asks for them. Clients
+ * that wait together share a round of pings. A silent node keeps its earlier totals. */
+bool link_gateway_awaits_totals(struct peers *p, usec_t since, usec_t now);

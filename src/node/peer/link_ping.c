@@ -129,6 +129,7 @@ link_ping_connected(struct link *l, usec_t now)
 {
     link_pace_connected(l, now);
     l->pinged = l->reported = 0;
+    l->has_totals = false;
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, 0);
     link_stats_set(l->row, PEER_ROW_REPORT, 0);
     link_stats_set(l->row, PEER_ROW_HITS, 0);
@@ -200,7 +201,7 @@ link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body
     link_pace_answered(l, &pong, now);
     l->pinged = 0;
     if (l->peers->worker->view->is_gateway) {
-        link_gateway_answered(l, now);
+        link_gateway_answered(l, body, now);
     }
     link_route_answered(l, pong.is_cut_off, now);
     /* A pong does not show that the peer makes progress with requests. SWIM has pings of its own,
@@ -215,6 +216,7 @@ link_ping_answered(struct link *l, const struct peer_frame *f, struct slice body
     }
     link_stats_set(l->row, PEER_ROW_REPORT_PEER, (int64_t)pong.concerns);
     link_stats_set(l->row, PEER_ROW_REPORT_RING, pong.ring);
+    link_stats_set(l->row, PEER_ROW_REPORT_SKEW, pong.has_skew);
     link_stats_set(l->row, PEER_ROW_REPORT, pong.fault);
     link_stats_set(l->row, PEER_ROW_REPORT_UNTIL, until - pong.lag_ms * USEC_PER_MSEC);
     link_stats_set(l->row, PEER_ROW_HITS, hits_pack(body));

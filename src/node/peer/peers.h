@@ -13,6 +13,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/rng.h"
+#include "cluster/agreement.h"
 #include "cluster/view.h"
 #include "node/peer/link.h"
 #include "store/replica/kept_values.h"
@@ -56,6 +57,9 @@ struct peers_gateways {
     uint64_t               view;     /* its number */
     uint64_t               digest;   /* gateway_state_digest() of that view */
     struct gateway_server *watchers; /* list of the connections that get each change */
+    double                 primary_share; /* the last sample of node/stats/totals.c */
+    uint64_t               sampled_view;
+    usec_t                 sampled_at;
 };
 
 /* A gateway's own pings; node/peer/link_gateway.c owns it. */
@@ -64,6 +68,8 @@ struct peers_gateway {
     node_id polled;         /* the link that was last pinged in turn */
     usec_t  poll_at;        /* of the next ping in turn, because a link fails; 0: none is planned */
     usec_t  observed_at;    /* a client has read the cluster's status, so all links were pinged */
+    usec_t  totals_asked;   /* start of the open round of pings for totals; 0: none is open */
+    usec_t  totals_began, totals_ended; /* of the last complete round */
     uint32_t keys;          /* digest of the key ring in its view */
     usec_t  sampled_at;     /* of the load: */
     int64_t commands, bytes;
@@ -115,6 +121,8 @@ struct peers {
     struct sendq_pool pool;
     char             *rx;          /* WORKER_RX_BYTES: receive buffer shared by the links */
     struct peers_report report;
+    enum agreement_state agreement;   /* of the view with this number, for sync_verdict.c: */
+    uint64_t          agreement_view;
     usec_t            ping_at;     /* time of the next round: link_ping.h */
     usec_t            ping_before; /* idle links last heard before that time are pinged at once */
     bool              is_cut_off;  /* at the last round, its links to most live members failed */

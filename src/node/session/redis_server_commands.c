@@ -7,6 +7,7 @@
 
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
+#include "node/stats/totals.h"
 #include "store/store.h"
 #include "types/limits.h"
 
@@ -410,14 +411,34 @@ info_section(struct own *o, const char *title)
     return true;
 }
 
+/* Fills *ret, and returns the memory limit. */
+static size_t
+figures_read(const struct worker *w, struct metrics_sum *ret)
+{
+    size_t limit = (size_t)SETTINGS_LIVE(w->node->settings->store.memory_limit);
+
+    node_metrics(w->node, ret);
+    totals_show(w, ret, &limit);
+    return limit;
+}
+
+/* Counts the commands on keys; one with several keys counts for each. */
+static int64_t
+commands_count(const struct metrics_sum *m)
+{
+    return m->value[M_CMD_GET] + m->value[M_CMD_SET] + m->value[M_CMD_TOUCH] +
+           m->value[M_DELETE_HITS] + m->value[M_DELETE_MISSES] + m->value[M_INCR_HITS] +
+           m->value[M_INCR_MISSES] + m->value[M_DECR_HITS] + m->value[M_DECR_MISSES];
+}
+
 static void
 own_info(struct own *o)
 {
     struct worker *w = o->d->worker;
     struct node *n = w->node;
     struct metrics_sum m;
+    size_t limit = figures_read(w, &m);
 
-    node_metrics(n, &m);
     if (info_section(o, "Server")) {
         SAY(o, "redis_version:" REDIS_VERSION "\r\nredis_mode:standalone\r\n"
                "magpie_version:" PACKAGE_VERSION "\r\nprocess_id:%lld\r\n"
@@ -428,8 +449,7 @@ own_info(struct own *o)
             m.value[M_CURR_CONNS], SETTINGS_LIVE(n->settings->net.max_connections));
     }
     if (info_section(o, "Memory")) {
-        SAY(o, "used_memory:%" PRId64 "\r\nmaxmemory:%zu\r\n", m.value[M_CURR_BYTES],
-            (size_t)SETTINGS_LIVE(n->settings->store.memory_limit));
+        SAY(o, "used_memory:%" PRId64 "\r\nmaxmemory:%zu\r\n", m.value[M_CURR_BYTES], limit);
     }
     if (info_section(o, "Stats")) {
         SAY(o, "total_connections_received:%" PRId64 "\r\ntotal_net_input_bytes:%" PRId64
@@ -439,6 +459,7 @@ own_info(struct own *o)
             m.value[M_TOTAL_CONNS], m.value[M_BYTES_READ], m.value[M_BYTES_WRITTEN],
             m.value[M_REJECTED_CONNS], m.value[M_EVICTIONS], m.value[M_GET_HITS],
             m.value[M_GET_MISSES]);
+        SAY(o, "total_commands_processed:%" PRId64 "\r\n", commands_count(&m));
     }
     if (info_section(o, "Replication")) {
         SAY(o, "role:master\r\nconnected_slaves:0\r\n");
@@ -456,7 +477,7 @@ own_dbsize(struct own *o)
 {
     struct metrics_sum m;
 
-    node_metrics(o->d->worker->node, &m);
+    (void)figures_read(o->d->worker, &m);
     SAY(o, ":%" PRId64 "\r\n", m.value[M_CURR_ITEMS]);
 }
 

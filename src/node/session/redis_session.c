@@ -124,6 +124,11 @@ input_take(struct client *d, enum resp_result what, const struct command *c,
         }
         return !d->closing;
     }
+    if (what == RESP_OWN && (c->opcode == REDIS_INFO || c->opcode == REDIS_DBSIZE) &&
+        admit_waits_for_totals(d)) {
+        d->parser = d->worker->marks[0].parser;
+        return false;
+    }
     d->in.rest = slice_from(d->in.rest, used);
     if (what == RESP_TOTAL) {
         sum_answer(d, (enum redis_verb)d->parser.resp.verb);

@@ -29,7 +29,8 @@ worker_adopt(struct worker *w)
         return;
     }
     if (!w->peers) {
-        w->peers = peers_new(w, &link_handlers, worker_seed(w, v));
+        w->peers = peers_new(w, v->is_gateway ? &link_handlers_of_gateway : &link_handlers,
+                             worker_seed(w, v));
         if (!w->peers) {
             metric_add(&w->metrics, M_MALLOC_FAILS, 1);
             return; /* the next loop iteration retries */

@@ -9,6 +9,7 @@
 #include "node/stats/prefix_traffic.h"
 #include "node/stats/stats_prefix.h"
 #include "node/stats/sync_verdict.h"
+#include "node/stats/totals.h"
 #include "node/stats/watch.h"
 #include "proto/binary.h"
 #include "store/store_admin.h"
@@ -168,6 +169,17 @@ stats_counts(struct node *n, struct metrics_sum *ret)
     baseline_unlock(n);
 }
 
+void
+stats_counts_show(const struct worker *w, struct metrics_sum *counts, size_t *limit)
+{
+    baseline_lock(w->node);
+    for (int id = 0; id < METRICS; id++) {
+        counts->value[id] -= w->node->forwarded_baseline.value[id];
+    }
+    baseline_unlock(w->node);
+    totals_show(w, counts, limit);
+}
+
 static void
 stats_reset(struct node *n)
 {
@@ -176,6 +188,7 @@ stats_reset(struct node *n)
     node_metrics(n, &now);
     baseline_lock(n);
     n->baseline = now;
+    totals_forwarded(n, &n->forwarded_baseline);
     baseline_unlock(n);
     latency_reset(n);
     store_reset_stats(n->store);
@@ -438,6 +451,7 @@ static const struct {
     { "peers", stats_peers_emit, true },     { "persist", stats_persist_emit, true },
     { "latency", stats_latency_emit, true }, { "hotkeys", stats_hotkeys_emit, true },
     { "sizing", stats_sizing_emit, true },   { "apps", stats_apps_emit, true },
+    { "local", stats_general_emit_local, true }, { "totals", stats_general_emit_totals, true },
     { "node", stats_node_emit, true },       { "compression", stats_compression_emit, true },
     { "clients", stats_clients_emit, true }, { "slow", stats_slow_emit, true },
     { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },

@@ -45,6 +45,8 @@ const char *stats_seconds_since(struct stats_sink *s, usec_t then);
 
 /* Gets the node's metrics; counters count from the last "stats reset". */
 void stats_counts(struct node *n, struct metrics_sum *ret);
+/* Applies totals_show() to such counts. */
+void stats_counts_show(const struct worker *w, struct metrics_sum *counts, size_t *limit);
 
 /* The rows of "stats latency", "stats hotkeys", "stats clients" and "stats slow". */
 void stats_latency_emit(struct stats_sink *s);
@@ -91,3 +93,6 @@ void stats_gateways_emit(struct stats_sink *s);
 
 /* The rows of plain "stats". */
 void stats_general_emit(struct stats_sink *s);
+/* "stats local" has the same rows, but a gateway shows only what its /metrics has. */
+void stats_general_emit_local(struct stats_sink *s);
+void stats_general_emit_totals(struct stats_sink *s);

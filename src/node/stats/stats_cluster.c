@@ -11,6 +11,7 @@
 #include "node/core/conn_table.h"
 #include "node/peer/link_stats.h"
 #include "node/stats/agreement_text.h"
+#include "node/stats/memory_used.h"
 #include "node/stats/stats.h"
 #include "store/store_census.h"
 #include "node/stats/survival.h"

@@ -9,6 +9,7 @@
 #include "node/core/conn_table.h"
 #include "node/core/worker.h"
 #include "node/stats/stats.h"
+#include "node/stats/totals.h"
 #include "node/stats/watch.h"
 #include "store/store_admin.h"
 
@@ -24,8 +25,8 @@ unused_buffer_bytes(const struct node *n)
     return bytes;
 }
 
-void
-stats_general_emit(struct stats_sink *s)
+static void
+general_emit(struct stats_sink *s, bool is_local)
 {
     struct node *n = s->worker->node;
     const struct settings *set = n->settings;
@@ -38,9 +39,35 @@ stats_general_emit(struct stats_sink *s)
 
     stats_counts(n, &counts);
     store_get_stats(n->store, &store);
+    if (!is_local) {
+        stats_counts_show(s->worker, &counts, &store.limit);
+    }
     if (n->facts.cpu) {
         n->facts.cpu(&user, &system);
     }
 #define STATS_ROWS ROWS_OF_GENERAL
 #include "node/stats/stats_rows.def"
+}
+
+void
+stats_general_emit(struct stats_sink *s)
+{
+    general_emit(s, !settings_is_gateway(s->worker->node->settings));
+}
+
+void
+stats_general_emit_local(struct stats_sink *s)
+{
+    general_emit(s, true);
+}
+
+void
+stats_general_emit_totals(struct stats_sink *s)
+{
+    if (settings_is_gateway(s->worker->node->settings)) {
+        struct totals_sum sum = totals_sum(s->worker);
+
+#define STATS_ROWS ROWS_OF_TOTALS
+#include "node/stats/stats_rows.def"
+    }
 }

@@ -22,6 +22,7 @@ struct walk {
     size_t links;      /* to live members */
     size_t working;    /* ... that serve, and answer */
     bool others_agree; /* no report tells of a fault */
+    bool has_skew;     /* a report tells that clocks differ */
 };
 
 static void
@@ -37,7 +38,7 @@ fault_add(struct sync_verdict *s, enum sync_fault fault, node_id peer)
 
 /* True if all members serve in a ring that does not change. A suspected node counts as missing. */
 static bool
-ring_is_whole(const struct view *v)
+ring_is_whole(const struct view *v, enum agreement_state settings)
 {
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         bool has_place = n->in_ring || n->in_next;
@@ -54,7 +55,7 @@ ring_is_whole(const struct view *v)
     struct quorum_status quorum = quorum_status_of(v);
 
     return v->next_ring_id == v->ring_id && !quorum.is_pending && quorum.orphaned == 0 &&
-           agreement_of(v).state < AGREEMENT_WAITING;
+           settings < AGREEMENT_WAITING;
 }
 
 /* True if the voters may have changed the ring without this node. Its view learns that later. */
@@ -77,7 +78,7 @@ records_judge(const struct node *n, const struct view *v, struct sync_verdict *s
     s->is_ready = view_is_serving(v) && !v->waits && work.gap == 0 && !v->past_lost && !s->copies &&
                   (all || v->node[v->self].info.ready == v->next_ring_id || !view_gains(v));
     if (!s->is_ready || s->is_skewed || work.unverified != 0 || view_has_past(v) ||
-        (v->copies_all && !all) || !ring_is_whole(v) ||
+        (v->copies_all && !all) ||
         (cluster_config_is_known(&v->config.values) && work.asked != v->asked) ||
         (work.device > CLUSTER_DEVICE_SLOW && v->replicas > 1 && v->count > 1)) {
         fault_add(s, SYNC_FAULT_BUSY, 0);
@@ -136,6 +137,7 @@ report_judge(struct walk *k, const struct link_stats_row *row, struct sync_membe
         m->fault = SYNC_FAULT_BUSY;
     }
     m->peer = sync_fault_phrase(m->fault) ? m->peer : 0;
+    k->has_skew |= link_stats_get(row, PEER_ROW_REPORT_SKEW) != 0;
     /* The pong of an earlier release has no report, and counts as good. */
     k->others_agree &=
         m->fault <= SYNC_FAULT_NONE && k->now <= link_stats_get(row, PEER_ROW_REPORT_UNTIL);
@@ -191,6 +193,32 @@ links_judge(struct walk *k, const struct node *n, unsigned workers)
     }
 }
 
+static struct sync_verdict
+verdict_decide(struct walk *k, const struct node *n, enum agreement_state settings)
+{
+    const struct view *v = k->view;
+    struct sync_verdict *s = &k->verdict;
+
+    links_judge(k, n, v->is_gateway ? 1 : n->worker_count);
+    if (v->is_gateway) {
+        s->is_ready = k->working > 0;
+    } else {
+        records_judge(n, v, s);
+    }
+    if (!s->is_ready || !ring_is_whole(v, settings) ||
+        (!v->is_gateway && lease_has_ended(n, v, k->now))) {
+        fault_add(s, SYNC_FAULT_BUSY, 0);
+    }
+    s->is_settled = s->fault == SYNC_FAULT_NONE && k->others_agree;
+    s->is_in_sync =
+        s->is_settled && view_dead_count(v) == 0 && !k->has_skew && atomic_load(&n->skew.peer) == 0;
+    if (k->members && v->self != VIEW_NO_NODE) {
+        k->members[v->self].fault = s->fault;
+        k->members[v->self].peer = sync_fault_phrase(s->fault) ? s->peer : 0;
+    }
+    return *s;
+}
+
 struct sync_verdict
 sync_verdict_of(const struct node *n, const struct view *v, usec_t now,
                 struct sync_member *ret_members)
@@ -199,34 +227,34 @@ sync_verdict_of(const struct node *n, const struct view *v, usec_t now,
         .view = v, .now = now, .reporter = LINK_PING_REPORTER, .members = ret_members
     };
 
-    links_judge(&k, n, n->worker_count);
-    records_judge(n, v, &k.verdict);
-    if (lease_has_ended(n, v, now)) {
-        fault_add(&k.verdict, SYNC_FAULT_BUSY, 0);
+    return verdict_decide(&k, n, agreement_of(v).state);
+}
+
+/* Polls the members once for each view. */
+static enum agreement_state
+settings_state(const struct worker *w)
+{
+    struct peers *p = w->peers;
+
+    if (!p) {
+        return agreement_of(w->view).state;
     }
-    k.verdict.is_in_sync = k.verdict.fault == SYNC_FAULT_NONE && k.others_agree;
-    if (ret_members && v->self != VIEW_NO_NODE) {
-        ret_members[v->self].fault = k.verdict.fault;
-        ret_members[v->self].peer = sync_fault_phrase(k.verdict.fault) ? k.verdict.peer : 0;
+    if (p->agreement_view != w->view->number) {
+        p->agreement_view = w->view->number;
+        p->agreement = agreement_of(w->view).state;
     }
-    return k.verdict;
+    return p->agreement;
 }
 
 struct sync_verdict
 sync_verdict_of_worker(const struct worker *w, struct sync_member *ret_members)
 {
-    struct walk k = {
-        .view = w->view, .now = w->now, .reporter = w->index, .members = ret_members
-    };
+    struct walk k = { .view = w->view,
+                      .now = w->now,
+                      .reporter = w->view->is_gateway ? w->index : LINK_PING_REPORTER,
+                      .members = ret_members };
 
-    if (!w->view->is_gateway) {
-        return sync_verdict_of(w->node, w->view, w->now, ret_members);
-    }
-    links_judge(&k, w->node, 1);
-    k.verdict.is_ready = k.working > 0;
-    k.verdict.is_in_sync = k.verdict.is_ready && k.verdict.fault == SYNC_FAULT_NONE &&
-                           k.others_agree && ring_is_whole(w->view);
-    return k.verdict;
+    return verdict_decide(&k, w->node, settings_state(w));
 }
 
 void
@@ -240,7 +268,7 @@ sync_verdict_report(struct worker *w, struct peer_pong *pong)
         return;
     }
     if (r->view != w->view->number || w->now - r->made_at > REPORT_REUSE) {
-        struct sync_verdict s = sync_verdict_of(w->node, w->view, w->now, NULL);
+        struct sync_verdict s = sync_verdict_of_worker(w, NULL);
 
         *r = (struct peers_report){ .view = w->view->number,
                                     .made_at = w->now,
@@ -250,6 +278,7 @@ sync_verdict_report(struct worker *w, struct peer_pong *pong)
     }
     lag_ms = (w->now - r->replicated_at + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
     pong->fault = (uint16_t)r->fault;
+    pong->has_skew = atomic_load(&w->node->skew.peer) != 0;
     pong->concerns = r->peer;
     pong->ring = (uint32_t)w->view->ring_digest;
     pong->lag_ms = lag_ms < UINT32_MAX ? (uint32_t)lag_ms : UINT32_MAX;

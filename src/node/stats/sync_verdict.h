@@ -1,10 +1,13 @@
 /*
  * sync_verdict.h - decides whether the cluster is in sync, for all outputs of a node.
  *
- * "In sync" means that commands work, and that the death of any one node would undo no write that
- * is older than a second. A node judges its own view, records and links. It gets the same judgment
- * from every other node with each pong (node/peer/link_ping.h). A report also tells up to which
- * time its sender has replicated all writes, and it counts for one second from then.
+ * A cluster is "settled" if commands work, and the death of any one node would undo no write that
+ * is older than a second. It is "in sync" if, beside that, the clocks agree and no member is dead.
+ * A dead member counts even outside the ring, because it may run behind a partition.
+ *
+ * A node judges its own view, records and links. It gets the same judgment from every other node
+ * with each pong (node/peer/link_ping.h). A report also tells up to which time its sender has
+ * replicated all writes, and it counts for one second from then.
  *
  * Any thread; no allocation. Tested in t/unit/node/stats/sync_verdict.c and t/scenarios/links.py.
  */
@@ -28,6 +31,7 @@ struct sync_member {
 
 struct sync_verdict {
     bool is_in_sync;       /* by this node and by all others */
+    bool is_settled;       /* likewise */
     enum sync_fault fault; /* this node's own worst fault */
     node_id peer;          /* that it concerns; without a fault: the slowest replica */
     usec_t replicated_at;  /* replicas have acknowledged all its writes before this time */

@@ -195,7 +195,7 @@ run_check_sync(struct run *r)
         struct host *h = &r->host[n];
         const struct view *v = host_is_able(h) ? atomic_load(&h->node->view) : NULL;
 
-        if (v && sync_verdict_of(h->node, v, host_now(h), NULL).is_in_sync) {
+        if (v && sync_verdict_of(h->node, v, host_now(h), NULL).is_settled) {
             r->sync_check_at = r->world.now + CHECK_EVERY;
             writes_check(r, h);
             return;

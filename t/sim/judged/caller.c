@@ -108,7 +108,7 @@ line_take(struct caller *c, const char *line, struct slice value)
         sim_trace(c->config->paths->world, "call %u: %s", c->call[c->first], line);
         call_end(c, OUTCOME_ERROR);
     } else if (verb == VERB_STATUS) {
-        c->is_in_sync |= strcmp(line, "STAT in_sync all") == 0;
+        c->is_in_sync |= strcmp(line, "STAT settled yes") == 0;
         if (strcmp(line, "END") == 0) {
             call_end(c, c->is_in_sync ? OUTCOME_OK : OUTCOME_MISS);
             c->is_in_sync = false;

@@ -18,7 +18,7 @@ static struct fake_answer answers[] = {
     { "stats flash", "STAT fragmented_bytes 7\r\nSTAT write_rate_limit 0\r\nEND\r\n" },
     { "stats slabs", "STAT 2:chunk_size 40\r\nSTAT active_slabs 1\r\nEND\r\n" },
     { "stats items", "STAT items:2:number 3\r\nSTAT items:12:evicted 4\r\nEND\r\n" },
-    { "stats\r\n", "STAT uptime 8\r\nSTAT rusage_user 0.100000\r\nEND\r\n" },
+    { "stats local", "STAT uptime 8\r\nSTAT rusage_user 0.100000\r\nEND\r\n" },
     { 0 },
 };
 

@@ -1,0 +1,31 @@
+#include "node/stats/memory_used.h"
+#include "store/store_admin.h"
+
+#define RESERVE_SHARE                                                                              \
+    8u /* of the limit; a full store may have less than that outside its pages                     \
+        */
+
+double
+memory_used_share(struct store *s)
+{
+    struct store_stats all;
+    bool evicts = false;
+
+    store_get_stats(s, &all);
+    uint64_t used = all.table_bytes, unusable = 0;
+
+    for (unsigned id = 1; id <= all.classes; id++) {
+        struct store_class_stats k;
+
+        store_get_class_counts(s, (uint8_t)id, &k);
+        used += k.chunks_used * k.chunk_size;
+        if (k.chunks_free <= k.chunks_per_page) { /* no page can move to another class */
+            unusable += k.chunks_free * k.chunk_size;
+            evicts |= k.chunks_used > k.chunks_free && k.evicted + k.outofmemory > 0;
+        }
+    }
+    if (used >= all.limit || (evicts && used + unusable >= all.limit - all.limit / RESERVE_SHARE)) {
+        return 1;
+    }
+    return (double)used / (double)all.limit;
+}

@@ -1,0 +1,71 @@
+#!/usr/bin/python3
+"""Tests that the tools agree about "in sync", and name a node's state and fullness plainly."""
+
+import os
+import re
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import web  # noqa: E402
+from cluster import AGREE, CTL, Cluster  # noqa: E402
+from server import Server, program_exists, wait_until  # noqa: E402
+
+
+def verdicts(server):
+    return {server.ctl("sync-status")[0] == 0, "not in sync" not in server.ctl("status")[1],
+            server.cluster()["in_sync"] == "all",
+            web.ask(server, "GET", "/cluster")[2]["in_sync"] == "all",
+            b"\nmagpie_cluster_in_sync 1" in web.ask(server, "GET", "/metrics")[2]}
+
+
+def on_terminal(server, *words):
+    ours, theirs = os.openpty()
+    subprocess.run([CTL, "-s", f"127.0.0.1:{server.port}", *words], stdout=theirs, check=True,
+                   env={**os.environ, "NO_COLOR": "1"})
+    os.write(theirs, b"\0")
+    text = b""
+    while not text.endswith(b"\0"):
+        text += os.read(ours, 4096)
+    os.close(ours)
+    os.close(theirs)
+    return text.decode()
+
+
+def dead_node_outside_the_ring_has_one_verdict():
+    with Cluster(3, rereplicate_after="100ms", http="127.0.0.1:0", node_id="n%d") as c, \
+            c.gateway("--http=127.0.0.1:0") as gateway:
+        c.kill(2)
+        c.agree()
+        for server in c.node(0), gateway:
+            tap.ok(wait_until(server.has_settled, AGREE), "the replicas are back")
+            tap.is_(verdicts(server), {False}, "all say no")
+        text = on_terminal(gateway, "nodes")
+        tap.is_(re.findall(r"^n\d +([a-z ]+?) +\d", text, re.M), ["serving", "serving", "dead"],
+                "one state on a terminal", text)
+        tap.ok("PHASE" not in text and "PHASE" in gateway.ctl("nodes")[1], "three in a pipe")
+        c.node(0).ctl("forget", "n2")
+        for server in c.node(0), gateway:
+            tap.ok(wait_until(lambda one=server: verdicts(one) == {True}, AGREE), "all say yes")
+
+
+def node_that_evicts_is_full():
+    with Server("-m", "8", "--compression=no") as server:
+        def shares():
+            text = on_terminal(server, "status") + on_terminal(server, "top", "--count=1", "--json")
+            return (float(re.search(r"MiB \(([\d.]+) %", text)[1]) / 100,
+                    float(re.search(r'"used": ?([\d.]+)', text)[1]))
+
+        keys = [b"k%d" % i for i in range(9000)]
+        server.once(b"".join(b"set %b 0 0 1000 noreply\r\n%b\r\n" % (k, bytes(1000)) for k in keys))
+        tap.is_(shares(), (1, 1), "status and top say so")
+        server.once(b"".join(b"delete %b noreply\r\n" % key for key in keys[::2]))
+        tap.between(max(shares()), 0.3, 0.7, "until keys are deleted")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([dead_node_outside_the_ring_has_one_verdict, node_that_evicts_is_full])

@@ -1,0 +1,84 @@
+#!/usr/bin/python3
+"""Tests watch through a gateway, and magpiectl watch --all."""
+
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from cluster import AGREE, CTL, Cluster  # noqa: E402
+from gateway_checks import forwards, path  # noqa: E402
+from server import program_exists, wait_until  # noqa: E402
+
+
+@contextlib.contextmanager
+def watching(server, *logs):
+    """Yields a function that returns the output so far."""
+    output = pathlib.Path(path("events"))
+    words = [CTL, "-s", f"127.0.0.1:{server.port}", "watch", "--all", *logs]
+    with output.open("w") as file, subprocess.Popen(words, stdout=file, stderr=file) as process:
+        try:
+            yield output.read_text
+        finally:
+            process.kill()
+
+
+def gateway_shows_its_clients_and_the_members():
+    with Cluster(3) as c, c.gateway() as gateway, gateway.conn() as watcher:
+        c.rest()
+        tap.ok(forwards(gateway), "the gateway forwards")
+        tap.is_(watcher.ask(b"watch fetchers mutations deletions\r\n"), b"OK\r\n", "watch")
+        gateway.once(b"set a 0 60 3\r\nabc\r\nadd a 0 0 1\r\nx\r\nget a\r\nmd a\r\nmg a v\r\n")
+        for event in (b"item_store key=a status=stored cmd=set ttl=6[01] .* size=3",
+                      b"item_store key=a status=not_stored cmd=add .*",
+                      b"item_get key=a status=found .* size=3", b"item_get key=a status=found .*",
+                      b"deleted key=a cmd=md .*", b"item_get key=a status=not_found .*"):
+            tap.is_(watcher.line(), re.compile(b"ts=.* type=%b\n" % event), event.decode())
+        tap.ok(b"--all" in gateway.once(b"watch evictions\r\n"), "evictions need the nodes")
+        with gateway.conn() as members:
+            members.ask(b"watch sysevents\r\n")
+            c.kill(2)
+            tap.ok(wait_until(lambda: b"event=died" in members.line()), "a death")
+        with c.gateway("-W") as closed:
+            code, text = closed.ctl("watch", "--all")
+            tap.ok(code != 0 and "not allowed" in text, "-W holds for --all", text)
+
+
+def all_shows_each_event_once_while_nodes_change():
+    with Cluster(3, memory_limit="8m", compression="no") as c, c.gateway() as gateway:
+        def check(name):
+            keys = [f"{name}{i}" for i in range(40)]
+            c.agree()
+            wait_until(lambda: c.stat("log_watchers") == len(c.running()))
+            gateway.once("".join(f"set {key} 0 0 1\r\nx\r\n" for key in keys).encode())
+            wait_until(lambda: output().count("store key=" + name) >= len(keys))
+            tap.is_(sorted(re.findall(rf"store key=({name}\d+) .* server=\S+\n", output())),
+                    sorted(keys), name)
+
+        tap.ok(forwards(gateway), "the gateway forwards")
+        with watching(gateway, "mutations", "evictions", "sysevents") as output:
+            check("start")
+            c.kill(0)
+            check("death")
+            tap.is_(output().count("event=died"), 1, "one line tells of the death")
+            tap.ok("warning: no events of" in output(), "and a warning", output())
+            c.restart(0)
+            c.add()
+            check("join")
+            gateway.once(b"".join(b"set big%d 0 0 40000\r\n%b\r\n" % (i, bytes(40000))
+                                  for i in range(900)))
+            tap.ok(wait_until(lambda: "type=eviction" in output(), AGREE), "evictions")
+        code, text = c.node(1).ctl("watch", "--all", "nothing")
+        tap.ok(code != 0, "an unknown log is an error", text)
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run([gateway_shows_its_clients_and_the_members,
+             all_shows_each_event_once_while_nodes_change])
