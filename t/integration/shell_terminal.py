@@ -123,7 +123,7 @@ def demo():
         tap.is_(len(nodes), 4, "four processes")
         screen.clear()
         screen.line("remove-node 1")
-        screen.wait(r"^node-4 took .* from node-1\nin sync.*\ndemo>$", "one hands over", AGREE)
+        screen.wait(r"^node-4 took .* from node-1\nsettled.*\ndemo>$", "one hands over", AGREE)
         nodes = nodes_of(pid)
         tap.ok(len(nodes) == 3 and not re.search(r"^node-1 ", screen.text(), re.M), "and is gone",
                screen.text())

@@ -74,7 +74,7 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
 }
 
 /* Takes a node's version for flush_all, unless its clock is wrong. Nodes of 0.1.0 report none. */
-static void
+static __attribute__((cold, noinline)) void
 answer_flush(struct client *d, struct slice reply)
 {
     usec_t max = d->worker->node->settings->cluster.max_clock_ahead;
