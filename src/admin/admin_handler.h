@@ -113,6 +113,7 @@ void admin_set(struct call *c);
 void admin_delete(struct call *c);
 void admin_delete_prefix(struct call *c);
 void admin_where(struct call *c);
+void admin_explain(struct call *c);
 void admin_cluster(struct call *c);
 void admin_ring(struct call *c);
 void admin_stats(struct call *c);

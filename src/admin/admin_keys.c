@@ -238,13 +238,16 @@ admin_get(struct call *c)
 {
     struct buf answer = { 0 };
     struct key k;
+    char peek[8];
+    size_t len = 0;
 
     c->response->varies = true;
-    if (!admin_key_read(c, &k)) {
+    if (!admin_key_read(c, &k) || admin_query(c, "peek", peek, sizeof peek, &len) == QUERY_BAD) {
         return;
     }
     struct slice part[] = { SLICE("mg "), k.word, k.coded ? SLICE(" b") : SLICE(""),
-                            SLICE(" v f t c\r\n") };
+                            slice_is(slice_of(peek, len), "1") ? SLICE(" v f t c u MB\r\n")
+                                                               : SLICE(" v f t c\r\n") };
 
     if (admin_ask(c, NULL, part, 4, &answer)) {
         if (answer.len > 3 && memcmp(answer.ptr, "VA ", 3) == 0) {

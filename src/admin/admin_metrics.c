@@ -415,6 +415,31 @@ put_prefix_family(struct prom *p, const struct prefix_report *report, const stru
     }
 }
 
+static void
+put_miss_causes(struct prom *p, const struct prefix_report *report)
+{
+    family(p, "misses_per_second");
+    for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
+        p->failed |= !buf_printf(p->out, "magpie_misses_per_second{cause=\"%s\"} %.3f\n",
+                                 prefix_report_cause(c), report->total[PREFIX_MISSES + c]);
+    }
+    if (report->rows > 0) {
+        family(p, "prefix_misses_per_second");
+    }
+    for (unsigned i = 0; i < report->rows; i++) {
+        const struct prefix_tree_node *n = report->row[i];
+        char text[KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX)];
+
+        key_prefix_print(slice_of(n->text, n->len), text);
+        for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
+            add_text(p, "magpie_prefix_misses_per_second{prefix=\"");
+            add_label_value(p, slice_of(text, strlen(text)));
+            p->failed |= !buf_printf(p->out, "\",cause=\"%s\"} %.3f\n", prefix_report_cause(c),
+                                     n->own[PREFIX_MISSES + c]);
+        }
+    }
+}
+
 /* Exports this node's part of "magpiectl prefixes". */
 static void
 put_prefixes(struct prom *p, struct call *c)
@@ -428,6 +453,7 @@ put_prefixes(struct prom *p, struct call *c)
         p->failed = p->failed || !prefix_report_finish(&report);
         family(p, "primary_keys");
         sample(p, SLICE("primary_keys"), stat_rows_find(slice_of_buf(&rows), "keys"));
+        put_miss_causes(p, &report);
     }
     for (int i = 0; report.rows > 0 && (row = stat_table_find_export("stats prefixes", i)); i++) {
         put_prefix_family(p, &report, row);

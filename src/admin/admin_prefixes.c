@@ -97,6 +97,7 @@ admin_prefixes(struct call *c)
         json_put_bool(&j, "hidden", report.hidden > 0 && report.hidden == report.nodes);
         put_total(&j, "distinct_keys", report.keys, asked > 0 && report.nodes == asked);
         put_total(&j, "keys_with_copies", report.items, asked > 0 && report.nodes == asked);
+        prefix_report_json_misses(report.total, &j);
         prefix_report_json(&report, &j, "prefixes");
         admin_json_end(c, &j);
     }

@@ -40,3 +40,5 @@ sampler_review(struct sampler *s, usec_t now)
 
 /* Schedules the next sample.  Returns the number of events that this one stands for. */
 uint32_t sampler_take(struct sampler *s, usec_t now);
+/* The same with another limit than SAMPLER_EVERY_MAX. */
+uint32_t sampler_take_within(struct sampler *s, usec_t now, uint32_t every_max);

@@ -8,7 +8,7 @@
 
 #define NODES            2048u
 #define NUMBER_MAX       20u /* characters */
-#define READ_SAMPLES_MIN 10  /* for a hit ratio */
+#define READ_SAMPLES_MIN 10  /* for a hit ratio, or the causes of misses */
 
 /* The keys of "stats prefixes", and the members in JSON. */
 static const char *const measure_names[PREFIX_MEASURES] = {
@@ -22,8 +22,15 @@ static const char *const measure_names[PREFIX_MEASURES] = {
     [PREFIX_HITS] = "hits_per_second",
     [PREFIX_WRITES] = "writes_per_second",
     [PREFIX_EVICTIONS] = "evictions_per_second",
+    [PREFIX_MISSES + PREFIX_EVICTED] = "misses_evicted_per_second",
+    [PREFIX_MISSES + PREFIX_EXPIRED] = "misses_expired_per_second",
+    [PREFIX_MISSES + PREFIX_DELETED] = "misses_deleted_per_second",
+    [PREFIX_MISSES + PREFIX_FLUSHED] = "misses_flushed_per_second",
+    [PREFIX_MISSES + PREFIX_NEVER_STORED] = "misses_never_stored_per_second",
+    [PREFIX_MISSES + PREFIX_UNKNOWN] = "misses_unknown_per_second",
     [PREFIX_SAMPLES] = "samples",
     [PREFIX_READ_SAMPLES] = "read_samples",
+    [PREFIX_MISS_SAMPLES] = "miss_samples",
 };
 
 enum prefix_measure
@@ -31,7 +38,7 @@ prefix_report_measure(struct slice name)
 {
     enum prefix_measure m = PREFIX_KEYS;
 
-    while (m < PREFIX_MEASURES && !slice_is(name, measure_names[m])) {
+    while (m < PREFIX_MEASURES && !(measure_names[m] && slice_is(name, measure_names[m]))) {
         m++;
     }
     return m;
@@ -120,8 +127,11 @@ prefix_report_add(struct prefix_report *r, struct slice rows)
     r->keys += number_of(stat_rows_find(rows, "keys"));
     r->items += number_of(stat_rows_find(rows, "items"));
     while (stat_rows_next(&rest, &name, &value)) {
-        enum prefix_measure m;
+        enum prefix_measure m = prefix_report_measure(name);
 
+        if (m < PREFIX_MEASURES) {
+            r->total[m] += number_of(value);
+        }
         (void)part_take(&name, ':');
         m = prefix_report_measure(name);
         if (slice_is(name, "prefix")) {
@@ -209,6 +219,40 @@ prefix_report_largest(const struct prefix_report *r, const struct prefix_tree_no
     return slice_of(at + 1, (unsigned char)at[0]);
 }
 
+const char *
+prefix_report_cause(enum prefix_cause cause)
+{
+    static const char *const names[PREFIX_CAUSES] = { "evicted", "expired",      "deleted",
+                                                      "flushed", "never_stored", "unknown" };
+
+    return names[cause];
+}
+
+double
+prefix_report_miss_share(const double *own, enum prefix_cause cause)
+{
+    double all = 0;
+
+    for (unsigned i = 0; i < PREFIX_CAUSES && own[PREFIX_MISS_SAMPLES] >= READ_SAMPLES_MIN; i++) {
+        all += own[PREFIX_MISSES + i];
+    }
+    return share_of(own[PREFIX_MISSES + cause], all);
+}
+
+void
+prefix_report_json_misses(const double *own, struct json *j)
+{
+    if (isnan(prefix_report_miss_share(own, PREFIX_EVICTED))) {
+        json_put_null(j, "miss_causes");
+        return;
+    }
+    json_open(j, "miss_causes", '{');
+    for (enum prefix_cause i = PREFIX_EVICTED; i < PREFIX_CAUSES; i++) {
+        json_put_real(j, prefix_report_cause(i), prefix_report_miss_share(own, i), 4);
+    }
+    json_close(j, '}');
+}
+
 static void
 row_json(const struct prefix_report *r, const struct prefix_tree_node *row, struct json *j)
 {
@@ -216,12 +260,13 @@ row_json(const struct prefix_report *r, const struct prefix_tree_node *row, stru
 
     json_open(j, NULL, '{');
     json_put_text(j, "prefix", key_prefix_print(slice_of(row->text, row->len), text));
-    for (unsigned m = 0; m < PREFIX_SAMPLES; m++) {
+    for (unsigned m = 0; m < PREFIX_OLD_MISSES; m++) {
         json_put_real(j, measure_names[m], row->own[m], m < PREFIX_READS ? 0 : 2);
     }
     json_put_real(j, "memory_share", share_of(row->own[PREFIX_MEMORY], r->memory), 4);
     json_put_real(j, "hit_ratio", prefix_report_hit_ratio(row), 4);
     json_put_real(j, "no_ttl_share", prefix_report_no_ttl(row), 4);
+    prefix_report_json_misses(row->own, j);
     json_open(j, "largest", '[');
     for (unsigned i = 0; i < PREFIX_TREE_LARGEST && row->largest_size[i] > 0; i++) {
         json_open(j, NULL, '{');

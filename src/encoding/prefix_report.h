@@ -12,9 +12,10 @@
 
 /* Starts zeroed. */
 struct prefix_report {
-    double keys, items; /* distinct keys, and those with their copies */
-    unsigned nodes;     /* replies that were added */
-    unsigned hidden;    /* those of them that have only these totals, because of -X */
+    double keys, items;            /* distinct keys, and those with their copies */
+    unsigned nodes;                /* replies that were added */
+    unsigned hidden;               /* those of them that have only these totals, because of -X */
+    double total[PREFIX_MEASURES]; /* of the whole cache, also with -X: the measures of misses */
     /* Set by prefix_report_finish(); the most memory first. */
     const struct prefix_tree_node *row[PREFIX_TREE_SHOWN];
     unsigned rows;
@@ -39,5 +40,12 @@ double prefix_report_no_ttl(const struct prefix_tree_node *row);
 /* Returns the key that has largest_size[i], which must not be 0. */
 struct slice prefix_report_largest(const struct prefix_report *r,
                                    const struct prefix_tree_node *row, unsigned i);
+/* Returns the name of a cause in JSON and in metrics. */
+const char *prefix_report_cause(enum prefix_cause cause);
+/* Returns a cause's share of the misses, or NAN if too few were sampled.  own: of a row, or total.
+ */
+double prefix_report_miss_share(const double *own, enum prefix_cause cause);
+/* Writes all those shares as the member "miss_causes", which is null if they are NAN. */
+void prefix_report_json_misses(const double *own, struct json *j);
 /* Writes the rows as an array of objects. */
 void prefix_report_json(const struct prefix_report *r, struct json *j, const char *name);

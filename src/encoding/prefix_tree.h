@@ -12,6 +12,17 @@
 
 #define PREFIX_TREE_LARGEST 3u /* keys that a node remembers */
 
+/* Of a miss. */
+enum prefix_cause {
+    PREFIX_EVICTED,
+    PREFIX_EXPIRED,
+    PREFIX_DELETED,
+    PREFIX_FLUSHED,
+    PREFIX_NEVER_STORED,
+    PREFIX_UNKNOWN,
+    PREFIX_CAUSES
+};
+
 enum prefix_measure {
     PREFIX_KEYS,   /* distinct ones */
     PREFIX_BYTES,  /* of those keys and their values, as clients wrote them */
@@ -23,9 +34,15 @@ enum prefix_measure {
     PREFIX_HITS,
     PREFIX_WRITES,
     PREFIX_EVICTIONS,
-    PREFIX_SAMPLES, /* behind the traffic */
+    PREFIX_MISSES,                                     /* one for each cause */
+    PREFIX_OLD_MISSES = PREFIX_MISSES + PREFIX_CAUSES, /* see node/stats/miss_causes.h */
+    PREFIX_SAMPLES,                                    /* behind the traffic */
     PREFIX_READ_SAMPLES,
-    PREFIX_MEASURES
+    PREFIX_MISS_SAMPLES,
+    PREFIX_OLD_COUNT,   /* PREFIX_OLD_MISSES, but not as a rate */
+    PREFIX_OLD_SAMPLES, /* one for each cause */
+    PREFIX_HOT_SAMPLES = PREFIX_OLD_SAMPLES + PREFIX_CAUSES, /* likewise */
+    PREFIX_MEASURES = PREFIX_HOT_SAMPLES + PREFIX_CAUSES
 };
 
 struct prefix_tree_node {

@@ -204,13 +204,11 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
 static bool
 node_init_usage(struct node *n)
 {
-    bool shows_keys = n->settings->admin.dump_enabled;
-
     n->stats_survey = stats_survey_new();
-    n->prefix_traffic = shows_keys ? prefix_traffic_new(n->store) : NULL;
+    n->prefix_traffic = prefix_traffic_new(n->store, n->settings->admin.dump_enabled);
     n->slow_history = calloc(1, sizeof *n->slow_history);
     n->apps = app_stats_new();
-    return n->apps && n->stats_survey && (n->prefix_traffic || !shows_keys) && n->slow_history;
+    return n->apps && n->stats_survey && n->prefix_traffic && n->slow_history;
 }
 
 struct node *

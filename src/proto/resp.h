@@ -170,6 +170,9 @@ enum resp_result resp_parse(struct resp_parser *p, const struct resp_env *env, s
                             struct resp_words *words, struct command *ret, size_t *used,
                             uint64_t *skip);
 
+/* Returns the name under which a key of more than KEY_MAX bytes is stored.  It is in room. */
+struct slice resp_shorten_key(struct slice key, char room[KEY_MAX]);
+
 /* Builds a command from arguments of valid arity.  False if the caller handles it (RESP_OWN). */
 bool resp_build(enum redis_verb verb, const struct resp_env *env,
                 const struct resp_words *words, struct command *ret);

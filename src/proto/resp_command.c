@@ -495,18 +495,18 @@ build_keyed(enum redis_verb verb, const struct resp_env *env, const struct resp_
 }
 
 /* The result is part of what is stored, and must never change. */
-static __attribute__((cold, noinline)) void
-key_shorten(struct command *c)
+__attribute__((cold, noinline)) struct slice
+resp_shorten_key(struct slice key, char room[KEY_MAX])
 {
     uint8_t digest[HMAC_BYTES];
     size_t len = 0;
 
-    hmac_bytes(SLICE("magpie key"), c->key, digest);
-    memcpy(c->key_room, c->key.ptr, KEY_KEPT);
-    c->key_room[KEY_KEPT] = '#';
-    (void)base64_encode(slice_of((const char *)digest, KEY_DIGEST), c->key_room + KEY_KEPT + 1,
+    hmac_bytes(SLICE("magpie key"), key, digest);
+    memcpy(room, key.ptr, KEY_KEPT);
+    room[KEY_KEPT] = '#';
+    (void)base64_encode(slice_of((const char *)digest, KEY_DIGEST), room + KEY_KEPT + 1,
                         KEY_MAX - KEY_KEPT - 1, &len);
-    c->key = slice_of(c->key_room, KEY_KEPT + 1 + len);
+    return slice_of(room, KEY_KEPT + 1 + len);
 }
 
 bool
@@ -522,7 +522,7 @@ resp_build(enum redis_verb verb, const struct resp_env *env, const struct resp_w
         if (ret->key.len == 0) {
             resp_refuse(ret, RESP_BAD_KEY, SLICE(""));
         } else {
-            key_shorten(ret);
+            ret->key = resp_shorten_key(ret->key, ret->key_room);
         }
     }
     return true;

@@ -85,6 +85,36 @@ walk_codec_read_result(struct slice in, struct walk_result *ret)
            ret->version <= RECORD_VERSION_MAX;
 }
 
+void
+walk_codec_write_fate(const struct key_fate *fate, char out[WALK_CODEC_FATE])
+{
+    out[0] = WALK_CODEC_FATE - 1;
+    out[1] = (char)fate->kind;
+    out[2] = (char)(fate->has_forgotten + 2 * fate->is_fetched);
+    memcpy(out + 3, &fate->age_seconds, 4);
+    memcpy(out + 7, &fate->reach_seconds, 4);
+    memcpy(out + 11, &fate->value_bytes, 4);
+    memcpy(out + 15, &fate->ttl_seconds, 4);
+    memcpy(out + 19, &fate->version, 8);
+}
+
+bool
+walk_codec_read_fate(struct slice keys, struct key_fate *ret)
+{
+    if (keys.len < WALK_CODEC_FATE || (uint8_t)keys.ptr[1] >= KEY_FATE_KINDS) {
+        return false;
+    }
+    ret->kind = (enum key_fate_kind)keys.ptr[1];
+    ret->has_forgotten = (keys.ptr[2] & 1) != 0;
+    ret->is_fetched = (keys.ptr[2] & 2) != 0;
+    memcpy(&ret->age_seconds, keys.ptr + 3, 4);
+    memcpy(&ret->reach_seconds, keys.ptr + 7, 4);
+    memcpy(&ret->value_bytes, keys.ptr + 11, 4);
+    memcpy(&ret->ttl_seconds, keys.ptr + 15, 4);
+    memcpy(&ret->version, keys.ptr + 19, 8);
+    return true;
+}
+
 /* -- cursors for clients ----------------------------------------------------------------------- */
 
 /* Never 0, which ends a walk. */

@@ -8,12 +8,16 @@
  *     step:    action u8 . is_dry_run u8 . wanted u32 . ring u64 . cursor u64 . version u64 . text
  *     result:  status u8 . percent u8 . count u32 . cursor u64 . version u64 . keys
  *     key:     length u8 . bytes
+ *     fate:    kind u8 . flags u8 . age u32 . reach u32 . value bytes u32 . ttl u32 . version u64
+ *
+ * A fate takes the place of the only key of a result.
  *
  * No allocation; the parsers check lengths first. Tested in t/unit/proto/walk_codec.c and
  * t/fuzz/walk.c.
  */
 #pragma once
 #include "base/slice.h"
+#include "types/key_fate.h"
 #include "types/limits.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -27,11 +31,12 @@
 
 /* The numbers are part of the cluster protocol. */
 enum walk_action {
-    WALK_LIST,  /* return the keys that the node is the primary of, and that match the pattern */
-    WALK_COUNT, /* count those that have the prefix */
-    WALK_STAMP, /* return a version above all writes so far */
-    WALK_APPLY, /* delete the keys with the prefix up to the version */
-    WALK_SWEEP, /* free their memory; with CLUSTER_TALLIES, the result's version counts them */
+    WALK_LIST,    /* return the keys that the node is the primary of, and that match the pattern */
+    WALK_COUNT,   /* count those that have the prefix */
+    WALK_STAMP,   /* return a version above all writes so far */
+    WALK_APPLY,   /* delete the keys with the prefix up to the version */
+    WALK_SWEEP,   /* free their memory; with CLUSTER_TALLIES, the result's version counts them */
+    WALK_EXPLAIN, /* return the fate of the key in `text`; 0.3.0 replies with CLIENT_ERROR */
     WALK_ACTIONS
 };
 
@@ -78,6 +83,12 @@ void walk_codec_write_result(const struct walk_result *result, char out[WALK_COD
 bool walk_codec_read_result(struct slice in, struct walk_result *ret);
 /* Takes the first key off the keys of a result. Returns false at their end. */
 bool walk_codec_next_key(struct slice *keys, struct slice *ret);
+
+#define WALK_CODEC_FATE 27u /* bytes, with the length */
+
+void walk_codec_write_fate(const struct key_fate *fate, char out[WALK_CODEC_FATE]);
+/* Reads the keys of a result. Returns false if they are no fate. */
+bool walk_codec_read_fate(struct slice keys, struct key_fate *ret);
 
 /* A position in the walk over so many nodes. */
 struct walk_position {

@@ -25,10 +25,11 @@ rule_take(const char **rules, struct slice *ret_prefix, enum write_level *ret_le
     return false;
 }
 
-enum write_level
-write_level_of(const char *rules, struct slice key, enum write_level otherwise)
+/* Returns the length of the longest matching prefix.  Sets *best only if there is one. */
+static inline size_t
+rule_find(const char *rules, struct slice key, enum write_level *best)
 {
-    enum write_level best = otherwise, level;
+    enum write_level level;
     struct slice prefix;
     size_t longest = 0;
 
@@ -36,10 +37,25 @@ write_level_of(const char *rules, struct slice key, enum write_level otherwise)
         if (rule_take(&rules, &prefix, &level) && prefix.len > longest && prefix.len <= key.len &&
             memcmp(prefix.ptr, key.ptr, prefix.len) == 0) {
             longest = prefix.len;
-            best = level;
+            *best = level;
         }
     }
-    return best;
+    return longest;
+}
+
+enum write_level
+write_level_of(const char *rules, struct slice key, enum write_level otherwise)
+{
+    (void)rule_find(rules, key, &otherwise);
+    return otherwise;
+}
+
+size_t
+write_level_prefix_len(const char *rules, struct slice key)
+{
+    enum write_level level;
+
+    return rule_find(rules, key, &level);
 }
 
 err_t

@@ -13,6 +13,8 @@ enum write_level { WRITE_LEVEL_ONE, WRITE_LEVEL_ALL, WRITE_LEVEL_QUORUM };
 
 /* rules: "PREFIX=LEVEL,...".  Returns the level of the longest matching prefix, or otherwise. */
 enum write_level write_level_of(const char *rules, struct slice key, enum write_level otherwise);
+/* Returns the length of that prefix; 0 if none matches. */
+size_t write_level_prefix_len(const char *rules, struct slice key);
 /* The same by the settings. Any thread. */
 static inline enum write_level
 write_level_of_key(const struct settings *s, struct slice key)

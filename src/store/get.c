@@ -277,9 +277,9 @@ get_locked(struct store_ctx *c, struct slice key, uint64_t hash, int options, st
         store_unlock(&t);
         return STORE_MISS; /* too many clients do not read their replies */
     }
-    if (t.old == NULL || !item_is_stub(&c->store->slab, t.old, item_meta(t.old))) {
+    if (t.old != NULL && !item_is_stub(&c->store->slab, t.old, item_meta(t.old))) {
         store_lock_value(&t);
-    } else if (!(options & STORE_NO_VALUE)) {
+    } else if (t.old != NULL && !(options & STORE_NO_VALUE)) {
         t.found = STORE_ON_FLASH;
         t.hit.place = stub_place(t.old, item_meta(t.old));
         t.hit.is_hot = false;

@@ -72,6 +72,15 @@ item_lock_is_pinned(const struct item_lock *g)
            atomic_load_explicit(&item_big(g->it)->refs, memory_order_acquire) > 1;
 }
 
+static enum key_fate_kind
+eviction_cause(const struct store_ctx *c, const struct item_lock *g, enum removal why)
+{
+    if (why == REMOVE_EVICT) {
+        return KEY_FATE_MEMORY_FULL;
+    }
+    return stub_is_unreadable(c->store, g->it) ? KEY_FATE_UNREADABLE : KEY_FATE_FLASH_FULL;
+}
+
 /* Counts the removal of an item. */
 static void
 victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *g, enum removal why)
@@ -79,7 +88,7 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
     uint32_t seen = item_age_seen(&c->store->age, g->it, g->meta);
     bool fetched = seen_is_fetched(seen);
 
-    if (why == REMOVE_EVICT) {
+    if (why <= REMOVE_EVICT) {
         uint32_t idle = item_age_idle_seconds(seen, c->sec);
 
         /* All threads read that cache line, so only a sample of their victims write it. */
@@ -98,8 +107,10 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
             standing_note_eviction(c, k, seen, g);
         }
         if (g->meta & ITEM_TOMBSTONE) {
+            explain_note_dead(c, g->hash, g->it, STORE_MISS);
             return; /* no visible item was lost */
         }
+        removal_causes_add(&c->store->causes, g->hash, eviction_cause(c, g, why), c->sec);
         metric_add(c->metrics, M_EVICTIONS, 1);
         PROBE(eviction, k->chunk, idle);
         metric_add(c->metrics, M_EVICTED_UNFETCHED, !fetched);
@@ -113,11 +124,14 @@ victim_count(struct store_ctx *c, struct slab_class *k, const struct item_lock *
         return;
     }
     bool crawler = why == REMOVE_DEAD_CRAWLER;
+    enum store_found found = store_liveness(c->store, c->sec, g->it);
+
+    explain_note_dead(c, g->hash, g->it, found);
     tally_add(&c->sweeps[k->id].reclaimed, 1);
     tally_add(&c->sweeps[k->id].crawler_reclaimed, crawler);
     metric_add(c->metrics, M_RECLAIMED, 1);
     metric_add(c->metrics, crawler ? M_CRAWLER_RECLAIMED : M_WRITER_RECLAIMED, 1);
-    if (!fetched && store_liveness(c->store, c->sec, g->it) == STORE_EXPIRED) {
+    if (!fetched && found == STORE_EXPIRED) {
         tally_add(&c->sweeps[k->id].expired_unfetched, 1);
         metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
     }
@@ -128,7 +142,7 @@ item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
 {
     victim_count(c, k, g, why);
     tombstone_gc_note_item(c, g->it);
-    if (why == REMOVE_EVICT) {
+    if (why <= REMOVE_EVICT) {
         evicted_log_note(c, g->it);
     } else {
         sizing_note_absent(c, g->hash, false);

@@ -127,6 +127,7 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->gone = calloc(STORE_CLASSES_MAX, sizeof *s->gone);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
     if (s->reset_base == NULL || s->gone == NULL ||
+        !removal_causes_init(&s->causes, config->memory_limit) ||
         /* A cluster node recalls reads from its sketch; both together count them twice. */
         (!config->saves_removals && !evict_ghosts_init(&s->ghosts, config->memory_limit)) ||
         (config->tombstone_life != 0 && !removals_init(&s->removals, config->memory_limit)) ||
@@ -166,6 +167,7 @@ store_free(struct store *s)
     free(s->gone);
     sizing_fini(s);
     evict_ghosts_fini(&s->ghosts);
+    removal_causes_fini(&s->causes);
     free(s->sizes);
     free(s);
 }

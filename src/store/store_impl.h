@@ -14,6 +14,7 @@
 #include "store/compress/dictionary.h"
 #include "store/evict/evict_ghosts.h"
 #include "store/evict/item_age.h"
+#include "store/evict/removal_causes.h"
 #include "store/replica/kept_values.h"
 #include "store/replica/prefix_rules.h"
 #include "store/replica/removals.h"
@@ -207,6 +208,7 @@ struct store {
     struct tuning tuning;
     struct sizing_feed *feed; /* a part of sizing */
     struct evict_ghosts ghosts;
+    struct removal_causes causes;
     _Atomic(store_keep_fn *) keeps; /* may be NULL */
     _Atomic(void *) keeps_arg;
     _Atomic uint64_t feed_rate;   /* for sizing_feed_samples(); sizing.c sets it */
@@ -372,6 +374,22 @@ void store_lock_value(struct store_txn *t);
 bool store_reshape(struct store_txn *t, struct slice value, uint32_t layout);
 /* Unlinks the key's item or tombstone; leaves no tombstone. */
 void store_forget(struct store_txn *t);
+/* The same for another cause than KEY_FATE_DROPPED; KEY_FATE_NONE: the caller notes it. */
+void store_forget_as(struct store_txn *t, enum key_fate_kind cause);
+
+/* explain.c: each of these notes why a locked key goes */
+void explain_note(struct store_ctx *c, uint64_t hash, enum key_fate_kind cause);
+/* For a dead or hidden item.  found: its store_liveness(). */
+void explain_note_dead(struct store_ctx *c, uint64_t hash, const struct item *it,
+                       enum store_found found);
+/* For a tombstone, or for the latest record of a key if it is not stored. */
+void explain_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r);
+/* Returns when an item has expired.  store_expiry() does not keep a time in the past. */
+static inline uint32_t
+explain_expiry_second(const struct store_ctx *c, uint32_t expires)
+{
+    return expires > STORE_CLOCK_START ? expires : c->sec;
+}
 
 /* merge.c */
 /* Returns the record's marks as item bits; within a version, greater means later. */
@@ -482,7 +500,7 @@ bool evict_one(struct store_ctx *c, struct slab_class *k);
 /* As evict_one(), but spares the items within the window. */
 bool evict_old(struct store_ctx *c, struct slab_class *k);
 /* Selects the counters for a removal. */
-enum removal { REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
+enum removal { REMOVE_EVICT_FLASH, REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
 /* Unlinks an item if it is dead and not in use.  The caller releases the item (item_release) once
  * no class is locked. */
 bool evict_dead(struct store_ctx *c, struct slab_class *k, struct item *it, enum removal why);

@@ -60,6 +60,30 @@ txn_unlink_raw(struct store_txn *t)
     t->old = NULL;
 }
 
+/* The same for an item or tombstone that has expired or was flushed. */
+static inline __attribute__((always_inline)) void
+txn_unlink_dead(struct store_txn *t)
+{
+    struct store_ctx *c = t->ctx;
+    uint32_t meta = item_meta(t->raw);
+
+    if (t->found == STORE_EXPIRED && !(meta & ITEM_TOMBSTONE)) {
+        if (!seen_is_fetched(item_reads(t->raw))) {
+            metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
+        }
+        removal_causes_add(&c->store->causes, t->hash, KEY_FATE_EXPIRED,
+                           explain_expiry_second(c, item_ext(t->raw, meta).expires));
+    } else {
+        explain_note_dead(c, t->hash, t->raw, t->found);
+        if (t->found == STORE_FLUSHED) {
+            evicted_log_flushed(c, t->raw);
+        }
+        t->found = meta & ITEM_TOMBSTONE ? STORE_MISS : t->found;
+    }
+    tombstone_gc_note_item(c, t->raw);
+    txn_unlink_raw(t);
+}
+
 static inline __attribute__((always_inline)) void
 txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn *t,
          const bool keeps_leftover)
@@ -80,16 +104,7 @@ txn_lock(struct store_ctx *c, struct slice key, uint64_t hash, struct store_txn 
     if (t->found == STORE_HIT) {
         txn_set_old(t, t->raw);
     } else if (t->found != STORE_MISS) { /* a tombstone stays until it expires */
-        if (t->found == STORE_FLUSHED) {
-            evicted_log_flushed(c, t->raw);
-        }
-        if (item_meta(t->raw) & ITEM_TOMBSTONE) {
-            t->found = STORE_MISS;
-        } else if (!seen_is_fetched(item_reads(t->raw)) && t->found == STORE_EXPIRED) {
-            metric_add(c->metrics, M_EXPIRED_UNFETCHED, 1);
-        }
-        tombstone_gc_note_item(c, t->raw);
-        txn_unlink_raw(t);
+        txn_unlink_dead(t);
     } else if (!keeps_leftover && meta_is_leftover(item_meta(t->raw))) {
         txn_unlink_raw(t);
     }
@@ -128,7 +143,7 @@ txn_decompress(struct store_txn *t)
         metric_add(c->metrics, is_stub ? M_FLASH_MISSES : M_COMPRESS_CORRUPT, 1);
     }
     tombstone_gc_note_item(c, t->raw);
-    store_forget(t);
+    store_forget_as(t, KEY_FATE_UNREADABLE);
 }
 
 void
@@ -306,6 +321,15 @@ store_link(struct store_txn *t, struct item *it, const struct store_record *r)
 void
 store_forget(struct store_txn *t)
 {
+    store_forget_as(t, KEY_FATE_DROPPED);
+}
+
+void
+store_forget_as(struct store_txn *t, enum key_fate_kind cause)
+{
+    if (cause != KEY_FATE_NONE && !meta_is_deletion(item_meta(t->raw))) {
+        explain_note(t->ctx, t->hash, cause);
+    }
     evicted_log_note(t->ctx, t->raw);
     txn_unlink_raw(t);
     t->found = STORE_MISS;
@@ -492,7 +516,16 @@ txn_bury(struct store_txn *t)
 void
 store_remove(struct store_txn *t)
 {
+    store_remove_as(t, KEY_FATE_DELETED);
+}
+
+void
+store_remove_as(struct store_txn *t, enum key_fate_kind cause)
+{
     assert(t->bucket != NULL);
+    if (t->raw != NULL) {
+        removal_causes_add(&t->ctx->store->causes, t->hash, cause, t->ctx->sec);
+    }
     t->gone = 0;
     if (t->ctx->store->config.tombstone_life != 0) {
         txn_bury(t);

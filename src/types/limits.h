@@ -23,3 +23,4 @@
 #endif
 /* The Redis version reported to clients. */
 #define REDIS_VERSION "7.0.15"
+#define EXPLAIN_KEY_MAX  1500        /* bytes of a Redis key for "explain"; in base64 one line */

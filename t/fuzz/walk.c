@@ -18,8 +18,13 @@ messages_check(struct slice in)
     char out[WALK_CODEC_STEP_MAX];
     struct walk_result result;
     struct walk_step step;
+    struct key_fate fate;
     struct slice key;
 
+    if (walk_codec_read_fate(in, &fate)) {
+        walk_codec_write_fate(&fate, out);
+        assert(fate.kind < KEY_FATE_KINDS && memcmp(out + 3, in.ptr + 3, WALK_CODEC_FATE - 3) == 0);
+    }
     if (walk_codec_read_step(in, &step)) {
         assert(walk_codec_write_step(&step, out) == in.len);
         assert(out[0] == in.ptr[0] && memcmp(out + 2, in.ptr + 2, in.len - 2) == 0);

@@ -296,6 +296,7 @@ def shows_a_full_node_alone(page, node):
     tap.is_(figure(page, "Eviction age"), re.compile(r"\d+ s"), "and their age")
     look_up(page, "never")
     tap.ok(shows(page, "No such key", "#found"), "a missing key is said to be missing")
+    tap.ok(shows(page, "Unknown: never stored", "#found"), "with what is known of it")
 
 
 def sees_its_own_node_die(page, cluster):

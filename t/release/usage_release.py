@@ -12,6 +12,7 @@ import releases  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from explaining import explain, store  # noqa: E402
 from gateway_checks import forwards  # noqa: E402
 from prefix_reports import ctl, fill, keys_in  # noqa: E402
 from server import program_exists, wait_until  # noqa: E402
@@ -53,6 +54,24 @@ def gateway_and_nodes_differ_in_release():
                 tap.ok(wait_until(lambda w=words: w in ctl(gateway, "status")[1]), words)
 
 
+def explain_names_older_nodes():
+    """The new node answers for the keys of which it is the primary or a replica."""
+    for release in "0.2.0", "0.3.0":
+        with Cluster(1, write_level="all") as cluster:
+            cluster.more["program"] = releases.magpied(releases.RELEASES[release])
+            cluster.add()
+            cluster.agree()
+            cluster.serves()
+            with cluster.conn() as conn:
+                keys = [b"k%d" % i for i in range(50)]
+                got = {explain(conn, key)["reason"] for key in keys}
+                tap.is_(got, {"not_remembered", "older_release"}, f"absent keys beside {release}")
+                store(conn, keys, b"x")
+                got = {explain(conn, key)["state"] for key in keys}
+                tap.is_(got, {"present"}, "present keys")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([older_node_makes_the_answer_partial, gateway_and_nodes_differ_in_release])
+    tap.run([older_node_makes_the_answer_partial, gateway_and_nodes_differ_in_release,
+             explain_names_older_nodes])

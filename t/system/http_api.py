@@ -169,7 +169,7 @@ def metrics(s):
         samples = [line for line in lines if not line.startswith("#")]
         good = re.compile(r'magpie_[a-z_]+(\{[a-z_]+="[^"]*"(,[a-z]+="[^"]*")*\})? -?[0-9.e-]+')
         tap.is_([line for line in samples if not good.fullmatch(line)], [], "all are samples")
-        tap.is_(len({line.split(" ")[0] for line in samples}), len(samples), "each is there once")
+        tap.is_(len({one.rsplit(" ", 1)[0] for one in samples}), len(samples), "each is there once")
         tap.ok(text.endswith(end) and ("EOF" in text) == bool(end), "the end",
                answer.getheader("Content-Type"))
     text = ask(s, "GET", "/metrics")[2].decode()

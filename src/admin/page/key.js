@@ -1,4 +1,4 @@
-// key.js - looks up a key on request: its value, size, time to live and nodes.
+// key.js - looks up a key on request: its value and nodes, or why it is gone. It is no read.
 
 import { ask } from "./api.js";
 import { byId, make } from "./dom.js";
@@ -43,19 +43,27 @@ const list = (facts) =>
         ...facts.map(([name, text]) => make("div", {}, make("dt", {}, name), make("dd", {}, text))),
     );
 
-// The nodes are of most interest when the value cannot be read, so they are shown then too.
+const sentence = (text) => make("p", {}, printable(`${text[0].toUpperCase()}${text.slice(1)}.`));
+
+// Each part is shown even if another one fails: -X refuses only the explanation.
 async function lookUp(key) {
     const query = `?key=${encodeURIComponent(key)}`;
     const isAlone = document.body.classList.contains("alone");
-    const nodes = isAlone ? [] : nodeFacts(await ask(`where${query}`));
+    const why = await ask(`explain${query}`).catch(() => null);
+    const lines = [why?.summary, why?.placement].filter(Boolean).map(sentence);
+    const nodes = isAlone ? [] : await ask(`where${query}`).then(nodeFacts, () => []);
     try {
-        const item = await ask(`get${query}`);
+        const item = await ask(`get${query}&peek=1`);
         const content = contentOf(item);
         const value = make("pre", { tabindex: 0, "aria-label": "Value" }, content.text);
-        return [list([...itemFacts(item, content), ...nodes]), value];
+        return [...lines, list([...itemFacts(item, content), ...nodes]), value];
     } catch (error) {
-        const text = error.status === 404 ? "No such key." : printable(error.message);
-        return [make("p", {}, text), list(nodes)];
+        if (why && error.status === 400) {
+            return lines; // a long key of a Redis client
+        }
+        const text = error.status === 404 ? "No such key." : error.message;
+        const failure = make("p", {}, printable(text || "The node requires a token."));
+        return [failure, ...lines, list(nodes)];
     }
 }
 
@@ -64,9 +72,7 @@ export function answerKeys() {
     byId("lookup").addEventListener("submit", async (event) => {
         event.preventDefault();
         const own = ++turn;
-        const found = await lookUp(byId("key").value).catch((error) => [
-            make("p", {}, printable(error.message || "The node requires a token.")),
-        ]);
+        const found = await lookUp(byId("key").value);
         if (own === turn) {
             byId("found").replaceChildren(...found);
         }

@@ -15,6 +15,19 @@ function largest({ largest: keys }) {
     };
 }
 
+// Returns phrases such as "70 % evicted", the commonest cause first.
+function causesOf(shares) {
+    return Object.entries(shares ?? {})
+        .filter(([, share]) => share > 0.005)
+        .sort((a, b) => b[1] - a[1])
+        .map(([cause, share]) => `${wholePercent(share)} ${cause.replace("_", " ")}`);
+}
+
+function misses({ miss_causes: shares }) {
+    const causes = causesOf(shares);
+    return { text: causes[0] ?? NOTHING, title: causes.join(", ") };
+}
+
 function totals(usage, isAlone) {
     if (usage.distinct_keys === null) {
         return "";
@@ -62,6 +75,7 @@ export class Usage {
             figure("Keys", count, "keys"),
             figure("Reads/s", count, "reads_per_second"),
             figure("Hits", wholePercent, "hit_ratio"),
+            { name: "Misses", end: true, cell: misses },
             figure("Writes/s", count, "writes_per_second"),
             figure("Evicted/s", count, "evictions_per_second"),
             figure("No TTL", wholePercent, "no_ttl_share"),
@@ -84,6 +98,8 @@ export class Usage {
         const { usage, sizing, nodes } = view;
         this.#prefixes.show(usage?.prefixes.slice(0, ROWS) ?? [], ({ prefix }) => prefix);
         say(byId("prefixes-note"), usage ? totals(usage, nodes.length === 1) : "");
+        const causes = causesOf(usage?.miss_causes).join(", ");
+        say(byId("prefixes-misses"), causes && `Of all misses: ${causes}.`);
         say(byId("prefixes-gaps"), usage ? gaps(usage) : "");
         byId("prefixes-gaps").classList.toggle("lacks", usage?.missing.length > 0 && !usage.hidden);
 

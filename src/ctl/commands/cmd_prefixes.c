@@ -12,7 +12,8 @@
 #include <math.h>
 #include <stdio.h>
 
-#define LARGEST_SHOWN 5u
+#define LARGEST_SHOWN  5u
+#define MISS_SHARE_MIN 0.005
 
 static const struct text_table_column columns[] = {
     { "PREFIX", .kind = TEXT_TABLE_TEXT },
@@ -89,6 +90,46 @@ largest_add(struct text_table *t, const struct prefix_report *r)
     }
 }
 
+/* Prints the causes of misses, the commonest first, unless too few were sampled. */
+static void
+misses_print(const char *before, const char *name, const double *own)
+{
+    double share[PREFIX_CAUSES];
+    unsigned count = 0;
+
+    for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
+        share[c] = prefix_report_miss_share(own, c);
+        count += share[c] > MISS_SHARE_MIN;
+    }
+    for (unsigned i = 0; i < count; i++) {
+        enum prefix_cause top = PREFIX_EVICTED;
+
+        for (enum prefix_cause c = PREFIX_EVICTED; c < PREFIX_CAUSES; c++) {
+            top = share[c] > share[top] ? c : top;
+        }
+        if (i == 0) {
+            printf("%s%s, %.0f %% were ", before, name, 100 * share[top]);
+        } else {
+            printf("%s %.0f %% ", i + 1 < count ? "," : " and", 100 * share[top]);
+        }
+        printf("%s%s", top == PREFIX_NEVER_STORED ? "never stored" : prefix_report_cause(top),
+               i + 1 < count ? "" : ".\n");
+        share[top] = 0;
+    }
+}
+
+static void
+misses_print_all(const struct prefix_report *r)
+{
+    char text[KEY_PREFIX_TEXT_MAX(KEY_PREFIX_MAX)];
+
+    misses_print("\nOf all misses", "", r->total);
+    for (unsigned i = 0; i < r->rows; i++) {
+        key_prefix_print(slice_of(r->row[i]->text, r->row[i]->len), text);
+        misses_print("Of the misses of ", text, r->row[i]->own);
+    }
+}
+
 static err_t
 prefixes_print(const struct prefix_poll *p, struct err_detail *d)
 {
@@ -112,6 +153,9 @@ prefixes_print(const struct prefix_poll *p, struct err_detail *d)
     if (!e && largest.cells > 0) {
         putchar('\n');
         e = output_list(&largest, d);
+    }
+    if (!e) {
+        misses_print_all(r);
     }
     text_table_free(&t);
     text_table_free(&largest);

@@ -31,6 +31,7 @@ err_t cmd_backup_run(struct subcommand_call *c, enum subcommand_exit *ret, struc
 err_t cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+err_t cmd_explain_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_cluster_drain(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_gateways_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);

@@ -41,6 +41,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     r->code = RPL_MISS;
     exec_count_get(w, found, 0);
+    miss_causes_count(w, c);
     replica_heat_read(w, c, 0);
 }
 
@@ -71,6 +72,9 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
         store_bump(&t);
     } else {
         store_note_absent(&t, true);
+        if (c->op != OP_TOUCH) {
+            miss_causes_count(w, c);
+        }
         r->code = RPL_MISS;
     }
     replicate_unlock_touched(x, &t);

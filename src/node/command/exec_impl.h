@@ -8,6 +8,7 @@
 #include "node/command/execute.h"
 #include "node/replication/copies/replica_heat.h"
 #include "node/replication/replicate.h"
+#include "node/stats/miss_causes.h"
 #include "node/stats/watch.h"
 #include "store/store_admin.h"
 #include <stdbool.h>
@@ -234,7 +235,7 @@ exec_forget(struct exec_ctx *x, const struct command *c)
         exec_unlock_absent(x, &t);
         return;
     }
-    store_remove(&t);
+    store_remove_as(&t, KEY_FATE_WRITE_FAILED);
     replicate_unlock(x, &t);
 }
 

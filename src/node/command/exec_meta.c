@@ -157,6 +157,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
         get_change(w, c, &t, before, r);
     } else if (!exec_has(c, 'N')) {
         store_note_absent(&t, true);
+        miss_causes_count(w, c);
         r->code = RPL_MISS;
     } else if (get_vivify(w, c, &t)) {
         created = true;
@@ -248,6 +249,7 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
     } else {
         r->code = RPL_MISS;
         exec_count_get(w, found, 0);
+        miss_causes_count(w, c);
         replica_heat_read(w, c, 0);
     }
 }

@@ -71,7 +71,7 @@ exec_expire(struct exec_ctx *x, const struct command *c, struct reply *r)
         if (exec_expire_may(c->opaque, t.hit.expires, expires)) {
             r->code = RPL_TOUCHED;
             if (c->exptime < 0) {
-                store_remove(&t); /* already expired */
+                store_remove_as(&t, KEY_FATE_EXPIRED);
             } else if (!store_set_expiry(&t, expires)) {
                 r->code = RPL_NO_MEMORY;
             }

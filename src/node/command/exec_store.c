@@ -327,7 +327,7 @@ put_publish(struct worker *w, struct store_txn *t, struct item **item, bool stal
     if (stale || keeps) {
         /* A stale write inherits the TTL and win token of the newer value. */
         if (!store_set_expiry(t, expires)) {
-            store_remove(t);
+            store_remove_as(t, KEY_FATE_WRITE_FAILED);
             return RPL_NO_MEMORY;
         }
     }
@@ -409,7 +409,7 @@ put_run(struct exec_ctx *x, const struct command *c, const struct put *p, struct
     } else if (code == RPL_NO_MEMORY && (p->clears || !t.old)) {
         x->request = 0; /* as in exec_forget() */
         if (p->clears) {
-            store_remove(&t);
+            store_remove_as(&t, KEY_FATE_WRITE_FAILED);
         }
     }
     class_id = t.old ? t.hit.class_id : class_id;

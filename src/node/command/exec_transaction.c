@@ -32,6 +32,7 @@ struct draft {
     bool exists;
     enum { DRAFT_UNCHANGED, DRAFT_TOUCHED, DRAFT_WRITTEN } change;
     bool lacks_memory;
+    bool has_missed;     /* a GET has not found the key in the store */
     uint32_t stored_len; /* of the value before the first step */
 };
 
@@ -252,6 +253,7 @@ step_run(struct draft *d, const struct command *step)
     switch ((int)step->op) {
     case OP_GET:
         exec_count_get(w, draft_found(d), d->class_id);
+        d->has_missed |= !d->exists && d->change == DRAFT_UNCHANGED;
         reply_add_value(d, step);
         break;
     case OP_LOOK:
@@ -488,6 +490,9 @@ transaction_run(struct exec_ctx *x, const struct command *c, struct slice text, 
         store_unlock(&t);
     } else {
         (d.change == DRAFT_TOUCHED ? replicate_unlock_touched : replicate_unlock)(x, &t);
+    }
+    if (d.has_missed) {
+        miss_causes_count(w, c);
     }
     replica_heat_read(w, c, t.old != NULL ? t.hit.size : 0);
     return code;

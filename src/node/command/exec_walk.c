@@ -10,6 +10,7 @@
 #include "node/command/exec_impl.h"
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
+#include "proto/resp.h"
 
 #include <stdlib.h>
 
@@ -42,7 +43,7 @@ walk_begin(struct exec_ctx *x, const struct key_walk *asked)
     if (d->is_datagram) {
         return RPL_ERROR; /* as for a key dump */
     }
-    if (asked->action != WALK_LIST && !SETTINGS_LIVE(s->admin.flush_enabled)) {
+    if (asked->action == WALK_COUNT && !SETTINGS_LIVE(s->admin.flush_enabled)) {
         return RPL_PREFIX_REFUSED;
     }
     if (asked->kind != KEY_WALK_DELETE && !s->admin.dump_enabled) {
@@ -123,6 +124,28 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0 &&
         !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {
+        r->code = walk_begin(x, &walk);
+    }
+}
+
+void
+exec_explain(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct key_walk walk = { .kind = KEY_WALK_EXPLAIN,
+                             .protocol = PROTO_TEXT,
+                             .action = WALK_EXPLAIN };
+    struct slice rest = c->args, key = token_next(&rest), flag = token_next(&rest);
+    char bytes[EXPLAIN_KEY_MAX], room[KEY_MAX];
+
+    r->code = RPL_BAD_FORMAT;
+    if (flag.len > 0) {
+        if (!slice_is(flag, "b") || !base64_decode(key, bytes, sizeof bytes, &key.len)) {
+            return;
+        }
+        key.ptr = bytes;
+    }
+    if (key.len > 0 && key.len <= EXPLAIN_KEY_MAX && token_next(&rest).len == 0 &&
+        text_take(&walk, key.len > KEY_MAX ? resp_shorten_key(key, room) : key, false, KEY_MAX)) {
         r->code = walk_begin(x, &walk);
     }
 }

@@ -115,7 +115,9 @@ key_walk_succeed(struct client *d, uint64_t next)
     char cursor[NUM_PRINT_MAX], head[96];
     int digits = (int)num_print_u64(cursor, next), len = 0;
 
-    if (walk->skips_count) {
+    if (walk->kind == KEY_WALK_EXPLAIN) {
+        head[0] = '\0'; /* `keys` has the whole reply */
+    } else if (walk->skips_count) {
         len = snprintf(head, sizeof head, "DELETED\r\n");
     } else if (walk->kind >= KEY_WALK_DRY_RUN) {
         len = snprintf(head, sizeof head, "%s %" PRIu64 "\r\n",
@@ -153,6 +155,7 @@ key_walk_cancel(struct client *d)
     }
     free(d->walk->seen);
     free(d->walk->part);
+    free(d->walk->explained);
     buf_free(&d->walk->keys);
     free(d->walk);
     d->walk = NULL;

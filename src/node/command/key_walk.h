@@ -16,6 +16,7 @@
 #define KEY_WALK_REPLY_MAX (64u << 20) /* bytes of a list of keys */
 
 struct client;
+struct explain_reply;
 struct hash_set;
 
 enum key_walk_kind {
@@ -23,6 +24,7 @@ enum key_walk_kind {
     KEY_WALK_ALL,  /* lists each key once */
     KEY_WALK_DRY_RUN,
     KEY_WALK_DELETE,
+    KEY_WALK_EXPLAIN, /* visits only the replicas of one key: node/forward/cluster_explain.h */
 };
 
 /* One node's part in an action that all nodes take at once. */
@@ -41,7 +43,7 @@ struct key_walk {
     uint32_t wanted; /* PAGE: so many keys are enough */
     bool shows_progress, skips_count;
     uint16_t text_len;
-    char text[PATTERN_MAX]; /* the pattern, or the prefix */
+    char text[PATTERN_MAX]; /* the pattern, the prefix, or the key */
 
     /* Its course, for cluster_walk.c. */
     enum walk_action action;
@@ -62,6 +64,7 @@ struct key_walk {
     usec_t shown_at;      /* time of the last line of progress */
 
     /* Its results. */
+    struct explain_reply *explained;
     uint64_t count;
     struct buf keys;       /* in the client's protocol */
     struct hash_set *seen; /* ALL: these keys */

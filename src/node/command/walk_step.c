@@ -5,6 +5,7 @@
 #include "node/replication/quorum.h"
 #include "node/replication/resync/handoff.h"
 #include "node/wal/wal_buffer.h"
+#include "store/store_explain.h"
 
 #include <assert.h>
 
@@ -111,6 +112,11 @@ step_admit(const struct worker *w, const struct walk_step *step)
     const struct settings *s = w->node->settings;
     bool reads = step->action <= WALK_COUNT;
 
+    if (step->action == WALK_EXPLAIN) {
+        enum walk_status status = w->observed & WORKER_RECOVERING ? WALK_LATER : WALK_MORE;
+
+        return s->admin.dump_enabled ? status : WALK_NO_DUMPS;
+    }
     if (step->action != WALK_LIST && !SETTINGS_LIVE(s->admin.flush_enabled)) {
         return WALK_NO_FLUSHES;
     }
@@ -136,6 +142,13 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
 {
     if (step->action <= WALK_COUNT) {
         return step_list(w, step, ret);
+    }
+    if (step->action == WALK_EXPLAIN) {
+        struct key_fate fate = store_explain(w->ctx, step->text);
+
+        walk_codec_write_fate(&fate, w->blob.ptr + w->blob.len);
+        w->blob.len += WALK_CODEC_FATE;
+        return WALK_DONE;
     }
     struct removal_note note = store_prefix_note(step->text, step->version);
 

@@ -110,7 +110,7 @@ struct node {
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
-    struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h; NULL: keys are hidden */
+    struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h */
     struct slow_commands_history *slow_history; /* node/stats/slow_commands.h: "stats slow" */
     struct app_stats     *apps;       /* node/core/app_stats.h: "stats apps" */
     struct watches       *watches;    /* node/stats/watch.h: "watch" */

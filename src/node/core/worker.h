@@ -69,6 +69,7 @@ struct worker_wal_waits {
 struct worker_samplers {
     struct sampler commands, large_commands;             /* node/stats/hotkeys.h */
     struct sampler requests, transfers, large_transfers; /* node/stats/client_load.h */
+    struct sampler misses;                               /* node/stats/miss_causes.h */
     usec_t review_at;
 };
 

@@ -3,6 +3,7 @@
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
 #include "node/forward/admit.h"
+#include "node/forward/cluster_explain.h"
 
 #include <stdlib.h>
 
@@ -215,7 +216,9 @@ cluster_walk_on_reply(struct client *d, node_id from, struct slice reply)
 {
     struct walk_result result;
 
-    if (walk_codec_read_result(reply, &result)) {
+    if (d->walk->kind == KEY_WALK_EXPLAIN) {
+        cluster_explain_on_reply(d, from, reply);
+    } else if (walk_codec_read_result(reply, &result)) {
         result_take(d, from, &result);
     }
 }
@@ -430,6 +433,10 @@ cluster_walk_step(struct client *d)
     enum reply_code error;
 
     if (admit_waits_for_replies(d)) { /* the client's earlier commands come first */
+        return;
+    }
+    if (walk->kind == KEY_WALK_EXPLAIN) {
+        cluster_explain_step(d, step_send);
         return;
     }
     walk->is_sent = false;

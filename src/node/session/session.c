@@ -273,7 +273,7 @@ session_park(struct session *s)
         dispatch_reap(d);
         ok = false;
     }
-    if (!replyq_detach(&d->out, &d->worker->replyq)) {
+    if (d->out.lent_bytes > 0 && !replyq_detach(&d->out, &d->worker->replyq)) {
         client_fail(d, M_RESP_BUF_OOM);
         dispatch_reap(d);
         ok = false;

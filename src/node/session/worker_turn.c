@@ -87,6 +87,7 @@ worker_review_samplers(struct worker *w)
 
     sampler_review(&s->commands, w->now);
     sampler_review(&s->large_commands, w->now);
+    sampler_review(&s->misses, w->now);
     sampler_review(&s->requests, w->now);
     sampler_review(&s->transfers, w->now);
     sampler_review(&s->large_transfers, w->now);

@@ -10,7 +10,7 @@ hotkeys_note(struct worker *w, struct sampler *s, const struct command *c, const
     uint64_t bytes = c->key.len + (c->has_value ? c->value_len : 0);
 
     bytes += has_value ? r->value_len : 0;
-    if (route_has_key(c) && w->node->prefix_traffic) {
+    if (route_has_key(c) && w->node->settings->admin.dump_enabled) {
         heavy_hitters_count(w->hotkeys, c->key, c->hash,
                             (struct heavy_hitters_load){ weight, weight * bytes }, w->now);
         prefix_traffic_count(w->node->prefix_traffic, c, r->code, weight, w->now);

@@ -8,24 +8,40 @@
 #define HALF_LIFE  (15 * USEC_PER_SEC)
 #define FORGET_ALL (8 * HALF_LIFE) /* without a sample */
 #define SPAN_MIN   USEC_PER_SEC    /* shortest period for a rate */
+#define PLENTY     4096u           /* samples of misses */
+#define REPEATS    4096u           /* keys */
 
 struct prefix_traffic {
     struct store *store;
-    struct spin lock; /* protects the rest */
+    bool shows_keys;
+    _Atomic uint16_t repeats[REPEATS]; /* hash 8 | misses 8 */
+    struct spin lock;                  /* protects the rest */
     struct prefix_tree *tree;
     uint64_t flush_mark;
-    usec_t sampled; /* time of the last sample; 0: the tree is empty */
-    usec_t halved;  /* time of the last halving, or of the first sample */
-    usec_t span;    /* the time before that, weighted like its samples */
+    _Atomic uint32_t miss_samples[2]; /* weighted by age; [1]: old misses.  Read without the lock */
+    usec_t sampled;                   /* time of the last sample; 0: the tree is empty */
+    usec_t halved;                    /* time of the last halving, or of the first sample */
+    usec_t span;                      /* the time before that, weighted like its samples */
 };
+
+static void
+repeats_clear(struct prefix_traffic *p)
+{
+    for (unsigned i = 0; i < REPEATS; i++) {
+        atomic_store_explicit(&p->repeats[i], 0, memory_order_relaxed);
+    }
+}
 
 static void
 traffic_clear_locked(struct prefix_traffic *p)
 {
     if (p->sampled != 0) {
         prefix_tree_clear(p->tree);
+        repeats_clear(p);
     }
     p->sampled = 0;
+    p->miss_samples[0] = 0;
+    p->miss_samples[1] = 0;
 }
 
 static void
@@ -38,6 +54,9 @@ traffic_halve_locked(struct prefix_traffic *p)
             *own = *own > 1e-3 ? *own / 2 : 0;
         }
     }
+    p->miss_samples[0] = p->miss_samples[0] / 2;
+    p->miss_samples[1] = p->miss_samples[1] / 2;
+    repeats_clear(p);
     p->halved += HALF_LIFE;
     p->span = (p->span + HALF_LIFE) / 2;
 }
@@ -106,6 +125,42 @@ prefix_traffic_count(struct prefix_traffic *p, const struct command *c, enum rep
 }
 
 void
+prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned measure,
+                          uint32_t weight, usec_t now)
+{
+    if (spin_try(&p->lock)) {
+        double *own = traffic_sample_locked(p, p->shows_keys ? key : SLICE(""), now);
+
+        own[measure] += weight;
+        own[PREFIX_OLD_COUNT] += measure == PREFIX_OLD_MISSES ? weight : 0;
+        own[PREFIX_MISS_SAMPLES] += measure < PREFIX_SAMPLES;
+        p->miss_samples[measure >= PREFIX_OLD_SAMPLES &&
+                        measure != PREFIX_OLD_SAMPLES + PREFIX_UNKNOWN]++;
+        spin_unlock(&p->lock);
+    }
+}
+
+uint32_t
+prefix_traffic_thinning(const struct prefix_traffic *p, bool of_old)
+{
+    return 1 + atomic_load_explicit(&p->miss_samples[of_old], memory_order_relaxed) / PLENTY;
+}
+
+unsigned
+prefix_traffic_count_repeat(struct prefix_traffic *p, uint64_t hash)
+{
+    _Atomic uint16_t *slot = &p->repeats[(hash >> 16) % REPEATS];
+    unsigned tag = (unsigned)hash & 0xff00u;
+    unsigned count = atomic_load_explicit(slot, memory_order_relaxed) ^ tag;
+
+    if (count != UINT8_MAX) {
+        count = count < UINT8_MAX ? count + 1 : 1;
+        atomic_store_explicit(slot, (uint16_t)(tag | count), memory_order_relaxed);
+    }
+    return count;
+}
+
+void
 prefix_traffic_read(struct prefix_traffic *p, usec_t now, struct prefix_tree *to)
 {
     spin_lock(&p->lock);
@@ -137,7 +192,7 @@ prefix_traffic_clear(struct prefix_traffic *p)
 }
 
 struct prefix_traffic *
-prefix_traffic_new(struct store *store)
+prefix_traffic_new(struct store *store, bool shows_keys)
 {
     struct prefix_traffic *p = calloc(1, sizeof *p);
 
@@ -150,7 +205,10 @@ prefix_traffic_new(struct store *store)
         free(p);
         return NULL;
     }
-    store_sample_evictions(store, traffic_count_eviction, p);
+    p->shows_keys = shows_keys;
+    if (shows_keys) {
+        store_sample_evictions(store, traffic_count_eviction, p);
+    }
     return p;
 }
 

@@ -14,14 +14,23 @@
 struct store;
 
 /* Makes the store report its evictions, so it must not have a ctx yet.  Returns NULL if out of
- * memory.  The caller frees the result after the store's last ctx. */
-struct prefix_traffic *prefix_traffic_new(struct store *store);
+ * memory.  The caller frees the result after the store's last ctx.  Without shows_keys, misses
+ * count for the empty prefix, and evictions do not count. */
+struct prefix_traffic *prefix_traffic_new(struct store *store, bool shows_keys);
 /* NULL is allowed. */
 void prefix_traffic_free(struct prefix_traffic *p);
 
 /* Counts an executed command with a key, which stands for `weight` commands. */
 void prefix_traffic_count(struct prefix_traffic *p, const struct command *c, enum reply_code reply,
                           uint32_t weight, usec_t now);
+/* Adds to a measure of misses, for miss_causes.h. */
+void prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned measure,
+                               uint32_t weight, usec_t now);
+/* Returns the factor, from 1, by which the samples of misses or of old misses may become rarer,
+ * because there are plenty of recent ones. */
+uint32_t prefix_traffic_thinning(const struct prefix_traffic *p, bool of_old);
+/* Counts a miss of a key.  Returns about how many it has had since the last halving, up to 255. */
+unsigned prefix_traffic_count_repeat(struct prefix_traffic *p, uint64_t hash);
 /* Adds the rates per second, and the numbers of samples, to a tree. */
 void prefix_traffic_read(struct prefix_traffic *p, usec_t now, struct prefix_tree *to);
 void prefix_traffic_clear(struct prefix_traffic *p);

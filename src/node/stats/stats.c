@@ -193,9 +193,7 @@ stats_reset(struct node *n)
     latency_reset(n);
     store_reset_stats(n->store);
     stats_prefix_clear(n->prefixes);
-    if (n->prefix_traffic) {
-        prefix_traffic_clear(n->prefix_traffic);
-    }
+    prefix_traffic_clear(n->prefix_traffic);
 }
 
 /* -- classes ----------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
  * A key counts as distinct at its primary, so the replies of all nodes add up.
  */
 #include "encoding/uri.h"
+#include "node/stats/miss_causes.h"
 #include "node/stats/prefix_traffic.h"
 #include "node/stats/stats.h"
 #include "store/store_census.h"
@@ -118,18 +119,20 @@ survey_emit_row(struct stats_sink *s, const struct prefix_tree_node *n, unsigned
 static void
 survey_emit(struct stats_sink *s, struct stats_survey *p)
 {
-    const struct prefix_tree *t = p->tree;
+    struct prefix_tree *t = p->tree;
     bool is_hidden = !s->worker->node->settings->admin.dump_enabled;
-    double keys = 0;
+    double all[PREFIX_MEASURES] = { 0 };
     unsigned rows = 0;
 
-    p->items = p->bytes = p->reads = 0;
     for (unsigned i = 0; i < t->count; i++) {
-        keys += t->node[i].own[PREFIX_KEYS];
-        p->items += t->node[i].own[PREFIX_ITEMS];
-        p->bytes += t->node[i].own[PREFIX_MEMORY];
-        p->reads += t->node[i].own[PREFIX_READS];
+        miss_causes_resolve(t->node[i].own);
+        for (unsigned m = 0; m < PREFIX_MEASURES; m++) {
+            all[m] += t->node[i].own[m];
+        }
     }
+    p->items = all[PREFIX_ITEMS];
+    p->bytes = all[PREFIX_MEMORY];
+    p->reads = all[PREFIX_READS];
 #define STATS_ROWS ROWS_OF_PREFIXES
 #include "node/stats/stats_rows.def"
     for (unsigned i = 0; i < t->count && !is_hidden; i++) {
@@ -147,9 +150,7 @@ survey_end(struct stats_survey *p, struct worker *w)
     struct stats_sink s = { .worker = w, .command = &text };
     bool ok;
 
-    if (w->node->prefix_traffic) {
-        prefix_traffic_read(w->node->prefix_traffic, w->now, p->tree);
-    }
+    prefix_traffic_read(w->node->prefix_traffic, w->now, p->tree);
     ok = prefix_tree_choose(p->tree, PREFIX_TREE_TO_MERGE);
     if (ok) {
         survey_emit(&s, p);

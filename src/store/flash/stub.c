@@ -411,7 +411,8 @@ store_stub_evict(struct store_ctx *c, struct slice key, uint64_t place, bool may
         return STORE_EVICTION_KEPT;
     }
     evict_ghosts_add(&c->store->flash->evicted, t.hash, 1);
-    item_lock_evict(c, &c->store->slab.classes[item_class(c->store, t.raw)], &g, REMOVE_EVICT);
+    item_lock_evict(c, &c->store->slab.classes[item_class(c->store, t.raw)], &g,
+                    REMOVE_EVICT_FLASH);
     return STORE_EVICTION_DONE;
 }
 
@@ -447,7 +448,7 @@ store_stub_drop(struct store_ctx *c, uint64_t hash, uint64_t place)
     bool ret = txn_has_place(&t, place);
     if (ret) {
         tombstone_gc_note_item(c, t.raw);
-        store_forget(&t);
+        store_forget_as(&t, KEY_FATE_UNREADABLE);
     }
     store_unlock(&t);
     return ret;

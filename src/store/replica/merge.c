@@ -175,12 +175,19 @@ txn_merge(struct store_txn *t, struct store_record *r)
         return STORE_OLDER;
     }
     enum store_merged ret = held ? STORE_MERGED : txn_judge_new(t, r);
-    if (ret != STORE_MERGED || txn_take(t, r)) {
+    if (ret != STORE_MERGED) {
+        return ret;
+    }
+    bool is_stored = txn_take(t, r);
+    if (!is_stored || r->tombstone) {
+        explain_note_record(t->ctx, t->hash, r);
+    }
+    if (is_stored) {
         return ret;
     }
     /* Older versions must neither stay visible nor return. */
     if (t->raw != NULL) {
-        store_forget(t);
+        store_forget_as(t, KEY_FATE_NONE);
     }
     tombstone_gc_note(t->ctx, t->hash, r->version, r->tombstone);
     t->gone = r->version;
@@ -246,6 +253,9 @@ store_drop_outdated(struct store_ctx *c, struct slice key, uint64_t hash, uint64
     if (t.raw != NULL &&
         item_load_version(t.raw) <= version - meta_is_unverified(item_meta(t.raw))) {
         store_forget(&t);
+    } else if (t.raw == NULL &&
+               key_fate_is_cause(removal_causes_find(&c->store->causes, hash).kind)) {
+        explain_note(c, hash, KEY_FATE_DROPPED); /* that cause was of an earlier value */
     }
     tombstone_gc_note(c, hash, version, false);
     store_unlock(&t);

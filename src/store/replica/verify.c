@@ -258,5 +258,6 @@ store_offer_tombstone(struct store_ctx *c, struct slice key, uint64_t hash, uint
     tombstone.as_of = UINT64_MAX; /* the note of a newer record must not reject it */
     if (store_merge(c, &tombstone) == STORE_MERGED) {
         (void)store_mark_unverified(c, key, hash, tombstone.version);
+        explain_note(c, hash, KEY_FATE_DROPPED); /* no client has deleted the key */
     }
 }

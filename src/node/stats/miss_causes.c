@@ -1,0 +1,103 @@
+#include "node/stats/miss_causes.h"
+#include "node/stats/prefix_traffic.h"
+
+#define EVERY_MAX       32u /* misses for one sample, before any thinning */
+#define KEYS_PER_SAMPLE 32  /* of store_explain_samples() */
+#define COLD_MISSES     1u  /* the first ones of a key */
+#define HOT_MISSES      4u  /* later ones of a key are not counted */
+#define PRIOR_SAMPLES   4   /* with few hot keys, their misses are split like the first ones */
+#define OLD_SAMPLES_MIN 3   /* with fewer, the cause of old misses is unknown */
+
+static enum prefix_cause
+cause_of(enum key_fate_kind kind)
+{
+    switch (kind) {
+    case KEY_FATE_NONE:
+        return PREFIX_NEVER_STORED;
+    case KEY_FATE_EXPIRED:
+        return PREFIX_EXPIRED;
+    case KEY_FATE_FLUSHED:
+        return PREFIX_FLUSHED;
+    case KEY_FATE_DELETED:
+    case KEY_FATE_PREFIX_DELETED:
+    case KEY_FATE_WRITE_FAILED:
+        return PREFIX_DELETED;
+    default:
+        return key_fate_is_eviction(kind) ? PREFIX_EVICTED : PREFIX_UNKNOWN;
+    }
+}
+
+static void
+old_miss_sample(struct worker *w, const struct command *c)
+{
+    struct prefix_traffic *traffic = w->node->prefix_traffic;
+    enum key_fate_kind kind = store_explain_old_miss(w->ctx, c->hash);
+
+    if (kind == STORE_EXPLAIN_NO_ANSWER) {
+        return;
+    }
+    enum prefix_cause cause = cause_of(kind);
+    unsigned repeats = prefix_traffic_count_repeat(traffic, c->hash);
+    uint32_t every = prefix_traffic_thinning(traffic, cause != PREFIX_UNKNOWN);
+
+    if (repeats <= COLD_MISSES && (c->hash >> 40) % every == 0) {
+        prefix_traffic_count_miss(traffic, c->key, PREFIX_OLD_SAMPLES + cause, every, w->now);
+    } else if (repeats > COLD_MISSES && repeats <= HOT_MISSES && cause != PREFIX_UNKNOWN) {
+        prefix_traffic_count_miss(traffic, c->key, PREFIX_HOT_SAMPLES + cause, 1, w->now);
+    }
+}
+
+void
+miss_causes_sample(struct worker *w, const struct command *c)
+{
+    struct prefix_traffic *traffic = w->node->prefix_traffic;
+
+    if (store_explain_samples(c->hash)) {
+        old_miss_sample(w, c);
+    }
+    if (w->samplers.misses.left < 0) {
+        uint32_t every = EVERY_MAX * prefix_traffic_thinning(traffic, false);
+        uint32_t weight = sampler_take_within(&w->samplers.misses, w->now, every);
+        enum key_fate_kind kind = store_explain_miss(w->ctx, c->hash);
+        unsigned measure =
+            kind == STORE_EXPLAIN_NO_ANSWER ? PREFIX_OLD_MISSES : PREFIX_MISSES + cause_of(kind);
+
+        prefix_traffic_count_miss(traffic, c->key, measure, weight, w->now);
+    }
+}
+
+static double
+known_sum(const double *samples)
+{
+    double sum = 0;
+
+    for (unsigned i = 0; i < PREFIX_UNKNOWN; i++) {
+        sum += samples[i];
+    }
+    return sum;
+}
+
+/* One hot key would outweigh the rest of the sample.  So the first misses of each sampled key stand
+ * for those of all keys, and the remaining ones are split like the keys that have missed again. */
+void
+miss_causes_resolve(double *own)
+{
+    const double *cold = &own[PREFIX_OLD_SAMPLES];
+    const double *hot = &own[PREFIX_HOT_SAMPLES];
+    double known = known_sum(cold);
+    double cold_misses = KEYS_PER_SAMPLE * (known + cold[PREFIX_UNKNOWN]);
+    double cold_part =
+        cold_misses < own[PREFIX_OLD_COUNT] ? cold_misses / own[PREFIX_OLD_COUNT] : 1;
+
+    if (known < OLD_SAMPLES_MIN) {
+        own[PREFIX_MISSES + PREFIX_UNKNOWN] += own[PREFIX_OLD_MISSES];
+    }
+    for (unsigned i = 0; i < PREFIX_UNKNOWN && known >= OLD_SAMPLES_MIN; i++) {
+        double of_cold = cold[i] / known;
+        double of_hot = (hot[i] + PRIOR_SAMPLES * of_cold) / (known_sum(hot) + PRIOR_SAMPLES);
+
+        own[PREFIX_MISSES + i] +=
+            own[PREFIX_OLD_MISSES] * (cold_part * of_cold + (1 - cold_part) * of_hot);
+    }
+    own[PREFIX_OLD_MISSES] = 0;
+}
