@@ -3,7 +3,8 @@
 // ctl/cli/app_sum.c does the same for magpiectl.
 
 import { printable, usec, word } from "./format.js";
-import { addBuckets, percentiles, rate, sum, waits } from "./rates.js";
+import { combine } from "./history.js";
+import { addBuckets, percentiles, rate, sum } from "./rates.js";
 
 const ROOT_WEIGHT = 3;
 
@@ -32,10 +33,10 @@ export function appFigures(view) {
     for (const { lists } of servers) {
         if (lists.apps?.before) {
             addBuckets(times, lists.apps.now, lists.apps.before.now);
-        } else if (!lists.apps && !view.gateway) {
-            waits({ lists }).forEach((n, bound) => times.set(bound, (times.get(bound) ?? 0) + n));
         }
     }
+    const older = servers.filter(({ lists }) => !lists.apps).map(({ rates }) => rates);
+    const { p50, p99, p999 } = combine([percentiles(times), ...older]);
     return {
         errors: total("errors"),
         unanswered: total("unanswered"),
@@ -44,7 +45,7 @@ export function appFigures(view) {
             ...servers.map(({ rates }) => rates.connections),
             ofGateways(view, "gateway_connections"),
         ]),
-        ...(times.get(Infinity) > 0 && percentiles(times)),
+        ...(times.get(Infinity) > 0 && { p50, p99, p999 }),
     };
 }
 

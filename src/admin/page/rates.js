@@ -89,7 +89,7 @@ export function addBuckets(totals, now, before) {
 //
 // A node executes about as many commands for other nodes as it forwards.  Those have no client
 // here, so that many are taken from its own.
-export function waits({ lists: { latency } }) {
+function waits({ lists: { latency } }) {
     const own = new Map(),
         forwarded = new Map();
     for (const [kind, now] of Object.entries(latency?.before ? latency.now : {})) {

@@ -2,8 +2,12 @@
 #include "base/num.h"
 #include "ctl/cli/stat_query.h"
 
-/* Skipped: the latency that a client sees is already counted under the command's own type. */
-#define FORWARDED "forwarded:"
+/* A forwarded command is counted at its primary, and "other" is mostly monitoring. */
+static bool
+kind_is_skipped(struct slice kind)
+{
+    return slice_is(kind, "forwarded:") || slice_is(kind, "other:");
+}
 
 /* Adds to a histogram bucket, inserting it in order if it is new. */
 static void
@@ -50,9 +54,7 @@ latency_read(struct stat_sample *s, struct slice rows)
         const char *colon = name.len > 0 ? memchr(name.ptr, ':', name.len) : NULL;
         struct slice what = colon ? slice_from(name, (size_t)(colon + 1 - name.ptr)) : SLICE("");
 
-        if (!num_parse_u64(value, &n) ||
-            (name.len > sizeof FORWARDED - 1 &&
-             memcmp(name.ptr, FORWARDED, sizeof FORWARDED - 1) == 0)) {
+        if (!num_parse_u64(value, &n) || kind_is_skipped(slice_of(name.ptr, name.len - what.len))) {
             continue;
         }
         row_add(s, what, n);

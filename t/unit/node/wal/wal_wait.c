@@ -4,6 +4,7 @@
  */
 #include "node/wal/wal_wait.h"
 #include "drive.h"
+#include "node/core/app_stats.h"
 #include "udp_client.h"
 #include "node/session/session.h"
 #include "node/wal/wal_buffer.h"
@@ -116,6 +117,22 @@ Test(wal_wait, an_answer_waits_for_the_disk)
     cr_expect(eq(sz, d.got.len, 0));
     cr_expect(eq(u32, sync_all(), 1));
     EXPECT_GOT(&d, "OK\r\n");
+    drive_fini(&d);
+    drive_node_fini(&n);
+}
+
+Test(wal_wait, slow_fsync_is_a_delay_of_this_node)
+{
+    struct app_delay delay[APP_STATS_DELAYS];
+    struct drive d;
+
+    begin(true);
+    client(&d);
+    say(&d, "set k 0 0 1\r\nv\r\n");
+    n.worker->now = n.now += USEC_PER_SEC;
+    sync_all();
+    cr_assert(eq(u32, app_stats_delays(n.node->apps, "self", n.now, delay), 1));
+    cr_expect(eq(i64, delay[0].took, USEC_PER_SEC));
     drive_fini(&d);
     drive_node_fini(&n);
 }
