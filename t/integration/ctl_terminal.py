@@ -30,10 +30,11 @@ def tables_fit_the_terminal():
         screen.wait(r"^magpie>$", "there is a prompt")
         for line in "SET a 1", "touch a 5", "del a", "flush":
             tap.is_(shown(line), ["OK"], "is confirmed")
-        for line, count in ("nodes", 4), ("ring", 6), ("top --count 1", 5):
+        for line, count in ("nodes", 4), ("ring", 6), ("top --count 1", 7):
             lines = shown(line)
             if line.startswith("top"):  # its table of nodes, without the lists that may follow
-                lines = re.split(r"\n\n|\nq ends", "\n".join(lines))[0].split("\n")[1:]
+                text = "\n".join(lines).partition("nodes answer")[2]
+                lines = re.split(r"\n\n|\nq ends", text)[0].split("\n")[1:]
             tap.ok(len(lines) == count, "has no wrapped line", lines)
         tap.is_(shown("ring")[5], "  %s, %s" % (LONG % 1, LONG % 2), "voters wrap between names")
         tap.is_([line.split()[1:] for line in shown("stats node --all") if line[:4] == "NAME"],

@@ -215,8 +215,8 @@ def names_a_paused_node(page):
                        "the page of a %s names the node within 10 s" % where, page.value(VERDICT))
                 tap.ok(shows(page, "web-1 → node-3", "#slow"), "it lists the slow commands")
                 tap.ok(shows(page, "web-1: 127.0.0.1", "#clients"), "and the client")
-                tap.is_(page.value("document.querySelectorAll('#clients tbody tr').length"), 1,
-                        "but not itself")
+                tap.ok(page.wait("document.querySelectorAll('#clients tbody tr').length === 1"),
+                       "but not itself, once the test's first writes are forgotten")
                 tap.ok(wait_until(lambda: figure(page, "Connections") == "4"), "four connections")
                 page.go("about:blank")
                 page.wait("location.href === 'about:blank'")
