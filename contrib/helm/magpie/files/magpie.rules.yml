@@ -218,7 +218,7 @@ groups:
           summary: "1 % of the {{ $labels.command }} commands at {{ $labels.instance }} take longer than 10 ms"
           description: "Check CPU load, hot keys (magpiectl stats hotkeys) and the other nodes (magpiectl stats peers)."
 
-      # The nodes' magpie_app_ metrics include all gateways, also those that are not scraped.
+      # These metrics of the nodes include all gateways, also those that are not scraped.
       - alert: MagpieAppsDelayed
         expr: max by (cluster, namespace, job, service, app, peer) (magpie_app_delay_seconds) > 0.25
         for: 3m
