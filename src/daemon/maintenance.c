@@ -8,6 +8,7 @@
 #include "daemon/os/store_team.h"
 #include "daemon/os/thread.h"
 #include "node/core/node.h"
+#include "node/replication/copies/copy_keep.h"
 #include "node/replication/resync/ownership.h"
 #include "node/stats/client_load.h"
 #include "node/stats/history.h"
@@ -52,7 +53,8 @@ maintenance_publish(void *arg, struct store_ctx *ctx)
         wal_buffer_put_evicted(n->wal, n->worker_count, ctx);
     }
     if (watches_streams(n->watches) != 0) {
-        watch_store_events(&(struct watch_from){ n->watches, &n->maintenance, u->now }, ctx);
+        watch_store_events(&(struct watch_from){ n->watches, &n->maintenance, u->now }, ctx,
+                           copy_keep_is_primary, n);
         worker_threads_wake(u->workers, watches_take_ready(n->watches));
     }
 }

@@ -15,6 +15,7 @@
  *   ANSWERS   count replies to frame id, from command number first, in the client's protocol
  *   PART      more value bytes of command, reply or record number first in frame id; LAST ends it
  *   PING      answered by PONG (peer_control.h)
+ *   EVENTS    whole lines of "watch primaryevictions"; follows the PONG if the PING asks for it
  *   RECORDS   count records (record_codec.h) after the sender's time of day, by which the receiver
  *             adjusts expiry times (peer_write_records_head).  ring is the sender's digest.
  *             Either replicates writes, and id numbers the frame; or answers RESYNC id, and then a
@@ -79,10 +80,10 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "types/cache_totals.h"
 #include "types/cluster.h"
 #include "types/command.h"
 #include "types/hit_report.h"
+#include "types/reply.h"
 #include "types/size_report.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -152,6 +153,7 @@ enum {
     PEER_GATEWAY = 2, /* of PING; likewise */
     PEER_WATCH = 4,   /* with GATEWAY */
     PEER_WITH_TOTALS = 8, /* with WITH_HITS; likewise */
+    PEER_WITH_EVENTS = 16, /* with GATEWAY: it asks for EVENTS; likewise */
     PEER_SKEW = 4,    /* of PONG: the clock of a member differs from the sender's */
     PEER_CUT_OFF = 2, /* of PONG: the sender cannot replicate, so its writes fail; likewise */
     PEER_BUSIER = 1,  /* of PONG: the load of the node that has pinged explains delays */
@@ -204,21 +206,6 @@ enum peer_result {
 void peer_write_header(const struct peer_frame *f, char out[PEER_HEADER]);
 /* Reads the header at the front of in; OK only if the whole frame is there. */
 enum peer_result peer_read_frame(struct slice in, struct peer_frame *ret);
-
-#define PEER_HITS 6u /* bytes in the body of a PONG: rate u32 . copied u16 */
-void peer_write_hits(const struct hit_report *r, char out[PEER_HITS]);
-/* Ignores further bytes, which a later release may add. */
-enum peer_result peer_read_hits(struct slice body, struct hit_report *ret);
-
-#define PEER_SIZES 14u /* bytes that follow those: rate u32 . five ratios u16 */
-void peer_write_sizes(const struct size_report *r, char out[PEER_SIZES]);
-/* body: the whole body of the PONG. PEER_MALFORMED also if an older release has sent it. */
-enum peer_result peer_read_sizes(struct slice body, struct size_report *ret);
-
-#define PEER_TOTALS 64u /* bytes that follow those if the PING asks: each enum cache_total as u64 */
-void peer_write_totals(const struct cache_totals *t, char out[PEER_TOTALS]);
-/* As peer_read_sizes(). Leaves *ret unchanged on failure. */
-enum peer_result peer_read_totals(struct slice body, struct cache_totals *ret);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
@@ -288,11 +275,11 @@ struct peer_entry {
     enum peer_entry_kind kind;
     uint8_t              tail;  /* with has_tag, or if the value is not among the bytes */
     uint32_t             len;
-    uint16_t             kib;   /* PARTS and HELD: about the size of the value; 0: unknown */
+    uint16_t             kib;   /* PARTS and HELD: about the size of the value; 0: unknown.
+                                   ANSWER to a quiet command: peer_entry_result(); 0: unknown */
     bool                 has_tag; /* ANSWER, ANSWER_PARTS or ANSWER_HELD: value is valid */
     struct peer_tagged   value;
 };
-/* Writes PEER_ENTRY bytes, and PEER_TAGGED more with has_tag. */
 /* Returns the entry's kib for a value of so many bytes. */
 static inline uint16_t
 peer_entry_kib(uint32_t len)
@@ -300,6 +287,14 @@ peer_entry_kib(uint32_t len)
     return (uint16_t)(len >> 10 < UINT16_MAX ? (len >> 10) + 1 : UINT16_MAX);
 }
 
+/* Returns 1 + the status in the binary protocol, which is the same in all releases. */
+static inline uint16_t
+peer_entry_result(enum reply_code code)
+{
+    return (uint16_t)(reply_status(code) + 1);
+}
+
+/* Writes PEER_ENTRY bytes, and PEER_TAGGED more with has_tag. */
 void peer_write_entry(const struct peer_entry *e, char *out);
 /* Reads one entry and advances *body; *bytes is its content without the tag. */
 enum peer_result peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes);

@@ -24,6 +24,9 @@ REQUESTS = {
             b"touch no 9\r\nincr a 1\r\ndecr a 1\r\ndecr no 1\r\nadd a 0 0 1\r\n1\r\n"
             b"cas a 0 0 1 1\r\n1\r\ncas no 0 0 1 1\r\n1\r\ndelete a\r\ndelete a\r\n"
             b"set a 0 0 1 noreply\r\n1\r\n",
+    "noreply": b"".join(b"%b noreply\r\n" % (line % key) for key in (b"a", b"no", b"no")
+                        for line in (b"incr %b 1", b"decr %b 1", b"touch %b 9", b"delete %b")) +
+               b"cas no 0 0 1 1 noreply\r\n1\r\nget no\r\n",
     "multiget": b"get %b no\r\n" % b" ".join(VALUES),
     "meta": b"ms a 1 q\r\n1\r\nmg a v\r\nmg a\r\nmg no v q\r\nmg no\r\nmg a T9\r\nma a MD\r\n"
             b"ma no\r\nms a 1 C1\r\n1\r\nmd a\r\nmd a\r\n",
@@ -47,8 +50,8 @@ def counts(*servers):
     return {name: sum(int(one[name]) for one in rows) for name in COUNTS}
 
 
-def gateway_counts_as_the_primaries_do():
-    with Cluster(2) as c, c.gateway(*PORTS) as gateway:
+def gateway_counts_as_the_primaries_do(**settings):
+    with Cluster(2, **settings) as c, c.gateway(*PORTS) as gateway:
         def check(name):
             tap.is_(counts(gateway), counts(*c.running()), name)
 
@@ -74,6 +77,10 @@ def gateway_counts_as_the_primaries_do():
         metrics = web.ask(gateway, "GET", "/metrics")[2].decode()
         for line in ('commands_total{command="get"} 0', "items 0", "memory_limit_bytes 67108864"):
             tap.ok(f"\nmagpie_{line}\n" in metrics, "/metrics has nothing twice: " + line)
+
+
+def gateway_counts_replies_that_waited_for_replicas():
+    gateway_counts_as_the_primaries_do(write_level="all")
 
 
 def dbsize_counts_each_key_once():
@@ -106,4 +113,5 @@ def dbsize_counts_each_key_once():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([gateway_counts_as_the_primaries_do, dbsize_counts_each_key_once])
+    tap.run([gateway_counts_as_the_primaries_do, gateway_counts_replies_that_waited_for_replicas,
+             dbsize_counts_each_key_once])

@@ -20,8 +20,8 @@ from server import program_exists, wait_until  # noqa: E402
 @contextlib.contextmanager
 def watching(server, *logs):
     """Yields a function that returns the output so far."""
-    output = pathlib.Path(path("events"))
-    words = [CTL, "-s", f"127.0.0.1:{server.port}", "watch", "--all", *logs]
+    output = pathlib.Path(path(f"events-{server.port}{''.join(logs)}"))
+    words = [CTL, "-s", f"127.0.0.1:{server.port}", "watch", *logs]
     with output.open("w") as file, subprocess.Popen(words, stdout=file, stderr=file) as process:
         try:
             yield output.read_text
@@ -40,7 +40,6 @@ def gateway_shows_its_clients_and_the_members():
                       b"item_get key=a status=found .* size=3", b"item_get key=a status=found .*",
                       b"deleted key=a cmd=md .*", b"item_get key=a status=not_found .*"):
             tap.is_(watcher.line(), re.compile(b"ts=.* type=%b\n" % event), event.decode())
-        tap.ok(b"--all" in gateway.once(b"watch evictions\r\n"), "evictions need the nodes")
         with gateway.conn() as members:
             members.ask(b"watch sysevents\r\n")
             c.kill(2)
@@ -51,7 +50,7 @@ def gateway_shows_its_clients_and_the_members():
 
 
 def all_shows_each_event_once_while_nodes_change():
-    with Cluster(3, memory_limit="8m", compression="no") as c, c.gateway() as gateway:
+    with Cluster(3) as c, c.gateway() as gateway:
         def check(name):
             keys = [f"{name}{i}" for i in range(40)]
             c.agree()
@@ -62,7 +61,7 @@ def all_shows_each_event_once_while_nodes_change():
                     sorted(keys), name)
 
         tap.ok(forwards(gateway), "the gateway forwards")
-        with watching(gateway, "mutations", "evictions", "sysevents") as output:
+        with watching(gateway, "--all", "mutations", "evictions", "sysevents") as output:
             check("start")
             c.kill(0)
             check("death")
@@ -71,14 +70,39 @@ def all_shows_each_event_once_while_nodes_change():
             c.restart(0)
             c.add()
             check("join")
-            gateway.once(b"".join(b"set big%d 0 0 40000\r\n%b\r\n" % (i, bytes(40000))
-                                  for i in range(900)))
-            tap.ok(wait_until(lambda: "type=eviction" in output(), AGREE), "evictions")
         code, text = c.node(1).ctl("watch", "--all", "nothing")
         tap.ok(code != 0, "an unknown log is an error", text)
 
 
+def each_evicted_key_is_shown_once():
+    with Cluster(2, memory_limit="8m", compression="no") as c, c.gateway() as gateway, \
+            c.gateway("-X") as hiding:
+        def shown(output):
+            return sorted(re.findall(r"type=eviction key=(big\d+) ", output()))
+
+        def lost():
+            with gateway.conn() as conn:
+                return [key for key in keys if conn.ask(b"me %b\r\n" % key.encode()) == b"EN\r\n"]
+
+        keys = sorted(f"big{i}" for i in range(600))
+        c.rest()
+        tap.ok(forwards(gateway) and forwards(hiding), "the gateways forward")
+        with watching(gateway, "evictions") as relayed, watching(hiding, "evictions") as hidden, \
+                watching(c.node(0), "--all", "evictions") as merged:
+            tap.ok(wait_until(lambda: c.stat("log_watchers") == 6), "each node has three watchers")
+            with gateway.conn() as conn:
+                for key in keys:
+                    conn.set(key.encode(), bytes(40000))
+            tap.ok(0 < len(lost()) < c.stat("evictions"), "keys and replicas are evicted")
+            wait_until(lambda: lost() == shown(relayed) == shown(merged))
+            tap.is_(shown(relayed), lost(), "a gateway shows the lost keys")
+            tap.is_(shown(merged), lost(), "so does --all")
+            tap.ok(wait_until(lambda: " key=(hidden) fetch=" in hidden()) and "big" not in hidden(),
+                   "-X at the gateway hides them")
+        tap.ok(wait_until(lambda: c.stat("log_watchers") == 0, AGREE), "the nodes' watchers end")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([gateway_shows_its_clients_and_the_members,
+    tap.run([gateway_shows_its_clients_and_the_members, each_evicted_key_is_shown_once,
              all_shows_each_event_once_while_nodes_change])

@@ -8,10 +8,12 @@
 #include "gateway/gateway.h"
 #include "frames.h"
 #include "gateway_states.h"
+#include "node/forward/eviction_relay.h"
 #include "node/forward/reply_peek.h"
 #include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 #include "proto/peer.h"
+#include "proto/peer_reports.h"
 
 #define STEPS_MAX 100
 
@@ -141,13 +143,18 @@ step_run(struct script *s)
     }
 }
 
-/* The input also stands for a node's pong, and for its reply to any command. */
+/* The input also stands for a node's pong, for its events, and for its reply to any command. */
 static void
 replies_peek(struct slice bytes)
 {
     struct cache_totals totals;
     struct command c = { 0 };
+    char line[EVICTION_RELAY_LINE];
+    struct slice rest = bytes;
 
+    for (size_t len; (len = eviction_relay_take_line(&rest, bytes.len % 2, line)) > 0;) {
+        assert(len <= sizeof line && memchr(line, '\n', len) == line + len - 1);
+    }
     (void)peer_read_totals(bytes, &totals);
     for (unsigned i = 0; i < 4 * OPS; i++) {
         c.protocol = (enum protocol)(i % 4);

@@ -18,6 +18,7 @@
 #include "node/session/session.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/survival.h"
+#include "proto/peer_reports.h"
 #include "store/store.h"
 #include "store/store_replication.h"
 #include <stdio.h>

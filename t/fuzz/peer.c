@@ -11,6 +11,7 @@
  */
 #include "proto/peer.h"
 #include "base/hash.h"
+#include "proto/peer_reports.h"
 #include <assert.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -67,7 +68,7 @@ frame_check(struct slice in)
         return;
     }
     assert(f.body_len <= PEER_BODY_MAX && PEER_HEADER + f.body_len <= in.len);
-    assert(f.type >= PEER_COMMANDS && f.type <= PEER_VIEW);
+    assert(f.type >= PEER_COMMANDS && f.type <= PEER_EVENTS);
     peer_write_header(&f, head);
     assert(peer_read_frame(slice_of(head, PEER_HEADER), &again) ==
            (f.body_len > 0 ? PEER_MORE : PEER_OK));

@@ -14,6 +14,7 @@
 #include "frames.h"
 #include "fuzz_setup.h"
 #include "mesh.h"
+#include "proto/peer_reports.h"
 #include "proto/record_codec.h"
 #include "store/store.h"
 #include "store/store_replication.h"
@@ -250,7 +251,7 @@ answers_check(struct slice got, bool closed, struct outcome *ret)
             items_read(&f, body, BLOCK_NOTE, ret);
         } else if (f.type == PEER_FOUND) {
             found_read(&f, body, ret);
-        } else if (f.type != PEER_VIEW) { /* gateway.c reads those */
+        } else if (f.type != PEER_VIEW && f.type != PEER_EVENTS) { /* gateway.c reads those */
             assert(body.len == 0 ||
                    (f.type == PEER_PONG && peer_read_hits(body, &hits) == PEER_OK));
             assert(f.type == PEER_PONG || f.type == PEER_MERGED || f.type == PEER_LATER);

@@ -139,6 +139,17 @@ source_open(struct source *s, struct text_client *l)
     } else {
         snprintf(logs, sizeof logs, "members %s", job->logs);
     }
+    const char *evictions = strstr(logs, " evictions");
+
+    if (!e && evictions) { /* releases up to 0.3.0 refuse, and then also show those of replicas */
+        struct slice reply;
+
+        e = server_request_line(l, &reply, &s->why, "watch %.*s primary%s", (int)(evictions - logs),
+                                logs, evictions + 1);
+        if (!e && slice_is(reply, "OK")) {
+            return ERR_OK;
+        }
+    }
     return e ? e : watch_all_subscribe(l, logs, &s->why);
 }
 

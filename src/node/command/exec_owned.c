@@ -6,6 +6,7 @@
 #include "node/replication/resync/ownership.h"
 #include "node/stats/hotkeys.h"
 #include "node/wal/wal_wait.h"
+#include "proto/peer.h"
 #include "store/store_replication.h"
 
 #define SKEW_DEFAULT (10 * USEC_PER_SEC) /* between two clocks, without max_clock_ahead */
@@ -31,6 +32,17 @@ retry_may_repeat(const struct exec_ctx *x, const struct command *c, usec_t tried
            (request_dedup_may_miss(ids, c->hash, tried_at) ||
             request_dedup_may_forget(ids, x->request, tried_at)) &&
            key_may_have_changed(x->worker, c, tried_at);
+}
+
+/* As replica_wait_hold(). A gateway counts the result, which the empty reply does not show. */
+static __attribute__((noinline)) bool
+quiet_reply_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
+                 const struct deferred_target *target)
+{
+    struct deferred_target to = *target;
+
+    to.result = peer_entry_result(r->code);
+    return replica_wait_hold(x, c, r, &to);
 }
 
 /* Returns false, with the reply in *r, if the command must not be executed. */
@@ -129,6 +141,9 @@ exec_owned(struct exec_origin *from, const struct command *c, struct reply *r)
     }
     if (x.acks.count == 0 && !x.acks.missed) {
         return true;
+    }
+    if (__builtin_expect(c->quiet, 0)) {
+        return !quiet_reply_hold(&x, c, r, &from->target);
     }
     return !replica_wait_hold(&x, c, r, &from->target);
 }

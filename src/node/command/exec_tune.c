@@ -403,9 +403,6 @@ watch_start(struct exec_ctx *x, unsigned streams)
     struct worker *w = x->worker;
 
     assert(!x->client->watcher);
-    if (streams == WATCH_EVICTIONS && settings_is_gateway(w->node->settings)) {
-        return RPL_GATEWAY_EVICTIONS;
-    }
     switch (watches_add(w->node->watches, streams, w->index, &x->client->watcher)) {
     case WATCH_ADDED:
         return RPL_WATCHING;

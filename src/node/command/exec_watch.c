@@ -5,6 +5,7 @@
  */
 #include "node/command/exec_impl.h"
 #include "node/core/conn_table.h"
+#include "node/replication/copies/copy_keep.h"
 #include "node/stats/stats_prefix.h"
 
 static int
@@ -104,7 +105,7 @@ exec_watch_store(struct worker *w)
 {
     struct watch_from from = from_worker(w);
 
-    watch_store_events(&from, w->ctx);
+    watch_store_events(&from, w->ctx, copy_keep_is_primary, w->node);
 }
 
 void
@@ -116,7 +117,7 @@ exec_watch_command(struct exec_ctx *x, const struct command *c, const struct rep
         detail_count(w, c, r);
     }
     notify_watchers(x, c, r);
-    if (w->observed & (WATCH_EVICTIONS | WATCH_SYSEVENTS)) {
+    if (w->observed & (WATCH_ANY_EVICTIONS | WATCH_SYSEVENTS)) {
         exec_watch_store(w);
     }
 }

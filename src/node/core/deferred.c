@@ -88,6 +88,7 @@ send_to_peer(struct client *client, const struct deferred_target *target,
     struct worker *w = client->worker;
     struct peer_entry entry = { .kind = text->pinned ? PEER_ANSWER_PARTS : PEER_ANSWER,
                                 .tail = text->pinned ? (uint8_t)text->tail.len : 0,
+                                .kib = target->result,
                                 .len =
                                     (uint32_t)(text->head.len + text->value.len + text->tail.len) };
     struct peer_frame frame = { .type = PEER_ANSWERS,
@@ -153,7 +154,10 @@ deferred_reply(struct client *client, const struct deferred_target *target, cons
     }
     /* A missing reply would make the client take each later one for that of another command. */
     assert(text.head.len + text.value.len > 0 || reply_may_be_empty(c));
-    deferred_send(client, target, &text);
+    struct deferred_target to = *target;
+
+    to.result = c->quiet ? peer_entry_result(r->code) : 0;
+    deferred_send(client, &to, &text);
 }
 
 void

@@ -21,6 +21,7 @@ struct deferred_target {
     uint64_t frame;              /* is_peer: the id of the command's frame, */
     uint16_t index;              /* ... and its position there */
     bool is_peer;                /* another node has forwarded the command */
+    uint16_t result;             /* of a quiet command: peer_entry_result(); else 0 */
 };
 
 /* The first member of a reason's own state. */

@@ -286,7 +286,7 @@ replies_take(struct link *l, const struct peer_frame *f, struct slice body, cons
             conditional_read_keep(r, i, &e, bytes);
         }
         if (is_gateway && r->slot[i] && e.kind != PEER_NOT_OWNER && e.kind != PEER_EXPIRED) {
-            outcomes_note(&commands, r, i, bytes);
+            outcomes_note(&commands, r, i, &e, bytes);
         }
         if (r->slot[i] || r->kind == REQUEST_FLUSH) {
             joiners_take(r, i, &e, bytes);

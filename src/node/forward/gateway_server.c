@@ -4,6 +4,7 @@
 #include "node/core/gateway_table.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
+#include "node/stats/watch.h"
 #include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 
@@ -158,6 +159,7 @@ void
 gateway_server_fini(struct worker *w, struct gateway_server *s)
 {
     watch_end(s);
+    watcher_free(s->evictions);
     if (s->row) {
         gateway_table_close(w->node->gateways, s->row);
         metric_add(&w->metrics, M_GATEWAYS, -1);

@@ -14,7 +14,8 @@
 struct gateway_server {
     struct client *watcher; /* the connection, while it is in the worker's list; else NULL */
     struct gateway_server *next, **at;
-    struct gateway_row *row; /* NULL unless it is the link of a gateway's first worker */
+    struct gateway_row *row;   /* NULL unless it is the link of a gateway's first worker */
+    struct watcher *evictions; /* eviction_relay.h; NULL unless the gateway asks for them */
     bool owes_state;
 };
 

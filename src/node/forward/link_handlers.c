@@ -1,6 +1,7 @@
 #include "node/forward/link_handlers.h"
 #include "node/flash/flash_health.h"
 #include "node/flash/flash_loss.h"
+#include "node/forward/eviction_relay.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
@@ -185,6 +186,7 @@ on_peers_tick(struct peers *p, usec_t now)
 
     forward_retry_step(p, now);
     if (w->view->is_gateway) {
+        eviction_relay_step(p, now);
         return; /* it has no records */
     }
     gateway_server_step(p);

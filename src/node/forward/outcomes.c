@@ -101,7 +101,7 @@ outcome_show(const struct client *d, const struct command *c, enum reply_peek re
 {
     static const char *const status[] = {
         [PEEK_YES] = "stored",    [PEEK_NOT_FOUND] = "not_found", [PEEK_NOT_STORED] = "not_stored",
-        [PEEK_EXISTS] = "exists", [PEEK_ERROR] = "not_stored",
+        [PEEK_EXISTS] = "exists", [PEEK_UNKNOWN] = "unknown",     [PEEK_ERROR] = "not_stored",
     };
     struct worker *w = d->worker;
     struct watch_from from = { .all = w->node->watches, .metrics = &w->metrics, .now = w->now };
@@ -111,7 +111,7 @@ outcome_show(const struct client *d, const struct command *c, enum reply_peek re
         watch_store(&from, c->key, status[result], store_word(c), store_ttl(w, c), 0, fd,
                     c->value_len);
     }
-    if (!c->has_value && result != PEEK_ERROR && (w->observed & WATCH_FETCHERS)) {
+    if (!c->has_value && result < PEEK_UNKNOWN && (w->observed & WATCH_FETCHERS)) {
         watch_fetch(&from, c->key, result == PEEK_NOT_FOUND ? WATCH_NOT_FOUND : WATCH_FOUND, 0, fd,
                     reply_peek_size(c, reply));
     }
@@ -134,7 +134,7 @@ outcome_add(struct worker *w, const struct client *d, const struct command *c,
         metric_add(&w->forwarded, M_CMD_SET, 1);
         metric_add(&w->forwarded, M_TOTAL_ITEMS, result == PEEK_YES);
     }
-    if (id != METRICS && result != PEEK_ERROR) {
+    if (id != METRICS && result < PEEK_UNKNOWN) {
         metric_add(&w->forwarded, id, 1);
     }
     if (w->observed && d) {
@@ -187,7 +187,7 @@ transaction_add(struct worker *w, const struct client *d, const struct command *
 
 void
 outcomes_note_decoded(struct outcomes_cursor *k, const struct request *r, unsigned i,
-                      struct slice reply)
+                      const struct peer_entry *e, struct slice reply)
 {
     struct worker *w = r->peers->worker;
     struct frame_iter_walk walk;
@@ -207,6 +207,7 @@ outcomes_note_decoded(struct outcomes_cursor *k, const struct request *r, unsign
     }
     enum reply_peek result = reply_peek(&walk.c, reply);
 
+    result = result == PEEK_UNKNOWN ? reply_peek_result(e->kib) : result;
     outcome_add(w, r->deferred.client, &walk.c, result, reply);
     for (const struct request *j = r->joiners; j; j = j->join_next) {
         if (j->join_index == i) {

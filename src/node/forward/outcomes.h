@@ -21,7 +21,7 @@ struct outcomes_cursor {
 void outcomes_note_failure(struct client *d, const struct command *c, bool is_miss);
 /* The slow path of outcomes_note(). */
 void outcomes_note_decoded(struct outcomes_cursor *k, const struct request *r, unsigned i,
-                           struct slice reply);
+                           const struct peer_entry *e, struct slice reply);
 
 static inline struct outcomes_cursor
 outcomes_begin(const struct request *r)
@@ -35,7 +35,8 @@ outcomes_begin(const struct request *r)
 
 /* Notes the reply to the i-th command, also for coalesced requests. i rises from call to call. */
 static inline void
-outcomes_note(struct outcomes_cursor *k, const struct request *r, unsigned i, struct slice reply)
+outcomes_note(struct outcomes_cursor *k, const struct request *r, unsigned i,
+              const struct peer_entry *e, struct slice reply)
 {
     struct worker *w = r->peers->worker;
     enum protocol protocol;
@@ -43,13 +44,14 @@ outcomes_note(struct outcomes_cursor *k, const struct request *r, unsigned i, st
                                                               : OP_ERROR;
 
     if (op == OP_ERROR) {
-        outcomes_note_decoded(k, r, i, reply);
+        outcomes_note_decoded(k, r, i, e, reply);
         return;
     }
     k->index++;
     if (op == OP_SET) {
         metric_add(&w->forwarded, M_CMD_SET, 1);
-        metric_add(&w->forwarded, M_TOTAL_ITEMS, !reply_peek_has_failed(protocol, reply));
+        metric_add(&w->forwarded, M_TOTAL_ITEMS,
+                   e->kib <= 1 && !reply_peek_has_failed(protocol, reply));
     } else {
         metric_add(&w->forwarded, reply_peek_has_value(protocol, reply) ? M_GET_HITS : M_GET_MISSES,
                    1);

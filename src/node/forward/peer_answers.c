@@ -86,12 +86,22 @@ answers_admit(struct peer_answers *a, size_t len)
     return len > PEER_INLINE_MAX ? PEER_ANSWER_PARTS : PEER_ANSWER;
 }
 
+/* A compressed value takes long to read. */
+static inline void
+answers_watch_time(struct worker *w, const struct reply *r)
+{
+    if (r->code == RPL_HIT && r->pinned && value_is_compressed(r->pinned)) {
+        time_slice_look(&w->time_slice);
+    }
+}
+
 /* Makes e a PEER_ANSWER_SAME and releases the value if the sender has it. Else adds its tag. */
 static __attribute__((noinline)) void
 answers_compare(struct worker *w, const struct command *c, struct reply *r, struct peer_entry *e)
 {
     char tail[PROTO_TAIL_MAX];
 
+    answers_watch_time(w, r);
     if (r->code != RPL_HIT || !peer_may_have_tag(c) || r->value_len < CONDITIONAL_READ_MIN ||
         r->version == 0) {
         return;
@@ -122,9 +132,6 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
     size_t before;
     char *entry;
 
-    if (r->code == RPL_HIT && r->pinned && value_is_compressed(r->pinned)) {
-        time_slice_look(&w->time_slice);
-    }
     if (__builtin_expect(c->tag != 0, 0)) {
         answers_compare(w, c, r, &e);
     }
@@ -143,7 +150,10 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
         w->tx_used += PEER_TAGGED;
     }
     if (r->code == RPL_HIT && r->pinned) {
+        answers_watch_time(w, r);
         e.kind = answers_admit(a, r->value_len);
+    } else if (r->code != RPL_HIT && c->quiet) {
+        e.kib = peer_entry_result(r->code);
     }
     if (e.kind == PEER_ANSWER) {
         d->lost = !reply_writer_write(w, &d->out, c, r) || d->lost;

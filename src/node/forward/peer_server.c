@@ -1,7 +1,6 @@
 #include "node/forward/peer_server.h"
 #include "cluster/view.h"
 #include "node/command/exec_owned.h"
-#include "node/core/hit_meter.h"
 #include "node/core/reply_writer.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
@@ -9,6 +8,7 @@
 #include "node/forward/peer_answers.h"
 #include "node/forward/peer_parked.h"
 #include "node/forward/peer_uploads.h"
+#include "node/forward/ping_server.h"
 #include "node/forward/retry_order.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
@@ -19,11 +19,8 @@
 #include "node/replication/resync/handoff_server.h"
 #include "node/replication/resync/page_server.h"
 #include "node/replication/resync/removal_sync.h"
-#include "node/stats/sync_verdict.h"
-#include "node/stats/totals.h"
 #include "node/wal/wal_wait.h"
 #include "proto/peer_control.h"
-#include "store/store_sizing.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -368,35 +365,9 @@ serve_part(struct client *d, const struct peer_frame *f, struct slice body)
 static enum serve_end
 serve_ping(struct client *d, const struct peer_frame *f, struct slice body)
 {
-    struct worker *w = d->worker;
-    struct peer_ping ping = peer_control_read_ping(f);
-    struct peer_pong pong = { .id = ping.id, .is_cut_off = w->peers && w->peers->is_cut_off };
-
-    if (ping.is_gateway && !gateway_server_ping(d, &d->serve->gateway, &ping, body)) {
+    if (!ping_server_answer(d, &d->serve->gateway, f, body)) {
         d->closing = d->broken = true;
-        return SERVE_GO;
     }
-    sync_verdict_report(w, &pong);
-    link_pace_answer(w, &ping, &pong);
-    if (ping.wants_hits) {
-        struct hit_report hits = hit_meter_read(w->node, w->now);
-        struct size_report sizes;
-
-        (void)store_size_report(w->node->store, &sizes);
-        peer_write_sizes(&sizes, w->tx + w->tx_used + PEER_HEADER + PEER_HITS);
-        peer_write_hits(&hits, w->tx + w->tx_used + PEER_HEADER);
-        pong.body_len = PEER_HITS + PEER_SIZES;
-    }
-    if (ping.wants_hits && ping.wants_totals) {
-        struct cache_totals totals = totals_report(w);
-
-        peer_write_totals(&totals, w->tx + w->tx_used + PEER_HEADER + pong.body_len);
-        pong.body_len += PEER_TOTALS;
-    }
-    struct peer_frame reply = peer_control_write_pong(&pong);
-
-    peer_write_header(&reply, w->tx + w->tx_used);
-    w->tx_used += PEER_HEADER + pong.body_len;
     return SERVE_GO;
 }
 

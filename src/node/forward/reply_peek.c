@@ -28,14 +28,22 @@ text_peek(struct slice reply)
     }
 }
 
-static enum reply_peek
-binary_peek(struct slice reply)
+enum reply_peek
+reply_peek_result(unsigned result)
 {
     static const enum reply_peek by_status[] = { PEEK_YES,   PEEK_NOT_FOUND, PEEK_EXISTS,
                                                  PEEK_ERROR, PEEK_ERROR,     PEEK_NOT_STORED };
-    size_t status = reply.len >= BINARY_HEADER ? (unsigned char)reply.ptr[7] : SIZE_MAX;
 
-    return status < sizeof by_status / sizeof *by_status ? by_status[status] : PEEK_ERROR;
+    if (result == 0) {
+        return PEEK_UNKNOWN;
+    }
+    return result <= sizeof by_status / sizeof *by_status ? by_status[result - 1] : PEEK_ERROR;
+}
+
+static enum reply_peek
+binary_peek(struct slice reply)
+{
+    return reply.len >= BINARY_HEADER ? reply_peek_result(1u + (uint8_t)reply.ptr[7]) : PEEK_ERROR;
 }
 
 static enum reply_peek
@@ -62,6 +70,9 @@ resp_peek(const struct command *c, struct slice reply)
 enum reply_peek
 reply_peek(const struct command *c, struct slice reply)
 {
+    if (c->protocol == PROTO_TEXT && c->quiet) {
+        return PEEK_UNKNOWN;
+    }
     if (reply.len == 0) {
         return op_has(c->op, CMD_MULTIGET) || c->op == OP_META_GET ? PEEK_NOT_FOUND : PEEK_YES;
     }

@@ -8,10 +8,19 @@
 #include "proto/binary.h"
 #include "types/command.h"
 
-enum reply_peek { PEEK_YES, PEEK_NOT_FOUND, PEEK_NOT_STORED, PEEK_EXISTS, PEEK_ERROR };
+enum reply_peek {
+    PEEK_YES,
+    PEEK_NOT_FOUND,
+    PEEK_NOT_STORED,
+    PEEK_EXISTS,
+    PEEK_UNKNOWN,
+    PEEK_ERROR
+};
 
-/* A quiet command without a reply has missed if it reads, and else counts as a success. */
+/* PEEK_UNKNOWN: the command has "noreply", which hides every result. */
 enum reply_peek reply_peek(const struct command *c, struct slice reply);
+/* Reads a peer_entry_result(). Releases up to 0.3.0 send 0, which is PEEK_UNKNOWN. */
+enum reply_peek reply_peek_result(unsigned result);
 /* Returns the length of the value that the reply announces, or 0. */
 uint32_t reply_peek_size(const struct command *c, struct slice reply);
 

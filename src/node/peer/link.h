@@ -28,6 +28,7 @@
 #include "node/peer/link_stats.h"
 #include "node/peer/sendq.h"
 #include "proto/peer.h"
+#include "types/cache_totals.h"
 #include "types/limits.h"
 #include <stdbool.h>
 #include <stddef.h>

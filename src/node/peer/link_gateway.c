@@ -6,6 +6,7 @@
 #include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 #include "proto/peer_control.h"
+#include "proto/peer_reports.h"
 
 #define ROUND_EVERY   USEC_PER_SEC
 #define KEEP_ALIVE    (3 * LINK_GATEWAY_REPORT) /* between the pings of the other workers */
@@ -173,6 +174,7 @@ link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t n
     memcpy(r.release, self->release, sizeof r.release);
     ping->is_gateway = ping->wants_hits = true;
     ping->wants_totals = l->totals_asked == now;
+    ping->wants_events = p->gateway.wants_events;
     ping->watches = l->is_watched;
     ping->worker = (uint16_t)w->index;
     ping->body_len = (uint32_t)gateway_codec_write(&r, body);

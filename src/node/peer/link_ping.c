@@ -5,6 +5,7 @@
 #include "proto/app_codec.h"
 #include "proto/gateway_codec.h"
 #include "proto/peer_control.h"
+#include "proto/peer_reports.h"
 
 #define REPORT_EVERY (250 * USEC_PER_MSEC) /* between the rounds of LINK_PING_REPORTER */
 #define PING_EVERY   USEC_PER_SEC          /* ... and of the other workers */

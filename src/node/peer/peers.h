@@ -70,6 +70,8 @@ struct peers_gateway {
     usec_t  observed_at;    /* a client has read the cluster's status, so all links were pinged */
     usec_t  totals_asked;   /* start of the open round of pings for totals; 0: none is open */
     usec_t  totals_began, totals_ended; /* of the last complete round */
+    bool    wants_events;   /* node/forward/eviction_relay.c sets these three */
+    usec_t  events_at, events_until; /* the next and the last pings for them */
     uint32_t keys;          /* digest of the key ring in its view */
     usec_t  sampled_at;     /* of the load: */
     int64_t commands, bytes;

@@ -352,6 +352,9 @@ session_run(struct session *s, usec_t now)
     if (s->client_state.watcher && !watched) {
         s->watching_next = w->watching;
         w->watching = s;
+        if (w->peers && settings_is_gateway(w->node->settings)) {
+            w->peers->due = now; /* for eviction_relay_step() */
+        }
     }
 }
 

@@ -1,9 +1,8 @@
 #include "node/stats/memory_used.h"
 #include "store/store_admin.h"
 
-#define RESERVE_SHARE                                                                              \
-    8u /* of the limit; a full store may have less than that outside its pages                     \
-        */
+/* Of the limit; a full store may have less than that outside its pages. */
+#define RESERVE_SHARE 8u
 
 double
 memory_used_share(struct store *s)

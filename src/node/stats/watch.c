@@ -39,6 +39,7 @@ struct watches {
     struct watcher  *watcher[WATCH_MAX + 1];
     _Atomic unsigned streams, shown_count; /* readable without the lock */
     _Atomic uint64_t ready;                /* workers to be woken */
+    _Atomic uint64_t eviction_workers;     /* those with a watcher of evictions */
     _Atomic uint64_t gid;                  /* number of the last line */
 };
 
@@ -53,7 +54,7 @@ watch_word(struct slice word, unsigned *ret_streams)
         { "fetchers", WATCH_FETCHERS },     { "mutations", WATCH_MUTATIONS },
         { "sysevents", WATCH_SYSEVENTS },   { "connevents", WATCH_CONNEVENTS },
         { "deletions", WATCH_DELETIONS },   { "members", WATCH_MEMBERS },
-        { "proxyreqs", 0 },
+        { "proxyreqs", 0 },                 { "primaryevictions", WATCH_PRIMARY_EVICTIONS },
         { "proxyevents", 0 },               { "proxyuser", 0 },
     };
 
@@ -101,6 +102,12 @@ watches_count(const struct watches *all)
     return atomic_load_explicit(&all->shown_count, memory_order_relaxed);
 }
 
+bool
+watches_want_evictions(const struct watches *all, unsigned worker)
+{
+    return (all->eviction_workers >> worker & 1) != 0;
+}
+
 uint64_t
 watches_take_ready(struct watches *all)
 {
@@ -115,14 +122,19 @@ static void
 watches_publish_locked(struct watches *all)
 {
     unsigned streams = 0;
+    uint64_t workers = 0;
 
     for (unsigned i = 0; i < all->count; i++) {
-        streams |= all->watcher[i]->streams;
+        const struct watcher *w = all->watcher[i];
+
+        streams |= w->streams;
+        workers |= w->streams & WATCH_ANY_EVICTIONS ? UINT64_C(1) << w->worker : 0;
     }
+    all->eviction_workers = workers;
     atomic_store_explicit(&all->streams, streams, memory_order_relaxed);
     atomic_store_explicit(&all->shown_count, all->count - all->logs, memory_order_relaxed);
     store_watch_events(all->store,
-                       (streams & WATCH_EVICTIONS ? STORE_EVENT_EVICTED : 0u) |
+                       (streams & WATCH_ANY_EVICTIONS ? STORE_EVENT_EVICTED : 0u) |
                            (streams & WATCH_SYSEVENTS ? STORE_EVENT_MOVED : 0u) |
                            (streams & WATCH_SYSEVENTS ? STORE_EVENT_CRAWLED : 0u));
 }
@@ -332,9 +344,9 @@ lock_soon(struct spin *lock)
     return false;
 }
 
-/* Sends a line to all watchers of the stream. */
+/* Sends a line to the watchers of the stream in a set of workers. */
 static void
-line_put(const struct watch_from *f, unsigned stream, const char *line, size_t n)
+line_put(const struct watch_from *f, unsigned stream, uint64_t workers, const char *line, size_t n)
 {
     struct watches *all = f->all;
     int64_t sent = 0, skipped = 0;
@@ -344,7 +356,7 @@ line_put(const struct watch_from *f, unsigned stream, const char *line, size_t n
         return;
     }
     for (unsigned i = 0; i < all->count; i++) {
-        if (all->watcher[i]->streams & stream) {
+        if ((all->watcher[i]->streams & stream) && (workers >> all->watcher[i]->worker & 1)) {
             bool put = watcher_put(all->watcher[i], line, n);
 
             sent += put;
@@ -376,7 +388,7 @@ line_printf(const struct watch_from *f, unsigned stream, const char *fmt, ...)
     va_end(ap);
     assert(n > 0 && m >= 0 && (size_t)(n + m) < sizeof line - 1);
     line[n + m] = '\n';
-    line_put(f, stream, line, (size_t)(n + m) + 1);
+    line_put(f, stream, UINT64_MAX, line, (size_t)(n + m) + 1);
 }
 
 /* URI-encodes a key; out has KEY_TEXT bytes. */
@@ -390,11 +402,11 @@ key_text(struct slice key, char *out)
     return out;
 }
 
-/* The same for the key of an item.  No encoded key has parentheses. */
+/* The same for the key of an item. */
 static const char *
 key_shown(const struct watch_from *f, struct slice key, char *out)
 {
-    return f->all->hides_keys ? "(hidden)" : key_text(key, out);
+    return f->all->hides_keys ? WATCH_HIDDEN_KEY : key_text(key, out);
 }
 
 void
@@ -525,13 +537,13 @@ watch_ring_state(const struct watch_from *f, const char *place, const struct mem
 /* -- store events ------------------------------------------------------------------------------ */
 
 static void
-event_publish(const struct watch_from *f, const struct store_event *e)
+event_publish(const struct watch_from *f, const struct store_event *e, bool is_primary)
 {
     char text[KEY_TEXT];
 
     switch (e->kind) {
     case STORE_EVENT_EVICTED:
-        line_printf(f, WATCH_EVICTIONS,
+        line_printf(f, is_primary ? WATCH_ANY_EVICTIONS : WATCH_EVICTIONS,
                     "type=eviction key=%s fetch=%s ttl=%lld la=%u clsid=%u size=%u",
                     key_shown(f, slice_of(e->key, e->key_len), text), e->fetched ? "yes" : "no",
                     (long long)e->ttl, e->idle, e->class_id, e->value_len);
@@ -552,14 +564,22 @@ event_publish(const struct watch_from *f, const struct store_event *e)
 }
 
 void
-watch_store_events(const struct watch_from *f, struct store_ctx *ctx)
+watch_store_events(const struct watch_from *f, struct store_ctx *ctx,
+                   bool (*is_primary)(void *arg, struct slice key), void *arg)
 {
     struct store_event e;
 
     while (store_take_event(ctx, &e)) {
-        event_publish(f, &e);
+        event_publish(f, &e,
+                      e.kind == STORE_EVENT_EVICTED && is_primary(arg, slice_of(e.key, e.key_len)));
     }
     metric_add(f->metrics, M_LOG_DROPPED, (int64_t)store_lost_events(ctx));
+}
+
+void
+watch_relay_eviction(const struct watch_from *f, unsigned worker, struct slice line)
+{
+    line_put(f, WATCH_ANY_EVICTIONS, UINT64_C(1) << worker, line.ptr, line.len);
 }
 
 void

@@ -38,7 +38,10 @@ enum watch_stream {
     WATCH_CONNEVENTS = 32,
     WATCH_DELETIONS = 64,
     WATCH_MEMBERS = 128, /* extension: only the cluster events of sysevents */
+    WATCH_PRIMARY_EVICTIONS = 256, /* extension: evictions, without those of replicas */
 };
+#define WATCH_ANY_EVICTIONS (WATCH_EVICTIONS | WATCH_PRIMARY_EVICTIONS)
+#define WATCH_HIDDEN_KEY    "(hidden)" /* no encoded key has parentheses */
 /* Streams that commands never write to; watching them does not affect command execution. */
 #define WATCH_ASIDE (WATCH_CONNEVENTS | WATCH_MEMBERS)
 
@@ -56,6 +59,8 @@ void watches_free(struct watches *all);
 /* The union of what is watched. */
 unsigned watches_streams(const struct watches *all);
 unsigned watches_count(const struct watches *all);
+/* True if the worker with this index has a watcher of evictions. */
+bool watches_want_evictions(const struct watches *all, unsigned worker);
 /* Returns and clears the bit set of workers with new lines for a watcher.  The caller wakes
  * them. */
 uint64_t watches_take_ready(struct watches *all);
@@ -112,7 +117,10 @@ void watch_tls_failed(const struct watch_from *f, int fd, const char *message);
 void watch_member(const struct watch_from *f, const char *event, const struct member_info *m);
 void watch_ring_state(const struct watch_from *f, const char *place, const struct member_info *m);
 /* Emits the events queued in ctx: evictions, page moves, crawler runs.  The thread of ctx. */
-void watch_store_events(const struct watch_from *f, struct store_ctx *ctx);
+void watch_store_events(const struct watch_from *f, struct store_ctx *ctx,
+                        bool (*is_primary)(void *arg, struct slice key), void *arg);
+/* Passes a node's line, with its line end, to the watchers of one worker of a gateway. */
+void watch_relay_eviction(const struct watch_from *f, unsigned worker, struct slice line);
 
 struct worker;
 /* Updates w->observed and w->names.  The worker's thread; once per loop iteration is enough. */

@@ -1,5 +1,6 @@
 #include "proto/peer.h"
 #include "proto/binary.h"
+#include "proto/peer_reports.h"
 #include "proto/resp.h"
 #include "proto/text.h"
 #include <criterion/criterion.h>
@@ -204,7 +205,7 @@ Test(peer, unknown_or_oversized_frames_are_refused)
     char out[PEER_HEADER];
 
     for (int type = 0; type < 256; type++) {
-        bool good = type >= PEER_COMMANDS && type <= PEER_VIEW;
+        bool good = type >= PEER_COMMANDS && type <= PEER_EVENTS;
 
         f.type = (enum peer_type)type;
         f.body_len = 0;

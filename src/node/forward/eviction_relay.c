@@ -1,0 +1,132 @@
+#include "node/forward/eviction_relay.h"
+#include "node/core/reply_writer.h"
+#include "node/peer/link_ping.h"
+
+#define POLL_EVERY  (50 * USEC_PER_MSEC)
+#define POLL_LINGER USEC_PER_SEC /* the pings after the last watcher end those of the nodes */
+
+/* -- a node ------------------------------------------------------------------------------------ */
+
+/* Moves whole lines to out. Returns their length. */
+static size_t
+lines_move(struct watcher *watcher, char *out, size_t room)
+{
+    struct iovec span[2];
+    int count = watcher_iov(watcher, span, 2);
+    size_t len = 0;
+
+    for (int i = 0; i < count; i++) {
+        size_t n = span[i].iov_len < room - len ? span[i].iov_len : room - len;
+
+        memcpy(out + len, span[i].iov_base, n);
+        len += n;
+    }
+    while (len > 0 && out[len - 1] != '\n') {
+        len--;
+    }
+    watcher_done(watcher, len);
+    return len;
+}
+
+void
+eviction_relay_serve(struct worker *w, struct watcher **watcher, bool is_wanted)
+{
+    struct peer_frame f = { .type = PEER_EVENTS };
+
+    if (!is_wanted || !w->node->settings->admin.watch_enabled) {
+        watcher_free(*watcher);
+        *watcher = NULL;
+    } else if (!*watcher) { /* after a failure, the next ping tries again */
+        (void)watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, watcher);
+    } else if (w->tx_used + PEER_HEADER + PEER_BODY_MAX + REPLY_WRITER_ROOM <= WORKER_TX_BYTES) {
+        f.body_len =
+            (uint32_t)lines_move(*watcher, w->tx + w->tx_used + PEER_HEADER, PEER_BODY_MAX);
+    }
+    if (f.body_len > 0) {
+        peer_write_header(&f, w->tx + w->tx_used);
+        w->tx_used += PEER_HEADER + f.body_len;
+    }
+}
+
+/* -- a gateway --------------------------------------------------------------------------------- */
+
+static void
+link_poll(struct link *l, usec_t now)
+{
+    if (l->state == LINK_UP && !l->is_bad && l->pinged == 0) {
+        link_ping_send(l, now);
+    }
+}
+
+void
+eviction_relay_step(struct peers *p, usec_t now)
+{
+    struct peers_gateway *g = &p->gateway;
+    bool wanted = g->wants_events;
+
+    g->wants_events = watches_want_evictions(p->worker->node->watches, p->worker->index);
+    if (wanted || g->wants_events) {
+        g->events_until = now + POLL_LINGER;
+    }
+    if (now >= g->events_until) {
+        return;
+    }
+    if (now >= g->events_at || wanted != g->wants_events) {
+        g->events_at = now + POLL_EVERY;
+        for (struct link *l = p->first; l; l = l->next) {
+            link_poll(l, now);
+        }
+    }
+    p->due = g->events_at < p->due ? g->events_at : p->due;
+}
+
+size_t
+eviction_relay_take_line(struct slice *rest, bool hides_key, char out[EVICTION_RELAY_LINE])
+{
+    static const char field[] = " key=", hidden[] = WATCH_HIDDEN_KEY;
+    bool is_skipping = false;
+    size_t len = 0;
+
+    for (size_t i = 0; i < rest->len && len + sizeof hidden <= EVICTION_RELAY_LINE; i++) {
+        char c = rest->ptr[i];
+
+        if (c == '\n') {
+            out[len] = c;
+            *rest = slice_from(*rest, i + 1);
+            return len + 1;
+        }
+        if (c < ' ' || c > '~') {
+            break;
+        }
+        is_skipping = is_skipping && c != ' ';
+        if (!is_skipping) {
+            out[len++] = c;
+        }
+        if (hides_key && len >= strlen(field) &&
+            slice_is(slice_of(out + len - strlen(field), strlen(field)), field)) {
+            memcpy(out + len, hidden, sizeof hidden - 1);
+            len += sizeof hidden - 1;
+            is_skipping = true;
+        }
+    }
+    return 0;
+}
+
+bool
+eviction_relay_on_events(struct link *l, const struct peer_frame *f, struct slice body, usec_t now)
+{
+    struct worker *w = l->peers->worker;
+    struct watch_from from = { .all = w->node->watches, .metrics = &w->metrics, .now = now };
+    bool hides_keys = !w->node->settings->admin.dump_enabled;
+    char line[EVICTION_RELAY_LINE];
+
+    (void)f;
+    if (!w->view->is_gateway) {
+        return false;
+    }
+    for (size_t len; (len = eviction_relay_take_line(&body, hides_keys, line)) > 0;) {
+        watch_relay_eviction(&from, w->index, slice_of(line, len));
+    }
+    link_poll(l, now); /* more are likely to follow */
+    return true;
+}
