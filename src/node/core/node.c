@@ -61,7 +61,7 @@ node_copied_bytes(struct node *n)
 }
 
 void
-node_metrics(struct node *n, struct metrics_sum *ret)
+node_metrics(const struct node *n, struct metrics_sum *ret)
 {
     *ret = (struct metrics_sum){ { 0 } };
     metrics_collect(ret, &n->shared);

@@ -214,7 +214,7 @@ void node_tune(struct node *n);
 /* Returns the bytes of all resyncs so far.  Any thread. */
 int64_t node_copied_bytes(struct node *n);
 /* Sums all rows.  Any thread. */
-void node_metrics(struct node *n, struct metrics_sum *ret);
+void node_metrics(const struct node *n, struct metrics_sum *ret);
 
 /* True if item_size_max lets a client write this item. Stored items may be larger. Any thread. */
 static inline bool
