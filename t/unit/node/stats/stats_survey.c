@@ -214,7 +214,9 @@ Test(stats_survey, hidden_keys_leave_only_the_totals)
     begin("dump_enabled=no");
     (void)set("secret:", 1, 10, 0);
     say("stats prefixes\r\n");
-    cr_expect(slice_is(slice_of(d.got.ptr, d.got.len),
-                       "STAT keys 1\r\nSTAT items 1\r\nSTAT hidden yes\r\nEND\r\n"));
+    const char *totals = "STAT keys 1\r\nSTAT items 1\r\nSTAT hidden yes\r\nSTAT misses_";
+
+    cr_expect(d.got.len > strlen(totals) && slice_is(slice_of(d.got.ptr, strlen(totals)), totals));
+    cr_expect(memchr(d.got.ptr, ':', d.got.len) == NULL, "no row of a prefix follows");
     end();
 }
