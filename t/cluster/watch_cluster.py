@@ -11,6 +11,8 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import flash_cluster  # noqa: E402
+import flash_files  # noqa: E402
 import tap  # noqa: E402
 from cluster import AGREE, CTL, Cluster  # noqa: E402
 from gateway_checks import forwards, path  # noqa: E402
@@ -102,7 +104,17 @@ def each_evicted_key_is_shown_once():
         tap.ok(wait_until(lambda: c.stat("log_watchers") == 0, AGREE), "the nodes' watchers end")
 
 
+def evictions_from_flash_are_shown():
+    with flash_files.Files() as files, flash_cluster.cluster(files, 1) as c, \
+            watching(c.node(0), "evictions") as output, c.conn() as conn:
+        wait_until(lambda: c.stat("log_watchers") == 1)
+        for i in range(2000):
+            conn.set(b"big%d" % i, os.urandom(40000))
+        tap.ok(wait_until(lambda: 0 < c.stat("evictions") == output().count("type=eviction")),
+               "each has a line")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run([gateway_shows_its_clients_and_the_members, each_evicted_key_is_shown_once,
-             all_shows_each_event_once_while_nodes_change])
+             evictions_from_flash_are_shown, all_shows_each_event_once_while_nodes_change])

@@ -9,6 +9,8 @@
 #include "disk/flash_file.h"
 #include "node/flash/flash_load.h"
 #include "node/flash/flash_save.h"
+#include "node/replication/copies/copy_keep.h"
+#include "node/stats/watch.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -173,6 +175,19 @@ flash_thread_pool(struct flash_thread *t)
 
 /* -- the thread -------------------------------------------------------------------------------- */
 
+/* Passes the evictions of the writer or a helper on to watchers. */
+static void
+events_publish(void *arg, struct store_ctx *ctx)
+{
+    struct node *n = ((struct flash_thread *)arg)->config.node;
+
+    if (watches_streams(n->watches) != 0) {
+        struct watch_from from = { n->watches, &n->flash_metrics, device_now(arg) };
+
+        watch_store_events(&from, ctx, copy_keep_is_primary, n);
+    }
+}
+
 /* Replaces the writer's helpers. If they cannot be started, it works alone. */
 static void
 team_set(struct flash_thread *t, const char *name, unsigned count)
@@ -180,8 +195,12 @@ team_set(struct flash_thread *t, const char *name, unsigned count)
     struct node *n = t->config.node;
 
     store_team_stop(t->team);
-    t->team = store_team_start(&(struct store_team_config){
-        .name = name, .count = count, .store = n->store, .metrics = &n->flash_metrics });
+    t->team = store_team_start(&(struct store_team_config){ .name = name,
+                                                            .count = count,
+                                                            .store = n->store,
+                                                            .metrics = &n->flash_metrics,
+                                                            .collect = events_publish,
+                                                            .arg = t });
     store_set_helpers(t->writer->ctx, store_team_helpers(t->team));
 }
 
@@ -230,7 +249,8 @@ thread_main(void *arg)
         pthread_mutex_unlock(&t->thread.lock);
         if (atomic_load(&t->phase) == PHASE_SERVES) {
             sleep = flash_writer_step(t->writer, &waiting);
-            t->config.wake(t->config.arg, waiting);
+            events_publish(t, t->writer->ctx);
+            t->config.wake(t->config.arg, waiting | watches_take_ready(t->config.node->watches));
         }
         pthread_mutex_lock(&t->thread.lock);
         if (!t->thread.stop && !t->thread.woken && sleep > 0) {
