@@ -90,7 +90,7 @@ walk_codec_write_fate(const struct key_fate *fate, char out[WALK_CODEC_FATE])
 {
     out[0] = WALK_CODEC_FATE - 1;
     out[1] = (char)fate->kind;
-    out[2] = (char)(fate->has_forgotten + 2 * fate->is_fetched);
+    out[2] = (char)(fate->has_forgotten + 2 * fate->is_fetched + 4 * fate->may_be_flushed);
     memcpy(out + 3, &fate->age_seconds, 4);
     memcpy(out + 7, &fate->reach_seconds, 4);
     memcpy(out + 11, &fate->value_bytes, 4);
@@ -107,6 +107,7 @@ walk_codec_read_fate(struct slice keys, struct key_fate *ret)
     ret->kind = (enum key_fate_kind)keys.ptr[1];
     ret->has_forgotten = (keys.ptr[2] & 1) != 0;
     ret->is_fetched = (keys.ptr[2] & 2) != 0;
+    ret->may_be_flushed = (keys.ptr[2] & 4) != 0;
     memcpy(&ret->age_seconds, keys.ptr + 3, 4);
     memcpy(&ret->reach_seconds, keys.ptr + 7, 4);
     memcpy(&ret->value_bytes, keys.ptr + 11, 4);

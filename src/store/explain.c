@@ -86,6 +86,14 @@ explain_note_record(struct store_ctx *c, uint64_t hash, const struct store_recor
     removal_causes_add(&c->store->causes, hash, note.kind, note.second);
 }
 
+bool
+explain_may_be_elsewhere(const struct store_ctx *c, uint64_t hash)
+{
+    enum key_fate_kind kind = removal_causes_find(&c->store->causes, hash).kind;
+
+    return kind == KEY_FATE_DROPPED || key_fate_is_eviction(kind);
+}
+
 /* -- interface --------------------------------------------------------------------------------- */
 
 static void
@@ -121,7 +129,10 @@ item_describe(const struct store_ctx *c, const struct item *it, struct key_fate 
         ret->age_seconds = seconds_since(c, note.second);
     } else if (!meta_is_deletion(meta)) {
         ret->kind = KEY_FATE_UNVERIFIED;
-    } else if (ret->kind == KEY_FATE_NONE && !meta_is_unverified(meta)) {
+    } else if (ret->kind == KEY_FATE_NONE && !meta_is_unverified(meta) &&
+               (ret->has_forgotten ||
+                version < store_version_at(c->store, c->store->config.start))) {
+        /* Any other tombstone without a note is that of a key that was absent already. */
         ret->kind = KEY_FATE_DELETED;
         ret->age_seconds = version_age(c, version);
     }
@@ -150,6 +161,12 @@ store_explain(struct store_ctx *c, struct slice key)
     bucket_unlock(b);
     if (seconds_since(c, forgotten + 1) < ret.reach_seconds) {
         ret.reach_seconds = seconds_since(c, forgotten + 1);
+    }
+    uint64_t floor = atomic_load_explicit(&s->floor, memory_order_relaxed);
+
+    if (ret.kind == KEY_FATE_NONE && ret.has_forgotten && floor != 0) {
+        ret.may_be_flushed = true;
+        ret.age_seconds = version_age(c, floor);
     }
     if (ret.kind == KEY_FATE_MEMORY_FULL && TUNED(s, items_max) != 0) {
         ret.kind = KEY_FATE_ITEM_LIMIT;

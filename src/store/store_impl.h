@@ -384,6 +384,8 @@ void explain_note_dead(struct store_ctx *c, uint64_t hash, const struct item *it
                        enum store_found found);
 /* For a tombstone, or for the latest record of a key if it is not stored. */
 void explain_note_record(struct store_ctx *c, uint64_t hash, const struct store_record *r);
+/* True if this store has given the key's value up, so that only another node may have it. */
+bool explain_may_be_elsewhere(const struct store_ctx *c, uint64_t hash);
 /* Returns when an item has expired.  store_expiry() does not keep a time in the past. */
 static inline uint32_t
 explain_expiry_second(const struct store_ctx *c, uint32_t expires)

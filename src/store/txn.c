@@ -523,7 +523,7 @@ void
 store_remove_as(struct store_txn *t, enum key_fate_kind cause)
 {
     assert(t->bucket != NULL);
-    if (t->raw != NULL) {
+    if (t->old != NULL || (t->raw != NULL && !meta_is_deletion(item_meta(t->raw)))) {
         removal_causes_add(&t->ctx->store->causes, t->hash, cause, t->ctx->sec);
     }
     t->gone = 0;

@@ -32,6 +32,7 @@ struct key_fate {
     uint32_t age_seconds;   /* since the removal, or since the write of a present key */
     uint32_t reach_seconds; /* a removal of the key within this time would be remembered */
     bool has_forgotten;     /* else the reach ends at the node's start */
+    bool may_be_flushed;    /* with KEY_FATE_NONE: age_seconds is that of the last flush_all */
     /* Of a present key. */
     bool is_fetched;
     uint32_t value_bytes;

@@ -31,6 +31,15 @@ def replicas_are_named(cluster, gateway, conn):
     tap.is_(cluster.stat("cmd_get"), 0, "no node has counted a read")
 
 
+def deleting_an_absent_key_changes_no_answer(conn):
+    """A young cluster keeps a tombstone for it."""
+    conn.set(b"session:old", b"x", exptime=-1)
+    for key, answer in (b"session:no", "unknown not_remembered"), (b"session:old", "expired ttl"):
+        for _ in range(2):
+            conn.ask(b"delete %s\r\n" % key)
+        tap.is_(why(conn, key), answer, f"{answer} stays after a delete")
+
+
 def answers_match_reads_in_a_full_cluster(conn):
     keys = [b"big:%d" % i for i in range(8000)]
     store(conn, keys, os.urandom(10000))
@@ -89,11 +98,29 @@ def in_a_cluster():
         wait_until(lambda: gateway.cluster().get("ready") == "yes", AGREE)
         with gateway.conn() as conn:
             tap.guarded(replicas_are_named, cluster, gateway, conn)
+            tap.guarded(deleting_an_absent_key_changes_no_answer, conn)
             tap.guarded(each_removal_is_named, conn)
             tap.guarded(answers_outlast_a_join_and_a_death, cluster, conn)
             tap.guarded(answers_match_reads_in_a_full_cluster, conn)
 
 
+def lost_value_brings_no_earlier_cause_back():
+    keys = [b"k%d" % i for i in range(100)]
+    with Cluster(2, replicas=1, node_id="n%d") as cluster, cluster.node(0).conn() as conn:
+        store(conn, keys, b"x", -1)
+        conn.ask(b"get %s\r\n" % b" ".join(keys))
+        conn.wait_seconds(3)
+        cluster.add()
+        cluster.agree()
+        cluster.rest()
+        store(conn, keys, b"x")
+        cluster.kill(2)
+        wait_until(lambda: ctl(cluster.node(0), "forget", "n2")[0] == 0, AGREE)
+        cluster.agree()
+        got = {explain(conn, key)["state"] for key in keys}
+        tap.is_(got, {"present", "unknown"}, "the keys of a lost node have not expired")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([in_a_cluster])
+    tap.run([in_a_cluster, lost_value_brings_no_earlier_cause_back])

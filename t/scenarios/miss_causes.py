@@ -7,6 +7,7 @@ import os
 import random
 import re
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -99,6 +100,17 @@ def nodes_add_up():
             tap.ok(re.search(f'magpie_{re.escape(name)}cause="evicted"}} [1-9]', metrics), name)
 
 
+def warm_start_does_not_say_never_stored():
+    for option in "--data-dir=%s", "--memory-file=%s/memory":
+        with tempfile.TemporaryDirectory() as folder:
+            for cause in "never_stored", "unknown":
+                with Server(HTTP, option % folder) as node, node.conn() as conn:
+                    leases = (b"mg %s%d N30\r\n" % (cause.encode(), i) for i in range(2000))
+                    conn.ask(b"".join(leases) + b"mn\r\n", b"MN\r\n")
+                    shares = web.ask(node, "GET", "/prefixes")[2]["miss_causes"]
+                    tap.is_(shares[cause], 1, f"{option}: the misses of leases are {cause}")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([shares_are_within_five_points, nodes_add_up])
+    tap.run([shares_are_within_five_points, nodes_add_up, warm_start_does_not_say_never_stored])

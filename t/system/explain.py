@@ -36,6 +36,17 @@ def removals_are_named():
         tap.ok(never["state"] == "unknown" and never["remembers_seconds"] >= 4, "reach", never)
 
 
+def forgotten_key_names_the_last_flush():
+    keys = [b"k%d" % i for i in range(20000)]
+    with Server("-m", 4) as node, node.conn() as conn:
+        store(conn, keys, b"x")
+        conn.ask(b"flush_all\r\n")
+        wait_until(lambda: conn.stats()["curr_items"] == "0")
+        rows = [explain(conn, key) for key in keys[::200]]
+        got = {(row["state"], "flushed" in row["summary"]) for row in rows}
+        tap.is_(got, {("flushed", True), ("unknown", True)}, "each answer names the flush")
+
+
 def explaining_is_no_read():
     with Server(HTTP) as node, node.conn() as conn:
         conn.set(b"k", b"value", exptime=1000)
@@ -126,6 +137,7 @@ if __name__ == "__main__":
     tap.run(
         [
             removals_are_named,
+            forgotten_key_names_the_last_flush,
             explaining_is_no_read,
             any_key_can_be_explained,
             full_memory_compresses_and_evicts,

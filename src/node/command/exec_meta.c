@@ -161,6 +161,7 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
         r->code = RPL_MISS;
     } else if (get_vivify(w, c, &t)) {
         created = true;
+        miss_causes_count(w, c);
         get_created(w, c, &t, r);
     } else {
         r->code = RPL_NO_MEMORY_ITEM;

@@ -140,21 +140,38 @@ unknown_verdict(const struct explain_reply *e)
         return e->has_primary && e->node[0].status == EXPLAIN_OLDER_RELEASE ? OLDER_PRIMARY
                                                                             : SILENT_PRIMARY;
     }
-    return holder_find(e) ? ONLY_ON_REPLICA : (unsigned)e->node[0].fate.kind;
+    if (holder_find(e)) {
+        return ONLY_ON_REPLICA;
+    }
+    return key_fate_is_cause(e->node[0].fate.kind) ? KEY_FATE_NONE : e->node[0].fate.kind;
 }
 
 /* Before the last change of the ring, other nodes may have had the key. */
 static uint32_t
+ring_age_seconds(const struct worker *w)
+{
+    if (!w->view) {
+        return UINT32_MAX;
+    }
+    usec_t age = store_wall(w->node->store, w->now) - w->view->ring_stamp;
+
+    return age > 0 ? (uint32_t)(age / USEC_PER_SEC) : 0;
+}
+
+static uint32_t
 reach_of(const struct explain_reply *e, const struct worker *w)
 {
-    usec_t reach = primary_has_answered(e) ? e->node[0].fate.reach_seconds : 0;
+    uint32_t reach = primary_has_answered(e) ? e->node[0].fate.reach_seconds : 0;
 
-    if (w->view) {
-        usec_t stable = (store_wall(w->node->store, w->now) - w->view->ring_stamp) / USEC_PER_SEC;
+    return ring_age_seconds(w) < reach ? ring_age_seconds(w) : reach;
+}
 
-        reach = stable < reach ? stable : reach;
-    }
-    return reach > 0 ? (uint32_t)reach : 0;
+/* Without replicas, a node that has left since may have had a later value. */
+static bool
+cause_may_be_outdated(const struct key_fate *fate, const struct worker *w)
+{
+    return w->view && w->view->replicas == 1 && key_fate_is_cause(fate->kind) &&
+           fate->age_seconds > ring_age_seconds(w) + SAME_EVENT;
 }
 
 /* -- the rows ---------------------------------------------------------------------------------- */
@@ -164,7 +181,12 @@ unknown_write(const struct explain_reply *e, const struct worker *w, struct buf 
 {
     unsigned verdict = unknown_verdict(e);
     uint32_t reach = verdict == KEY_FATE_NONE ? reach_of(e, w) : 0;
+    char flush[48] = "";
 
+    if (e->node[0].fate.may_be_flushed) {
+        snprintf(flush, sizeof flush, "; the cache was flushed %s ago",
+                 duration_of(e->node[0].fate.age_seconds).text);
+    }
     return buf_printf(out,
                       "STAT state unknown\r\nSTAT reason %s\r\nSTAT remembers_seconds %u\r\n"
                       "STAT summary unknown: ",
@@ -172,15 +194,16 @@ unknown_write(const struct explain_reply *e, const struct worker *w, struct buf 
            (verdict == KEY_FATE_NONE
                 ? buf_printf(out,
                              "never stored, or gone for more than %s, which is how far back "
-                             "removals are remembered\r\n",
-                             duration_of(reach).text)
+                             "removals are remembered%s\r\n",
+                             duration_of(reach).text, flush)
                 : buf_printf(out, "%s\r\n", words[verdict].text));
 }
 
 static bool
-known_write(const struct explain_reply_node *n, struct buf *out)
+known_write(const struct explain_reply_node *n, bool is_primary, struct buf *out)
 {
     const struct key_fate *f = &n->fate;
+    const char *unread = is_primary ? "not read since" : "not read on this replica";
     const char *on = n->name[0] != '\0' ? " on " : "";
     struct duration age = duration_of(f->age_seconds);
     struct duration ttl = duration_of(f->ttl_seconds);
@@ -203,8 +226,7 @@ known_write(const struct explain_reply_node *n, struct buf *out)
                       f->is_fetched ? "yes" : "no", words[f->kind].reason) &&
            buf_printf(out, "STAT summary present%s%s: %u byte%s %s, written %s ago, %s, %s%s\r\n",
                       on, n->name, f->value_bytes, f->value_bytes == 1 ? "" : "s",
-                      words[f->kind].text, age.text,
-                      f->is_fetched ? "read since" : "not read since",
+                      words[f->kind].text, age.text, f->is_fetched ? "read since" : unread,
                       expires ? "expires in " : "no expiry", expires ? ttl.text : "");
 }
 
@@ -269,7 +291,9 @@ explain_reply_write(const struct explain_reply *e, const struct worker *w, struc
                     struct buf *out)
 {
     const struct explain_reply_node *source = source_find(e);
-    bool ok = source ? known_write(source, out) : unknown_write(e, w, out);
+    bool ok = source && !cause_may_be_outdated(&source->fate, w)
+                  ? known_write(source, e->has_primary && source == e->node, out)
+                  : unknown_write(e, w, out);
 
     if (w->view) {
         ok = ok && level_write(w->node->settings, key, out) &&

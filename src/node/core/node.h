@@ -63,6 +63,7 @@ struct process_info {
     const char *event_library;    /* e.g. "libev 4.33" */
     unsigned    reserved_fds;
     bool        in_file;          /* items are in a memory file: see store_restart() */
+    bool        is_warm;          /* that file had items at the start */
     int         memory_file;      /* its descriptor; must stay open */
     /* CPU used so far; called by "stats".  May be NULL. */
     void (*cpu)(usec_t *ret_user, usec_t *ret_system);

@@ -8,6 +8,8 @@
 #define PRIOR_SAMPLES   4   /* with few hot keys, their misses are split like the first ones */
 #define OLD_SAMPLES_MIN 3   /* with fewer, the cause of old misses is unknown */
 
+#define HISTORY_MIN (3600 * USEC_PER_SEC) /* after it, few misses have a cause from before */
+
 static enum prefix_cause
 cause_of(enum key_fate_kind kind)
 {
@@ -66,6 +68,18 @@ miss_causes_sample(struct worker *w, const struct command *c)
     }
 }
 
+bool
+miss_causes_lack_history(const struct worker *w)
+{
+    const struct node *n = w->node;
+    struct metrics_sum sum;
+
+    node_metrics(n, &sum);
+    return store_wall(n->store, w->now) - n->process.start < HISTORY_MIN &&
+           (n->process.is_warm ||
+            sum.value[M_RECOVERED] + sum.value[M_FLASH_RESTORED] + sum.value[M_PULLED] > 0);
+}
+
 static double
 known_sum(const double *samples)
 {
@@ -80,7 +94,7 @@ known_sum(const double *samples)
 /* One hot key would outweigh the rest of the sample.  So the first misses of each sampled key stand
  * for those of all keys, and the remaining ones are split like the keys that have missed again. */
 void
-miss_causes_resolve(double *own)
+miss_causes_resolve(double *own, bool lacks_history)
 {
     const double *cold = &own[PREFIX_OLD_SAMPLES];
     const double *hot = &own[PREFIX_HOT_SAMPLES];
@@ -100,4 +114,8 @@ miss_causes_resolve(double *own)
             own[PREFIX_OLD_MISSES] * (cold_part * of_cold + (1 - cold_part) * of_hot);
     }
     own[PREFIX_OLD_MISSES] = 0;
+    if (lacks_history) {
+        own[PREFIX_MISSES + PREFIX_UNKNOWN] += own[PREFIX_MISSES + PREFIX_NEVER_STORED];
+        own[PREFIX_MISSES + PREFIX_NEVER_STORED] = 0;
+    }
 }

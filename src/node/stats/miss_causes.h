@@ -23,5 +23,8 @@ miss_causes_count(struct worker *w, const struct command *c)
     }
 }
 
+/* True if the node has recently begun with items from files or other nodes.  It then cannot tell a
+ * key that was never stored from one that went before. */
+bool miss_causes_lack_history(const struct worker *w);
 /* Moves the old misses in the figures of a prefix to their likely causes. */
-void miss_causes_resolve(double *own);
+void miss_causes_resolve(double *own, bool lacks_history);

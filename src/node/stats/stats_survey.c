@@ -121,11 +121,12 @@ survey_emit(struct stats_sink *s, struct stats_survey *p)
 {
     struct prefix_tree *t = p->tree;
     bool is_hidden = !s->worker->node->settings->admin.dump_enabled;
+    bool lacks_history = miss_causes_lack_history(s->worker);
     double all[PREFIX_MEASURES] = { 0 };
     unsigned rows = 0;
 
     for (unsigned i = 0; i < t->count; i++) {
-        miss_causes_resolve(t->node[i].own);
+        miss_causes_resolve(t->node[i].own, lacks_history);
         for (unsigned m = 0; m < PREFIX_MEASURES; m++) {
             all[m] += t->node[i].own[m];
         }

@@ -178,8 +178,9 @@ txn_merge(struct store_txn *t, struct store_record *r)
     if (ret != STORE_MERGED) {
         return ret;
     }
+    bool had_value = r->tombstone && t->raw != NULL && !meta_is_deletion(item_meta(t->raw));
     bool is_stored = txn_take(t, r);
-    if (!is_stored || r->tombstone) {
+    if (r->tombstone ? had_value || explain_may_be_elsewhere(t->ctx, t->hash) : !is_stored) {
         explain_note_record(t->ctx, t->hash, r);
     }
     if (is_stored) {
