@@ -184,7 +184,7 @@ memfile_take_up(struct memfile *m, struct node *n, struct buf *ret_ring)
         (void)err_set(&got.why, ERR_INVALID, "%s", unfit);
     }
     m->is_used = true;
-    n->process.is_warm = got.warm && got.items > 0;
+    n->facts.is_warm = got.warm && got.items > 0;
     ret_ring->len = got.warm ? ret_ring->len : 0;
     m->last_run = (struct last_run){ .until = got.until,
                                      .ring = slice_of(ret_ring->ptr, ret_ring->len),

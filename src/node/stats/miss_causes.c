@@ -75,8 +75,8 @@ miss_causes_lack_history(const struct worker *w)
     struct metrics_sum sum;
 
     node_metrics(n, &sum);
-    return store_wall(n->store, w->now) - n->process.start < HISTORY_MIN &&
-           (n->process.is_warm ||
+    return store_wall(n->store, w->now) - n->facts.start < HISTORY_MIN &&
+           (n->facts.is_warm ||
             sum.value[M_RECOVERED] + sum.value[M_FLASH_RESTORED] + sum.value[M_PULLED] > 0);
 }
 
