@@ -23,6 +23,7 @@ struct pause_watch {
     struct thread_worker thread;
     atomic_uint idle_ticks; /* REST_TICKS: the thread rests */
     atomic_bool was_continued;
+    _Atomic int64_t commands_seen;
 
     /* The thread's: */
     struct log_limit limit;
@@ -90,10 +91,7 @@ watch_tick(struct pause_watch *p, usec_t now, usec_t gap)
     }
     if (p->settling > 0 && commands_count(n) != p->commands) {
         delay_cause_note_own(n, APP_CAUSE_PAUSE, p->pause.ended, p->pause.took);
-        /* The commands for a member are listed by the servers that have forwarded them. */
-        if (!settings_has_cluster(n->settings) || settings_is_gateway(n->settings)) {
-            app_stats_add_slow(n->apps, &p->pause);
-        }
+        app_stats_add_slow(n->apps, &p->pause);
         p->settling = 0;
     }
     if (p->settling == 0 || --p->settling == 0) {
@@ -142,11 +140,34 @@ watch_main(void *arg)
     return NULL;
 }
 
+static void
+watch_wake(struct pause_watch *p)
+{
+    if (atomic_exchange(&p->idle_ticks, 0) >= REST_TICKS) {
+        thread_worker_wake(&p->thread);
+    }
+}
+
+/* True if a client is connected, or has sent a command since the last call. */
+static bool
+watch_sees_clients(struct pause_watch *p)
+{
+    const struct node *n = p->node;
+    int64_t commands = commands_count(n);
+    int64_t connections = metric_get(&n->shared, M_CURR_CONNS);
+
+    for (unsigned i = 0; i < n->worker_count; i++) {
+        connections += metric_get(&n->workers[i]->metrics, M_CURR_CONNS);
+    }
+    return atomic_exchange(&p->commands_seen, commands) != commands || connections > 0;
+}
+
 void
 pause_watch_keep(struct pause_watch *p)
 {
-    if (p != NULL && atomic_exchange(&p->idle_ticks, 0) >= REST_TICKS) {
-        thread_worker_wake(&p->thread);
+    /* The workers of a gateway also run for its pings. */
+    if (p != NULL && (!settings_is_gateway(p->node->settings) || watch_sees_clients(p))) {
+        watch_wake(p);
     }
 }
 
@@ -158,7 +179,7 @@ watch_on_signal(struct ev_loop *ev, struct ev_signal *w, int events)
     (void)ev;
     (void)events;
     p->was_continued = true;
-    pause_watch_keep(p);
+    watch_wake(p);
 }
 
 struct pause_watch *

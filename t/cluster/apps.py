@@ -4,15 +4,19 @@
 import contextlib
 import json
 import os
+import pathlib
 import re
+import socket
 import sys
+import tempfile
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import flashing  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
-from cluster import AGREE, Cluster  # noqa: E402
+from cluster import AGREE, Cluster, free_ports  # noqa: E402
 from pauses import Traffic, pause, reads, stopped  # noqa: E402
 from prefix_reports import ctl  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
@@ -113,16 +117,82 @@ def paused_replica_is_named():
 
 def paused_gateway_blames_no_node():
     with site() as (cluster, gateway), Traffic(gateway, reads()):
+        wait_until(lambda: status(cluster.node(0))["connections"] > 0)
         pause(gateway, LONG)
         names_first(cluster.node(0), "through gateway web-1")
         tap.ok(gateway.logs("process: paused for about"), "its log says so")
+
+
+def pause_is_listed_for_direct_clients():
+    with site() as (cluster, gateway):
+        with Traffic(cluster.node(2), [b"get %s\r\n" % key for key in cluster.keys_of(2, 1)]):
+            pause(cluster.node(2), LONG)
+            tap.ok(wait_until(lambda: "(pause)" in str(top(gateway)["slow_commands"])), "in top")
 
 
 def single_node_notices_its_pause():
     with Server("--node-id=solo") as node, Traffic(node, reads()):
         pause(node)
         names_first(node, "for solo")
+        tap.is_(ctl(node, "status")[0], 0, "a delay is no failure of status")
         tap.ok(node.logs("process: paused for about"), "its log says so")
+
+
+def check_waits(node, what, count, run):
+    """run() sends count commands that wait.  Waits over 100 us are listed."""
+
+    def is_listed():
+        before = status(node)["commands"]
+        run()
+        assert wait_until(lambda: status(node)["commands"] == before + count), "each counts once"
+        return what in node.once(b"stats apps\r\n")
+
+    tap.ok(wait_until(is_listed), f"{what.decode()} is among the slow commands")
+
+
+def waits_for_fsync_count():
+    with (
+        tempfile.TemporaryDirectory(prefix="magpie-t-") as folder,
+        Server(f"--data-dir={folder}", "--fsync=always", "--slow-log=100us") as node,
+        node.conn() as conn,
+    ):
+        wait_until(lambda: conn.ask(b"set k 0 0 1\r\nx\r\n") == b"STORED\r\n")
+        writes = b"set k 0 0 1\r\nx\r\n" * 20 + b"mn\r\n"
+        check_waits(node, b"(fsync)", 20, lambda: conn.ask(writes, b"MN\r\n"))
+
+
+def waits_for_flash_count():
+    with flashing.node() as node, node.conn() as conn:
+        keys = flashing.fill(conn, 100)
+        ctl(node, "config", "set", "slow_log", "100us")
+        gets = b"get %s\r\n" % b" ".join(keys[:50])
+        check_waits(node, b"(flash)", 50, lambda: conn.ask(gets, b"END\r\n"))
+        appends = (b"append %s 0 0 1\r\nx\r\n" % key for key in keys[50:])
+        before = conn.stats(b"apps")["count"]
+        for line in appends:
+            conn.ask(line)
+        tap.is_(int(conn.stats(b"apps")["count"]) - int(before), 50, "blocked commands count once")
+
+
+def redis_errors_count():
+    port = free_ports(1)[0]
+    with Server(f"--resp-port={port}") as node, socket.create_connection(("127.0.0.1", port)) as s:
+        for line in b"SET k text", b"INCR k", b"NOSUCH", b"PING":
+            s.sendall(line + b"\r\n")
+            s.recv(1000)
+        tap.is_(status(node)["errors"], 2, "an unknown command is an error too")
+
+
+def gateway_without_clients_rests():
+    with site() as (_, gateway):
+        tasks = pathlib.Path(f"/proc/{gateway.pid}/task").iterdir()
+        (task,) = (one for one in tasks if (one / "comm").read_text() == "mp-pause\n")
+
+        def rests():
+            before = (task / "schedstat").read_text()
+            return not wait_until(lambda: (task / "schedstat").read_text() != before, 1.5)
+
+        tap.ok(wait_until(rests), "the thread that notices pauses does not wake up")
 
 
 def monitoring_is_no_client():
@@ -143,7 +213,12 @@ if __name__ == "__main__":
             retried_command_names_the_first_node,
             paused_replica_is_named,
             paused_gateway_blames_no_node,
+            pause_is_listed_for_direct_clients,
             single_node_notices_its_pause,
+            waits_for_fsync_count,
+            waits_for_flash_count,
+            redis_errors_count,
+            gateway_without_clients_rests,
             monitoring_is_no_client,
         ]
     )

@@ -108,7 +108,6 @@ report_check(struct slice body)
     struct gateway_report r;
     size_t len;
 
-    apps_check(body);
     if (gateway_codec_read(body, &r)) {
         assert(!strpbrk(r.name, " \r\n") && !strpbrk(r.zone, " \r\n") &&
                !strpbrk(r.release, " \r\n"));
@@ -177,6 +176,7 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 
     s = (struct script){ .in = { bytes, len }, .now = STATES_START };
     replies_peek(slice_of((const char *)bytes, len));
+    apps_check(slice_of((const char *)bytes, len));
     settings_defaults(&s.settings);
     if (frames_u8(&s.in) & 1) {
         assert(!keyring_install(&keys, key, s.now));

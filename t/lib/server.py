@@ -168,14 +168,17 @@ class Server:
             yield
             c.ask(b"debugtime r\r\n")
 
-    def stderr(self):
-        """What the server has printed so far."""
+    def stderr(self, pauses=False):
+        """What the server has printed so far.  A busy machine may pause it at any time, so the
+        lines about that are left out unless asked for."""
+        pause = (b"paused for about", b"continued by SIGCONT")
         with open(self.stderr_path, "rb") as errors:
-            return errors.read().decode("utf-8", "replace")
+            lines = [line for line in errors if pauses or not any(p in line for p in pause)]
+        return b"".join(lines).decode("utf-8", "replace")
 
     def logs(self, text):
         """Waits until stderr has the text.  A thread writes the log, later than the replies."""
-        return wait_until(lambda: text in self.stderr(), self.log_wait)
+        return wait_until(lambda: text in self.stderr(pauses=True), self.log_wait)
 
     def status(self, name):
         """One number of /proc/PID/status, such as VmRSS (kB)."""

@@ -88,8 +88,9 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
     return e ? e : app_sum_ask(l, &r->first, &r->why);
 }
 
-void
-app_sum_of_poll(const struct member_poll *poll, struct app_sum *ret)
+/* is_new: this program has just connected, so the last report of its gateway does not count it. */
+static void
+sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
 {
     bool asks_gateway = slice_is(stat_rows_find(poll->cluster, "gateway"), "yes");
     struct member_reply own = { .is_self = true };
@@ -107,7 +108,7 @@ app_sum_of_poll(const struct member_poll *poll, struct app_sum *ret)
         ret->is_of_gateway =
             server_add(ret, &delays, poll->link->address, stat_query_of(&own.first));
     }
-    ret->gateway_connections -= asks_gateway && ret->gateway_connections > 0;
+    ret->gateway_connections -= asks_gateway && !is_new && ret->gateway_connections > 0;
     ret->connections += ret->gateway_connections;
     for (size_t at = 0; at < delays.len; at += sizeof ret->delay) {
         const struct app_sum_delay *d = (const void *)(delays.ptr + at);
@@ -119,6 +120,12 @@ app_sum_of_poll(const struct member_poll *poll, struct app_sum *ret)
     }
     buf_free(&own.first);
     buf_free(&delays);
+}
+
+void
+app_sum_of_poll(const struct member_poll *poll, struct app_sum *ret)
+{
+    sum_make(poll, false, ret);
 }
 
 static bool
@@ -137,7 +144,7 @@ app_sum_fetch(struct member_poll *poll, struct app_sum *ret)
     poll->skips = member_is_down;
     poll->ask = member_ask;
     if (!member_poll_run(poll, &ignored)) {
-        app_sum_of_poll(poll, ret);
+        sum_make(poll, true, ret);
     }
     member_poll_fini(poll);
 }

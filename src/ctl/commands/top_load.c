@@ -166,6 +166,13 @@ slow_add(struct top_load *t, const char *node, const struct listed_member *entry
     t->failed = t->failed || !buf_add(&t->slow, &one, sizeof one);
 }
 
+/* True for "(pause)" and the like, which never have a key. */
+static bool
+command_is_wait(struct slice command)
+{
+    return command.len > 0 && command.ptr[0] == '(';
+}
+
 void
 top_load_add(struct top_load *t, const char *name, struct slice rows)
 {
@@ -185,7 +192,7 @@ top_load_add(struct top_load *t, const char *name, struct slice rows)
             t->lacks_slow_keys |= slice_is(logged, "no") &&
                                   slice_is(member_list_value(&entry, "key"), "-") &&
                                   slice_is(member_list_value(&entry, "primary"), "-") &&
-                                  !slice_is(member_list_value(&entry, "command"), "(pause)");
+                                  !command_is_wait(member_list_value(&entry, "command"));
         }
     }
 }

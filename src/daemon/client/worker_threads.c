@@ -21,6 +21,7 @@
 #include "node/auth/auth_lookup.h"
 #include "node/auth/login_check.h"
 #include "node/core/app_stats.h"
+#include "node/core/own_wait.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_admit.h"
 #include "node/node_setup.h"
@@ -297,19 +298,24 @@ thread_turn_end(void *arg)
 }
 
 static __attribute__((noinline)) void
-thread_rest_in_cluster(struct thread *t, usec_t took)
+thread_rest_with_waits(struct thread *t, usec_t took)
 {
     struct worker *w = t->worker;
-    uint32_t direct = worker_direct_commands(w);
 
     if (w->slow->count > 0 ||
         (took >= SLOW_MIN && (slow_commands_is(w, took) || took >= APP_STATS_DELAY_MIN))) {
         slowlog_turn(&t->slowlog, w, took);
     }
-    w->indirect = 0;
-    if (direct > 0) {
-        hist_add(&w->latency->direct, (uint64_t)took, direct);
+    if (w->unblocked > 0) {
+        own_wait_unblocked(w, took);
     }
+    if (w->indirect > 0) {
+        uint32_t all = worker_key_commands(w);
+
+        hist_add(&w->latency->indirect, (uint64_t)took, w->indirect < all ? w->indirect : all);
+        w->indirect = 0;
+    }
+    w->is_plain_turn = w->peers == NULL;
 }
 
 /* Runs after all replies of a loop iteration are sent. */
@@ -318,8 +324,8 @@ thread_rest(void *arg, usec_t took)
 {
     struct thread *t = arg;
 
-    if (t->worker->peers != NULL) {
-        thread_rest_in_cluster(t, took);
+    if (!t->worker->is_plain_turn) {
+        thread_rest_with_waits(t, took);
     } else if (took >= SLOW_MIN) {
         slowlog_turn(&t->slowlog, t->worker, took);
     }

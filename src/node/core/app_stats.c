@@ -16,6 +16,7 @@ struct app_stats {
 
     struct spin lock; /* protects the rest */
     struct app_counts of_gateways;
+    struct app_counts highest; /* of all totals so far */
     struct app_counts past[STEPS];
     unsigned oldest; /* index in past */
     struct app_clients clients;
@@ -46,10 +47,25 @@ counts_subtract(struct app_counts *c, const struct app_counts *earlier)
     }
 }
 
+/* A worker writes `indirect` before kind[], and it is read after. So a total may briefly be too
+ * low, even below 0. This keeps it from falling. */
+static void
+total_raise(struct app_stats *a, struct app_counts *total)
+{
+    spin_lock(&a->lock);
+    for (unsigned i = 0; i < APP_COUNTERS; i++) {
+        if ((int64_t)(total->value[i] - a->highest.value[i]) > 0) {
+            a->highest.value[i] = total->value[i];
+        }
+    }
+    *total = a->highest;
+    spin_unlock(&a->lock);
+}
+
 void
 app_stats_total(const struct node *n, struct app_counts *ret)
 {
-    bool is_alone = !settings_has_cluster(n->settings);
+    struct app_counts indirect = { 0 };
 
     spin_lock(&n->apps->lock);
     *ret = n->apps->of_gateways;
@@ -59,18 +75,18 @@ app_stats_total(const struct node *n, struct app_counts *ret)
         const struct metrics *m = &n->workers[i]->metrics;
         const struct latency *l = n->workers[i]->latency;
 
-        for (unsigned kind = LATENCY_GET; is_alone && kind < LATENCY_TURN_KINDS; kind++) {
+        for (unsigned kind = LATENCY_GET; kind < LATENCY_COMMAND_KINDS; kind++) {
             counts_add_latency(ret, &l->kind[kind]);
         }
-        if (!is_alone) {
-            counts_add_latency(ret, &l->direct);
-            counts_add_latency(ret, &l->kind[LATENCY_FORWARDED]);
-        }
+        counts_add_latency(ret, &l->waited);
+        counts_add_latency(&indirect, &l->indirect);
         ret->value[APP_ERRORS] +=
             (uint64_t)metric_get(m, M_SESSION_ERRORS) + n->workers[i]->deferred_errors;
         ret->value[APP_UNANSWERED] +=
             (uint64_t)(metric_get(m, M_FORWARD_MISSES) + metric_get(m, M_FORWARD_ERRORS));
     }
+    counts_subtract(ret, &indirect);
+    total_raise(n->apps, ret);
 }
 
 void

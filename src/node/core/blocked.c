@@ -35,6 +35,15 @@ reason_has_queue(enum blocked_reason reason)
            reason != BLOCKED_FLASH_VALUE;
 }
 
+/* False for a peer, which times its commands itself. */
+static bool
+waits_for_disk(const struct client *client)
+{
+    return (client->blocked == BLOCKED_WAL || client->blocked == BLOCKED_FLASH_ROOM ||
+            client->blocked == BLOCKED_FLASH_VALUE) &&
+           client->protocol != CLIENT_PEER;
+}
+
 static void
 blocked_clear(struct client *client)
 {
@@ -51,6 +60,9 @@ blocked_begin(struct client *client, enum blocked_reason reason)
 
     assert(!reason_has_queue(client->blocked));
     client->blocked = reason;
+    if (waits_for_disk(client)) {
+        client->active = w->now; /* its command has arrived */
+    }
     if (reason_has_queue(reason)) {
         queue_add(&w->queues.blocked[reason], QUEUE_BLOCKED, client);
         metric_add(&w->metrics, M_JOURNAL_WAITS, reason == BLOCKED_WAL);
@@ -60,6 +72,13 @@ blocked_begin(struct client *client, enum blocked_reason reason)
 void
 blocked_end(struct client *client)
 {
+    if (waits_for_disk(client)) {
+        struct worker *w = client->worker;
+
+        w->unblocked++;
+        w->unblocked_usec += w->now - client->active;
+        w->is_plain_turn = false;
+    }
     /* An incomplete request needs a read first. */
     client->work = client->blocked != BLOCKED_BUFFER;
     blocked_clear(client);

@@ -37,9 +37,9 @@ struct latency {
     /* The longest iteration, indexed by its slowest command; OPS: no command. Iterations below
      * HIST_EXACT are not recorded here. */
     _Atomic uint64_t longest[OPS + 1];
-    /* In a cluster: commands with a key that were executed for this node's own clients. A command
-     * of a peer is timed there, and one that waits for replicas when it ends. Not in a sum. */
-    struct hist direct;
+    /* These turn kind[] into what this node's own clients have waited. Not in a sum. */
+    struct hist indirect; /* to subtract: commands of peers, and those with a further wait */
+    struct hist waited;   /* to add: the latter, with their wait for replicas, flash or the log */
 };
 
 /* Upper bounds of the cumulative buckets that are reported, in usec. */

@@ -139,6 +139,9 @@ struct worker {
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */
     _Atomic uint64_t      deferred_errors; /* error replies that M_SESSION_ERRORS lacks */
+    bool                  is_plain_turn; /* standalone, and no command of this iteration waits */
+    uint32_t              unblocked;  /* clients that a disk has blocked until this iteration */
+    usec_t                unblocked_usec; /* the sum of their waits */
     struct metrics        forwarded;  /* outcomes at a gateway: node/forward/outcomes.h */
 };
 

@@ -1,5 +1,6 @@
 #include "node/flash/flash_reply.h"
 #include "node/core/bulkq.h"
+#include "node/core/own_wait.h"
 #include "node/flash/flash.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
@@ -17,6 +18,7 @@ struct flash_reply {
     struct flash_held *held;  /* has it until it is read or dropped; else NULL */
     struct flash_reply *next; /* there */
     uint64_t pulled;          /* bytes that the other node has asked for; then it is being read */
+    usec_t asked;             /* 0: the command is timed elsewhere */
     bool is_hot;
     enum count count;
     uint16_t head_len, tail_len, miss_len;
@@ -133,6 +135,7 @@ reply_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         flash_read_restore(w, read, value)) {
         flash_admit_note_growth(w, value.len);
     }
+    own_wait_end_disk(w, "(flash)", w->now - reply->asked, reply->asked != 0);
     get_count(w, reply->count, reply->deferred.client != NULL ? how : FLASH_READ_CANCELLED);
     if (reply->deferred.client != NULL && reply->pulled > 0) {
         held_send(w, reply, how);
@@ -197,6 +200,7 @@ flash_reply_suspend(struct client *client, const struct deferred_target *target,
     reply->read.is_urgent = is_only;
     reply->held = NULL;
     reply->pulled = 0;
+    reply->asked = 0;
     reply->is_hot = r->is_hot;
     reply->count = count_of(c);
     reply->head_len = (uint16_t)head;
@@ -233,6 +237,10 @@ flash_reply_defer(struct client *client, const struct deferred_target *target,
     if (reply == NULL) {
         return reply_miss(w, c, r);
     }
+    if (target == NULL) {
+        reply->asked = w->now;
+        own_wait_begin(w, 1);
+    }
     flash_read_start(w, &reply->read);
     return true;
 }
@@ -254,6 +262,7 @@ held_add(struct client *peer, struct flash_held *held, const struct deferred_tar
         reply->is_hot = like->is_hot;
         reply->count = like->count;
         reply->pulled = 0;
+        reply->asked = 0;
         reply->held = held;
         reply->next = *bucket;
         *bucket = reply;

@@ -2,6 +2,7 @@
 #include "cluster/view_quorum.h"
 #include "node/core/deferred.h"
 #include "node/core/delay_cause.h"
+#include "node/core/own_wait.h"
 #include "node/flash/flash_reply.h"
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"
@@ -65,7 +66,7 @@ held_end(struct worker *w, struct held_reply *held)
     struct deferred_text text = { .head = slice_of(held->text + held->good_len, held->bad_len) };
 
     if (held->asked != 0) {
-        hist_record(&w->latency->direct, (uint64_t)(w->now - held->asked));
+        own_wait_end(w, "(replicas)", w->now - held->asked, 1);
     }
     if (held->failed) {
         w->deferred_errors++;
@@ -228,7 +229,7 @@ replica_wait_hold(struct exec_ctx *x, const struct command *c, struct reply *r,
     if (held) {
         held_start(x, held);
         held->asked = target->is_peer ? 0 : x->worker->now;
-        x->worker->indirect += !target->is_peer;
+        own_wait_begin(x->worker, !target->is_peer);
         return true;
     }
     /* No replica was reachable, or there is no memory to wait. */

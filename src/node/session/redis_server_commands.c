@@ -567,6 +567,8 @@ redis_server_command(struct client *d, const struct command *c, const struct res
     }
     if (!o.good) {
         r.code = RPL_NO_MEMORY;
+    } else if (w->blob.len > 0 && w->blob.ptr[0] == '-') {
+        w->deferred_errors++;
     }
     r.value = slice_of(w->blob.ptr, w->blob.len);
     r.value_len = (uint32_t)w->blob.len;

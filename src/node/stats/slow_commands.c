@@ -45,7 +45,7 @@ history_add(const struct worker *w, const struct slow_commands_note *n)
     struct slow_commands_history *h = w->node->slow_history;
 
     /* With a low slow_log, the program that reads the history would displace all else. */
-    if ((n->op == OP_STATS && n->took <= SLOW_COMMANDS_USUAL) || !spin_try(&h->lock)) {
+    if ((n->op == OP_STATS && n->took <= OWN_WAIT_SLOW_USUAL) || !spin_try(&h->lock)) {
         return;
     }
     struct slow_commands_note *last = &h->note[(h->count - 1) % SLOW_COMMANDS_KEPT];

@@ -8,12 +8,11 @@
  * All calls: the worker's thread.  Tested in t/system/inside.py.
  */
 #pragma once
-#include "node/core/worker.h"
+#include "node/core/own_wait.h"
 #include "types/cluster.h"
 
 #define SLOW_COMMANDS_NOTES 16 /* per loop iteration; more are only counted */
 #define SLOW_COMMANDS_KEPT  16u
-#define SLOW_COMMANDS_USUAL (10 * USEC_PER_MSEC) /* the limit without slow_log */
 
 struct slow_commands_note {
     usec_t   ended; /* steady time */
@@ -56,17 +55,8 @@ void slow_commands_forwarded(struct worker *w, const struct command *c, node_id 
 /* True if there is room for one more; else it is counted. */
 bool slow_commands_has_room(struct worker *w);
 
-/* Returns the duration above which a command is slow. */
-static inline usec_t
-slow_commands_limit(const struct worker *w)
-{
-    usec_t limit = SETTINGS_LIVE(w->node->settings->log.slow_log);
-
-    return limit != 0 ? limit : SLOW_COMMANDS_USUAL;
-}
-
 static inline bool
 slow_commands_is(const struct worker *w, usec_t took)
 {
-    return took > slow_commands_limit(w);
+    return took > own_wait_slow_limit(w);
 }

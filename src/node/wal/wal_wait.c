@@ -1,7 +1,6 @@
 #include "node/wal/wal_wait.h"
-#include "node/core/app_stats.h"
 #include "node/core/deferred.h"
-#include "node/core/delay_cause.h"
+#include "node/core/own_wait.h"
 #include "node/wal/wal_buffer.h"
 
 #include <assert.h>
@@ -11,6 +10,8 @@ struct wal_wait {
     struct wal_wait *next;
     uint64_t         position; /* in the log buffer: at creation, later after the last change */
     usec_t           began;
+    uint32_t         before;   /* worker_direct_commands() at creation */
+    uint32_t         commands; /* that it times; 0 if they count as forwarded, here or at a peer */
 };
 
 bool
@@ -44,6 +45,8 @@ wait_new(struct client *client, struct replyq_segment *slot)
 
     if (wait) {
         wait->position = wal_buffer_position(w->node->wal, w->index);
+        wait->before = worker_direct_commands(w);
+        wait->commands = 0;
     }
     return wait;
 }
@@ -89,6 +92,7 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
     }
     g->position = position;
     g->began = w->now;
+    own_wait_begin(w, g->commands);
     g->next = NULL;
     if (w->wal_waits.last) {
         w->wal_waits.last->next = g;
@@ -96,15 +100,6 @@ wal_wait_close(struct worker *w, struct wal_wait *g)
         w->wal_waits.first = g;
     }
     w->wal_waits.last = g;
-}
-
-/* Reports a long wait of a client. A peer times its commands itself. */
-static void
-wait_note(const struct worker *w, const struct wal_wait *g)
-{
-    if (w->now - g->began >= APP_STATS_DELAY_MIN && g->deferred.client->protocol != CLIENT_PEER) {
-        delay_cause_note_own(w->node, APP_CAUSE_NODE, w->now, w->now - g->began);
-    }
 }
 
 /* Releases the replies to writes that are on disk. In read-only mode the outcome of unsynced
@@ -119,7 +114,7 @@ waits_release(struct worker *w)
         struct client *d = g->deferred.client;
 
         if (d && wal_buffer_is_synced(wal, w->index, g->position)) {
-            wait_note(w, g);
+            own_wait_end_disk(w, "(fsync)", w->now - g->began, g->commands);
             deferred_release(&g->deferred);
             blocked_wake(d);
         } else if (d && !d->aborted) {
@@ -165,6 +160,9 @@ wal_wait_end_turn(struct client *d)
     struct wal_wait *g = w->wal_waits.now;
     bool waited = d->blocked == BLOCKED_ROOM || d->blocked == BLOCKED_REPLIES;
 
+    if (g && d->protocol != CLIENT_PEER && worker_direct_commands(w) > g->before) {
+        g->commands = worker_direct_commands(w) - g->before;
+    }
     w->wal_waits.now = NULL;
     wal_wait_close(w, g);
     if (waited && !client_awaits_event(d)) {

@@ -5,6 +5,8 @@
 #include "node/wal/wal_wait.h"
 #include "drive.h"
 #include "node/core/app_stats.h"
+#include "node/core/client.h"
+#include "node/core/own_wait.h"
 #include "udp_client.h"
 #include "node/session/session.h"
 #include "node/wal/wal_buffer.h"
@@ -133,6 +135,27 @@ Test(wal_wait, slow_fsync_is_a_delay_of_this_node)
     sync_all();
     cr_assert(eq(u32, app_stats_delays(n.node->apps, "self", n.now, delay), 1));
     cr_expect(eq(i64, delay[0].took, USEC_PER_SEC));
+    cr_expect(eq(u64, hist_sum(&n.worker->latency->waited), USEC_PER_SEC));
+    drive_fini(&d);
+    drive_node_fini(&n);
+}
+
+Test(wal_wait, time_blocked_by_the_log_counts_for_the_command)
+{
+    struct drive d;
+
+    begin(false);
+    client(&d);
+    struct client blocked = { .worker = n.worker, .protocol = CLIENT_TEXT };
+
+    n.worker->now = n.now;
+    blocked_begin(&blocked, BLOCKED_WAL);
+    n.worker->now = n.now += USEC_PER_SEC;
+    blocked_end(&blocked);
+    say(&d, "set k 0 0 1\r\nv\r\n");
+    own_wait_unblocked(n.worker, 7);
+    cr_expect(eq(u64, hist_sum(&n.worker->latency->waited), USEC_PER_SEC + 7));
+    cr_expect(eq(u32, worker_direct_commands(n.worker), 0));
     drive_fini(&d);
     drive_node_fini(&n);
 }
