@@ -74,7 +74,8 @@ def top_names_clients_and_keys(cluster):
             text = ctl(node, "top", "--count", "1")[1]
             return re.search(r"(?s)distinct keys.*127\.0\.0\.3.*SLOW.*\n\w+ +video", text)
 
-        tap.ok(wait_until(is_listed, AGREE), "and shows the last slow commands")
+        # Slower commands of the earlier load lead the list for a minute.
+        tap.ok(wait_until(is_listed, 60 + AGREE), "and shows the last slow commands")
         greedy.ask(b"delete video\r\n")
 
 
