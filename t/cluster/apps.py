@@ -174,6 +174,18 @@ def waits_for_flash_count():
         tap.is_(int(conn.stats(b"apps")["count"]) - int(before), 50, "blocked commands count once")
 
 
+def slow_upload_has_its_key():
+    with Server("--slow-log=100us", "-t", "1") as node, node.conn() as conn:
+
+        def is_listed():
+            conn.send(b"set video 0 0 900000\r\n")
+            node.once(b"version\r\n")
+            conn.ask(bytes(900000) + b"\r\n")
+            return b":key video" in conn.ask(b"stats apps\r\n", b"END\r\n")
+
+        tap.ok(wait_until(is_listed), "a value that arrives after its line")
+
+
 def redis_errors_count():
     port = free_ports(1)[0]
     with Server(f"--resp-port={port}") as node, socket.create_connection(("127.0.0.1", port)) as s:
@@ -217,6 +229,7 @@ if __name__ == "__main__":
             single_node_notices_its_pause,
             waits_for_fsync_count,
             waits_for_flash_count,
+            slow_upload_has_its_key,
             redis_errors_count,
             gateway_without_clients_rests,
             monitoring_is_no_client,

@@ -6,6 +6,7 @@
 #include "node/forward/admit.h"
 #include "node/forward/remote.h"
 #include "node/stats/client_load.h"
+#include "node/stats/slow_commands.h"
 
 #include <assert.h>
 
@@ -127,6 +128,9 @@ upload_execute(struct client *d, const struct command *c, uint16_t target, struc
 {
     struct reply r = { 0 };
 
+    if (__builtin_expect(d->worker->names, 0)) { /* its line came in an earlier iteration */
+        slow_commands_name(d->worker, c);
+    }
     if (item && target != ROUTE_HERE) {
         if (c->value_len > PEER_INLINE_MAX) {
             remote_send_chunked(d, c, target, item);
