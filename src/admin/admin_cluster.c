@@ -12,11 +12,11 @@
 static void
 put_plain_rows(struct json *j, struct slice rows, const char *but)
 {
-    struct slice name, value;
+    struct slice name, value, verdict = member_list_sync_status(rows);
 
     while (stat_rows_next(&rows, &name, &value)) {
         if (!memchr(name.ptr, ':', name.len) && !slice_is(name, but)) {
-            stat_json_put_row(j, name, value);
+            stat_json_put_row(j, name, slice_is(name, "in_sync") ? verdict : value);
         }
     }
 }

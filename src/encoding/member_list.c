@@ -117,3 +117,22 @@ member_list_count_holders(struct slice reply)
     }
     return count;
 }
+
+struct slice
+member_list_sync_status(struct slice reply)
+{
+    struct slice verdict = stat_rows_find(reply, "sync_status");
+    struct slice skew = stat_rows_find(reply, "clock_skew"), rest = reply;
+    struct listed_member m;
+
+    if (verdict.len > 0) {
+        return verdict;
+    }
+    /* Up to 0.3.0, a server leaves dead members and clocks out. */
+    while (member_list_next(&rest, &m)) {
+        if (member_list_is_replaced(&m) && !member_list_is_superseded(&m)) {
+            return SLICE("no");
+        }
+    }
+    return skew.len > 0 && !slice_is(skew, "0") ? SLICE("no") : stat_rows_find(reply, "in_sync");
+}

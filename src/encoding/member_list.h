@@ -43,3 +43,5 @@ bool member_list_is_superseded(const struct listed_member *m);
 bool member_list_is_witness(const struct listed_member *m);
 /* Returns the number of members that are neither down nor witnesses. */
 size_t member_list_count_holders(struct slice reply);
+/* Returns "all" if the cluster is in sync, else "no"; empty if the reply is not of a cluster. */
+struct slice member_list_sync_status(struct slice reply);

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Tests that the tools agree about "in sync", and name a node's state and fullness plainly."""
 
+import json
 import os
 import re
 import subprocess
@@ -17,7 +18,8 @@ from server import Server, program_exists, wait_until  # noqa: E402
 
 def verdicts(server):
     return {server.ctl("sync-status")[0] == 0, "not in sync" not in server.ctl("status")[1],
-            server.cluster()["in_sync"] == "all",
+            server.cluster()["sync_status"] == "all",
+            json.loads(server.ctl("status", "--json")[1])["in_sync"] == "all",
             web.ask(server, "GET", "/cluster")[2]["in_sync"] == "all",
             b"\nmagpie_cluster_in_sync 1" in web.ask(server, "GET", "/metrics")[2]}
 
@@ -43,6 +45,7 @@ def dead_node_outside_the_ring_has_one_verdict():
         for server in c.node(0), gateway:
             tap.ok(wait_until(server.has_settled, AGREE), "the replicas are back")
             tap.is_(verdicts(server), {False}, "all say no")
+            tap.is_(server.cluster()["in_sync"], "all", "programs wait for this row after a death")
         text = on_terminal(gateway, "nodes")
         tap.is_(re.findall(r"^n\d +([a-z ]+?) +\d", text, re.M), ["serving", "serving", "dead"],
                 "one state on a terminal", text)

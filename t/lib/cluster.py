@@ -114,9 +114,8 @@ class Node(Server):
             return c.stats(b"cluster")
 
     def has_settled(self):
-        """True if no copy is missing, even with dead members. Up to 0.3.0, in_sync says that."""
-        rows = self.cluster()
-        return rows["in_sync"] == "all" or rows.get("settled") == "yes"
+        """True if no copy is missing, even with dead members."""
+        return self.cluster()["in_sync"] == "all"
 
     def ctl(self, *words):
         """Runs magpiectl against the node.  Returns the exit code and all output."""

@@ -63,8 +63,6 @@ def wrong_clock(ahead, victim):
     """Node 2 has a wrong clock while clients write."""
     with Machines(3, clocks={2: ahead}, write_levels="all:=all") as c:
         c.synced()
-        c.until(lambda: all(rows["clock_skew"] != "0" and rows["in_sync"] == "all"
-                            for rows in (n.cluster() for n in c.running())), "in sync while empty")
         values = store(c.node(0), records(b"during", 100), 1000)
         strict = records(b"all:", 100)
         tap.ok(len(write(c.node(0), strict)) < len(strict), "a refused copy fails level all")

@@ -84,7 +84,8 @@ function copies({ member, lists, error, rates }) {
     const {
         ready,
         copying,
-        in_sync: inSync,
+        in_sync: settled,
+        sync_status: inSync = settled,
         copied_records: copied,
         confirmed_records: kept,
     } = lists.cluster?.now ?? {};

@@ -158,7 +158,7 @@ nodes_say(struct subcommand_call *c, struct slice rows, const struct text_table 
     json_put_bool(&s.json, "cluster", rows.len > 0);
     if (rows.len > 0) {
         stat_json_put(&s.json, "name", stat_rows_find(rows, "name"));
-        stat_json_put(&s.json, "in_sync", stat_rows_find(rows, "in_sync"));
+        stat_json_put(&s.json, "in_sync", member_list_sync_status(rows));
         stat_json_put(&s.json, "replicas", stat_rows_find(rows, "replicas"));
     }
     text_table_json(&s.json, "members", t);

@@ -305,7 +305,7 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
     uint64_t alive = stat_query_number(rows, "alive");
-    bool is_in_sync = slice_is(stat_rows_find(rows, "in_sync"), "all");
+    bool is_in_sync = slice_is(member_list_sync_status(rows), "all");
     enum copies_text_keys keys = copies_text_parse(stat_rows_find(rows, "partial_copies"));
     char copies[COPIES_TEXT_MAX], text[PREFIX_POLL_TEXT_MAX];
 
@@ -437,7 +437,7 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
         "rejected_connections",
     };
     static const char *const of_cluster[] = {
-        "self", "name", "phase", "in_sync", "ready", "partial_copies", "surviving_hits",
+        "self", "name", "phase", "ready", "partial_copies", "surviving_hits",
         "worst_node", "gateway", "gateways", "problem", "unprotected", "critical_zone",
     };
     static const char *const counts[] = { "alive", "members", "replicas" };
@@ -471,6 +471,9 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     json_put_bool(&s.json, "cluster", cluster.len > 0);
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         stat_json_put(&s.json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
+    }
+    if (cluster.len > 0) {
+        stat_json_put(&s.json, "in_sync", member_list_sync_status(cluster));
     }
     for (size_t i = 0; cluster.len > 0 && i < sizeof counts / sizeof *counts; i++) {
         stat_json_put(&s.json, counts[i],

@@ -28,7 +28,7 @@ struct round {
     struct member_poll    poll;     /* its link is to the server that the user named */
     struct buf            cluster;  /* that server's "stats cluster" */
     struct buf            report;   /* "STAT name client problem" for each node not in sync */
-    const char           *row, *yes; /* the verdict that it asks for, and its good value */
+    bool                  asks_settled; /* dead members and clocks do not count */
     size_t                replaced; /* dead members without a ring entry, unless superseded */
     size_t                nodes;    /* members that are not superseded */
     enum copies_text_keys keys;     /* by all members that have answered */
@@ -110,8 +110,10 @@ rings_differ(struct slice a, struct slice first)
 static bool
 answer_confirms(const struct round *r, struct slice a)
 {
-    return says(a, r->row, r->yes) && !rings_differ(a, r->poll.cluster) &&
-           !settings_differ(a, r->poll.cluster);
+    bool is_yes = r->asks_settled ? says(a, "settled", "yes")
+                                  : slice_is(member_list_sync_status(a), "all");
+
+    return is_yes && !rings_differ(a, r->poll.cluster) && !settings_differ(a, r->poll.cluster);
 }
 
 /* Describes the problem that a node reports about itself; empty if there is none. */
@@ -244,8 +246,7 @@ static struct round
 round_of(struct text_client *l, const struct connector *members)
 {
     return (struct round){ .poll = { .link = l, .connector = members, .timeout = l->timeout,
-                                     .skips = member_is_down, .ask = member_ask },
-                           .row = "in_sync", .yes = "all" };
+                                     .skips = member_is_down, .ask = member_ask } };
 }
 
 static void
@@ -299,8 +300,7 @@ cmd_sync_status_is_settled(struct text_client *l, size_t nodes)
     struct round r = round_of(l, l->way);
     bool all = false;
 
-    r.row = "settled";
-    r.yes = "yes";
+    r.asks_settled = true;
     all = !round_run(&r, &all, NULL) && all && r.nodes - r.replaced == nodes;
     round_fini(&r);
     return all;

@@ -193,19 +193,6 @@ links_judge(struct walk *k, const struct node *n, unsigned workers)
     }
 }
 
-/* True if clocks differ and the node has items. A new cluster may form before NTP has run. */
-static bool
-skew_is_a_risk(const struct node *n)
-{
-    struct metrics_sum m;
-
-    if (atomic_load(&n->skew.peer) == 0) {
-        return false;
-    }
-    node_metrics(n, &m);
-    return m.value[M_CURR_ITEMS] > 0;
-}
-
 static struct sync_verdict
 verdict_decide(struct walk *k, const struct node *n, enum agreement_state settings)
 {
@@ -223,7 +210,8 @@ verdict_decide(struct walk *k, const struct node *n, enum agreement_state settin
         fault_add(s, SYNC_FAULT_BUSY, 0);
     }
     s->is_settled = s->fault == SYNC_FAULT_NONE && k->others_agree;
-    s->is_in_sync = s->is_settled && view_dead_count(v) == 0 && !k->has_skew && !skew_is_a_risk(n);
+    s->is_in_sync =
+        s->is_settled && view_dead_count(v) == 0 && !k->has_skew && atomic_load(&n->skew.peer) == 0;
     if (k->members && v->self != VIEW_NO_NODE) {
         k->members[v->self].fault = s->fault;
         k->members[v->self].peer = sync_fault_phrase(s->fault) ? s->peer : 0;
@@ -290,7 +278,7 @@ sync_verdict_report(struct worker *w, struct peer_pong *pong)
     }
     lag_ms = (w->now - r->replicated_at + USEC_PER_MSEC - 1) / USEC_PER_MSEC;
     pong->fault = (uint16_t)r->fault;
-    pong->has_skew = skew_is_a_risk(w->node);
+    pong->has_skew = atomic_load(&w->node->skew.peer) != 0;
     pong->concerns = r->peer;
     pong->ring = (uint32_t)w->view->ring_digest;
     pong->lag_ms = lag_ms < UINT32_MAX ? (uint32_t)lag_ms : UINT32_MAX;

@@ -64,3 +64,21 @@ Test(member_list, a_member_is_called_by_name_id_or_address)
     cr_expect(member_list_is_called(&m, SLICE("127.0.0.1:1")));
     cr_expect(not(member_list_is_called(&m, SLICE("birds"))));
 }
+
+Test(member_list, verdict_of_an_older_server_includes_dead_members_and_clocks)
+{
+#define DEAD "STAT in_sync all\r\nSTAT 1:state dead\r\nSTAT 1:place -\r\n"
+    static const char *const row[][2] = {
+        { "STAT sync_status no\r\nSTAT in_sync all\r\n", "no" },
+        { "STAT in_sync all\r\nSTAT clock_skew 0\r\n", "all" },
+        { "STAT in_sync all\r\nSTAT clock_skew -9\r\n", "no" },
+        { DEAD, "no" },
+        { DEAD "STAT 1:superseded yes\r\n", "all" },
+    };
+
+    for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
+        struct slice reply = slice_of(row[i][0], strlen(row[i][0]));
+
+        cr_expect(slice_is(member_list_sync_status(reply), row[i][1]), "row %zu", i);
+    }
+}
