@@ -472,14 +472,12 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
         stat_json_put(&s.json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
     }
-    if (cluster.len > 0) {
-        stat_json_put(&s.json, "in_sync", member_list_sync_status(cluster));
-    }
     for (size_t i = 0; cluster.len > 0 && i < sizeof counts / sizeof *counts; i++) {
         stat_json_put(&s.json, counts[i],
                       has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
     }
     if (cluster.len > 0) {
+        stat_json_put(&s.json, "in_sync", member_list_sync_status(cluster));
         prefix_poll_keys_json(&st->keys, &s.json);
         release_text_say(&s, cluster);
         settings_text_say(&s.json, cluster);
