@@ -80,6 +80,8 @@ def load(node):
                 hits = set(re.findall(rb"VALUE (\S+)", found))
                 compressing.store(conn, [(key, b"x" * 2000) for key in images if key not in hits]
                                   + rng.sample(USERS, 20) + USERS[1:2])
+                if b"state unknown" in conn.ask(b"explain session:42\r\n", b"END\r\n"):
+                    conn.set(b"session:42", b"x" * 2000)  # to be evicted again
 
     thread = threading.Thread(target=run)
     thread.start()
@@ -101,7 +103,8 @@ def shape(line):
 def usage_reports_look_as_shown(home):
     """Each line of the page needs a line of the same shape in the real output."""
     session = "".join(pages.blocks("doc/usage.md", "console"))
-    with Cluster(3, "-m", 4, node_id="cache-%d", slow_log="1us") as c, load(c.node(0)):
+    settings = {"node_id": "cache-%d", "slow_log": "1us", "write_levels": "session:=all"}
+    with Cluster(3, "-m", 4, **settings) as c, load(c.node(0)):
         fill(c, USERS)
         for command, shown in re.findall(r"^\$ (.*)\n((?:(?!\$ ).*\n)*)", session, re.M):
             said = {}
