@@ -100,7 +100,7 @@ def series(nodes, end=END, target=STATIC):
             family, _, labels = name.rstrip("}").partition("{")
             minutes = range(LAST + 1)
             if re.search(r"_(total|bucket)$", family) and during.get("up", 1):
-                grows = during.get(name, 0) - before.get(name, 0)
+                grows = max(0, during.get(name, 0) - before.get(name, 0))  # a restart resets it
                 values = [grows * max(0, min(at, end) - BEGIN + 1) for at in minutes]
             else:
                 values = [(during if BEGIN <= at <= end else before).get(name, "stale")
