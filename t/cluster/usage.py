@@ -65,18 +65,20 @@ def top_names_clients_and_keys(cluster):
     with connect("127.0.0.2") as chatty, connect("127.0.0.3") as greedy:
         greedy.set(b"video", bytes(500000))
         tap.ok(wait_until(look, AGREE), "top ranks clients and keys by commands and by bytes")
-        ctl(node, "config", "set", "slow_log=100us", "--all")
-
-        def is_listed():
-            for _ in range(5):
-                greedy.set(b"video", bytes(900000))
-                greedy.get(b"video")
-            text = ctl(node, "top", "--count", "1")[1]
-            return re.search(r"(?s)distinct keys.*127\.0\.0\.3.*SLOW.*\n\w+ +video", text)
-
-        # Slower commands of the earlier load lead the list for a minute.
-        tap.ok(wait_until(is_listed, 60 + AGREE), "and shows the last slow commands")
+        text = ctl(node, "top", "--count", "1")[1]
+        tap.ok(re.search(r"(?s)distinct keys.*127\.0\.0\.3", text), "also as text", text)
         greedy.ask(b"delete video\r\n")
+
+
+def top_shows_slow_commands():
+    """The slowest of a minute lead the list, so this cluster gets no other load."""
+    with Cluster(2) as cluster, cluster.conn() as conn:
+        cluster.rest()
+        ctl(cluster.node(0), "config", "set", "slow_log=1us", "--all")
+        conn.set(b"video", bytes(900000))
+        conn.get(b"video")
+        text = ctl(cluster.node(1), "top", "--count", "1")[1]
+        tap.ok(re.search(r"(?s)SLOW.*\n\w+ +video", text), "top shows the slow commands", text)
 
 
 def follows_a_death_and_a_flush(cluster):
@@ -153,4 +155,4 @@ def x_hides_prefixes():
 if __name__ == "__main__":
     program_exists()
     tap.run([in_a_cluster, standalone_node_and_stats_detail, http_requests_count_as_a_client,
-             values_on_flash_take_little_memory, x_hides_prefixes])
+             values_on_flash_take_little_memory, x_hides_prefixes, top_shows_slow_commands])
