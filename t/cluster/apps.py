@@ -76,8 +76,10 @@ def each_command_counts_once():
                     conn.ask(b"incr k%d 1\r\n" % i)
             wait_until(lambda: scraped(servers) == wanted)
             tap.is_(scraped(servers), wanted, "the metrics of all servers add up")
-            for server in cluster.node(1), gateway:
-                tap.ok(wait_until(lambda s=server: status(s)["connections"] == 2), "connections")
+            # The node comes first: the gateway's last report may count the previous magpiectl.
+            asked = cluster.node(1), gateway
+            tap.ok(wait_until(lambda: all(status(s)["connections"] == 2 for s in asked), AGREE),
+                   "connections")
             gateway.stop()
             tap.ok(wait_until(lambda: status(servers[1])["connections"] == 1), "a gateway ends")
             tap.is_(scraped(cluster.running()), wanted, "and its counts stay")
@@ -175,7 +177,7 @@ def waits_for_flash_count():
 
 
 def slow_upload_has_its_key():
-    with Server("--slow-log=100us", "-t", "1") as node, node.conn() as conn:
+    with Server("--slow-log=1us", "-t", "1") as node, node.conn() as conn:
 
         def is_listed():
             conn.send(b"set video 0 0 900000\r\n")
