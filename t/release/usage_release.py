@@ -50,8 +50,10 @@ def gateway_and_nodes_differ_in_release():
     ):
         with Cluster(2, **of_nodes) as cluster, cluster.gateway(**of_gateway) as gateway:
             tap.ok(forwards(gateway), "the gateway forwards")
+            # A gateway's report to the nodes would count the previous magpiectl too.
+            asked = gateway if of_nodes else cluster.node(0)
             with gateway.conn():
-                tap.ok(wait_until(lambda w=words: w in ctl(gateway, "status")[1]), words)
+                tap.ok(wait_until(lambda s=asked, w=words: w in ctl(s, "status")[1]), words)
 
 
 def explain_names_older_nodes():
