@@ -109,7 +109,7 @@ def lost_value_brings_no_earlier_cause_back():
     with Cluster(2, replicas=1, node_id="n%d") as cluster, cluster.node(0).conn() as conn:
         store(conn, keys, b"x", -1)
         conn.ask(b"get %s\r\n" % b" ".join(keys))
-        conn.wait_seconds(3)
+        conn.wait_seconds(3, shift=False)
         cluster.add()
         cluster.agree()
         cluster.rest()
