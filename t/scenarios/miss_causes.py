@@ -88,10 +88,10 @@ def shares_are_within_five_points():
             replay([node], count, 0, False)
 
 
-def hot_keys_stay_within_the_stated_error():
+def hot_keys_stay_within_ten_points():
     """The flush removes more keys than the node remembers, and one key has several points."""
     with Server("-m", 16, HTTP) as node:
-        replay([node], 250000, 0.99, True, most=0.16)
+        replay([node], 250000, 0.99, True, most=0.1)
 
 
 def nodes_add_up():
@@ -119,5 +119,5 @@ def warm_start_does_not_say_never_stored():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([shares_are_within_five_points, hot_keys_stay_within_the_stated_error, nodes_add_up,
+    tap.run([shares_are_within_five_points, hot_keys_stay_within_ten_points, nodes_add_up,
              warm_start_does_not_say_never_stored])
