@@ -56,6 +56,7 @@ def max_connections_grows_beyond_the_soft_limit():
 
 def raised_limit_admits_the_backlog():
     with Server("-o", "no_maxconns_fast") as s, s.conn() as c:
+        wait_until(lambda: c.stats()["curr_connections"] == "1")  # the probe of the start has gone
         change(c, "max_connections=1")
         tap.ok(wait_until(lambda: c.stats()["accepting_conns"] == "0"), "accepting pauses")
         with s.conn() as waiting:
