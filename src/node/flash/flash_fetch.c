@@ -80,6 +80,19 @@ fetch_repeat(struct fetch *f)
     free(f);
 }
 
+/* A touch during the read has not reached a node that lacks the value. */
+static void
+expiry_shown(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct store_record *read = arg;
+
+    (void)class_id;
+    if (r->version == read->version && !r->tombstone) {
+        read->expires = r->expires;
+        read->touches = r->touches;
+    }
+}
+
 static void
 fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how,
               struct slice value)
@@ -101,6 +114,7 @@ fetch_on_read(struct worker *w, struct flash_read *read, enum flash_read_end how
         return;
     }
     if (how == FLASH_READ_DONE) {
+        store_show(w->ctx, read->hash, STORE_ANY | STORE_NO_VALUES, expiry_shown, &f->record);
         f->record.place = 0;
         if (value.len > COPIED_MAX) {
             f->record.pinned = flash_read_pin(read);

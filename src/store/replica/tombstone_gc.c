@@ -109,24 +109,36 @@ tombstone_gc_judge(struct store *s, uint64_t hash, const struct store_record *r)
     return own || learned ? RECORD_IN_DOUBT : RECORD_CURRENT;
 }
 
+/* A touch has no version, so as_of cannot tell that it came later. A full replica ignores the touch
+ * of a copy that it lacks, and has to reject that copy. For other records it fetches the value. */
+static bool
+copy_may_miss_touches(const struct store_record *r)
+{
+    return r->standing == STORE_SPARE || r->standing == STORE_HOT;
+}
+
 enum tombstone_gc_verdict
 tombstone_gc_judge_transit(const struct store_ctx *c, uint64_t hash, const struct store_record *r)
 {
     struct store *s = c->store;
     uint64_t span = versions_in(transit_time(s));
+    uint64_t newest = removals_newest(&s->removals, removals_part(hash));
 
     /* Most records are newer than all removals, and need no lock. */
-    if (!doubt_applies(removals_newest(&s->removals, removals_part(hash)), r)) {
+    if (newest < r->version || (newest < r->as_of && !copy_may_miss_touches(r))) {
         return RECORD_CURRENT;
     }
     struct removals_match m = removals_find(&s->removals, hash);
     uint64_t doubt = m.own < m.exact_above ? m.own : m.exact_above;
+    bool is_later = m.exact.version >= r->as_of && m.exact.version + span >= c->wall;
 
-    if (removal_note_outdates(&m.exact, r->version, r->touches) && m.exact.version >= r->as_of &&
-        m.exact.version + span >= c->wall) {
+    if (removal_note_outdates(&m.exact, r->version, r->touches) &&
+        (is_later || (m.exact.version == r->version && copy_may_miss_touches(r)))) {
         return RECORD_OUTDATED;
     }
-    return doubt_applies(doubt, r) && doubt + span >= c->wall ? RECORD_IN_DOUBT : RECORD_CURRENT;
+    return doubt_applies(newest, r) && doubt_applies(doubt, r) && doubt + span >= c->wall
+               ? RECORD_IN_DOUBT
+               : RECORD_CURRENT;
 }
 
 bool

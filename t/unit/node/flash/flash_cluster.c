@@ -6,6 +6,7 @@
 #include "effort.h"
 #include "flash_rig.h"
 #include "mesh.h"
+#include "node/flash/flash_fetch.h"
 #include "node/flash/flash_read_impl.h"
 #include "node/replication/replicate.h"
 #include "store/store_flash.h"
@@ -458,6 +459,36 @@ Test(flash_cluster, relay_reads_the_value_and_holds_the_ring_barrier)
         cr_expect_eq(atomic_load(&w->applied_view), w->view->number);
         cr_expect_eq(read_buffer_bytes(PRIMARY), 0);
     }
+}
+
+static void
+expiry_note(struct worker *w, const struct flash_fetch_note *note, const struct store_record *r,
+            enum flash_read_end how)
+{
+    cr_assert_eq(how, FLASH_READ_DONE);
+    *(uint32_t *)note->arg = r->touches > 0 ? r->expires - store_seconds(w->ctx) : 0;
+}
+
+static void
+expiry_fetch(void *ttl, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    cr_assert(flash_fetch(m.node[PRIMARY].worker, r, expiry_note,
+                          (struct flash_fetch_note){ .arg = ttl }));
+}
+
+Test(flash_cluster, record_includes_a_touch_during_its_read)
+{
+    uint32_t ttl = 0;
+
+    put(PRIMARY, key, 200);
+    put(REPLICA, key, 200);
+    rig[PRIMARY].holds_reads = true;
+    store_show(m.node[PRIMARY].worker->ctx, store_hash(key), STORE_ANY, expiry_fetch, &ttl);
+    cr_expect_str_eq(say("touch %s 50\r\n"), "TOUCHED\r\n");
+    rig[PRIMARY].holds_reads = false;
+    pump();
+    cr_expect(ttl >= 49 && ttl <= 51, "%u s", ttl);
 }
 
 Test(flash_cluster, relay_from_a_hanging_device_holds_the_ring_barrier_briefly)

@@ -188,6 +188,25 @@ Test(tombstone_gc, broken_transfer_drops_only_older_versions)
     engine_fini(&e);
 }
 
+Test(tombstone_gc, copy_that_a_touch_has_overtaken_is_rejected)
+{
+    const struct store_config config = replica_config();
+    struct engine e;
+
+    engine_init(&e, &config);
+    struct store_record copy = history("key", 1, engine_set(&e, "first", "v"));
+
+    copy.standing = STORE_SPARE;
+    copy.as_of = copy.version + 256;
+    copy.touches = 2;
+    cr_assert(store_do_without(e.ctx, &copy));
+    copy.touches = 1;
+    cr_expect_eq(store_merge(e.ctx, &copy), STORE_PURGED);
+    copy.touches = 2;
+    cr_expect_eq(store_merge(e.ctx, &copy), STORE_MERGED);
+    engine_fini(&e);
+}
+
 static void
 note_as_of(void *arg, const struct store_record *r, uint8_t class_id)
 {
