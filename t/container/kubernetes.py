@@ -9,6 +9,7 @@ for a while, and evicts only its own pods.  KUBE_ARGS go to magpied.
 """
 
 import contextlib
+import functools
 import json
 import os
 import re
@@ -233,6 +234,17 @@ def operations_under_load_keep_what_fits():
         under_load(cache, "5 full pods to 2", fill(cache, 5), lambda: cache.scale(2), fits=False)
 
 
+def upgrade_changes_the_replicas():
+    with small_cache() as cache:
+        start(cache)
+        for replicas in 3, 2:
+            under_load(cache, "upgrade to %d replicas" % replicas, fill(cache, 3, share=0.4),
+                       functools.partial(cache.install, replicas=replicas))
+            keys = fill(cache, 3, share=0.1)
+            sandbox.wait_for("%d copies of each item" % replicas, lambda total=keys * replicas:
+                             sum(node["curr_items"] for node in stats(cache)) == total)
+
+
 def main():
     if not os.environ.get("KUBE_CONTEXT"):
         sys.exit(__doc__)
@@ -240,7 +252,8 @@ def main():
     if sandbox.is_active():
         images.load_magpie(os.path.dirname(os.environ["MAGPIED"]))
     tap.run([statefulset_survives_kill_after_rollout, deployment_survives_kill_after_rollout,
-             renewed_certificate_is_served_without_restart, operations_under_load_keep_what_fits])
+             renewed_certificate_is_served_without_restart, operations_under_load_keep_what_fits,
+             upgrade_changes_the_replicas])
 
 
 if __name__ == "__main__":
