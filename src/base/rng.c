@@ -46,15 +46,14 @@ rng_next(struct rng *r)
 uint64_t
 rng_below(struct rng *r, uint64_t limit)
 {
-    uint64_t uneven;
     uint64_t x;
 
     assert(limit != 0);
-    /* Reject the first 2^64 mod limit numbers to avoid modulo bias. */
-    uneven = (UINT64_C(0) - limit) % limit;
+    /* Reject the first 2^64 mod limit numbers to avoid modulo bias.  The first comparison nearly
+     * always saves that division. */
     do {
         x = rng_next(r);
-    } while (x < uneven);
+    } while (x < limit && x < (UINT64_C(0) - limit) % limit);
     return x % limit;
 }
 

@@ -4,7 +4,7 @@
  * The cache misses of all keys should overlap.  So no step reads a line that the same step has
  * requested, and no branch depends on the slot that a key is in.
  */
-#include "store/store_impl.h"
+#include "store/evict/evict_rank.h"
 
 void
 store_prefetch_bucket(const struct store *s, uint64_t hash)
@@ -50,7 +50,11 @@ store_prefetch_items(const struct store *s, struct store_prefetch *p)
     for (const struct store_prefetch_key *at = p->key; at != p->key + count; at++) {
         struct store_prefetch_key k = *at;
 
-        if (!prefetch_item(s, k) && (k.bucket = bucket_next(&s->table, k.bucket)) != NULL) {
+        if (prefetch_item(s, k)) {
+            continue;
+        }
+        evict_rank_prefetch_ghost(s, k.hash);
+        if ((k.bucket = bucket_next(&s->table, k.bucket)) != NULL) {
             __builtin_prefetch(k.bucket);
             *later++ = k;
         }

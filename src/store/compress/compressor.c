@@ -208,6 +208,9 @@ page_sweep(struct store_ctx *c, struct task *t, enum compressor_source from)
         if (item_is_spared(c, &t->pass, it, k->chunk)) {
             again = true;
         } else {
+            for (uint32_t at = k->chunk; at < 2 * k->chunk; at += 64) { /* the next value */
+                __builtin_prefetch((char *)it + at);
+            }
             enum compressor_result r = item_try(c, t, it, from);
 
             again = again || r == COMPRESSOR_BUSY || r == COMPRESSOR_NO_ROOM;

@@ -45,16 +45,20 @@ compressor_accepts(uint32_t meta)
 bool
 compressor_looks_random(struct slice value)
 {
-    size_t count = value.len < PROBE_BYTES ? value.len : PROBE_BYTES, different = 0;
+    size_t count = value.len < PROBE_BYTES ? value.len : PROBE_BYTES;
     const char *middle = value.ptr + (value.len - count) / 2;
     uint8_t met[256] = { 0 };
+    uint64_t sums = 0; /* eight, of one byte each */
 
+#pragma GCC unroll 8
     for (size_t i = 0; i < count; i++) {
         met[(uint8_t)middle[i]] = 1;
     }
-    for (size_t i = 0; i < sizeof met; i += 8) { /* the top byte gets the sum of all eight */
-        different += word_load(met + i) * UINT64_C(0x0101010101010101) >> 56;
+    for (size_t i = 0; i < sizeof met; i += 8) {
+        sums += word_load(met + i);
     }
+    uint64_t different = sums * UINT64_C(0x0101010101010101) >> 56; /* the sum of all eight */
+
     return different > count * 5 / 8 + 4;
 }
 

@@ -253,7 +253,24 @@ hand_next(struct store_ctx *c, struct slab_class *k)
         }
     }
     __builtin_prefetch(own->chunk + HAND_AHEAD * k->chunk);
+    __builtin_prefetch(own->chunk + HAND_AHEAD * k->chunk + 64); /* the rest of the key */
     return (struct item *)(void *)own->chunk;
+}
+
+/* Prefetches what the eviction of the thread's next chunk would write. */
+static void
+hand_prefetch(const struct store *s, const struct class_sweep *own)
+{
+    const struct item *it = (const struct item *)(const void *)own->chunk;
+    uint32_t meta = item_meta(it);
+
+    if (meta_kind(meta) == ITEM_LINKED && meta_value_at(meta) <= slab_room(&s->slab, it)) {
+        uint64_t hash = store_hash_key_of(it, meta);
+
+        __builtin_prefetch(hashtable_bucket(&s->table, hash));
+        __builtin_prefetch(removal_causes_bucket_of(&s->causes, hash));
+        evict_rank_prefetch_ghost(s, hash);
+    }
 }
 
 /* Counts an item that the hand keeps, under memcached's names. */
@@ -325,6 +342,9 @@ evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window)
         own->chunk += k->chunk;
         own->left--;
         if (rank <= own->cutoff) {
+            if (own->left > 0) {
+                hand_prefetch(c->store, own);
+            }
             if (hand_take(c, k, it, version,
                           rank == EVICT_RANK_DEAD ? VICTIM_DEAD : VICTIM_RANKED)) {
                 return victim_release(c, k, it);

@@ -6,34 +6,11 @@
 
 /* Worth at age 0 of the groups in evict_rank.h.  The groups are far apart at any age. */
 #define WORTH_SPARE     1e-20f
-#define WORTH_ANCIENT   EVICT_RANK_LEAST_WORTH
 #define WORTH_WINDOW    EVICT_RANK_WINDOW_WORTH
 #define WORTH_TEMPORARY 1e12f
 
 #define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
-
-static inline __attribute__((always_inline)) float
-worth_in(const struct store *s, bool by_age, struct evict_rank_item it)
-{
-    static const float by_reads[] = { 1, 4, 16, 64 };
-    float idle = (float)(it.age + 1);
-
-    if (it.age <= evict_rank_window(s)) {
-        return WORTH_WINDOW / idle;
-    }
-    /* Its age has stopped, so a tiny item would outlast all large ones for ever. */
-    if (it.age >= ITEM_AGE_MAX) {
-        return WORTH_ANCIENT;
-    }
-    return by_age ? 1 / idle : by_reads[it.seen & SEEN_FREQ_MASK] / ((float)it.bytes * idle);
-}
-
-float
-evict_rank_worth_in(const struct store *s, bool by_age, struct evict_rank_item it)
-{
-    return worth_in(s, by_age, it);
-}
 
 /* A SHORT item cannot be given the age of a bulk record.  It gains that age while a bulk transfer
  * holds the epoch still; otherwise it would count as new throughout. */
@@ -59,7 +36,7 @@ worth_of_stub(const struct store *s, struct evict_rank_item it, uint32_t plain_b
         return ratio * WORTH_SPARE / (float)(it.age + 1);
     }
     it.age = it.age < ITEM_AGE_MAX ? it.age : ITEM_AGE_MAX - 1; /* the flash file bounds its life */
-    float worth = worth_in(s, by_age, it);
+    float worth = evict_rank_worth_in(s, by_age, it);
 
     return by_age && !evict_rank_is_promised(worth) ? ratio * worth : worth;
 }
@@ -81,7 +58,7 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
         }
         ranked.age += short_extra_age(s, seen);
     }
-    return worth_in(s, evict_rank_goes_by_age(s), ranked);
+    return evict_rank_worth_in(s, evict_rank_goes_by_age(s), ranked);
 }
 
 float
@@ -91,7 +68,7 @@ evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r,
     struct evict_rank_item it = { (uint32_t)(sizeof(struct item) + r->key.len + r->value.len), seen,
                                   item_age_of(&s->age, seen, c->sec) };
 
-    return worth_in(s, evict_rank_goes_by_age(s), it);
+    return evict_rank_worth_in(s, evict_rank_goes_by_age(s), it);
 }
 
 static inline __attribute__((always_inline)) uint64_t

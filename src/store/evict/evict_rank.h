@@ -57,8 +57,6 @@ struct evict_rank_item {
     uint32_t seen, age;
 };
 
-/* Returns the worth of an ordinary item in either order. */
-float evict_rank_worth_in(const struct store *s, bool by_age, struct evict_rank_item it);
 /* Sets the order of the items beyond the window.  For store_tick(). */
 void evict_rank_set_order(struct store *s, bool by_age);
 
@@ -73,6 +71,23 @@ static inline uint32_t
 evict_rank_window(const struct store *s)
 {
     return TUNED(s, window_percent) * ITEM_AGE_TURNOVER / 100;
+}
+
+/* Returns the worth of an ordinary item in either order. */
+static inline __attribute__((always_inline)) float
+evict_rank_worth_in(const struct store *s, bool by_age, struct evict_rank_item it)
+{
+    static const float by_reads[] = { 1, 4, 16, 64 };
+    float idle = (float)(it.age + 1);
+
+    if (it.age <= evict_rank_window(s)) {
+        return EVICT_RANK_WINDOW_WORTH / idle;
+    }
+    /* Its age has stopped, so a tiny item would outlast all large ones for ever. */
+    if (it.age >= ITEM_AGE_MAX) {
+        return EVICT_RANK_LEAST_WORTH;
+    }
+    return by_age ? 1 / idle : by_reads[it.seen & SEEN_FREQ_MASK] / ((float)it.bytes * idle);
 }
 
 #define EVICT_RANK_BULK_STEP 16u /* epochs, for each read that a record has less than the most */
@@ -105,6 +120,14 @@ static inline bool
 evict_rank_has_ghosts(const struct store *s)
 {
     return atomic_load_explicit(&s->has_lost, memory_order_relaxed) && s->ghosts.count > 0;
+}
+
+static inline void
+evict_rank_prefetch_ghost(const struct store *s, uint64_t hash)
+{
+    if (evict_rank_has_ghosts(s)) {
+        __builtin_prefetch(evict_ghosts_entry(&s->ghosts, hash));
+    }
 }
 
 /* Counts a read of an absent key, in case that it returns. */

@@ -176,21 +176,42 @@ pick_offer(struct mini_cache *m, struct pick p, unsigned most)
     m->pick[at] = p;
 }
 
+/* Draws the index of a key from each of `count` equal parts of the list, and prefetches the keys.
+ * Each step is a loop of its own, so that its cache misses overlap. */
+static void
+survey_draw(struct mini_cache *m, uint32_t count, bool by_age, uint16_t ret[SURVEY_KEYS])
+{
+    for (uint32_t i = 0; i < count; i++) {
+        ret[i] = (uint16_t)((i * m->count + (uint32_t)rng_below(&m->world->rng, m->count)) / count);
+        __builtin_prefetch(&m->list[ret[i]]);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct sizing_key *k = key_at(m, ret[i]);
+
+        ret[i] = m->list[ret[i]];
+        __builtin_prefetch(&k->in[m->index]);
+        if (!by_age) {
+            __builtin_prefetch(&k->bytes);
+        }
+    }
+}
+
 /* Picks the lowest twelfth of an evenly spread sample, up to a wide gap. */
 static void
 survey(struct mini_cache *m)
 {
     bool by_age = m->by_age || TUNED(m->world->store, flat);
     uint32_t count = m->count < SURVEY_KEYS ? m->count : SURVEY_KEYS, skipped = 0;
+    uint16_t drawn[SURVEY_KEYS];
 
+    survey_draw(m, count, by_age, drawn);
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t at = (i * m->count + (uint32_t)rng_below(&m->world->rng, m->count)) / count;
-        const struct sizing_key *k = key_at(m, at);
+        const struct sizing_key *k = &m->world->keys->key[drawn[i]];
         const struct sizing_keys_place *p = &k->in[m->index];
-        const struct evict_rank_item item = { k->bytes, p->reads, age_of(m, k) };
+        const struct evict_rank_item item = { by_age ? 0 : k->bytes, p->reads, age_of(m, k) };
         float worth = is_expired(m, k) ? 0 : evict_rank_worth_in(m->world->store, by_age, item);
 
-        pick_offer(m, (struct pick){ worth, m->list[at], p->epoch, p->reads },
+        pick_offer(m, (struct pick){ worth, drawn[i], p->epoch, p->reads },
                    (count * PICKS + SURVEY_KEYS - 1) / SURVEY_KEYS);
     }
     while (m->pick[skipped].worth > m->pick[m->picks - 1].worth * PICK_SPREAD) {
