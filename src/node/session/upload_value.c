@@ -10,9 +10,10 @@
 
 #include <assert.h>
 
-/* Bytes: reads go straight into the item while more than this is missing. They stop half this
- * amount short, so that the end of the value and the next command arrive in one read. */
+/* Bytes: reads go straight into the item while more than this is missing. */
 #define DIRECT_MIN 8192u
+/* They stop so many bytes short, so that the value's end and the next command arrive together. */
+#define TAIL_BYTES 64u
 
 bool
 upload_value_discard(struct client *d)
@@ -211,7 +212,7 @@ upload_value_spans(struct client *d, size_t bytes, struct iovec *iov, int max)
     while (count < max && bytes > 0 && d->in.rest.len == 0 && v->left > DIRECT_MIN &&
            !(w->flash && (count > 0 || flash_admit_is_short(w, store_extend_bytes(store, v, 1)))) &&
            store_extend(w->ctx, v)) {
-        size_t len, most = v->left - DIRECT_MIN / 2;
+        size_t len, most = v->left - TAIL_BYTES;
         void *room = value_cursor_span(v, store, &len);
 
         len = len < most ? len : most;
