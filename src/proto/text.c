@@ -40,7 +40,7 @@ text_fail(struct command *c, enum reply_code code)
 }
 
 /* Cuts "noreply" off if that is the last word. */
-static bool
+static inline bool
 text_cut_noreply(struct slice *rest)
 {
     static const char word[] = "noreply";
@@ -155,6 +155,43 @@ text_exptime(struct slice text, int64_t *ret)
     return true;
 }
 
+/* Reads one space and 1 to 9 digits, and advances *at.  Returns false for anything else. */
+static inline bool
+text_short_number(const char **at, const char *end, uint32_t *ret)
+{
+    const char *p = *at;
+
+    if (p == end || *p != ' ') {
+        return false;
+    }
+    const char *first = ++p;
+    for (*ret = 0; p != end && *p >= '0' && *p <= '9'; p++) {
+        *ret = *ret * 10 + (uint32_t)(*p - '0');
+    }
+    *at = p;
+    return p != first && p - first <= 9;
+}
+
+/* Fast path: only three short numbers follow a valid key.  Returns false for all other lines. */
+static inline bool
+text_store_usual(struct slice rest, struct command *c)
+{
+    const char *at = rest.ptr, *end = at + rest.len;
+    uint32_t flags, exptime, bytes;
+
+    _Static_assert(VALUE_LEN_MAX >= 999999999, "a short number is a valid length");
+    if (c->op == OP_CAS || !text_key_ok(c->key) || !text_short_number(&at, end, &flags) ||
+        !text_short_number(&at, end, &exptime) || !text_short_number(&at, end, &bytes) ||
+        at != end) {
+        return false;
+    }
+    c->client_flags = flags;
+    c->exptime = exptime;
+    c->has_value = true;
+    c->value_len = bytes;
+    return true;
+}
+
 /* If the data length is readable, a bad line also discards the data.  Parsed as a command, the
  * data would cause an extra error reply. */
 static void
@@ -166,6 +203,9 @@ text_store(struct slice rest, struct command *c)
 
     c->key = token_key(&rest);
     c->quiet = text_cut_noreply(&rest);
+    if (text_store_usual(rest, c)) {
+        return;
+    }
     flags = token_next(&rest);
     exptime = token_next(&rest);
     bytes = token_next(&rest);

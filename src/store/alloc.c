@@ -14,19 +14,12 @@
 /* Rounds that may go to dead items of other classes: enough for the smallest in a page of 1 MiB. */
 #define RECLAIM_ROUNDS 64
 
-/* Takes a chunk from the thread's stock, which it refills from the class. */
-static struct item *
-stock_take(struct store_ctx *c, uint8_t class_id, bool grow)
+/* Takes a chunk from the class, and more for the thread's empty stock. */
+static __attribute__((noinline)) struct item *
+stock_refill(struct store_ctx *c, uint8_t class_id, bool grow)
 {
     struct slab *s = &c->store->slab;
     struct stock *stock = &c->stocks[class_id];
-
-    for (struct item *chunk; (chunk = stock_pop(stock)) != NULL;) {
-        if (!slab_is_draining(s, chunk)) {
-            return chunk;
-        }
-        slab_give(s, chunk);
-    }
     struct item *got[STOCK_MAX / 2];
     unsigned max = s->classes[class_id].chunk <= STOCK_CHUNK_MAX ? STOCK_MAX / 2 : 1;
     unsigned n = slab_take(s, class_id, got, max, grow);
@@ -34,6 +27,20 @@ stock_take(struct store_ctx *c, uint8_t class_id, bool grow)
         stock_push(stock, got[i]);
     }
     return n > 0 ? got[0] : NULL;
+}
+
+static struct item *
+stock_take(struct store_ctx *c, uint8_t class_id, bool grow)
+{
+    struct slab *s = &c->store->slab;
+
+    for (struct item *chunk; (chunk = stock_pop(&c->stocks[class_id])) != NULL;) {
+        if (!slab_is_draining(s, chunk)) {
+            return chunk;
+        }
+        slab_give(s, chunk);
+    }
+    return stock_refill(c, class_id, grow);
 }
 
 struct item *
@@ -198,7 +205,7 @@ piece_make(struct store_ctx *c, struct item *it, struct item *last, uint32_t lef
 }
 
 /* Chains pieces for the whole value behind a private item's head. */
-static bool
+static __attribute__((noinline)) bool
 pieces_make(struct store_ctx *c, struct item *it)
 {
     struct item *last = NULL;
@@ -500,7 +507,7 @@ is_crowded(const struct store *s)
            atomic_load_explicit(&s->table.keys, memory_order_relaxed) >= most;
 }
 
-struct item *
+__attribute__((flatten)) struct item *
 store_alloc(struct store_ctx *c, const struct store_spec *spec)
 {
     return is_crowded(c->store) ? NULL : item_make(c, spec, 0);

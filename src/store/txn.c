@@ -335,7 +335,7 @@ store_forget_as(struct store_txn *t, enum key_fate_kind cause)
     t->found = STORE_MISS;
 }
 
-uint64_t
+__attribute__((flatten)) uint64_t
 store_publish(struct store_txn *t, struct item **item)
 {
     struct store_ctx *c = t->ctx;

@@ -165,17 +165,9 @@ value_cursor_iov(const struct value_cursor *v, const struct store *s, struct iov
     return n;
 }
 
-void
-item_write(struct store_ctx *c, struct item *item, uint32_t offset, const void *bytes, size_t n)
+static __attribute__((noinline)) void
+item_write_large(struct store_ctx *c, struct item *item, uint32_t offset, const char *p, size_t n)
 {
-    const char *p = bytes;
-    uint32_t meta = item_meta(item);
-
-    assert(offset + (uint64_t)n <= item_size(item, meta) && !meta_grows(meta));
-    if (!(meta & ITEM_IS_BIG)) {
-        item_put_bytes(item, meta_value_at(meta) + offset, p, n);
-        return;
-    }
     struct value_cursor v;
     value_cursor_init(&v, c->store, item);
     while (n > 0) {
@@ -192,5 +184,18 @@ item_write(struct store_ctx *c, struct item *item, uint32_t offset, const void *
         offset = 0;
         p += part;
         n -= part;
+    }
+}
+
+void
+item_write(struct store_ctx *c, struct item *item, uint32_t offset, const void *bytes, size_t n)
+{
+    uint32_t meta = item_meta(item);
+
+    assert(offset + (uint64_t)n <= item_size(item, meta) && !meta_grows(meta));
+    if (!(meta & ITEM_IS_BIG)) {
+        item_put_bytes(item, meta_value_at(meta) + offset, bytes, n);
+    } else {
+        item_write_large(c, item, offset, bytes, n);
     }
 }

@@ -26,7 +26,7 @@ put_joins(const struct put *p)
     return p->mode >= PUT_APPEND;
 }
 
-static void
+static inline void
 put_read_classic(const struct command *c, struct put *p)
 {
     static const uint8_t mode[OPS] = {
@@ -86,7 +86,7 @@ put_read_meta(const struct command *c, struct put *p)
     return true;
 }
 
-static bool
+static inline bool
 put_read(const struct command *c, struct put *p)
 {
     *p = (struct put){ .mode = PUT_SET };
@@ -169,7 +169,7 @@ put_fits(const struct worker *w, const struct command *c, const struct store_spe
 
 /* Allocates a private item for the value, or calls put_refuse() and returns NULL. streamed: the
  * value arrives later. */
-static struct item *
+static inline __attribute__((always_inline)) struct item *
 put_reserve(struct exec_ctx *x, const struct command *c, const struct put *p, bool streamed,
             struct reply *r)
 {

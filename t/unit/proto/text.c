@@ -87,6 +87,7 @@ Test(text, invalid_lines_are_refused)
         { "set k 0 0\r\n", FORMAT, "no length" },
         { "set k 0 0 \r\n", FORMAT, "no length behind a blank" },
         { "set k 0 0 abc\r\n", FORMAT, "no number" },
+        { "set k 0 0 5x\r\n", FORMAT, "the length only starts as a number" },
         { "set k 0 0 -1\r\n", FORMAT, "negative length" },
         { "set k 0 0 2147483646\r\n", FORMAT, "over 2^31 - 3" },
         { "set k 0 0 4294967296\r\n", FORMAT, "no room in 32 bits" },
