@@ -49,6 +49,10 @@ bool store_has_unreadable(const struct store *s);
 
 /* -- making room ------------------------------------------------------------------------------- */
 
+/* Returns the free memory below which values go to flash, in bytes; 0 without flash.  Any thread.
+ */
+size_t store_flash_reserve_bytes(const struct store *s);
+
 enum store_room {
     STORE_ROOM_AMPLE,
     STORE_ROOM_LOW,  /* values should go to flash */

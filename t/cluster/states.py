@@ -10,9 +10,11 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import flash_files  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
 from cluster import AGREE, CTL, Cluster  # noqa: E402
+from explaining import store  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 
@@ -55,20 +57,34 @@ def dead_node_outside_the_ring_has_one_verdict():
             tap.ok(wait_until(lambda one=server: verdicts(one) == {True}, AGREE), "all say yes")
 
 
+def shares(server):
+    text = on_terminal(server, "status") + on_terminal(server, "top", "--count=1", "--json")
+    return (float(re.search(r"MiB \(([\d.]+) %", text)[1]) / 100,
+            float(re.search(r'"used": ?([\d.]+)', text)[1]))
+
+
 def node_that_evicts_is_full():
     with Server("-m", "8", "--compression=no") as server:
-        def shares():
-            text = on_terminal(server, "status") + on_terminal(server, "top", "--count=1", "--json")
-            return (float(re.search(r"MiB \(([\d.]+) %", text)[1]) / 100,
-                    float(re.search(r'"used": ?([\d.]+)', text)[1]))
-
         keys = [b"k%d" % i for i in range(9000)]
         server.once(b"".join(b"set %b 0 0 1000 noreply\r\n%b\r\n" % (k, bytes(1000)) for k in keys))
-        tap.is_(shares(), (1, 1), "status and top say so")
+        tap.is_(shares(server), (1, 1), "status and top say so")
         server.once(b"".join(b"delete %b noreply\r\n" % key for key in keys[::2]))
-        tap.between(max(shares()), 0.3, 0.7, "until keys are deleted")
+        tap.between(max(shares(server)), 0.3, 0.7, "until keys are deleted")
+
+
+def node_that_evicts_from_flash_is_full():
+    for size in 1000, 16000:
+        with flash_files.Files() as files, \
+                Server("-m", 8, "--compression=no", f"--flash-path={files.path}:32m") as server, \
+                server.conn() as conn:
+            keys = [b"k%d" % i for i in range(50_000_000 // size)]
+            store(conn, keys, bytes(size))
+            tap.is_(shares(server), (1, 1), f"{size} bytes: also between evictions")
+            conn.ask(b"".join(b"delete %b noreply\r\n" % key for key in keys[::2]) + b"mn\r\n")
+            tap.between(max(shares(server)), 0.2, 0.7, "until keys are deleted")
 
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([dead_node_outside_the_ring_has_one_verdict, node_that_evicts_is_full])
+    tap.run([dead_node_outside_the_ring_has_one_verdict, node_that_evicts_is_full,
+             node_that_evicts_from_flash_is_full])
