@@ -104,6 +104,18 @@ def each_evicted_key_is_shown_once():
         tap.ok(wait_until(lambda: c.stat("log_watchers") == 0, AGREE), "the nodes' watchers end")
 
 
+def node_that_refuses_says_why():
+    for options, others, reason in (["-W"], 0, b"disabled"), ([], 20, b"too_many"):
+        with Cluster(1, *options) as c, c.gateway() as gateway, contextlib.ExitStack() as stack:
+            for _ in range(others):
+                stack.enter_context(c.conn()).ask(b"watch\r\n")
+            watcher = stack.enter_context(gateway.conn())
+            watcher.send(b"watch evictions\r\n")
+            tap.is_(watcher.line() + watcher.line(),
+                    re.compile(rb"OK\r\nts=.* type=watch_refused name=\S+ reason=%b\n" % reason),
+                    reason.decode())
+
+
 def evictions_from_flash_are_shown():
     with flash_files.Files() as files, flash_cluster.cluster(files, 1) as c, \
             watching(c.node(0), "evictions") as output, c.conn() as conn:
@@ -117,4 +129,5 @@ def evictions_from_flash_are_shown():
 if __name__ == "__main__":
     program_exists()
     tap.run([gateway_shows_its_clients_and_the_members, each_evicted_key_is_shown_once,
-             evictions_from_flash_are_shown, all_shows_each_event_once_while_nodes_change])
+             node_that_refuses_says_why, evictions_from_flash_are_shown,
+             all_shows_each_event_once_while_nodes_change])

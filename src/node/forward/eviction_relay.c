@@ -1,9 +1,14 @@
 #include "node/forward/eviction_relay.h"
+#include "encoding/uri.h"
 #include "node/core/reply_writer.h"
 #include "node/peer/link_ping.h"
 
-#define POLL_EVERY  (50 * USEC_PER_MSEC)
-#define POLL_LINGER USEC_PER_SEC /* the pings after the last watcher end those of the nodes */
+#include <assert.h>
+#include <stdio.h>
+
+#define POLL_EVERY    (50 * USEC_PER_MSEC)
+#define POLL_LINGER   USEC_PER_SEC /* the pings after the last watcher end those of the nodes */
+#define REFUSAL_EVERY (10 * USEC_PER_SEC) /* it is repeated for watchers that come later */
 
 /* -- a node ------------------------------------------------------------------------------------ */
 
@@ -28,19 +33,59 @@ lines_move(struct watcher *watcher, char *out, size_t room)
     return len;
 }
 
+/* Starts the watcher if there is none. Returns the reason if that fails, else NULL. */
+static const char *
+watcher_ensure(struct worker *w, struct watcher **watcher)
+{
+    enum watch_added added = WATCH_ADDED;
+
+    if (!w->node->settings->admin.watch_enabled) {
+        return "disabled";
+    }
+    if (!*watcher) {
+        added = watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, watcher);
+    }
+    return added == WATCH_ADDED ? NULL : added == WATCH_TOO_MANY ? "too_many" : "no_memory";
+}
+
+/* Writes the line that says why this node sends no evictions. Returns its length. */
+static size_t
+refusal_write(const struct worker *w, const char *reason, char *out)
+{
+    char name[CLUSTER_NAME_MAX], text[URI_TEXT_MAX(CLUSTER_NAME_MAX) + 1];
+    usec_t wall = store_wall(w->node->store, w->now);
+
+    static_assert(sizeof text + 100 <= EVICTION_RELAY_LINE, "the line fits");
+    (void)cluster_member_name(&w->view->node[w->view->self].info, name);
+    text[uri_encode(slice_of(name, strlen(name)), text)] = '\0';
+    return (size_t)snprintf(
+        out, EVICTION_RELAY_LINE, "ts=%lld.%d gid=0 type=watch_refused name=%s reason=%s\n",
+        (long long)(wall / USEC_PER_SEC), (int)(wall % USEC_PER_SEC), text, reason);
+}
+
 void
-eviction_relay_serve(struct worker *w, struct watcher **watcher, bool is_wanted)
+eviction_relay_serve(struct worker *w, struct gateway_server *s, bool is_wanted)
 {
     struct peer_frame f = { .type = PEER_EVENTS };
 
-    if (!is_wanted || !w->node->settings->admin.watch_enabled) {
-        watcher_free(*watcher);
-        *watcher = NULL;
-    } else if (!*watcher) { /* after a failure, the next ping tries again */
-        (void)watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, watcher);
-    } else if (w->tx_used + PEER_HEADER + PEER_BODY_MAX + REPLY_WRITER_ROOM <= WORKER_TX_BYTES) {
-        f.body_len =
-            (uint32_t)lines_move(*watcher, w->tx + w->tx_used + PEER_HEADER, PEER_BODY_MAX);
+    if (!is_wanted) {
+        watcher_free(s->evictions);
+        s->evictions = NULL;
+        s->refusal_at = 0;
+        return;
+    }
+    const char *refusal = watcher_ensure(w, &s->evictions);
+
+    if (w->tx_used + PEER_HEADER + PEER_BODY_MAX + REPLY_WRITER_ROOM > WORKER_TX_BYTES) {
+        return;
+    }
+    char *body = w->tx + w->tx_used + PEER_HEADER;
+
+    if (!refusal) {
+        f.body_len = (uint32_t)lines_move(s->evictions, body, PEER_BODY_MAX);
+    } else if (w->view && w->now >= s->refusal_at) {
+        s->refusal_at = w->now + REFUSAL_EVERY;
+        f.body_len = (uint32_t)refusal_write(w, refusal, body);
     }
     if (f.body_len > 0) {
         peer_write_header(&f, w->tx + w->tx_used);

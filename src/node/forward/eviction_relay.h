@@ -7,14 +7,15 @@
  * All calls: the worker's thread. Tested in t/cluster/watch_cluster.py and t/fuzz/gateway.c.
  */
 #pragma once
+#include "node/forward/gateway_server.h"
 #include "node/peer/peers.h"
 #include "node/stats/watch.h"
 
 #define EVICTION_RELAY_LINE 1024u /* bytes of a line at most */
 
-/* A node: starts or ends *watcher, and writes a frame with its lines. The caller frees the last
- * one with watcher_free(). */
-void eviction_relay_serve(struct worker *w, struct watcher **watcher, bool is_wanted);
+/* A node: starts or ends s->evictions, and writes a frame with its lines, or with the reason why
+ * there are none. The caller frees the last watcher with watcher_free(). */
+void eviction_relay_serve(struct worker *w, struct gateway_server *s, bool is_wanted);
 
 /* A gateway: sends the pings that are due. */
 void eviction_relay_step(struct peers *p, usec_t now);

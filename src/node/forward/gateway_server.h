@@ -16,6 +16,7 @@ struct gateway_server {
     struct gateway_server *next, **at;
     struct gateway_row *row;   /* NULL unless it is the link of a gateway's first worker */
     struct watcher *evictions; /* eviction_relay.h; NULL unless the gateway asks for them */
+    usec_t refusal_at;         /* when it may be told again that it gets none */
     bool owes_state;
 };
 

@@ -40,7 +40,7 @@ ping_server_answer(struct client *d, struct gateway_server *gateway, const struc
     peer_write_header(&reply, w->tx + w->tx_used);
     w->tx_used += PEER_HEADER + pong.body_len;
     if (ping.is_gateway) {
-        eviction_relay_serve(w, &gateway->evictions, ping.wants_events);
+        eviction_relay_serve(w, gateway, ping.wants_events);
     }
     return true;
 }
