@@ -17,6 +17,16 @@ is_digit(char c)
 }
 
 static bool
+are_four_digits(const char *text)
+{
+    uint32_t x;
+
+    memcpy(&x, text, sizeof x);
+    x ^= 0x30303030u; /* a digit is now below 10, and below 16 after adding 6 */
+    return ((x | (x + 0x06060606u)) & 0xf0f0f0f0u) == 0;
+}
+
+static bool
 is_letter(char c)
 {
     return (unsigned char)((c | ' ') - 'a') < 26 || (unsigned char)c >= 0x80;
@@ -60,6 +70,9 @@ word_next(struct slice key, size_t at)
         at++;
     }
     w.letters = at - w.start;
+    while (at + 4 <= key.len && are_four_digits(key.ptr + at)) {
+        at += 4;
+    }
     while (at < key.len && is_digit(key.ptr[at])) {
         at++;
     }

@@ -103,12 +103,12 @@ text_keys_ok(struct slice rest)
 }
 
 /* rest is the line after the command name. */
-static void
+static inline __attribute__((always_inline)) void
 text_retrieve(struct text_parser *p, struct slice rest, struct command *c)
 {
     c->key = token_key(&rest);
     token_skip(&rest);
-    if (!text_key_ok(c->key) || !text_keys_ok(rest)) {
+    if (!text_key_ok(c->key) || (rest.len > 0 && !text_keys_ok(rest))) {
         text_fail(c, RPL_BAD_FORMAT);
         return;
     }
@@ -525,10 +525,11 @@ text_parse_http(struct slice in, struct command *ret)
 
 /* -- replies ----------------------------------------------------------------------------------- */
 
-static char *
-text_write_value(char *p, const struct command *c, const struct reply *r)
+static __attribute__((noinline)) size_t
+text_write_value(const struct command *c, const struct reply *r, char *out)
 {
-    p = EMIT(p, "VALUE ");
+    char *p = EMIT(out, "VALUE ");
+
     p = emit_slice(p, c->key);
     *p++ = ' ';
     p = emit_u64(p, r->client_flags);
@@ -538,53 +539,62 @@ text_write_value(char *p, const struct command *c, const struct reply *r)
         *p++ = ' ';
         p = emit_u64(p, r->cas);
     }
-    return EMIT(p, "\r\n");
+    return (size_t)(EMIT(p, "\r\n") - out);
 }
 
-size_t
-text_write_head(const struct command *c, const struct reply *r, char *out)
+static __attribute__((noinline)) size_t
+text_write_number(const struct reply *r, char *out)
+{
+    return (size_t)(EMIT(emit_u64(out, r->number), "\r\n") - out);
+}
+
+static __attribute__((noinline)) size_t
+text_write_line(const struct command *c, const struct reply *r, char *out)
 {
     char *p = out;
 
+    if (r->code == RPL_BLOB || r->code == RPL_CLOSE || r->code == RPL_NOTHING) {
+        return 0;
+    }
+    if (op_has(c->op, CMD_MULTIGET) && !c->last) {
+        return 0; /* an error ends the reply to the whole line, so only the last key may send it */
+    }
+    if (r->code == RPL_HTTP && c->error == RPL_HTTP) {
+        p = EMIT(p, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n");
+    }
+    const char *text = r->code == RPL_VERSION ? "VERSION " MEMCACHED_VERSION : reply_text(r->code);
+
+    assert(text);
+    return (size_t)(emit_line(p, text) - out);
+}
+
+/* The functions above are not inlined, so that the frequent short replies need no stack frame. */
+size_t
+text_write_head(const struct command *c, const struct reply *r, char *out)
+{
     assert(c->protocol == PROTO_TEXT);
     if (c->quiet) {
         return 0;
     }
-    switch (r->code) {
-    case RPL_HIT:
-        p = text_write_value(p, c, r);
-        break;
-    case RPL_MISS:
-        if (c->last) {
-            p = EMIT(p, "END\r\n");
-        }
-        break;
-    case RPL_STORED: /* fast path */
-        p = EMIT(p, "STORED\r\n");
-        break;
-    case RPL_NUMBER:
-        p = emit_u64(p, r->number);
-        p = EMIT(p, "\r\n");
-        break;
-    case RPL_VERSION:
-        p = emit_line(p, "VERSION " MEMCACHED_VERSION);
-        break;
-    case RPL_BLOB:
-    case RPL_CLOSE:
-    case RPL_NOTHING:
-        break;
-    default:
-        assert(reply_text(r->code));
-        if (op_has(c->op, CMD_MULTIGET) && !c->last) {
-            break; /* an error ends the reply to the whole line, so only the last key may send it */
-        }
-        if (r->code == RPL_HTTP && c->error == RPL_HTTP) {
-            p = EMIT(p, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\n");
-        }
-        p = emit_line(p, reply_text(r->code));
-        break;
+    if (r->code == RPL_HIT) {
+        return text_write_value(c, r, out);
     }
-    return (size_t)(p - out);
+    if (r->code == RPL_MISS) {
+        return c->last ? (size_t)(EMIT(out, "END\r\n") - out) : 0;
+    }
+    if (r->code == RPL_STORED) {
+        return (size_t)(EMIT(out, "STORED\r\n") - out);
+    }
+    if (r->code == RPL_NUMBER) {
+        return text_write_number(r, out);
+    }
+    if (r->code == RPL_DELETED) {
+        return (size_t)(EMIT(out, "DELETED\r\n") - out);
+    }
+    if (r->code == RPL_TOUCHED) {
+        return (size_t)(EMIT(out, "TOUCHED\r\n") - out);
+    }
+    return text_write_line(c, r, out);
 }
 
 size_t

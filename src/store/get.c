@@ -50,7 +50,7 @@ probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe
     unsigned links = 0;
 
     p->item = NULL;
-    for (const struct bucket *b = p->bucket; b != NULL; b = bucket_next(&s->table, b)) {
+    for (const struct bucket *b = p->bucket;;) {
         for (uint64_t set = bucket_matches(b, tag); set != 0; set &= set - 1) {
             uint64_t handle = bucket_handle(b, bucket_first(set));
 
@@ -61,12 +61,15 @@ probe_chain(const struct store *s, struct slice key, uint64_t hash, struct probe
                 return true;
             }
         }
+        b = bucket_next(&s->table, b);
+        if (b == NULL) {
+            return true;
+        }
         /* A chain that is being rebuilt may seem endless: check the sequence. */
         if (++links % 64 == 0 && !bucket_read_ok(p->bucket, p->seq)) {
             return false;
         }
     }
-    return true;
 }
 
 static bool
