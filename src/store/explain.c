@@ -177,11 +177,17 @@ store_explain(struct store_ctx *c, struct slice key)
 enum key_fate_kind
 store_explain_miss(struct store_ctx *c, uint64_t hash)
 {
-    return removal_causes_of_miss(&c->store->causes, hash, c->sec);
+    return removal_causes_of_miss(&c->store->causes, hash);
 }
 
 enum key_fate_kind
 store_explain_old_miss(struct store_ctx *c, uint64_t hash)
 {
     return removal_causes_of_old_miss(&c->store->causes, hash);
+}
+
+unsigned
+store_explain_count_repeat(struct store_ctx *c, uint64_t hash, unsigned period)
+{
+    return removal_causes_count_repeat(&c->store->causes, hash, period);
 }

@@ -8,6 +8,7 @@
 #include "types/key_fate.h"
 
 #define STORE_EXPLAIN_NO_ANSWER KEY_FATE_KINDS
+#define STORE_EXPLAIN_EVERY     8u /* keys for one sampled key */
 
 struct store_ctx;
 struct store_txn;
@@ -24,10 +25,13 @@ enum key_fate_kind store_explain_miss(struct store_ctx *c, uint64_t hash);
 /* The same, but answers only for old misses of sampled keys.  It is KEY_FATE_DROPPED for a part of
  * those keys that does not depend on their causes. */
 enum key_fate_kind store_explain_old_miss(struct store_ctx *c, uint64_t hash);
+/* Counts an old miss of a sampled key.  Returns about how many the key has had in this period since
+ * its last removal, up to 15. */
+unsigned store_explain_count_repeat(struct store_ctx *c, uint64_t hash, unsigned period);
 
-/* True for the sampled keys, which are one in 32. */
+/* True for the sampled keys. */
 static inline bool
 store_explain_samples(uint64_t hash)
 {
-    return __builtin_expect((hash & UINT64_C(31) << 32) == 0, 0);
+    return __builtin_expect((hash >> 32) % STORE_EXPLAIN_EVERY == 0, 0);
 }

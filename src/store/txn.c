@@ -76,6 +76,8 @@ txn_unlink_dead(struct store_txn *t)
     } else {
         explain_note_dead(c, t->hash, t->raw, t->found);
         if (t->found == STORE_FLUSHED) {
+            /* The key is in use, and the rest of the flush is about to overwrite its note. */
+            (void)store_explain_miss(c, t->hash);
             evicted_log_flushed(c, t->raw);
         }
         t->found = meta & ITEM_TOMBSTONE ? STORE_MISS : t->found;

@@ -1,11 +1,11 @@
 #include "node/stats/miss_causes.h"
 #include "node/stats/prefix_traffic.h"
 
-#define EVERY_MAX       32u /* misses for one sample, before any thinning */
-#define KEYS_PER_SAMPLE 32  /* of store_explain_samples() */
+#define EVERY_MAX       8u  /* misses for one question to the store, before any thinning */
+#define COUNT_EVERY     4u  /* frequent answers for one that is counted, which costs more */
 #define COLD_MISSES     1u  /* the first ones of a key */
-#define HOT_MISSES      4u  /* later ones of a key are not counted */
-#define PRIOR_SAMPLES   4   /* with few hot keys, their misses are split like the first ones */
+#define HOT_MISSES      14u /* later ones of a key are not counted */
+#define PRIOR_SAMPLES   8   /* with few hot keys, their misses are split like the first ones */
 #define OLD_SAMPLES_MIN 3   /* with fewer, the cause of old misses is unknown */
 
 #define HISTORY_MIN (3600 * USEC_PER_SEC) /* after it, few misses have a cause from before */
@@ -29,43 +29,55 @@ cause_of(enum key_fate_kind kind)
     }
 }
 
-static void
-old_miss_sample(struct worker *w, const struct command *c)
+void
+miss_causes_sample_key(struct worker *w, const struct command *c)
 {
     struct prefix_traffic *traffic = w->node->prefix_traffic;
+    uint32_t every = prefix_traffic_thinning(traffic, true);
+    uint64_t draw = c->hash >> 40; /* 24 bits; more thinning keeps a part of the same keys */
+
+    if (draw * every >> 24 != 0) {
+        return;
+    }
     enum key_fate_kind kind = store_explain_old_miss(w->ctx, c->hash);
 
     if (kind == STORE_EXPLAIN_NO_ANSWER) {
         return;
     }
     enum prefix_cause cause = cause_of(kind);
-    unsigned repeats = prefix_traffic_count_repeat(traffic, c->hash);
-    uint32_t every = prefix_traffic_thinning(traffic, cause != PREFIX_UNKNOWN);
+    unsigned repeats = store_explain_count_repeat(w->ctx, c->hash, prefix_traffic_period(traffic));
 
-    if (repeats <= COLD_MISSES && (c->hash >> 40) % every == 0) {
+    if (cause == PREFIX_UNKNOWN) {
+        uint32_t least = COUNT_EVERY * prefix_traffic_thinning(traffic, false);
+
+        every = every > least ? every : least;
+    }
+    if (repeats <= COLD_MISSES && draw * every >> 24 == 0) {
         prefix_traffic_count_miss(traffic, c->key, PREFIX_OLD_SAMPLES + cause, every, w->now);
-    } else if (repeats > COLD_MISSES && repeats <= HOT_MISSES && cause != PREFIX_UNKNOWN) {
-        prefix_traffic_count_miss(traffic, c->key, PREFIX_HOT_SAMPLES + cause, 1, w->now);
+    } else if (repeats <= HOT_MISSES && cause != PREFIX_UNKNOWN) {
+        prefix_traffic_count_miss(traffic, c->key, PREFIX_HOT_SAMPLES + cause, every, w->now);
     }
 }
 
+/* The store learns its hot keys from the questions, and must do so before their notes go. */
 void
 miss_causes_sample(struct worker *w, const struct command *c)
 {
     struct prefix_traffic *traffic = w->node->prefix_traffic;
+    uint32_t every = EVERY_MAX * prefix_traffic_thinning(traffic, false);
+    uint32_t weight = sampler_take_within(&w->samplers.misses, w->now, every);
+    enum key_fate_kind kind = store_explain_miss(w->ctx, c->hash);
 
-    if (store_explain_samples(c->hash)) {
-        old_miss_sample(w, c);
+    if (weight >= EVERY_MAX) {
+        if ((w->samplers.misses.random >> 32) % COUNT_EVERY != 0) {
+            return;
+        }
+        weight *= COUNT_EVERY;
     }
-    if (w->samplers.misses.left < 0) {
-        uint32_t every = EVERY_MAX * prefix_traffic_thinning(traffic, false);
-        uint32_t weight = sampler_take_within(&w->samplers.misses, w->now, every);
-        enum key_fate_kind kind = store_explain_miss(w->ctx, c->hash);
-        unsigned measure =
-            kind == STORE_EXPLAIN_NO_ANSWER ? PREFIX_OLD_MISSES : PREFIX_MISSES + cause_of(kind);
+    unsigned measure =
+        kind == STORE_EXPLAIN_NO_ANSWER ? PREFIX_OLD_MISSES : PREFIX_MISSES + cause_of(kind);
 
-        prefix_traffic_count_miss(traffic, c->key, measure, weight, w->now);
-    }
+    prefix_traffic_count_miss(traffic, c->key, measure, weight, w->now);
 }
 
 bool
@@ -92,14 +104,15 @@ known_sum(const double *samples)
 }
 
 /* One hot key would outweigh the rest of the sample.  So the first misses of each sampled key stand
- * for those of all keys, and the remaining ones are split like the keys that have missed again. */
+ * for those of all keys, and the remaining ones are split like the keys that have missed again.
+ * A key that was stored in between starts anew: if it were hot, its misses would not be old. */
 void
 miss_causes_resolve(double *own, bool lacks_history)
 {
     const double *cold = &own[PREFIX_OLD_SAMPLES];
     const double *hot = &own[PREFIX_HOT_SAMPLES];
     double known = known_sum(cold);
-    double cold_misses = KEYS_PER_SAMPLE * (known + cold[PREFIX_UNKNOWN]);
+    double cold_misses = STORE_EXPLAIN_EVERY * (known + cold[PREFIX_UNKNOWN]);
     double cold_part =
         cold_misses < own[PREFIX_OLD_COUNT] ? cold_misses / own[PREFIX_OLD_COUNT] : 1;
 

@@ -11,14 +11,18 @@
 #include "node/core/worker.h"
 #include "store/store_explain.h"
 
-/* The slow path of miss_causes_count(). */
+/* The slow paths of miss_causes_count(). */
+void miss_causes_sample_key(struct worker *w, const struct command *c);
 void miss_causes_sample(struct worker *w, const struct command *c);
 
 /* Counts a read that has just missed in this node's store. */
 static inline void
 miss_causes_count(struct worker *w, const struct command *c)
 {
-    if (sampler_is_due(&w->samplers.misses) || store_explain_samples(c->hash)) {
+    if (store_explain_samples(c->hash)) {
+        miss_causes_sample_key(w, c);
+    }
+    if (sampler_is_due(&w->samplers.misses)) {
         miss_causes_sample(w, c);
     }
 }

@@ -8,14 +8,13 @@
 #define HALF_LIFE  (15 * USEC_PER_SEC)
 #define FORGET_ALL (8 * HALF_LIFE) /* without a sample */
 #define SPAN_MIN   USEC_PER_SEC    /* shortest period for a rate */
-#define PLENTY     4096u           /* samples of misses */
-#define REPEATS    4096u           /* keys */
+#define PLENTY     8192u           /* samples of misses */
 
 struct prefix_traffic {
     struct store *store;
     bool shows_keys;
-    _Atomic uint16_t repeats[REPEATS]; /* hash 8 | misses 8 */
-    struct spin lock;                  /* protects the rest */
+    _Atomic unsigned period;
+    struct spin lock; /* protects the rest */
     struct prefix_tree *tree;
     uint64_t flush_mark;
     _Atomic uint32_t miss_samples[2]; /* weighted by age; [1]: old misses.  Read without the lock */
@@ -25,19 +24,11 @@ struct prefix_traffic {
 };
 
 static void
-repeats_clear(struct prefix_traffic *p)
-{
-    for (unsigned i = 0; i < REPEATS; i++) {
-        atomic_store_explicit(&p->repeats[i], 0, memory_order_relaxed);
-    }
-}
-
-static void
 traffic_clear_locked(struct prefix_traffic *p)
 {
     if (p->sampled != 0) {
         prefix_tree_clear(p->tree);
-        repeats_clear(p);
+        p->period++;
     }
     p->sampled = 0;
     p->miss_samples[0] = 0;
@@ -56,7 +47,7 @@ traffic_halve_locked(struct prefix_traffic *p)
     }
     p->miss_samples[0] = p->miss_samples[0] / 2;
     p->miss_samples[1] = p->miss_samples[1] / 2;
-    repeats_clear(p);
+    p->period++;
     p->halved += HALF_LIFE;
     p->span = (p->span + HALF_LIFE) / 2;
 }
@@ -143,21 +134,15 @@ prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsigned m
 uint32_t
 prefix_traffic_thinning(const struct prefix_traffic *p, bool of_old)
 {
-    return 1 + atomic_load_explicit(&p->miss_samples[of_old], memory_order_relaxed) / PLENTY;
+    uint32_t times = atomic_load_explicit(&p->miss_samples[of_old], memory_order_relaxed) / PLENTY;
+
+    return 1 + 2 * times * times;
 }
 
 unsigned
-prefix_traffic_count_repeat(struct prefix_traffic *p, uint64_t hash)
+prefix_traffic_period(const struct prefix_traffic *p)
 {
-    _Atomic uint16_t *slot = &p->repeats[(hash >> 16) % REPEATS];
-    unsigned tag = (unsigned)hash & 0xff00u;
-    unsigned count = atomic_load_explicit(slot, memory_order_relaxed) ^ tag;
-
-    if (count != UINT8_MAX) {
-        count = count < UINT8_MAX ? count + 1 : 1;
-        atomic_store_explicit(slot, (uint16_t)(tag | count), memory_order_relaxed);
-    }
-    return count;
+    return atomic_load_explicit(&p->period, memory_order_relaxed);
 }
 
 void

@@ -29,8 +29,8 @@ void prefix_traffic_count_miss(struct prefix_traffic *p, struct slice key, unsig
 /* Returns the factor, from 1, by which the samples of misses or of old misses may become rarer,
  * because there are plenty of recent ones. */
 uint32_t prefix_traffic_thinning(const struct prefix_traffic *p, bool of_old);
-/* Counts a miss of a key.  Returns about how many it has had since the last halving, up to 255. */
-unsigned prefix_traffic_count_repeat(struct prefix_traffic *p, uint64_t hash);
+/* Returns a number that changes whenever the samples are halved or removed. */
+unsigned prefix_traffic_period(const struct prefix_traffic *p);
 /* Adds the rates per second, and the numbers of samples, to a tree. */
 void prefix_traffic_read(struct prefix_traffic *p, usec_t now, struct prefix_tree *to);
 void prefix_traffic_clear(struct prefix_traffic *p);

@@ -6,8 +6,8 @@
 #define BUCKET_MEMORY 8064u /* bytes of the store for one bucket */
 #define CELLS         6u    /* for each bucket */
 #define LINE          64u
-#define HOT_MISS      (UINT64_C(1) << 32)
-#define HOT_KEY_SHIFT 36
+#define REPEATS       4096u /* keys */
+#define VOTE          (1u << REMOVAL_CAUSES_BITS)
 
 #define LOAD(field) atomic_load_explicit(&(field), memory_order_relaxed)
 
@@ -17,19 +17,19 @@ static_assert(KEY_FATE_KINDS <= REMOVAL_CAUSES_MASK, "a kind fits a note");
 bool
 removal_causes_init(struct removal_causes *r, size_t limit)
 {
-    size_t hot_bytes = REMOVAL_CAUSES_HOT * sizeof *r->hot;
+    size_t repeat_bytes = REPEATS * sizeof *r->repeats;
     size_t count = limit / BUCKET_MEMORY + 1;
 
     /* Unlike aligned_alloc() and memset(), this leaves the pages untouched. */
-    void *all = calloc(1, hot_bytes + LINE + count * (LINE + CELLS * sizeof *r->cell));
+    void *all = calloc(1, repeat_bytes + LINE + count * (LINE + CELLS * sizeof *r->cell));
 
     if (all == NULL) {
         return false;
     }
-    void *buckets = (char *)all + hot_bytes + (LINE - (uintptr_t)all % LINE);
+    void *buckets = (char *)all + repeat_bytes + (LINE - (uintptr_t)all % LINE);
     void *cells = (char *)buckets + count * LINE;
 
-    r->hot = all;
+    r->repeats = all;
     r->bucket = buckets;
     r->cell = cells;
     r->count = count;
@@ -39,7 +39,7 @@ removal_causes_init(struct removal_causes *r, size_t limit)
 void
 removal_causes_fini(struct removal_causes *r)
 {
-    free(r->hot);
+    free(r->repeats);
 }
 
 static enum key_fate_kind
@@ -84,48 +84,59 @@ removal_causes_forgotten(const struct removal_causes *r, uint64_t hash)
 /* -- misses ------------------------------------------------------------------------------------ */
 
 static bool
-hot_is_of(uint64_t hot, uint64_t hash)
+is_hot(const struct removal_causes_bucket *b, uint64_t hash)
 {
-    return (hot ^ hash) >> HOT_KEY_SHIFT == 0;
+    return LOAD(b->hot_tag) == (uint16_t)(hash >> 32) && LOAD(b->hot) >= VOTE;
+}
+
+/* A quicker test than removal_causes_find(), for the many misses without a note. */
+static inline bool
+has_tag(const struct removal_causes_bucket *b, uint64_t hash)
+{
+#pragma GCC unroll 8
+    for (unsigned at = 0; at < REMOVAL_CAUSES_WAYS; at++) {
+        if (LOAD(b->tag[at]) == (uint16_t)(hash >> 32)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Returns what is known without the sample. */
-static enum key_fate_kind
+static inline __attribute__((always_inline)) enum key_fate_kind
 cause_find(const struct removal_causes *r, uint64_t hash)
 {
-    enum key_fate_kind kind = removal_causes_find(r, hash).kind;
-    uint32_t forgotten = removal_causes_forgotten(r, hash);
+    const struct removal_causes_bucket *b = removal_causes_bucket_of(r, hash);
 
-    if (kind != KEY_FATE_NONE || forgotten == 0) {
-        return kind;
+    if (!filter_has(b, hash)) {
+        return KEY_FATE_NONE;
     }
-    /* The cause of an earlier miss holds if no removal since then is forgotten. */
-    uint64_t hot = LOAD(r->hot[hash % REMOVAL_CAUSES_HOT]);
-    bool holds = hot_is_of(hot, hash) && (uint32_t)hot >> REMOVAL_CAUSES_BITS >= forgotten;
-
-    return holds ? kind_of(hot) : STORE_EXPLAIN_NO_ANSWER;
+    if (has_tag(b, hash) || LOAD(b->forgotten) == 0) {
+        return removal_causes_find(r, hash).kind;
+    }
+    return is_hot(b, hash) ? kind_of(LOAD(b->hot)) : STORE_EXPLAIN_NO_ANSWER;
 }
 
 enum key_fate_kind
-removal_causes_of_miss(const struct removal_causes *r, uint64_t hash, uint32_t second)
+removal_causes_of_miss(const struct removal_causes *r, uint64_t hash)
 {
+    struct removal_causes_bucket *b = removal_causes_bucket_of(r, hash);
     enum key_fate_kind kind = cause_find(r, hash);
-    _Atomic uint64_t *slot = &r->hot[hash % REMOVAL_CAUSES_HOT];
-    uint64_t hot = LOAD(*slot);
-    uint64_t misses = hot / HOT_MISS & REMOVAL_CAUSES_MASK;
+    unsigned hot = LOAD(b->hot);
 
     if (kind == STORE_EXPLAIN_NO_ANSWER) {
         return kind;
     }
-    /* A majority vote (Boyer and Moore) gives the slot to its most frequent key. */
-    if (misses > 0 && !hot_is_of(hot, hash)) {
-        hot -= HOT_MISS;
+    /* A majority vote (Boyer and Moore) finds the most frequent key. */
+    if (is_hot(b, hash)) {
+        hot = (hot + VOTE <= UINT8_MAX ? hot + VOTE : hot) / VOTE * VOTE | kind;
+    } else if (hot >= 2 * VOTE) {
+        hot -= VOTE;
     } else {
-        misses += misses < REMOVAL_CAUSES_MASK;
-        hot = hash >> HOT_KEY_SHIFT << HOT_KEY_SHIFT | misses * HOT_MISS |
-              second << REMOVAL_CAUSES_BITS | kind;
+        hot = VOTE | kind;
+        atomic_store_explicit(&b->hot_tag, (uint16_t)(hash >> 32), memory_order_relaxed);
     }
-    atomic_store_explicit(slot, hot, memory_order_relaxed);
+    atomic_store_explicit(&b->hot, (uint8_t)hot, memory_order_relaxed);
     return kind;
 }
 
@@ -135,6 +146,12 @@ static _Atomic uint16_t *
 cell_of(const struct removal_causes *r, uint64_t hash)
 {
     return &r->cell[(hash & UINT32_MAX) * r->count * CELLS >> 32];
+}
+
+static _Atomic uint16_t *
+repeats_of(const struct removal_causes *r, uint64_t hash)
+{
+    return &r->repeats[(hash >> 16) % REPEATS];
 }
 
 /* Returns the rank as in a cell.  It is a small floating-point number, so that only one in about
@@ -149,10 +166,21 @@ rank_of(uint64_t hash)
 }
 
 void
-removal_causes_sample(const struct removal_causes *r, uint64_t hash, enum key_fate_kind kind)
+removal_causes_keep(const struct removal_causes *r, uint64_t hash, enum key_fate_kind kind)
 {
+    struct removal_causes_bucket *b = removal_causes_bucket_of(r, hash);
     _Atomic uint16_t *cell = cell_of(r, hash);
 
+    if (is_hot(b, hash)) {
+        atomic_store_explicit(&b->hot, (uint8_t)(LOAD(b->hot) / VOTE * VOTE | kind),
+                              memory_order_relaxed);
+    }
+    if (!store_explain_samples(hash)) {
+        return;
+    }
+    if ((LOAD(*repeats_of(r, hash)) ^ (uint16_t)hash) >> 8 == 0) {
+        atomic_store_explicit(repeats_of(r, hash), 0, memory_order_relaxed);
+    }
     if ((rank_of(hash) | REMOVAL_CAUSES_MASK) >= LOAD(*cell)) {
         atomic_store_explicit(cell, (uint16_t)(rank_of(hash) | kind), memory_order_relaxed);
     }
@@ -161,8 +189,7 @@ removal_causes_sample(const struct removal_causes *r, uint64_t hash, enum key_fa
 enum key_fate_kind
 removal_causes_of_old_miss(const struct removal_causes *r, uint64_t hash)
 {
-    if (!store_explain_samples(hash) || removal_causes_forgotten(r, hash) == 0 ||
-        cause_find(r, hash) != STORE_EXPLAIN_NO_ANSWER) {
+    if (!store_explain_samples(hash) || cause_find(r, hash) != STORE_EXPLAIN_NO_ANSWER) {
         return STORE_EXPLAIN_NO_ANSWER;
     }
     unsigned cell = LOAD(*cell_of(r, hash));
@@ -172,4 +199,17 @@ removal_causes_of_old_miss(const struct removal_causes *r, uint64_t hash)
         return KEY_FATE_DROPPED;
     }
     return rank == (cell | REMOVAL_CAUSES_MASK) ? kind_of(cell) : KEY_FATE_NONE;
+}
+
+unsigned
+removal_causes_count_repeat(const struct removal_causes *r, uint64_t hash, unsigned period)
+{
+    unsigned tag = ((unsigned)hash & 0xff00u) | (uint8_t)(period << REMOVAL_CAUSES_BITS);
+    unsigned count = LOAD(*repeats_of(r, hash)) ^ tag;
+
+    if (count != REMOVAL_CAUSES_MASK) {
+        count = count < REMOVAL_CAUSES_MASK ? count + 1 : 1;
+        atomic_store_explicit(repeats_of(r, hash), (uint16_t)(tag | count), memory_order_relaxed);
+    }
+    return count;
 }

@@ -82,6 +82,36 @@ Test(explain, key_that_keeps_missing_keeps_its_cause)
     cr_assert(fate_of("hot").kind == KEY_FATE_NONE);
 }
 
+Test(explain, hot_key_gets_a_new_cause_and_keeps_it_without_misses)
+{
+    uint64_t hash = store_hash(SLICE("hot"));
+
+    cr_assert(store_explain_miss(e.ctx, hash) == KEY_FATE_NONE);
+    set_and_delete("hot");
+    for (unsigned i = 0; i < KEYS; i++) {
+        set_and_delete(key_at(i));
+        engine_pass(&e, i % PER_SECOND == 0);
+    }
+    cr_assert(fate_of("hot").kind == KEY_FATE_NONE);
+    cr_assert(store_explain_miss(e.ctx, hash) == KEY_FATE_DELETED);
+}
+
+Test(explain, removal_or_new_period_restarts_the_count_of_misses)
+{
+    unsigned i = 0;
+
+    while (!store_explain_samples(store_hash(engine_text(key_at(i))))) {
+        i++;
+    }
+    uint64_t hash = store_hash(engine_text(key_at(i)));
+
+    cr_assert(store_explain_count_repeat(e.ctx, hash, 0) == 1);
+    cr_assert(store_explain_count_repeat(e.ctx, hash, 0) == 2);
+    set_and_delete(key_at(i));
+    cr_assert(store_explain_count_repeat(e.ctx, hash, 0) == 1);
+    cr_assert(store_explain_count_repeat(e.ctx, hash, 1) == 1);
+}
+
 Test(explain, dropped_copy_hides_an_earlier_cause)
 {
     set_and_delete("k");
