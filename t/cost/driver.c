@@ -372,6 +372,8 @@ static const struct workload workloads[] = {
     { "get-4k", KEYS / 10, 4 << 10, 1, OPS / 8, PICK_ANY, .ask = ask_get },
     { "get-512k", 20, 512 << 10, 1, 10, PICK_ANY, .ask = ask_get },
     { "get-miss-d32", KEYS, VALUE, DEPTH, OPS, PICK_NONE, .ask = ask_absent },
+    { "get-miss-full", 10 * KEYS, VALUE, DEPTH, OPS, PICK_NONE, .ask = ask_absent,
+      .memory = "memory_limit=2m" },
     { "get-d32", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_get },
     { "get-d32-32b", KEYS, 32, DEPTH, OPS, PICK_ANY, .ask = ask_get },
     { "get-multi100", KEYS, VALUE, MULTI, OPS, PICK_ANY, .ask = ask_one_of_many,
