@@ -657,7 +657,9 @@ void stub_save_flush_locked(struct store *s);
 void stub_free_flash(struct store_flash *f);
 
 /* spill.c */
-/* True while values go to flash whenever less than store_flash_reserve_bytes() is free. */
+/* Returns the free memory below which values go to flash, in bytes. */
+size_t spill_reserve_bytes(const struct store *s);
+/* True while values go to flash whenever less than that is free. */
 bool spill_makes_room(const struct store *s);
 
 /* unfolding.c */

@@ -14,7 +14,6 @@
  */
 #include "store/compress/compressor.h"
 #include "store/evict/evict_rank.h"
-#include "store/store_flash.h"
 
 #define RESERVE_SHARE 32 /* of the memory limit: four epochs of writes */
 #define RESERVE_MIN   (1 << 20) /* bytes: a first page for each class of compressed items */
@@ -76,7 +75,7 @@ reserve_bytes(const struct store *s)
 {
     int64_t share = share_of_limit(s, RESERVE_SHARE);
     /* Values are compressed before any go to flash. */
-    int64_t least = s->flash != NULL ? (int64_t)store_flash_reserve_bytes(s) * 3 / 2 : RESERVE_MIN;
+    int64_t least = s->flash != NULL ? (int64_t)spill_reserve_bytes(s) * 3 / 2 : RESERVE_MIN;
     /* A single write must not use it up. */
     const struct compressor_large *l = &s->compressor.large;
     int64_t room = l->pays ? 2 * (int64_t)(l->largest > l->had ? l->largest : l->had) : 0;

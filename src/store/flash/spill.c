@@ -64,17 +64,20 @@ struct sweep {
 };
 
 size_t
-store_flash_reserve_bytes(const struct store *s)
+spill_reserve_bytes(const struct store *s)
 {
     size_t limit = atomic_load_explicit(&s->slab.limit, memory_order_relaxed);
     size_t bytes = limit / RESERVE_SHARE, pages = (size_t)RESERVE_PAGES << s->slab.page_shift;
 
-    if (s->flash == NULL) {
-        return 0;
-    }
     bytes = bytes < RESERVE_MIN ? RESERVE_MIN : bytes < RESERVE_MAX ? bytes : RESERVE_MAX;
     bytes = bytes > pages ? bytes : pages;
     return bytes < limit / 4 ? bytes : limit / 4;
+}
+
+size_t
+store_flash_reserve_bytes(const struct store *s)
+{
+    return s->flash != NULL ? spill_reserve_bytes(s) : 0;
 }
 
 void
@@ -94,7 +97,7 @@ store_room(struct store *s, size_t bytes)
 {
     size_t most = atomic_load_explicit(&s->slab.limit, memory_order_relaxed) / 4;
     int64_t left = slab_free_bytes(&s->slab) - (int64_t)(bytes < most ? bytes : most);
-    int64_t reserve = (int64_t)store_flash_reserve_bytes(s);
+    int64_t reserve = (int64_t)spill_reserve_bytes(s);
 
     return left >= reserve                   ? STORE_ROOM_AMPLE
            : left >= reserve / RESERVE_WAITS ? STORE_ROOM_LOW
