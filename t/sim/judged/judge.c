@@ -251,6 +251,19 @@ may_expire_early(const struct judge *j, const struct call *touch, const struct c
            c->expires < (touch->ttl == 0 ? INT64_MAX : touch->began + SECONDS(touch->ttl));
 }
 
+/* True if a touch that has missed may yet have changed the expiry time that c shows. A gat may miss
+ * an unreadable value. A split may cut off the node of a first attempt, and its retry may miss. */
+static bool
+miss_may_have_touched(const struct judge *j, const struct call *touch, const struct call *c)
+{
+    const struct episode *split = episode_of(j, scenario_splits, touch);
+
+    return touch->outcome == OUTCOME_MISS &&
+           (touch->verb == VERB_GAT ||
+            (split != NULL && touch->began <= split->began &&
+             split == episode_of(j, scenario_splits, c) && ledger_level(c->key) != LEVEL_QUORUM));
+}
+
 /* True if the expiry time is that of the last touch, or of a call that may count as the last. */
 static bool
 expiry_is_right(const struct judge *j, const struct call *write, const struct call *c)
@@ -258,7 +271,7 @@ expiry_is_right(const struct judge *j, const struct call *write, const struct ca
     const struct call *binding = NULL;
 
     for (const struct call *t = call_before(j, c); t != NULL; t = call_before(j, t)) {
-        bool is_open = ledger_is_open(t) || (t->verb == VERB_GAT && t->outcome == OUTCOME_MISS);
+        bool is_open = ledger_is_open(t) || miss_may_have_touched(j, t, c);
         bool is_last = t >= write && (binding == NULL || (!must_show(j, t, binding) &&
                                                           binding->began - t->ended < TOUCH_BLUR));
 
