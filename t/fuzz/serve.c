@@ -198,7 +198,7 @@ items_read(const struct peer_frame *f, struct slice body, size_t size, struct ou
 {
     assert(body.len == f->count * size);
     for (size_t i = 0; f->type == PEER_VERDICTS && i < body.len; i++) {
-        assert((uint8_t)body.ptr[i] <= PEER_OFFER_DROP);
+        assert((uint8_t)body.ptr[i] <= PEER_OFFER_GONE);
     }
     ret->entries = mix(mix(ret->entries, f->id << 8 | f->flags), hash_bytes(body.ptr, body.len));
 }
