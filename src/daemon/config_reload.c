@@ -6,6 +6,7 @@
 #include "daemon/os/log_limit.h"
 #include "daemon/os/machine_memory.h"
 #include "daemon/os/startup_warnings.h"
+#include "daemon/pools_load.h"
 #include "node/auth/auth.h"
 #include "node/core/node.h"
 #include "node/stats/stats.h"
@@ -92,6 +93,40 @@ next_load_users(const struct config_reload *r, struct auth **ret, struct err_det
     return auth_file_open(&r->next, ret, d) ? ERR_IO : ERR_OK; /* which the caller retries */
 }
 
+/* True if the pools have to be read with these settings, because they depend on them. */
+static bool
+next_moves_pools(const struct config_reload *r)
+{
+    const struct settings_cluster *next = &r->next.cluster, *last = &r->last.cluster;
+
+    return strcmp(next->pools_file, last->pools_file) != 0 ||
+           strcmp(next->write_levels, last->write_levels) != 0 ||
+           next->write_level != last->write_level;
+}
+
+static err_t
+next_load_pools(struct config_reload *r, const struct node *n, struct auth *users,
+                struct err_detail *d)
+{
+    const char *path = r->next.cluster.pools_file;
+    const struct pools *now = settings_pools(n->settings);
+
+    if (!next_moves_pools(r)) {
+        return ERR_OK;
+    }
+    if (path[0] == '\0' && r->last.cluster.pools_file[0] != '\0' && now && now->tenant_count > 0) {
+        return err_set(d, ERR_IO, "pools_file: without it, all tenants would get all rights; "
+                                  "first remove the users from the pools");
+    }
+    if (strcmp(path, r->last.cluster.pools_file) == 0) {
+        path = n->settings->cluster.pools_file; /* a daemon has made it absolute */
+    }
+    if (path[0] != '\0' && path[0] != '/' && r->first.process.daemonize) {
+        return err_set(d, ERR_INVALID, "pools_file: a running daemon (-d) needs an absolute path");
+    }
+    return pools_load(&r->next, path, users != NULL ? users : n->auth, d);
+}
+
 static err_t
 next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
 {
@@ -99,6 +134,7 @@ next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
     err_t e;
 
     draft->machine = r->next.machine;
+    draft->pools_text = next_moves_pools(r) ? r->next.pools_text : draft->pools_text;
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
 
@@ -143,6 +179,7 @@ config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
     struct auth *users = NULL;
 
     e = e ? e : next_load_users(r, &users, d);
+    e = e ? e : next_load_pools(r, n, users, d);
     e = e ? e : next_apply(r, n, d);
     if (!e && users != NULL && n->auth == NULL) {
         n->auth = users;

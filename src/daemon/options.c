@@ -6,6 +6,7 @@
 #include "crypto/secret.h"
 #include "daemon/os/machine_memory.h"
 #include "daemon/os/small_file.h"
+#include "daemon/pools_load.h"
 #include "net/loop.h"
 
 #include <assert.h>
@@ -371,7 +372,8 @@ options_gather(struct settings *ret, const struct settings *trial, const struct 
     if (optind < argc) {
         argument_ignore(argv[optind]);
     }
-    if (settings_check(ret, &d) || settings_refuse(ret, &d)) {
+    if (settings_check(ret, &d) || settings_refuse(ret, &d) ||
+        pools_load(ret, ret->cluster.pools_file, NULL, &d)) {
         return options_complain(&d);
     }
     return OPTIONS_RUN;

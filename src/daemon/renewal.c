@@ -13,6 +13,7 @@
 #include "daemon/os/watched_file.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
+#include "daemon/pools_load.h"
 #include "net/loop.h"
 #include "node/core/node.h"
 
@@ -28,7 +29,7 @@
 #define RETRY_CHECKS  5U /* between attempts to load the same content */
 #define GROUP_FILES   ((size_t)3)
 
-enum group_id { GROUP_CONFIG, GROUP_USERS, GROUP_KEYS, GROUP_TLS, GROUP_PEER, GROUPS };
+enum group_id { GROUP_CONFIG, GROUP_USERS, GROUP_POOLS, GROUP_KEYS, GROUP_TLS, GROUP_PEER, GROUPS };
 
 struct group {
     enum group_id id;
@@ -48,6 +49,7 @@ struct renewal {
     pthread_mutex_t lock; /* protects the rest */
     int inotify;
     char users[SETTINGS_TEXT_MAX]; /* the auth_file that is watched */
+    char pools[SETTINGS_TEXT_MAX]; /* likewise */
     unsigned not_loaded;           /* as the metric */
     struct group groups[GROUPS];
     struct watched_file files[GROUPS * GROUP_FILES];
@@ -72,6 +74,8 @@ files_load(const struct renewal_parts *p, enum group_id id, bool is_forced, stru
         return config_reload_run(p->reload, p->node, d);
     case GROUP_USERS:
         return auth_file_reload(p->node, d);
+    case GROUP_POOLS:
+        return pools_load_again(p->node, d);
     case GROUP_KEYS:
         e = keyring_file_renew(peer_auth_keys(p->peer_auth), d);
         secret_wipe_stack(); /* it held the key file */
@@ -96,6 +100,9 @@ failure_log(enum group_id id, const char *why)
         break;
     case GROUP_USERS:
         log_line(LOG_LEVEL_ERROR, "%s; keeping the previous users", why);
+        break;
+    case GROUP_POOLS:
+        log_line(LOG_LEVEL_ERROR, "%s; keeping the previous pools", why);
         break;
     case GROUP_KEYS:
         log_line(LOG_LEVEL_ERROR, "%s; keeping the previous keys", why);
@@ -201,9 +208,9 @@ group_is_due(const struct group *g)
 
 /* -- the main thread --------------------------------------------------------------------------- */
 
-/* Follows a reload of the configuration that has changed auth_file. */
+/* Follows a reload of the configuration that has changed auth_file or pools_file. */
 static void
-users_follow(struct renewal *r)
+paths_follow(struct renewal *r)
 {
     const char *path = r->parts.node->settings->auth.auth_file;
 
@@ -212,6 +219,12 @@ users_follow(struct renewal *r)
         watched_file_init(r->groups[GROUP_USERS].files, r->users, r->inotify);
         group_load(r, &r->groups[GROUP_USERS], false);
         group_load(r, &r->groups[GROUP_TLS], true); /* new contexts wipe passwords from buffers */
+    }
+    path = r->parts.node->settings->cluster.pools_file;
+    if (strcmp(path, r->pools) != 0) {
+        memcpy(r->pools, path, sizeof r->pools);
+        watched_file_init(r->groups[GROUP_POOLS].files, settings_said(r->pools), r->inotify);
+        group_load(r, &r->groups[GROUP_POOLS], false);
     }
 }
 
@@ -239,7 +252,7 @@ renewal_poll(struct renewal *r)
             group_load(r, g, false);
         }
     }
-    users_follow(r);
+    paths_follow(r);
     cluster_io_keys_step(r->parts.gossip);
     gateway_io_keys_step(r->parts.gateway);
     metric_update(r);
@@ -260,7 +273,7 @@ renewal_force(struct renewal *r)
             group_load(r, g, true);
         }
     }
-    users_follow(r);
+    paths_follow(r);
     metric_update(r);
     (void)pthread_mutex_unlock(&r->lock);
 }
@@ -348,6 +361,7 @@ renewal_new(const struct settings *s)
     const char *const paths[GROUPS][GROUP_FILES] = {
         [GROUP_CONFIG] = { settings_said(s->process.config) },
         [GROUP_USERS] = { auth_file_path(s) },
+        [GROUP_POOLS] = { settings_said(c->pools_file) },
         [GROUP_KEYS] = { keys },
         [GROUP_TLS] = { settings_has_tls(s) ? s->tls.tls_cert : NULL, s->tls.tls_key,
                         s->tls.tls_ca },
@@ -360,6 +374,7 @@ renewal_new(const struct settings *s)
     }
     r->inotify = -1;
     memcpy(r->users, s->auth.auth_file, sizeof r->users);
+    memcpy(r->pools, c->pools_file, sizeof r->pools);
     (void)pthread_mutex_init(&r->lock, NULL);
     for (enum group_id id = 0; id < GROUPS; id++) {
         group_watch(r, id, paths[id]);
@@ -371,6 +386,7 @@ err_t
 renewal_start(struct renewal *r, const struct renewal_parts *parts, struct err_detail *d)
 {
     r->parts = *parts;
+    pools_load_warn(parts->node);
     if (!r->has_files) {
         return ERR_OK;
     }

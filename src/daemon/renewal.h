@@ -1,5 +1,5 @@
 /*
- * renewal.h - reloads settings, users, keys and certificates when they change, or on SIGHUP.
+ * renewal.h - reloads settings, users, pools, keys and certificates when they change, or on SIGHUP.
  *
  * A thread checks the files each second, so that a slow file system stalls no event loop.  Files
  * that belong together, such as a certificate and its key, form a group.  The main thread loads a

@@ -40,7 +40,7 @@ membership_config_init(struct membership *c)
 {
     asked_read(c);
     c->config.in_force = c->config.asked;
-    c->self.features |= CLUSTER_ASKS;
+    c->self.features |= CLUSTER_ASKS | CLUSTER_POOLS;
 }
 
 struct ring_entry
@@ -131,13 +131,15 @@ membership_config_on_view(struct membership *c, struct view *v, usec_t now)
     unsigned shared = ~cluster_config_diff(&s->agreement.target, &s->asked.values);
 
     cluster_config_copy(&target, &s->asked, shared & CLUSTER_CONFIG_RULES);
-    s->needs_leases = write_level_any_is_quorum(
-        target.write_levels, (enum write_level)target.values.of[CLUSTER_SET_WRITE_LEVEL]);
+    s->needs_leases =
+        write_level_any_is_quorum(target.write_levels, target.pools,
+                                  (enum write_level)target.values.of[CLUSTER_SET_WRITE_LEVEL]);
     if (!is_found && (s->agreement.unanimous & CLUSTER_CONFIG_RULES) != CLUSTER_CONFIG_RULES) {
         v->config = target; /* a dispute about one rule must not block the others */
     }
     if ((cluster_config_diff(&v->config.values, &s->in_force.values) & CLUSTER_CONFIG_LEVELS) &&
         (v->config.write_levels[0] != '\0' ||
+         strstr(cluster_config_pools(&v->config).ptr, " level=") != NULL ||
          v->config.values.of[CLUSTER_SET_WRITE_LEVEL] != WRITE_LEVEL_ONE)) {
         membership_anti_entropy_on_levels(c);
     }

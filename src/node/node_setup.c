@@ -56,6 +56,7 @@ worker_free(struct worker *w)
     if (w->ctx) {
         store_ctx_free(w->ctx);
     }
+    free(w->pool_counts);
     free(w->login_state);
     free(w->slow);
     free(w->clients);
@@ -86,8 +87,9 @@ worker_new(struct node *n, unsigned index)
     w->clients = heavy_hitters_new(CLIENT_LOAD_NAME_MAX);
     w->slow = calloc(1, sizeof *w->slow);
     w->login_state = calloc(1, sizeof *w->login_state);
+    w->pool_counts = calloc(1, sizeof *w->pool_counts);
     if (!w->rx || !w->tx || !w->ctx || !w->latency || !w->hotkeys || !w->clients || !w->slow ||
-        !w->login_state || (n->flash && !flash_reader_init(w))) {
+        !w->login_state || !w->pool_counts || (n->flash && !flash_reader_init(w))) {
         worker_free(w);
         return NULL;
     }
@@ -255,7 +257,7 @@ node_new(struct settings *settings, const struct process_info *facts, usec_t now
     n->hit_meter = hit_meter_new(now);
     if (!n->conns || !n->peer_rows || !n->requests || !n->missed_keys || !n->stand_in_keys ||
         !n->heat || !n->kept || !n->prefixes || !n->watches || !n->history || !n->hit_meter ||
-        !n->gateways || !n->page_scan || !node_init_usage(n)) {
+        !n->gateways || !n->page_scan || !node_init_usage(n) || !node_config_init(n)) {
         err_set(d, ERR_NOMEM, "out of memory for the node's registries");
         node_free(n);
         return NULL;

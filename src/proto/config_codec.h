@@ -3,15 +3,24 @@
  *
  * Values: replicas (1 byte), placement (1), write_level (1), digest of write_levels (4),
  * item_size_max (4). A config continues with the length (2) and the text of write_levels.
+ *
+ * If there are pools, their digest (4) ends a config and a member's info. Their text may exceed one
+ * TLV, so it follows the config in TLVs of the type CONFIG_CODEC_POOLS.
  */
 #pragma once
 #include "proto/gossip_bytes.h"
 #include "types/cluster_config.h"
 
+#define CONFIG_CODEC_POOLS 0x40U
+
 /* These return the end of what they have written. */
 char *config_codec_write_values(char *p, const struct cluster_values *v);
 char *config_codec_write(char *p, const struct cluster_config *c);
+char *config_codec_write_digest(char *p, const struct cluster_values *v);
+char *config_codec_write_pools(char *p, const struct cluster_config *c);
 /* These set in->bad if a value is out of range, or the text does not have its digest. */
 void config_codec_read_values(struct input *in, struct cluster_values *ret);
-/* Returns ret. */
-struct cluster_config *config_codec_read(struct input *in, struct cluster_config *ret);
+void config_codec_read_digest(struct input *in, struct cluster_values *ret);
+/* Takes the pools from the TLVs after in. Returns ret. */
+struct cluster_config *config_codec_read(struct input *in, struct slice after,
+                                         struct cluster_config *ret);

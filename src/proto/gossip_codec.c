@@ -82,7 +82,8 @@ put_info(char *p, const struct member_info *i)
         p = put_text(p, i->release);
     }
     p = i->voter_run != 0 || asks ? put(p, i->voter_run, 8) : p;
-    return asks ? put(config_codec_write_values(p, &i->asks), i->unsaved, 1) : p;
+    p = asks ? put(config_codec_write_values(p, &i->asks), i->unsaved, 1) : p;
+    return asks ? config_codec_write_digest(p, &i->asks) : p;
 }
 
 static void
@@ -113,6 +114,7 @@ get_info(struct input *in, struct member_info *ret)
     if ((ret->features & CLUSTER_ASKS) != 0 && in->rest.len > 0) {
         config_codec_read_values(in, &ret->asks);
         ret->unsaved = (uint32_t)get(in, 1) & CLUSTER_CONFIG_ALL;
+        config_codec_read_digest(in, &ret->asks);
     }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;
 }
@@ -405,9 +407,9 @@ gossip_codec_write(const struct gossip_message *m, char *out, size_t size)
     if (n > size) {
         return 0;
     }
-    p = put(p, m->kind, 1);
-    p = put(p, n - TLV, 2);
-    p = put_body(p, m);
+    p = put_body(p + TLV, m);
+    (void)put(put(out, m->kind, 1), (size_t)(p - out) - TLV, 2);
+    p = m->kind == GOSSIP_CONFIG ? config_codec_write_pools(p, m->config) : p;
     assert(p == out + n);
     return n;
 }
@@ -556,7 +558,7 @@ body_read(struct input *in, struct gossip_message *m, struct gossip_codec_reader
         get_keys(in, m);
         break;
     case GOSSIP_CONFIG:
-        m->config = config_codec_read(in, &r->config);
+        m->config = config_codec_read(in, r->rest, &r->config);
         break;
     }
 }

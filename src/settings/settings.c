@@ -344,6 +344,16 @@ value_parse(const struct setting *row, const char *text, enum setting_unit unit,
     return ERR_INVALID;
 }
 
+bool
+settings_parse_amount(enum setting_type type, const char *text, int64_t *ret)
+{
+    struct value v = { 0 };
+    err_t e = value_parse(&(struct setting){ .type = type }, text, SETTING_UNIT_ONE, &v);
+
+    *ret = v.number;
+    return !e;
+}
+
 /* A bound of the table; for TEXT it is a length. */
 static struct value
 bound_parse(const struct setting *row, const char *text)
@@ -586,9 +596,10 @@ settings_set_live(struct settings *s, const char *name, const char *text, struct
     if (row != NULL && row->when == SETTING_WHEN_BOOT) {
         return err_set(d, ERR_DENIED, "%s needs a restart", row->name);
     }
-    if (row == &setting_table[SETTING_auth_file]) { /* a client must not make the node read files */
-        return err_set(d, ERR_DENIED, "auth_file: only the configuration file can name a file; "
-                                      "the node reloads it without a restart");
+    /* A client must not make the node read files. */
+    if (row == &setting_table[SETTING_auth_file] || row == &setting_table[SETTING_pools_file]) {
+        return err_set(d, ERR_DENIED, "%s: only the configuration file can name a file; "
+                                      "the node reloads it without a restart", row->name);
     }
     return settings_set_from(s, name, text, SETTINGS_FROM_LIVE, d);
 }

@@ -114,8 +114,18 @@ struct settings {
     unsigned char given[SETTINGS]; /* enum settings_source: nonzero if set explicitly */
     bool chosen[SETTINGS];         /* set, and not to a default that is a word (NOMINAL) */
     struct settings_machine machine; /* the caller sets it right after the defaults */
-    const char *new_levels; /* not NULL: replaces write_levels, which other threads may read */
+    const char *pools_text; /* what pools_file holds, from pools_file_normalize(); NULL: none */
+    /* Set only in the settings of a node: settings_cluster_publish(). */
+    const char *new_levels; /* replaces write_levels, which other threads may read */
+    const struct pools *pools;
 };
+
+/* Returns the pools in force on a node (types/pools.h), or NULL if it has none. Any thread. */
+static inline const struct pools *
+settings_pools(const struct settings *s)
+{
+    return __atomic_load_n(&s->pools, __ATOMIC_ACQUIRE);
+}
 
 /* Returns write_levels. The text never changes. Any thread. */
 static inline const char *
@@ -217,6 +227,10 @@ MUST_CHECK err_t settings_set_from(struct settings *s, const char *name, const c
 /* The same where a bare number is in unit instead of bytes or seconds. */
 MUST_CHECK err_t settings_set_row(struct settings *s, const struct setting *row, const char *text,
                                   enum setting_unit unit, struct err_detail *d);
+/* Takes text as the content of pools_file.  s is a draft, or has no node yet. */
+MUST_CHECK err_t settings_set_pools(struct settings *s, const char *text, struct err_detail *d);
+/* Parses a value of the type BYTES or USEC. */
+bool settings_parse_amount(enum setting_type type, const char *text, int64_t *ret);
 /* True if the text is a value of the row's type and below its minimum. */
 bool settings_is_below(const struct setting *row, const char *text, enum setting_unit unit);
 /* As settings_set(), for a running node: ERR_DENIED if the setting needs a restart. */
@@ -377,7 +391,8 @@ bool settings_has_geometry(const struct settings *s);
 int64_t settings_number(const struct settings *s, const struct setting *row);
 /* Prints the value in the syntax of settings_set().  Truncates and returns as snprintf(). */
 size_t settings_print(const struct settings *s, const struct setting *row, char *out, size_t size);
-/* The same for a value of a COUNT, BYTES, USEC or CHOICE row; for other rows it prints nothing. */
+/* The same for a value of a COUNT, BYTES, USEC or CHOICE row, and for the digest of pools_file.
+ * For other rows it prints nothing. */
 size_t settings_print_number(const struct setting *row, int64_t value, char *out, size_t size);
 /* Appends the options for --help.  False if out of memory. */
 MUST_CHECK bool settings_print_help(struct buf *out);

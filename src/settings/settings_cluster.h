@@ -14,6 +14,11 @@ bool settings_cluster_has(const struct setting *row);
 
 /* Any thread. */
 void settings_cluster_get(const struct settings *s, struct cluster_config *ret);
-/* Other threads may be reading s. Stores levels, which is c->write_levels or a copy of it; it must
- * outlive s. With NULL it copies the text, and no other thread may read. */
-void settings_cluster_put(struct settings *s, const struct cluster_config *c, const char *levels);
+/* Sets the values of a draft, which no other thread reads. */
+void settings_cluster_put(struct settings *s, const struct cluster_config *c);
+/* The same for a node. Stores levels, a copy of c->write_levels, and the table of its pools; they
+ * must outlive their readers. */
+void settings_cluster_publish(struct settings *s, const struct cluster_config *c,
+                              const char *levels, const struct pools *pools);
+/* Part of settings_refuse(): the levels are valid, and fit the pools. */
+MUST_CHECK err_t settings_cluster_check(const struct settings *s, struct err_detail *d);

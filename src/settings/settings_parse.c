@@ -8,7 +8,7 @@
 #include "base/lines.h"
 #include "base/num.h"
 #include "settings/memcached_errors.h"
-#include "settings/write_level.h"
+#include "settings/settings_cluster.h"
 
 #include <assert.h>
 
@@ -526,5 +526,5 @@ settings_check(const struct settings *s, struct err_detail *d)
 err_t
 settings_refuse(const struct settings *s, struct err_detail *d)
 {
-    return write_level_check(s->cluster.write_levels, d);
+    return settings_cluster_check(s, d);
 }

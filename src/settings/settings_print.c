@@ -189,6 +189,10 @@ settings_print_number(const struct setting *row, int64_t value, char *out, size_
 {
     struct slice word = row->type == SETTING_TYPE_CHOICE ? choice_word(row, value) : SLICE("");
 
+    if (settings_id(row) == SETTING_pools_file) {
+        return (size_t)(value == 0 ? snprintf(out, size, "(no pools)")
+                                   : snprintf(out, size, "(digest %08x)", (unsigned)value));
+    }
     if (row->type == SETTING_TYPE_BYTES || row->type == SETTING_TYPE_USEC) {
         return (size_t)scaled_print(value, row->type, out, size);
     }

@@ -93,7 +93,8 @@ addr_size(const struct addr *a)
 static size_t
 info_size(const struct member_info *i)
 {
-    size_t asks = cluster_config_is_known(&i->asks) ? CLUSTER_CONFIG_BYTES + 1 : 0;
+    size_t pools = i->asks.of[CLUSTER_SET_POOLS] != 0 ? 4 : 0;
+    size_t asks = cluster_config_is_known(&i->asks) ? CLUSTER_CONFIG_BYTES + 1 + pools : 0;
     size_t optional =
         strlen(i->name) + strlen(i->release) + (i->voter_run != 0 || asks > 0 ? 8 + asks : 0);
 
@@ -105,6 +106,16 @@ static size_t
 vote_ring_size(const struct vote_ring *r)
 {
     return 1 + (r->generation == 0 ? 0 : 4 + 5 * 8 + (size_t)r->voter_count * 16);
+}
+
+static size_t
+config_size(const struct cluster_config *c)
+{
+    size_t len = cluster_config_pools(c).len;
+    size_t parts = (len + CLUSTER_CONFIG_PART - 1) / CLUSTER_CONFIG_PART;
+
+    return TLV + CLUSTER_CONFIG_BYTES + 2 + strlen(c->write_levels) +
+           (len > 0 ? 4 + parts * TLV + len : 0);
 }
 
 size_t
@@ -143,7 +154,7 @@ gossip_size(const struct gossip_message *m)
     case GOSSIP_RELAYED:
         return TLV + 8 + 8 + 8 + 1;
     case GOSSIP_CONFIG:
-        return TLV + CLUSTER_CONFIG_BYTES + 2 + strlen(m->config->write_levels);
+        return config_size(m->config);
     case GOSSIP_ORIGIN:
         return TLV + 8 + 4 + 1;
     case GOSSIP_KEYS:

@@ -67,6 +67,7 @@ enum cluster_gap {
 #define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
 #define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/copies/key_lookup.h */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
+#define CLUSTER_POOLS        0x2000u /* it knows types/pools.h */
 #define CLUSTER_ASKS         0x4000u /* it announces member_info.asks; older nodes drop that */
 /* it counts as dead, because its data links fail (membership/membership_unreachable.c) */
 #define CLUSTER_UNREACHABLE  0x8000u

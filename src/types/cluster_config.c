@@ -8,7 +8,7 @@ cluster_config_is_sound(const struct cluster_values *v)
 {
     static const struct cluster_values least = { { 1, 0, 0, 0, 1u << 10 } };
     static const struct cluster_values most = {
-        { CLUSTER_OWNERS_MAX, RING_KETAMA_OAT, 2, UINT32_MAX, 1u << 30 },
+        { CLUSTER_OWNERS_MAX, RING_KETAMA_OAT, 2, UINT32_MAX, 1u << 30, UINT32_MAX },
     };
     bool is_sound = true;
 
@@ -38,12 +38,19 @@ cluster_config_copy(struct cluster_config *to, const struct cluster_config *from
     if (set & 1u << CLUSTER_SET_WRITE_LEVELS) {
         memmove(to->write_levels, from->write_levels, sizeof to->write_levels);
     }
+    to->pools = (set >> CLUSTER_SET_POOLS & 1 ? from : to)->pools;
 }
 
 uint32_t
 cluster_config_text_digest(const char *text)
 {
     return (uint32_t)hash_bytes(text, strlen(text));
+}
+
+uint32_t
+cluster_config_pools_digest(struct slice text)
+{
+    return text.len > 0 ? (uint32_t)hash_bytes(text.ptr, text.len) | 1 : 0;
 }
 
 uint32_t
@@ -54,5 +61,5 @@ cluster_config_rules_digest(const struct cluster_values *v)
     for (unsigned i = 0; i < sizeof bytes; i++) {
         bytes[i] = (unsigned char)(v->of[CLUSTER_SET_WRITE_LEVEL + i / 4] >> i % 4 * 8);
     }
-    return (uint32_t)hash_bytes(bytes, sizeof bytes) | 1;
+    return (uint32_t)hash_bytes(bytes, sizeof bytes - (v->of[CLUSTER_SET_POOLS] == 0 ? 4 : 0)) | 1;
 }

@@ -6,12 +6,14 @@
  * move no key. Their values travel beside the ring, as GOSSIP_CONFIG.
  */
 #pragma once
+#include "base/slice.h"
 #include <stdbool.h>
 #include <stdint.h>
 
-#define CLUSTER_CONFIG_TEXT_MAX 1023u /* bytes of write_levels */
-#define CLUSTER_CONFIG_BYTES    11u   /* of encoded values */
-#define CLUSTER_OWNERS_MAX      8     /* copies of a key, at most */
+#define CLUSTER_CONFIG_TEXT_MAX 1023u  /* bytes of write_levels */
+#define CLUSTER_CONFIG_BYTES    11u    /* of encoded values, without the pools */
+#define CLUSTER_CONFIG_PART     60000u /* bytes of the pools in one TLV */
+#define CLUSTER_OWNERS_MAX      8      /* copies of a key, at most */
 
 enum ring_placement { RING_NATIVE, RING_KETAMA_WEIGHTED, RING_KETAMA_OAT };
 
@@ -21,14 +23,16 @@ enum cluster_setting {
     CLUSTER_SET_WRITE_LEVEL,
     CLUSTER_SET_WRITE_LEVELS, /* its value is a digest of the text */
     CLUSTER_SET_ITEM_SIZE,
+    CLUSTER_SET_POOLS, /* likewise; 0: there are none */
     CLUSTER_SETTINGS
 };
 
 /* Sets of settings, with a bit for each. */
 #define CLUSTER_CONFIG_ALL      ((1u << CLUSTER_SETTINGS) - 1)
 #define CLUSTER_CONFIG_GEOMETRY (1u << CLUSTER_SET_REPLICAS | 1u << CLUSTER_SET_PLACEMENT)
-#define CLUSTER_CONFIG_LEVELS   (1u << CLUSTER_SET_WRITE_LEVEL | 1u << CLUSTER_SET_WRITE_LEVELS)
-#define CLUSTER_CONFIG_RULES    (CLUSTER_CONFIG_ALL & ~CLUSTER_CONFIG_GEOMETRY)
+#define CLUSTER_CONFIG_LEVELS                                                                      \
+    (1u << CLUSTER_SET_WRITE_LEVEL | 1u << CLUSTER_SET_WRITE_LEVELS | 1u << CLUSTER_SET_POOLS)
+#define CLUSTER_CONFIG_RULES (CLUSTER_CONFIG_ALL & ~CLUSTER_CONFIG_GEOMETRY)
 
 /* Zeroed: unknown. */
 struct cluster_values {
@@ -38,7 +42,14 @@ struct cluster_values {
 struct cluster_config {
     struct cluster_values values;
     char write_levels[CLUSTER_CONFIG_TEXT_MAX + 1];
+    const char *pools; /* interned (base/intern.h); NULL: none */
 };
+
+static inline struct slice
+cluster_config_pools(const struct cluster_config *c)
+{
+    return c->pools != NULL ? slice_of(c->pools, strlen(c->pools)) : SLICE("");
+}
 
 static inline bool
 cluster_config_is_known(const struct cluster_values *v)
@@ -55,5 +66,7 @@ void cluster_config_copy(struct cluster_config *to, const struct cluster_config 
                          unsigned set);
 /* Returns the value of CLUSTER_SET_WRITE_LEVELS. */
 uint32_t cluster_config_text_digest(const char *text);
+/* Returns the value of CLUSTER_SET_POOLS. */
+uint32_t cluster_config_pools_digest(struct slice text);
 /* Returns a digest of the rules, which is never 0, and the same on all machines. */
 uint32_t cluster_config_rules_digest(const struct cluster_values *v);

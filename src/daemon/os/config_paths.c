@@ -13,7 +13,7 @@
 static const enum setting_id file[] = {
     SETTING_tls_cert,     SETTING_tls_key,   SETTING_tls_ca,   SETTING_auth_file,
     SETTING_cluster_keys, SETTING_peer_cert, SETTING_peer_key, SETTING_peer_ca,
-    SETTING_config,
+    SETTING_config,       SETTING_pools_file,
 };
 
 #define FILES (sizeof file / sizeof *file)

@@ -218,7 +218,7 @@ request_check(const struct worker *w, struct settings *draft, bool spreads, stru
                        "the cluster has %u", replicas, replicas / 2 + 1, a.members);
     }
     if (draft->cluster.witness) {
-        settings_cluster_put(draft, asked, NULL);
+        settings_cluster_put(draft, asked);
     }
     return ERR_OK;
 }

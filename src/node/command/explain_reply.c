@@ -250,9 +250,10 @@ replica_remark(const struct explain_reply_node *n, uint64_t version)
 static bool
 level_write(const struct settings *s, struct slice key, struct buf *out)
 {
-    static const char *const names[] = { "one", "all", "quorum" };
-    const char *level = names[write_level_of_key(s, key)];
-    size_t len = write_level_prefix_len(settings_write_levels(s), key);
+    const char *level = pools_level_name(write_level_of_key(s, key));
+    const struct pools *pools = settings_pools(s);
+    const struct pool_prefix *match = pools_prefix_of(pools, key);
+    size_t len = match != NULL && pools->pool[match->pool].has_level ? match->bytes.len : 0;
     char prefix[KEY_PREFIX_TEXT_MAX(KEY_MAX)];
 
     key_prefix_print(slice_of(key.ptr, len), prefix);

@@ -15,6 +15,7 @@
 #include "node/core/gateway_inbox.h"
 #include "node/core/heartbeat.h"
 #include "node/core/node_config.h"
+#include "node/core/node_pools.h"
 #include "node/core/slow_nodes.h"
 #include "settings/settings.h"
 #include "store/store.h"
@@ -157,6 +158,7 @@ struct node {
     _Atomic int64_t       clock_shift; /* usec; debugtime: see node_time() */
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
     struct node_config    config;
+    struct node_pools pools;
     _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
     _Atomic uint64_t      dropped_at; /* second of the last write that a live replica missed */
     _Atomic int64_t       copied_before_move; /* node_copied_bytes() when view.is_reshaping began */

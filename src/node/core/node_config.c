@@ -6,11 +6,6 @@
 
 #include <stdlib.h>
 
-struct node_config_text {
-    struct node_config_text *next;
-    char text[];
-};
-
 static void
 config_lock(struct node *n)
 {
@@ -26,7 +21,7 @@ node_config_begin(struct node *n)
 {
     config_lock(n);
     n->config.draft = *n->settings;
-    settings_cluster_put(&n->config.draft, &n->config.asked, NULL);
+    settings_cluster_put(&n->config.draft, &n->config.asked);
     return &n->config.draft;
 }
 
@@ -35,6 +30,18 @@ node_config_end(struct node *n)
 {
     secret_wipe(&n->config.draft, sizeof n->config.draft); /* it holds http_token */
     spin_unlock(&n->config.lock);
+}
+
+static void
+value_print(const struct settings *s, const struct setting *row, char out[NODE_CONFIG_VALUE])
+{
+    struct slice text = s->pools_text ? slice_of(s->pools_text, strlen(s->pools_text)) : SLICE("");
+
+    if (settings_id(row) == SETTING_pools_file) {
+        (void)settings_print_number(row, cluster_config_pools_digest(text), out, NODE_CONFIG_VALUE);
+    } else {
+        settings_print(s, row, out, NODE_CONFIG_VALUE);
+    }
 }
 
 /* Returns NULL if there is no room. */
@@ -55,38 +62,17 @@ note_add(struct node *n, const struct setting *row, const struct conn_addr *by, 
     note->kind = c->view != 0 && settings_cluster_has(row) ? NODE_CONFIG_ASKED
                                                            : NODE_CONFIG_APPLIED;
     note->by = by != NULL ? *by : (struct conn_addr){ 0 };
-    settings_print(n->settings, row, note->before, sizeof note->before);
-    settings_print(&c->draft, row, note->after, sizeof note->after);
+    value_print(n->settings, row, note->before);
+    value_print(&c->draft, row, note->after);
     atomic_store_explicit(&c->has_notes, true, memory_order_relaxed);
     return note;
 }
 
 /* -- the settings of the cluster --------------------------------------------------------------- */
 
-/* Returns a copy of the draft's write_levels that lasts, or NULL if out of memory. */
-static const char *
-levels_keep(struct node *n)
-{
-    const char *text = n->config.draft.cluster.write_levels;
-    struct node_config_text *t = n->config.texts;
-
-    if (strcmp(text, n->settings->cluster.write_levels) == 0) {
-        return n->settings->cluster.write_levels;
-    }
-    while (t != NULL && strcmp(t->text, text) != 0) {
-        t = t->next;
-    }
-    if (t == NULL && (t = malloc(sizeof *t + strlen(text) + 1)) != NULL) {
-        memcpy(t->text, text, strlen(text) + 1);
-        t->next = n->config.texts;
-        n->config.texts = t;
-    }
-    return t != NULL ? t->text : NULL;
-}
-
 /* Asks for the draft's values. */
 static void
-draft_ask(struct node *n, const struct conn_addr *by, const char *levels)
+draft_ask(struct node *n, const struct conn_addr *by)
 {
     struct node_config *c = &n->config;
     struct cluster_values asked = c->asked.values, saved = c->saved;
@@ -104,9 +90,6 @@ draft_ask(struct node *n, const struct conn_addr *by, const char *levels)
     }
     if (cluster_config_diff(&asked, &c->asked.values) | cluster_config_diff(&saved, &c->saved)) {
         c->changes++;
-    }
-    if (c->view == 0) {
-        settings_cluster_put(n->settings, &c->asked, levels);
     }
 }
 
@@ -128,12 +111,7 @@ values_adopt_locked(struct node *n, const struct cluster_config *to)
     struct cluster_config from;
 
     settings_cluster_get(n->settings, &from);
-    settings_cluster_put(&n->config.draft, to, NULL);
-    const char *levels = levels_keep(n);
-
-    if (levels == NULL) {
-        return false;
-    }
+    settings_cluster_put(&n->config.draft, to);
     for (unsigned i = 0; i < CLUSTER_SETTINGS; i++) {
         const struct setting *row = settings_cluster_row((enum cluster_setting)i);
         struct node_config_note *note =
@@ -143,8 +121,7 @@ values_adopt_locked(struct node *n, const struct cluster_config *to)
             note->kind = NODE_CONFIG_ADOPTED;
         }
     }
-    settings_cluster_put(n->settings, to, levels);
-    return true;
+    return node_pools_adopt_locked(n, to);
 }
 
 bool
@@ -161,13 +138,19 @@ node_config_follow(struct node *n, uint64_t view, const struct cluster_config *t
     return view <= n->config.view;
 }
 
+bool
+node_config_init(struct node *n)
+{
+    struct cluster_config first;
+
+    settings_cluster_get(n->settings, &first);
+    return node_pools_adopt_locked(n, &first);
+}
+
 void
 node_config_fini(struct node *n)
 {
-    for (struct node_config_text *t; (t = n->config.texts) != NULL; free(t)) {
-        n->config.texts = t->next;
-        n->settings->new_levels = NULL;
-    }
+    node_pools_fini(n);
     free(n->config.relay);
 }
 
@@ -178,11 +161,7 @@ static err_t
 draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct err_detail *d)
 {
     const struct settings *draft = &n->config.draft;
-    const char *levels = levels_keep(n);
 
-    if (levels == NULL) {
-        return err_set(d, ERR_NOMEM, "out of memory");
-    }
     if (draft->store.memory_limit != n->settings->store.memory_limit &&
         !store_set_limit(n->store, draft->store.memory_limit)) {
         if (draft->store.preallocate) {
@@ -191,7 +170,11 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
         return err_set(d, ERR_DENIED, "memory_limit needs a restart beyond %zu MiB, the reserved "
                        "address space (memory_max)", store_limit_max(n->store) >> 20);
     }
-    draft_ask(n, by, levels);
+    draft_ask(n, by);
+    if (n->config.view == 0 && !node_pools_adopt_locked(n, &n->config.asked)) {
+        return err_set(d, ERR_NOMEM, "out of memory");
+    }
+    settings_copy(n->settings, draft, &setting_table[SETTING_pools_file]); /* the path is local */
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
 

@@ -58,7 +58,6 @@ struct node_config {
     struct cluster_values saved;  /* what a restart would ask for */
     _Atomic uint64_t changes;     /* of those two */
     _Atomic uint64_t view;        /* number of the view with the values in force; 0: none */
-    struct node_config_text *texts; /* each write_levels so far; readers may still use any */
     struct node_config_note note[NODE_CONFIG_RING];
     struct node_config_relay *relay; /* the latest, or NULL; owned */
     _Atomic(struct node_config_relay *) unsent; /* the same, until the daemon takes it */
@@ -85,6 +84,8 @@ bool node_config_tune(struct node *n, const struct conn_addr *by, const char *na
 unsigned node_config_asked(struct node *n, struct cluster_config *ret);
 /* Puts the values of the view with that number in force.  Returns false if out of memory. */
 MUST_CHECK bool node_config_follow(struct node *n, uint64_t view, const struct cluster_config *to);
+/* Builds the pools of the start.  Returns false if out of memory. */
+MUST_CHECK bool node_config_init(struct node *n);
 void node_config_fini(struct node *n);
 
 /* Takes the oldest note; false if there is none.  Adds the number of lost notes to *missed. */

@@ -5,7 +5,7 @@
 
 #include <criterion/criterion.h>
 
-static struct cluster_config config = { { { 3, 1, 2, 0, 1u << 21 } }, "lock:=quorum" }, got;
+static struct cluster_config config = { { { 3, 1, 2, 0, 1u << 21 } }, "lock:=quorum", NULL }, got;
 static char bytes[2 * sizeof config];
 
 static size_t
@@ -20,7 +20,7 @@ decodes(size_t len)
 {
     struct input in = { .rest = slice_of(bytes, len) };
 
-    config_codec_read(&in, &got);
+    config_codec_read(&in, SLICE(""), &got);
     return !in.bad;
 }
 

@@ -1,7 +1,18 @@
 #include "settings/write_level.h"
+#include "settings/pools_file.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <string.h>
+
+static enum write_level
+level_of(const char *rules, struct slice key, enum write_level otherwise)
+{
+    struct pools *p = pools_file_parse(&(struct pools_file){ .write_levels = rules });
+    enum write_level level = write_level_of(p, key, otherwise);
+
+    pools_free(p);
+    return level;
+}
 
 /* Sessions may have to be on all nodes while thumbnails need not: the key says which. */
 Test(write_level, the_longest_prefix_of_the_key_counts)
@@ -28,11 +39,11 @@ Test(write_level, the_longest_prefix_of_the_key_counts)
     for (size_t i = 0; i < sizeof row / sizeof row[0]; i++) {
         struct slice key = slice_of(row[i].key, strlen(row[i].key));
 
-        cr_expect(eq(int, write_level_of(row[i].rules, key, WRITE_LEVEL_ONE), row[i].want), "%s",
+        cr_expect(eq(int, level_of(row[i].rules, key, WRITE_LEVEL_ONE), row[i].want), "%s",
                   row[i].why);
         cr_expect(eq(int, write_level_check(row[i].rules, NULL), ERR_OK), "%s", row[i].rules);
     }
-    cr_expect(eq(int, write_level_of("a=one", SLICE("b"), WRITE_LEVEL_QUORUM), WRITE_LEVEL_QUORUM));
+    cr_expect(eq(int, level_of("a=one", SLICE("b"), WRITE_LEVEL_QUORUM), WRITE_LEVEL_QUORUM));
 }
 
 /* A rule with a slip in it would leave writes less safe than was asked for: it is named. */
@@ -57,7 +68,7 @@ Test(write_level, invalid_rule_is_refused)
         cr_expect(eq(int, write_level_check(row[i].rules, &d), ERR_INVALID), "%s", row[i].why);
         cr_expect(ne(ptr, (void *)strstr(d.text, row[i].names), NULL), "%s: %s", row[i].why,
                   d.text);
-        cr_expect(eq(int, write_level_of(row[i].rules, SLICE("session:"), WRITE_LEVEL_ONE),
+        cr_expect(eq(int, level_of(row[i].rules, SLICE("session:"), WRITE_LEVEL_ONE),
                      WRITE_LEVEL_ONE));
     }
 }

@@ -1,0 +1,105 @@
+#include "daemon/pools_load.h"
+#include "base/log.h"
+#include "crypto/secret.h"
+#include "daemon/os/small_file.h"
+#include "node/auth/auth.h"
+#include "node/core/node.h"
+#include "settings/pools_file.h"
+#include "settings/pools_print.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* An external database cannot be asked for its users. */
+static bool
+user_may_exist(void *users, struct slice name)
+{
+    return users == NULL || auth_get_lookup(users) != NULL || auth_has_user(users, name);
+}
+
+static err_t
+file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    struct stat st;
+    err_t e;
+
+    if (fd < 0) {
+        return err_set(d, ERR_IO, "%s", strerror(errno));
+    }
+    /* A pipe would read as an empty file on a reload, which gives all tenants all rights. */
+    if (fstat(fd, &st) == 0 && !S_ISREG(st.st_mode)) {
+        e = err_set(d, ERR_IO, "not a regular file");
+    } else if ((e = small_file_read(fd, room, POOLS_TEXT_MAX + 1, ret_len)) != ERR_OK) {
+        err_set(d, e, "%s", e == ERR_RANGE ? "larger than 1 MiB" : strerror(errno));
+    }
+    (void)close(fd);
+    return e;
+}
+
+err_t
+pools_load(struct settings *s, const char *path, struct auth *users, struct err_detail *d)
+{
+    struct pools_file f = { .write_levels = s->cluster.write_levels,
+                            .write_level = (enum write_level)s->cluster.write_level,
+                            .has_user = user_may_exist,
+                            .arg = users };
+    struct err_detail why = { "out of memory" };
+
+    s->pools_text = NULL;
+    if (path[0] == '\0') {
+        return ERR_OK;
+    }
+    char *room = malloc(POOLS_TEXT_MAX + 1);
+    err_t e = room == NULL ? ERR_NOMEM : file_read(path, room, &f.text.len, &why);
+
+    f.text.ptr = room;
+    e = e ? e : pools_file_normalize(&f, &s->pools_text, &why);
+    free(room);
+    /* The users or the levels that the file needs may be the next to change. */
+    return e ? err_set(d, ERR_IO, "pools_file %.100s: %s", path, why.text) : ERR_OK;
+}
+
+err_t
+pools_load_again(struct node *n, struct err_detail *d)
+{
+    struct settings *asked = secret_new(sizeof *asked);
+    err_t e;
+
+    if (asked == NULL) {
+        return err_set(d, ERR_NOMEM, "pools_file: out of memory");
+    }
+    *asked = *node_config_begin(n);
+    node_config_end(n); /* the file is read without the lock */
+    const char *before = asked->pools_text;
+
+    e = pools_load(asked, asked->cluster.pools_file, n->auth, d);
+    if (!e && asked->pools_text != before) {
+        node_config_begin(n)->pools_text = asked->pools_text;
+        e = node_config_commit(n, NULL, d);
+        node_config_end(n);
+    }
+    secret_free(asked, sizeof *asked);
+    return e;
+}
+
+void
+pools_load_warn(const struct node *n)
+{
+    const struct pools *p = settings_pools(n->settings);
+    struct buf name = { 0 };
+
+    for (unsigned i = 0; p != NULL && i < p->tenant_count; i++, name.len = 0) {
+        if (!user_may_exist(n->auth, p->tenant[i].name) &&
+            pools_print_word(p->tenant[i].name, &name)) {
+            log_line(LOG_LEVEL_WARNING,
+                     "warning: pools_file names the unknown user %.*s; if that is a misspelled "
+                     "login, the login has all rights",
+                     (int)name.len, name.ptr);
+        }
+    }
+    buf_free(&name);
+}

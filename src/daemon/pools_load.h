@@ -1,0 +1,20 @@
+/*
+ * pools_load.h - reads pools_file.
+ *
+ * Main thread. Tested in t/system/pools.py and t/cluster/pools.py.
+ */
+#pragma once
+#include "base/err.h"
+
+struct auth;
+struct node;
+struct settings;
+
+/* Reads the file, if path is not empty, and sets s->pools_text. It may name only these users;
+ * NULL: any. ERR_IO: the same file may be accepted later. */
+MUST_CHECK err_t pools_load(struct settings *s, const char *path, struct auth *users,
+                            struct err_detail *d);
+/* Makes a running node ask for the present content of its file. On failure nothing changes. */
+MUST_CHECK err_t pools_load_again(struct node *n, struct err_detail *d);
+/* Logs each tenant that is no user. That must not prevent a start: the user may be revoked. */
+void pools_load_warn(const struct node *n);
