@@ -5,6 +5,7 @@
  */
 #include "store/compress/compressed_item.h"
 #include "store/compress/unfolding.h"
+#include "store/evict/pool_count.h"
 #include "store/evict/slab_mover.h"
 
 #include <assert.h>
@@ -460,7 +461,7 @@ item_count_hidden(struct store_ctx *c, const struct item *it, int sign)
 }
 
 void
-item_count(struct store_ctx *c, const struct item *it, int sign)
+item_count_in_class(struct store_ctx *c, const struct item *it, int sign)
 {
     struct store *s = c->store;
     uint32_t meta = item_meta(it);
@@ -479,6 +480,15 @@ item_count(struct store_ctx *c, const struct item *it, int sign)
     if ((meta & (ITEM_TEMP | ITEM_COMPRESSED)) || s->sizes != NULL) {
         item_count_rare(c, tally, it, sign);
     }
+}
+
+void
+item_count(struct store_ctx *c, const struct item *it, int sign)
+{
+    if (pool_count_is_on(c->store)) {
+        pool_count_item(c, it, sign);
+    }
+    item_count_in_class(c, it, sign);
 }
 
 /* -- interface --------------------------------------------------------------------------------- */

@@ -1,4 +1,5 @@
 #include "store/item_lock.h"
+#include "store/evict/pool_count.h"
 #include "store/sizing/sizing_note.h"
 #include "types/tracepoints.h"
 
@@ -148,6 +149,9 @@ item_lock_remove(struct store_ctx *c, struct slab_class *k, struct item_lock *g,
         sizing_note_absent(c, g->hash, false);
     }
     evict_unlink(c, g->it, g->bucket, g->slot);
+    if (pool_count_is_on(c->store) && why <= REMOVE_EVICT && !(g->meta & ITEM_TOMBSTONE)) {
+        pool_count_eviction(c);
+    }
     item_unlock(g);
     return g->it;
 }

@@ -1,6 +1,7 @@
 #include "store/memfile/restart.h"
 
 #include "store/evict/evict_rank.h"
+#include "store/evict/pool_limits.h"
 #include "types/limits.h"
 
 #include <assert.h>
@@ -126,7 +127,7 @@ store_new(const struct store_config *config, struct err_detail *d)
     s->reset_base = calloc(STORE_CLASSES_MAX, sizeof *s->reset_base);
     s->gone = calloc(STORE_CLASSES_MAX, sizeof *s->gone);
     s->sizes = config->track_sizes ? calloc(STORE_SIZES, sizeof *s->sizes) : NULL;
-    if (s->reset_base == NULL || s->gone == NULL ||
+    if (s->reset_base == NULL || s->gone == NULL || !pool_count_init(s) ||
         !removal_causes_init(&s->causes, config->memory_limit) ||
         /* A cluster node recalls reads from its sketch; both together count them twice. */
         (!config->saves_removals && !evict_ghosts_init(&s->ghosts, config->memory_limit)) ||
@@ -162,6 +163,7 @@ store_free(struct store *s)
     unfolding_free_all(&s->unfoldings);
     kept_values_fini(&s->kept);
     stub_free_flash(s->flash);
+    pool_count_fini(s);
     free(s->prefixes.shard);
     free(s->reset_base);
     free(s->gone);
@@ -216,6 +218,10 @@ store_ctx_new(struct store *s, struct metrics *metrics)
     store_turn(c, s->config.start);
     if (!placed) {
         ctx_release(c);
+        return NULL;
+    }
+    if (!pool_count_attach_ctx(c)) {
+        store_ctx_free(c);
         return NULL;
     }
     return c;
@@ -412,6 +418,7 @@ store_set_limit(struct store *s, size_t bytes)
     }
     slab_set_limit(&s->slab, bytes);
     evict_rank_set_limit(s, bytes);
+    pool_limits_renew(s);
     return true;
 }
 
@@ -471,6 +478,8 @@ store_tick(struct store_ctx *c, unsigned budget)
     }
     standing_tick(c->store);
     kept_values_tick(c);
+    pool_limits_tick(c);
+    bool counts = pool_count_step(c->store, budget / 4 + 1);
     bool shrinks = shrink_tick(c, budget), evicts = evict_count_tick(c, budget);
     bool reviews = item_age_review(&c->store->age, &c->store->slab, budget);
     bool simulates = sizing_tick(c, budget);
@@ -480,5 +489,5 @@ store_tick(struct store_ctx *c, unsigned budget)
     usec_t grow = prefault_step(&c->store->prefault, &c->store->slab, t, c->now);
     walk = sweep < walk ? sweep : walk;
     move = grow < move ? grow : move;
-    return shrinks || evicts || reviews || simulates ? 0 : walk < move ? walk : move;
+    return counts || shrinks || evicts || reviews || simulates ? 0 : walk < move ? walk : move;
 }

@@ -107,6 +107,9 @@ tally_add(_Atomic int64_t *n, int64_t more)
                           memory_order_relaxed);
 }
 
+/* Which limits of pools a thread's evictions ignore, as a last resort; bits. */
+enum pool_waiver { WAIVES_NOTHING, WAIVES_MAX, WAIVES_RESERVES };
+
 struct store_ctx {
     struct store *store;
     struct metrics *metrics;
@@ -121,6 +124,7 @@ struct store_ctx {
     bool recovers;          /* store_begin_recovery() */
     bool lost_picks;        /* of the last survey, to the keeper or to other threads */
     uint8_t short_class;    /* for which it is making room; 0: none */
+    uint8_t waives;         /* enum pool_waiver */
     struct move_batch *move_batch; /* during slab_mover_walk(), else NULL */
     unsigned surveyed;      /* class: alloc_survey_next() */
     struct rng rng;         /* for samples of chunks and pages */
@@ -129,6 +133,7 @@ struct store_ctx {
     struct class_tally *tallies;             /* by class */
     struct class_sweep *sweeps;              /* by class */
     struct stock *stocks;                    /* by class */
+    struct pool_row *pools;                  /* pool_count.h */
     struct event_ring events;
     struct gone_list gone;
     struct store_helpers helpers;
@@ -145,6 +150,7 @@ enum move_busy { BUSY_NOT, BUSY_WRITER, BUSY_READER, BUSY_NOMEM, BUSY_TAKEN };
 
 enum move_kind {
     MOVE_SPARE,    /* only while the class has free chunks for all items of the page */
+    MOVE_EXCESS,   /* the class may lose items of pools above their max */
     MOVE_OLD,      /* the class may lose items beyond the window (evict_rank.h) */
     MOVE_CHEAPEST, /* the class loses any items if it must */
     MOVE_ASKED,    /* the same, for store_move_page() */
@@ -207,6 +213,9 @@ struct store {
     size_t classic_overhead; /* memcached's item header and cas, the key's NUL, and "\r\n" */
     struct tuning tuning;
     struct sizing_feed *feed; /* a part of sizing */
+    struct pool_book *pools;  /* pool_count.h */
+    _Atomic uint64_t pool_mark; /* likewise; 0: there are no pools */
+    const struct pools *_Atomic ranked_pools; /* pool_limits_table() */
     struct evict_ghosts ghosts;
     struct removal_causes causes;
     _Atomic(store_keep_fn *) keeps; /* may be NULL */
@@ -458,6 +467,8 @@ uint32_t item_total_bytes(const struct store *s, const struct item *it);
 /* Updates curr_items and bytes when an item is linked (1) or unlinked (-1). Tombstones and
  * unverified items have their own counters. */
 void item_count(struct store_ctx *c, const struct item *it, int sign);
+/* The same without the counts of its pool. */
+void item_count_in_class(struct store_ctx *c, const struct item *it, int sign);
 
 /* get.c */
 void store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret);
@@ -501,6 +512,8 @@ bool evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window);
 bool evict_one(struct store_ctx *c, struct slab_class *k);
 /* As evict_one(), but spares the items within the window. */
 bool evict_old(struct store_ctx *c, struct slab_class *k);
+/* As evict_one(), but takes only items of pools above their max. */
+bool evict_excess(struct store_ctx *c, struct slab_class *k);
 /* Selects the counters for a removal. */
 enum removal { REMOVE_EVICT_FLASH, REMOVE_EVICT, REMOVE_DEAD_WRITER, REMOVE_DEAD_CRAWLER };
 /* Unlinks an item if it is dead and not in use.  The caller releases the item (item_release) once

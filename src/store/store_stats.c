@@ -4,6 +4,7 @@
  * Tested in t/unit/store/memory.c and corners.c.
  */
 #include "store/item_lock.h"
+#include "store/evict/pool_count.h"
 
 #include <assert.h>
 
@@ -232,4 +233,5 @@ store_reset_stats(struct store *s)
         spin_unlock(&s->ctx_lock);
     }
     sizing_reset(s);
+    pool_count_reset_stats(s);
 }

@@ -151,10 +151,12 @@ family_begin(const struct options *o, uint64_t seed)
         watch_start(&testbed, o->watched);
     }
     workload_init(&workload, &testbed);
+    workload.judge.reserved_at = scenario.gets_levels_late ? INT64_MAX : 0;
     workload_await_sync(&workload);
     workload_fill(&workload);
     if (scenario.gets_levels_late) {
         settings_change(&workload, CHANGES_RULES, 0);
+        workload.judge.reserved_at = testbed.world.now;
         workload_rest(&workload);
         copies_assert(&testbed);
     }

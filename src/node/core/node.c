@@ -1,6 +1,7 @@
 #include "node/core/node.h"
 #include "node/core/worker.h"
 #include "store/store.h"
+#include "store/store_pools.h"
 
 struct store_tuning
 node_tuning(const struct settings *s)
@@ -38,6 +39,7 @@ node_tune(struct node *n)
     struct store_tuning t = node_tuning(n->settings);
 
     store_tune(n->store, &t);
+    store_set_pools(n->store, settings_pools(n->settings));
 }
 
 bool

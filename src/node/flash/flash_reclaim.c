@@ -4,6 +4,7 @@
 #include "node/wal/record_convert.h"
 #include "store/store_admin.h"
 #include "store/store_flash.h"
+#include "store/store_pools.h"
 
 #include <math.h>
 
@@ -14,6 +15,8 @@
 #define CREDIT_MAX    8                  /* regions; writers may wait while they are rewritten */
 #define JOIN_BYTES    (16 * FLASH_ALIGN) /* of values; a smaller block has too much padding */
 #define JOIN_BLOCKS   8u                 /* of the victim that one step reads at most */
+#define EXCESS_GAIN   (1.0 / 16)         /* of a region; less is not worth rewriting the rest */
+#define RESERVED_GAIN (1.0 / 32)         /* likewise */
 
 /* Returns false if the keeper wants the stub, and may_keep allows that. */
 static bool
@@ -134,9 +137,96 @@ credit_is_usable(const struct flash_reclaim *r)
            atomic_load(&g->node->flash->gains_keys);
 }
 
+static bool
+region_may_go(const struct flash_regions *g, uint32_t region)
+{
+    return g->region[region].state == FLASH_REGION_FULL &&
+           !(store_region_use(g->node->store, region).has_failed && failures_are_kept(g));
+}
+
+/* The search for a victim among the values of pools. */
+struct search {
+    const struct flash_regions *regions;
+    struct store_pool_set pools;
+    bool takes_excess; /* only those pools lose values; otherwise all but those */
+    bool can_write;
+};
+
+/* Returns the share of a region that would become free. */
+static double
+search_gain(const struct search *s, uint32_t region)
+{
+    const struct flash_regions *g = s->regions;
+    const struct flash_region *r = &g->region[region];
+    double share = store_pools_share_of_region(g->node->store, &s->pools, region);
+    double live = region_fullness(g, region);
+    /* A rewrite pads the values again. */
+    double filled = ((double)r->filled - 8.0 * r->values) / (double)g->map->shape.region_bytes;
+
+    if (!s->can_write) {
+        return 1 - share * live;
+    }
+    return s->takes_excess ? share * live : fmax(filled, live) - share * live;
+}
+
+/* Returns FLASH_NO_REGION if none frees enough.  Without rewrites, it returns the region with the
+ * fewest reserved bytes. */
+static uint32_t
+search_run(const struct search *s)
+{
+    const struct flash_regions *g = s->regions;
+    uint32_t oldest = FLASH_NO_REGION;
+    uint64_t first = UINT64_MAX;
+    double sum = 0, most = 0;
+
+    for (uint32_t i = 0; i < g->map->shape.regions; i++) {
+        double gain = region_may_go(g, i) ? search_gain(s, i) : 0;
+
+        sum += gain;
+        most = fmax(most, gain);
+    }
+    double least = s->takes_excess ? EXCESS_GAIN : RESERVED_GAIN;
+
+    least = s->can_write ? fmax(least, sum / g->map->shape.regions / 2) : most;
+    for (uint32_t i = 0; i < g->map->shape.regions; i++) {
+        uint64_t sequence = atomic_load(live_map_sequence(g->map, i));
+
+        if (sequence < first && region_may_go(g, i) && search_gain(s, i) >= least) {
+            oldest = i;
+            first = sequence;
+        }
+    }
+    return oldest;
+}
+
+/* Replaces *region if pools restrict what may be evicted.  Returns the share of it that may. */
+static double
+victim_by_pools(struct flash_reclaim *r, enum flash_rewrites rewrites, uint32_t *region)
+{
+    const struct flash_regions *g = r->block->regions;
+    struct search s = { .regions = g,
+                        .takes_excess = true,
+                        .can_write = rewrites >= FLASH_REWRITES_RESERVED &&
+                                     g->count[FLASH_REGION_FREE] > 0 };
+
+    store_pools_on_flash(g->node->store, STORE_POOL_EXCESS, &s.pools);
+    uint32_t found = s.pools.count > 0 && s.can_write ? search_run(&s) : FLASH_NO_REGION;
+
+    r->takes_excess = s.takes_excess = found != FLASH_NO_REGION;
+    if (!s.takes_excess) {
+        store_pools_on_flash(g->node->store, STORE_POOL_RESERVED, &s.pools);
+        if (s.pools.count == 0) {
+            return 1;
+        }
+        found = search_run(&s);
+    }
+    *region = found;
+    return found != FLASH_NO_REGION ? search_gain(&s, found) : 0;
+}
+
 /* Returns false if there is none. */
 static bool
-victim_begin(struct flash_reclaim *r, bool may_rewrite)
+victim_begin(struct flash_reclaim *r, enum flash_rewrites rewrites)
 {
     struct flash_regions *g = r->block->regions;
     uint32_t emptiest = FLASH_NO_REGION, oldest = FLASH_NO_REGION;
@@ -144,8 +234,7 @@ victim_begin(struct flash_reclaim *r, bool may_rewrite)
     double least = 0.5;
 
     for (uint32_t i = 0; i < g->map->shape.regions; i++) {
-        if (g->region[i].state != FLASH_REGION_FULL ||
-            (store_region_use(g->node->store, i).has_failed && failures_are_kept(g))) {
+        if (!region_may_go(g, i)) {
             continue;
         }
         double fullness = region_fullness(g, i);
@@ -156,15 +245,19 @@ victim_begin(struct flash_reclaim *r, bool may_rewrite)
         oldest = sequence < first ? i : oldest;
         first = sequence < first ? sequence : first;
     }
-    bool compacts = may_rewrite && emptiest != FLASH_NO_REGION;
-    if (!compacts && (oldest == FLASH_NO_REGION || !g->node->settings->store.evict)) {
+    bool compacts = rewrites == FLASH_REWRITES_ALL && emptiest != FLASH_NO_REGION;
+    uint32_t victim = emptiest != FLASH_NO_REGION ? emptiest : oldest;
+
+    r->takes_excess = false;
+    double share = compacts ? 1 : victim_by_pools(r, rewrites, &victim);
+    if (!compacts && (victim == FLASH_NO_REGION || !g->node->settings->store.evict)) {
         return false;
     }
     r->state = compacts ? FLASH_RECLAIM_COMPACTS : FLASH_RECLAIM_EVICTS;
-    r->rewritable =
-        (r->rewritable < 0 ? r->rewritable : 0) + (int64_t)g->map->shape.region_bytes / 2;
+    r->rewritable = (r->rewritable < 0 ? r->rewritable : 0) +
+                    (int64_t)(share * (double)g->map->shape.region_bytes / 2);
     r->is_unreadable = false;
-    flash_walk_begin(&r->walk, emptiest != FLASH_NO_REGION ? emptiest : oldest);
+    flash_walk_begin(&r->walk, victim);
     double live = region_fullness(g, r->walk.region) * (double)g->map->shape.region_bytes;
 
     credit_earn(r, (int64_t)fmax((double)g->region[r->walk.region].filled - live, 0));
@@ -200,6 +293,14 @@ struct span {
     uint32_t kept;             /* bytes of values that the new block had before */
 };
 
+static bool
+pool_keeps(struct store_ctx *ctx, struct slice key, bool takes_excess)
+{
+    enum store_pool_state state = store_pool_state(store_of(ctx), key);
+
+    return takes_excess ? state != STORE_POOL_EXCESS : state == STORE_POOL_RESERVED;
+}
+
 /* Returns false if it has evicted the value. */
 static bool
 value_stays(struct flash_reclaim *r, const struct store_record *value, enum store_stub stub,
@@ -224,7 +325,7 @@ value_stays(struct flash_reclaim *r, const struct store_record *value, enum stor
 
 /* What helpers have found out about the entries that are left in the block. */
 struct sieve {
-    bool evicts;
+    bool evicts, takes_excess;
     bool is_gone[FLASH_BLOCK_VALUES];
 };
 
@@ -234,6 +335,7 @@ entry_sieve(struct store_ctx *ctx, void *arg, unsigned index, struct store_recor
     struct sieve *s = arg;
     enum store_stub stub = store_stub_find(ctx, value);
     bool is_evicted = (stub == STORE_STUB_COLD || stub == STORE_STUB_SPARE) && s->evicts &&
+                      !pool_keeps(ctx, value->key, s->takes_excess) &&
                       store_stub_evict(ctx, value->key, value->place, true) == STORE_EVICTION_DONE;
 
     if (index < FLASH_BLOCK_VALUES) {
@@ -267,7 +369,8 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
     struct flash_entries next = r->walk.entries;
     struct span span = { .kept = b->head.value_bytes };
     struct sieve sieve = { .evicts = r->state == FLASH_RECLAIM_EVICTS &&
-                                     !atomic_load(&b->regions->node->flash->gains_keys) };
+                                     !atomic_load(&b->regions->node->flash->gains_keys),
+                           .takes_excess = r->takes_excess };
     struct record entry;
     unsigned index = 0;
 
@@ -281,8 +384,10 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
 
         here.place = place;
         enum store_stub stub = store_stub_find(b->ctx, &here);
+        bool is_kept =
+            rewrites >= FLASH_REWRITES_RESERVED && pool_keeps(b->ctx, here.key, r->takes_excess);
 
-        if (stub == STORE_STUB_GONE || !value_stays(r, &here, stub, rewrites)) {
+        if (stub == STORE_STUB_GONE || !(is_kept || value_stays(r, &here, stub, rewrites))) {
             continue;
         }
         if (!flash_block_add(b, &here)) {
@@ -290,7 +395,7 @@ entries_sort(struct flash_reclaim *r, enum flash_rewrites rewrites)
         }
         span.from = span.end == 0 ? r->walk.entries : span.from;
         span.end = next.offset;
-        if (r->state == FLASH_RECLAIM_EVICTS) {
+        if (r->state == FLASH_RECLAIM_EVICTS && !is_kept) {
             int64_t *budget = credit_is_usable(r) ? &r->credit : &r->rewritable;
 
             *budget -= (int64_t)flash_value_bytes(entry.value.len);
@@ -363,7 +468,7 @@ victim_step(struct flash_reclaim *r, enum flash_rewrites rewrites)
         (r->walk.entries.rest.len == 0 && !flash_walk_next(&r->walk, g))) {
         return victim_end(r);
     }
-    bool can_write = rewrites >= FLASH_REWRITES_PROMISED && flash_block_begin(b, FLASH_VALUES, 0);
+    bool can_write = rewrites >= FLASH_REWRITES_RESERVED && flash_block_begin(b, FLASH_VALUES, 0);
     if (!can_write && !g->node->settings->store.evict) {
         return FLASH_RECLAIM_DONE;
     }
@@ -396,7 +501,7 @@ flash_reclaim_step(struct flash_reclaim *r, uint32_t wanted, enum flash_rewrites
         uint32_t orphans = g->count[FLASH_REGION_ORPHAN];
         if (g->count[FLASH_REGION_FREE] < wanted &&
             (orphans == 0 || orphans < g->map->shape.regions / ORPHANS_SHARE)) {
-            (void)victim_begin(r, rewrites == FLASH_REWRITES_ALL);
+            (void)victim_begin(r, rewrites);
         }
     }
     enum flash_reclaim_result ret =

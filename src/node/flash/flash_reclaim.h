@@ -10,6 +10,10 @@
  * While the ring changes, moved keys need the room of dead values and spare copies, which lie
  * between the node's own values.  Each such byte then earns a credit for rewriting cold values.
  *
+ * The values of a pool below its reserve are always rewritten.  While a pool is above its max, so
+ * are those of all other pools.  The victim is then the oldest region that frees at least half as
+ * much as the average one, so regions of idle, reserved values are left alone.
+ *
  * The victim's directories name its stubs.  If one is unreadable, a scan of the hash table finds
  * them; the same scan removes leftovers.  A node with replicas marks the region as failed instead.
  *
@@ -29,6 +33,7 @@ struct flash_reclaim {
     enum { FLASH_RECLAIM_IDLE, FLASH_RECLAIM_COMPACTS, FLASH_RECLAIM_EVICTS } state;
     int64_t rewritable;   /* bytes that may still be rewritten; negative: a debt */
     int64_t credit;       /* further bytes, while the ring changes */
+    bool takes_excess;    /* the victim loses only values of pools above their max */
     bool is_unreadable;   /* values of the victim could not be rewritten */
     uint64_t cursor;      /* of the scan */
     bool drops_leftovers; /* as of the start of the scan */
@@ -44,6 +49,7 @@ enum flash_reclaim_result {
 enum flash_rewrites {
     FLASH_REWRITES_NONE,
     FLASH_REWRITES_LATER, /* none now, so the victim waits */
+    FLASH_REWRITES_RESERVED,
     FLASH_REWRITES_PROMISED,
     FLASH_REWRITES_ALL,
 };

@@ -3,18 +3,24 @@
 #include "proto/block.h"
 #include "proto/record_codec.h"
 #include "store/store_flash.h"
+#include "types/pools.h"
 
 #define SCAN_BUCKETS 1024u
-#define SAVED_SHARE  4u /* of the regions; saved records evict no more values than that */
+#define SAVED_SHARE  4u  /* of the regions; saved records evict no more values than that */
+#define RECORD_BYTES 24u /* beyond the size of its item's key and value, about */
 
 struct saver {
     struct flash_writer *writer;
     struct flash_save *save;
     enum flash_block_kind kind;
-    bool is_open;      /* a block has begun */
-    bool is_over;      /* time or room has run out, or a write has failed */
-    bool has_failed;   /* a block is missing */
-    bool has_unlisted; /* some stubs have no bit in the live map: store_flash_logs_touches() */
+    const struct pools *pools; /* NULL if none has a size */
+    store_scan_fn *each;
+    uint64_t record_bytes; /* that the records will take, about */
+    bool takes_reserved;   /* this pass is for the pools with a reserve; else for the others */
+    bool is_open;          /* a block has begun */
+    bool is_over;          /* time or room has run out, or a write has failed */
+    bool has_failed;       /* a block is missing */
+    bool has_unlisted;     /* some stubs have no bit in the live map: store_flash_logs_touches() */
 };
 
 /* Evicts the oldest regions until so many are free.  Returns false if it may not. */
@@ -27,6 +33,19 @@ regions_free(struct flash_writer *wr, uint32_t count)
         }
     }
     return true;
+}
+
+/* The same, but rewrites what pools have reserved.  That needs a free region, and must end before
+ * the saved regions begin. */
+static void
+regions_free_beside_pools(struct saver *s, uint32_t count)
+{
+    struct flash_writer *wr = s->writer;
+
+    while (s->pools != NULL && wr->regions.count[FLASH_REGION_FREE] < count &&
+           flash_writer_turn(wr) < s->save->until &&
+           flash_reclaim_step(&wr->reclaim, count, FLASH_REWRITES_RESERVED) == FLASH_RECLAIM_MORE) {
+    }
 }
 
 static void
@@ -55,6 +74,9 @@ block_renew(struct saver *s)
     if (!is_needed && (flash_writer_turn(wr) >= s->save->until ||
                        g->count[FLASH_REGION_SAVED] > g->map->shape.regions / SAVED_SHARE)) {
         s->is_over = true;
+    }
+    if (!s->is_over && s->kind == FLASH_VALUES) {
+        regions_free_beside_pools(s, FLASH_RECLAIM_FREE);
     }
     /* An eviction among the removals would have no note. */
     if (!s->is_over && g->open == FLASH_NO_REGION && s->kind != FLASH_REMOVALS) {
@@ -89,6 +111,9 @@ value_save(void *arg, const struct store_record *r, uint8_t class_id)
     (void)class_id;
     if (!(is_large || store_may_spill(s->writer->node->store, r)) ||
         r->value.len > flash_block_value_max(b)) {
+        if (r->place == 0 || r->touches != 0) {
+            s->record_bytes += RECORD_BYTES + r->key.len + (r->place == 0 ? r->value.len : 0);
+        }
         return;
     }
     for (int i = 0; i < ADD_TRIES && ((i == 0 && s->is_open) || block_renew(s)); i++) {
@@ -127,19 +152,42 @@ record_save(void *arg, const struct store_record *r, uint8_t class_id)
 }
 
 static void
-store_walk(struct saver *s, enum flash_block_kind kind, store_scan_fn *each)
+record_offer(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct saver *s = arg;
+    const struct pool *p = s->pools ? &s->pools->pool[pools_id_of(s->pools, r->key)] : NULL;
+
+    if ((p != NULL && (p->reserve.share != 0 || p->reserve.bytes != 0)) == s->takes_reserved) {
+        s->each(s, r, class_id);
+    }
+}
+
+static void
+store_pass(struct saver *s, bool takes_reserved)
 {
     bool is_end = false;
 
-    s->kind = kind;
+    s->takes_reserved = takes_reserved;
     for (uint64_t cursor = 0; !is_end;) {
         s->is_over = s->is_over || flash_writer_turn(s->writer) >= s->save->until;
-        if (s->is_over && kind == FLASH_VALUES) {
+        if (s->is_over && s->kind == FLASH_VALUES) {
             break;
         }
         is_end = store_scan_kinds(s->writer->ctx, &cursor, SCAN_BUCKETS,
-                                  STORE_ANY | (s->is_over ? STORE_NO_VALUES : 0), each, s);
+                                  STORE_ANY | (s->is_over ? STORE_NO_VALUES : 0), record_offer, s);
     }
+}
+
+/* Pools with a reserve come first, because time or room may run out. */
+static void
+store_walk(struct saver *s, enum flash_block_kind kind, store_scan_fn *each)
+{
+    s->kind = kind;
+    s->each = each;
+    if (s->pools != NULL) {
+        store_pass(s, true);
+    }
+    store_pass(s, false);
     block_end(s);
 }
 
@@ -182,12 +230,19 @@ removals_save(struct saver *s)
 void
 flash_save(struct flash_writer *wr, struct flash_save *save)
 {
-    struct saver s = { .writer = wr, .save = save };
+    const struct pools *pools = settings_pools(wr->node->settings);
+    const struct live_map_shape *shape = &wr->regions.map->shape;
+    struct saver s = { .writer = wr,
+                       .save = save,
+                       .pools = pools && pools->has_sizes ? pools : NULL };
     usec_t now = flash_writer_turn(wr), until = save->until;
 
     store_stub_release_claims(wr->node->store);
     save->until = now + (until - now) / 4 * 3; /* small records get the rest of the time */
     store_walk(&s, FLASH_VALUES, value_save);
+    uint64_t needed = s.record_bytes / shape->region_bytes, most = shape->regions / SAVED_SHARE;
+
+    regions_free_beside_pools(&s, (uint32_t)(needed < most ? needed : most) + FLASH_RECLAIM_FREE);
     save->until = until;
     flash_regions_close(&wr->regions);
     if (save->in_cluster && (save->ring.len == 0 || atomic_load(&wr->regions.map->has_leftovers))) {

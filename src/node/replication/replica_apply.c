@@ -11,6 +11,7 @@
 #include "proto/record_codec.h"
 #include "settings/write_level.h"
 #include "store/store.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 
 #include <assert.h>
@@ -274,7 +275,8 @@ record_verify(struct worker *w, struct replica_apply *in, const struct source *f
         if (w->view && w->view->was_away) { /* it may be from the last run */
             request_dedup_miss(w->node->requests, hash, w->now);
         }
-    } else if (!from->is_told || r->standing != STORE_SPARE || !store_is_full(w->node->store)) {
+    } else if (!from->is_told || r->standing != STORE_SPARE || !store_is_full(w->node->store) ||
+               store_pool_is_reserved(w->node->store, r->key)) {
         replica_apply_want(in, hash);
     }
 }

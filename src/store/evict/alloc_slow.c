@@ -7,7 +7,8 @@
  *   2. frees dead items, in any class (reclaim.c),
  *   3. takes a page from a class with items worth less than those it would have to evict,
  *   4. evicts an item of its own class (evict.c),
- *   5. takes a page from any class.
+ *   5. takes a page from any class,
+ *   6. if all else is reserved for pools, takes a page beyond the limit, or else a reserved item.
  *
  * An item within the window (evict_rank.h) goes only if no class can give a page without one.
  *
@@ -15,6 +16,7 @@
  * maintenance thread empties pages ahead of the writers (slab_automove.c).
  */
 #include "store/evict/evict_rank.h"
+#include "store/evict/pool_limits.h"
 #include "store/evict/slab_mover.h"
 
 #define PRICE_RATIO   0.8f /* as memcached's slab_automove_ratio */
@@ -24,6 +26,7 @@
 #define SHORT_EPOCHS  16u  /* after which a class that has needed no room is idle */
 #define PAGE_TRIES    3
 #define FORCED_TRIES  8
+#define EXTRA_BYTES   (4u << 20) /* beyond the limit, before a reserve is broken */
 
 static float
 page_price(const struct slab_class *k)
@@ -85,10 +88,11 @@ move_pays(const struct store *s, const struct slab_class *from, const struct sla
     /* The margin keeps pages from going back and forth.  An idle class takes none back. */
     if (TUNED(s, moves_eager) || class_is_idle(s, from)) {
         ratio = 1;
-    } else if (!evict_rank_is_promised(price) && !evict_rank_goes_by_age(s)) {
+    } else if (!evict_rank_is_promised(price) && !evict_rank_goes_by_age(s) &&
+               !evict_rank_is_excess(price)) {
         ratio *= READS_RATIO;
     }
-    return page_price(from) < ratio * price;
+    return page_price(from) < ratio * price && !evict_rank_is_reserved(page_price(from));
 }
 
 /* Returns true once the class has wanted a page for tuning.move_window seconds in a row. */
@@ -113,11 +117,13 @@ alloc_donor_class(struct store_ctx *c, struct slab_class *to)
     struct store *s = c->store;
     struct slab_class *from = NULL;
     bool pays = false;
+    /* A pool that crosses a limit makes the surveys of all its classes old. */
+    int surveys = pool_limits_table(s) != NULL ? SLAB_CLASS_MAX : DONOR_SURVEYS;
 
     if (evict_survey_is_old(s, to)) {
         evict_survey(c, to);
     }
-    for (int i = 0; i <= DONOR_SURVEYS && !pays; i++) {
+    for (int i = 0; i <= surveys && !pays; i++) {
         from = alloc_cheapest_class(s, slab_class_bit(to));
         if (from != NULL && evict_survey_is_old(s, from)) {
             evict_survey(c, from);
@@ -133,6 +139,9 @@ alloc_donor_class(struct store_ctx *c, struct slab_class *to)
 enum move_kind
 alloc_donor_move(const struct slab_class *from)
 {
+    if (evict_rank_is_excess(page_price(from))) {
+        return MOVE_EXCESS;
+    }
     /* The donor's price comes from a sample, so it may have fewer old items than it seems. */
     return evict_rank_is_promised(page_price(from)) ? MOVE_CHEAPEST : MOVE_OLD;
 }
@@ -206,6 +215,32 @@ take_old_page(struct store_ctx *c, struct slab_class *to)
     return false;
 }
 
+/* Likewise tries every class that may have items of a pool above its max. */
+static bool
+take_excess_page(struct store_ctx *c, struct slab_class *to)
+{
+    struct store *s = c->store;
+    uint64_t left = atomic_load_explicit(&s->pools->excess_classes, memory_order_relaxed);
+
+    left &= chunk_price(to) >= EVICT_RANK_EXCESS_WORTH ? ~slab_class_bit(to) : 0;
+    for (unsigned i = 0; i < 2 * SLAB_CLASS_MAX && left != 0; i++) {
+        struct slab_class *from = alloc_cheapest_class(s, ~left);
+
+        if (from == NULL) {
+            break;
+        }
+        if (evict_survey_is_old(s, from)) {
+            evict_survey(c, from);
+        } else if (page_price(from) < EVICT_RANK_EXCESS_WORTH &&
+                   slab_mover_now(c, from, to, MOVE_EXCESS)) {
+            return true;
+        } else {
+            left &= ~slab_class_bit(from);
+        }
+    }
+    return false;
+}
+
 static bool
 take_cheaper_page(struct store_ctx *c, struct slab_class *to, bool spares_window)
 {
@@ -214,8 +249,8 @@ take_cheaper_page(struct store_ctx *c, struct slab_class *to, bool spares_window
     atomic_store_explicit(&to->short_until, store_written_epochs(s) + SHORT_EPOCHS,
                           memory_order_relaxed);
     alloc_survey_next(c);
-    bool has_page = evict_rank_is_promised(chunk_price(to)) && TUNED(s, move_window) == 0 &&
-                    take_old_page(c, to);
+    bool has_page = take_excess_page(c, to) || (evict_rank_is_promised(chunk_price(to)) &&
+                                                TUNED(s, move_window) == 0 && take_old_page(c, to));
 
     for (int i = 0; i < PAGE_TRIES && !has_page; i++) {
         struct slab_class *from = alloc_donor_class(c, to);
@@ -223,7 +258,7 @@ take_cheaper_page(struct store_ctx *c, struct slab_class *to, bool spares_window
         if (from == NULL) {
             break;
         }
-        if (spares_window && alloc_donor_move(from) != MOVE_OLD) {
+        if (spares_window && alloc_donor_move(from) > MOVE_OLD) {
             return false; /* a writer would take that page */
         }
         has_page = slab_mover_now(c, from, to, alloc_donor_move(from));
@@ -251,7 +286,8 @@ take_any_page(struct store_ctx *c, struct slab_class *to)
             surveys++;
             evict_survey(c, from);
             (void)evict_price_last_page(c, from);
-        } else if (slab_mover_now(c, from, to, MOVE_CHEAPEST)) {
+        } else if (!evict_rank_is_reserved(page_price(from)) &&
+                   slab_mover_now(c, from, to, MOVE_CHEAPEST)) {
             return true;
         } else {
             excluded |= slab_class_bit(from);
@@ -294,6 +330,46 @@ make_room_by_eviction(struct store_ctx *c, struct slab_class *k, bool spares_win
     return !spares_window && (evict_one(c, k) || alloc_spare_page(c, k) || take_any_page(c, k));
 }
 
+/* Tries each class at its present price. */
+static bool
+take_unreserved_page(struct store_ctx *c, struct slab_class *to)
+{
+    struct slab *s = &c->store->slab;
+    uint64_t classes = atomic_load(&s->with_pages) & ~slab_class_bit(to);
+
+    for (; classes != 0; classes &= classes - 1) {
+        struct slab_class *from = &s->classes[__builtin_ctzll(classes)];
+
+        evict_survey(c, from);
+        for (int i = 0; i < PAGE_TRIES && !evict_rank_is_reserved(page_price(from)); i++) {
+            if (slab_mover_now(c, from, to, MOVE_CHEAPEST)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* In a store with few pages, each may have a reserved item.  Or uploads hold all other memory. */
+static __attribute__((noinline)) bool
+make_room_beside_reserves(struct store_ctx *c, struct slab_class *k)
+{
+    struct slab *s = &c->store->slab;
+    bool has_page = (atomic_load(&s->with_pages) & slab_class_bit(k)) != 0;
+
+    if (pool_limits_table(c->store) == NULL || !c->store->config.evict) {
+        return false;
+    }
+    if (take_unreserved_page(c, k) ||
+        slab_page_grant_extra(s, k, has_page ? EXTRA_BYTES >> s->page_shift : s->table.count)) {
+        return true;
+    }
+    c->waives = WAIVES_RESERVES;
+    bool has_freed = evict_one(c, k) || take_unreserved_page(c, k);
+    c->waives = WAIVES_NOTHING;
+    return has_freed;
+}
+
 bool
 alloc_by_removal(struct store_ctx *c, struct slab_class *k, bool spares_window)
 {
@@ -318,5 +394,5 @@ alloc_slow(struct store_ctx *c, struct slab_class *k, bool may_reclaim)
     if (!atomic_load_explicit(overflowed, memory_order_relaxed)) {
         atomic_store_explicit(overflowed, true, memory_order_relaxed);
     }
-    return make_room_by_eviction(c, k, false);
+    return make_room_by_eviction(c, k, false) || make_room_beside_reserves(c, k);
 }

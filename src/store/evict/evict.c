@@ -9,15 +9,22 @@
  * A thread claims a run of those chunks under the class's lock, and sweeps it without the lock in
  * its next writes.  So the writers of a full store share a lock only once in many evictions.
  *
+ * With pools, few items may come into question: those above a max, or else those outside the
+ * reserves.  The survey then takes further samples, and picks the lowest quarter of those items.
+ *
  * A class of up to SURVEY_CHUNKS chunks is ranked completely, and evicts in exact order.
  * Tested in t/unit/store/memory.c and evict_rank.c.
  */
 #include "store/evict/evict_rank.h"
+#include "store/evict/pool_limits.h"
 #include "store/item_lock.h"
 
 #include <assert.h>
 
 #define SURVEY_CHUNKS 120u
+#define SURVEY_ROUNDS 32u /* of so many chunks, at most, */
+#define SURVEY_FINDS  12u /* until it has so many items that pools let go */
+#define FINDS_SHARE   4u  /* of those are picked */
 #define PICK_SPREAD   4.0f /* a pick is worth at most so many times the lowest */
 #define ANY_CHUNKS    16384u /* looked at before a class counts as having no victim */
 #define BLOCK_MAX     256u /* chunks */
@@ -74,6 +81,7 @@ struct sample {
 struct lowest {
     struct sample sample[SURVEY_CHUNKS];
     unsigned count, max;
+    unsigned drawn, free; /* chunks */
 };
 
 static bool
@@ -95,16 +103,16 @@ lowest_add(struct lowest *l, struct sample s)
     l->sample[at] = s;
 }
 
-/* Ranks a random chunk in each of `count` equal parts of the class.  Returns how many are free. */
-static unsigned
+/* Ranks a random chunk in each of `count` equal parts of the class. */
+static void
 survey_sample(struct store_ctx *c, const struct slab_class *k, unsigned count, struct lowest *ret)
 {
     const struct slab *s = &c->store->slab;
     uint64_t chunks = slab_chunks_locked(k), index[SURVEY_CHUNKS], random = rng_next(&c->rng);
     uint64_t part = (chunks << 16) / count; /* in 1/65536 chunks */
     struct item *chunk[SURVEY_CHUNKS];
-    unsigned free_count = 0;
 
+    ret->drawn += count;
     for (unsigned i = 0; i < count; i++) {
         random = random * UINT64_C(6364136223846793005) + 1;
         index[i] = (part * i + (part * (random >> 48) >> 16)) >> 16;
@@ -118,10 +126,41 @@ survey_sample(struct store_ctx *c, const struct slab_class *k, unsigned count, s
         if (rank != EVICT_RANK_NONE) {
             lowest_add(ret, (struct sample){ rank, item_load_version(it), index[i] });
         } else {
-            free_count += item_kind(chunk[i]) == ITEM_FREE;
+            ret->free += item_kind(chunk[i]) == ITEM_FREE;
         }
     }
-    return free_count;
+}
+
+static unsigned
+lowest_count_below(const struct lowest *l, float worth)
+{
+    unsigned n = 0;
+
+    while (n < l->count && evict_rank_worth(l->sample[n].rank) < worth) {
+        n++;
+    }
+    return n;
+}
+
+/* Samples a class while pools affect the ranks.  Returns the number of picks, up to `picks`. */
+static unsigned
+survey_sample_pools(struct store_ctx *c, const struct slab_class *k, unsigned count, unsigned picks,
+                    struct lowest *l)
+{
+    bool seeks_excess = (atomic_load(&c->store->pools->excess_classes) & slab_class_bit(k)) &&
+                        !(c->waives & WAIVES_MAX);
+    float bound = seeks_excess ? EVICT_RANK_EXCESS_WORTH : EVICT_RANK_RESERVED_WORTH;
+    /* A tenth of the memory is outside the reserves, so some class has enough of those items. */
+    unsigned most = count * (seeks_excess ? SURVEY_ROUNDS : FINDS_SHARE), found;
+
+    l->max = l->max > picks * FINDS_SHARE ? l->max : picks * FINDS_SHARE;
+    do {
+        survey_sample(c, k, count, l);
+        found = lowest_count_below(l, bound);
+    } while (found < SURVEY_FINDS && l->drawn < most && l->drawn < slab_chunks_locked(k));
+    found = found > 0 ? found : lowest_count_below(l, EVICT_RANK_RESERVED_WORTH);
+    found = (found + FINDS_SHARE - 1) / FINDS_SHARE;
+    return found < picks ? found : picks;
 }
 
 /* Picks up to `max` of the lowest.  Stops at a wide gap, so that a few cheap items go alone. */
@@ -149,9 +188,15 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     unsigned in_page = count > 0 ? (count + k->page_count - 1) / k->page_count : 0;
     struct lowest l;
 
-    l.count = 0;
+    l.count = l.drawn = l.free = 0;
     l.max = picks > in_page ? picks : in_page;
-    unsigned free_count = count > 0 ? survey_sample(c, k, count, &l) : 0;
+    if (count > 0 && pool_limits_table(c->store) != NULL) {
+        picks = survey_sample_pools(c, k, count, picks, &l);
+        in_page = (l.drawn + k->page_count - 1) / k->page_count;
+        in_page = in_page < l.max + l.free ? in_page : l.max + l.free;
+    } else if (count > 0) {
+        survey_sample(c, k, count, &l);
+    }
     survey_pick(v, &l, picks);
     v->claimer = c->index;
     c->sweeps[k->id].left = 0;
@@ -159,9 +204,9 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     }
 
     unsigned middle = (picks < l.count ? picks : l.count) / 2;
-    unsigned lost = in_page > free_count + middle ? in_page - free_count - 1 : middle;
+    unsigned lost = in_page > l.free + middle ? in_page - l.free - 1 : middle;
     float chunk_price =
-        evict_rank_worth(v->count > 0 ? l.sample[v->count / 2].rank : EVICT_RANK_NONE);
+        evict_rank_worth(l.count > 0 ? l.sample[v->count / 2].rank : EVICT_RANK_NONE);
     float page_price = evict_rank_worth(lost < l.count ? l.sample[lost].rank : EVICT_RANK_NONE);
     atomic_store_explicit(&v->chunk_price, chunk_price, memory_order_relaxed);
     atomic_store_explicit(&v->page_price, page_price, memory_order_relaxed);
@@ -326,14 +371,15 @@ victim_release(struct store_ctx *c, struct slab_class *k, struct item *victim)
     return victim != NULL;
 }
 
-bool
-evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window)
+/* As evict_next(), while the survey's cutoff is worth less than `bound`. */
+static inline bool
+evict_below(struct store_ctx *c, struct slab_class *k, float bound)
 {
     const struct slab *s = &c->store->slab;
     struct class_sweep *own = &c->sweeps[k->id];
 
     for (struct item *chunk; (chunk = hand_next(c, k)) != NULL;) {
-        if (spares_window && evict_rank_is_promised(evict_rank_worth(own->cutoff))) {
+        if (evict_rank_worth(own->cutoff) >= bound) {
             return false;
         }
         struct item *it = chunk_holder(s, chunk);
@@ -354,6 +400,22 @@ evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window)
         }
     }
     return false;
+}
+
+bool
+evict_next(struct store_ctx *c, struct slab_class *k, bool spares_window)
+{
+    return evict_below(c, k, spares_window ? EVICT_RANK_PROMISED_WORTH : INFINITY);
+}
+
+bool
+evict_excess(struct store_ctx *c, struct slab_class *k)
+{
+    if (evict_below(c, k, EVICT_RANK_EXCESS_WORTH)) {
+        return true;
+    }
+    evict_survey(c, k);
+    return evict_below(c, k, EVICT_RANK_EXCESS_WORTH);
 }
 
 bool
@@ -379,13 +441,27 @@ evict_any(struct store_ctx *c, struct slab_class *k)
         struct item *it = chunk_holder(s, slab_chunk_locked(s, k, (from + i) % chunks));
         uint64_t version = item_load_version(it), rank = evict_rank_of(c, it);
 
-        if (rank != EVICT_RANK_NONE &&
+        if (evict_rank_worth(rank) < EVICT_RANK_RESERVED_WORTH &&
             hand_take(c, k, it, version, rank == EVICT_RANK_DEAD ? VICTIM_DEAD : VICTIM_ANY)) {
             victim = it;
         }
     }
     spin_unlock(&k->lock);
     return victim_release(c, k, victim);
+}
+
+/* The items above a max may all be copies that the keeper wants. */
+static bool
+evict_despite_max(struct store_ctx *c, struct slab_class *k)
+{
+    if (!evict_rank_is_excess(atomic_load(&k->survey.chunk_price))) {
+        return false;
+    }
+    c->waives ^= WAIVES_MAX;
+    evict_survey(c, k);
+    bool has_freed = evict_next(c, k, false);
+    c->waives ^= WAIVES_MAX;
+    return has_freed;
 }
 
 bool
@@ -401,7 +477,7 @@ evict_one(struct store_ctx *c, struct slab_class *k)
             return true;
         }
     }
-    return c->store->config.evict && evict_any(c, k);
+    return c->store->config.evict && (evict_despite_max(c, k) || evict_any(c, k));
 }
 
 static bool
@@ -424,7 +500,7 @@ evict_to_count(struct store_ctx *c)
         struct slab_class *k = alloc_cheapest_class(s, excluded);
 
         /* If it has no old item, the next cheapest class may have one. */
-        if (k != NULL && !(alloc_donor_move(k) == MOVE_OLD ? evict_old : evict_one)(c, k)) {
+        if (k != NULL && !(alloc_donor_move(k) <= MOVE_OLD ? evict_old : evict_one)(c, k)) {
             excluded |= slab_class_bit(k);
         }
     }

@@ -1,13 +1,21 @@
 #include "store/evict/evict_rank.h"
 #include "store/compress/compressed_item.h"
+#include "store/evict/pool_limits.h"
 #include "store/store_sizing.h"
 
 #include <math.h>
 
 /* Worth at age 0 of the groups in evict_rank.h.  The groups are far apart at any age. */
-#define WORTH_SPARE     1e-20f
+#define WORTH_SPARE     3.2e-19f
+#define WORTH_POOL_WINDOW (16 * EVICT_RANK_LEAST_WORTH) /* at ITEM_AGE_MAX */
 #define WORTH_WINDOW    EVICT_RANK_WINDOW_WORTH
 #define WORTH_TEMPORARY 1e12f
+
+/* A pool above its max has its usual worths times a factor.  A float has room for this range. */
+#define EXCESS_FACTOR 0x1p-94f
+#define EXCESS_SPARE  2.5e-10f
+#define EXCESS_MIN    3.2e-10f
+#define EXCESS_MAX    1.3e6f
 
 #define STUB_RATIO_MAX  1024u
 #define FLUSH_BYTES_MAX (256u << 10)
@@ -61,6 +69,71 @@ worth_of(const struct store *s, const struct item *it, uint32_t meta, uint32_t s
     return evict_rank_worth_in(s, evict_rank_goes_by_age(s), ranked);
 }
 
+struct pooled_item {
+    const struct item *it;
+    uint32_t meta, age;
+};
+
+/* An item in its pool's window counts as often read and not large.  So it outlasts the older items
+ * of its pool, and still gives way to other pools in time. */
+static float
+worth_in_pool_window(const struct store_ctx *c, const struct pool_verdict *v, struct pooled_item p)
+{
+    const struct store *s = c->store;
+    uint32_t mean = atomic_load_explicit(&v->item_bytes, memory_order_relaxed);
+    uint32_t bytes = meta_value_at(p.meta) + item_size(p.it, p.meta);
+
+    if (p.age >= ITEM_AGE_MAX) {
+        uint32_t second = item_age_second(item_age_seen(&s->age, p.it, p.meta), c->sec);
+
+        return second >= atomic_load(&v->since_second) ? WORTH_POOL_WINDOW : 0;
+    }
+    if (p.age > item_age_epoch(&s->age) - atomic_load(&v->since)) {
+        return 0;
+    }
+    bytes = bytes < mean || mean == 0 ? bytes : mean;
+    return evict_rank_worth_in(s, evict_rank_goes_by_age(s),
+                               (struct evict_rank_item){ bytes, SEEN_FREQ_MASK, p.age });
+}
+
+static inline float
+worth_of_excess(float worth)
+{
+    if (worth < EXCESS_MIN) {
+        worth = worth < EVICT_RANK_LEAST_WORTH ? EXCESS_SPARE : EXCESS_MIN;
+    }
+    return (worth < EXCESS_MAX ? worth : EXCESS_MAX) * EXCESS_FACTOR;
+}
+
+/* Adapts an item's worth to its pool.  reserved: the flag that protects it. */
+static __attribute__((noinline)) float
+worth_in_pool(const struct store_ctx *c, const struct pools *table, struct pooled_item p,
+              float worth, uint32_t reserved)
+{
+    const struct store *s = c->store;
+    uint32_t len = meta_key_len(p.meta);
+    uint64_t room[34];
+
+    if ((p.meta & ITEM_TOMBSTONE) || meta_value_at(p.meta) > slab_room(&s->slab, p.it)) {
+        return worth;
+    }
+    struct slice key = slice_of(item_get_bytes(p.it, meta_key_at(p.meta), len, room), len);
+    const struct pool_verdict *v = &s->pools->verdict[pools_id_of(table, key)];
+    uint32_t flags = atomic_load_explicit(&v->flags, memory_order_relaxed);
+
+    if ((flags & reserved) && !(c->waives & WAIVES_RESERVES)) {
+        return EVICT_RANK_RESERVED_WORTH;
+    }
+    if ((flags & POOL_HAS_WINDOW) && worth >= EVICT_RANK_LEAST_WORTH && worth < 1) {
+        float lifted = worth_in_pool_window(c, v, p);
+
+        worth = lifted > worth ? lifted : worth;
+    }
+    bool is_excess = (flags & POOL_EXCESS_MEMORY) && !(c->waives & WAIVES_MAX);
+
+    return is_excess ? worth_of_excess(worth) : worth;
+}
+
 float
 evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r, uint32_t seen)
 {
@@ -96,8 +169,16 @@ rank_of(struct store_ctx *c, const struct item *it, const bool is_moved)
     if (!is_moved && !s->config.evict) {
         return EVICT_RANK_NONE;
     }
-    float worth = worth_of(s, it, meta, seen, item_age_of(&s->age, seen, c->sec));
+    uint32_t age = item_age_of(&s->age, seen, c->sec);
+    float worth = worth_of(s, it, meta, seen, age);
+    const struct pools *table = pool_limits_table(s);
 
+    if (__builtin_expect(table != NULL, 0)) {
+        worth = worth_in_pool(c, table, (struct pooled_item){ it, meta, age }, worth,
+                              is_moved && s->config.evict ? POOL_FILLS_FLASH
+                              : is_moved                  ? 0
+                                                          : POOL_RESERVED_MEMORY);
+    }
     memcpy(&bits, &worth, sizeof bits);
     return (uint64_t)bits << 32 | item_age_second(seen, c->sec);
 }

@@ -10,6 +10,9 @@
  *   5. items within the window, oldest first
  *   6. temporary items (tuning.temporary_ttl) and tombstones
  *
+ * The items of a pool above its max come between 1 and 2, in the same order among themselves. Those
+ * of a pool below its reserve come last, and are not evicted (pool_limits.h).
+ *
  * The window is the promise to applications: it holds every item that is younger than 0.42
  * turnovers (item_age.h), whatever its size and its reads.
  *
@@ -22,7 +25,10 @@
 #include <math.h>
 
 #define EVICT_RANK_WINDOW_WORTH 1e6f /* of an ordinary item at age 0 */
-#define EVICT_RANK_LEAST_WORTH  1e-15f /* only spare copies and dead items have less */
+#define EVICT_RANK_PROMISED_WORTH (EVICT_RANK_WINDOW_WORTH / ITEM_AGE_TURNOVER)
+#define EVICT_RANK_LEAST_WORTH  1e-15f /* of an ordinary item that is not spare */
+#define EVICT_RANK_EXCESS_WORTH 7e-23f /* the items of a pool above its max have less */
+#define EVICT_RANK_RESERVED_WORTH 1e20f
 
 /* A rank is the bits of a float, its worth, followed by the second of the last access. */
 #define EVICT_RANK_DEAD UINT64_C(0)
@@ -49,7 +55,19 @@ float evict_rank_worth_of_new(const struct store_ctx *c, const struct store_reco
 static inline bool
 evict_rank_is_promised(float worth)
 {
-    return worth >= EVICT_RANK_WINDOW_WORTH / ITEM_AGE_TURNOVER;
+    return worth >= EVICT_RANK_PROMISED_WORTH;
+}
+
+static inline bool
+evict_rank_is_excess(float worth)
+{
+    return worth > 0 && worth < EVICT_RANK_EXCESS_WORTH;
+}
+
+static inline bool
+evict_rank_is_reserved(float worth)
+{
+    return worth >= EVICT_RANK_RESERVED_WORTH && worth < INFINITY;
 }
 
 struct evict_rank_item {

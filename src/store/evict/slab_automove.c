@@ -9,6 +9,7 @@
  *   4. returns pages to the pool from classes that have long had many free chunks.
  */
 #include "store/evict/slab_mover.h"
+#include "store/evict/pool_count.h"
 
 #define HOPE_SECONDS   64u /* between retries on a full file system */
 #define STALLED_ROUNDS 8   /* passes without progress before a page is given back */
@@ -147,8 +148,9 @@ reserve_begin(struct store_ctx *c)
     }
     s->reserve_class = to->id;
     s->reserve_pages = pages;
+    /* A pool at its max would take the empty pages, and so grow at the cost of the others. */
     bool may = s->reserve_credit > 0 && TUNED(s, moves) && !slab_may_grow(&s->slab) &&
-               !reclaim_is_due(c);
+               !reclaim_is_due(c) && !s->pools->is_near_max;
     struct slab_class *from = may ? alloc_donor_class(c, to) : NULL;
     if (from != NULL && from->per_page >= RESERVE_ITEMS &&
         slab_mover_begin(c, &s->move, from, 0, alloc_donor_move(from))) {

@@ -8,6 +8,7 @@
  */
 #include "store/evict/slab_mover.h"
 #include "store/evict/evict_rank.h"
+#include "store/evict/pool_limits.h"
 #include "store/item_lock.h"
 
 #include <assert.h>
@@ -93,7 +94,7 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m,
     bool stays = to == NULL && m->kind != MOVE_SPARE &&
                  (evict_rank_of(c, g->it) > m->cutoff || standing_keeps(c, g));
     bool (*evict)(struct store_ctx *, struct slab_class *) =
-        m->kind == MOVE_OLD ? evict_old : evict_one;
+        m->kind == MOVE_EXCESS ? evict_excess : m->kind == MOVE_OLD ? evict_old : evict_one;
 
     /* The victim's chunk may be in this page, or another thread may take it. */
     for (int i = 0; i < RESCUE_TRIES && to == NULL && stays && evict(c, k); i++) {
@@ -104,8 +105,15 @@ rescue_chunk(struct store_ctx *c, struct slab_class *k, const struct move *m,
 
 /* True if the move may evict an item that it cannot rescue. With -M, none may. */
 static bool
-move_may_evict(struct store_ctx *c, const struct move *m, const struct item *it)
+move_may_evict(struct store_ctx *c, struct move *m, const struct item *it)
 {
+    if (pool_limits_table(c->store) != NULL &&
+        evict_rank_worth(evict_rank_of(c, it)) >=
+            (m->kind == MOVE_EXCESS ? EVICT_RANK_EXCESS_WORTH : EVICT_RANK_RESERVED_WORTH)) {
+        /* The page stays, so the pass ends: each further item would search the class in vain. */
+        m->next_chunk = c->store->slab.classes[m->class_id].per_page;
+        return false;
+    }
     return c->store->config.evict && m->kind != MOVE_SPARE &&
            (m->kind != MOVE_OLD || !evict_rank_is_promised(evict_rank_worth(evict_rank_of(c, it))));
 }

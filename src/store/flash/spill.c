@@ -8,6 +8,7 @@
  * with the values, and are evicted if they are worth less.  So new and hot values keep their room.
  */
 #include "store/evict/evict_rank.h"
+#include "store/evict/pool_limits.h"
 #include "store/flash/stub.h"
 #include "store/item_lock.h"
 
@@ -211,7 +212,8 @@ survey_take(const struct pass *p)
             owner != NULL &&
             (item_kind(owner) == ITEM_PRIVATE ||
              (item_kind(owner) == ITEM_LINKED && evict_rank_to_spill(c, owner) == EVICT_RANK_NONE));
-        if (rank != EVICT_RANK_NONE && *offered_find(p, candidate_hash(p, it)) == 0) {
+        if (evict_rank_worth(rank) < EVICT_RANK_RESERVED_WORTH &&
+            *offered_find(p, candidate_hash(p, it)) == 0) {
             survey_add(&v, (struct sample){ rank, page });
             v.classes |= slab_class_bit(k);
             v.found++;
@@ -269,7 +271,10 @@ pass_remove(struct pass *p, struct item *it, bool evicts)
     if (!item_lock_try(c->store, it, &g)) {
         return true;
     }
-    bool is_dead = item_is_dead(c, it), is_kept = evicts && !is_dead && standing_keeps(c, &g);
+    struct slice key = slice_of((const char *)it + meta_key_at(g.meta), meta_key_len(g.meta));
+    bool is_dead = item_is_dead(c, it);
+    bool is_kept =
+        evicts && !is_dead && (store_pool_is_reserved(c->store, key) || standing_keeps(c, &g));
     if (item_lock_is_pinned(&g) || !(is_dead || evicts) || is_kept) {
         item_unlock(&g);
         return !is_kept;
@@ -336,10 +341,10 @@ sweep_job(struct store_ctx *c, void *arg)
 
 /* -- small items ------------------------------------------------------------------------------- */
 
-/* Evicts a page's worth of stubs or small items, unless the lowest value is worth less.  Those in
+/* Evicts a page's worth of stubs or small items, if they are worth less than that.  Those in
  * the window stay. */
 static bool
-small_items_evict(struct store_ctx *c, const struct survey *v)
+small_items_evict(struct store_ctx *c, const struct survey *v, float worth)
 {
     struct store *s = c->store;
     uint64_t excluded = v->classes;
@@ -354,11 +359,11 @@ small_items_evict(struct store_ctx *c, const struct survey *v)
          i++) {
         evict_survey(c, k);
     }
-    if (k == NULL || atomic_load_explicit(&k->survey.chunk_price, memory_order_relaxed) >=
-                         evict_rank_worth(v->lowest[v->count - 1].rank)) {
+    if (k == NULL || atomic_load_explicit(&k->survey.chunk_price, memory_order_relaxed) >= worth) {
         return false;
     }
-    while (count < k->per_page && evict_old(c, k)) {
+    while (count < k->per_page &&
+           (worth > EVICT_RANK_EXCESS_WORTH ? evict_old : evict_excess)(c, k)) {
         count++;
     }
     evict_survey_expire(s, k);
@@ -385,7 +390,13 @@ store_spill(struct store_ctx *c, const struct store_spill *spill)
     if (v.count == 0 || movable < limit / LEAST_SHARE) {
         return false;
     }
-    if (movable < limit / COMPETE_SHARE && s->config.evict && small_items_evict(c, &v)) {
+    float worth = evict_rank_worth(v.lowest[v.count - 1].rank);
+    bool competes = movable < limit / COMPETE_SHARE;
+    /* A pool is above its max, and has no values that could go instead. */
+    bool has_excess = atomic_load(&s->pools->excess_classes) != 0 &&
+                      evict_rank_worth(v.lowest[0].rank) >= EVICT_RANK_EXCESS_WORTH;
+    if ((competes || has_excess) && s->config.evict &&
+        small_items_evict(c, &v, competes ? worth : EVICT_RANK_EXCESS_WORTH)) {
         return true;
     }
     for (unsigned i = 0; i < SURVEYS_MAX && v.count > 0; i++) {

@@ -4,6 +4,7 @@
 #include "store/flash/stub.h"
 #include "store/compress/compressed_item.h"
 #include "store/evict/evict_rank.h"
+#include "store/evict/pool_limits.h"
 #include "store/item_lock.h"
 
 #include <assert.h>
@@ -29,11 +30,13 @@ store_flash_attach(struct store *s, struct live_map *map, uint32_t value_min)
     f->regions = calloc(map->shape.regions, sizeof *f->regions);
     f->offered = calloc(SPILL_OFFERED, sizeof *f->offered);
     if (f->regions == NULL || f->offered == NULL ||
-        !evict_ghosts_init(&f->evicted, s->config.memory_limit)) {
+        !evict_ghosts_init(&f->evicted, s->config.memory_limit) ||
+        !pool_count_attach_flash(s, map)) {
         stub_free_flash(f);
         return false;
     }
     s->flash = f;
+    pool_limits_renew(s);
     return true;
 }
 
@@ -311,7 +314,7 @@ store_stub_load(struct store_ctx *c, const struct store_record *record, bool is_
     }
     if (item_judge(s, c->sec, r.version, r.expires, 0) != STORE_HIT ||
         prefix_rules_kill(&s->prefixes, record->key, record->version) ||
-        store_room(s, 0) == STORE_ROOM_NONE) {
+        (store_room(s, 0) == STORE_ROOM_NONE && !store_pool_is_reserved(s, r.key))) {
         return false;
     }
     store_lock_any(c, record->key, store_hash(record->key), &t);

@@ -13,6 +13,7 @@
  */
 #include "store/evict/evict_rank.h"
 #include "store/item_lock.h"
+#include "store/store_pools.h"
 
 #define PROVEN_READS 2u  /* a record with so many was probably within its sender's window */
 #define REPRIEVE_AGE 24u /* epochs; a younger copy that is kept counts as new */
@@ -213,7 +214,7 @@ store_do_without(struct store_ctx *c, const struct store_record *r)
 {
     struct store_txn t;
 
-    if (store_is_future(c, r->version)) {
+    if (store_is_future(c, r->version) || store_pool_is_reserved(c->store, r->key)) {
         return false;
     }
     store_observe_version(c, r->version);

@@ -88,7 +88,7 @@ pages_bytes(const struct slab *s, const _Atomic uint32_t *pages)
 /* Returns the bytes that count toward the limit. The hash table is exempt up to 5 % of the
  * limit; with classic classes entirely, as in memcached. */
 static size_t
-slab_used(const struct slab *s, size_t limit)
+overhead_bytes(const struct slab *s, size_t limit)
 {
     size_t table = atomic_load_explicit(s->table_bytes, memory_order_relaxed);
     size_t excess = atomic_load_explicit(&s->table_excess, memory_order_relaxed);
@@ -96,16 +96,27 @@ slab_used(const struct slab *s, size_t limit)
     table -= excess < table ? excess : table;
     bool is_free = s->table.classic || table <= limit / TABLE_SHARE;
 
-    return pages_bytes(s, &s->in_classes) + pages_bytes(s, &s->spare_count) +
-           atomic_load_explicit(&s->other_bytes, memory_order_relaxed) +
-           atomic_load_explicit(&s->kept_bytes, memory_order_relaxed) +
+    return atomic_load_explicit(&s->other_bytes, memory_order_relaxed) +
            (is_free ? 0 : table - limit / TABLE_SHARE);
+}
+
+static inline size_t
+slab_used(const struct slab *s, size_t limit)
+{
+    return pages_bytes(s, &s->in_classes) + pages_bytes(s, &s->spare_count) +
+           atomic_load_explicit(&s->kept_bytes, memory_order_relaxed) + overhead_bytes(s, limit);
 }
 
 static size_t
 slab_limit(const struct slab *s)
 {
     return atomic_load_explicit(&s->limit, memory_order_relaxed);
+}
+
+size_t
+slab_overhead_bytes(const struct slab *s)
+{
+    return overhead_bytes(s, slab_limit(s));
 }
 
 bool

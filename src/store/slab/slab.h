@@ -254,6 +254,8 @@ bool slab_page_grant_extra(struct slab *s, struct slab_class *to, uint32_t most)
 bool slab_page_pass(struct slab *s, uint32_t page, struct slab_class *to);
 /* Changes the limit; pages that were granted beyond it are within it again as far as they fit. */
 void slab_set_limit(struct slab *s, size_t bytes);
+/* Returns the part of the limit that pages cannot have, such as the table beyond its share. */
+size_t slab_overhead_bytes(const struct slab *s);
 /* True if pages, and the table beyond its share, are above the limit. */
 bool slab_is_over(const struct slab *s);
 /* True if one more page, beyond those of the pool, is within it. */

@@ -678,6 +678,7 @@ host_settings(struct host *h)
         name[value - *o] = '\0';
         host_set(h, name, value + 1);
     }
+    sim_need(h->pools == NULL || !settings_set_pools(&h->settings, h->pools, NULL));
     host_name(h->index, name);
     host_set(h, "node_id", name);
     snprintf(name, sizeof name, "%u", h->worker_count);

@@ -81,6 +81,7 @@ struct host {
     unsigned runs;  /* starts so far */
     unsigned worker_count;
     const char *const *options; /* "name=value", terminated by NULL */
+    const char *pools;          /* the text of pools_file; NULL: none */
     unsigned seeds;             /* the first `seeds` hosts are the seed nodes */
     unsigned fixed; /* if not 0: no gossip; the cluster has this many nodes, always alive */
     unsigned weight;            /* 0: it is a gateway, on the machine of the node at its site */

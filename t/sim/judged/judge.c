@@ -348,6 +348,12 @@ node_has_returned(const struct judge *j, const struct call *earlier, const struc
     return false;
 }
 
+static bool
+is_reserved(const struct judge *j, const struct call *write)
+{
+    return ledger_is_reserved(write->key) && write->began >= j->reserved_at;
+}
+
 /* A set, touch, incr or append starts the time again for which an item stays. At level one, a
  * node that has returned since does not know which items are new. */
 static bool
@@ -355,6 +361,9 @@ may_be_evicted(const struct judge *j, const struct call *write, const struct cal
 {
     const struct call *last = call_before(j, c);
 
+    if (is_reserved(j, write)) {
+        return false;
+    }
     while (last != write && !(last->verb >= VERB_TOUCH && must_show(j, last, c))) {
         last = call_before(j, last);
     }
@@ -400,9 +409,12 @@ may_be_out_of_reach(const struct judge *j, const struct call *write, const struc
     if (ledger_level(c->key) == LEVEL_QUORUM) {
         return false;
     }
+    /* A reserved key has its copies, however rarely it is read. */
+    usec_t until = is_reserved(j, write) ? write->ended + UNSENT : c->ended;
+
     return episode_of(j, scenario_splits, c) != NULL ||
            (ledger_level(c->key) == LEVEL_ONE &&
-            episode_find(j, loses_cold_keys, write->began - UNSENT, c->ended) != NULL);
+            episode_find(j, loses_cold_keys, write->began - UNSENT, until) != NULL);
 }
 
 static bool

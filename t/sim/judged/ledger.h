@@ -100,6 +100,15 @@ ledger_key(enum level level, enum group group, unsigned number)
     return (level * GROUPS + group) * LEDGER_GROUP_KEYS + number;
 }
 
+/* True for the lists and sessions with a number that starts with 1. Their pools have a reserve. */
+static inline bool
+ledger_is_reserved(unsigned key)
+{
+    unsigned number = key % LEDGER_GROUP_KEYS;
+
+    return ledger_group(key) >= GROUP_LIST && (number == 1 || number / 10 == 1);
+}
+
 /* True if it may or may not have taken effect, or may still do so. */
 static inline bool
 ledger_is_open(const struct call *c)

@@ -1,5 +1,6 @@
 #include "mutants.h"
 #include "ledger.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 #include <string.h>
 
@@ -12,7 +13,7 @@ static usec_t failed_at;
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = { "none", "unkept", "shy", "heedless" };
+    static const char *const word[MUTANTS] = { "none", "unkept", "shy", "heedless", "poolless" };
 
     return word[m];
 }
@@ -23,6 +24,14 @@ void
 __wrap_store_set_keeper(struct store *s, store_keep_fn *keeps, void *arg)
 {
     __real_store_set_keeper(s, mutant_current == MUTANT_UNKEPT ? NULL : keeps, arg);
+}
+
+__typeof__(store_set_pools) __real_store_set_pools, __wrap_store_set_pools;
+
+void
+__wrap_store_set_pools(struct store *s, const struct pools *table)
+{
+    __real_store_set_pools(s, mutant_current == MUTANT_POOLLESS ? NULL : table);
 }
 
 __typeof__(store_get) __real_store_get, __wrap_store_get;

@@ -9,6 +9,7 @@ enum mutant {
     MUTANT_UNKEPT, /* a full replica evicts copies at all and quorum like any other item */
     MUTANT_SHY, /* after a crash, keys at all miss for a moment, and are there again afterwards */
     MUTANT_HEEDLESS, /* the others drop their keys at quorum when a node has crashed */
+    MUTANT_POOLLESS, /* the store knows no pools */
     MUTANTS
 };
 

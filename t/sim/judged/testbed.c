@@ -8,6 +8,19 @@
 #define SHARED_OPTIONS 5u                   /* the first options are settings of the cluster */
 #define STOP_MAX       (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
 
+/* By testbed.rules. The last two reserve enough for the keys of ledger_is_reserved(). */
+static const char *const pools[] = {
+    "",
+    "kept-o prefix=o:l:1 prefix=o:s:1 level=one reserve=5%\n"
+    "kept-a prefix=a:l:1 prefix=a:s:1 level=all reserve=5%\n"
+    "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=1m\n",
+    "kept-o prefix=o:l:1 prefix=o:s:1 level=one reserve=1m\n"
+    "lists prefix=a:l:1 level=all reserve=2%\n"
+    "sessions prefix=a:s:1 level=all reserve=20%\n"
+    "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=5%\n"
+    "pages prefix=f1 prefix=f2 level=one max=10%\n",
+};
+
 static void
 on_nothing(void *arg, struct host *h)
 {
@@ -91,6 +104,7 @@ testbed_start(struct testbed *t, const struct scenario *s, uint64_t seed)
         host_init(h, &t->world, &t->paths, i, &no_ops);
         h->worker_count = s->workers;
         h->options = t->options;
+        h->pools = pools[t->rules];
         h->seeds = s->nodes;
         h->weight = 1;
         h->has_disk = s->has_disks;
@@ -131,6 +145,8 @@ testbed_change(struct testbed *t, unsigned changes, uint64_t random)
         for (const char **o = t->options; o < t->options + SHARED_OPTIONS; o++) {
             sim_need(!settings_set_live(draft, option_row(*o)->name, strchr(*o, '=') + 1, NULL));
         }
+        h->pools = pools[t->rules];
+        sim_need(!settings_set_pools(draft, h->pools, NULL));
         sim_need(!node_config_commit(h->node, NULL, NULL));
         node_config_end(h->node);
     }

@@ -1,8 +1,8 @@
 /*
  * testbed.h - runs the machines of a scenario, and makes them fail.
  *
- * All nodes have flash, compression and keys at all three levels. The gateway has a machine of its
- * own, which stays with the majority.
+ * All nodes have flash, compression, pools and keys at all three levels. The gateway has a machine
+ * of its own, which stays with the majority.
  */
 #pragma once
 #include "../cluster/sim_host.h"

@@ -1,6 +1,7 @@
 #include "node/replication/copies/copy_keep.h"
 #include "node/core/worker.h"
 #include "settings/write_level.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 
 #include <stdlib.h>
@@ -18,6 +19,7 @@ struct copy_keep {
     _Atomic bool has_lost; /* a copy, while it did not serve, */
     uint64_t round;        /* ... since this resync began */
     bool has_repeated;     /* a resync for that reason, since it last served */
+    uint64_t rings[2];     /* ids of those that gave the part of the pools */
     float share;           /* average of copy_keep_set_share() */
     struct copy_keep_question question[QUESTIONS_MAX];
 };
@@ -84,6 +86,42 @@ copy_stays(void *arg, struct slice key, uint64_t hash, bool is_evicted)
     return stays;
 }
 
+/* Returns this node's part of all records on a ring, of POOLS_WHOLE. */
+static uint32_t
+ring_part(const struct ring *r, uint16_t self)
+{
+    uint32_t step = ring_placement(r) == RING_NATIVE ? 1 : UINT32_MAX / CLUSTER_PARTITIONS;
+    uint16_t owner[CLUSTER_OWNERS_MAX];
+    uint64_t own = 0, all = 0;
+
+    for (uint32_t i = 0; i < CLUSTER_PARTITIONS && ring_points(r) > 0; i++) {
+        for (unsigned n = ring_owners_at(r, i * step, owner); n-- > 0; all++) {
+            own += owner[n] == self;
+        }
+    }
+    return all > 0 ? (uint32_t)(own * POOLS_WHOLE / all) : 0;
+}
+
+/* A node outside the rings keeps its last part, for the records that it still has. */
+static void
+pools_part_follow(struct node *n, const struct view *v)
+{
+    const struct pools *pools = settings_pools(n->settings);
+    uint64_t *rings = n->kept->rings;
+
+    if (pools == NULL || !pools->has_sizes || v == NULL || v->is_gateway ||
+        (rings[0] == v->ring_id && rings[1] == v->next_ring_id)) {
+        return;
+    }
+    uint32_t now = ring_part(v->ring, v->self), next = ring_part(v->next, v->self);
+
+    rings[0] = v->ring_id;
+    rings[1] = v->next_ring_id;
+    if (now > 0 || next > 0) {
+        store_set_pools_part(n->store, now > next ? now : next);
+    }
+}
+
 void
 copy_keep_attach(const struct worker *w, const struct view *v)
 {
@@ -98,6 +136,7 @@ copy_keep_attach(const struct worker *w, const struct view *v)
     n->kept->view = v;
     spin_unlock(&n->kept->lock);
     store_set_keeper(n->store, applies ? copy_stays : NULL, n);
+    pools_part_follow(n, v);
 }
 
 bool

@@ -2,6 +2,7 @@
 #include "node/replication/copies/key_heat.h"
 #include "settings/write_level.h"
 #include "store/store.h"
+#include "store/store_pools.h"
 
 #define OMITTED_MIN 64u /* bytes; a shorter value is always sent: a retry may need its number */
 #define ITEM_HEAD   16u /* bytes, about */
@@ -98,7 +99,8 @@ copy_role_adapt_write(const struct node *n, const struct view *v, uint16_t index
         r->heat = RECORD_HEAT_MAX;
     } else if (r->heat == RECORD_HEAT_MAX) {
         r->heat--; /* the replica may have a copy, and keeps it */
-    } else if (to.is_full && r->value.len > OMITTED_MIN) {
+    } else if (to.is_full && r->value.len > OMITTED_MIN &&
+               !store_pool_is_reserved(n->store, r->key)) {
         r->value.ptr = NULL;
         r->known = true;
     }

@@ -6,7 +6,8 @@
  *   - at level one, the keys that their primary reports as hot (replica_heat.h),
  *   - at all and quorum, every key for as long as the primary has it (copy_keep.h).
  *
- * Any other copy is spare: it is evicted first, and declined if there is no room.
+ * Any other copy is spare: it is evicted first, and declined if there is no room. The store does
+ * neither while its pool is below its reserve.
  * Any thread. Tested in t/unit/node/replication/copies/full_cluster.c.
  */
 #pragma once

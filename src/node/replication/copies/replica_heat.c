@@ -4,6 +4,7 @@
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/copies/key_heat.h"
 #include "node/replication/copies/key_lookup.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 
 #include <stdlib.h>
@@ -203,7 +204,11 @@ struct survey {
     struct key_heat_item own[SURVEY_ITEMS];
     size_t               own_count, count;
     uint64_t             bytes, spare_bytes;
-    uint64_t             copy_bytes, kept_bytes; /* other copies at level one, and above */
+    uint64_t             copy_bytes; /* other copies at level one */
+    struct survey_part {
+        size_t   count;
+        uint64_t bytes, kept_bytes; /* all, and copies above level one */
+    } part[STORE_POOL_EXCESS + 1];  /* by the state of their pool */
 };
 
 static void
@@ -217,6 +222,10 @@ survey_add(void *arg, const struct store_record *r, uint8_t class_id)
     if (r->tombstone || s->count == SURVEY_ITEMS) {
         return;
     }
+    struct survey_part *part = &s->part[store_pool_state(s->w->node->store, r->key)];
+
+    part->count++;
+    part->bytes += r->size;
     s->count++;
     s->bytes += r->size;
     if (view_primary(v, r->key, hash) == v->self) {
@@ -226,8 +235,18 @@ survey_add(void *arg, const struct store_record *r, uint8_t class_id)
     } else if (write_level_of_key(s->w->node->settings, r->key) == WRITE_LEVEL_ONE) {
         s->copy_bytes += r->size;
     } else {
-        s->kept_bytes += r->size;
+        part->kept_bytes += r->size;
     }
+}
+
+/* Returns the share of copies among the items that are evicted next. */
+static float
+survey_kept_share(const struct survey *s)
+{
+    bool has_excess = s->part[STORE_POOL_EXCESS].count >= SURVEY_ITEMS / 32;
+    const struct survey_part *p = &s->part[has_excess ? STORE_POOL_EXCESS : STORE_POOL_ORDINARY];
+
+    return p->bytes > 0 ? (float)p->kept_bytes / (float)p->bytes : 0;
 }
 
 static void
@@ -246,7 +265,7 @@ survey_apply(struct worker *w, struct survey *s)
     };
 
     key_heat_calibrate(w->node->heat, &sample);
-    copy_keep_set_share(w->node->kept, (float)s->kept_bytes / (float)s->bytes, w->view->replicas);
+    copy_keep_set_share(w->node->kept, survey_kept_share(s), w->view->replicas);
 }
 
 /* The hash table's order is random enough. */

@@ -9,6 +9,7 @@
 #include "node/wal/record_convert.h"
 #include "node/wal/wal_buffer.h"
 #include "proto/record_codec.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 
 /* The offer that is being judged. */
@@ -168,6 +169,7 @@ record_take(const struct offer *o, uint16_t number, struct store_record *r, uint
     struct worker *w = o->w;
     bool is_repeated = !view_lacks(w->view, o->sender, r->key, hash, true);
     bool may_be_lost = store_is_full(w->node->store) && r->value.ptr != NULL && !r->tombstone &&
+                       !store_pool_is_reserved(w->node->store, r->key) &&
                        write_level_of_key(w->node->settings, r->key) == WRITE_LEVEL_ONE;
 
     metric_add(&w->metrics, M_OFFERS_TAKEN, 1);

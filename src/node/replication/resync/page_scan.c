@@ -3,6 +3,7 @@
 #include "node/core/worker.h"
 #include "node/replication/copies/copy_role.h"
 #include "node/replication/resync/repair.h"
+#include "store/store_pools.h"
 #include "store/store_replication.h"
 
 #include <assert.h>
@@ -103,6 +104,7 @@ page_scan_wants(const struct worker *w, const struct page_query *q, const struct
         /* Keys that come back with this node are not worth what the requester would evict. */
         return is_own && !r->tombstone && copy_role_leads(v, q->target, r->key, hash) &&
                (!v->will_return || copy_role_is_hot(w->node, r, hash) ||
+                store_pool_is_reserved(w->node->store, r->key) ||
                 write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE);
     }
     return is_own && taker_needs(v, q->target, r->key, hash, (q->flags & PEER_ALL) != 0);
