@@ -247,7 +247,7 @@ admin_get(struct call *c)
     }
     struct slice part[] = { SLICE("mg "), k.word, k.coded ? SLICE(" b") : SLICE(""),
                             slice_is(slice_of(peek, len), "1") ? SLICE(" v f t c u MB\r\n")
-                                                               : SLICE(" v f t c\r\n") };
+                                                               : SLICE(" v f t c MN\r\n") };
 
     if (admin_ask(c, NULL, part, 4, &answer)) {
         if (answer.len > 3 && memcmp(answer.ptr, "VA ", 3) == 0) {

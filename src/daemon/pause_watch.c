@@ -37,8 +37,8 @@ static int64_t
 commands_count(const struct node *n)
 {
     static const enum metric counters[] = {
-        M_CMD_GET,   M_CMD_SET,     M_CMD_TOUCH, M_DELETE_HITS, M_DELETE_MISSES,
-        M_INCR_HITS, M_INCR_MISSES, M_DECR_HITS, M_DECR_MISSES, M_FORWARDED,
+        M_CMD_GET,     M_CMD_SET,   M_CMD_TOUCH,   M_DELETE_HITS, M_DELETE_MISSES, M_INCR_HITS,
+        M_INCR_MISSES, M_DECR_HITS, M_DECR_MISSES, M_FORWARDED,   M_NEAR_HITS,     M_NEAR_MISSES,
     };
     int64_t sum = 0;
 

@@ -5,6 +5,7 @@
 #include "node/core/conn_table.h"
 #include "node/core/gateway_table.h"
 #include "node/core/hit_meter.h"
+#include "node/core/near_table.h"
 #include "node/core/worker.h"
 #include "node/flash/flash_read.h"
 #include "node/peer/link_stats.h"
@@ -210,7 +211,9 @@ node_init_usage(struct node *n)
     n->prefix_traffic = prefix_traffic_new(n->store, n->settings->admin.dump_enabled);
     n->slow_history = calloc(1, sizeof *n->slow_history);
     n->apps = app_stats_new();
-    return n->apps && n->stats_survey && n->prefix_traffic && n->slow_history;
+    n->near = settings_is_gateway(n->settings) ? near_table_new() : NULL;
+    return n->apps && n->stats_survey && n->prefix_traffic && n->slow_history &&
+           (n->near || !settings_is_gateway(n->settings));
 }
 
 struct node *
@@ -291,6 +294,7 @@ node_free(struct node *n)
     link_stats_free(n->peer_rows);
     gateway_table_free(n->gateways);
     gateway_inbox_fini(&n->inbox);
+    free(n->near);
     request_dedup_free(n->requests);
     key_filter_free(n->missed_keys);
     key_heat_free(n->heat);

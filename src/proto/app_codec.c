@@ -47,6 +47,13 @@ app_codec_write(const struct app_report *r, usec_t now, char out[APP_CODEC_MAX])
     for (unsigned i = 0; i < r->slow_count; i++) {
         p = put_slow(p, &r->slow[i], now);
     }
+    p = r->pool_count > 0 ? put(p, r->pool_count, 2) : p;
+    for (unsigned i = 0; i < r->pool_count; i++) {
+        p = put(p, r->pool[i].name, 8);
+        for (unsigned k = 0; k < APP_POOL_COUNTS; k++) {
+            p = put(p, r->pool[i].count[k], 6);
+        }
+    }
     return (size_t)(p - out);
 }
 
@@ -71,6 +78,21 @@ get_slow(struct input *in, usec_t now, struct app_slow *ret)
     ret->key_len = (uint8_t)get_up_to(in, KEY_MAX);
     for (unsigned i = 0; i < ret->key_len; i++) {
         ret->key[i] = (char)get(in, 1);
+    }
+}
+
+static void
+get_pools(struct input *in, struct app_report *ret)
+{
+    unsigned count = in->rest.len >= 2 ? (unsigned)get(in, 2) : 0;
+
+    in->bad |= count > POOLS_IDS;
+    ret->pool_count = count > POOLS_IDS ? 0 : count;
+    for (unsigned i = 0; i < ret->pool_count; i++) {
+        ret->pool[i].name = get(in, 8);
+        for (unsigned k = 0; k < APP_POOL_COUNTS; k++) {
+            ret->pool[i].count[k] = get(in, 6);
+        }
     }
 }
 
@@ -103,5 +125,6 @@ app_codec_read(struct slice body, usec_t now, struct app_report *ret)
     for (unsigned i = 0; i < ret->slow_count; i++) {
         get_slow(&in, now, &ret->slow[i]);
     }
+    get_pools(&in, ret);
     return !in.bad;
 }

@@ -8,6 +8,10 @@
  *   delays    age u32 . took u32 . cause u8 . name
  *   slow      age u32 . took u32 . commands u32 . command . primary . key_len u8 . key
  *
+ * If pools have counts, their number follows as u16. Releases up to 0.3.0 ignore them.
+ *
+ *   pools     hash of the name u64 . near hits u48 . near misses u48 . refusals u48
+ *
  * Times are microseconds; ages need no common clock. Further bytes are ignored.
  *
  * No allocation. Tested in t/unit/node/core/app_stats.c and t/fuzz/gateway.c.

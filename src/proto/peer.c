@@ -296,11 +296,12 @@ peer_skip_plain(struct slice *body, enum protocol *ret)
         return OP_ERROR;
     }
     if (mask != 0) {
-        if (mask & (HAS_CAS | HAS_DELTA)) {
+        if (mask & HAS_CAS) {
             return OP_ERROR;
         }
         fields += (mask & HAS_CLIENT_FLAGS ? 4u : 0) + (mask & HAS_EXPTIME ? 8u : 0) +
-                  (mask & HAS_INITIAL ? 8u : 0) + (mask & HAS_OPCODE ? 5u : 0);
+                  (mask & HAS_DELTA ? 8u : 0) + (mask & HAS_INITIAL ? 8u : 0) +
+                  (mask & HAS_OPCODE ? 5u : 0);
         if (head[1] >> 6 == PEER_VALUE_HERE) {
             memcpy(&value_len, head + fields, sizeof value_len);
         }

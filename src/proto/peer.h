@@ -69,6 +69,9 @@
  * A read may carry a tag (peer_may_have_tag).  The reply is then PEER_ANSWER_SAME, or may have the
  * value's tag.  Releases up to 0.2.0 ignore a tag, and send none.
  *
+ * A gateway's read may carry a ticket (peer_has_ticket).  The reply may then describe the item.
+ * Releases up to 0.3.0 ignore a ticket.
+ *
  * Only from a gateway, or to one (gateway/gateway.h):
  *
  *   VIEW      the sender's members and ring (gateway/gateway_state.h); empty if they exceed a
@@ -241,6 +244,15 @@ peer_may_have_tag(const struct command *c)
     return op_has(c->op, CMD_MULTIGET);
 }
 
+/* True if the sender wants a struct peer_item with the reply.  Only the sender knows what the
+ * ticket means.  It travels as `delta`, which a client can set with the flag D. */
+static inline bool
+peer_has_ticket(const struct command *c)
+{
+    return c->ticket != 0 &&
+           (c->op == OP_GET || (c->op == OP_META_GET && (c->meta.has & META_BIT('D')) == 0));
+}
+
 /* Bytes that peer_write_command() needs at most, without the value. */
 #define PEER_COMMAND_MAX 1024u
 
@@ -271,15 +283,34 @@ struct peer_tagged {
     uint64_t tag, hash; /* of the value, and of its key */
     uint32_t len;       /* of the value, which ends before the last tail bytes */
 };
+/* Follows that in an entry with has_item, and counts likewise. */
+#define PEER_ITEM 29u /* bytes */
+enum { PEER_ITEM_EXISTS = 1, PEER_ITEM_KEY_BINARY = 2, PEER_ITEM_MARKED = 4 /* meta X or Z */ };
+struct peer_item {
+    uint64_t cas;
+    int64_t  ttl_ms;   /* -1: it never expires */
+    uint32_t valid_ms; /* until it expires or a flush is due; 0: the rest is not known */
+    uint32_t client_flags, value_len;
+    uint8_t  state;
+};
 struct peer_entry {
     enum peer_entry_kind kind;
-    uint8_t              tail;  /* with has_tag, or if the value is not among the bytes */
+    uint8_t              tail;  /* with has_tag or has_item, or if the value is elsewhere */
     uint32_t             len;
     uint16_t             kib;   /* PARTS and HELD: about the size of the value; 0: unknown.
                                    ANSWER to a quiet command: peer_entry_result(); 0: unknown */
     bool                 has_tag; /* ANSWER, ANSWER_PARTS or ANSWER_HELD: value is valid */
+    bool                 has_item;
     struct peer_tagged   value;
+    struct peer_item     item;
 };
+/* Returns the bytes between the entry's header and its content. */
+static inline uint32_t
+peer_entry_extra(const struct peer_entry *e)
+{
+    return (e->has_tag ? PEER_TAGGED : 0) + (e->has_item ? PEER_ITEM : 0);
+}
+
 /* Returns the entry's kib for a value of so many bytes. */
 static inline uint16_t
 peer_entry_kib(uint32_t len)
@@ -294,9 +325,9 @@ peer_entry_result(enum reply_code code)
     return (uint16_t)(reply_status(code) + 1);
 }
 
-/* Writes PEER_ENTRY bytes, and PEER_TAGGED more with has_tag. */
+/* Writes PEER_ENTRY bytes, and peer_entry_extra() more. */
 void peer_write_entry(const struct peer_entry *e, char *out);
-/* Reads one entry and advances *body; *bytes is its content without the tag. */
+/* Reads one entry and advances *body; *bytes is its content without tag and item. */
 enum peer_result peer_read_entry(struct slice *body, struct peer_entry *ret, struct slice *bytes);
 
 /* -- replication ------------------------------------------------------------------------------- */

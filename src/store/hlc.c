@@ -430,6 +430,12 @@ store_flush(struct store_ctx *c, uint32_t at)
     store_flush_below(c, at, store_flush_stamp(c, at));
 }
 
+uint32_t
+store_flush_due(const struct store *s)
+{
+    return atomic_load(&s->flush_at);
+}
+
 void
 store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at, uint64_t *ret_version)
 {

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "types/cluster.h"
 #include "types/limits.h"
+#include "types/pools.h"
 #include <stdint.h>
 
 #define APP_BUCKETS        15 /* one for each of latency_bounds, and one for the rest */
@@ -64,10 +65,18 @@ struct app_clients {
     struct app_client row[APP_REPORT_CLIENTS];
 };
 
+#define APP_POOL_COUNTS 3u /* near hits, near misses and refusals */
+
+struct app_pool {
+    uint64_t name; /* its hash */
+    uint64_t count[APP_POOL_COUNTS];
+};
+
 struct app_report {
     struct app_counts counts; /* since the last report to any node, as the slow commands */
     struct app_clients clients;
-    unsigned delay_count, slow_count;
+    unsigned delay_count, slow_count, pool_count;
     struct app_delay delay[APP_REPORT_DELAYS];
     struct app_slow slow[APP_REPORT_SLOW];
+    struct app_pool pool[POOLS_IDS]; /* like counts */
 };

@@ -107,8 +107,11 @@ struct command {
     bool            has_exptime;  /* flush_all, gat, touch; binary incr: false = do not create;
                                      text add: see meta_is_restore() */
     uint64_t        cas;          /* compare with this: OP_CAS, meta C; binary: any, 0 is none */
-    uint64_t        delta;        /* incr, decr, ma; level of "verbosity", MB of "cache_memlimit";
+    union {
+        uint64_t    delta;        /* incr, decr, ma; level of "verbosity", MB of "cache_memlimit";
                                      OP_COUNT: signed; a transaction: replies to EXEC, or 0 */
+        uint64_t    ticket;       /* a forwarded read: see peer_has_ticket() */
+    };
     union {
         uint64_t    initial;      /* binary incr/decr and ma J */
         uint64_t    tag;          /* a forwarded read: see peer_may_have_tag() */

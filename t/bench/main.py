@@ -46,6 +46,7 @@ import hits  # noqa: E402
 import memory  # noqa: E402
 import page  # noqa: E402
 import persist  # noqa: E402
+import pools_near  # noqa: E402
 import scale  # noqa: E402
 import scale_large  # noqa: E402
 import server  # noqa: E402
@@ -120,6 +121,8 @@ COMPARISONS = {
     "sharded": Comparison([gateway.sharded_tables], ["sharded"]),
     "copies": Comparison([three.copies_tables], ["copies"], alone),
     "conditional": Comparison([conditional.tables], ["conditional"], alone, rounds=1, seconds=0),
+    "pools": Comparison([pools_near.cost_tables, pools_near.near_tables, pools_near.hot_tables],
+                        ["pools cost", "pools near", "pools hot"], rounds=5, seconds=2),
     "start": Comparison([start.tables], ["start"], alone, rounds=1, seconds=0),
     "scale": Comparison([scale.tables], ["scale"], rounds=1, seconds=0),
     "large": Comparison([scale_large.tables], ["large"], alone, rounds=1, seconds=0),

@@ -61,7 +61,9 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
                                  .weight = 1 };
 
         snprintf(op.host, sizeof op.host, "10.0.0.%u", k + 1);
-        ring_entries_merge(ops, &op);
+        if (!settings_is_gateway(&m->node[k].settings)) {
+            ring_entries_merge(ops, &op);
+        }
         member[k].info.id = mesh_id(k);
         member[k].info.addr.port = (uint16_t)(21211 + k);
         member[k].info.client_port = op.client_port;
@@ -81,6 +83,7 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
     v = view_next(m->node[i].node->view, ++m->view, mesh_id(i), member, m->count, ops);
     mesh_need(v != NULL, "no view");
     v->entries = ops;
+    v->is_gateway = settings_is_gateway(&m->node[i].settings);
     v->orphans = view_has_orphans(v);
     v->degraded_at = v->split_at = v->unflushed_at = m->degraded_at;
     v->in_sync_at = m->in_sync_at;

@@ -283,7 +283,8 @@ thread_turn_end(void *arg)
     if (wal_buffer_turn_end(t->worker)) { /* after all steps that may write */
         t->all->config.wal(t->all->config.arg);
     }
-    worker_threads_wake(t->all, watches_take_ready(n->watches));
+    worker_threads_wake(t->all, watches_take_ready(n->watches) | t->worker->wakes);
+    t->worker->wakes = 0;
 
     if (verbosity != t->verbosity) {
         /* The "verbosity" command is applied here, because node code must not use the log. */

@@ -1,4 +1,5 @@
 #include "node/core/app_stats.h"
+#include "node/core/pool_report.h"
 #include "node/core/worker.h"
 
 #include <stdio.h>
@@ -13,6 +14,7 @@ _Static_assert(APP_BUCKETS == LATENCY_BOUNDS + 1, "a bucket for each bound, and 
 struct app_stats {
     struct app_counts reported; /* a gateway's total at its last report */
     usec_t reported_at;
+    struct pool_counts reported_pools;
 
     struct spin lock; /* protects the rest */
     struct app_counts of_gateways;
@@ -293,6 +295,7 @@ app_stats_take_news(const struct node *n, usec_t now, struct app_report *ret)
     struct app_stats *a = n->apps;
     struct app_counts before = a->reported;
 
+    pool_report_take(n, &a->reported_pools, ret);
     if (now - a->reported_at >= COUNT_EVERY) {
         a->reported_at = now;
         app_stats_total(n, &a->reported);

@@ -46,7 +46,7 @@ unsigned app_stats_slow(struct app_stats *a, struct app_slow ret[APP_STATS_SLOW]
 /* Makes a gateway's report with its clients and delays. */
 void app_stats_make_report(struct app_stats *a, const char *self, usec_t now,
                            struct app_report *ret);
-/* Sets its counts and slow commands to those that no report has had. One thread only. */
+/* Sets its counts, pools and slow commands to those that no report has had. One thread only. */
 void app_stats_take_news(const struct node *n, usec_t now, struct app_report *ret);
-/* Adds a gateway's report, except for its clients. */
+/* Adds a gateway's report, except for its clients and pools. */
 void app_stats_add_report(struct app_stats *a, const char *gateway, const struct app_report *r);

@@ -95,6 +95,26 @@ blocked_end_all(struct worker *w, enum blocked_reason reason)
     }
 }
 
+/* Rotates the queue once, so that each removal is from its front. */
+void
+blocked_end_if(struct worker *w, enum blocked_reason reason,
+               bool (*is_over)(const struct client *client))
+{
+    struct blocked_queue *q = &w->queues.blocked[reason];
+    const struct client *last = q->last;
+
+    for (struct client *client = NULL; client != last;) {
+        client = q->first;
+        if (is_over(client)) {
+            blocked_end(client);
+            blocked_wake(client);
+        } else {
+            queue_remove(q, QUEUE_BLOCKED, client);
+            queue_add(q, QUEUE_BLOCKED, client);
+        }
+    }
+}
+
 void
 blocked_wake(struct client *client)
 {

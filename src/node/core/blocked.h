@@ -11,6 +11,7 @@
  */
 #pragma once
 #include "node/core/blocked_reason.h"
+#include <stdbool.h>
 
 struct worker;
 
@@ -20,6 +21,9 @@ void blocked_begin(struct client *client, enum blocked_reason reason);
 void blocked_end(struct client *client);
 /* Ends all blocks with this reason, and wakes their clients in the order in which they blocked. */
 void blocked_end_all(struct worker *w, enum blocked_reason reason);
+/* The same for those that pass the test. */
+void blocked_end_if(struct worker *w, enum blocked_reason reason,
+                    bool (*is_over)(const struct client *client));
 
 /* Queues a client for the driver, because it has new replies or may continue. May be repeated. */
 void blocked_wake(struct client *client);

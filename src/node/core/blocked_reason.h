@@ -16,6 +16,7 @@ enum __attribute__((packed)) blocked_reason {
     BLOCKED_BUFFER,      /* memory for the rest of a long request: session_memory_poll() */
     BLOCKED_FLASH_ROOM,  /* the flash thread's next block: flash_admit_poll() */
     BLOCKED_FLASH_VALUE, /* its key's value, or a link's parked input: flash_read_end() */
+    BLOCKED_NEAR,        /* another read of its key: near_wait_poll() */
     BLOCKED_REASONS,
 };
 

@@ -38,8 +38,9 @@ enum __attribute__((packed)) client_protocol {
 /* Where the client's current command resumes after its remote replies have arrived. */
 enum __attribute__((packed)) client_resume_point {
     BEGUN_NOTHING,
-    BEGUN_FLUSH, /* these two are still at the front of the input */
+    BEGUN_FLUSH, /* these three are still at the front of the input */
     BEGUN_LINE,
+    BEGUN_NEAR,
     BEGUN_WALK,
 };
 
@@ -103,6 +104,7 @@ struct client {
     union {
         struct bulkq        *bulk;          /* large values for that node; serve owns it */
         uint64_t             flush_version; /* any other client: the highest of its flush_all */
+        uint64_t             near_claim;    /* ... or what its last read has waited for */
     };
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */

@@ -4,7 +4,7 @@
 
 #include <assert.h>
 
-#define SPARE_MAX 4096u /* states per worker: 2.3 MiB */
+#define SPARE_MAX 4096u /* states per worker: 2.5 MiB */
 
 struct replyq_segment *
 deferred_reserve(struct client *client)
@@ -97,8 +97,17 @@ send_to_peer(struct client *client, const struct deferred_target *target,
                                 .count = 1,
                                 .ring = w->view->ring_digest,
                                 .body_len = PEER_ENTRY + entry.len };
-    char header[PEER_HEADER + PEER_ENTRY];
+    char header[PEER_HEADER + PEER_ENTRY + PEER_TAGGED + PEER_ITEM];
 
+    if (text->about) {
+        entry.has_tag = text->about->has_tag;
+        entry.value = text->about->value;
+        entry.has_item = text->about->has_item;
+        entry.item = text->about->item;
+        entry.tail = (uint8_t)text->tail.len;
+        entry.len += peer_entry_extra(&entry);
+        frame.body_len = PEER_ENTRY + entry.len;
+    }
     if (text->pinned) {
         entry.kib = peer_entry_kib(item_value_len(text->pinned));
     }
@@ -106,8 +115,10 @@ send_to_peer(struct client *client, const struct deferred_target *target,
     peer_write_entry(&entry, header + PEER_HEADER);
     return (!text->pinned ||
             bulkq_add(client->bulk, w->ctx, target->frame, target->index, text->pinned)) &&
-           push_copy(client, slice_of(header, sizeof header)) && push_copy(client, text->head) &&
-           push_copy(client, text->value) && push_copy(client, text->tail);
+           push_copy(client,
+                     slice_of(header, PEER_HEADER + PEER_ENTRY + peer_entry_extra(&entry))) &&
+           push_copy(client, text->head) && push_copy(client, text->value) &&
+           push_copy(client, text->tail);
 }
 
 static bool

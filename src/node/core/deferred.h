@@ -13,12 +13,13 @@
 #pragma once
 #include "node/core/client.h"
 
-#define DEFERRED_POOLED_BYTES 576u /* a state up to this size is recycled */
+#define DEFERRED_POOLED_BYTES 640u /* a state up to this size is recycled */
 
 /* A reply as it is sent. */
 struct deferred_text {
     struct slice head, value, tail;
-    struct item *pinned; /* stands for the value, or NULL */
+    struct item *pinned;            /* stands for the value, or NULL */
+    const struct peer_entry *about; /* for another node: its tag and item; or NULL */
 };
 
 /* Returns a state of so many bytes, with only its struct deferred set, or NULL if out of memory.

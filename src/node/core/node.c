@@ -1,4 +1,5 @@
 #include "node/core/node.h"
+#include "node/core/near_table.h"
 #include "node/core/worker.h"
 #include "store/store.h"
 #include "store/store_pools.h"
@@ -40,6 +41,9 @@ node_tune(struct node *n)
 
     store_tune(n->store, &t);
     store_set_pools(n->store, settings_pools(n->settings));
+    if (n->near) { /* an idle worker misses a change of the pools that is undone again */
+        near_table_invalidate(n->near, NEAR_TABLE_ALL);
+    }
 }
 
 bool

@@ -104,6 +104,7 @@ struct node {
     struct link_stats    *peer_rows;  /* node/peer/link_stats.h: "stats peers" */
     struct gateway_table *gateways;   /* node/core/gateway_table.h: "stats gateways" */
     struct gateway_inbox  inbox;      /* of a gateway */
+    struct near_table    *near;       /* node/core/near_table.h; NULL unless it is a gateway */
     struct request_dedup *requests;   /* node/replication/request_dedup.h */
     /* NULL without a write-ahead log. Owned by the node; set before workers are created. */
     struct wal_buffer    *wal;
@@ -184,6 +185,13 @@ node_time(const struct node *n, usec_t now)
     usec_t held = atomic_load_explicit(&n->clock_held, memory_order_relaxed);
 
     return held != 0 ? held : now + atomic_load_explicit(&n->clock_shift, memory_order_relaxed);
+}
+
+/* Reads the clock, if the process has one. turn: the time of the loop iteration. Any thread. */
+static inline usec_t
+node_exact_time(const struct node *n, usec_t turn)
+{
+    return n->facts.clock ? node_time(n, n->facts.clock()) : turn;
 }
 
 /* True if a request to the main thread is pending. Any thread. */

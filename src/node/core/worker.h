@@ -136,6 +136,7 @@ struct worker {
     struct held_reply    *held_unagreed; /* replies that wait for a lease or an epoch */
     struct worker_wal_waits wal_waits;
     struct blocked_queues queues;     /* of blocked and woken clients */
+    uint64_t              wakes;      /* other workers that the driver is to wake: near_wait.h */
     unsigned              observed;   /* flags as of the last watch_refresh(); 0: none */
     struct session       *watching;   /* list of sessions that watch */
     uint64_t              redis_clients; /* RESP connections so far */

@@ -19,12 +19,13 @@ struct flash_reply {
     struct flash_reply *next; /* there */
     uint64_t pulled;          /* bytes that the other node has asked for; then it is being read */
     usec_t asked;             /* 0: the command is timed elsewhere */
-    bool is_hot;
+    bool is_hot, has_about;
     enum count count;
     uint16_t head_len, tail_len, miss_len;
-    char text[]; /* those three */
+    char text[]; /* those three, and with has_about a struct peer_entry */
 };
-_Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 <= DEFERRED_POOLED_BYTES,
+_Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 + sizeof(struct peer_entry) <=
+                   DEFERRED_POOLED_BYTES,
                "the reply to a get needs no allocation");
 
 /* A touch has been counted by its command, and the reads of a backup are not. */
@@ -56,7 +57,12 @@ reply_send(struct flash_reply *reply, enum flash_read_end how, struct slice valu
 {
     const char *tail = reply->text + reply->head_len;
     struct deferred_text text = { .head = slice_of(tail + reply->tail_len, reply->miss_len) };
+    struct peer_entry about;
 
+    if (how == FLASH_READ_DONE && reply->has_about) {
+        memcpy(&about, text.head.ptr + text.head.len, sizeof about);
+        text.about = &about;
+    }
     if (how == FLASH_READ_DONE) {
         text.head = slice_of(reply->text, reply->head_len);
         text.tail = slice_of(tail, reply->tail_len);
@@ -175,9 +181,9 @@ client_expect(struct client *client, size_t len)
     client->expect = (uint32_t)(len > was ? len : was);
 }
 
-struct flash_reply *
-flash_reply_suspend(struct client *client, const struct deferred_target *target,
-                    const struct command *c, const struct reply *r)
+static struct flash_reply *
+reply_new(struct client *client, const struct deferred_target *target, const struct command *c,
+          const struct reply *r, const struct peer_entry *about)
 {
     struct worker *w = client->worker;
     struct reply hit = *r, miss = { .code = RPL_MISS, .key_binary = r->key_binary };
@@ -191,7 +197,8 @@ flash_reply_suspend(struct client *client, const struct deferred_target *target,
     hit.value = slice_of(NULL, r->value_len);
     size_t head = reply_writer_head(c, &hit, text), tail = reply_writer_tail(c, &hit, text + head);
     size_t len = head + tail + reply_writer_head(c, &miss, text + head + tail);
-    struct flash_reply *reply = deferred_new(client, DEFERRED_FLASH, target, sizeof *reply + len);
+    struct flash_reply *reply = deferred_new(
+        client, DEFERRED_FLASH, target, sizeof *reply + len + (about != NULL ? sizeof *about : 0));
     if (reply == NULL) {
         metric_add(&w->metrics, M_FLASH_NO_MEMORY, 1);
         return NULL;
@@ -207,8 +214,19 @@ flash_reply_suspend(struct client *client, const struct deferred_target *target,
     reply->tail_len = (uint16_t)tail;
     reply->miss_len = (uint16_t)(len - head - tail);
     memcpy(reply->text, text, len);
+    reply->has_about = about != NULL;
+    if (about != NULL) {
+        memcpy(reply->text + len, about, sizeof *about);
+    }
     client_expect(client, r->value_len + head);
     return reply;
+}
+
+struct flash_reply *
+flash_reply_suspend(struct client *client, const struct deferred_target *target,
+                    const struct command *c, const struct reply *r)
+{
+    return reply_new(client, target, c, r, NULL);
 }
 
 void
@@ -228,11 +246,11 @@ flash_reply_resume(struct worker *w, struct flash_reply *reply, const struct def
 
 bool
 flash_reply_defer(struct client *client, const struct deferred_target *target,
-                  const struct command *c, struct reply *r)
+                  const struct command *c, struct reply *r, const struct peer_entry *about)
 {
     struct worker *w = client->worker;
     struct flash_reply *reply =
-        flash_read_may_start(w) ? flash_reply_suspend(client, target, c, r) : NULL;
+        flash_read_may_start(w) ? reply_new(client, target, c, r, about) : NULL;
 
     if (reply == NULL) {
         return reply_miss(w, c, r);

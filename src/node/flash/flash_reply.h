@@ -21,9 +21,9 @@ struct flash_held {
 };
 
 /* Defers the reply; target is as for deferred_new().  Returns false, with a miss in *r, if the
- * value cannot be read now. */
+ * value cannot be read now.  about is copied for deferred_text, and may be NULL. */
 bool flash_reply_defer(struct client *client, const struct deferred_target *target,
-                       const struct command *c, struct reply *r);
+                       const struct command *c, struct reply *r, const struct peer_entry *about);
 /* The same in two steps, for a reply that first waits for replicas.  The first returns NULL if out
  * of memory.  The second frees the reply, and sends the failure instead unless that is NULL. */
 struct flash_reply *flash_reply_suspend(struct client *client, const struct deferred_target *target,
@@ -43,7 +43,8 @@ void flash_reply_drop_held(struct worker *w, struct flash_held *held);
 static inline void
 flash_reply_send(struct client *client, const struct command *c, struct reply *r)
 {
-    if (__builtin_expect(r->code != RPL_ON_FLASH, 1) || !flash_reply_defer(client, NULL, c, r)) {
+    if (__builtin_expect(r->code != RPL_ON_FLASH, 1) ||
+        !flash_reply_defer(client, NULL, c, r, NULL)) {
         client_reply(client, c, r);
     }
 }

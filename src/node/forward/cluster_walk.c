@@ -4,6 +4,7 @@
 #include "node/command/walk_step.h"
 #include "node/forward/admit.h"
 #include "node/forward/cluster_explain.h"
+#include "node/forward/near_track.h"
 
 #include <stdlib.h>
 
@@ -347,6 +348,9 @@ step_send(struct client *d, struct link *l, uint64_t cursor)
 
     memcpy(room + len, value, c.value_len);
     link_add(l, len + c.value_len, NULL)->kind = REQUEST_FLUSH;
+    if (step.action == WALK_APPLY) {
+        near_track_all(l->open_frame);
+    }
     memset(l->recent, 0, sizeof l->recent); /* later gets must not share an earlier reply */
     link_finish(l);
     return true;

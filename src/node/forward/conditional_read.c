@@ -1,5 +1,6 @@
 #include "node/forward/conditional_read.h"
 #include "base/hash.h"
+#include "node/forward/near_wait.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "store/replica/kept_values.h"
@@ -47,9 +48,8 @@ expect_at_least(struct client *d, size_t len)
         len > d->expect && (d->expect > 0 || len > CLIENT_EXPECT) ? (uint32_t)len : d->expect;
 }
 
-/* Returns room for a copy of len bytes behind slot, or NULL if the client may not have that. */
-static char *
-standby_room(struct client *d, struct replyq_segment *slot, size_t len)
+char *
+conditional_read_room(struct client *d, struct replyq_segment *slot, size_t len)
 {
     struct worker *w = d->worker;
     bool fits =
@@ -80,7 +80,7 @@ standby_replica(struct client *d, struct replyq_segment *slot, uint64_t hash,
         expect_at_least(d, h->value_len);
         return replyq_add_standby_item(&d->out, &w->replyq, slot, h->pinned) ? tag : 0;
     }
-    room = standby_room(d, slot, h->value_len);
+    room = conditional_read_room(d, slot, h->value_len);
     if (!room) {
         return 0;
     }
@@ -91,7 +91,7 @@ standby_replica(struct client *d, struct replyq_segment *slot, uint64_t hash,
 static uint64_t
 standby_kept(struct client *d, struct replyq_segment *slot, const struct kept_value *v)
 {
-    char *room = standby_room(d, slot, v->len);
+    char *room = conditional_read_room(d, slot, v->len);
 
     if (room && !kept_values_read(d->worker->ctx, v, room)) {
         replyq_drop_standby(&d->out, &d->worker->replyq, slot);
@@ -197,9 +197,12 @@ copy_drop(const struct request *r, unsigned i, const struct peer_entry *e)
     }
 }
 
-void
-conditional_read_keep(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes)
+bool
+conditional_read_keep(struct request *r, unsigned i, const struct peer_entry *e, struct slice bytes,
+                      bool is_near)
 {
+    bool (*offer)(struct store_ctx *, struct kept_value *) =
+        is_near ? kept_values_admit : kept_values_offer;
     struct peers *p = r->peers;
     struct store_ctx *ctx = p->worker->ctx;
     struct peers_capture *capture;
@@ -208,21 +211,25 @@ conditional_read_keep(struct request *r, unsigned i, const struct peer_entry *e,
         replyq_standby_bytes(r->slot[i]) > 0) {
         copy_drop(r, i, e);
     }
-    if (!e->has_tag) {
-        return;
+    if (!e->has_tag || (e->kind == PEER_ANSWER_HELD && !r->deferred.client)) {
+        return false;
     }
     struct kept_value v = { .hash = e->value.hash, .tag = e->value.tag, .len = e->value.len };
     if (e->kind == PEER_ANSWER) {
-        if (kept_values_offer(ctx, &v)) {
+        if (offer(ctx, &v)) {
             (void)kept_values_write(ctx, &v,
                                     slice_of(bytes.ptr + bytes.len - e->tail - v.len, v.len));
         }
-        return;
+        return false;
     }
     capture = capture_find_unused(p, v.tag);
-    if (capture && kept_values_offer(ctx, &v)) {
-        *capture = (struct peers_capture){ .is_used = true, .index = i, .id = r->id, .value = v };
+    if (!capture || !offer(ctx, &v)) {
+        return false;
     }
+    *capture = (struct peers_capture){
+        .is_used = true, .is_near = is_near, .index = i, .id = r->id, .value = v
+    };
+    return true;
 }
 
 void
@@ -233,6 +240,9 @@ conditional_read_keep_chunk(const struct request *r, unsigned i, struct slice ch
     for (struct peers_capture *at = p->capture; at < p->capture + PEERS_CAPTURES; at++) {
         if (at->is_used && at->id == r->id && at->index == i) {
             at->is_used = kept_values_write(p->worker->ctx, &at->value, chunk);
+            if (!at->is_used && at->is_near) {
+                near_wait_release(p->worker, at->value.hash);
+            }
         }
     }
 }

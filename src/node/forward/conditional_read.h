@@ -33,6 +33,8 @@ uint64_t conditional_read_tag(const struct store *store, uint64_t hash, uint64_t
  * slot is its reserved reply, which must be the last one. Requires l->read_credit > 0. */
 const struct command *conditional_read_begin(struct client *d, struct link *l,
                                              const struct command *c, struct replyq_segment *slot);
+/* Returns room for a copy of len bytes behind slot, or NULL if the client may not have that. */
+char *conditional_read_room(struct client *d, struct replyq_segment *slot, size_t len);
 /* Earns credit for a reply of so many bytes, at least CONDITIONAL_READ_MIN. */
 void conditional_read_earn(struct link *l, size_t bytes);
 /* Fills the i-th reply from the text of a PEER_ANSWER_SAME and the copy. Returns the length of the
@@ -40,8 +42,9 @@ void conditional_read_earn(struct link *l, size_t bytes);
 size_t conditional_read_confirm(struct request *r, unsigned i, const struct peer_entry *e,
                                 struct slice text);
 /* Drops a copy that the i-th reply has not confirmed, and keeps its value if that pays. Call before
- * the reply is delivered, if it has a tag or the link has credit. */
-void conditional_read_keep(struct request *r, unsigned i, const struct peer_entry *e,
-                           struct slice bytes);
+ * the reply is delivered, if it has a tag or the link has credit. is_near: it always pays.
+ * Returns true if the value will be kept as its chunks arrive. */
+bool conditional_read_keep(struct request *r, unsigned i, const struct peer_entry *e,
+                           struct slice bytes, bool is_near);
 /* The same for each chunk of a value. */
 void conditional_read_keep_chunk(const struct request *r, unsigned i, struct slice chunk);

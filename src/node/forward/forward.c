@@ -7,6 +7,7 @@
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/forward_stall.h"
+#include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -90,6 +91,9 @@ frame_command(struct client *d, struct link *l, const struct command *c, enum pe
         return true;
     }
     link_add(l, n + inlined, slot);
+    if (__builtin_expect(l->peers->has_near, 0)) {
+        near_track_sent(l->open_frame, c);
+    }
     metric_add(&w->metrics, M_FORWARDED, 1);
     return true;
 }
@@ -177,6 +181,7 @@ forward_flush(struct client *d, const struct command *c)
             continue;
         }
         l->open_frame->kind = REQUEST_FLUSH;
+        near_track_all(l->open_frame);
         memset(l->recent, 0, sizeof l->recent);
         link_finish(l);
         told++;
@@ -208,6 +213,7 @@ forward_end(struct request *r)
 {
     struct peers *p = r->peers;
 
+    near_track_end(r);
     if (r->deferred.client) {
         blocked_wake(r->deferred.client);
         deferred_detach(&r->deferred);

@@ -1,5 +1,6 @@
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward.h"
+#include "node/forward/near_track.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
 #include "proto/peer_control.h"
@@ -139,6 +140,7 @@ forward_pull_settle(struct request *r)
         held += (r->held >> i & 1) != 0 && r->slot[i];
     }
     if (!r->is_paused && r->pulled == 0 && held == r->missing) {
+        near_track_end(r);
         link_pause(r->link, r);
     }
 }

@@ -8,6 +8,7 @@
 #include "node/forward/forward.h"
 #include "node/forward/forward_pull.h"
 #include "node/forward/forward_retry.h"
+#include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -66,6 +67,7 @@ answer_not_owner(struct request *r, unsigned i, node_id named, usec_t now)
         return;
     }
     forward_copy(one, r, i);
+    near_track_move(r, i, one);
     one->item = r->item;
     r->item = NULL;
     one->turned_away = (uint8_t)(r->turned_away + (r->turned_away < UINT8_MAX));
@@ -282,8 +284,10 @@ replies_take(struct link *l, const struct peer_frame *f, struct slice body, cons
             good = false; /* a second reply */
             break;
         }
-        if (__builtin_expect(e.has_tag || l->read_credit > 0, 0) && r->slot[i]) {
-            conditional_read_keep(r, i, &e, bytes);
+        if (is_gateway && (r->near >> i & 1) != 0 && r->slot[i] && e.kind != PEER_NOT_OWNER) {
+            near_track_reply(commands, r, i, &e, bytes);
+        } else if (__builtin_expect(e.has_tag || l->read_credit > 0, 0) && r->slot[i]) {
+            (void)conditional_read_keep(r, i, &e, bytes, false);
         }
         if (is_gateway && r->slot[i] && e.kind != PEER_NOT_OWNER && e.kind != PEER_EXPIRED) {
             outcomes_note(&commands, r, i, &e, bytes);
@@ -306,6 +310,7 @@ forward_on_replies(struct link *l, const struct peer_frame *f, struct slice body
 bool
 forward_on_gateway_replies(struct link *l, const struct peer_frame *f, struct slice body)
 {
+    (void)near_track_is_on(l->peers);
     return replies_take(l, f, body, true);
 }
 

@@ -4,6 +4,7 @@
 #include "node/flash/flash_reply.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
+#include "node/forward/near_track.h"
 #include "node/forward/retry_order.h"
 #include "node/peer/frame_iter.h"
 #include "node/peer/peers.h"
@@ -120,7 +121,7 @@ command_run(struct request *retried, struct replyq_segment *slot, const struct f
     }
     if (exec_owned_is_failed_get(c, &r)) {
         forward_fail_reply(d, slot, c, r.code);
-    } else if (r.code != RPL_ON_FLASH || !flash_reply_defer(d, &from.target, c, &r)) {
+    } else if (r.code != RPL_ON_FLASH || !flash_reply_defer(d, &from.target, c, &r, NULL)) {
         deferred_reply(d, &from.target, c, &r);
     }
 }
@@ -173,6 +174,7 @@ command_add(struct request *r, unsigned i, const struct frame_iter_walk *k, stru
         n += k->c.value.len;
     }
     link_add(l, n, r->slot[i])->deadline = r->deadline;
+    near_track_move(r, i, l->open_frame);
     l->open_frame->asked = r->asked < l->open_frame->asked ? r->asked : l->open_frame->asked;
     l->open_frame->awaited = r->awaited;
     l->open_frame->resent = l->peers->worker->now;

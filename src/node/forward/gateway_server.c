@@ -2,6 +2,7 @@
 #include "gateway/gateway_state.h"
 #include "node/core/app_stats.h"
 #include "node/core/gateway_table.h"
+#include "node/core/pool_report.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "node/stats/watch.h"
@@ -63,7 +64,7 @@ gateway_server_step(struct peers *p)
 
 /* Takes the rest of a ping. A malformed one is only ignored: statistics must not cost a link. */
 static void
-apps_note(const struct worker *w, struct slice rest, struct gateway_row *value)
+apps_note(struct worker *w, struct slice rest, struct gateway_row *value)
 {
     struct app_report apps = { 0 };
 
@@ -71,6 +72,7 @@ apps_note(const struct worker *w, struct slice rest, struct gateway_row *value)
     if (value->reports_apps) {
         value->clients = apps.clients;
         app_stats_add_report(w->node->apps, value->report.name, &apps);
+        pool_report_add(w, &apps);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "node/forward/forward.h"
 #include "node/forward/forward_retry.h"
 #include "node/forward/gateway_server.h"
+#include "node/forward/near_wait.h"
 #include "node/peer/link_gateway.h"
 #include "node/peer/link_ping.h"
 #include "node/replication/copies/copy_fetch.h"
@@ -187,6 +188,9 @@ on_peers_tick(struct peers *p, usec_t now)
     forward_retry_step(p, now);
     if (w->view->is_gateway) {
         eviction_relay_step(p, now);
+        if (worker_first_blocked(w, BLOCKED_NEAR)) {
+            near_wait_poll(w);
+        }
         return; /* it has no records */
     }
     gateway_server_step(p);

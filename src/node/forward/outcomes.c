@@ -186,21 +186,28 @@ transaction_add(struct worker *w, const struct client *d, const struct command *
 }
 
 void
+outcomes_decode(struct outcomes_cursor *k, unsigned i, struct frame_iter_walk *ret)
+{
+    enum protocol unused;
+
+    ret->rest = k->rest;
+    for (; k->index < i; k->index++) {
+        if (peer_skip_plain(&ret->rest, &unused) == OP_ERROR) {
+            frame_iter_next(ret);
+        }
+    }
+    frame_iter_next(ret);
+    *k = (struct outcomes_cursor){ .rest = ret->rest, .index = i + 1 };
+}
+
+void
 outcomes_note_decoded(struct outcomes_cursor *k, const struct request *r, unsigned i,
                       const struct peer_entry *e, struct slice reply)
 {
     struct worker *w = r->peers->worker;
     struct frame_iter_walk walk;
-    enum protocol unused;
 
-    walk.rest = k->rest;
-    for (; k->index < i; k->index++) {
-        if (peer_skip_plain(&walk.rest, &unused) == OP_ERROR) {
-            frame_iter_next(&walk);
-        }
-    }
-    frame_iter_next(&walk);
-    *k = (struct outcomes_cursor){ .rest = walk.rest, .index = i + 1 };
+    outcomes_decode(k, i, &walk);
     if (op_has(walk.c.op, CMD_TRANSACTION)) {
         transaction_add(w, r->deferred.client, &walk.c, reply);
         return;
@@ -213,6 +220,18 @@ outcomes_note_decoded(struct outcomes_cursor *k, const struct request *r, unsign
         if (j->join_index == i) {
             outcome_add(w, j->deferred.client, &walk.c, result, reply);
         }
+    }
+}
+
+void
+outcomes_note_own(struct client *d, const struct command *c, const struct reply *r)
+{
+    metric_add(&d->worker->forwarded, r->has_item ? M_GET_HITS : M_GET_MISSES, 1);
+    if (d->worker->observed) {
+        char head[PROTO_HEAD_MAX];
+
+        outcome_show(d, c, r->has_item ? PEEK_YES : PEEK_NOT_FOUND,
+                     slice_of(head, reply_writer_head(c, r, head)));
     }
 }
 

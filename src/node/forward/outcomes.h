@@ -8,6 +8,7 @@
  */
 #pragma once
 #include "node/forward/reply_peek.h"
+#include "node/peer/frame_iter.h"
 #include "node/peer/link.h"
 #include "node/peer/peers.h"
 
@@ -19,6 +20,10 @@ struct outcomes_cursor {
 
 /* Notes a command that no primary has answered. Its client gets a miss or an error. */
 void outcomes_note_failure(struct client *d, const struct command *c, bool is_miss);
+/* Notes a read that the gateway has answered itself. */
+void outcomes_note_own(struct client *d, const struct command *c, const struct reply *r);
+/* Decodes the i-th command, and moves the cursor behind it. */
+void outcomes_decode(struct outcomes_cursor *k, unsigned i, struct frame_iter_walk *ret);
 /* The slow path of outcomes_note(). */
 void outcomes_note_decoded(struct outcomes_cursor *k, const struct request *r, unsigned i,
                            const struct peer_entry *e, struct slice reply);

@@ -4,6 +4,7 @@
 #include "node/core/route.h"
 #include "node/flash/flash_reply.h"
 #include "node/forward/conditional_read.h"
+#include "node/forward/near_copy.h"
 
 #define PINNED_MIN    4096u /* bytes; a shorter value in memory is copied, and needs no allowance */
 #define ANSWERS_BYTES (40u << 10) /* a reply frame ends at this size */
@@ -102,6 +103,10 @@ answers_compare(struct worker *w, const struct command *c, struct reply *r, stru
     char tail[PROTO_TAIL_MAX];
 
     answers_watch_time(w, r);
+    e->has_item = peer_has_ticket(c);
+    if (e->has_item && r->code == RPL_HIT) {
+        e->tail = (uint8_t)reply_writer_tail(c, r, tail);
+    }
     if (r->code != RPL_HIT || !peer_may_have_tag(c) || r->value_len < CONDITIONAL_READ_MIN ||
         r->version == 0) {
         return;
@@ -146,8 +151,8 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
     entry = w->tx + w->tx_used;
     w->tx_used += PEER_ENTRY;
     before = answer_made(d);
-    if (__builtin_expect(e.has_tag, 0)) {
-        w->tx_used += PEER_TAGGED;
+    if (__builtin_expect(c->tag != 0, 0)) {
+        w->tx_used += peer_entry_extra(&e);
     }
     if (r->code == RPL_HIT && r->pinned) {
         answers_watch_time(w, r);
@@ -163,8 +168,28 @@ peer_answers_put(struct peer_answers *a, unsigned i, const struct command *c, st
         answers_put_long(a, i, c, r, &e);
     }
     e.len = (uint32_t)(answer_made(d) - before);
+    if (__builtin_expect(e.has_item, 0)) {
+        near_copy_describe(w, c, r, &e.item);
+    }
     peer_write_entry(&e, entry);
     a->count++;
+}
+
+/* The value is not read yet, so its place stands for its start in the tag. */
+static void
+answers_describe_on_flash(struct worker *w, const struct command *c, const struct reply *r,
+                          struct peer_entry *e)
+{
+    struct slice place = slice_of(&r->place, sizeof r->place);
+
+    e->has_item = true;
+    near_copy_describe(w, c, r, &e->item);
+    e->has_tag = r->value_len >= CONDITIONAL_READ_MIN;
+    e->value = (struct peer_tagged){
+        .tag = conditional_read_tag(w->node->store, c->hash, r->version, place, NULL),
+        .hash = c->hash,
+        .len = r->value_len,
+    };
 }
 
 void
@@ -175,8 +200,11 @@ peer_answers_put_on_flash(struct peer_answers *a, const struct deferred_target *
     struct peer_entry e = { .kind = PEER_ANSWER_HELD, .kib = peer_entry_kib(r->value_len) };
     bool is_held = r->value_len >= PINNED_MIN && answers_admit(a, r->value_len) == PEER_ANSWER_HELD;
 
+    if (peer_has_ticket(c)) {
+        answers_describe_on_flash(w, c, r, &e);
+    }
     if (is_held ? !flash_reply_hold(a->d, held, target, c, r)
-                : !flash_reply_defer(a->d, target, c, r)) {
+                : !flash_reply_defer(a->d, target, c, r, e.has_item ? &e : NULL)) {
         peer_answers_put(a, target->index, c, r);
     } else if (is_held) {
         if (a->head && (target->index != (unsigned)a->first + a->count ||
@@ -187,7 +215,7 @@ peer_answers_put_on_flash(struct peer_answers *a, const struct deferred_target *
             answers_begin(a, target->index);
         }
         size_t entry = w->tx_used;
-        w->tx_used += PEER_ENTRY;
+        w->tx_used += PEER_ENTRY + peer_entry_extra(&e);
         r->code = RPL_HIT;
         answers_put_around(w, c, r, &e);
         e.len = (uint32_t)(w->tx_used - entry - PEER_ENTRY);

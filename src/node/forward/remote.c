@@ -3,6 +3,7 @@
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
+#include "node/forward/near_track.h"
 #include "node/forward/outcomes.h"
 #include "store/store.h"
 
@@ -16,6 +17,9 @@ remote_fail(struct client *d, const struct command *c, enum reply_code why)
     forward_error_reply(d->worker, c, why, &r);
     if (settings_is_gateway(d->worker->node->settings)) {
         outcomes_note_failure(d, c, r.code == RPL_MISS);
+    }
+    if (d->worker->peers && d->worker->peers->has_near) {
+        near_track_unsent(d->worker->peers, c);
     }
     if (d->line_reports_error && !c->last && r.code != RPL_MISS) {
         d->line_failed = true;

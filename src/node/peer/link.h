@@ -64,6 +64,8 @@ struct request {
     struct peers       *peers;
     struct sendq_block *block;         /* holds the frame */
     struct item        *item;          /* private: a command's chunked value, kept for a retry */
+    uint64_t            near;          /* bit i: near_track.h follows command i */
+    bool                changes_all;   /* ... and counts the request as a write of all keys */
     uint32_t            at, len;       /* of the frame in the block, header included */
     uint32_t            index;         /* in peers.request */
     uint64_t            id;            /* index, with a generation count in the high bits */

@@ -97,7 +97,8 @@ load_sample(struct peers_gateway *g, const struct node *n, usec_t now)
     for (unsigned i = 0; i < n->worker_count; i++) {
         const struct metrics *row = &n->workers[i]->metrics;
 
-        commands += metric_get(row, M_FORWARDED) + metric_get(row, M_COALESCED);
+        commands += metric_get(row, M_FORWARDED) + metric_get(row, M_COALESCED) +
+                    metric_get(row, M_NEAR_HITS) + metric_get(row, M_NEAR_MISSES);
         bytes += metric_get(row, M_BYTES_READ) + metric_get(row, M_BYTES_WRITTEN);
     }
     if (g->sampled_at != 0) {

@@ -83,6 +83,7 @@ struct peers_gateway {
 /* A chunked value that is kept as it arrives; node/forward/conditional_read.c owns it. */
 struct peers_capture {
     bool              is_used;
+    bool              is_near; /* its end releases the claim on its key: near_wait.h */
     unsigned          index; /* of the reply */
     uint64_t          id;    /* of the request */
     struct kept_value value;
@@ -136,6 +137,8 @@ struct peers {
     struct peers_gateways gateways;
     struct peers_gateway  gateway;
     struct peers_capture  capture[PEERS_CAPTURES];
+    const struct pools   *pools;       /* of a gateway, as near_track.h has last seen them */
+    bool                  has_near;
     struct command        conditional; /* the result of conditional_read_begin() */
 };
 

@@ -13,6 +13,7 @@
 #include "node/forward/flush_all.h"
 #include "node/forward/forward.h"
 #include "node/forward/forward_stall.h"
+#include "node/forward/near_read.h"
 #include "node/forward/peer_server.h"
 #include "node/forward/remote.h"
 #include "node/session/batch.h"
@@ -178,7 +179,13 @@ dispatch_cluster(struct client *client, struct command *c, const struct worker_m
         c->last = false;
     }
     if (mark->target != ROUTE_HERE) {
-        remote_command(client, c, mark->target);
+        enum near_read_result near = near_read(client, c, mark->target);
+
+        if (near == NEAR_READ_FORWARD) {
+            remote_command(client, c, mark->target);
+        } else if (near == NEAR_READ_BLOCKED) {
+            return false;
+        }
     } else if (route_has_key(c)) {
         dispatch_primary(client, c);
     } else if (c->op == OP_FLUSH_ALL) {

@@ -4,6 +4,7 @@
 #include "node/core/upload.h"
 #include "node/flash/flash_admit.h"
 #include "node/flash/flash_read.h"
+#include "node/forward/near_wait.h"
 #include "node/forward/peer_server.h"
 #include "node/peer/peers.h"
 #include "node/session/dispatch.h"
@@ -142,6 +143,9 @@ session_poll(struct worker *w)
     }
     if (worker_first_blocked(w, BLOCKED_BUFFER)) {
         session_memory_poll(w);
+    }
+    if (worker_first_blocked(w, BLOCKED_NEAR)) {
+        near_wait_poll(w);
     }
 }
 

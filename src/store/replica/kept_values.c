@@ -438,13 +438,19 @@ kept_values_find(struct store_ctx *c, uint64_t hash, struct kept_value *ret)
 }
 
 bool
+kept_values_peek(struct store_ctx *c, const struct kept_value *v, char *out)
+{
+    words_read(words_at(kept_of(c), v->position) + HEADER_WORDS, v->len, out);
+    return is_intact(kept_of(c), v->position);
+}
+
+bool
 kept_values_read(struct store_ctx *c, const struct kept_value *v, char *out)
 {
     const struct kept_values *k = kept_of(c);
     struct kept_value again = *v;
 
-    words_read(words_at(k, v->position) + HEADER_WORDS, v->len, out);
-    if (!is_intact(k, v->position)) {
+    if (!kept_values_peek(c, v, out)) {
         return false;
     }
     if (is_old(k, v->position) && ring_take(c, &again)) {
@@ -464,7 +470,13 @@ kept_values_drop(struct store_ctx *c, uint64_t hash)
 }
 
 bool
-kept_values_offer(struct store_ctx *c, struct kept_value *v)
+kept_values_fits(struct store_ctx *c, uint32_t len)
+{
+    return 8 * (HEADER_WORDS + ((uint64_t)len + 7) / 8) <= ring_bytes(capacity_of(kept_of(c))) / 2;
+}
+
+static bool
+offer(struct store_ctx *c, struct kept_value *v, bool pays)
 {
     struct kept_values *k = kept_of(c);
     struct kept_value has;
@@ -484,13 +496,13 @@ kept_values_offer(struct store_ctx *c, struct kept_value *v)
                             .key = key_bits(v->hash) & 0x3fff,
                             .tag = (uint16_t)(v->tag >> 48) };
     struct slot *slot = slot_find(k, v->hash);
-    bool pays = false;
 
     if (slot == NULL) {
         slot = slot_victim(k, set_of(k, capacity, v->hash), now);
-    } else if (header_read(k, slot_position(slot), v->hash, &has) && has.tag == v->tag) {
+    } else if (v->tag != 0 && header_read(k, slot_position(slot), v->hash, &has) &&
+               has.tag == v->tag) {
         return false;
-    } else {
+    } else if (!pays) {
         union sighting last = sighting_of(slot);
 
         pays = last.reads >= READS_PAID ||
@@ -499,6 +511,18 @@ kept_values_offer(struct store_ctx *c, struct kept_value *v)
     put(&slot->position, 0);
     put(&slot->sighting, seen.word);
     return pays && ring_take(c, v);
+}
+
+bool
+kept_values_offer(struct store_ctx *c, struct kept_value *v)
+{
+    return offer(c, v, false);
+}
+
+bool
+kept_values_admit(struct store_ctx *c, struct kept_value *v)
+{
+    return offer(c, v, true);
 }
 
 /* Writes one piece, and the header with the last. Returns false if the copy's place is lost. */

@@ -2,7 +2,7 @@
  * kept_values.h - keeps copies of values that other nodes have sent, for conditional reads.
  *
  * A copy is found by its key's hash, and carries the tag under which the primary has sent it. It
- * may be outdated, so the caller must have the primary confirm that tag before each use. The copies
+ * may be outdated, so the caller must have the primary confirm that tag. The copies
  * are no items: scans, snapshots and replication never see them.
  *
  * They are in one ring buffer, which overwrites the oldest. A copy that is read shortly before its
@@ -54,12 +54,18 @@ struct kept_value {
 bool kept_values_find(struct store_ctx *c, uint64_t hash, struct kept_value *ret);
 /* Copies its v->len bytes to out. Returns false if it has been overwritten meanwhile. */
 bool kept_values_read(struct store_ctx *c, const struct kept_value *v, char *out);
+/* The same, but it never writes the copy again, and so takes no lock. */
+bool kept_values_peek(struct store_ctx *c, const struct kept_value *v, char *out);
 /* Forgets the copy of a key, if there is one. */
 void kept_values_drop(struct store_ctx *c, uint64_t hash);
 
 /* Reports that the value with v's hash, tag and len is arriving, and drops a copy with another tag.
  * Returns true if the value is worth keeping; pass its bytes to kept_values_write() then. */
 bool kept_values_offer(struct store_ctx *c, struct kept_value *v);
+/* The same for a value that is worth keeping at first sight. The tag 0 replaces any copy. */
+bool kept_values_admit(struct store_ctx *c, struct kept_value *v);
+/* False if a value of that length is too long to be kept now. */
+bool kept_values_fits(struct store_ctx *c, uint32_t len);
 /* Adds the next bytes. The last ones make the copy visible. Returns true if it awaits more; false
  * if it is complete, too long or overwritten. The caller may give up at any time. */
 bool kept_values_write(struct store_ctx *c, struct kept_value *v, struct slice bytes);
