@@ -4,7 +4,7 @@
  * Each count goes to one node, as those of app_stats.h do, so the counts of all nodes add up. A
  * pool travels as the hash of its name, because its id differs between processes.
  *
- * Tested in t/cluster/near.py.
+ * Tested in t/unit/node/forward/near_read.c.
  */
 #pragma once
 #include "node/core/pool_counts.h"

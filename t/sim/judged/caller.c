@@ -225,8 +225,8 @@ call_write(struct buf *out, const struct call *call, uint32_t number)
     switch (call->verb) {
     case VERB_LOOK:
     case VERB_GET:
-        return buf_printf(out, "mg %s O%u c f s t%s%s\r\n", key, number, value,
-                          call->is_audit ? " u" : "");
+        return buf_printf(out, "mg %s O%u%s f s t%s%s\r\n", key, number, call->lag > 0 ? "" : " c",
+                          value, call->is_audit ? " u" : "");
     case VERB_TOUCH:
     case VERB_GAT:
         return buf_printf(out, "mg %s O%u f s T%u%s\r\n", key, number, call->ttl, value);
@@ -250,7 +250,7 @@ void
 caller_send(struct caller *c, struct call call)
 {
     call.door = c->door;
-    call.began = c->config->paths->world->now;
+    call.began = c->config->paths->world->now - call.lag;
     uint32_t number = ledger_add(c->config->ledger, call);
 
     assert(c->count < CALLER_DEPTH);
@@ -273,5 +273,5 @@ caller_fill(struct caller *c, const char *key, uint32_t size, unsigned ttl)
 usec_t
 caller_waits_since(const struct caller *c)
 {
-    return c->count > 0 ? call_oldest(c)->began : INT64_MAX;
+    return c->count > 0 ? call_oldest(c)->began + call_oldest(c)->lag : INT64_MAX;
 }

@@ -69,6 +69,13 @@ episode_of(const struct judge *j, failure_test *is, const struct call *c)
     return episode_find(j, is, c->began, c->ended);
 }
 
+/* True if an earlier change had ended in time for c. A gateway's copy lags only behind others. */
+static bool
+precedes(const struct call *earlier, const struct call *c)
+{
+    return earlier->ended <= c->began + (earlier->door == c->door ? c->lag : 0);
+}
+
 /* True if a reply has to show the effect of an earlier call. */
 static bool
 must_show(const struct judge *j, const struct call *earlier, const struct call *c)
@@ -76,7 +83,7 @@ must_show(const struct judge *j, const struct call *earlier, const struct call *
     enum level level = ledger_level(c->key);
     const struct episode *split = episode_of(j, scenario_splits, c), *end;
 
-    if (earlier->outcome != OUTCOME_OK || earlier->ended > c->began) {
+    if (earlier->outcome != OUTCOME_OK || !precedes(earlier, c)) {
         return false;
     }
     /* The reply to a gat waits for the replicas only at quorum. */
@@ -206,7 +213,7 @@ bumps_judge(const struct judge *j, const struct call *write, const struct call *
 
     for (const struct call *b = c; b != NULL; b = call_before(j, b)) {
         if (b->verb == VERB_BUMP) {
-            least += b > write && b->outcome == OUTCOME_OK;
+            least += b > write && b->outcome == OUTCOME_OK && precedes(b, c);
             most += b > write ? may_have_run(b) : ledger_is_open(b);
         }
     }
@@ -481,7 +488,7 @@ delay_judge(const struct judge *j, const struct call *c)
     const struct episode *e = episode_of(j, is_any, c);
 
     if (e == NULL || e->failure != FAILURE_DEVICE_SLOW || c->is_audit || c->verb >= VERB_SET ||
-        c->ended - c->began < STALL) {
+        c->ended - c->began - c->lag < STALL) {
         return NULL;
     }
     /* Like any write, it waits for replicas that may lack memory. */

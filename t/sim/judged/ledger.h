@@ -25,7 +25,8 @@ enum group {
 #define LEDGER_GROUP_KEYS 32u
 #define LEDGER_KEYS       (LEVELS * GROUPS * LEDGER_GROUP_KEYS)
 #define LEDGER_NO_KEY     LEDGER_KEYS
-#define LEDGER_COUNTER    1000u /* a counter is set to this times the number of the call */
+#define LEDGER_COUNTER    1000u        /* a counter is set to this times the number of the call */
+#define LEDGER_NEAR       USEC_PER_SEC /* the most that a pool has */
 
 enum verb {
     VERB_LOOK, /* asks for all but the value */
@@ -60,6 +61,7 @@ struct call {
     uint32_t size;     /* of the value that it stores */
     unsigned ttl;      /* that it sets, in seconds; 0: none */
     bool is_audit;
+    usec_t lag; /* by which the gateway's copy may be older; began is earlier by as much */
     usec_t began, ended;
     uint64_t written; /* ledger.written when it began */
     /* What the reply shows. */
@@ -107,6 +109,15 @@ ledger_is_reserved(unsigned key)
     unsigned number = key % LEDGER_GROUP_KEYS;
 
     return ledger_group(key) >= GROUP_LIST && (number == 1 || number / 10 == 1);
+}
+
+/* True if the key is in a pool with near, once the cluster has pools. */
+static inline bool
+ledger_is_near(unsigned key)
+{
+    unsigned number = key % LEDGER_GROUP_KEYS;
+
+    return ledger_level(key) != LEVEL_QUORUM && (number == 3 || number >= 30);
 }
 
 /* True if it may or may not have taken effect, or may still do so. */

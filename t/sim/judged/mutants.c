@@ -1,5 +1,7 @@
 #include "mutants.h"
 #include "ledger.h"
+#include "node/core/near_table.h"
+#include "node/forward/near_copy.h"
 #include "store/store_pools.h"
 #include "store/store_replication.h"
 #include <string.h>
@@ -13,7 +15,8 @@ static usec_t failed_at;
 const char *
 mutant_word(enum mutant m)
 {
-    static const char *const word[MUTANTS] = { "none", "unkept", "shy", "heedless", "poolless" };
+    static const char *const word[MUTANTS] = { "none",     "unkept", "shy",    "heedless",
+                                               "poolless", "deaf",   "lagging" };
 
     return word[m];
 }
@@ -45,6 +48,27 @@ __wrap_store_get(struct store_ctx *c, struct slice key, uint64_t hash, int optio
         return STORE_MISS;
     }
     return __real_store_get(c, key, hash, options, ret);
+}
+
+__typeof__(near_table_ticket) __real_near_table_ticket, __wrap_near_table_ticket;
+
+uint64_t
+__wrap_near_table_ticket(const struct near_table *t, unsigned stripe)
+{
+    return mutant_current == MUTANT_DEAF && world != NULL ? 1 : __real_near_table_ticket(t, stripe);
+}
+
+__typeof__(near_copy_find) __real_near_copy_find, __wrap_near_copy_find;
+
+bool
+__wrap_near_copy_find(struct worker *w, const struct command *c, struct near_copy *ret)
+{
+    bool is_found = __real_near_copy_find(w, c, ret);
+
+    if (is_found && mutant_current == MUTANT_LAGGING && world != NULL) {
+        ret->asked += LEDGER_NEAR / 2;
+    }
+    return is_found;
 }
 
 void

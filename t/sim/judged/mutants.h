@@ -10,6 +10,8 @@ enum mutant {
     MUTANT_SHY, /* after a crash, keys at all miss for a moment, and are there again afterwards */
     MUTANT_HEEDLESS, /* the others drop their keys at quorum when a node has crashed */
     MUTANT_POOLLESS, /* the store knows no pools */
+    MUTANT_DEAF,     /* a gateway's copies outlast its own writes */
+    MUTANT_LAGGING,  /* ... or the time of their pool */
     MUTANTS
 };
 

@@ -8,17 +8,22 @@
 #define SHARED_OPTIONS 5u                   /* the first options are settings of the cluster */
 #define STOP_MAX       (130 * USEC_PER_SEC) /* twice drain_timeout, and 10 s */
 
+/* The keys of ledger_is_near(). */
+#define NEAR_ONE "near-o prefix=o:r:3 prefix=o:c:3 prefix=o:l:3 prefix=o:s:3 level=one"
+#define NEAR_ALL "near-a prefix=a:r:3 prefix=a:c:3 prefix=a:l:3 prefix=a:s:3 level=all"
+
 /* By testbed.rules. The last two reserve enough for the keys of ledger_is_reserved(). */
 static const char *const pools[] = {
     "",
     "kept-o prefix=o:l:1 prefix=o:s:1 level=one reserve=5%\n"
     "kept-a prefix=a:l:1 prefix=a:s:1 level=all reserve=5%\n"
-    "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=1m\n",
+    "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=1m\n" NEAR_ONE " near=1s\n" NEAR_ALL
+    " near=1s\n",
     "kept-o prefix=o:l:1 prefix=o:s:1 level=one reserve=1m\n"
     "lists prefix=a:l:1 level=all reserve=2%\n"
     "sessions prefix=a:s:1 level=all reserve=20%\n"
     "kept-q prefix=q:l:1 prefix=q:s:1 level=quorum reserve=5%\n"
-    "pages prefix=f1 prefix=f2 level=one max=10%\n",
+    "pages prefix=f1 prefix=f2 level=one max=10%\n" NEAR_ONE "\n" NEAR_ALL " near=700ms\n",
 };
 
 static void

@@ -92,6 +92,10 @@ key_call(struct workload *w, struct caller *by, unsigned key, enum verb verb)
     if ((touches || c.size > 0) && ledger_group(key) == GROUP_REGISTER && pick(w, 4) == 0) {
         c.ttl = 1 + pick(w, 3);
     }
+    if (verb <= VERB_GET && by->door == w->doors - 1 && ledger_is_near(key) && !c.is_audit &&
+        pick(w, 8) != 0) {
+        c.lag = LEDGER_NEAR;
+    }
     w->free_at[key] = INT64_MAX;
     caller_send(by, c);
 }
@@ -106,6 +110,26 @@ client_act(struct workload *w, struct caller *by)
         caller_send(by, (struct call){ .verb = VERB_PREFIX, .key = key });
     } else {
         key_call(w, by, key, groups[ledger_group(key)].verb[pick(w, VERB_CHOICES)]);
+    }
+}
+
+/* Uses the few keys with near, so often that the gateway has copies of them. */
+static void
+near_act(struct workload *w)
+{
+    unsigned key = pick(w, LEDGER_KEYS), gateway = w->doors - 1, choice = pick(w, 8);
+    unsigned door = choice == 0 ? pick(w, gateway) : gateway;
+    struct caller *by = &w->client[door + pick(w, WORKLOAD_CLIENTS) * w->doors];
+
+    while (!ledger_is_near(key)) {
+        key = pick(w, LEDGER_KEYS);
+    }
+    /* A large value that is read counts as written, which would excuse more misses. */
+    enum verb read = key_bytes(w, key) <= groups[GROUP_REGISTER].size ? VERB_GET : VERB_LOOK;
+
+    if (by->count == 0) {
+        key_call(w, by, key,
+                 choice > 1 ? read : groups[ledger_group(key)].verb[pick(w, VERB_CHOICES)]);
     }
 }
 
@@ -158,6 +182,9 @@ workload_on_tick(void *arg)
         if (by->count == 0) {
             client_act(w, by);
         }
+    }
+    if (w->pace != WORKLOAD_RESTS && w->ticks % 2 == 0) {
+        near_act(w);
     }
     if (w->pace != WORKLOAD_RESTS && filler->out.len < BACKLOG_MAX && w->ticks % 4 == 0) {
         for (unsigned i = 0; i < 4 * calls[w->pace]; i++) {

@@ -1,5 +1,8 @@
 /* Tests the reads that a gateway answers from its own copies. */
 #include "mesh.h"
+#include "node/core/app_stats.h"
+#include "node/core/pool_report.h"
+#include "proto/app_codec.h"
 #include "settings/pools_file.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -19,14 +22,19 @@ static struct drive d, other, primary; /* the first two are clients of the gatew
 static char key[64];                   /* of node 1; "@" stands for it */
 
 static void
-pools_set(const char *text)
+pools_give(struct node *n, const char *text)
 {
-    struct node *n = m.node[0].node;
     struct settings *draft = node_config_begin(n);
 
     cr_assert(not(settings_set_pools(draft, text, NULL)));
     cr_assert(not(node_config_commit(n, NULL, NULL)));
     node_config_end(n);
+}
+
+static void
+pools_set(const char *text)
+{
+    pools_give(m.node[0].node, text);
 }
 
 static struct slice
@@ -346,6 +354,23 @@ Test(near_read, change_of_the_pools_hides_no_write)
     pools_set(POOLS);
     say(&d, GET);
     cr_expect(got_reply_to(&d, GET));
+}
+
+Test(near_read, counts_reach_the_pool_of_the_same_name_once)
+{
+    static struct app_report sent, received;
+    struct node *n = m.node[1].node;
+    char body[APP_CODEC_MAX];
+
+    pools_give(n, "another prefix=a\n" POOLS);
+    say(&d, "get @ @ @ none none\r\n");
+    for (unsigned i = 0; i < 2; i++) {
+        app_stats_take_news(m.node[0].node, m.node[0].now, &sent);
+        cr_assert(app_codec_read(slice_of(body, app_codec_write(&sent, 0, body)), 0, &received));
+        pool_report_add(m.node[1].worker, &received);
+    }
+    cr_expect(eq(u64, node_pools_count(n, 2, POOL_NEAR_HITS), 2));
+    cr_expect(eq(u64, node_pools_count(n, 2, POOL_NEAR_MISSES), 1));
 }
 
 Test(near_read, joined_read_survives_the_end_of_near)
