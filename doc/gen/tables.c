@@ -37,7 +37,7 @@ static const struct {
 static const struct {
     const char *name, *help;
 } redis_rows[] = {
-#define REDIS(id, name, arity, first, last, step, access, help) { #id, help },
+#define REDIS(id, name, arity, first, last, step, access, tenants, help) { #id, help },
 #include "types/redis_commands.def"
 };
 

@@ -188,6 +188,24 @@ client_may(const struct admin *a, const struct admin_request *q, const struct ad
     return credentials_check(a, q, route, ret) && origin_check(a, q, route, ret);
 }
 
+/* Returns false with an error response if the route is closed to the client's tenant. */
+static bool
+tenant_may(struct call *c)
+{
+    struct slice closed = SLICE("cluster\r\n");
+    struct buf answer = { 0 };
+
+    if (!c->request->tenant || c->route->for_tenants || c->route->open) {
+        return true;
+    }
+    /* The node refuses this empty command, and so counts and logs the refusal. */
+    if (admin_ask(c, NULL, &closed, 1, &answer)) {
+        admin_complain(c, slice_of(answer.ptr, answer.len));
+    }
+    buf_free(&answer);
+    return false;
+}
+
 /* -- routing ----------------------------------------------------------------------------------- */
 
 static bool
@@ -265,8 +283,8 @@ admin_answer(const struct admin *a, const struct admin_request *q, struct admin_
     struct call c = { .admin = a, .request = q, .response = ret };
 
     *ret = (struct admin_response){ .status = 200, .type = "application/json" };
-    if (call_route(&c) && client_may(a, q, c.route, ret) && admin_query_fits(&c) &&
-        admin_body_fits(&c)) {
+    if (call_route(&c) && client_may(a, q, c.route, ret) && tenant_may(&c) &&
+        admin_query_fits(&c) && admin_body_fits(&c)) {
         c.route->run(&c);
     }
 }

@@ -68,6 +68,8 @@ struct admin_request {
     bool local; /* true if the client is on this machine */
     bool known; /* true if the client has authenticated as a user */
     usec_t now; /* wall clock */
+    /* For a tenant, the transport that has only its rights; NULL: the client has all rights. */
+    const struct admin_backend *tenant;
 };
 
 #define ADMIN_PREFIX_MAX 250 /* bytes */

@@ -155,7 +155,8 @@ bool
 admin_ask(struct call *c, const char *address, const struct slice *part, size_t parts,
           struct buf *ret)
 {
-    const struct admin_backend *backend = &c->admin->backend;
+    const struct admin_backend *backend =
+        c->request->tenant && !c->route->open ? c->request->tenant : &c->admin->backend;
     struct err_detail d = { "" };
     err_t e = backend->ask(backend->arg, address, part, parts, ret, &d);
 
@@ -243,6 +244,7 @@ admin_complain(struct call *c, struct slice answer)
         { RPL_TOO_LARGE, 413 },       { RPL_PEER_TIMEOUT, 504 },  { RPL_CLUSTER_REFUSED, 403 },
         { RPL_CLUSTER_UNKNOWN, 404 }, { RPL_CLUSTER_ALIVE, 409 }, { RPL_CLUSTER_LAST, 409 },
         { RPL_ERROR, 501 },           { RPL_PREFIX_REFUSED, 403 }, { RPL_WALK_REFUSED, 403 },
+        { RPL_DENIED_KEY, 403 },      { RPL_DENIED_WRITE, 403 },  { RPL_DENIED_COMMAND, 403 },
     };
     static const char client[] = "CLIENT_ERROR ", server[] = "SERVER_ERROR ";
     const char *end = answer.len > 0 ? memchr(answer.ptr, '\r', answer.len) : NULL;

@@ -42,6 +42,7 @@ struct admin_route {
     const char *key; /* name of the trailing path parameter, or NULL */
     enum admin_route_kind does;
     bool open;     /* needs no token */
+    bool for_tenants; /* its commands then have the tenant's rights; false: closed unless open */
     bool raw_body; /* takes any bytes as its body */
     void (*run)(struct call *c);
     const char *body;   /* JSON members of the request, each followed by a blank; or NULL */

@@ -5,6 +5,7 @@
  */
 #pragma once
 #include "daemon/client/acceptor.h"
+#include "daemon/client/rights_log.h"
 #include "daemon/client/udp.h"
 #include "daemon/client/worker_rings.h"
 #include "daemon/client/worker_threads.h"
@@ -34,6 +35,7 @@ struct server {
     struct settings       *settings;
     struct config_reload  *reload;
     struct renewal        *renewal;
+    struct rights_log      rights;
     struct config_relay    relay;
     struct startup         startup;
     struct loop            loop;

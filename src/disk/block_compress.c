@@ -72,7 +72,7 @@ notes_add(struct buf *to, struct slice entries)
         if (entry_read(&entries, &e) != BLOCK_OK) {
             return false;
         }
-        if (e.is_note && e.removal.kind == REMOVAL_NOTE_PREFIX) {
+        if (e.is_note && removal_note_is_rule(&e.removal)) {
             entry_write_removal(&e.removal, note);
         } else if (e.is_note) {
             entry_write_note(e.hash, e.version, note);

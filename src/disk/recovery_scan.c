@@ -143,6 +143,13 @@ entry_bury(struct recovery_scan *r, const struct entry *e)
 {
     const struct record *record = &e->record;
 
+    /* The store gets a tenant's flush before any record, so that dead ones evict no others. */
+    if (e->is_note && removal_note_is_of_scope(&e->removal)) {
+        if (r->config.removed != NULL && e->version <= RECORD_VERSION_MAX) {
+            r->config.removed(r->config.arg, &e->removal);
+        }
+        return true;
+    }
     if (e->is_note && e->removal.kind == REMOVAL_NOTE_PREFIX) {
         r->prefix_lengths[e->removal.scale / 64] |= UINT64_C(1) << e->removal.scale % 64;
         return tombstone_index_add(&r->prefixes, e->hash, e->version, TOMBSTONE_INDEX_ALL_TOUCHES);
@@ -165,6 +172,9 @@ entry_salvage(struct recovery_scan *r, const struct entry *e)
     const struct record *record = &e->record;
     uint64_t hash;
 
+    if (e->is_note && removal_note_is_of_scope(&e->removal)) {
+        return true; /* a wrong entry would keep its scope from ever being whole */
+    }
     if (e->is_note || recovery_scan_is_over(r, record)) {
         return entry_bury(r, e);
     }

@@ -118,7 +118,7 @@ payload_give(const struct recovery_scan *r, enum file_kind kind, struct slice pa
         const struct entry *e = &l.entries[l.count];
         struct record *record = &l.entries[l.count].record;
 
-        if (e->is_note && (kind == FILE_SNAPSHOT || e->removal.kind == REMOVAL_NOTE_PREFIX)) {
+        if (e->is_note && (kind == FILE_SNAPSHOT || removal_note_is_rule(&e->removal))) {
             removal_give(r, &e->removal);
             continue;
         }

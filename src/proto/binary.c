@@ -267,7 +267,7 @@ status_text(enum reply_code code)
 {
     uint16_t status = reply_status(code);
 
-    if (status >= STATUS_BUSY) {
+    if (status >= STATUS_BUSY || reply_is_denial(code)) {
         return complaint_text(code);
     }
     switch (status) {

@@ -15,6 +15,9 @@
  */
 void meta_parse(struct slice rest, struct command *ret);
 
+/* In meta.mode of an "mg": its client may not write the key, so it never wins the flag W. */
+#define META_MODE_READER ' ' /* no client can send it */
+
 /* True for "mg KEY MB", a Magpie extension for backups: the read changes nothing, not even the
  * counts of hits.  memcached and older releases ignore the flag. */
 static inline bool

@@ -138,11 +138,27 @@ verb_keys(enum redis_verb verb, uint32_t words)
     }
 }
 
+static bool
+keys_are_previewed(const struct resp_env *env, enum redis_verb verb)
+{
+    return resp_row(verb)->access == RESP_WRITE || env->allows;
+}
+
+/* True if argument i (from 0) of a multi-key command is a key for env->allows(). */
+static bool
+argument_needs_right(const struct resp_env *env, enum redis_verb verb, uint32_t i, size_t len)
+{
+    return env->allows && (verb != REDIS_MSET || i % 2 == 0) && len <= env->word_max;
+}
+
 /* Returns why argument i (from 0) of a multi-key write is unacceptable, or RESP_REFUSALS. */
 static enum resp_refusal
 argument_check(const struct resp_env *env, enum redis_verb verb, uint32_t i, size_t len,
                size_t len_before)
 {
+    if (resp_row(verb)->access != RESP_WRITE) {
+        return RESP_REFUSALS;
+    }
     if (verb != REDIS_MSET || i % 2 == 0) {
         return len == 0 ? RESP_BAD_KEY : len > env->word_max ? RESP_TOO_LONG : RESP_REFUSALS;
     }
@@ -172,11 +188,18 @@ keys_preview(const struct resp_env *env, enum redis_verb verb, uint32_t count, s
             break; /* keys_next() reports the protocol error */
         }
         *ret = argument_check(env, verb, i, (size_t)len, len_before);
+        if (*ret == RESP_REFUSALS && argument_needs_right(env, verb, i, (size_t)len)) {
+            if (rest.len < (size_t)len) {
+                return false;
+            }
+            rest.len = (size_t)len;
+            *ret = env->allows(env->client, verb, rest) ? *ret : RESP_DENIED;
+        }
         if (*ret != RESP_REFUSALS) {
             break;
         }
         len_before = (size_t)len;
-        at = in.len - rest.len + (size_t)len + 2;
+        at = (size_t)(rest.ptr - in.ptr) + (size_t)len + 2;
     }
     return true;
 }
@@ -192,6 +215,10 @@ keys_preview_inline(const struct resp_env *env, enum redis_verb verb, struct sli
     for (uint32_t i = 0; why == RESP_REFUSALS && resp_inline_take(&line, &room, &word) == WORD_OK;
          i++) {
         why = argument_check(env, verb, i, word.len, len_before);
+        if (why == RESP_REFUSALS && argument_needs_right(env, verb, i, word.len) &&
+            !env->allows(env->client, verb, word)) {
+            why = RESP_DENIED;
+        }
         len_before = word.len;
     }
     return why;
@@ -412,7 +439,7 @@ keys_begin_inline(struct resp_parser *p, const struct resp_env *env, const struc
 {
     enum redis_verb verb = resp_verb(words->word[0]);
     struct slice keys = slice_from(line, line.len - p->line);
-    enum resp_refusal why = resp_row(verb)->access == RESP_WRITE
+    enum resp_refusal why = keys_are_previewed(env, verb)
                                 ? keys_preview_inline(env, verb, keys, line_room(env, line))
                                 : RESP_REFUSALS;
     enum resp_result result;
@@ -481,7 +508,7 @@ keys_begin_bulk(struct resp_parser *p, const struct resp_env *env, enum redis_ve
 {
     enum resp_refusal why = resp_barred(p);
 
-    if (why == RESP_REFUSALS && resp_row(verb)->access == RESP_WRITE &&
+    if (why == RESP_REFUSALS && keys_are_previewed(env, verb) &&
         !keys_preview(env, verb, count - 1, rest, &why)) {
         return RESP_MORE;
     }

@@ -33,6 +33,7 @@ struct resp_row {
     const char *name;
     int         arity, first, last, step;
     enum { RESP_READ, RESP_WRITE, RESP_NONE } access;
+    enum { RESP_BY_OP, RESP_OPEN } tenants;
     const char *help;
 };
 const struct resp_row *resp_row(enum redis_verb verb);
@@ -119,6 +120,7 @@ enum resp_refusal {
     RESP_BAD_CONDITION,
     RESP_BAD_DIGEST,
     RESP_DELEX_ARITY,
+    RESP_DENIED,
     RESP_WRONG_COUNT, /* this and the following close the connection */
     RESP_WRONG_BULK,
     RESP_WRONG_SIGIL,
@@ -152,6 +154,9 @@ struct resp_env {
     /* True if the store accepts an item of these sizes.  NULL: any. */
     bool  (*fits)(const void *arg, size_t key_len, size_t value_len);
     const void *arg;
+    /* False refuses a multi-key command as a whole, before its first key runs.  May be NULL. */
+    bool  (*allows)(void *client, enum redis_verb verb, struct slice key);
+    void   *client;
 };
 
 struct resp_words {

@@ -17,8 +17,8 @@
 #define KEY_KEPT       (KEY_MAX - 1 - BASE64_TEXT_LEN(KEY_DIGEST))
 
 static const struct resp_row rows[] = {
-#define REDIS(id, name, arity, first, last, step, access, help) \
-    { name, arity, first, last, step, RESP_##access, help },
+#define REDIS(id, name, arity, first, last, step, access, tenants, help) \
+    { name, arity, first, last, step, RESP_##access, RESP_##tenants, help },
 #include "types/redis_commands.def"
 };
 

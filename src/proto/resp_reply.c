@@ -33,6 +33,7 @@ static const char *const refusals[RESP_REFUSALS] = {
     [RESP_BAD_CONDITION] = "ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE",
     [RESP_BAD_DIGEST] = "ERR must be exactly 16 hexadecimal characters",
     [RESP_DELEX_ARITY] = "ERR wrong number of arguments for 'delex' command",
+    [RESP_DENIED] = "NOPERM access denied: this tenant lacks the right to a key of the command",
     [RESP_WRONG_COUNT] = "ERR Protocol error: invalid multibulk length",
     [RESP_WRONG_BULK] = "ERR Protocol error: invalid bulk length",
     [RESP_WRONG_SIGIL] = "ERR Protocol error: expected '$', got '%s'",
@@ -92,6 +93,7 @@ emit_error(char *p, enum reply_code code)
         break;
     case RPL_RECOVERING:
     case RPL_JOINING:
+    case RPL_TENANT_EARLY:
         p = EMIT(p, "-LOADING");
         break;
     case RPL_READ_ONLY:
@@ -102,7 +104,7 @@ emit_error(char *p, enum reply_code code)
         p = EMIT(p, "-NOREPLICAS");
         break;
     default:
-        p = EMIT(p, "-ERR");
+        p = reply_is_denial(code) ? EMIT(p, "-NOPERM") : EMIT(p, "-ERR");
         break;
     }
     return emit_line(p, space ? space : " refused");
@@ -111,7 +113,13 @@ emit_error(char *p, enum reply_code code)
 /* -- parts ------------------------------------------------------------------------------------- */
 
 /* How a part failed. */
-enum { FAILED_KEY = 'k', FAILED_VALUE = 'v', FAILED_MEMORY = 'm', FAILED_NODE = '!' };
+enum {
+    FAILED_KEY = 'k',
+    FAILED_VALUE = 'v',
+    FAILED_MEMORY = 'm',
+    FAILED_RIGHT = 'r',
+    FAILED_NODE = '!',
+};
 
 static char
 part_failure(const struct command *c, enum reply_code code)
@@ -124,7 +132,7 @@ part_failure(const struct command *c, enum reply_code code)
     case RPL_NO_MEMORY:
         return FAILED_MEMORY;
     default:
-        return FAILED_NODE;
+        return reply_is_denial(code) || code == RPL_TENANT_UNNAMED ? FAILED_RIGHT : FAILED_NODE;
     }
 }
 
@@ -161,6 +169,9 @@ resp_write_sum(const struct resp_sum *s, enum redis_verb verb, char *out)
         break;
     case FAILED_VALUE:
         p = emit_refusal(p, RESP_TOO_LONG, SLICE(""));
+        break;
+    case FAILED_RIGHT:
+        p = emit_refusal(p, RESP_DENIED, SLICE(""));
         break;
     case FAILED_MEMORY:
         p = emit_error(p, RPL_NO_MEMORY);

@@ -5,6 +5,8 @@
 #include <assert.h>
 
 #define STEP_HEAD       (WALK_CODEC_STEP_MAX - PATTERN_MAX)
+#define SCOPE_HEAD      14u
+#define HAS_SCOPE       128u
 #define CHECK_BITS      20
 #define GENERATION_BITS (WALK_CODEC_CURSOR_BITS - WALK_CODEC_BUCKET_BITS)
 #define MASK(bits)      ((UINT64_C(1) << (bits)) - 1)
@@ -12,26 +14,56 @@
 size_t
 walk_codec_write_step(const struct walk_step *step, char out[WALK_CODEC_STEP_MAX])
 {
-    assert(step->text.len <= PATTERN_MAX);
-    out[0] = (char)step->action;
+    size_t head = STEP_HEAD + (step->has_scope ? SCOPE_HEAD : 0);
+
+    assert(head + step->text.len <= WALK_CODEC_STEP_MAX);
+    out[0] = (char)(step->action + (step->has_scope ? HAS_SCOPE : 0));
     out[1] = (char)step->is_dry_run;
     memcpy(out + 2, &step->wanted, 4);
     memcpy(out + 6, &step->ring, 8);
     memcpy(out + 14, &step->cursor, 8);
     memcpy(out + 22, &step->version, 8);
-    if (step->text.len > 0) {
-        memcpy(out + STEP_HEAD, step->text.ptr, step->text.len);
+    if (step->has_scope) {
+        memcpy(out + STEP_HEAD, &step->scope.id, 4);
+        out[STEP_HEAD + 4] = (char)step->scope.is_flush;
+        out[STEP_HEAD + 5] = (char)step->scope.is_last;
+        memcpy(out + STEP_HEAD + 6, &step->scope.due, 8);
     }
-    return STEP_HEAD + step->text.len;
+    if (step->text.len > 0) {
+        memcpy(out + head, step->text.ptr, step->text.len);
+    }
+    return head + step->text.len;
+}
+
+/* Checks step->text, and takes the head of a scope off it. */
+static bool
+text_read(struct walk_step *step)
+{
+    struct slice in = step->text;
+
+    if (!step->has_scope) {
+        return step->action == WALK_LIST || (in.len > 0 && in.len <= KEY_MAX);
+    }
+    if (in.len < SCOPE_HEAD || (uint8_t)(in.ptr[4] | in.ptr[5]) > 1) {
+        return false;
+    }
+    memcpy(&step->scope.id, in.ptr, 4);
+    step->scope.is_flush = in.ptr[4] != 0;
+    step->scope.is_last = in.ptr[5] != 0;
+    memcpy(&step->scope.due, in.ptr + 6, 8);
+    step->text = slice_from(in, SCOPE_HEAD);
+    return step->action >= WALK_STAMP && step->action <= WALK_SWEEP && step->text.len % 8 == 0;
 }
 
 bool
 walk_codec_read_step(struct slice in, struct walk_step *ret)
 {
-    if (in.len < STEP_HEAD || in.len > WALK_CODEC_STEP_MAX || (uint8_t)in.ptr[0] >= WALK_ACTIONS) {
+    if (in.len < STEP_HEAD || in.len > WALK_CODEC_STEP_MAX ||
+        (uint8_t)in.ptr[0] % HAS_SCOPE >= WALK_ACTIONS) {
         return false;
     }
-    ret->action = (enum walk_action)in.ptr[0];
+    ret->action = (enum walk_action)((uint8_t)in.ptr[0] % HAS_SCOPE);
+    ret->has_scope = (uint8_t)in.ptr[0] >= HAS_SCOPE;
     ret->is_dry_run = in.ptr[1] != 0;
     memcpy(&ret->wanted, in.ptr + 2, 4);
     memcpy(&ret->ring, in.ptr + 6, 8);
@@ -39,7 +71,7 @@ walk_codec_read_step(struct slice in, struct walk_step *ret)
     memcpy(&ret->version, in.ptr + 22, 8);
     ret->text = slice_from(in, STEP_HEAD);
     return ret->cursor <= MASK(WALK_CODEC_CURSOR_BITS) && ret->version <= RECORD_VERSION_MAX &&
-           (ret->action == WALK_LIST || (ret->text.len > 0 && ret->text.len <= KEY_MAX));
+           text_read(ret);
 }
 
 void

@@ -10,6 +10,11 @@
  *     key:     length u8 . bytes
  *     fate:    kind u8 . flags u8 . age u32 . reach u32 . value bytes u32 . ttl u32 . version u64
  *
+ * A step for a scope (types/key_scope.h) has 128 added to its action, so older releases refuse it.
+ * Its cursor counts the entries of earlier steps, and its text is:
+ *
+ *     id u32 . is_flush u8 . is_last u8 . due u64 . entries u64...
+ *
  * A fate takes the place of the only key of a result.
  *
  * No allocation; the parsers check lengths first. Tested in t/unit/proto/walk_codec.c and
@@ -40,14 +45,26 @@ enum walk_action {
     WALK_ACTIONS
 };
 
+#define WALK_CODEC_SCOPE_ENTRIES 60u /* in one step */
+
+/* What STAMP, APPLY and SWEEP have in place of a prefix. */
+struct walk_scope {
+    uint32_t id;
+    bool is_flush; /* else it is a deletion by prefix */
+    bool is_last;  /* no entries follow these */
+    uint64_t due;  /* the version at which it applies */
+};
+
 struct walk_step {
     enum walk_action action;
     bool is_dry_run;
-    uint32_t wanted; /* LIST: so many keys are enough */
+    uint32_t wanted; /* LIST: so many keys are enough; else up to UINT16_MAX: stands for a tenant */
     uint64_t ring;   /* the sender's ring digest */
     uint64_t cursor; /* in the node's store */
     uint64_t version;
     struct slice text; /* LIST: the pattern; else the prefix, 1 to KEY_MAX bytes */
+    bool has_scope;    /* then text has entries of that */
+    struct walk_scope scope;
 };
 
 /* Likewise. */

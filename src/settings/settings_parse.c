@@ -520,6 +520,9 @@ settings_check(const struct settings *s, struct err_detail *d)
     if (!e) {
         e = login_options_check(s, d);
     }
+    if (!e && s->auth.tenant[0] != '\0' && !settings_is_gateway(s)) {
+        e = err_set(d, ERR_INVALID, "tenant is only for a gateway (weight=0)");
+    }
     return e ? e : settings_check_tls(s, d);
 }
 

@@ -165,6 +165,7 @@ store_free(struct store *s)
     stub_free_flash(s->flash);
     pool_count_fini(s);
     free(s->prefixes.shard);
+    prefix_scopes_fini(&s->prefixes.scopes);
     free(s->reset_base);
     free(s->gone);
     sizing_fini(s);

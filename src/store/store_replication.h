@@ -332,8 +332,13 @@ struct removal_note store_prefix_note(struct slice prefix, uint64_t version);
 /* Applies such a note at once; later writes get higher versions. Returns true if it was news. */
 bool store_delete_prefix(struct store_ctx *c, const struct removal_note *note);
 /* False if about 28,000 other deletions must be remembered, for their sweep or for a
- * node that may be away. Any thread. */
-bool store_has_room_for_prefix(struct store *s, struct slice prefix);
+ * node that may be away. tenant: 0, or a number that the tenant's notes have in `touches`; it gets
+ * a quarter of that room. Any thread. */
+bool store_has_room_for_prefix(struct store *s, struct slice prefix, uint16_t tenant);
+/* The same for a scope (prefix_scopes.h). Its notes go to store_delete_prefix() too. */
+bool store_has_room_for_scope(struct store *s, uint32_t id, bool is_flush);
+/* True if the store has all entries of the scope. Any thread. */
+bool store_has_scope(struct store *s, uint32_t id);
 /* Returns how many notes have been news. Any thread. */
 uint64_t store_prefix_changes(const struct store *s);
 /* Reads the next notes that were news after so many changes. *cursor starts at 0. Returns true if

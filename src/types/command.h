@@ -32,6 +32,8 @@ enum command_flag {
     CMD_MAY_MISS = 128, /* a miss is a valid reply if its primary cannot be asked */
     CMD_PAYLOAD = 256,  /* only between nodes: it has no key, and its arguments are its value */
     CMD_TRANSACTION = 512, /* its value holds Redis commands: proto/resp_transaction.h */
+    CMD_TENANT = 1024,       /* open to tenants: node/session/rights.h */
+    CMD_TENANT_FORMS = 2048, /* only the forms that rights.c lists are */
 };
 
 /* The columns of commands.def that need no higher layer. */
@@ -62,6 +64,8 @@ op_has(enum op op, enum command_flag flag)
 {
     return (op_rows[op].flags & flag) != 0;
 }
+
+#define COMMAND_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
 
 enum protocol { PROTO_TEXT, PROTO_META, PROTO_BINARY, PROTO_RESP };
 

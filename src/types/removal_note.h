@@ -14,18 +14,35 @@ enum removal_note_kind {
     REMOVAL_NOTE_WORD,     /* a word of a Bloom filter of keys with versions up to this */
     REMOVAL_NOTE_OLD_WORD, /* the same of a filter that may be overloaded */
     REMOVAL_NOTE_PREFIX,   /* keys with the prefix of this hash are deleted up to this version */
+    REMOVAL_NOTE_SCOPE_ENTRY, /* hash is an entry of the scope with the id in index: key_scope.h */
+    /* That scope was flushed at this version. hash: the version at which the command applies, which
+     * is later if it has a delay; 0 if the note only tells of keys that are gone. */
+    REMOVAL_NOTE_SCOPE_FLUSH,
     REMOVAL_NOTE_KINDS
 };
 
 struct removal_note {
     enum removal_note_kind kind;
     bool is_learned;  /* another node has removed the records */
-    uint16_t touches; /* KEY: of that version */
+    uint16_t touches; /* KEY: of that version; PREFIX: see store_has_room_for_prefix() */
     uint8_t scale;    /* words: the size of their table; PREFIX: its length in bytes */
     uint32_t index;   /* words: the position in it */
     uint64_t hash;    /* words: their bits */
     uint64_t version;
 };
+
+static inline bool
+removal_note_is_of_scope(const struct removal_note *note)
+{
+    return note->kind == REMOVAL_NOTE_SCOPE_ENTRY || note->kind == REMOVAL_NOTE_SCOPE_FLUSH;
+}
+
+/* True if it is for store/replica/prefix_rules.h. */
+static inline bool
+removal_note_is_rule(const struct removal_note *note)
+{
+    return note->kind == REMOVAL_NOTE_PREFIX || removal_note_is_of_scope(note);
+}
 
 /* True if a KEY is of a newer record than that. A touch keeps the version, and may have made the
  * record expire sooner. */

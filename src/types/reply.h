@@ -27,6 +27,13 @@ reply_is_error(enum reply_code code)
     return code >= RPL_ERROR;
 }
 
+/* True if a tenant lacks the right to the command. */
+static inline bool
+reply_is_denial(enum reply_code code)
+{
+    return code >= RPL_DENIED_KEY && code <= RPL_DENIED_COMMAND;
+}
+
 /* The code and the command determine which fields are valid. */
 struct reply {
     enum reply_code code;

@@ -92,13 +92,13 @@ def cyrus(folder, theirs):
         tap.skip("Cyrus SASL", "it is not built in")
 
 
-def cram_md5(server, password, user=b"bob"):
+def cram_md5(server, password, user=b"bob", command=NOOP):
     """Logs in by RFC 2195.  Returns the statuses of both steps and of a command behind them."""
     with server.conn() as conn:
         conn.send(plain(b"", mechanism=b"CRAM-MD5"))
         challenge = packets.read(conn)
         digest = hmac.new(password, challenge.value, "md5").hexdigest().encode()
-        conn.send(plain(user + b" " + digest, "sasl_step", b"CRAM-MD5") + NOOP)
+        conn.send(plain(user + b" " + digest, "sasl_step", b"CRAM-MD5") + command)
         return [challenge.status] + [packets.read(conn).status for _ in range(2)]
 
 
@@ -120,6 +120,14 @@ def mechanisms(folder):
         tap.is_([cram_md5(s, b"x", b"eve") for _ in range(3)], [refused] * 3, "CRAM-MD5: no user")
         tap.is_([cram_md5(s, word) for word in (b"s3cret", b"a", b"s3cret", b"b", b"s3cret")],
                 [accepted, refused, accepted, refused, refused], "CRAM-MD5: failed_logins by user")
+    with open(os.path.join(folder, "pools"), "w") as pools:
+        pools.write("own prefix=own: users=bob\n")
+    with start("plain cram-md5", "--pools-file=" + pools.name) as s:
+        for user in b"bob", b"bob@" + os.uname().nodename.encode():
+            get = packet("get", b"other")
+            by_plain = packets.answers(s.once(plain(b"\0%s\0s3cret" % user) + get))
+            tap.is_([a.status for a in by_plain] + cram_md5(s, b"s3cret", user, get)[1:],
+                    [packets.OK, packets.AUTH] * 2, "%s is a tenant" % user.decode())
     for name in ("scram-sha-256", "digest-md5"):
         with start(name) as s:
             report = []

@@ -1,5 +1,6 @@
 #define _GNU_SOURCE /* memmem() */
 #include "split_input.h"
+#include "store/store_replication.h"
 #include <assert.h>
 #include <string.h>
 #include <strings.h>
@@ -63,6 +64,68 @@ node_run(const struct split_input *p, const char *in, size_t len, size_t cut, si
     drive_node_fini(&n);
 }
 
+/* The corpora use such short keys. The tenant may read the last two. */
+static const char *const foreign_keys[] = { "a", "bar", "k1", "key", "b", "n" };
+#define FOREIGN_KEYS (sizeof foreign_keys / sizeof foreign_keys[0])
+
+static struct store_record
+foreign_record(const struct drive_node *n, size_t i)
+{
+    return (struct store_record){
+        .key = slice_of(foreign_keys[i], strlen(foreign_keys[i])),
+        .value = i + 2 < FOREIGN_KEYS ? SLICE("7304918265501") : SLICE("1"),
+        .version = store_version_at(n->node->store, DRIVE_START),
+    };
+}
+
+/* Makes all clients tenants, as on a gateway. */
+static void
+tenant_prepare(void *arg)
+{
+    struct drive_node *n = arg;
+    struct err_detail d = { "" };
+    struct settings *draft = node_config_begin(n->node);
+    err_t e = settings_set_pools(draft, "default users=t\n"
+                                 "other prefix=a prefix=bar prefix=k1 prefix=key\n"
+                                 "shared prefix=b prefix=n readers=t\n", &d);
+
+    e = e ? e : node_config_commit(n->node, NULL, &d);
+    assert(!e);
+    node_config_end(n->node);
+    strcpy(n->settings.auth.tenant, "t");
+}
+
+static void
+tenant_run(const struct split_input *p, const char *in, size_t len, size_t cut, size_t sent)
+{
+    struct drive_node n;
+    struct drive d;
+
+    drive_node_init_prepared(&n, p->options, DRIVE_START, tenant_prepare, &n);
+    for (size_t i = 0; i < FOREIGN_KEYS; i++) {
+        struct store_record r = foreign_record(&n, i);
+
+        (void)store_merge(n.worker->ctx, &r);
+    }
+    drive_init(&d, &n, p->accepts);
+    client_run(&d, in, len, cut, sent);
+    for (size_t i = 0; i < FOREIGN_KEYS; i++) {
+        struct store_record r = foreign_record(&n, i);
+        struct store_hit hit;
+        bool is_kept = store_get(n.worker->ctx, r.key, store_hash(r.key),
+                                 STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT;
+
+        assert(is_kept ? hit.version == r.version && hit.expires == 0 && !hit.stale
+                       : drive_metric(&n, M_EVICTIONS) > 0);
+    }
+    struct slice secret = foreign_record(&n, 0).value;
+
+    assert(d.got.len == 0 || !memmem(d.got.ptr, d.got.len, secret.ptr, secret.len) ||
+           memmem(in, len, secret.ptr, secret.len));
+    drive_fini(&d);
+    drive_node_fini(&n);
+}
+
 void
 split_input_check(const struct split_input *p, const uint8_t *bytes, size_t len)
 {
@@ -85,6 +148,9 @@ split_input_check(const struct split_input *p, const uint8_t *bytes, size_t len)
     }
     buf_free(&whole.got);
     buf_free(&parts.got);
+    if (!p->users) {
+        tenant_run(p, in, len, cut, sent);
+    }
 }
 
 bool

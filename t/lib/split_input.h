@@ -22,6 +22,8 @@ struct split_input {
 /*
  * Runs an input on both nodes, and aborts if their replies or contents differ. The first byte sets
  * the piece size, the second how slowly the client reads. The rest is the client's input.
+ *
+ * Without users, it then runs the input as a tenant, and aborts if that reaches another's key.
  */
 void split_input_check(const struct split_input *p, const uint8_t *bytes, size_t len);
 

@@ -116,7 +116,7 @@ static void
 reader_start(struct reader *r, struct watches *all, unsigned worker)
 {
     memset(r, 0, sizeof *r);
-    if (watches_add(all, WATCH_FETCHERS, worker, &r->watcher) != WATCH_ADDED) {
+    if (watches_add(all, WATCH_FETCHERS, worker, NULL, &r->watcher) != WATCH_ADDED) {
         abort();
     }
 }

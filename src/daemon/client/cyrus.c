@@ -190,7 +190,11 @@ step_run(struct cyrus *c, struct sasl_exchange_step *step)
         }
     }
     if (x == NULL || sasl_getprop(x->conn, SASL_AUTHUSER, &name) != SASL_OK) {
-        return SLICE("");
+        name = "";
+    }
+    if (code == SASL_OK) {
+        step->len = strnlen(name, SASL_EXCHANGE_DATA_MAX);
+        memcpy(step->data, name, step->len);
     }
     return slice_of(name, strlen(name));
 }

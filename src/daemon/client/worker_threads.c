@@ -6,6 +6,7 @@
 #include "daemon/client/client_conns.h"
 #include "daemon/client/client_memory.h"
 #include "daemon/client/client_sweep.h"
+#include "daemon/client/rights_log.h"
 #include "daemon/client/slowlog.h"
 #include "daemon/client/udp.h"
 #include "daemon/client/verbose.h"
@@ -57,7 +58,7 @@ struct thread {
     struct udp_desk        udp;
     struct flash_port      flash;
     struct log_limit  slowlog;
-    struct log_limit logins_log;
+    struct log_limit logins_log, rights_log;
     struct ev_timer        deadline; /* of draining */
     pthread_t              id;
     bool                   started;
@@ -330,7 +331,9 @@ thread_rest(void *arg, usec_t took)
     } else if (took >= SLOW_MIN) {
         slowlog_turn(&t->slowlog, t->worker, took);
     }
-    if (t->worker->login_state->count > 0) {
+    if (t->worker->login_state->has_notes) {
+        t->worker->login_state->has_notes = false;
+        rights_log_refusals(&t->rights_log, t->worker);
         auth_file_turn(&t->logins_log, t->worker);
     }
     latency_turn(t->worker, took);

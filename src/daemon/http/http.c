@@ -12,6 +12,7 @@
 #include "daemon/http/http_stream.h"
 #include "node/auth/login_throttle.h"
 #include "node/core/node.h"
+#include "node/core/tenant.h"
 #include "store/store.h"
 #include "types/cluster.h"
 
@@ -38,6 +39,7 @@ struct http {
     _Atomic bool was_ready; /* for admin */
     struct internal_client internal;
     struct http_backend backend;
+    struct http_backend_user self; /* has all rights */
     struct http_body_pool bodies;
     int stop;        /* readable at shutdown */
     _Atomic int streams;
@@ -51,6 +53,8 @@ struct http {
 /* One request while it is being read. */
 struct visit {
     struct http_body body;
+    struct http_backend_user user;  /* its tenant is owned */
+    struct admin_backend as_tenant; /* asks as that user */
     bool begun;
     bool known;  /* authenticated as a user */
     bool barred; /* throttled: the token is not checked */
@@ -146,7 +150,7 @@ http_on_read_end(void *arg)
 /* Begins a stream; false: *r says why not. */
 static bool
 http_open_stream(struct http *h, struct MHD_Connection *connection, struct admin_response *r,
-                 struct show **ret)
+                 const struct visit *v, struct show **ret)
 {
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
@@ -166,7 +170,7 @@ http_open_stream(struct http *h, struct MHD_Connection *connection, struct admin
         return false;
     }
     show->http = h;
-    e = http_stream_open(&h->admin, r, &h->backend, info->connect_fd, h->stop, &show->stream, &d);
+    e = http_stream_open(&h->admin, r, &v->user, info->connect_fd, h->stop, &show->stream, &d);
     if (e) {
         http_on_read_end(show);
         admin_refuse(r, 503, "%s", d.text);
@@ -177,13 +181,14 @@ http_open_stream(struct http *h, struct MHD_Connection *connection, struct admin
 }
 
 static enum MHD_Result
-http_show(struct http *h, struct MHD_Connection *connection, struct admin_response *r)
+http_show(struct http *h, struct MHD_Connection *connection, struct admin_response *r,
+          const struct visit *v)
 {
     struct MHD_Response *m;
     struct show *show;
     enum MHD_Result result;
 
-    if (!http_open_stream(h, connection, r, &show)) {
+    if (!http_open_stream(h, connection, r, v, &show)) {
         return http_reply(connection, r);
     }
     m = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, HTTP_BLOCK, http_on_read, show,
@@ -234,6 +239,7 @@ http_read_head(struct MHD_Connection *connection, const char *method, const stru
         .local = http_is_local(connection),
         .known = v->known,
         .now = clock_wall(),
+        .tenant = tenant_follow(v->user.tenant) != NULL ? &v->as_tenant : NULL,
     };
     for (int i = 0; i < ADMIN_HEADERS; i++) {
         ret->header[i] = slice_of_text(MHD_lookup_connection_value(
@@ -282,14 +288,27 @@ http_begin(struct http *h, struct MHD_Connection *connection, const struct admin
     return MHD_YES;
 }
 
-/* True if the request has valid user credentials. */
+/* Checks the credentials, and gives the visit its rights.  Returns false if out of memory. */
 static bool
-http_login(struct http *h, struct MHD_Connection *connection, const struct admin_request *q)
+http_login(struct http *h, struct MHD_Connection *connection, const struct admin_request *q,
+           struct visit *v)
 {
     struct conn_addr from = http_listener_from(connection);
+    const struct node *n = h->config.node;
+    /* An optional login limits a tenant too. */
+    bool takes_logins = h->admin.logins || (n->auth != NULL && h->admin.token[0] == '\0');
 
-    return q->header[ADMIN_AUTHORIZATION].len > 0 &&
-           http_auth_enters(&h->internal, &from, q->header[ADMIN_AUTHORIZATION]);
+    v->user.backend = &h->backend;
+    v->as_tenant = (struct admin_backend){ .ask = http_backend_ask, .arg = &v->user };
+    if (takes_logins && q->header[ADMIN_AUTHORIZATION].len > 0) {
+        v->user.tenant = http_auth_enters(&h->internal, &from, q->header[ADMIN_AUTHORIZATION]);
+    }
+    v->known = v->user.tenant != NULL;
+    if (v->known || tenant_of_gateway(n).len == 0) {
+        return true;
+    }
+    v->user.tenant = tenant_new(n, SLICE(""), tenant_of_gateway(n));
+    return v->user.tenant != NULL;
 }
 
 /* True if the client has recently sent too many wrong tokens. */
@@ -331,7 +350,9 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
     http_read_head(connection, method, v, &q);
     if (!v->begun) {
         v->begun = true;
-        v->known = h->admin.logins && http_login(h, connection, &q);
+        if (!http_login(h, connection, &q, v)) {
+            return MHD_NO;
+        }
         v->barred = http_is_barred(h, connection, &q);
         http_read_head(connection, method, v, &q);
         return http_begin(h, connection, &q, v);
@@ -339,7 +360,7 @@ http_on_request(void *arg, struct MHD_Connection *connection, const char *url, c
     http_conns_note(&h->port.conns, connection, 0);
     http_body_answer(&h->bodies, &v->body, &q, &r);
     if (r.stream && strcmp(method, "HEAD") != 0) {
-        return http_show(h, connection, &r);
+        return http_show(h, connection, &r, v);
     }
     http_conns_note(&h->port.conns, connection, clock_now());
     return http_reply(connection, &r);
@@ -377,6 +398,7 @@ http_on_end(void *arg, struct MHD_Connection *connection, void **visit,
     }
     if (v != NULL) {
         http_body_free(&((struct http *)arg)->bodies, &v->body);
+        free(v->user.tenant);
         free(v);
         *visit = NULL;
     }
@@ -470,7 +492,8 @@ http_describe(struct http *h)
         snprintf(h->client, sizeof h->client, strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
                  h->config.client_port);
     }
-    h->admin.backend = (struct admin_backend){ .ask = http_backend_ask, .arg = &h->backend };
+    h->self.backend = &h->backend;
+    h->admin.backend = (struct admin_backend){ .ask = http_backend_ask, .arg = &h->self };
     h->admin.client = h->client;
     h->admin.name = *cluster_name_of_id(s->process.node_id, h->name) != '\0' ? h->name : h->client;
     h->admin.host = h->port.host;

@@ -1,6 +1,7 @@
 #include "daemon/http/http_auth.h"
 #include "daemon/client/internal_client.h"
 #include "encoding/base64.h"
+#include "node/core/tenant.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -39,7 +40,7 @@ token_try(int fd, const char *token, size_t len)
     static const char stored[] = "STORED\r\n";
     struct timeval timeout = { .tv_sec = TIMEOUT };
     char request[TOKEN_MAX + 64], answer[sizeof stored - 1];
-    int head = snprintf(request, sizeof request, "set - 0 0 %zu\r\n", len);
+    int head = snprintf(request, sizeof request, "set auth 0 0 %zu\r\n", len);
     size_t size = (size_t)head + len + 2;
     bool good;
 
@@ -53,14 +54,14 @@ token_try(int fd, const char *token, size_t len)
     return good;
 }
 
-bool
+struct tenant *
 http_auth_enters(struct internal_client *i, const struct conn_addr *from,
                  struct slice authorization)
 {
     char token[TOKEN_MAX], *colon;
     struct err_detail d;
     size_t len = 0;
-    bool good = false;
+    struct tenant *user = NULL;
     int fd;
 
     colon = token_read(authorization, token, &len) ? memchr(token, ':', len) : NULL;
@@ -68,9 +69,12 @@ http_auth_enters(struct internal_client *i, const struct conn_addr *from,
     if (colon != NULL && memchr(token, ' ', (size_t)(colon - token)) == NULL &&
         internal_client_connect(i, from, &fd, &d) == ERR_OK) {
         *colon = ' ';
-        good = token_try(fd, token, len);
+        if (token_try(fd, token, len)) {
+            user = tenant_new(i->node, slice_of(token, (size_t)(colon - token)),
+                              tenant_of_gateway(i->node));
+        }
         (void)close(fd);
     }
     explicit_bzero(token, sizeof token);
-    return good;
+    return user;
 }

@@ -10,8 +10,9 @@
 
 struct conn_addr;
 struct internal_client;
+struct tenant;
 
-/* True if the Authorization header has valid credentials: Basic, or NAME:PASSWORD as a bearer
- * token.  Blocks. */
-bool http_auth_enters(struct internal_client *i, const struct conn_addr *from,
-                      struct slice authorization);
+/* Returns the user if the Authorization header has valid credentials, else NULL.  They are Basic,
+ * or NAME:PASSWORD as a bearer token.  Blocks.  The caller frees the result with free(). */
+struct tenant *http_auth_enters(struct internal_client *i, const struct conn_addr *from,
+                                struct slice authorization);

@@ -2,6 +2,8 @@
 #include "base/num.h"
 #include "daemon/client/internal_client.h"
 #include "daemon/peer/peer_text.h"
+#include "encoding/uri.h"
+#include "node/core/tenant.h"
 
 /* The local timeout allows for commands forwarded to other nodes. */
 #define HERE_TIMEOUT  (10 * USEC_PER_SEC)
@@ -24,9 +26,9 @@ http_backend_fini(struct http_backend *backend)
     }
 }
 
-err_t
-http_backend_open(struct http_backend *backend, const char *address, struct text_client *ret,
-                  struct err_detail *d)
+static err_t
+backend_connect(struct http_backend *backend, const char *address, struct text_client *ret,
+                struct err_detail *d)
 {
     struct channel link = channel_of(-1);
     err_t e;
@@ -43,6 +45,43 @@ http_backend_open(struct http_backend *backend, const char *address, struct text
         text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
     }
     return e;
+}
+
+static bool
+name_add(struct buf *line, struct slice name)
+{
+    if (!buf_add(line, " ", 1) || !buf_reserve(line, URI_TEXT_MAX(name.len))) {
+        return false;
+    }
+    line->len += uri_encode(name, line->ptr + line->len);
+    return true;
+}
+
+/* Limits a connection to the tenant's rights.  A node that does not know the tenant gives none. */
+static err_t
+backend_act_as(struct text_client *a, const struct tenant *t, struct err_detail *d)
+{
+    struct slice login = t->state == TENANT_NAMED ? t->as_login->name : t->login;
+    struct buf line = { 0 };
+    struct slice reply;
+    err_t e = buf_printf(&line, "act_as") && name_add(&line, t->forced) && name_add(&line, login) &&
+                      buf_add(&line, "\r\n", 2)
+                  ? text_client_send(a, slice_of(line.ptr, line.len), d)
+                  : err_set(d, ERR_NOMEM, "out of memory");
+
+    buf_free(&line);
+    e = e ? e : text_client_line(a, &reply, d);
+    return e || slice_is(reply, "OK") ? e : err_set(d, ERR_DENIED, "the node knows no tenants");
+}
+
+err_t
+http_backend_open(const struct http_backend_user *user, const char *address,
+                  struct text_client *ret, struct err_detail *d)
+{
+    const struct tenant *tenant = tenant_follow(user->tenant);
+    err_t e = backend_connect(user->backend, address, ret, d);
+
+    return e || tenant == NULL ? e : backend_act_as(ret, tenant, d);
 }
 
 /* Takes a local connection from the pool.  False if it is empty. */
@@ -160,12 +199,14 @@ err_t
 http_backend_ask(void *arg, const char *address, const struct slice *part, size_t parts,
                  struct buf *ret, struct err_detail *d)
 {
-    struct http_backend *backend = arg;
+    const struct http_backend_user *user = arg;
+    struct http_backend *backend = user->backend;
+    bool is_pooled = address == NULL && user->tenant == NULL;
     struct text_client a = { 0 };
     err_t e = ERR_OK;
 
-    if (address != NULL || !backend_take(backend, &a)) {
-        e = http_backend_open(backend, address, &a, d);
+    if (!is_pooled || !backend_take(backend, &a)) {
+        e = http_backend_open(user, address, &a, d);
     }
     if (!e) {
         e = backend_send(&a, part, parts, d);
@@ -173,7 +214,7 @@ http_backend_ask(void *arg, const char *address, const struct slice *part, size_
     if (!e) {
         e = backend_receive(&a, ret, d);
     }
-    if (!e && address == NULL) {
+    if (!e && is_pooled) {
         backend_give(backend, &a);
     } else {
         text_client_close(&a);

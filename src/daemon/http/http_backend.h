@@ -15,6 +15,7 @@
 #define HTTP_BACKEND_IDLE 8 /* pooled connections to this node */
 
 struct peer_text;
+struct tenant;
 struct internal_client;
 
 struct http_backend {
@@ -25,14 +26,20 @@ struct http_backend {
     struct text_client idle[HTTP_BACKEND_IDLE];
 };
 
+/* The backend as one HTTP client uses it.  Only the thread of its connection. */
+struct http_backend_user {
+    struct http_backend *backend;
+    struct tenant *tenant; /* or NULL */
+};
+
 void http_backend_init(struct http_backend *backend, struct internal_client *internal,
                        const struct peer_text *peer_text);
 void http_backend_fini(struct http_backend *backend);
 
 /* Connects to the cluster port at place, or to this node if that is NULL.  Stores place.  The
- * caller closes *ret. */
-MUST_CHECK err_t http_backend_open(struct http_backend *backend, const char *address,
+ * connection has the user's rights.  The caller closes *ret. */
+MUST_CHECK err_t http_backend_open(const struct http_backend_user *user, const char *address,
                                    struct text_client *ret, struct err_detail *d);
-/* See struct admin_backend; arg is the struct http_backend. */
+/* See struct admin_backend; arg is a struct http_backend_user. */
 err_t http_backend_ask(void *arg, const char *address, const struct slice *part, size_t parts,
                        struct buf *ret, struct err_detail *d);

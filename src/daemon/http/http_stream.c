@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* POLLRDHUP */
 #include "daemon/http/http_stream.h"
 #include "daemon/http/http_backend.h"
+#include "node/core/tenant.h"
 #include "types/cluster.h"
 
 #include <poll.h>
@@ -24,7 +25,8 @@ struct watched {
 };
 
 struct http_stream {
-    struct http_backend *backend; /* not owned */
+    struct http_backend_user user; /* its tenant is owned */
+    unsigned limits;              /* limits_of() at the start */
     const struct admin *admin;    /* not owned */
     bool is_anonymous;            /* it ends when logins are turned on */
     struct admin_events events;
@@ -87,7 +89,7 @@ watch_begin(struct http_stream *s, struct watched *w, const char *place, struct 
     err_t e;
 
     snprintf(w->place, sizeof w->place, "%s", place);
-    e = http_backend_open(s->backend, place[0] == '\0' ? NULL : w->place, &w->ask, d);
+    e = http_backend_open(&s->user, place[0] == '\0' ? NULL : w->place, &w->ask, d);
     if (!e) {
         e = text_client_send(&w->ask, slice_of(command, strlen(command)), d);
     }
@@ -177,18 +179,31 @@ watch_others(struct http_stream *s)
     return true;
 }
 
+/* Returns how many names limit the user's rights.  A watcher keeps the names of its start. */
+static unsigned
+limits_of(const struct http_backend_user *user)
+{
+    const struct tenant *t = tenant_follow(user->tenant);
+
+    return t == NULL ? 0 : 1u + (t->as_login != t->as_forced);
+}
+
 err_t
 http_stream_open(const struct admin *a, const struct admin_response *response,
-                 struct http_backend *backend, int client, int stop, struct http_stream **ret,
-                 struct err_detail *d)
+                 const struct http_backend_user *user, int client, int stop,
+                 struct http_stream **ret, struct err_detail *d)
 {
     struct http_stream *s = calloc(1, sizeof *s);
+    const struct tenant *t = user->tenant;
     err_t e;
 
-    if (s == NULL) {
+    if (s == NULL ||
+        (t != NULL && (s->user.tenant = tenant_new(t->node, t->login, t->forced)) == NULL)) {
+        free(s);
         return err_set(d, ERR_NOMEM, "out of memory");
     }
-    s->backend = backend;
+    s->user.backend = user->backend;
+    s->limits = limits_of(&s->user);
     s->admin = a;
     s->is_anonymous = !a->logins && a->token[0] == '\0';
     s->client = client;
@@ -218,6 +233,7 @@ http_stream_close(struct http_stream *s)
     }
     buf_free(&s->places);
     buf_free(&s->out);
+    free(s->user.tenant);
     free(s);
 }
 
@@ -275,7 +291,8 @@ http_stream_read(struct http_stream *s, char *out, size_t max)
         s->sent = s->out.len = 0;
     }
     while (s->out.len == 0) {
-        if (!wait_for_more(s) || (s->is_anonymous && s->admin->logins)) {
+        if (!wait_for_more(s) || (s->is_anonymous && s->admin->logins) ||
+            limits_of(&s->user) != s->limits) {
             return 0;
         }
     }

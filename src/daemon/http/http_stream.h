@@ -8,13 +8,14 @@
 #include "base/err.h"
 #include <sys/types.h>
 
-struct http_backend;
+struct http_backend_user;
 struct http_stream;
 
 /* Starts the watchers that response asks for.  The stream ends when the socket client closes or
- * stop becomes readable, at shutdown.  The caller owns the result. */
+ * stop becomes readable, at shutdown, and when its user becomes a tenant or stops being one.
+ * Copies *user.  The caller owns the result. */
 MUST_CHECK err_t http_stream_open(const struct admin *a, const struct admin_response *response,
-                                  struct http_backend *backend, int client, int stop,
+                                  const struct http_backend_user *user, int client, int stop,
                                   struct http_stream **ret, struct err_detail *d);
 /* Blocks until there is output and copies up to max bytes.  Returns 0 at the end of the stream. */
 size_t http_stream_read(struct http_stream *s, char *out, size_t max);

@@ -1,5 +1,8 @@
 #include "node/auth/login_check.h"
 #include "node/core/conn_table.h"
+#include "node/core/tenant.h"
+
+#include <stdlib.h>
 
 static void
 refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict verdict,
@@ -12,6 +15,7 @@ refusal_note(struct worker *w, const struct conn_addr *from, enum auth_verdict v
         notes->missed++;
         return;
     }
+    notes->has_notes = true;
     n = &notes->note[notes->count++];
     *n = (struct login_note){ .from = *from, .verdict = (uint8_t)verdict };
     if (verdict == AUTH_BAD_PASSWORD) {
@@ -26,6 +30,22 @@ login_address(const struct client *d)
     static const struct conn_addr nowhere;
 
     return d->row ? &d->row->peer : &nowhere;
+}
+
+bool
+login_set_user(struct client *d, struct slice name)
+{
+    const struct node *n = d->worker->node;
+    struct slice forced = tenant_of_gateway(n);
+    struct tenant *tenant = NULL;
+
+    if (name.len + forced.len > 0 && (tenant = tenant_new(n, name, forced)) == NULL) {
+        return false;
+    }
+    free(d->tenant);
+    d->tenant = tenant;
+    d->is_logged_in = name.len > 0;
+    return true;
 }
 
 enum reply_code
@@ -50,8 +70,8 @@ login_conclude(struct client *d, enum auth_verdict verdict, struct slice name)
     }
     metric_add(&w->metrics, M_AUTH_CMDS, 1);
     if (verdict == AUTH_OK) {
-        d->is_logged_in = true;
-        return RPL_OK;
+        w->node->has_external_users = auth_get_lookup(w->node->auth) != NULL;
+        return name.len > 0 && login_set_user(d, name) ? RPL_OK : RPL_LOGIN_WRONG;
     }
     metric_add(&w->metrics, M_AUTH_ERRORS, 1);
     metric_add(&w->metrics, M_AUTH_UNSEEN, verdict == AUTH_THROTTLED);

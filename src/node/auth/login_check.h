@@ -18,13 +18,27 @@ struct login_note {
     char             name[64]; /* may be truncated */
 };
 
+/* The first refusal of a tenant in a loop iteration, for the daemon to log. */
+struct refusal_note {
+    unsigned count; /* of all refusals since then; 0: the rest is not valid */
+    struct conn_addr from;
+    enum reply_code why;
+    const char *command; /* static */
+    const char *pool;    /* lasts as long as the node; NULL without a key */
+    uint8_t user_len, key_len;
+    char user[64]; /* may be truncated */
+    char key[KEY_MAX];
+};
+
 /* A worker's failed and deferred logins. */
 struct login_state {
+    bool              has_notes; /* in note[] or in refusal */
     unsigned          count;
     unsigned          missed; /* failures that did not fit in note[] */
     struct login_note note[LOGIN_NOTES];
     bool              put_off; /* login_check() has deferred the current client */
     uint64_t          answers; /* auth_lookup_count() when blocked clients were last woken */
+    struct refusal_note refusal;
 };
 
 /* Checks a name and password, counts the attempt and records a failure. Returns RPL_OK, the
@@ -32,6 +46,8 @@ struct login_state {
 enum reply_code login_check(struct client *d, struct slice name, struct slice password);
 /* The same for a verdict that was reached otherwise. */
 enum reply_code login_conclude(struct client *d, enum auth_verdict verdict, struct slice name);
+/* Gives the client the rights of that user; empty: of no user. Returns false if out of memory. */
+MUST_CHECK bool login_set_user(struct client *d, struct slice name);
 const struct conn_addr *login_address(const struct client *d);
 
 static inline bool

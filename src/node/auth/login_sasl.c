@@ -84,10 +84,15 @@ exchange_run(struct client *d, struct slice response, struct slice *ret_challeng
         [SASL_EXCHANGE_FAILED] = AUTH_UNKNOWN_USER, [SASL_EXCHANGE_LIMITED] = AUTH_THROTTLED,
     };
     struct worker *w = d->worker;
+    struct slice data = SLICE("");
     enum sasl_exchange_result result =
-        sasl_exchange_poll(queue_of(w), d->parser.sasl.exchange, response, ret_challenge);
+        sasl_exchange_poll(queue_of(w), d->parser.sasl.exchange, response, &data);
 
-    return result == SASL_EXCHANGE_MORE ? RPL_BLOB : login_conclude(d, verdict[result], SLICE(""));
+    if (result == SASL_EXCHANGE_MORE) {
+        *ret_challenge = data;
+        return RPL_BLOB;
+    }
+    return login_conclude(d, verdict[result], data);
 }
 
 void

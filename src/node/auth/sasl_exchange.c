@@ -82,7 +82,7 @@ sasl_exchange_poll(struct sasl_exchange_queue *q, struct sasl_exchange *x, struc
     result = x->step.result;
     spin_unlock(&q->lock);
     x->is_waiting = result == SASL_EXCHANGE_WAITING;
-    if (result == SASL_EXCHANGE_MORE) {
+    if (result == SASL_EXCHANGE_MORE || result == SASL_EXCHANGE_OK) {
         *ret_challenge = slice_of(x->step.data, x->step.len);
     }
     return result;

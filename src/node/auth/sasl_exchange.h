@@ -31,7 +31,7 @@ struct sasl_exchange_step {
     void                     *state;        /* the SASL thread's; NULL at the start and the end */
     enum sasl_exchange_result result;
     size_t                    len;
-    /* the response and a NUL, or the challenge */
+    /* the response and a NUL, the challenge, or with SASL_EXCHANGE_OK the user's name */
     char                      data[SASL_EXCHANGE_DATA_MAX + 1];
 };
 
@@ -56,7 +56,8 @@ void sasl_exchange_queue_fini(struct sasl_exchange_queue *q);
 struct sasl_exchange *sasl_exchange_new(const struct conn_addr *from, struct slice mechanism);
 /*
  * Queues the response; repeat the call until it returns something other than SASL_EXCHANGE_WAITING.
- * *ret_challenge is set for SASL_EXCHANGE_MORE and valid until the next call.
+ * *ret_challenge is set for SASL_EXCHANGE_MORE and valid until the next call. For
+ * SASL_EXCHANGE_OK, it is the name of the user.
  */
 enum sasl_exchange_result sasl_exchange_poll(struct sasl_exchange_queue *q, struct sasl_exchange *x,
                                              struct slice response, struct slice *ret_challenge);

@@ -6,8 +6,10 @@
 #include "config.h"
 
 #include "encoding/tokenize.h"
+#include "encoding/uri.h"
 #include "node/auth/login_check.h"
 #include "node/command/exec_impl.h"
+#include "node/core/tenant.h"
 #include "node/replication/quorum.h"
 #include "node/stats/stats.h"
 #include "node/wal/wal_buffer.h"
@@ -186,6 +188,26 @@ exec_sasl(struct exec_ctx *x, const struct command *c, struct reply *r)
         r->value = login_sasl_mechanisms(x->worker);
     } else {
         r->code = RPL_BIN_UNKNOWN;
+    }
+}
+
+void
+exec_act_as(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct client *d = x->client;
+    char name[2][AUTH_LINE_MAX];
+    size_t len[2] = { 0, 0 };
+    struct words words;
+
+    words_split(c->args, &words);
+    r->code = RPL_ERROR;
+    if (d->accepts == SESSION_TRUSTED && !d->tenant && words.count > 0 &&
+        uri_decode(words.word[0], name[0], sizeof name[0], &len[0]) &&
+        uri_decode(words.word[1], name[1], sizeof name[1], &len[1])) {
+        /* The sender awaits the reply, because the rest of this batch is admitted already. */
+        d->tenant =
+            tenant_new(x->worker->node, slice_of(name[1], len[1]), slice_of(name[0], len[0]));
+        r->code = d->tenant ? RPL_OK : RPL_NO_MEMORY;
     }
 }
 

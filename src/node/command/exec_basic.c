@@ -35,7 +35,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
         exec_on_flash(x, c, &h, r);
         return;
     }
-    if (w->view && slice_is(c->key, EXEC_CLUSTER_KEY)) {
+    if (w->view && slice_is(c->key, COMMAND_CLUSTER_KEY)) {
         exec_cluster_value(w, r);
         return;
     }

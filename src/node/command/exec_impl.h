@@ -38,7 +38,6 @@ enum reply_code exec_count_add(const struct slice *value, uint64_t delta, int64_
 size_t exec_transaction_max(const struct worker *w);
 
 /* exec_cluster.c */
-#define EXEC_CLUSTER_KEY "AmazonElastiCache:cluster" /* auto discovery, unless an item has it */
 /* True if cluster_commands lets the client change the cluster or the settings. */
 bool exec_is_operator(const struct exec_ctx *x);
 /* Fills *r with the reply to "config get cluster". Requires a view. */

@@ -35,7 +35,7 @@ get_wins(const struct worker *w, const struct command *c, const struct store_hit
         return false;
     }
     if (h->stale) {
-        return true;
+        return c->meta.mode != META_MODE_READER;
     }
     /* R uses the TTL set by an earlier T. */
     uint32_t expires = h->expires;

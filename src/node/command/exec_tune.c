@@ -3,7 +3,9 @@
  */
 #include "base/num.h"
 #include "encoding/tokenize.h"
+#include "node/auth/refusal.h"
 #include "node/command/exec_impl.h"
+#include "node/core/tenant.h"
 #include "node/stats/metadump.h"
 #include "node/stats/watch.h"
 #include "store/store_admin.h"
@@ -282,7 +284,7 @@ crawler_dump(struct exec_ctx *x, enum metadump_kind kind, struct slice list)
         return RPL_CRAWLER_NOTHING;
     }
     assert(!x->client->dump);
-    x->client->dump = metadump_new(kind, classes);
+    x->client->dump = metadump_new(kind, classes, x->client->tenant);
     return x->client->dump ? RPL_DUMPING : RPL_NO_MEMORY_STATS;
 }
 
@@ -403,7 +405,11 @@ watch_start(struct exec_ctx *x, unsigned streams)
     struct worker *w = x->worker;
 
     assert(!x->client->watcher);
-    switch (watches_add(w->node->watches, streams, w->index, &x->client->watcher)) {
+    if ((streams & ~(unsigned)WATCH_FOR_TENANTS) != 0 && tenant_follow(x->client->tenant)) {
+        return refusal_count(x->client, "watch", SLICE(""));
+    }
+    switch (watches_add(w->node->watches, streams, w->index, x->client->tenant,
+                        &x->client->watcher)) {
     case WATCH_ADDED:
         return RPL_WATCHING;
     case WATCH_TOO_MANY:

@@ -7,10 +7,14 @@
 #include "base/num.h"
 #include "encoding/base64.h"
 #include "encoding/tokenize.h"
+#include "node/auth/refusal.h"
 #include "node/command/exec_impl.h"
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
+#include "node/core/tenant.h"
 #include "proto/resp.h"
+#include "store/store_replication.h"
+#include "types/key_scope.h"
 
 #include <stdlib.h>
 
@@ -40,11 +44,11 @@ walk_begin(struct exec_ctx *x, const struct key_walk *asked)
     struct client *d = x->client;
     struct key_walk *walk;
 
-    if (d->is_datagram) {
+    if (d->is_datagram && !asked->is_flush) {
         return RPL_ERROR; /* as for a key dump */
     }
     if (asked->action == WALK_COUNT && !SETTINGS_LIVE(s->admin.flush_enabled)) {
-        return RPL_PREFIX_REFUSED;
+        return asked->is_flush ? RPL_FLUSH_REFUSED : RPL_PREFIX_REFUSED;
     }
     if (asked->kind != KEY_WALK_DELETE && !s->admin.dump_enabled) {
         return RPL_WALK_REFUSED;
@@ -67,6 +71,77 @@ walk_begin(struct exec_ctx *x, const struct key_walk *asked)
     return RPL_NOTHING;
 }
 
+/* Turns a dry run into a listing, so that key_walk_add() can count the tenant's keys. */
+static void
+count_by_listing(struct key_walk *walk)
+{
+    size_t len = walk->text_len;
+
+    _Static_assert(2 * KEY_MAX < PATTERN_MAX, "each byte is escaped");
+    for (size_t i = len; i-- > 0;) {
+        walk->text[2 * i + 1] = walk->text[i];
+        walk->text[2 * i] = '\\';
+    }
+    walk->text[2 * len] = '*';
+    walk->text_len = (uint16_t)(2 * len + 1);
+    walk->action = WALK_LIST;
+}
+
+/* As walk_begin(), for a deletion of only those keys that the tenant may write. */
+static enum reply_code
+walk_begin_as(struct exec_ctx *x, const struct tenant *tenant, const struct key_walk *asked)
+{
+    struct slice prefix = slice_of(asked->text, asked->text_len);
+    struct key_scope *scope = malloc(sizeof *scope);
+
+    if (!scope) {
+        return RPL_WALK_TOO_LARGE;
+    }
+    tenant_scope(tenant, prefix, scope);
+    enum reply_code code =
+        scope->count > 0
+            ? walk_begin(x, asked)
+            : refusal_count(x->client, asked->is_flush ? "flush_all" : "delete_prefix", prefix);
+
+    if (code == RPL_NOTHING) {
+        struct key_walk *walk = x->client->walk;
+        bool is_plain = !walk->is_flush && scope->count == 1 &&
+                        scope->entry[0] == key_scope_entry(prefix, true);
+
+        walk->pools = tenant->pools;
+        walk->tenant = (uint16_t)(store_hash(tenant->as_forced->name) % UINT16_MAX + 1);
+        if (!is_plain && walk->kind == KEY_WALK_DRY_RUN) {
+            count_by_listing(walk);
+        } else if (!is_plain) {
+            walk->scope = scope;
+            scope = NULL;
+        }
+    }
+    free(scope);
+    return code;
+}
+
+void
+exec_flush_pools(struct exec_ctx *x, const struct command *c, struct reply *r)
+{
+    struct worker *w = x->worker;
+    uint32_t at = c->has_exptime && c->exptime > 0 ? store_expiry(w->ctx, c->exptime) : 0;
+    uint64_t due = at > store_seconds(w->ctx) ? store_flush_stamp(w->ctx, at) : 0;
+    uint64_t now = store_version_at(w->node->store, w->now);
+    struct key_walk walk = { .kind = KEY_WALK_DELETE,
+                             .protocol = c->protocol,
+                             .action = WALK_COUNT,
+                             .skips_count = true,
+                             .is_flush = true,
+                             .is_quiet = c->quiet,
+                             .opcode = c->opcode,
+                             .opaque = c->opaque,
+                             .delay = due > now ? due - now : 0 };
+
+    metric_add(&w->metrics, M_CMD_FLUSH, 1);
+    r->code = c->error == RPL_BAD_EXPTIME ? c->error : walk_begin_as(x, x->client->tenant, &walk);
+}
+
 /* Parses "CURSOR COUNT [PATTERN [b]]". */
 static bool
 scan_parse(struct slice args, struct key_walk *ret)
@@ -85,8 +160,13 @@ void
 exec_scan_keys(struct exec_ctx *x, const struct command *c, struct reply *r)
 {
     struct key_walk walk = { .kind = KEY_WALK_PAGE, .protocol = c->protocol, .action = WALK_LIST };
+    const struct tenant *tenant = tenant_follow(x->client->tenant);
     bool is_valid;
 
+    if (tenant && tenant->state != TENANT_NAMED) { /* an empty list would be wrong */
+        r->code = refusal_count(x->client, "scan_keys", SLICE(""));
+        return;
+    }
     if (c->protocol == PROTO_RESP) {
         walk.kind = c->opaque & RESP_ALL_KEYS ? KEY_WALK_ALL : KEY_WALK_PAGE;
         walk.from = c->cas;
@@ -124,7 +204,9 @@ exec_delete_prefix(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     if (text_take(&walk, prefix, is_base64, KEY_MAX) && walk.text_len > 0 &&
         !(walk.skips_count && walk.kind == KEY_WALK_DRY_RUN)) {
-        r->code = walk_begin(x, &walk);
+        const struct tenant *tenant = tenant_follow(x->client->tenant);
+
+        r->code = tenant ? walk_begin_as(x, tenant, &walk) : walk_begin(x, &walk);
     }
 }
 
@@ -146,7 +228,10 @@ exec_explain(struct exec_ctx *x, const struct command *c, struct reply *r)
     }
     if (key.len > 0 && key.len <= EXPLAIN_KEY_MAX && token_next(&rest).len == 0 &&
         text_take(&walk, key.len > KEY_MAX ? resp_shorten_key(key, room) : key, false, KEY_MAX)) {
-        r->code = walk_begin(x, &walk);
+        key = slice_of(walk.text, walk.text_len);
+        r->code = tenant_reads(tenant_follow(x->client->tenant), key)
+                      ? walk_begin(x, &walk)
+                      : refusal_count(x->client, "explain", key);
     }
 }
 

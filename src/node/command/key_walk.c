@@ -4,6 +4,7 @@
 #include "encoding/base64.h"
 #include "encoding/uri.h"
 #include "node/core/client.h"
+#include "node/core/tenant.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -44,10 +45,17 @@ bool
 key_walk_add(struct client *d, struct slice keys)
 {
     struct key_walk *walk = d->walk;
+    const struct tenant *tenant = tenant_follow(d->tenant);
     bool has_memory = true;
     struct slice key;
 
     while (has_memory && walk_codec_next_key(&keys, &key)) {
+        enum pool_right right = tenant_right_to_key(tenant, key);
+
+        if (right == POOL_RIGHT_NONE || walk->kind == KEY_WALK_DRY_RUN) {
+            walk->count += right == POOL_RIGHT_WRITE;
+            continue;
+        }
         enum hash_set_result seen =
             walk->seen ? hash_set_add(walk->seen, store_hash(key)) : HASH_SET_ADDED;
 
@@ -69,7 +77,8 @@ bytes_send(struct client *d, struct slice bytes)
 void
 key_walk_show_progress(struct client *d)
 {
-    static const char *const stage[WALK_ACTIONS] = { [WALK_COUNT] = "counting",
+    static const char *const stage[WALK_ACTIONS] = { [WALK_LIST] = "counting",
+                                                     [WALK_COUNT] = "counting",
                                                      [WALK_STAMP] = "deleting",
                                                      [WALK_APPLY] = "deleting",
                                                      [WALK_SWEEP] = "freeing" };
@@ -108,6 +117,19 @@ keys_send(struct client *d, struct slice head)
     w->blob = blob;
 }
 
+static void
+code_send(struct client *d, enum reply_code code)
+{
+    const struct key_walk *walk = d->walk;
+    struct command c = { .protocol = walk->protocol,
+                         .quiet = walk->is_quiet,
+                         .opcode = walk->opcode,
+                         .opaque = walk->opaque };
+
+    key_walk_cancel(d);
+    client_reply(d, &c, &(struct reply){ .code = code });
+}
+
 void
 key_walk_succeed(struct client *d, uint64_t next)
 {
@@ -115,6 +137,10 @@ key_walk_succeed(struct client *d, uint64_t next)
     char cursor[NUM_PRINT_MAX], head[96];
     int digits = (int)num_print_u64(cursor, next), len = 0;
 
+    if (walk->is_flush) {
+        code_send(d, RPL_OK);
+        return;
+    }
     if (walk->kind == KEY_WALK_EXPLAIN) {
         head[0] = '\0'; /* `keys` has the whole reply */
     } else if (walk->skips_count) {
@@ -137,10 +163,7 @@ key_walk_succeed(struct client *d, uint64_t next)
 void
 key_walk_fail(struct client *d, enum reply_code why)
 {
-    struct command c = { .protocol = d->walk->protocol };
-
-    key_walk_cancel(d);
-    client_reply(d, &c, &(struct reply){ .code = why });
+    code_send(d, d->walk->is_flush && why == RPL_PREFIX_REFUSED ? RPL_FLUSH_REFUSED : why);
 }
 
 void
@@ -155,6 +178,7 @@ key_walk_cancel(struct client *d)
     }
     free(d->walk->seen);
     free(d->walk->part);
+    free(d->walk->scope);
     free(d->walk->explained);
     buf_free(&d->walk->keys);
     free(d->walk);

@@ -1,9 +1,9 @@
 /*
  * key_walk.h - holds a client's command that walks over all keys, and writes its replies.
  *
- * The commands are scan_keys and delete_prefix, and SCAN and KEYS of Redis. Their handlers leave a
- * struct key_walk in the client. node/forward/cluster_walk.h then takes its steps, and the client's
- * later commands wait.
+ * The commands are scan_keys, delete_prefix, a tenant's flush_all, and SCAN and KEYS of Redis.
+ * Their handlers leave a struct key_walk in the client. node/forward/cluster_walk.h then takes its
+ * steps, and the client's later commands wait.
  *
  * All calls: the worker's thread. Tested in t/unit/node/forward/cluster_walk.c.
  */
@@ -18,6 +18,8 @@
 struct client;
 struct explain_reply;
 struct hash_set;
+struct key_scope;
+struct pools;
 
 enum key_walk_kind {
     KEY_WALK_PAGE, /* lists some keys, and returns a cursor */
@@ -44,6 +46,16 @@ struct key_walk {
     bool shows_progress, skips_count;
     uint16_t text_len;
     char text[PATTERN_MAX]; /* the pattern, the prefix, or the key */
+
+    /* A tenant's deletion. */
+    const struct pools *pools; /* that gave it the right; NULL: the client is no tenant */
+    uint16_t tenant;           /* stands for its name; not 0 */
+    struct key_scope *scope;   /* takes the place of the prefix, or NULL; owned */
+    bool is_flush;             /* the command is flush_all, and has the following */
+    bool is_quiet;
+    uint8_t opcode;
+    uint32_t opaque;
+    uint64_t delay; /* a difference of versions, so that a gateway's clock does not matter */
 
     /* Its course, for cluster_walk.c. */
     enum walk_action action;

@@ -137,6 +137,39 @@ step_admit(const struct worker *w, const struct walk_step *step)
                                                                                 : WALK_MORE;
 }
 
+static struct removal_note
+step_note(const struct walk_step *step)
+{
+    if (step->has_scope) {
+        return (struct removal_note){ .kind = REMOVAL_NOTE_SCOPE_FLUSH,
+                                      .index = step->scope.id,
+                                      .hash = step->scope.due,
+                                      .version = step->version };
+    }
+    struct removal_note note = store_prefix_note(step->text, step->version);
+
+    note.touches = step->wanted <= UINT16_MAX ? (uint16_t)step->wanted : 0;
+    return note;
+}
+
+/* Gives the store the step's entries of a scope. Returns WALK_DONE once it has all. */
+static enum walk_status
+scope_extend(struct worker *w, const struct walk_step *step, struct walk_result *ret)
+{
+    struct removal_note note = step_note(step);
+
+    note.kind = REMOVAL_NOTE_SCOPE_ENTRY;
+    for (size_t at = 0; at < step->text.len; at += sizeof note.hash) {
+        memcpy(&note.hash, step->text.ptr + at, sizeof note.hash);
+        prefix_sync_apply(w, &note);
+        ret->cursor++;
+    }
+    if (!step->scope.is_last) {
+        return WALK_MORE;
+    }
+    return store_has_scope(w->node->store, step->scope.id) ? WALK_DONE : WALK_NO_RULES;
+}
+
 static enum walk_status
 step_execute(struct worker *w, const struct walk_step *step, struct walk_result *ret)
 {
@@ -150,7 +183,7 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
         w->blob.len += WALK_CODEC_FATE;
         return WALK_DONE;
     }
-    struct removal_note note = store_prefix_note(step->text, step->version);
+    struct removal_note note = step_note(step);
 
     if (step->action == WALK_SWEEP) {
         (void)store_sweep_prefixes(w->ctx, SWEEP_BUCKETS);
@@ -164,11 +197,20 @@ step_execute(struct worker *w, const struct walk_step *step, struct walk_result 
         return WALK_CLOCK;
     }
     if (step->action == WALK_STAMP) {
+        struct store *s = w->node->store;
+        bool has_room = step->has_scope
+                            ? store_has_room_for_scope(s, step->scope.id, step->scope.is_flush)
+                            : store_has_room_for_prefix(s, step->text, note.touches);
+
         ret->version = store_flush_stamp(w->ctx, 0);
-        return store_has_room_for_prefix(w->node->store, step->text) ? WALK_DONE : WALK_NO_RULES;
+        return has_room ? WALK_DONE : WALK_NO_RULES;
     }
-    prefix_sync_apply(w, &note);
-    return WALK_DONE;
+    enum walk_status status = step->has_scope ? scope_extend(w, step, ret) : WALK_DONE;
+
+    if (status == WALK_DONE) {
+        prefix_sync_apply(w, &note);
+    }
+    return status;
 }
 
 struct walk_result

@@ -22,6 +22,7 @@ struct bulkq;
 struct upload;
 struct redis_session; /* node/session/redis_session.h */
 struct peer_server;   /* node/forward/peer_server.h */
+struct tenant;        /* node/core/tenant.h */
 struct watcher;
 
 enum __attribute__((packed)) client_protocol {
@@ -108,6 +109,7 @@ struct client {
     };
     struct conn_row         *row;      /* its entry in "stats conns", or NULL */
     struct redis_session    *redis;    /* of a client that speaks RESP, else NULL */
+    struct tenant           *tenant;   /* owned; NULL without a login or a gateway's tenant */
 };
 
 #define CLIENT_EXPECT      (32u << 10)  /* bytes; initial estimate of a remote reply */

@@ -110,6 +110,8 @@ struct node {
     struct wal_buffer    *wal;
     struct flash         *flash;      /* node/flash/flash.h, or NULL. Owned and set likewise */
     struct auth *_Atomic  auth;       /* the users, or NULL. Owned; set once, at any time */
+    _Atomic bool          has_external_users; /* Cyrus SASL has accepted a login: tenant.c */
+    _Atomic bool          awaits_pools; /* of its cluster. The daemon sets it before the start */
     struct node_certs     certs;      /* set before workers are created */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
@@ -215,6 +217,13 @@ static inline bool
 node_requires_login(const struct node *n)
 {
     return n->auth != NULL && SETTINGS_LIVE(n->settings->auth.require_login);
+}
+
+/* False while a member or a gateway starts, and any login may yet be a tenant.  Any thread. */
+static inline bool
+node_knows_pools(const struct node *n)
+{
+    return !n->awaits_pools;
 }
 
 /* Returns the current values of the store's LIVE settings. */

@@ -2,9 +2,11 @@
 #include "base/hash.h"
 #include "node/command/key_walk.h"
 #include "node/command/walk_step.h"
+#include "node/core/tenant.h"
 #include "node/forward/admit.h"
 #include "node/forward/cluster_explain.h"
 #include "node/forward/near_track.h"
+#include "types/key_scope.h"
 
 #include <stdlib.h>
 
@@ -156,6 +158,7 @@ layout_follow(struct client *d)
         walk->at = (struct walk_position){ 0 };
         walk->checks_version = false;
         walk->restarts++;
+        walk->count = walk->kind == KEY_WALK_DRY_RUN ? 0 : walk->count;
     }
     if (walk->action != WALK_LIST && before == 0) {
         count_plan(walk, v);
@@ -163,7 +166,7 @@ layout_follow(struct client *d)
     if (walk->action != WALK_LIST && walk->layout != before && !parts_begin(walk, v)) {
         return RPL_WALK_TOO_LARGE;
     }
-    if (v && view_has_old_node(v, CLUSTER_WALKS)) {
+    if (v && view_has_old_node(v, walk->scope ? CLUSTER_POOLS : CLUSTER_WALKS)) {
         return RPL_WALK_OLD_NODE;
     }
     return walk->restarts > RESTARTS_MAX ? RPL_WALK_INCOMPLETE : RPL_OK;
@@ -308,12 +311,30 @@ walk_may_end(struct client *d)
 
 /* -- steps ------------------------------------------------------------------------------------- */
 
+/* Replaces the step's prefix. Only WALK_APPLY needs the entries. */
+static void
+step_add_scope(struct walk_step *step, const struct key_walk *walk)
+{
+    const struct key_scope *scope = walk->scope;
+    size_t from = step->action == WALK_APPLY && step->cursor < scope->count ? (size_t)step->cursor
+                                                                            : scope->count;
+    bool is_last = scope->count - from <= WALK_CODEC_SCOPE_ENTRIES;
+    size_t count = is_last ? scope->count - from : WALK_CODEC_SCOPE_ENTRIES;
+
+    step->has_scope = true;
+    step->scope =
+        (struct walk_scope){ .id = scope->id, .is_flush = walk->is_flush, .is_last = is_last };
+    if (walk->is_flush) {
+        step->scope.due = walk->version + walk->delay;
+    }
+    step->text = slice_of((const char *)(scope->entry + from), count * sizeof scope->entry[0]);
+}
+
 static struct walk_step
 step_next(const struct client *d, uint64_t cursor)
 {
     const struct key_walk *walk = d->walk;
-
-    return (struct walk_step){
+    struct walk_step step = {
         .action = walk->action,
         .is_dry_run = walk->kind == KEY_WALK_DRY_RUN,
         .wanted = walk->kind == KEY_WALK_PAGE ? walk->wanted - (uint32_t)walk->count : UINT32_MAX,
@@ -322,6 +343,14 @@ step_next(const struct client *d, uint64_t cursor)
         .version = walk->version,
         .text = slice_of(walk->text, walk->text_len),
     };
+
+    if (walk->kind == KEY_WALK_DELETE && walk->pools) {
+        step.wanted = walk->tenant;
+    }
+    if (walk->scope) {
+        step_add_scope(&step, walk);
+    }
+    return step;
 }
 
 /* Returns false if the link cannot take the step now. */
@@ -428,6 +457,16 @@ round_run(struct client *d)
     }
 }
 
+/* True if a deletion has not begun to apply, and was admitted under other rights. */
+static bool
+rights_have_changed(struct client *d)
+{
+    const struct tenant *tenant = tenant_follow(d->tenant);
+
+    return tenant && d->walk->kind == KEY_WALK_DELETE && d->walk->action < WALK_APPLY &&
+           tenant->pools != d->walk->pools;
+}
+
 void
 cluster_walk_step(struct client *d)
 {
@@ -447,7 +486,7 @@ cluster_walk_step(struct client *d)
     if (was_sent && !round_end(d)) {
         return;
     }
-    error = layout_follow(d);
+    error = rights_have_changed(d) ? RPL_TENANT_CHANGED : layout_follow(d);
     if (error != RPL_OK) {
         key_walk_fail(d, error);
         return;

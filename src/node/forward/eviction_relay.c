@@ -43,7 +43,7 @@ watcher_ensure(struct worker *w, struct watcher **watcher)
         return "disabled";
     }
     if (!*watcher) {
-        added = watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, watcher);
+        added = watches_add(w->node->watches, WATCH_PRIMARY_EVICTIONS, w->index, NULL, watcher);
     }
     return added == WATCH_ADDED ? NULL : added == WATCH_TOO_MANY ? "too_many" : "no_memory";
 }

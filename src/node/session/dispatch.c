@@ -20,6 +20,7 @@
 #include "node/session/login.h"
 #include "node/session/redis_session.h"
 #include "node/session/request_limit.h"
+#include "node/session/rights.h"
 #include "node/session/upload_value.h"
 #include "node/stats/client_load.h"
 #include "node/stats/hotkeys.h"
@@ -402,6 +403,12 @@ batch_run(struct client *d, unsigned *done)
         if (n == 0) {
             request_limit_refuse(d);
         }
+    }
+    if (__builtin_expect(d->tenant != NULL, 0)) {
+        bool is_cut = false;
+
+        n = rights_admit(d, n, &is_cut);
+        end = is_cut ? BATCH_GO : end;
     }
     executed = batch_execute(d, n, end);
     if (executed > 0 && !d->broken) { /* a failed client has freed the input, with the keys */

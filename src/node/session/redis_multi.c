@@ -16,6 +16,7 @@
  */
 #include "node/core/route.h"
 #include "node/session/redis_session.h"
+#include "node/session/rights.h"
 #include "proto/resp_transaction.h"
 
 static void
@@ -246,6 +247,9 @@ redis_multi_read(struct client *d, const struct resp_env *env, size_t *ret_room)
         command_fail(d, p->in_keys ? (enum resp_refusal)c->opaque : RESP_SYNTAX);
     } else if (p->is_refused || p->skip > 0) { /* skipped bytes cannot stay in the input */
         command_fail(d, p->is_refused ? (enum resp_refusal)p->refusal : RESP_SYNTAX);
+    } else if (what == RESP_CMD && env->allows && route_has_key(c) &&
+               rights_check_key(d, c) != RPL_OK) {
+        command_fail(d, RESP_DENIED);
     } else if (m->bytes > RESP_MULTI_BYTES + env->word_max && is_blank) {
         queue_abort(d);
     } else if (m->bytes > RESP_MULTI_BYTES + env->word_max &&

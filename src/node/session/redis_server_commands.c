@@ -260,7 +260,7 @@ own_reset(struct own *o)
     d->parser.resp = (struct resp_parser){ 0 };
     d->redis->multi = (struct redis_multi){ 0 };
     d->redis->name_len = 0;
-    d->is_logged_in = false;
+    o->good = login_set_user(d, SLICE(""));
     d->protocol = node_requires_login(d->worker->node) ? CLIENT_RESP_LOGIN : CLIENT_RESP;
     SAY(o, "+RESET\r\n");
 }

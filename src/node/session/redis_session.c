@@ -1,10 +1,12 @@
 #include "node/session/redis_session.h"
 #include "node/core/deferred.h"
 #include "node/core/route.h"
+#include "node/core/tenant.h"
 #include "node/forward/admit.h"
 #include "node/forward/forward.h"
 #include "node/peer/peers.h"
 #include "node/session/login.h"
+#include "node/session/rights.h"
 #include "proto/resp_transaction.h"
 
 #include <assert.h>
@@ -111,6 +113,18 @@ command_is_part(const struct command *c)
     return (c->opcode & RESP_SHAPES) == RESP_PART && c->op != OP_REDIS;
 }
 
+/* Returns true, after the reply, if a connection or server command is closed to the client. */
+static bool
+verb_refuse(struct client *d, enum redis_verb verb)
+{
+    struct reply r = { .code = d->tenant ? rights_check_verb(d, verb) : RPL_OK };
+
+    if (r.code != RPL_OK) {
+        client_reply(d, &(struct command){ .protocol = PROTO_RESP }, &r);
+    }
+    return r.code != RPL_OK;
+}
+
 /* Handles `used` bytes of input that are not a store command, at the start of a batch. Returns
  * false if the client must stop. */
 static bool
@@ -132,7 +146,8 @@ input_take(struct client *d, enum resp_result what, const struct command *c,
     d->in.rest = slice_from(d->in.rest, used);
     if (what == RESP_TOTAL) {
         sum_answer(d, (enum redis_verb)d->parser.resp.verb);
-    } else if (what == RESP_OWN && !redis_multi_command(d, (enum redis_verb)c->opcode)) {
+    } else if (what == RESP_OWN && !verb_refuse(d, (enum redis_verb)c->opcode) &&
+               !redis_multi_command(d, (enum redis_verb)c->opcode)) {
         redis_server_command(d, c, words);
         return !d->closing && !login_defer(d, d->worker->marks[0].in, d->worker->marks[0].parser);
     } else if (what == RESP_SKIP) {
@@ -230,6 +245,7 @@ multi_add(struct client *d, struct resp_env *env, unsigned n, bool *ret_parses)
     /* The queue must parse as it did before, even if item_size_max has been lowered since. */
     env->word_max = m->word_max;
     env->fits = NULL;
+    env->allows = NULL;
     if (d->parser.resp.at_queue) {
         return admit_waits_for_replies(d) ? STEP_STOP : queue_add(d, env);
     }
@@ -272,6 +288,10 @@ redis_session_batch(struct client *d, unsigned most, bool *ret_more)
         };
         bool parses = true;
 
+        if (__builtin_expect(d->tenant != NULL, 0) && tenant_follow(d->tenant)) {
+            env.allows = rights_allow_redis_key;
+            env.client = d;
+        }
         if (__builtin_expect(r->multi.state != REDIS_MULTI_OFF, 0)) {
             step = multi_add(d, &env, n, &parses);
         }

@@ -56,6 +56,10 @@ session_new(struct worker *w, enum session_accepts accepts, struct conn_row *row
         }
         s->client_state.active = w->now;
         s->client_state.row = row;
+        if (accepts < SESSION_TRUSTED && !login_set_user(&s->client_state, SLICE(""))) {
+            session_free(s);
+            return NULL;
+        }
     }
     return s;
 }
@@ -208,6 +212,7 @@ session_free(struct session *s)
     dispatch_release(&s->client_state);
     peer_server_free(s->client_state.worker, s->client_state.serve);
     redis_session_free(s->client_state.redis);
+    free(s->client_state.tenant);
     session_account(s);
     session_release(s);
     free(s);

@@ -5,6 +5,7 @@
 #include "node/core/upload.h"
 #include "node/forward/admit.h"
 #include "node/forward/remote.h"
+#include "node/session/rights.h"
 #include "node/stats/client_load.h"
 #include "node/stats/slow_commands.h"
 
@@ -82,6 +83,20 @@ upload_value_begin(struct client *d, const struct command *c, const struct admis
     upload_keep(d, c, item, item ? RPL_NOTHING : r.code);
 }
 
+/* Frees the item of an upload, and discards the rest of its value. */
+static void
+upload_drop(struct client *d)
+{
+    struct upload *p = d->pending;
+
+    if (p->item) {
+        d->discard = upload_value_bytes(&p->command) - (p->command.value_len - p->cursor.left);
+        store_drop(d->worker->ctx, p->item);
+        p->item = NULL;
+        p->cursor.left = 0;
+    }
+}
+
 /* Turns an upload that ran out of memory into a refused one. */
 static void
 upload_abort(struct client *d)
@@ -91,10 +106,7 @@ upload_abort(struct client *d)
     const struct command *c = &p->command;
     struct reply r = { .code = RPL_NOTHING };
 
-    d->discard = upload_value_bytes(c) - (c->value_len - p->cursor.left);
-    store_drop(w->ctx, p->item); /* the removal of the old value may need this memory */
-    p->item = NULL;
-    p->cursor.left = 0;
+    upload_drop(d); /* the removal of the old value may need this memory */
     if (route_command(w, c) == ROUTE_HERE) {
         struct exec_ctx x;
 
@@ -148,6 +160,19 @@ upload_execute(struct client *d, const struct command *c, uint16_t target, struc
     client_reply(d, c, &r);
 }
 
+/* Refuses the rest of an upload if its client has lost the right to the key. */
+static void
+upload_check_right(struct client *d)
+{
+    struct upload *p = d->pending;
+    enum reply_code code = rights_check_key(d, &p->command);
+
+    if (code != RPL_OK) {
+        upload_drop(d);
+        p->refusal = code;
+    }
+}
+
 bool
 upload_value_continue(struct client *d)
 {
@@ -158,6 +183,12 @@ upload_value_continue(struct client *d)
     struct admission admission;
 
     assert(d->discard == 0);
+    if (d->tenant && p->refusal == RPL_NOTHING) {
+        upload_check_right(d);
+        if (!upload_value_discard(d)) {
+            return false;
+        }
+    }
     if (p->refusal != RPL_NOTHING) {
         upload_end_refused(d);
         return true;

@@ -1,6 +1,7 @@
 #include "node/stats/metadump.h"
 #include "encoding/base64.h"
 #include "encoding/uri.h"
+#include "node/core/tenant.h"
 #include "store/store_replication.h"
 #include "types/limits.h"
 
@@ -13,6 +14,7 @@
 
 struct metadump {
     enum metadump_kind kind;
+    struct tenant     *tenant;
     uint64_t           classes;
     uint64_t           cursor; /* of store_scan() or store_walk_class(), or the state of step() */
     metadump_step_fn  *step;   /* METADUMP_STEPS only */
@@ -24,6 +26,7 @@ struct metadump {
 /* Context of the scan callback. */
 struct dump_lines {
     struct metadump   *dump;
+    const struct tenant *tenant;
     struct buf        *out;
     int64_t            epoch; /* unix time of store second 0 */
     bool               no_cas;
@@ -31,12 +34,13 @@ struct dump_lines {
 };
 
 struct metadump *
-metadump_new(enum metadump_kind kind, uint64_t classes)
+metadump_new(enum metadump_kind kind, uint64_t classes, struct tenant *tenant)
 {
     struct metadump *d = calloc(1, sizeof *d);
 
     if (d) {
         d->kind = kind;
+        d->tenant = tenant;
         d->classes = classes;
     }
     return d;
@@ -82,7 +86,8 @@ dump_record(void *arg, const struct store_record *r, uint8_t class_id)
 {
     struct dump_lines *l = arg;
 
-    if (r->tombstone || l->failed || !(l->dump->classes >> class_id & 1)) {
+    if (r->tombstone || l->failed || !(l->dump->classes >> class_id & 1) ||
+        !tenant_reads(l->tenant, r->key)) {
         return;
     }
     l->failed = l->dump->kind == METADUMP_META ? !line_meta(l, r, class_id) : !line_mg(l, r);
@@ -106,7 +111,7 @@ dump_class_record(void *arg, const struct store_record *r, uint8_t class_id)
     size_t before = l->out->len;
 
     (void)class_id;
-    if (l->failed || d->items_left == 0) {
+    if (l->failed || d->items_left == 0 || !tenant_reads(l->tenant, key)) {
         return;
     }
     if (r->key_binary || !uri_is_word(key)) { /* binary and Redis keys may hold any byte */
@@ -129,6 +134,7 @@ dump_append(struct metadump *d, struct worker *w, bool *ret_done)
 {
     struct dump_lines lines = {
         .dump = d,
+        .tenant = tenant_follow(d->tenant),
         .out = &w->blob,
         .epoch = store_epoch(w->node->store),
         .no_cas = !w->node->settings->store.cas,
@@ -136,7 +142,7 @@ dump_append(struct metadump *d, struct worker *w, bool *ret_done)
     bool done;
 
     if (d->kind == METADUMP_STEPS) {
-        return d->step(w, &d->cursor, ret_done);
+        return d->step(w, lines.tenant, &d->cursor, ret_done);
     }
     if (d->kind == METADUMP_CLASS) {
         done = store_walk_class(w->ctx, d->class_id, &d->cursor, dump_class_record, &lines) ||
@@ -192,7 +198,7 @@ dump_begin(struct exec_ctx *x, struct metadump *d, struct reply *r)
 void
 metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r)
 {
-    struct metadump *d = metadump_new(METADUMP_CLASS, 0);
+    struct metadump *d = metadump_new(METADUMP_CLASS, 0, x->client->tenant);
 
     if (d) {
         d->class_id = class_id;
@@ -204,7 +210,7 @@ metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct repl
 void
 metadump_steps(struct exec_ctx *x, metadump_step_fn *step, struct reply *r)
 {
-    struct metadump *d = metadump_new(METADUMP_STEPS, 0);
+    struct metadump *d = metadump_new(METADUMP_STEPS, 0, x->client->tenant);
 
     if (d) {
         d->step = step;

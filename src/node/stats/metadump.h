@@ -23,16 +23,17 @@ enum metadump_kind {
 
 struct metadump;
 
-/* classes: bit i selects slab class i.  Returns NULL if out of memory.  The caller owns the
- * result. */
-struct metadump *metadump_new(enum metadump_kind kind, uint64_t classes);
+/* classes: bit i selects slab class i.  Stores tenant, which may be NULL, and lists only its
+ * keys.  Returns NULL if out of memory.  The caller owns the result. */
+struct metadump *metadump_new(enum metadump_kind kind, uint64_t classes, struct tenant *tenant);
 /*
  * Answers "stats cachedump" with at most limit items (0: no limit) and 2 MiB.  *r holds the first
  * lines; x->client->dump is set if more follow.  A datagram gets all lines at once.
  */
 void metadump_class(struct exec_ctx *x, uint8_t class_id, uint32_t limit, struct reply *r);
 /* Appends to w->blob, which is empty.  *state starts at 0.  Returns false if out of memory. */
-typedef bool metadump_step_fn(struct worker *w, uint64_t *state, bool *ret_done);
+typedef bool metadump_step_fn(struct worker *w, const struct tenant *tenant, uint64_t *state,
+                              bool *ret_done);
 /* Answers another "stats" command in the same way, by calling step() until it is done. */
 void metadump_steps(struct exec_ctx *x, metadump_step_fn *step, struct reply *r);
 /* Returns the command that the dump answers. */

@@ -115,9 +115,11 @@ stats_seconds_since(struct stats_sink *s, usec_t then)
 }
 
 static void
-sink_init(struct stats_sink *s, struct worker *w, const struct command *c)
+sink_init(struct stats_sink *s, struct client *d, const struct command *c)
 {
-    *s = (struct stats_sink){ .worker = w, .command = c };
+    struct worker *w = d->worker;
+
+    *s = (struct stats_sink){ .worker = w, .command = c, .tenant = tenant_follow(d->tenant) };
     w->blob.len = 0;
 }
 
@@ -310,6 +312,17 @@ stats_conns(struct stats_sink *s)
     conn_table_each(s->worker->node->conns, conns_emit, s);
 }
 
+/* write_levels has the prefixes of all tenants. */
+static void
+setting_emit(void *arg, const char *key, const char *value)
+{
+    const struct stats_sink *s = arg;
+
+    if (!s->tenant || strcmp(key, "write_levels") != 0) {
+        stats_emit(arg, key, value);
+    }
+}
+
 /* Lists memcached's settings, or with "all" every setting by its Magpie name. */
 static void
 stats_settings(struct stats_sink *s)
@@ -318,9 +331,9 @@ stats_settings(struct stats_sink *s)
 
     words_split(s->command->args, &words);
     if (words.count > 1 && slice_is(words.word[1], "all")) {
-        settings_each(s->worker->node->settings, stats_emit, s);
+        settings_each(s->worker->node->settings, setting_emit, s);
     } else {
-        settings_each_stat(s->worker->node->settings, stats_emit, s);
+        settings_each_stat(s->worker->node->settings, setting_emit, s);
     }
 }
 
@@ -346,20 +359,21 @@ stats_metrics(struct stats_sink *s)
 /* -- detail ------------------------------------------------------------------------------------ */
 
 static void
-detail_dump(struct worker *w, const struct command *c, struct reply *r)
+detail_dump(struct client *d, const struct command *c, struct reply *r)
 {
+    struct worker *w = d->worker;
     struct stats_sink s;
 
-    sink_init(&s, w, c);
+    sink_init(&s, d, c);
     if (c->protocol == PROTO_BINARY) {
         struct buf lines = { 0 };
 
-        s.failed = !stats_prefix_print(w->node->prefixes, &lines) ||
+        s.failed = !stats_prefix_print(w->node->prefixes, s.tenant, &lines) ||
                    !buf_add(&lines, "END\r\n", 5) ||
                    !sink_packet(&s, SLICE("detailed"), slice_of(lines.ptr, lines.len));
         buf_free(&lines);
     } else {
-        s.failed = !stats_prefix_print(w->node->prefixes, &w->blob);
+        s.failed = !stats_prefix_print(w->node->prefixes, s.tenant, &w->blob);
     }
     sink_finish(&s, r);
 }
@@ -379,7 +393,7 @@ stats_detail(struct client *d, const struct command *c, const struct words *word
     } else if (slice_is(what, "dump") && settings_is_gateway(w->node->settings)) {
         r->code = RPL_GATEWAY_DUMP;
     } else if (slice_is(what, "dump")) {
-        detail_dump(w, c, r);
+        detail_dump(d, c, r);
     } else {
         r->code = RPL_DETAIL_USAGE;
     }
@@ -420,7 +434,7 @@ stats_dump(struct exec_ctx *x, const struct words *words, struct reply *r)
 /* -- history ----------------------------------------------------------------------------------- */
 
 static void
-stats_history(struct worker *w, const struct command *c, const struct words *words, struct reply *r)
+stats_history(struct client *d, const struct command *c, const struct words *words, struct reply *r)
 {
     struct stats_sink s;
     int64_t since = 0;
@@ -429,8 +443,8 @@ stats_history(struct worker *w, const struct command *c, const struct words *wor
         r->code = RPL_BAD_FORMAT;
         return;
     }
-    sink_init(&s, w, c);
-    history_each(w->node, since, stats_emit, &s);
+    sink_init(&s, d, c);
+    history_each(d->worker->node, since, stats_emit, &s);
     sink_finish(&s, r);
 }
 
@@ -456,12 +470,12 @@ static const struct {
 };
 
 static void
-stats_list(struct worker *w, const struct command *c, void (*run)(struct stats_sink *s),
+stats_list(struct client *d, const struct command *c, void (*run)(struct stats_sink *s),
            struct reply *r)
 {
     struct stats_sink s;
 
-    sink_init(&s, w, c);
+    sink_init(&s, d, c);
     run(&s);
     sink_finish(&s, r);
 }
@@ -475,12 +489,12 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
 
     words_split(c->args, &words);
     if (words.count == 0) {
-        stats_list(w, c, stats_general_emit, r);
+        stats_list(x->client, c, stats_general_emit, r);
         return;
     }
     for (size_t i = 0; i < sizeof stats_lists / sizeof stats_lists[0]; i++) {
         if (slice_is(words.word[0], stats_lists[i].name) && (stats_lists[i].binary || !binary)) {
-            stats_list(w, c, stats_lists[i].run, r);
+            stats_list(x->client, c, stats_lists[i].run, r);
             return;
         }
     }
@@ -490,9 +504,9 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
     } else if (slice_is(words.word[0], "detail")) {
         stats_detail(x->client, c, &words, r);
     } else if (slice_is(words.word[0], "history") && !binary) {
-        stats_history(w, c, &words, r);
+        stats_history(x->client, c, &words, r);
     } else if (slice_is(words.word[0], "extstore") && settings_has_flash(w->node->settings)) {
-        stats_list(w, c, stats_flash_emit_regions, r);
+        stats_list(x->client, c, stats_flash_emit_regions, r);
     } else if (slice_is(words.word[0], "prefixes") && !binary) {
         metadump_steps(x, stats_survey_step, r);
     } else if (slice_is(words.word[0], "cachedump") && !binary) {

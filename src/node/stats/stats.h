@@ -6,6 +6,7 @@
  */
 #pragma once
 #include "node/core/exec_ctx.h"
+#include "node/core/tenant.h"
 #include "node/core/worker.h"
 #include "types/command.h"
 #include "types/reply.h"
@@ -20,6 +21,7 @@ void stats_run(struct exec_ctx *x, const struct command *c, struct reply *r);
 struct stats_sink {
     struct worker        *worker;
     const struct command *command;
+    const struct tenant  *tenant; /* rows name only its keys; NULL: any */
     bool                  failed; /* no memory: nothing is added any more */
     struct sync_member   *members; /* during "stats cluster", by view index */
     struct survival_member *hits;  /* likewise */
@@ -43,6 +45,9 @@ const char *stats_decimal(struct stats_sink *s, int digits, double value);
 const char *stats_hex(struct stats_sink *s, uint64_t value);
 const char *stats_seconds_since(struct stats_sink *s, usec_t then);
 
+/* True if the client may see the key or the arguments of a slow command.  word may be NULL. */
+bool stats_shows_slow(const struct stats_sink *s, const char *word, struct slice key);
+
 /* Gets the node's metrics; counters count from the last "stats reset". */
 void stats_counts(struct node *n, struct metrics_sum *ret);
 /* Applies totals_show() to such counts. */
@@ -59,7 +64,8 @@ struct stats_survey *stats_survey_new(void);
 /* NULL is allowed. */
 void stats_survey_free(struct stats_survey *p);
 /* A metadump_step_fn: its last step appends the whole reply. */
-MUST_CHECK bool stats_survey_step(struct worker *w, uint64_t *ticket, bool *ret_done);
+MUST_CHECK bool stats_survey_step(struct worker *w, const struct tenant *tenant, uint64_t *ticket,
+                                  bool *ret_done);
 
 /* The rows of "stats sizing". */
 void stats_sizing_emit(struct stats_sink *s);

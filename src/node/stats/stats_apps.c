@@ -71,13 +71,16 @@ slow_emit(struct stats_sink *s)
     struct app_slow all[APP_STATS_SLOW];
     unsigned count = app_stats_slow(w->node->apps, all);
 
-    for (unsigned i = 0; i < count; i++) {
+    for (unsigned i = 0, rank = 0; i < count; i++) {
         const struct app_slow *slow = &all[i];
         size_t len = w->node->settings->admin.dump_enabled ? slow->key_len : 0;
         char key[URI_TEXT_MAX(KEY_MAX) + 1];
 
+        if (!stats_shows_slow(s, slow->command, slice_of(slow->key, len))) {
+            continue;
+        }
         key[uri_encode(slice_of(slow->key, len), key)] = '\0';
-        stats_set_prefix(s, "slow_%u", i);
+        stats_set_prefix(s, "slow_%u", rank++);
 #define STATS_ROWS ROWS_OF_APP_SLOW
 #include "node/stats/stats_rows.def"
     }

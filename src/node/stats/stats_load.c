@@ -15,12 +15,15 @@ stats_hotkeys_emit(struct stats_sink *s)
     struct heavy_hitters_list list;
 
     s->failed = !hotkeys_list(s->worker->node, s->worker->now, &list) || s->failed;
-    for (unsigned i = 0; i < list.count; i++) {
+    for (unsigned i = 0, rank = 0; i < list.count; i++) {
         const struct heavy_hitters_row *row = &list.row[i];
         char key[URI_TEXT_MAX(KEY_MAX) + 1];
 
+        if (!tenant_reads(s->tenant, slice_of(row->name, row->len))) {
+            continue;
+        }
         key[uri_encode(slice_of(row->name, row->len), key)] = '\0';
-        stats_set_prefix(s, "%u", i);
+        stats_set_prefix(s, "%u", rank++);
 #define STATS_ROWS ROWS_OF_HOTKEY
 #include "node/stats/stats_rows.def"
     }
@@ -39,6 +42,20 @@ stats_clients_emit(struct stats_sink *s)
 #define STATS_ROWS ROWS_OF_CLIENT
 #include "node/stats/stats_rows.def"
     }
+}
+
+bool
+stats_shows_slow(const struct stats_sink *s, const char *word, struct slice key)
+{
+    if (!s->tenant || key.len == 0) {
+        return true;
+    }
+    for (enum op op = 0; word && op < OPS; op++) {
+        if (op_word(op) && strcmp(op_word(op), word) == 0) {
+            return op_has(op, CMD_KEY) && tenant_reads(s->tenant, key);
+        }
+    }
+    return false;
 }
 
 static void
@@ -64,8 +81,10 @@ stats_slow_emit(struct stats_sink *s)
 
 #define STATS_ROWS ROWS_OF_SLOW
 #include "node/stats/stats_rows.def"
-    for (unsigned i = 0; i < count; i++) {
-        stats_set_prefix(s, "%u", i);
-        slow_emit(s, &note[i]);
+    for (unsigned i = 0, rank = 0; i < count; i++) {
+        if (stats_shows_slow(s, op_word(note[i].op), slice_of(note[i].key, note[i].key_len))) {
+            stats_set_prefix(s, "%u", rank++);
+            slow_emit(s, &note[i]);
+        }
     }
 }

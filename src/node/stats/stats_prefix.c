@@ -2,6 +2,8 @@
 #include "base/hash.h"
 #include "base/spin.h"
 #include "encoding/uri.h"
+#include "node/core/node.h"
+#include "node/core/tenant.h"
 #include "types/limits.h"
 
 #include <assert.h>
@@ -165,8 +167,19 @@ name_add(struct buf *out, struct slice name)
     return buf_add(out, name.ptr, name.len);
 }
 
+/* A name lacks its delimiter, which the prefix of a pool may have. */
+static bool
+name_is_shown(const struct tenant *tenant, struct slice name)
+{
+    char key[KEY_MAX + 1];
+
+    memcpy(key, name.ptr, name.len);
+    key[name.len] = tenant->node->settings->admin.detail_prefix[0];
+    return tenant_reads(tenant, slice_of(key, name.len + 1));
+}
+
 bool
-stats_prefix_print(struct stats_prefix *p, struct buf *out)
+stats_prefix_print(struct stats_prefix *p, const struct tenant *tenant, struct buf *out)
 {
     struct prefix_copy copy[COPY_MAX];
     const struct prefix *after = NULL;
@@ -180,6 +193,9 @@ stats_prefix_print(struct stats_prefix *p, struct buf *out)
         for (unsigned i = 0; i < count && ok; i++) {
             const uint64_t *n = copy[i].count;
 
+            if (tenant && !name_is_shown(tenant, slice_of(copy[i].name, copy[i].len))) {
+                continue;
+            }
             ok = buf_add(out, "PREFIX ", 7) && name_add(out, slice_of(copy[i].name, copy[i].len)) &&
                  buf_printf(out, " get %llu hit %llu set %llu del %llu\r\n",
                             (unsigned long long)n[STATS_PREFIX_GET],

@@ -21,6 +21,7 @@ enum stats_prefix_event {
 };
 
 struct stats_prefix;
+struct tenant;
 
 /* Returns NULL if out of memory.  The caller owns the result. */
 struct stats_prefix *stats_prefix_new(void);
@@ -36,4 +37,5 @@ void stats_prefix_clear(struct stats_prefix *p);
  * Appends "PREFIX name get n hit n set n del n\r\n" for each, the oldest first.  False: no
  * memory.
  */
-MUST_CHECK bool stats_prefix_print(struct stats_prefix *p, struct buf *out);
+MUST_CHECK bool stats_prefix_print(struct stats_prefix *p, const struct tenant *tenant,
+                                   struct buf *out);

@@ -7,6 +7,8 @@
  *
  * A key counts as distinct at its primary, so the replies of all nodes add up.
  */
+#include "encoding/stat_rows.h"
+#include "encoding/tokenize.h"
 #include "encoding/uri.h"
 #include "node/stats/miss_causes.h"
 #include "node/stats/prefix_traffic.h"
@@ -166,6 +168,45 @@ survey_end(struct stats_survey *p, struct worker *w)
     return ok;
 }
 
+/* True if the tenant may read each key of a row "largest". */
+static bool
+largest_is_shown(const struct tenant *tenant, struct slice pairs)
+{
+    while (token_next(&pairs).len > 0) {
+        if (!tenant_reads_encoded(tenant, token_next(&pairs))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Copies the shared reply without the prefixes of others.  Returns false if out of memory. */
+static bool
+reply_copy_for(const struct tenant *tenant, struct slice rows, struct buf *out)
+{
+    struct slice name;
+    struct slice value;
+    unsigned shown = 0;
+    bool is_shown = true;
+    bool ok = true;
+
+    while (ok && stat_rows_next(&rows, &name, &value)) {
+        const char *colon = memchr(name.ptr, ':', name.len);
+
+        name = slice_from(name, colon ? (size_t)(colon - name.ptr) : 0);
+        if (slice_is(name, ":prefix")) {
+            is_shown = tenant_reads_encoded(tenant, value);
+            shown += is_shown;
+        } else if (slice_is(name, ":largest") && !largest_is_shown(tenant, value)) {
+            value = SLICE("-");
+        }
+        ok = !is_shown ||
+             (buf_add(out, "STAT ", 5) && (!colon || buf_printf(out, "%u", shown - 1)) &&
+              buf_printf(out, "%.*s %.*s\r\n", (int)name.len, name.ptr, (int)value.len, value.ptr));
+    }
+    return ok && buf_add(out, "END\r\n", 5);
+}
+
 /* -- sharing ----------------------------------------------------------------------------------- */
 
 static struct survey_marks
@@ -217,7 +258,7 @@ survey_advance(struct stats_survey *p, struct worker *w)
 }
 
 bool
-stats_survey_step(struct worker *w, uint64_t *ticket, bool *ret_done)
+stats_survey_step(struct worker *w, const struct tenant *tenant, uint64_t *ticket, bool *ret_done)
 {
     struct stats_survey *p = w->node->stats_survey;
     bool ok = true;
@@ -233,7 +274,8 @@ stats_survey_step(struct worker *w, uint64_t *ticket, bool *ret_done)
         ok = survey_advance(p, w);
     }
     if (ok && p->ended >= *ticket) {
-        ok = buf_add(&w->blob, p->reply.ptr, p->reply.len);
+        ok = tenant ? reply_copy_for(tenant, slice_of(p->reply.ptr, p->reply.len), &w->blob)
+                    : buf_add(&w->blob, p->reply.ptr, p->reply.len);
         *ret_done = true;
     }
     spin_unlock(&p->lock);

@@ -1,6 +1,8 @@
 #include "node/stats/watch.h"
 #include "base/spin.h"
+#include "encoding/tokenize.h"
 #include "encoding/uri.h"
+#include "node/core/tenant.h"
 #include "node/core/worker.h"
 #include "store/store.h"
 #include "store/store_admin.h"
@@ -20,6 +22,7 @@
 
 struct watcher {
     struct watches *all;
+    struct tenant  *tenant; /* or NULL; used under the lock */
     bool            is_log; /* watches_add_log() made it */
     unsigned        streams, worker;
     size_t          size;
@@ -173,13 +176,15 @@ watcher_enter(struct watcher *w)
 }
 
 enum watch_added
-watches_add(struct watches *all, unsigned streams, unsigned worker, struct watcher **ret)
+watches_add(struct watches *all, unsigned streams, unsigned worker, struct tenant *tenant,
+            struct watcher **ret)
 {
     struct watcher *w = watcher_new(all, streams, worker);
 
     if (!w) {
         return WATCH_FAILED;
     }
+    w->tenant = tenant;
     if (!watcher_enter(w)) {
         free(w);
         return WATCH_TOO_MANY;
@@ -344,6 +349,24 @@ lock_soon(struct spin *lock)
     return false;
 }
 
+/* Takes the key from the text, because a gateway has only that of its nodes' lines. */
+static bool
+watcher_may_see_locked(struct watcher *w, unsigned stream, struct slice line)
+{
+    const struct tenant *tenant = tenant_follow(w->tenant);
+
+    if (!tenant || (stream & WATCH_FOR_TENANTS) == 0) {
+        return !tenant;
+    }
+    for (struct slice word; (word = token_next(&line)).len > 0;) {
+        if (word.len > 4 && memcmp(word.ptr, "key=", 4) == 0) {
+            word = slice_from(word, 4);
+            return !slice_is(word, WATCH_HIDDEN_KEY) && tenant_reads_encoded(tenant, word);
+        }
+    }
+    return true;
+}
+
 /* Sends a line to the watchers of the stream in a set of workers. */
 static void
 line_put(const struct watch_from *f, unsigned stream, uint64_t workers, const char *line, size_t n)
@@ -356,7 +379,8 @@ line_put(const struct watch_from *f, unsigned stream, uint64_t workers, const ch
         return;
     }
     for (unsigned i = 0; i < all->count; i++) {
-        if ((all->watcher[i]->streams & stream) && (workers >> all->watcher[i]->worker & 1)) {
+        if ((all->watcher[i]->streams & stream) && (workers >> all->watcher[i]->worker & 1) &&
+            watcher_may_see_locked(all->watcher[i], stream, slice_of(line, n))) {
             bool put = watcher_put(all->watcher[i], line, n);
 
             sent += put;

@@ -25,6 +25,7 @@
 struct conn_addr;
 struct store;
 struct store_ctx;
+struct tenant;
 struct watcher;
 struct watches;
 
@@ -44,6 +45,9 @@ enum watch_stream {
 #define WATCH_HIDDEN_KEY    "(hidden)" /* no encoded key has parentheses */
 /* Streams that commands never write to; watching them does not affect command execution. */
 #define WATCH_ASIDE (WATCH_CONNEVENTS | WATCH_MEMBERS)
+/* Streams that a tenant may watch.  It gets only the lines about its own keys. */
+#define WATCH_FOR_TENANTS \
+    (WATCH_ANY_EVICTIONS | WATCH_FETCHERS | WATCH_MUTATIONS | WATCH_DELETIONS | WATCH_MEMBERS)
 
 #define WATCH_MAX 20 /* watchers at once, as in memcached */
 
@@ -66,9 +70,10 @@ bool watches_want_evictions(const struct watches *all, unsigned worker);
 uint64_t watches_take_ready(struct watches *all);
 
 enum watch_added { WATCH_ADDED, WATCH_TOO_MANY, WATCH_FAILED };
-/* Adds a watcher for the worker with this index.  The caller owns the result. */
+/* Adds a watcher for the worker with this index.  The caller owns the result.  tenant may be NULL;
+ * until watcher_free(), only the watcher may use it. */
 enum watch_added watches_add(struct watches *all, unsigned streams, unsigned worker,
-                             struct watcher **ret);
+                             struct tenant *tenant, struct watcher **ret);
 /*
  * The same for the node's own log, beside the WATCH_MAX and not shown by watches_count().  NULL
  * without memory, or if there is one already.

@@ -76,13 +76,15 @@ killer_find(const struct prefix_rules *rules, struct slice key, uint64_t version
 bool
 prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t version)
 {
-    return killer_find(rules, key, version, false) != NULL;
+    return killer_find(rules, key, version, false) != NULL ||
+           prefix_scopes_find(&rules->scopes, key, version, 0) != NULL;
 }
 
 bool
 prefix_rules_kill_stored(const struct prefix_rules *rules, struct slice key, uint64_t version)
 {
-    return killer_find(rules, key, version, true) != NULL;
+    return killer_find(rules, key, version, true) != NULL ||
+           prefix_scopes_find(&rules->scopes, key, version, LOAD(rules->swept)) != NULL;
 }
 
 void
@@ -106,6 +108,9 @@ prefix_rules_count(const struct store_ctx *c, const struct item *it)
 
         if (rule != NULL) {
             rule->killed++;
+        } else {
+            prefix_scopes_count_locked(
+                prefix_scopes_find(&rules->scopes, key, version, LOAD(rules->swept)));
         }
         spin_unlock(&s->flush_lock);
     }
@@ -121,6 +126,20 @@ prefix_rules_publish_locked(struct store *s)
     STORE(s->dead_until, floor > unswept ? floor : unswept);
 }
 
+void
+prefix_rules_announce_locked(struct store *s, uint64_t version)
+{
+    struct prefix_rules *rules = &s->prefixes;
+
+    store_raise(&rules->newest, version);
+    if (version > rules->unswept_until) {
+        rules->unswept_until = version;
+    }
+    prefix_rules_publish_locked(s);
+    STORE(rules->changes, LOAD(rules->changes) + 1);
+    STORE(s->asked, true);
+}
+
 static void
 rule_copy(struct prefix_rule *to, const struct prefix_rule *from)
 {
@@ -128,6 +147,7 @@ rule_copy(struct prefix_rule *to, const struct prefix_rule *from)
     STORE(to->version, LOAD(from->version));
     to->number = from->number;
     to->killed = from->killed;
+    to->tenant = from->tenant;
     to->len = from->len;
 }
 
@@ -138,14 +158,20 @@ rule_is_superseded(const struct prefix_shard *shard, uint32_t at)
            LOAD(shard->rule[at + 1].hash) == LOAD(shard->rule[at].hash);
 }
 
-static bool
-rule_is_needed(const struct store *s, const struct prefix_shard *shard, uint32_t at)
+bool
+prefix_rules_is_needed(const struct store *s, uint64_t number, uint64_t version)
 {
     /* A standalone node needs a rule only until its sweep. */
     uint64_t horizon = s->config.tombstone_life != 0 ? LOAD(s->removals.horizon) : UINT64_MAX;
 
-    return !rule_is_superseded(shard, at) && (shard->rule[at].number > LOAD(s->prefixes.swept) ||
-                                              LOAD(shard->rule[at].version) >= horizon);
+    return number > LOAD(s->prefixes.swept) || version >= horizon;
+}
+
+static bool
+rule_is_needed(const struct store *s, const struct prefix_shard *shard, uint32_t at)
+{
+    return !rule_is_superseded(shard, at) &&
+           prefix_rules_is_needed(s, shard->rule[at].number, LOAD(shard->rule[at].version));
 }
 
 /* Gives up a rule of a full shard: the oldest, but a needed one last. Returns false if it gives up
@@ -184,6 +210,7 @@ shard_insert(struct store *s, struct prefix_shard *shard, const struct removal_n
     struct prefix_rule rule = { .hash = note->hash,
                                 .version = note->version,
                                 .number = LOAD(s->prefixes.changes) + 1,
+                                .tenant = note->touches,
                                 .len = note->scale };
 
     if (LOAD(shard->count) == PREFIX_SHARD_RULES && !shard_make_room(s, shard, note)) {
@@ -221,30 +248,25 @@ rules_add_locked(struct store *s, const struct removal_note *note)
     atomic_fetch_or(&rules->lengths[note->scale / 64], bit);
     atomic_fetch_or(&rules->unswept_lengths[note->scale / 64], bit);
     rules->late_lengths[note->scale / 64] |= bit;
-    store_raise(&rules->newest, note->version);
-    if (note->version > rules->unswept_until) {
-        rules->unswept_until = note->version;
-    }
-    prefix_rules_publish_locked(s);
-    STORE(rules->changes, LOAD(shard->number));
+    atomic_fetch_add(&rules->backlog, 1);
+    prefix_rules_announce_locked(s, note->version);
     return true;
 }
 
 bool
 prefix_rules_add(struct store *s, const struct removal_note *note)
 {
+    bool is_of_scope = removal_note_is_of_scope(note);
     bool is_new;
 
-    if (note->scale == 0 || note->scale > KEY_MAX || note->version > RECORD_VERSION_MAX / 2) {
+    if ((!is_of_scope && (note->scale == 0 || note->scale > KEY_MAX)) ||
+        note->version > RECORD_VERSION_MAX / 2) {
         return false;
     }
     store_raise(&s->removed, note->version); /* later writes get higher versions */
     spin_lock(&s->flush_lock);
-    is_new = rules_add_locked(s, note);
+    is_new = is_of_scope ? prefix_scopes_add_locked(s, note) : rules_add_locked(s, note);
     spin_unlock(&s->flush_lock);
-    if (is_new) {
-        STORE(s->asked, true);
-    }
     return is_new;
 }
 
@@ -274,18 +296,23 @@ store_delete_prefix(struct store_ctx *c, const struct removal_note *note)
 }
 
 bool
-store_has_room_for_prefix(struct store *s, struct slice prefix)
+store_has_room_for_prefix(struct store *s, struct slice prefix, uint16_t tenant)
 {
     uint64_t hash = hash_bytes(prefix.ptr, prefix.len);
     const struct prefix_shard *shard = shard_of(&s->prefixes, hash);
     unsigned needed = 0;
+    unsigned own = 0;
 
     spin_lock(&s->flush_lock);
     for (uint32_t i = 0; i < LOAD(shard->count); i++) {
-        needed += LOAD(shard->rule[i].hash) != hash && rule_is_needed(s, shard, i);
+        bool is_needed = LOAD(shard->rule[i].hash) != hash && rule_is_needed(s, shard, i);
+
+        needed += is_needed;
+        own += is_needed && shard->rule[i].tenant == tenant;
     }
     spin_unlock(&s->flush_lock);
-    return needed < PREFIX_SHARD_NEEDED;
+    return tenant == 0 ? needed < PREFIX_SHARD_NEEDED
+                       : needed < PREFIX_SHARD_TENANTS && own < PREFIX_SHARD_TENANT;
 }
 
 void
@@ -306,6 +333,9 @@ store_await_prefix(struct store *s, const struct removal_note *note)
     uint64_t number = rule != NULL ? rule->number : 0;
 
     tally.keys = rule != NULL && LOAD(rule->version) == note->version ? rule->killed : 0;
+    if (removal_note_is_of_scope(note)) {
+        number = prefix_scopes_tally_locked(s, note, &tally.keys);
+    }
     tally.is_final = number <= LOAD(rules->swept);
     spin_unlock(&s->flush_lock);
     if (!tally.is_final) {
@@ -356,10 +386,13 @@ shard_read(struct store *s, uint64_t since, uint64_t cursor, struct store_remova
 bool
 store_read_prefixes(struct store *s, uint64_t since, uint64_t *cursor, struct store_removals *ret)
 {
-    const uint64_t from = *cursor, end = UINT64_C(1) << (64 - STORE_PREFIX_CURSOR_SHIFT);
+    const uint64_t from = *cursor, end = PREFIX_RULES_CURSORS + PREFIX_SCOPES_CURSORS;
 
     for (ret->count = 0; *cursor < end && ret->count < STORE_REMOVALS_MAX;) {
-        *cursor = shard_read(s, since, *cursor, ret);
+        *cursor = *cursor < PREFIX_RULES_CURSORS
+                      ? shard_read(s, since, *cursor, ret)
+                      : PREFIX_RULES_CURSORS +
+                            prefix_scopes_read(s, since, *cursor - PREFIX_RULES_CURSORS, ret);
     }
     *cursor += *cursor == from;
     return *cursor < end;

@@ -23,6 +23,7 @@
 #include "base/clock.h"
 #include "base/slice.h"
 #include "base/spin.h"
+#include "store/replica/prefix_scopes.h"
 #include "store/store_replication.h"
 #include "types/removal_note.h"
 
@@ -30,10 +31,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PREFIX_SHARD_BITS   6
-#define PREFIX_SHARDS       (1u << PREFIX_SHARD_BITS)
-#define PREFIX_SHARD_RULES  512u
-#define PREFIX_SHARD_NEEDED 496u /* deletions that are under way find room too */
+#define PREFIX_SHARD_BITS    6
+#define PREFIX_SHARDS        (1u << PREFIX_SHARD_BITS)
+#define PREFIX_SHARD_RULES   512u
+#define PREFIX_SHARD_NEEDED  496u /* deletions that are under way find room too */
+#define PREFIX_SHARD_TENANTS 384u /* of those, for all tenants, */
+#define PREFIX_SHARD_TENANT  128u /* ... and for one */
+#define PREFIX_RULES_CURSORS (UINT64_C(1) << (64 - STORE_PREFIX_CURSOR_SHIFT))
 
 struct item;
 
@@ -41,6 +45,7 @@ struct prefix_rule {
     _Atomic uint64_t hash, version;
     uint64_t number; /* prefix_rules.changes when it was added */
     uint64_t killed; /* items that count, and that no earlier rule has killed */
+    uint16_t tenant; /* see store_has_room_for_prefix() */
     uint8_t len;
 };
 
@@ -54,6 +59,7 @@ struct prefix_shard {
 struct prefix_sweep {
     struct spin lock; /* bucket locks and flush_lock follow it */
     uint64_t covers;  /* `changes` at its start; 0: none runs */
+    uint64_t backlog; /* prefix_rules.backlog at its start */
     uint64_t cursor;
     unsigned threads;        /* that are in buckets before the cursor */
     _Atomic bool is_awaited; /* by a client */
@@ -64,17 +70,19 @@ struct prefix_rules {
     struct prefix_shard *shard;          /* PREFIX_SHARDS */
     _Atomic uint64_t newest;             /* highest version of all rules */
     _Atomic uint64_t lengths[4];         /* bit n: a prefix has n bytes */
-    _Atomic uint64_t changes;            /* rules that were added */
+    _Atomic uint64_t changes;            /* rules that were added, and changes of scopes */
     _Atomic uint64_t swept;              /* ... of which the dead items are gone */
     uint64_t unswept_until;              /* highest version of the others; 0: there are none */
     _Atomic uint64_t unswept_lengths[4]; /* their bits of `lengths`, */
     uint64_t late_lengths[4];            /* ... and of those that came during the sweep */
-    store_counts_fn *counts;             /* NULL: all keys do */
+    _Atomic uint64_t backlog; /* rules that wait for the sweep; scopes never run out by that */
+    store_counts_fn *counts;  /* NULL: all keys do */
     void *counts_arg;
+    struct prefix_scopes scopes;
     _Alignas(64) struct prefix_sweep sweep;
 };
 
-/* Takes a note of kind PREFIX. Returns false if it is malformed, or no news. Any thread. */
+/* Takes the note of a rule or a scope. Returns false if it is malformed, or no news. Any thread. */
 bool prefix_rules_add(struct store *s, const struct removal_note *note);
 /* True if a rule kills the key's record of this version. Any thread. */
 bool prefix_rules_search(const struct prefix_rules *rules, struct slice key, uint64_t version);
@@ -92,3 +100,7 @@ void prefix_rules_count(const struct store_ctx *c, const struct item *it);
 usec_t prefix_sweep_tick(struct store_ctx *c, unsigned budget);
 /* Sets store.dead_until after the flush floor has changed. flush_lock is held. */
 void prefix_rules_publish_locked(struct store *s);
+/* Counts a change that kills records up to the version, and asks for its sweep. Likewise. */
+void prefix_rules_announce_locked(struct store *s, uint64_t version);
+/* True if the change with that number is not swept yet, or a node that is away may lack it. */
+bool prefix_rules_is_needed(const struct store *s, uint64_t number, uint64_t version);

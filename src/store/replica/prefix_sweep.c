@@ -35,6 +35,7 @@ pass_end_locked(struct store *s)
 
     spin_lock(&s->flush_lock);
     atomic_store(&rules->swept, rules->sweep.covers);
+    atomic_fetch_sub(&rules->backlog, rules->sweep.backlog);
     rules->unswept_until = unswept_count(rules) == 0 ? 0 : rules->unswept_until;
     for (unsigned i = 0; i < 4; i++) {
         atomic_store(&rules->unswept_lengths[i], rules->late_lengths[i]);
@@ -58,6 +59,7 @@ buckets_claim_locked(struct store *s, unsigned budget, uint64_t *ret_cursor)
     if (sweep->covers == 0) {
         spin_lock(&s->flush_lock);
         sweep->covers = atomic_load(&s->prefixes.changes);
+        sweep->backlog = atomic_load(&s->prefixes.backlog);
         memset(s->prefixes.late_lengths, 0, sizeof s->prefixes.late_lengths);
         spin_unlock(&s->flush_lock);
     }
@@ -109,7 +111,7 @@ prefix_sweep_tick(struct store_ctx *c, unsigned budget)
     if (unswept_count(rules) == 0) {
         return INT64_MAX;
     }
-    if (unswept_count(rules) < BACKLOG && !atomic_load(&rules->sweep.is_awaited)) {
+    if (atomic_load(&rules->backlog) < BACKLOG && !atomic_load(&rules->sweep.is_awaited)) {
         return store_sweep_prefixes(c, buckets) ? PAUSE : INT64_MAX;
     }
     store_run_job(c, STORE_HELPERS_MAX, sweep_job, &buckets);

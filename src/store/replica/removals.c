@@ -361,6 +361,8 @@ removals_add(struct removals *r, const struct removal_note *note, uint64_t now)
         word_add(r, note, now);
         break;
     case REMOVAL_NOTE_PREFIX: /* prefix_rules.h has those */
+    case REMOVAL_NOTE_SCOPE_ENTRY:
+    case REMOVAL_NOTE_SCOPE_FLUSH:
     case REMOVAL_NOTE_KINDS:
         break;
     }

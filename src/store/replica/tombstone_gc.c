@@ -19,7 +19,7 @@
 #define RELEASE_MIN       16 /* seconds; a walk of the table releases a quarter of them or more */
 /* how long before this node learns of an absence the other node may have missed a write */
 #define ABSENCE_NOTICE (60 * USEC_PER_SEC)
-#define PREFIX_CURSORS (UINT64_C(1) << (64 - STORE_PREFIX_CURSOR_SHIFT))
+#define PREFIX_CURSORS (PREFIX_RULES_CURSORS + PREFIX_SCOPES_CURSORS)
 
 static uint64_t
 versions_in(usec_t time)
@@ -207,7 +207,7 @@ note_is_of_stub(struct store *s, const struct removal_note *note)
 void
 store_resume_removal(struct store *s, const struct removal_note *note, usec_t now)
 {
-    if (note->kind == REMOVAL_NOTE_PREFIX) {
+    if (removal_note_is_rule(note)) {
         (void)prefix_rules_add(s, note);
         return;
     }

@@ -6,7 +6,7 @@
 
 Test(walk_codec, step_is_read_as_written_unless_it_is_cut_or_lacks_its_prefix)
 {
-    struct walk_step step = { WALK_APPLY, true, 7, 8, 9, 10, SLICE("p") }, read;
+    struct walk_step step = { WALK_APPLY, true, 7, 8, 9, 10, SLICE("p"), false, { 0 } }, read;
     char out[WALK_CODEC_STEP_MAX];
     size_t len = walk_codec_write_step(&step, out);
 

@@ -81,7 +81,7 @@ value_judge(void *arg, const struct store_record *r, uint8_t class_id)
 static void
 note_apply(struct proof *p)
 {
-    if (p->note.kind == REMOVAL_NOTE_PREFIX) {
+    if (removal_note_is_rule(&p->note)) {
         prefix_sync_learn(p->w, &p->note);
         return;
     }

@@ -7,7 +7,7 @@ static char *
 printed(struct stats_prefix *p, struct buf *b)
 {
     b->len = 0;
-    cr_assert(stats_prefix_print(p, b));
+    cr_assert(stats_prefix_print(p, NULL, b));
     cr_assert(buf_add(b, "", 1));
     return b->ptr;
 }

@@ -186,7 +186,7 @@ steps(void)
 
     for (bool done = false; !done; count++) {
         n.worker->blob.len = 0;
-        cr_assert(stats_survey_step(n.worker, &ticket, &done));
+        cr_assert(stats_survey_step(n.worker, NULL, &ticket, &done));
     }
     return count;
 }

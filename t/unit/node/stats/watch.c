@@ -255,7 +255,7 @@ Test(watch, log_has_a_reserved_slot)
     cr_expect(eq(ptr, watches_add_log(n.node->watches, WATCH_RAWCMDS, 0), NULL));
     cr_expect(eq(u32, watches_count(n.node->watches), 0));
     cr_expect(eq(u32, watches_streams(n.node->watches), WATCH_RAWCMDS));
-    cr_expect(eq(int, watches_add(n.node->watches, WATCH_FETCHERS, 0, &client), WATCH_ADDED));
+    cr_expect(eq(int, watches_add(n.node->watches, WATCH_FETCHERS, 0, NULL, &client), WATCH_ADDED));
     cr_expect(eq(u32, watches_count(n.node->watches), 1));
     watcher_free(log);
     cr_expect(eq(u32, watches_streams(n.node->watches), WATCH_FETCHERS));

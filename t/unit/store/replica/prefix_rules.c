@@ -141,11 +141,11 @@ Test(prefix_rules, there_is_no_room_while_a_node_may_need_all_rules)
 {
     many_delete(PREFIX_SHARD_NEEDED);
     engine_settle(&e);
-    cr_expect(!store_has_room_for_prefix(e.store, SLICE("first:")));
-    cr_expect(store_has_room_for_prefix(e.store, engine_text(many[7])), "it replaces its rule");
+    cr_expect(!store_has_room_for_prefix(e.store, SLICE("first:"), 0));
+    cr_expect(store_has_room_for_prefix(e.store, engine_text(many[7]), 0), "it replaces its rule");
     engine_pass(&e, 100);
     store_none_away_at(e.store, store_version_at(e.store, e.now));
-    cr_expect(store_has_room_for_prefix(e.store, SLICE("first:")));
+    cr_expect(store_has_room_for_prefix(e.store, SLICE("first:"), 0));
 }
 
 Test(prefix_rules, rule_that_is_given_up_leaves_a_doubt_and_is_no_news_again)
@@ -204,7 +204,7 @@ Test(prefix_rules, one_prefix_that_is_deleted_again_and_again_displaces_no_neede
 
     many_delete(PREFIX_SHARD_NEEDED - 1);
     for (unsigned i = 0; i < 2 * PREFIX_SHARD_RULES; i++) {
-        cr_assert(store_has_room_for_prefix(e.store, SLICE("first:")));
+        cr_assert(store_has_room_for_prefix(e.store, SLICE("first:"), 0));
         (void)prefix_delete("first:");
     }
     old.key = engine_text(many[0]);
@@ -217,7 +217,7 @@ Test(prefix_rules, a_hundred_a_second_find_room_long_after_the_table_is_full, LO
         char prefix[32];
 
         snprintf(prefix, sizeof prefix, "p%u:", i);
-        cr_assert(store_has_room_for_prefix(e.store, engine_text(prefix)), "number %u", i);
+        cr_assert(store_has_room_for_prefix(e.store, engine_text(prefix), 0), "number %u", i);
         (void)prefix_delete(prefix);
         if (i % 100 == 0) {
             engine_pass(&e, 1);

@@ -1,0 +1,244 @@
+#include "node/session/rights.h"
+#include "encoding/tokenize.h"
+#include "node/auth/refusal.h"
+#include "node/core/conn_table.h"
+#include "node/core/route.h"
+#include "node/core/tenant.h"
+#include "proto/meta.h"
+
+#define META_WRITES (META_BIT('T') | META_BIT('N') | META_BIT('R') | META_BIT('E'))
+
+/* The open forms of the commands with CMD_TENANT_FORMS. */
+static const struct {
+    enum op op;
+    const char *first;  /* the first argument is one of these words; "": there is none */
+    const char *second; /* NULL: any */
+} open_forms[] = {
+    { OP_STATS, "", NULL },
+    { OP_STATS, "items slabs sizes conns clients metrics latency sizing compression", NULL },
+    { OP_STATS, "node local totals cluster ring peers gateways history persist flash", NULL },
+    { OP_STATS, "extstore settings hotkeys slow apps prefixes cachedump pools", NULL },
+    { OP_STATS, "detail", "dump" },
+    { OP_LRU_CRAWLER, "metadump mgdump", NULL },
+    { OP_CONFIG, "get", "cluster" },
+    { OP_CLUSTER, "where ring", NULL },
+};
+
+static bool
+word_is_among(struct slice word, const char *list)
+{
+    struct slice rest = slice_of(list, strlen(list));
+
+    do {
+        if (slice_eq(token_next(&rest), word)) {
+            return true;
+        }
+    } while (rest.len > 0);
+    return false;
+}
+
+static bool
+form_is_open(const struct command *c)
+{
+    struct words words;
+
+    words_split(c->args, &words);
+    for (size_t i = 0; i < sizeof open_forms / sizeof open_forms[0]; i++) {
+        if (open_forms[i].op == c->op && word_is_among(words.word[0], open_forms[i].first) &&
+            (!open_forms[i].second || slice_is(words.word[1], open_forms[i].second))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Also turns flush_all into the flush of the tenant's pools. */
+static bool
+keyless_admit(struct client *d, struct command *c)
+{
+    if (c->op == OP_FLUSH_ALL) {
+        c->op = OP_FLUSH_POOLS;
+        /* It may have begun before its client became a tenant. */
+        d->begun = d->begun == BEGUN_FLUSH ? BEGUN_NOTHING : d->begun;
+    }
+    if (op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c))) {
+        return true;
+    }
+    /* An operator must be able to repair a node that cannot join its cluster. */
+    return d->tenant->state == TENANT_EARLY && d->tenant->forced.len == 0 && d->row &&
+           conn_is_local(d->row) && !settings_is_gateway(d->worker->node->settings);
+}
+
+static inline enum pool_right
+right_needed(const struct command *c)
+{
+    return op_has(c->op, CMD_WRITE) || (c->op == OP_META_GET && (c->meta.has & META_WRITES) != 0)
+               ? POOL_RIGHT_WRITE
+               : POOL_RIGHT_READ;
+}
+
+/* True if the command needs no right to its key. */
+static __attribute__((cold, noinline)) bool
+key_is_exempt(const struct client *d, const struct command *c, uint16_t target)
+{
+    /* A process that starts has no key to give. Its reads miss, as for any other client. */
+    if (d->tenant->state == TENANT_EARLY && d->tenant->forced.len == 0) {
+        return target == ROUTE_NO_NODE ||
+               (target == ROUTE_HERE && (d->worker->observed & WORKER_RECOVERING) != 0);
+    }
+    return (c->op == OP_GET || c->op == OP_GETS) && slice_is(c->key, COMMAND_CLUSTER_KEY);
+}
+
+static inline bool
+key_admit(const struct client *d, struct command *c, uint16_t target)
+{
+    enum pool_right right = tenant_right_to_key(d->tenant, c->key);
+
+    if (right == POOL_RIGHT_WRITE) {
+        return true;
+    }
+    if (c->op == OP_META_GET && !meta_is_backup_read(c)) {
+        c->meta.mode = META_MODE_READER;
+    }
+    return right >= right_needed(c) || key_is_exempt(d, c, target);
+}
+
+static inline bool
+has_more_keys(const struct command *c)
+{
+    return !c->last && c->protocol == PROTO_TEXT && op_has(c->op, CMD_MULTIGET);
+}
+
+/* Returns the input after the line of a multiget, which is complete. */
+static struct slice
+line_skip(struct slice in)
+{
+    return slice_from(in, (size_t)((const char *)memchr(in.ptr, '\n', in.len) + 1 - in.ptr));
+}
+
+/* Checks the later keys of a text multiget, so that it is refused as a whole. A refused key
+ * replaces c->key. */
+static bool
+line_admit(struct tenant *t, struct command *c, const struct worker_mark *mark)
+{
+    const char *from = c->key.ptr + c->key.len;
+    struct slice rest = slice_of(from, (size_t)(line_skip(mark->in).ptr - 1 - from));
+    enum pool_right needed = right_needed(c);
+
+    rest.len -= rest.ptr[rest.len - 1] == '\r';
+    for (struct slice key; (key = token_key(&rest)).len > 0;) {
+        if (tenant_right_to_key(t, key) < needed) {
+            c->key = key;
+            return false;
+        }
+    }
+    t->is_line_admitted = true;
+    return true;
+}
+
+static inline bool
+command_admit(struct client *d, struct command *c, const struct worker_mark *mark)
+{
+    struct tenant *t = d->tenant;
+
+    if (!route_has_key(c)) {
+        return keyless_admit(d, c);
+    }
+    if (c->protocol == PROTO_TEXT && mark->parser.text.in_keys && t->is_line_admitted) {
+        return true;
+    }
+    return op_has(c->op, CMD_TENANT) && key_admit(d, c, mark->target) &&
+           (!has_more_keys(c) || t->state != TENANT_NAMED || line_admit(t, c, mark));
+}
+
+static enum reply_code
+command_count(const struct client *d, const struct command *c)
+{
+    bool is_by_key = route_has_key(c) && op_has(c->op, CMD_TENANT);
+    const char *kind = op_has(c->op, CMD_WRITE) ? "write" : "read";
+
+    return refusal_count(d, op_word(c->op) ? op_word(c->op) : kind, is_by_key ? c->key : SLICE(""));
+}
+
+/* Turns the first command of the batch into its error. Returns true if that has moved the input. */
+static __attribute__((cold, noinline)) bool
+first_refuse(struct client *d)
+{
+    struct command *c = &d->worker->batch[0];
+    struct worker_mark *mark = &d->worker->marks[0];
+    bool ends_line = has_more_keys(c);
+
+    c->error = command_count(d, c);
+    /* Libraries take an error in a binary multiget for its end, and then mix up the replies. */
+    if (c->protocol == PROTO_BINARY && c->quiet && op_has(c->op, CMD_MULTIGET)) {
+        c->error = RPL_NOTHING;
+    }
+    if (ends_line) {
+        d->in.rest = line_skip(mark->in);
+        d->parser = (union parser){ 0 };
+    }
+    c->op = OP_ERROR;
+    mark->target = ROUTE_HERE;
+    d->line_reports_error = false;
+    d->begun = BEGUN_NOTHING;
+    return ends_line;
+}
+
+unsigned
+rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
+{
+    struct worker *w = d->worker;
+    unsigned i = tenant_follow(d->tenant) ? 0 : n;
+
+    while (i < n && command_admit(d, &w->batch[i], &w->marks[i])) {
+        i++;
+    }
+    if (i == 0 && n > 0) {
+        i = 1;
+        if (first_refuse(d)) {
+            *ret_is_cut = true;
+            return i;
+        }
+    }
+    if (i < n) {
+        d->in.rest = w->marks[i].in;
+        d->parser = w->marks[i].parser;
+        *ret_is_cut = true;
+    }
+    return i;
+}
+
+enum reply_code
+rights_check_key(struct client *d, const struct command *c)
+{
+    return tenant_right_to_key(tenant_follow(d->tenant), c->key) >= right_needed(c)
+               ? RPL_OK
+               : command_count(d, c);
+}
+
+enum reply_code
+rights_check_verb(struct client *d, enum redis_verb verb)
+{
+    return verb == REDIS_VERBS || resp_row(verb)->tenants == RESP_OPEN || !tenant_follow(d->tenant)
+               ? RPL_OK
+               : refusal_count(d, resp_row(verb)->name, SLICE(""));
+}
+
+bool
+rights_allow_redis_key(void *client, enum redis_verb verb, struct slice key)
+{
+    struct client *d = client;
+    const struct tenant *t = tenant_follow(d->tenant);
+    bool writes = resp_row(verb)->access == RESP_WRITE;
+    char room[KEY_MAX];
+
+    if (!t || t->state != TENANT_NAMED || key.len == 0) {
+        return true; /* a later check has the better error */
+    }
+    key = key.len > KEY_MAX ? resp_shorten_key(key, room) : key;
+    if (tenant_right_to_key(t, key) >= (writes ? POOL_RIGHT_WRITE : POOL_RIGHT_READ)) {
+        return true;
+    }
+    (void)refusal_count(d, resp_row(verb)->name, key);
+    return false;
+}
