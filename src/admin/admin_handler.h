@@ -119,6 +119,7 @@ void admin_cluster(struct call *c);
 void admin_ring(struct call *c);
 void admin_stats(struct call *c);
 void admin_prefixes(struct call *c);
+void admin_pools(struct call *c);
 void admin_health(struct call *c);
 void admin_ready(struct call *c);
 void admin_live(struct call *c);

@@ -211,13 +211,17 @@ put_slow_nodes(struct prom *p, struct slice rows)
 
 /* -- computed statistics ----------------------------------------------------------------------- */
 
-/* True if the row's name is the key, in which "N:" stands for a slab class. */
+/* True if the row's name is the key, in which "N:" stands for a slab class, "POOL:" for a pool. */
 static bool
 key_matches(const char *key, struct slice name, struct slice *ret_class)
 {
     const char *mark = strstr(key, "N:");
     size_t at = mark ? (size_t)(mark - key) : 0, end = at;
 
+    if (strncmp(key, "POOL:", 5) == 0 && name.len > strlen(key + 4)) {
+        *ret_class = slice_of(name.ptr, name.len - strlen(key + 4));
+        return slice_is(slice_from(name, ret_class->len), key + 4);
+    }
     if (!mark || name.len < at || memcmp(name.ptr, key, at) != 0) {
         return !mark && slice_is(name, key);
     }
@@ -229,18 +233,20 @@ key_matches(const char *key, struct slice name, struct slice *ret_class)
 }
 
 /*
- * Writes a sample, unless the value is unknown. The label value "N" becomes the slab class. "NAME"
- * becomes the key's value, and the sample is then 1.
+ * Writes a sample, unless the value is unknown. The label value "N" or "POOL" becomes class_id.
+ * "NAME" becomes the key's value, and the sample is then 1.
  */
 static void
 put_export(struct prom *p, const char *metric, struct slice class_id, struct slice value)
 {
     const char *by_class = strstr(metric, "\"N\"}"), *by_name = strstr(metric, "\"NAME\"}");
-    const char *quote = by_class ? by_class : by_name;
+    const char *quote = by_class ? by_class : by_name ? by_name : strstr(metric, "\"POOL\"}");
 
+    if (!by_name) {
+        value = slice_is(value, "yes") ? SLICE("1") : slice_is(value, "no") ? SLICE("0") : value;
+    }
     if (!quote) {
-        sample(p, slice_of(metric, strlen(metric)),
-               slice_is(value, "yes") ? SLICE("1") : slice_is(value, "no") ? SLICE("0") : value);
+        sample(p, slice_of(metric, strlen(metric)), value);
     } else if (by_name ? value.len > 0 && !slice_is(value, "-") : json_valid_number(value)) {
         add_text(p, "magpie_");
         add(p, slice_of(metric, (size_t)(quote + 1 - metric)));
@@ -506,6 +512,21 @@ put_apps(struct prom *p, struct call *c, struct slice cluster)
     buf_free(&rows);
 }
 
+/* Likewise for "stats pools". */
+static void
+put_pools(struct prom *p, struct call *c, struct slice cluster)
+{
+    struct buf rows = { 0 };
+
+    if (!admin_row_equals(cluster, "gateway", "yes")) {
+        admin_ask_optional(c, "stats pools", &rows);
+    }
+    if (rows.len > 0 && !admin_row_equals(slice_of_buf(&rows), "pools", "0")) {
+        put_exports(p, "stats pools", slice_of_buf(&rows));
+    }
+    buf_free(&rows);
+}
+
 void
 admin_metrics(struct call *c)
 {
@@ -546,6 +567,7 @@ admin_metrics(struct call *c)
         }
         put_apps(&p, c, slice_of_buf(&cluster));
         put_prefixes(&p, c);
+        put_pools(&p, c, slice_of_buf(&cluster));
         if (p.open) {
             add_text(&p, "# EOF\n");
         }

@@ -124,8 +124,8 @@ const struct admin_route admin_routes[] = {
       .help = "Returns the output of \"stats\".",
       .query = { { "of",
                    "apps, clients, cluster, compression, conns, flash, gateways, history, hotkeys, "
-                   "items, latency, local, metrics, peers, persist, prefixes, ring, settings, "
-                   "sizes, sizing, slabs, slow or totals; default: general statistics." },
+                   "items, latency, local, metrics, peers, persist, pools, prefixes, ring, "
+                   "settings, sizes, sizing, slabs, slow or totals; default: general statistics." },
                  { "node", "A node's name or ID, or all." },
                  { "since", "With of=history: omits what precedes this Unix time." } } },
     { .method = "GET",
@@ -135,6 +135,12 @@ const struct admin_route admin_routes[] = {
       .answer = JSON_TYPE,
       .help = "Returns the cluster's keys, memory and traffic by key prefix, estimated from "
               "samples. missing lists the nodes that the prefixes do not cover." },
+    { .method = "GET",
+      .path = "/pools",
+      .run = admin_pools,
+      .answer = JSON_TYPE,
+      .help = "Returns the options and the counts of each pool, added up over the nodes. missing "
+              "lists the nodes that the sums lack." },
     { .method = "GET",
       .path = "/health",
       .open = true,

@@ -47,11 +47,11 @@ lines_chomp(struct slice text)
     return len > 0 && text.ptr[len - 1] == '\r' ? slice_of(text.ptr, len - 1) : text;
 }
 
-/* Returns the length of the blank at the start of text, or 0. */
-static size_t
-blank_len(struct slice text)
+size_t
+lines_blank_len(struct slice text)
 {
-    if (text.len > 0 && text.ptr[0] != '\0' && strchr(" \t\r\n", text.ptr[0]) != NULL) {
+    if (text.len > 0 &&
+        (text.ptr[0] == ' ' || text.ptr[0] == '\t' || text.ptr[0] == '\r' || text.ptr[0] == '\n')) {
         return 1;
     }
     return text_starts(text, SLICE("\xc2\xa0")) ? 2 : 0;
@@ -62,11 +62,11 @@ lines_trim(struct slice text)
 {
     size_t end = 0;
 
-    while (blank_len(text) > 0) {
-        text = slice_from(text, blank_len(text));
+    while (lines_blank_len(text) > 0) {
+        text = slice_from(text, lines_blank_len(text));
     }
     for (size_t at = 0, blank; at<text.len; at += blank> 0 ? blank : 1) {
-        blank = blank_len(slice_from(text, at));
+        blank = lines_blank_len(slice_from(text, at));
         end = blank > 0 ? end : at + 1;
     }
     return slice_of(text.ptr, end);

@@ -16,3 +16,5 @@ struct slice lines_take(struct slice *text);
 struct slice lines_chomp(struct slice text);
 /* Removes outer blanks, including the no-break spaces of text that is pasted from a web page. */
 struct slice lines_trim(struct slice text);
+/* Returns the length of such a blank at the start of text, or 0. */
+size_t lines_blank_len(struct slice text);

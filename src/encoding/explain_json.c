@@ -22,6 +22,8 @@ explain_json_put(struct json *j, struct slice key, struct slice rows)
     for (struct slice rest = rows; stat_rows_next(&rest, &name, &value);) {
         if (slice_is(name, "node_name") && !slice_is(value, "-")) {
             json_put_string(j, "node_name", value);
+        } else if (slice_is(name, "pool")) {
+            json_put_string(j, "pool", value);
         } else if (replica_member(name).len == 0) {
             stat_json_put_row(j, name, value);
         }

@@ -66,15 +66,16 @@ word_show(struct slice word, char out[SHOWN_MAX])
 static struct slice
 word_take(struct slice *line)
 {
-    struct slice rest = lines_trim(*line);
     size_t len = 0;
 
-    while (len < rest.len && rest.ptr[0] != '#' &&
-           lines_trim(slice_from(rest, len)).ptr == rest.ptr + len) {
+    while (lines_blank_len(*line) > 0) {
+        *line = slice_from(*line, lines_blank_len(*line));
+    }
+    while (len < line->len && line->ptr[0] != '#' && lines_blank_len(slice_from(*line, len)) == 0) {
         len++;
     }
-    *line = slice_from(rest, len);
-    return slice_of(rest.ptr, len);
+    *line = slice_from(*line, len);
+    return slice_of(line->ptr - len, len);
 }
 
 /* Consumes the text up to a separator, and that too. */
@@ -98,7 +99,7 @@ bytes_decode(struct parser *p, enum option option, struct slice word, struct sli
     for (size_t i = 0; i < word.len; i++) {
         unsigned char c = (unsigned char)word.ptr[i];
 
-        if (c <= ' ' || c > '~' || strchr("\"',*", c) != NULL) {
+        if (pools_print_encodes(c) && c != '%') {
             error_add(p, "%s: %s; write that byte as %%%02X", name,
                       c == ','              ? "repeat the option for each prefix"
                       : c == '*'            ? "there are no wildcards"
@@ -394,6 +395,30 @@ line_parse(struct parser *p, struct slice line)
     pool_end(p, pool);
 }
 
+/* Refuses a rule that would silently take keys away from the users or the reserve of a pool. */
+static void
+rule_check_nested(struct parser *p, struct slice bytes)
+{
+    const struct pools *t = p->table;
+    const struct pool *outer = NULL;
+    char shown[SHOWN_MAX];
+
+    for (size_t len = bytes.len - 1; outer == NULL && len > 0; len--) {
+        outer = prefix_owner(t, slice_of(bytes.ptr, len));
+    }
+    outer = outer != NULL ? outer : &t->pool[POOLS_DEFAULT];
+    bool loses = outer->reserve.share > 0 || outer->reserve.bytes > 0;
+
+    for (unsigned i = 0; i < t->tenant_count; i++) {
+        loses |= t->tenant[i].right[outer - t->pool] != POOL_RIGHT_NONE;
+    }
+    if (loses) {
+        p->line = outer->line;
+        error_add(p, "write_levels would take \"%s\" out of pool %s; make that prefix a pool here",
+                  word_show(bytes, shown), outer->name);
+    }
+}
+
 /* A rule may repeat what the file says, so that it can move there without a gap. */
 static void
 rules_add(struct parser *p, const char *rules)
@@ -410,6 +435,7 @@ rules_add(struct parser *p, const char *rules)
                                 : NULL;
 
         if (pool != NULL) {
+            rule_check_nested(p, bytes);
             pool->has_level = true;
             pool->level = level;
             t->prefix[t->prefix_count++] =

@@ -1,15 +1,17 @@
 #include "settings/pools_print.h"
+#include "encoding/uri.h"
 
 bool
 pools_print_word(struct slice bytes, struct buf *out)
 {
-    bool ok = true;
+    bool ok = buf_reserve(out, URI_TEXT_MAX(bytes.len));
 
     for (size_t i = 0; ok && i < bytes.len; i++) {
-        unsigned char c = (unsigned char)bytes.ptr[i];
-
-        ok = c <= ' ' || c > '~' || strchr("\"',*%", c) != NULL ? buf_printf(out, "%%%02X", c)
-                                                                : buf_add(out, &c, 1);
+        if (pools_print_encodes((unsigned char)bytes.ptr[i])) {
+            out->len += uri_encode(slice_of(bytes.ptr + i, 1), out->ptr + out->len);
+        } else {
+            out->ptr[out->len++] = bytes.ptr[i];
+        }
     }
     return ok;
 }

@@ -9,6 +9,13 @@
 #include "base/buf.h"
 #include "types/pools.h"
 
+/* True if a prefix or a user's name has this byte as %XX. */
+static inline bool
+pools_print_encodes(unsigned char c)
+{
+    return c <= ' ' || c > '~' || c == '%' || c == '"' || c == '\'' || c == ',' || c == '*';
+}
+
 /* Prints a prefix or a user's name. */
 MUST_CHECK bool pools_print_word(struct slice bytes, struct buf *out);
 /* Prints the options of one pool, each after a blank. */

@@ -24,6 +24,7 @@
 #include <string.h>
 #include <valgrind/callgrind.h>
 
+#define POOLS    100
 #define KEYS     5000
 #define OPS      9600 /* a multiple of every depth */
 #define WARM     2    /* times as many that are not counted */
@@ -97,6 +98,17 @@ want_any(struct script *s, size_t n)
 
 /* -- the commands: each writes a request for one key, and its answer ------------------------ */
 
+static bool has_pools;
+
+/* Prefixes have 6 to 14 bytes. */
+static int
+prefix_of(char *ret, unsigned pool)
+{
+    static const char *const kind[] = { "img", "user", "session", "page_caches" };
+
+    return snprintf(ret, KEY, "%s%02u:", kind[pool % 4], pool);
+}
+
 static void
 key_of(char *ret, unsigned key)
 {
@@ -104,6 +116,7 @@ key_of(char *ret, unsigned key)
 
     snprintf(text, sizeof text, "key:%0*u", KEY - 4, key);
     memcpy(ret, text, KEY);
+    memcpy(ret, text, has_pools ? (size_t)prefix_of(text, key % POOLS) : 0);
 }
 
 static void
@@ -361,6 +374,7 @@ struct workload {
     usec_t pause;                                                 /* before it begins */
     /* the node has a write-ahead log */
     bool log;
+    bool pools; /* the keys are spread over POOLS pools */
 };
 
 static const struct workload workloads[] = {
@@ -387,6 +401,12 @@ static const struct workload workloads[] = {
     { "set-4k", KEYS / 10, 4 << 10, 1, OPS / 8, PICK_ANY, .ask = ask_set },
     { "set-512k", 20, 512 << 10, 1, 10, PICK_ANY, .ask = ask_set },
     { "set-d32", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_set },
+    { "get-pools", KEYS, VALUE, 1, OPS, PICK_ANY, .ask = ask_get, .pools = true },
+    { "set-pools", KEYS, VALUE, 1, OPS, PICK_ANY, .ask = ask_set, .pools = true },
+    { "get-d32-pools", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_get, .pools = true },
+    { "set-d32-pools", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_set, .pools = true },
+    { "set-evict-pools", ROUNDS * OPS, VALUE, 1, OPS, PICK_NEW, .ask = ask_set,
+      .memory = "memory_limit=2m", .pools = true },
     { "get-d32-log", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_get, .log = true },
     { "set-d32-log", KEYS, VALUE, DEPTH, OPS, PICK_ANY, .ask = ask_set, .log = true },
     { "set-evict-log", ROUNDS * OPS, VALUE, 1, OPS, PICK_NEW, .ask = ask_set,
@@ -607,6 +627,25 @@ samplers_warm_up(struct worker *w)
     }
 }
 
+/* Each pool has a reserve and a max, and its use lies between them. */
+static void
+pools_give(struct node *n)
+{
+    struct buf text = { 0 };
+    char prefix[KEY];
+
+    for (unsigned i = 0; i < POOLS; i++) {
+        (void)prefix_of(prefix, i);
+        need(buf_printf(&text, "p%u prefix=%s reserve=0.3%% max=5%%\n", i, prefix), "no memory");
+    }
+    add(&text, "", 1);
+    need(!settings_set_pools(node_config_begin(n), text.ptr, NULL) &&
+             !node_config_commit(n, NULL, NULL),
+         "no pools");
+    node_config_end(n);
+    buf_free(&text);
+}
+
 static void
 run(const struct workload *w)
 {
@@ -620,6 +659,10 @@ run(const struct workload *w)
         drive_node_init_log(&n, options, false);
     } else {
         drive_node_init(&n, options);
+    }
+    has_pools = w->pools;
+    if (has_pools) {
+        pools_give(n.node);
     }
     script_write_fill(&fill, w);
     script_write(&script, w);

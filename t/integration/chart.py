@@ -80,6 +80,7 @@ SAMPLES = {
     "persistentVolumeClaimRetentionPolicy.whenScaled": "Delete",
     "podAntiAffinityPreset": "hard",
     "podSecurityContext": {"enabled": False},
+    "pools": {"a": {"prefixes": ["a:"]}},
     "readinessProbe.enabled": False,
     "replicas": 3,
     "resources": {"limits": {"cpu": 2}},

@@ -48,6 +48,11 @@ resources:
 # Units are those of Kubernetes: 1G is 953Mi.  magpied's m, g and t mean Mi, Gi and Ti.
 memoryLimit: auto
 
+# Pools by name; see doc/pools.md.  Only the first pool restarts the pods.  For example:
+#   sessions: {prefixes: ["session:"], level: all, reserve: 20%, users: [shop]}
+#   thumbs: {prefixes: [img_, thumb_], max: 2Gi, users: [media], readers: [shop], near: 1s}
+pools: {}
+
 # Arguments of magpied, such as [--max-connections=4096, --write-level=all]; see doc/settings.md.
 extraArgs: []
 # Variables of magpied, as in a container's "env".
@@ -131,6 +136,8 @@ auth:
   existingSecretPasswordKey: password
   # As existingSecret, with the key memcached-password.
   existingPasswordSecret: ""
+  # A Secret with the key "users", which has a line NAME:PASSWORD for each user of the pools.
+  tenantsSecret: ""
 
 # Require TLS from clients, also for HTTP.
 tls:

@@ -9,6 +9,7 @@
 //   good
 
 import { largestPrefix, memoryAdvice } from "./advice.js";
+import { poolFindings } from "./neighbours.js";
 import { crowded, delayed } from "./apps.js";
 import { DEVICES, flashOf, LIMITS } from "./flash.js";
 import { clock, count, many, percent, printable, roughly, seconds, usec } from "./format.js";
@@ -547,6 +548,7 @@ const CHECKS = [
     suspects,
     versions,
     fragile,
+    poolFindings,
     evicting,
 ];
 

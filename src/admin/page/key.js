@@ -50,7 +50,8 @@ async function lookUp(key) {
     const query = `?key=${encodeURIComponent(key)}`;
     const isAlone = document.body.classList.contains("alone");
     const why = await ask(`explain${query}`).catch(() => null);
-    const lines = [why?.summary, why?.placement].filter(Boolean).map(sentence);
+    const pool = why?.pool && `pool ${why.pool}`;
+    const lines = [why?.summary, why?.placement, pool].filter(Boolean).map(sentence);
     const nodes = isAlone ? [] : await ask(`where${query}`).then(nodeFacts, () => []);
     try {
         const item = await ask(`get${query}&peek=1`);

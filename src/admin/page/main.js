@@ -15,6 +15,7 @@ import { Members } from "./members.js";
 import { ratesOf, sum } from "./rates.js";
 import { Ring } from "./ring.js";
 import { Sampler } from "./sample.js";
+import { Pools } from "./pools.js";
 import { Usage } from "./usage.js";
 import { tell } from "./verdict.js";
 
@@ -27,6 +28,7 @@ const members = new Members(byId("members"));
 const ring = new Ring(byId("ring"));
 const gateways = new Gateways();
 const usage = new Usage();
+const pools = new Pools();
 const lists = new Lists();
 const events = new Events();
 
@@ -68,6 +70,7 @@ function show(view) {
     say(byId("ring-note"), view.ring?.changing ? "changing" : "");
     gateways.show(view);
     usage.show(view);
+    pools.show(view);
     lists.show(view);
     events.show(view);
 }

@@ -47,6 +47,7 @@ export class Sampler {
     #gateway = null; // the page's own, while no node reports for it
     #sizing = null;
     #usage = null;
+    #pools = null;
     #usageDue = 0;
 
     // Looks at the whole cluster once.  Throws if the node that serves the page does not answer.
@@ -83,6 +84,7 @@ export class Sampler {
             gateway: this.#gateway,
             sizing: this.#sizing,
             usage: this.#usage,
+            pools: this.#pools,
             history: this.#history,
             nodes: [...this.#nodes.values()],
             superseded: cluster.members.filter((member) => member.superseded),
@@ -130,7 +132,9 @@ export class Sampler {
     async #lookAtUsage() {
         const start = performance.now();
         this.#usageDue = Infinity;
-        this.#usage = await ask("prefixes").catch(() => null);
+        [this.#usage, this.#pools] = await Promise.all(
+            ["prefixes", "pools"].map((path) => ask(path).catch(() => null)),
+        );
         this.#usageDue = start + Math.max(USAGE_EVERY, 10 * (performance.now() - start));
     }
 

@@ -10,6 +10,7 @@
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "ctl/commands/config_convert.h"
+#include "ctl/commands/pools_check.h"
 #include "net/listen_addr.h"
 #include "settings/settings.h"
 #include <errno.h>
@@ -20,6 +21,7 @@
 static const struct text_table_column columns[] = {
     { "LINE", "line", .kind = TEXT_TABLE_NUMBER },
     { "ERROR", "error", .kind = TEXT_TABLE_TEXT },
+    { "FILE", "file", .kind = TEXT_TABLE_TEXT },
 };
 
 static const struct text_table_column warning_columns[] = { { "WARNING", "warning",
@@ -42,9 +44,44 @@ file_read(const char *path, struct buf *ret, struct err_detail *d)
     return e;
 }
 
+/* line 0: the error concerns the whole file. */
+static void
+wrong_add(struct text_table *wrong, const char *path, unsigned line, const struct err_detail *why)
+{
+    text_table_addf(wrong, "%.0u", line);
+    text_table_add(wrong, slice_of(why->text, strlen(why->text)));
+    text_table_add(wrong, slice_of(path, strlen(path)));
+}
+
+/* Checks the pools that the settings of the file at path name. */
+static void
+pools_check(const struct settings *s, const char *path, struct text_table *wrong,
+            struct text_table *warnings)
+{
+    struct pools_check check = { .path = s->cluster.pools_file, .wrong = wrong };
+    struct buf text = { 0 }, users = { 0 };
+    struct err_detail why;
+
+    if (s->auth.auth_file[0] != '\0' && file_read(s->auth.auth_file, &users, &why)) {
+        text_table_add(warnings, SLICE("auth_file cannot be read, so users are not checked"));
+    }
+    if (file_read(check.path, &text, &why)) {
+        wrong_add(wrong, path, 0, &why);
+    } else {
+        check.text = stat_query_of(&text);
+        check.users = stat_query_of(&users);
+        if (pools_check_run(&check, s) > 0 && s->auth.auth_file[0] == '\0') {
+            text_table_add(warnings, SLICE("without auth_file, the pools' users are not checked"));
+        }
+    }
+    buf_free(&text);
+    buf_free(&users);
+}
+
 /* Checks each line and, if all are valid, the combination of settings. */
 static void
-text_check(struct slice text, struct text_table *wrong, struct text_table *warnings)
+text_check(const char *path, struct slice text, struct text_table *wrong,
+           struct text_table *warnings)
 {
     static struct settings s; /* too large for the stack */
     struct err_detail why;
@@ -52,20 +89,26 @@ text_check(struct slice text, struct text_table *wrong, struct text_table *warni
 
     settings_defaults(&s);
     if (lines_begin(&text, &why)) {
-        text_table_add(wrong, SLICE(""));
-        text_table_add(wrong, slice_of(why.text, strlen(why.text)));
+        wrong_add(wrong, path, 0, &why);
+        return;
+    }
+    if (pools_check_recognizes(text)) {
+        if (pools_check_run(&(struct pools_check){ path, text, SLICE(""), wrong }, &s) > 0) {
+            text_table_add(warnings, SLICE("to check the users too, name the configuration file"));
+        }
         return;
     }
     for (unsigned line = 1; text.len > 0; line++) {
         if (settings_parse_line(&s, lines_take(&text), &why)) {
-            text_table_addf(wrong, "%u", line);
-            text_table_add(wrong, slice_of(why.text, strlen(why.text)));
+            wrong_add(wrong, path, line, &why);
         }
     }
     if (wrong->cells == 0 && (settings_check(&s, &why) || settings_refuse(&s, &why) ||
                               listen_addr_check(s.net.listen, &why))) {
-        text_table_add(wrong, SLICE(""));
-        text_table_add(wrong, slice_of(why.text, strlen(why.text)));
+        wrong_add(wrong, path, 0, &why);
+    }
+    if (s.cluster.pools_file[0] != '\0') {
+        pools_check(&s, path, wrong, warnings);
     }
     for (unsigned i = 0; wrong->cells == 0 && (warning = settings_warning(&s, i)) != NULL; i++) {
         text_table_add(warnings, slice_of(warning, strlen(warning)));
@@ -78,11 +121,11 @@ wrong_print(const char *path, const struct text_table *wrong, const struct text_
 {
     const char *cell = wrong->text.ptr;
 
-    for (size_t i = 0; i < wrong->cells; i += 2) {
-        const char *what = cell + strlen(cell) + 1;
+    for (size_t i = 0; i + 3 <= wrong->cells; i += 3) {
+        const char *what = cell + strlen(cell) + 1, *file = what + strlen(what) + 1;
 
-        fprintf(stderr, "%s:%s%s %s\n", path, cell, *cell != '\0' ? ":" : "", what);
-        cell = what + strlen(what) + 1;
+        fprintf(stderr, "%s:%s%s %s\n", file, cell, *cell != '\0' ? ":" : "", what);
+        cell = file + strlen(file) + 1;
     }
     cell = warnings->text.ptr;
     for (size_t i = 0; i < warnings->cells; i++) {
@@ -141,7 +184,7 @@ file_check(const struct subcommand_call *c, enum subcommand_exit *ret, struct er
 
     e = file_read(c->argv[1], &text, d);
     if (!e) {
-        text_check(stat_query_of(&text), &wrong, &warnings);
+        text_check(c->argv[1], stat_query_of(&text), &wrong, &warnings);
         *ret = wrong.cells > 0 ? SUBCOMMAND_NO : SUBCOMMAND_OK;
         if ((c->given & SUBCOMMAND_JSON) != 0) {
             output_begin(&s);

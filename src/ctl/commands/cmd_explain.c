@@ -75,6 +75,10 @@ cmd_explain_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     } else if (!e) {
         row_print(&rows, "summary");
         row_print(&rows, "placement");
+        if (stat_rows_find(stat_query_of(&rows), "pool").len > 0) {
+            output_plain(SLICE("pool "));
+            row_print(&rows, "pool");
+        }
     }
     buf_free(&decoded);
     buf_free(&rows);

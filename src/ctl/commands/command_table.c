@@ -89,6 +89,8 @@ const struct subcommand command_table_rows[] = {
       cmd_stats_run },
     { "prefixes", "Monitor", 0, 0, 0, false, WORDS_ANY, "",
       "show keys, memory, hits and the causes of misses by key prefix", cmd_prefixes_run },
+    { "pools", "Monitor", 0, 0, 0, false, WORDS_ANY, "",
+      "show the items, memory, hits, evictions and refusals of each pool", cmd_pools_run },
     { "top", "Monitor", 0, 0, SUBCOMMAND_EVERY | SUBCOMMAND_COUNT, false, WORDS_ANY,
       " [OPTION]...", "show the live load by node, client and key", cmd_top_run },
     { "watch", "Monitor", 0, 9, SUBCOMMAND_COUNT | SUBCOMMAND_ALL, false, WORDS_LOGS,

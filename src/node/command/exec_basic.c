@@ -26,7 +26,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
     exec_saw(x, found, &h);
     if (__builtin_expect(found == STORE_HIT, 1)) {
         hit_reply(&h, r);
-        exec_count_get(w, STORE_HIT, h.class_id);
+        exec_count_get(w, c, STORE_HIT, h.class_id);
         replica_heat_read(w, c, h.size);
         return;
     }
@@ -40,7 +40,7 @@ exec_get(struct exec_ctx *x, const struct command *c, struct reply *r)
         return;
     }
     r->code = RPL_MISS;
-    exec_count_get(w, found, 0);
+    exec_count_get(w, c, found, 0);
     miss_causes_count(w, c);
     replica_heat_read(w, c, 0);
 }
@@ -82,6 +82,8 @@ exec_touch(struct exec_ctx *x, const struct command *c, struct reply *r)
     replica_heat_read(w, c, t.old ? t.hit.size : 0);
     if (c->op == OP_TOUCH) {
         r->code = r->code == RPL_HIT ? RPL_TOUCHED : r->code == RPL_MISS ? RPL_NOT_FOUND : r->code;
+    } else {
+        exec_count_pool(w, c, t.found);
     }
 }
 

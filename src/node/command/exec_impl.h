@@ -115,10 +115,23 @@ exec_count_gone(struct worker *w, enum store_found found)
     }
 }
 
+/* Counts any retrieval for the pool of its key. */
+static inline void
+exec_count_pool(struct worker *w, const struct command *c, enum store_found found)
+{
+    const struct pools *p = settings_pools(w->node->settings);
+
+    if (p != NULL) {
+        pool_counts_add(w->pool_counts, pools_id_of(p, c->key),
+                        found == STORE_HIT ? POOL_HITS : POOL_MISSES);
+    }
+}
+
 /* A retrieval without touch. */
 static inline void
-exec_count_get(struct worker *w, enum store_found found, uint8_t class_id)
+exec_count_get(struct worker *w, const struct command *c, enum store_found found, uint8_t class_id)
 {
+    exec_count_pool(w, c, found);
     metric_add(&w->metrics, M_CMD_GET, 1);
     if (found == STORE_HIT) {
         metric_add(&w->metrics, M_GET_HITS, 1);

@@ -175,8 +175,9 @@ get_locked(struct exec_ctx *x, const struct command *c, const struct store_hit *
     }
     if (found == STORE_HIT && exec_has(c, 'T')) {
         exec_count_touch(w, found, class_id);
+        exec_count_pool(w, c, found);
     } else {
-        exec_count_get(w, found, class_id);
+        exec_count_get(w, c, found, class_id);
     }
 }
 
@@ -245,11 +246,11 @@ exec_meta_get(struct exec_ctx *x, const struct command *c, struct reply *r)
     } else if (found == STORE_HIT) {
         get_describe(w, &h, r);
         get_value(w, c, &h, r);
-        exec_count_get(w, found, h.class_id);
+        exec_count_get(w, c, found, h.class_id);
         replica_heat_read(w, c, h.size);
     } else {
         r->code = RPL_MISS;
-        exec_count_get(w, found, 0);
+        exec_count_get(w, c, found, 0);
         miss_causes_count(w, c);
         replica_heat_read(w, c, 0);
     }

@@ -24,6 +24,7 @@ enum { SCRATCH_STEPS, SCRATCH_ROOM, SCRATCH_VALUE };
 
 struct draft {
     struct exec_ctx *x;
+    const struct command *command;
     struct buf *value; /* valid unless the item is unchanged, and no step reads it */
     struct buf *out;
     struct resp_sum sum;
@@ -236,6 +237,7 @@ step_expire(struct draft *d, const struct command *step)
 
     exec_count_touch(d->x->worker, draft_found(d), d->class_id);
     if (step->op == OP_GAT) {
+        exec_count_pool(d->x->worker, d->command, draft_found(d));
         reply_add_value(d, step);
     } else {
         reply_add(d, step, &(struct reply){ .code = expires_key ? RPL_TOUCHED : RPL_NOT_FOUND });
@@ -252,7 +254,7 @@ step_run(struct draft *d, const struct command *step)
 
     switch ((int)step->op) {
     case OP_GET:
-        exec_count_get(w, draft_found(d), d->class_id);
+        exec_count_get(w, d->command, draft_found(d), d->class_id);
         d->has_missed |= !d->exists && d->change == DRAFT_UNCHANGED;
         reply_add_value(d, step);
         break;
@@ -470,7 +472,7 @@ static enum reply_code
 transaction_run(struct exec_ctx *x, const struct command *c, struct slice text, struct reply *r)
 {
     struct worker *w = x->worker;
-    struct draft d = { .x = x, .value = &w->scratch[SCRATCH_VALUE], .out = &w->blob };
+    struct draft d = { .x = x, .command = c, .value = &w->scratch[SCRATCH_VALUE], .out = &w->blob };
     bool reads_value = (c->opaque & RESP_RETURN) != 0;
     struct store_txn t;
 

@@ -262,6 +262,12 @@ level_write(const struct settings *s, struct slice key, struct buf *out)
 }
 
 static bool
+pool_write(const struct pools *p, struct slice key, struct buf *out)
+{
+    return p == NULL || buf_printf(out, "STAT pool %s\r\n", p->pool[pools_id_of(p, key)].name);
+}
+
+static bool
 replicas_write(const struct explain_reply *e, uint64_t version, struct buf *out)
 {
     bool ok = buf_printf(out, "; %sreplica%s", e->count == 0 ? "no " : "", e->count > 1 ? "s" : "");
@@ -296,6 +302,7 @@ explain_reply_write(const struct explain_reply *e, const struct worker *w, struc
                   ? known_write(source, e->has_primary && source == e->node, out)
                   : unknown_write(e, w, out);
 
+    ok = ok && pool_write(settings_pools(w->node->settings), key, out);
     if (w->view) {
         ok = ok && level_write(w->node->settings, key, out) &&
              replicas_write(e, source ? source->fate.version : 0, out);

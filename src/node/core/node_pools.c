@@ -31,6 +31,24 @@ node_pools_count(const struct node *n, unsigned id, enum pool_count which)
     return sum > base ? sum - base : 0;
 }
 
+static void
+id_reset(struct node *n, unsigned id)
+{
+    for (enum pool_count i = 0; i < POOL_COUNTS; i++) {
+        n->pools.base->of[i][id] = workers_sum(n, id, i);
+    }
+}
+
+void
+node_pools_reset(struct node *n)
+{
+    const struct pools *p = settings_pools(n->settings);
+
+    for (unsigned id = 0; p != NULL && id < p->id_count; id++) {
+        id_reset(n, id);
+    }
+}
+
 static bool
 id_has_same_name(const struct pools *a, const struct pools *b, unsigned id)
 {
@@ -103,9 +121,8 @@ node_pools_adopt_locked(struct node *n, const struct cluster_config *values)
         return false;
     }
     for (unsigned id = 0; t->pools != before && t->pools != NULL && id < POOLS_IDS; id++) {
-        for (enum pool_count i = 0; i < POOL_COUNTS && !id_has_same_name(before, t->pools, id);
-             i++) {
-            n->pools.base->of[i][id] = workers_sum(n, id, i);
+        if (!id_has_same_name(before, t->pools, id)) {
+            id_reset(n, id);
         }
     }
     settings_cluster_publish(n->settings, values, t->of.write_levels, t->pools);

@@ -24,3 +24,5 @@ void node_pools_fini(struct node *n);
 
 /* Returns a count of all workers since the pool exists. Any thread. */
 uint64_t node_pools_count(const struct node *n, unsigned id, enum pool_count which);
+/* Sets all counts to 0. Any thread. */
+void node_pools_reset(struct node *n);

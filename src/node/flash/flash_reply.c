@@ -10,7 +10,10 @@
 #define RECACHE_MAX (2u << 20) /* bytes; copying more would make the worker's turn long */
 
 /* How a read counts in the statistics. */
-enum count { COUNT_GET, COUNT_TOUCH, COUNT_NONE };
+enum { COUNT_GET, COUNT_TOUCH, COUNT_NONE };
+struct count {
+    uint16_t as, pool;
+};
 
 struct flash_reply {
     struct deferred deferred;
@@ -20,7 +23,7 @@ struct flash_reply {
     uint64_t pulled;          /* bytes that the other node has asked for; then it is being read */
     usec_t asked;             /* 0: the command is timed elsewhere */
     bool is_hot, has_about;
-    enum count count;
+    struct count count;
     uint16_t head_len, tail_len, miss_len;
     char text[]; /* those three, and with has_about a struct peer_entry */
 };
@@ -29,25 +32,31 @@ _Static_assert(sizeof(struct flash_reply) + KEY_MAX + 80 + sizeof(struct peer_en
                "the reply to a get needs no allocation");
 
 /* A touch has been counted by its command, and the reads of a backup are not. */
-static enum count
-count_of(const struct command *c)
+static struct count
+count_of(const struct worker *w, const struct command *c)
 {
+    const struct pools *pools = settings_pools(w->node->settings);
     bool touches =
         op_has(c->op, CMD_WRITE) || (c->op == OP_META_GET && (c->meta.has & META_BIT('T')) != 0);
 
-    return meta_is_backup_read(c) ? COUNT_NONE : touches ? COUNT_TOUCH : COUNT_GET;
+    return (struct count){ meta_is_backup_read(c) ? COUNT_NONE
+                           : touches              ? COUNT_TOUCH
+                                                  : COUNT_GET,
+                           (uint16_t)(pools != NULL ? pools_id_of(pools, c->key) : POOLS_DEFAULT) };
 }
 
 static void
-get_count(struct worker *w, enum count count, enum flash_read_end how)
+get_count(struct worker *w, struct count count, enum flash_read_end how)
 {
     bool is_hit = how == FLASH_READ_DONE || how == FLASH_READ_CANCELLED;
 
-    if (count == COUNT_NONE) {
+    if (count.as == COUNT_NONE) {
         return;
     }
-    metric_add(&w->metrics, M_CMD_GET, count == COUNT_GET);
-    metric_add(&w->metrics, is_hit ? M_GET_HITS : M_GET_MISSES, count == COUNT_GET);
+    metric_add(&w->metrics, M_CMD_GET, count.as == COUNT_GET);
+    metric_add(&w->metrics, is_hit ? M_GET_HITS : M_GET_MISSES, count.as == COUNT_GET);
+    pool_counts_add_many(w->pool_counts, count.pool, is_hit ? POOL_HITS : POOL_MISSES,
+                         count.as == COUNT_GET);
     metric_add(&w->metrics, is_hit ? M_FLASH_HITS : M_FLASH_MISSES, 1);
     metric_add(&w->metrics, M_FLASH_ABORTED, how == FLASH_READ_CANCELLED);
 }
@@ -167,7 +176,7 @@ static bool
 reply_miss(struct worker *w, const struct command *c, struct reply *r)
 {
     *r = (struct reply){ .code = RPL_MISS, .key_binary = r->key_binary };
-    get_count(w, count_of(c), FLASH_READ_LATE);
+    get_count(w, count_of(w, c), FLASH_READ_LATE);
     return false;
 }
 
@@ -209,7 +218,7 @@ reply_new(struct client *client, const struct deferred_target *target, const str
     reply->pulled = 0;
     reply->asked = 0;
     reply->is_hot = r->is_hot;
-    reply->count = count_of(c);
+    reply->count = count_of(w, c);
     reply->head_len = (uint16_t)head;
     reply->tail_len = (uint16_t)tail;
     reply->miss_len = (uint16_t)(len - head - tail);
@@ -294,7 +303,7 @@ flash_reply_hold(struct client *peer, struct flash_held *held, const struct defe
 {
     const struct flash_reply like = { .read = read_of(c, r, NULL),
                                       .is_hot = r->is_hot,
-                                      .count = count_of(c) };
+                                      .count = count_of(peer->worker, c) };
 
     return held_add(peer, held, target, &like) || reply_miss(peer->worker, c, r);
 }
@@ -330,7 +339,8 @@ flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer
     } else if (pull->kind == PEER_PULL_SHARE) { /* a failure shows at its pull */
         (void)held_add(peer, held,
                        &(struct deferred_target){ .is_peer = true, .frame = pull->to_frame },
-                       &(struct flash_reply){ .read = reply->read, .count = COUNT_GET });
+                       &(struct flash_reply){ .read = reply->read,
+                                              .count = { COUNT_GET, reply->count.pool } });
     } else if (reply->pulled > 0) {
         return false; /* as for a value that is being sent */
     } else if (flash_read_may_start(w)) {

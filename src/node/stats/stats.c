@@ -193,6 +193,7 @@ stats_reset(struct node *n)
     totals_forwarded(n, &n->forwarded_baseline);
     baseline_unlock(n);
     latency_reset(n);
+    node_pools_reset(n);
     store_reset_stats(n->store);
     stats_prefix_clear(n->prefixes);
     prefix_traffic_clear(n->prefix_traffic);
@@ -467,6 +468,7 @@ static const struct {
     { "node", stats_node_emit, true },       { "compression", stats_compression_emit, true },
     { "clients", stats_clients_emit, true }, { "slow", stats_slow_emit, true },
     { "gateways", stats_gateways_emit, true }, { "flash", stats_flash_emit, true },
+    { "pools", stats_pools_emit, true },
 };
 
 static void

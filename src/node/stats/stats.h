@@ -25,7 +25,7 @@ struct stats_sink {
     bool                  failed; /* no memory: nothing is added any more */
     struct sync_member   *members; /* during "stats cluster", by view index */
     struct survival_member *hits;  /* likewise */
-    char                  prefix[48]; /* see stats_set_prefix() */
+    char                  prefix[64]; /* see stats_set_prefix() */
     char                  text[320];  /* holds the value of the current row */
     const struct agreement *agreement; /* during "stats cluster" */
 };
@@ -94,6 +94,7 @@ void stats_peers_emit(struct stats_sink *s);
 /* The rows of "stats apps". */
 void stats_apps_emit(struct stats_sink *s);
 
+void stats_pools_emit(struct stats_sink *s);
 /* The rows of "stats gateways". */
 void stats_gateways_emit(struct stats_sink *s);
 

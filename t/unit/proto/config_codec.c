@@ -7,6 +7,7 @@
 
 static struct cluster_config config = { { { 3, 1, 2, 0, 1u << 21 } }, "lock:=quorum", NULL }, got;
 static char bytes[2 * sizeof config];
+static struct slice after;
 
 static size_t
 encode(void)
@@ -20,7 +21,7 @@ decodes(size_t len)
 {
     struct input in = { .rest = slice_of(bytes, len) };
 
-    config_codec_read(&in, SLICE(""), &got);
+    config_codec_read(&in, after, &got);
     return !in.bad;
 }
 
@@ -29,7 +30,8 @@ Test(config_codec, longest_text_returns_whole_and_no_part_of_it_does)
     memset(config.write_levels, 'x', CLUSTER_CONFIG_TEXT_MAX);
     size_t len = encode();
 
-    cr_expect(decodes(len) && memcmp(&got, &config, sizeof got) == 0);
+    cr_expect(decodes(len) && cluster_config_diff(&got.values, &config.values) == 0 &&
+              strcmp(got.write_levels, config.write_levels) == 0);
     while (len-- > 0) {
         cr_assert(!decodes(len));
     }
@@ -59,4 +61,22 @@ Test(config_codec, bad_values_are_refused)
     }
     config.write_levels[1] = '\n';
     cr_expect(!decodes(encode()), "it would break a line of stats");
+}
+
+Test(config_codec, pools_return_whole_or_not_at_all)
+{
+    static char text[CLUSTER_CONFIG_PART + 100], parts[sizeof text + 6];
+
+    config.pools = memset(text, 'x', sizeof text - 1);
+    config.values.of[CLUSTER_SET_POOLS] =
+        cluster_config_pools_digest(cluster_config_pools(&config));
+    after = slice_of(parts, (size_t)(config_codec_write_pools(parts, &config) - parts));
+    cr_assert(decodes(encode()) && strcmp(got.pools, text) == 0);
+    parts[9] = 'y';
+    cr_expect(!decodes(encode()), "another digest");
+    parts[9] = 'x';
+    for (int i = 0; i < 110; i++) {
+        after.len--;
+        cr_assert(!decodes(encode()));
+    }
 }

@@ -16,7 +16,7 @@
 {{- if and $limit (ge $items (include "magpie.mebibytes" $limit | int)) }}
 {{- fail (printf "memoryLimit (%dMi) must be below resources.limits.memory (%sMi)" $items (include "magpie.mebibytes" $limit)) }}
 {{- end }}
-{{- if and (or .Values.auth.password .Values.auth.existingSecret .Values.auth.existingPasswordSecret) (not .Values.auth.enabled) }}
+{{- if and (or .Values.auth.password .Values.auth.existingSecret .Values.auth.existingPasswordSecret .Values.auth.tenantsSecret) (not .Values.auth.enabled) }}
 {{- fail "a password is given, but auth.enabled is false: the cache would be open" }}
 {{- end }}
 {{- if and (eq (toString .Values.architecture) "standalone") (gt (int .Values.replicaCount) 1) }}

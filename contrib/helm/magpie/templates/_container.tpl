@@ -63,7 +63,13 @@ command:
     }
     renew_all() {
       renew cluster.keys cluster.keys '' 9999 '^[[:space:]]*[A-Za-z0-9+/]{43}='
-      {{- if $top.Values.auth.enabled }}
+      {{- if $top.Values.auth.tenantsSecret }}
+      renew password login {{ $top.Values.auth.username }}: 1 .
+      renew tenants tenants '' 9999 '.:.|^$'
+      all=$(cat /run/magpie/login /run/magpie/tenants) && copy=/run/magpie/users || return
+      test -e $copy && test "$all" = "$(cat $copy)" && return
+      printf '%s\n' "$all" > $copy.next && mv $copy.next $copy
+      {{- else if $top.Values.auth.enabled }}
       renew password users {{ $top.Values.auth.username }}: 1 .
       {{- end }}
     }
@@ -175,6 +181,11 @@ envFrom:
       - secret:
           name: {{ include "magpie.tlsSecret" . }}
           items: [{key: tls.crt, path: tls.crt}, {key: tls.key, path: tls.key}]
+      {{- end }}
+      {{- with .Values.auth.tenantsSecret }}
+      - secret:
+          name: {{ quote . }}
+          items: [{key: users, path: tenants}]
       {{- end }}
       {{- include "magpie.clientFiles" . | indent 6 }}
 {{- end }}

@@ -83,6 +83,9 @@ spec:
         # After a crash of the container, the node finds there which values are still valid.
         - {name: RUNTIME_DIRECTORY, value: /run/magpie-flash}
         {{- end }}
+        {{- if .Values.pools }}
+        - {name: MAGPIE_POOLS_FILE, value: /etc/magpie-pools/pools}
+        {{- end }}
       {{- include "magpie.env" . | indent 6 }}
       ports:
         - {name: memcached, containerPort: 11211}
@@ -114,7 +117,7 @@ spec:
       resources:
         {{- toYaml $resources | nindent 8 }}
       {{- include "magpie.unlessDisabled" (list "securityContext" .Values.containerSecurityContext) | nindent 6 }}
-      {{- if or .Values.persistence.enabled $sizes.flash $sizes.successor (include "magpie.mounts" .) }}
+      {{- if or .Values.persistence.enabled $sizes.flash $sizes.successor .Values.pools (include "magpie.mounts" .) }}
       volumeMounts:
         {{- if .Values.persistence.enabled }}
         - {name: data, mountPath: /data}
@@ -126,12 +129,15 @@ spec:
         {{- if $sizes.successor }}
         - {name: magpie-successor, mountPath: /run/magpie-account, readOnly: true}
         {{- end }}
+        {{- if .Values.pools }}
+        - {name: magpie-pools, mountPath: /etc/magpie-pools, readOnly: true}
+        {{- end }}
         {{- include "magpie.mounts" . | indent 8 }}
       {{- end }}
     {{- with .Values.sidecars }}
     {{- tpl (toYaml .) $ | nindent 4 }}
     {{- end }}
-  {{- if or $sizes.flash $sizes.successor (include "magpie.volumes" .) }}
+  {{- if or $sizes.flash $sizes.successor .Values.pools (include "magpie.volumes" .) }}
   volumes:
     {{- if $sizes.flash }}
     - name: magpie-flash-map
@@ -145,6 +151,10 @@ spec:
     - name: magpie-successor
       {{- /* Kubernetes renews it with a fifth of this time left, but not in a terminating pod. */}}
       {{- include "magpie.token" 3600 | nindent 6 }}
+    {{- end }}
+    {{- if .Values.pools }}
+    - name: magpie-pools
+      configMap: {name: {{ $name }}-pools}
     {{- end }}
     {{- include "magpie.volumes" . | indent 4 }}
   {{- end }}

@@ -1,0 +1,179 @@
+/*
+ * cmd_pools.c - shows the pools of a cluster, and what each uses: `magpiectl pools`.
+ *
+ * Tested in t/system/pools.py and t/cluster/pools.py.
+ */
+#include "ctl/cli/member_poll.h"
+#include "ctl/cli/output.h"
+#include "ctl/cli/stat_query.h"
+#include "ctl/cli/text_table.h"
+#include "ctl/commands/commands.h"
+#include "encoding/pool_sum.h"
+
+#include <stdio.h>
+
+/* After the name, in the order of enum pool_figure. */
+static const struct text_table_column columns[] = {
+    { "POOL", .kind = TEXT_TABLE_TEXT },
+    { "ITEMS", .kind = TEXT_TABLE_NUMBER },
+    { "MEMORY", .kind = TEXT_TABLE_BYTES },
+    { "FLASH", .kind = TEXT_TABLE_BYTES, .usual = "0" },
+    { "RESERVE", .kind = TEXT_TABLE_BYTES, .spare = 1, .usual = "" },
+    { "MAX", .kind = TEXT_TABLE_BYTES, .spare = 2, .usual = "" },
+    { "HITS", .kind = TEXT_TABLE_NUMBER },
+    { "MISSES", .kind = TEXT_TABLE_NUMBER },
+    { "NEAR", .kind = TEXT_TABLE_NUMBER, .spare = 3, .usual = "0" },
+    { "EVICTIONS", .kind = TEXT_TABLE_NUMBER },
+    { "REFUSALS", .kind = TEXT_TABLE_NUMBER },
+};
+
+/* A gateway is not asked either: it reports its counts to the nodes. */
+static bool
+member_has_no_pools(const struct member_reply *r)
+{
+    return member_list_is_witness(&r->member) || (!r->is_self && member_list_is_down(&r->member));
+}
+
+static err_t
+member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
+{
+    err_t e = stat_query_ask(l, "stats pools", &r->first, &r->why);
+
+    (void)p;
+    if (e == ERR_UNKNOWN || (!e && r->first.len == 0)) {
+        return err_set(&r->why, ERR_DENIED, "%s runs a release without pools", l->address);
+    }
+    return e;
+}
+
+/* Returns false, and says why, if a node is missing. */
+static bool
+report_fill(const struct member_poll *poll, struct pool_sum *report)
+{
+    bool is_whole = true;
+
+    for (size_t i = 0; i < poll->count; i++) {
+        const struct member_reply *r = &poll->reply[i];
+
+        if (!r->is_skipped && (r->error || pool_sum_add(report, stat_query_of(&r->first)))) {
+            fprintf(stderr, "magpiectl: the figures lack %s: %s\n", r->name,
+                    r->error ? r->why.text : "its reply is malformed");
+            is_whole = false;
+        }
+    }
+    return is_whole;
+}
+
+/* Prints the pools as in their file, and what limits the figures. */
+static void
+lines_print(const struct pool_sum *r)
+{
+    bool is_counting = false;
+    int width = 0;
+
+    putchar('\n');
+    for (const struct pool_sum_row *row = r->row; row < r->row + r->rows; row++) {
+        width = (int)strlen(row->name) > width ? (int)strlen(row->name) : width;
+        is_counting |= row->is_counting;
+    }
+    for (const struct pool_sum_row *row = r->row; row < r->row + r->rows; row++) {
+        if (row->options[0] != '\0') {
+            printf("%-*s  %s\n", width, row->name, row->options);
+        }
+        if (row->is_reserve_cut) {
+            printf(
+                "warning: the reserve of %s is cut, because the reserves exceed 90 %% of a node; "
+                "lower them or add memory\n",
+                row->name);
+        }
+    }
+    if (is_counting) {
+        puts("The prefixes have just changed; items and bytes are estimates until they are "
+             "counted.");
+    }
+}
+
+static err_t
+report_print(const struct pool_sum *r, struct err_detail *d)
+{
+    struct text_table t = TABLE(columns);
+
+    if (r->rows == 0) {
+        puts("no pools; the setting pools_file defines them");
+        return ERR_OK;
+    }
+    for (const struct pool_sum_row *row = r->row; row < r->row + r->rows; row++) {
+        text_table_addf(&t, "%s", row->name);
+        for (enum pool_figure i = 0; i < POOL_FIGURES; i++) {
+            if ((i == POOL_FIGURE_RESERVE || i == POOL_FIGURE_MAX) && row->of[i] == 0) {
+                text_table_add(&t, SLICE(""));
+            } else {
+                text_table_addf(&t, "%lld", (long long)row->of[i]);
+            }
+        }
+    }
+    if (r->nodes > 1) {
+        printf("%u nodes; items, bytes and evictions include the copies\n", r->nodes);
+    }
+    err_t e = output_list(&t, d);
+
+    lines_print(r);
+    text_table_free(&t);
+    return e;
+}
+
+/* The pools in force are not those of a file that has just been edited. */
+static void
+change_print(struct slice cluster)
+{
+    struct listed_member m;
+    unsigned count = 0;
+
+    while (member_list_next(&cluster, &m)) {
+        struct slice asks = member_list_value(&m, "asks");
+        char text[256];
+
+        snprintf(text, sizeof text, "%.*s", (int)asks.len, asks.len > 0 ? asks.ptr : "");
+        count += strstr(text, "pools_file") != NULL;
+    }
+    if (count > 0) {
+        printf("%u %s other pools, which apply once all have them; see magpiectl status\n", count,
+               count > 1 ? "nodes have" : "node has");
+    }
+}
+
+err_t
+cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
+{
+    struct pool_sum report = { .row = NULL };
+    struct buf cluster = { 0 };
+    err_t e = cmd_cluster_rows(&c->link, &cluster, d);
+    struct member_poll poll = { .link = &c->link,
+                                .connector = &c->members,
+                                .timeout = c->link.timeout,
+                                .cluster = stat_query_of(&cluster),
+                                .skips = member_has_no_pools,
+                                .ask = member_ask };
+
+    e = e ? e : member_poll_run(&poll, d);
+    if (!e && !report_fill(&poll, &report)) {
+        *ret = SUBCOMMAND_FAILED;
+    }
+    if (!e && report.nodes == 0) {
+        e = err_set(d, ERR_DENIED, "no node reports its pools");
+    } else if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
+        struct output s;
+
+        output_begin(&s);
+        json_put_int(&s.json, "nodes", report.nodes);
+        pool_sum_json(&report, &s.json, "pools");
+        e = output_end(&s, d);
+    } else if (!e) {
+        e = report_print(&report, d);
+        change_print(poll.cluster);
+    }
+    member_poll_fini(&poll);
+    pool_sum_fini(&report);
+    buf_free(&cluster);
+    return e;
+}

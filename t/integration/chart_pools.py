@@ -1,0 +1,71 @@
+#!/usr/bin/python3
+"""Tests that magpied accepts the pools that the chart writes, and the tenants' logins."""
+
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+from chart import CHART, has, helm, objects_in, pod_of, variables  # noqa: E402
+from server import Server  # noqa: E402
+
+POOLS = {"a": {"prefixes": ["a:", "%20"], "level": "all", "reserve": "2.5%", "max": "1Gi",
+               "users": ["shop", "b"], "readers": ["c"]},
+         "default": {"near": "1s"}}
+
+
+def template(**values):
+    return helm("template", "a", CHART, "-f", "-", stdin=json.dumps(values))
+
+
+def server_reads_the_rendered_pools():
+    objects = objects_in(template(pools=POOLS)[1])
+    pod = pod_of(objects)
+    tap.is_([pod["volumes"][0]["configMap"]["name"], variables(pod)["MAGPIE_POOLS_FILE"]],
+            [objects["ConfigMap"]["metadata"]["name"],
+             pod["containers"][0]["volumeMounts"][0]["mountPath"] + "/pools"], "a node mounts them")
+    tap.is_(objects_in(template(pools={"b": {"prefixes": ["b"]}})[1])["StatefulSet"],
+            objects["StatefulSet"], "a change restarts no pod")
+    with tempfile.NamedTemporaryFile("w") as file:
+        pathlib.Path(file.name).write_text(objects["ConfigMap"]["data"]["pools"])
+        with Server(f"--pools-file={file.name}") as s, s.conn() as c:
+            rows = c.stats(b"pools")
+    tap.is_([rows["default:options"], rows["a:options"]],
+            ["near=1s", "prefix=%20 prefix=a: level=all reserve=2.5% max=1g users=b,shop readers=c"],
+            "with all options")
+
+
+def pools_that_would_stop_a_pod_are_refused():
+    for pool, error in (({"prefixes": ["a:"]}, "is in pools.a and pools.b"),
+                        ({"prefixes": ["b c"]}, "pattern"),
+                        ({"prefixes": []}, "has no prefixes"),
+                        ({"reserve": "88%"}, "add up to 90.5"),
+                        ({"reserve": "8%", "max": "7%"}, "greater than max"),
+                        ({"near": "1s"}, "cannot have near"),
+                        ({"users": ["default"]}, "names auth.username")):
+        passes, said = template(pools={"a": POOLS["a"], "b": {"prefixes": ["b"], **pool}},
+                                auth={"enabled": True}, extraArgs=["--write-level=quorum"])
+        tap.ok(not passes and error in said, error, said[:300])
+
+
+def tenants_join_the_file_of_users():
+    pod = pod_of(objects_in(template(auth={"enabled": True, "tenantsSecret": "teams"})[1]))
+    script = pod["containers"][0]["command"][-2].split("while sleep")[0]
+    with tempfile.TemporaryDirectory() as etc, tempfile.TemporaryDirectory() as run:
+        for tenants in "shop:1\nmedia:2", "shop:3":
+            for name, text in {"cluster.keys": "", "password": "pw", "tenants": tenants}.items():
+                pathlib.Path(etc, name).write_text(text)
+            local = script.replace("/etc/magpie", etc).replace("/run/magpie", run)
+            subprocess.run(["sh", "-ec", local], check=True)
+            tap.is_(pathlib.Path(run, "users").read_text(), f"default:pw\n{tenants}\n", "all logins")
+
+
+if __name__ == "__main__":
+    tap.run([server_reads_the_rendered_pools, pools_that_would_stop_a_pod_are_refused,
+             tenants_join_the_file_of_users] if has("chart", "helm") else [])
