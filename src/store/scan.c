@@ -98,6 +98,15 @@ shown_give(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *ar
 #define LINKS_AHEAD 2 /* ... of their chains */
 #define WALK_CHUNKS 64u /* per call of store_walk_class() */
 
+_Static_assert(STORE_GROUP_SHIFT == SLOT_TAG_IN_HASH + 4, "the high half of a tag is the group");
+
+/* Returns the handle in slot i; 0 if it is empty, or if a scan of these kinds skips its group. */
+static inline uint64_t
+slot_wanted(const struct bucket *b, unsigned i, unsigned kinds)
+{
+    return kinds >> 16 >> (bucket_tag(b, i) >> 4) & 1 ? 0 : bucket_handle(b, i);
+}
+
 /*
  * The last item of a bucket's chain before its n-th slot, counted from 1; returns the number of its
  * slot, 0: there is none.  Bucket locked.
@@ -111,7 +120,7 @@ bucket_before(struct store_ctx *c, struct bucket *b, unsigned n, struct shown *r
 
     for (unsigned at = 1; b != NULL; b = bucket_next(&s->table, b)) {
         for (unsigned i = 0; i < HASHTABLE_SLOTS && at < n; i++, at++) {
-            uint64_t handle = bucket_handle(b, i);
+            uint64_t handle = slot_wanted(b, i, ret->wanted);
             if (handle != 0) {
                 found = handle;
                 number = at;
@@ -206,8 +215,8 @@ store_show(struct store_ctx *c, uint64_t hash, unsigned kinds, store_scan_fn *ea
     }
 }
 
-void
-store_prefetch_after(const struct store *s, uint64_t index)
+static inline void
+items_prefetch(const struct store *s, uint64_t index, unsigned kinds)
 {
     const struct hashtable *t = &s->table;
     const struct bucket *b = &t->buckets[index + AHEAD];
@@ -218,7 +227,7 @@ store_prefetch_after(const struct store *s, uint64_t index)
     __builtin_prefetch(bucket_next(t, b + AHEAD));
     for (int links = 0; b != NULL && links < LINKS_AHEAD; links++, b = bucket_next(t, b)) {
         for (unsigned i = 0; i < HASHTABLE_SLOTS; i++) {
-            uint64_t handle = bucket_handle(b, i);
+            uint64_t handle = slot_wanted(b, i, kinds);
 
             if (handle != 0) {
                 const char *it = (const char *)slab_item(&s->slab, handle);
@@ -228,6 +237,12 @@ store_prefetch_after(const struct store *s, uint64_t index)
             }
         }
     }
+}
+
+void
+store_prefetch_after(const struct store *s, uint64_t index)
+{
+    items_prefetch(s, index, STORE_ANY);
 }
 
 bool
@@ -243,7 +258,7 @@ store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigne
             return true;
         }
         if (next == HASHTABLE_SCAN_BUCKET) {
-            store_prefetch_after(c->store, *cursor % HASHTABLE_BUCKETS_MAX);
+            items_prefetch(c->store, *cursor % HASHTABLE_BUCKETS_MAX, kinds);
             scan_bucket(c, (*cursor)++, kinds, each, arg);
         }
     }

@@ -277,6 +277,21 @@ enum store_scan_kind {
     STORE_LEFTOVERS = 16,       /* a further kind: store_flash.h */
     STORE_REMOVES_DEAD = 32     /* an option: the scan removes the dead items that it meets */
 };
+/*
+ * Keys form 16 groups, by four bits of their partition. The hash table knows each item's group, so
+ * a scan for a few partitions reads few items. A set of groups has one bit for each.
+ */
+#define STORE_GROUPS_ALL 0xffffu
+#define STORE_GROUP_SHIFT 52
+#define STORE_ONLY_GROUPS(set) ((STORE_GROUPS_ALL & ~(set)) << 16) /* an option of a scan */
+
+/* Returns the set with the group of a key's hash. */
+static inline unsigned
+store_group_of(uint64_t hash)
+{
+    return 1u << (hash >> STORE_GROUP_SHIFT & 15);
+}
+
 bool store_scan_kinds(struct store_ctx *c, uint64_t *cursor, unsigned budget, unsigned kinds,
                       store_scan_fn *each, void *arg);
 /* The same for the record with this key hash, if any. */

@@ -9,6 +9,8 @@
 
 #define STRAYS_SHARE 32u /* of the memory limit, for their hashes */
 
+_Static_assert(STORE_GROUP_SHIFT >= RING_PARTITION_SHIFT, "a partition is in one group");
+
 struct sweep {
     struct node       *node;
     const struct view *view;
@@ -122,12 +124,15 @@ rings_are_native(const struct ring *ring, const struct ring *next)
     return ring_placement(ring) == RING_NATIVE && ring_placement(next) == RING_NATIVE;
 }
 
-/* False if this node has only gained keys since its last walk, and has missed no writes. */
-static bool
-strays_may_exist(const struct view *v)
+/* Returns the groups that may have strays: none if this node has only gained keys since its last
+ * walk, and has missed no writes. */
+static unsigned
+strays_find(const struct view *v)
 {
+    unsigned groups = 0;
+
     if (v->past_lost || !rings_are_native(v->ring, v->next) || !view_is_serving(v)) {
-        return true;
+        return STORE_GROUPS_ALL;
     }
     for (uint32_t at = 0; at < CLUSTER_PARTITIONS; at++) {
         bool holds = ring_has_owner(v->ring, at, v->self) || ring_has_owner(v->next, at, v->self);
@@ -136,35 +141,47 @@ strays_may_exist(const struct view *v)
             bool held =
                 ring_has_owner(p->ring, at, p->self) || ring_has_owner(p->next, at, p->self);
 
-            if ((held && !holds) || p->has_orphans || ring_points(p->ring) == 0 ||
+            if (p->has_orphans || ring_points(p->ring) == 0 ||
                 !rings_are_native(p->ring, p->next)) {
-                return true;
+                return STORE_GROUPS_ALL;
             }
+            groups |= held && !holds ? store_group_of((uint64_t)at << RING_PARTITION_SHIFT) : 0;
             holds = held;
         }
     }
-    return false;
+    return groups;
 }
 
-/* Notes this node's role for each partition. Returns true if that of stored keys has changed. */
-static bool
+/* Notes this node's role for each partition. Returns the groups with a new role of stored keys. */
+static unsigned
 roles_change(struct ownership_cursor *walk, const struct view *v)
 {
     bool is_native = rings_are_native(v->ring, v->next);
-    bool has_changed = walk->roles_ring == 0 || !is_native;
+    unsigned groups = walk->roles_ring == 0 || !is_native ? STORE_GROUPS_ALL : 0;
 
     /* A node outside the ring does not know yet which keys will be its own. */
     if (walk->roles_ring == v->ring_number || !v->node[v->self].in_ring) {
-        return false;
+        return 0;
     }
     walk->roles_ring = v->ring_number;
     for (uint64_t at = 0; is_native && at < CLUSTER_PARTITIONS; at++) {
         enum copy_role role = copy_role_of(v, SLICE(""), at << RING_PARTITION_SHIFT);
 
-        has_changed |= walk->role[at] != COPY_ROLE_NONE && walk->role[at] != role;
+        if (walk->role[at] != COPY_ROLE_NONE && walk->role[at] != role) {
+            groups |= store_group_of(at << RING_PARTITION_SHIFT);
+        }
         walk->role[at] = (uint8_t)role;
     }
-    return has_changed;
+    return groups;
+}
+
+/* Starts the walk again with these groups too. Returns false, and does nothing, without any. */
+static bool
+walk_widen(struct ownership_cursor *walk, unsigned groups)
+{
+    walk->cursor = groups != 0 ? 0 : walk->cursor;
+    walk->groups |= groups;
+    return groups != 0;
 }
 
 bool
@@ -185,34 +202,31 @@ ownership_cleanup(struct node *n, const struct view *v, struct store_ctx *ctx,
     if (s.marks && walk->held_number != v->held_number) {
         assert(walk->held_number < v->held_number); /* a walk never returns to an older view */
         walk->held_number = v->held_number;
-        if (!strays_may_exist(v)) {
+        if (!walk_widen(walk, strays_find(v))) {
             atomic_store_explicit(&n->swept, v->held_number, memory_order_release);
             s.marks = false;
         }
-        walk->cursor = s.marks ? 0 : walk->cursor;
-        walk->roles_are_due |= s.marks;
     }
     /* A resync waits for the marks, so a change of roles does not start them again. */
-    if ((!s.marks || walk->cursor == 0) && roles_change(walk, v)) {
-        walk->cursor = 0;
-        walk->roles_are_due = true;
+    if (!s.marks || walk->cursor == 0) {
+        (void)walk_widen(walk, roles_change(walk, v));
     }
-    s.reviews = walk->roles_are_due && v->node[v->self].in_ring;
+    s.reviews = walk->groups != 0 && v->node[v->self].in_ring;
     if (!s.marks && !s.reviews) {
         return more;
     }
     s.has_same_owners = view_has_same_owners(v);
     s.recent_from = recent_from(n->store, v, ctx);
-    bool has_ended =
-        store_scan_kinds(ctx, &walk->cursor, budget, STORE_ANY | STORE_NO_VALUES, sweep_record, &s);
+    unsigned kinds = STORE_ANY | STORE_NO_VALUES | STORE_ONLY_GROUPS(walk->groups);
+    bool has_ended = store_scan_kinds(ctx, &walk->cursor, budget, kinds, sweep_record, &s);
 
     if (s.spares > 0) {
         store_note_spares(n->store);
     }
     if (has_ended) {
         walk->cursor = 0;
-        walk->roles_are_due = roles_change(walk, v) || !s.reviews;
+        walk->groups = roles_change(walk, v) | (s.reviews ? 0 : STORE_GROUPS_ALL);
         atomic_store_explicit(&n->swept, walk->held_number, memory_order_release);
     }
-    return !has_ended || (walk->roles_are_due && s.reviews) || more;
+    return !has_ended || (walk->groups != 0 && s.reviews) || more;
 }

@@ -7,8 +7,8 @@
  * walk removes only what this node has copied for a next ring that was given up; a tombstone then
  * stands for a recent value.
  *
- * The same walk ranks the records by their new roles (copy_role.h). It is skipped if the partitions
- * show that no record needs either.
+ * The same walk ranks the records by their new roles (copy_role.h). It skips the groups of keys in
+ * which, by their partitions, no record needs either.
  *
  * Tested in t/unit/node/forward/forward.c and in the simulator (t/sim).
  */
@@ -23,7 +23,7 @@ struct ownership_cursor {
     uint64_t held_number; /* of the walk's view; 0: none yet */
     uint64_t cursor;
     uint64_t roles_ring;  /* ring_number of the walk that adapts copies to it (copy_role.h) */
-    bool     roles_are_due;
+    unsigned groups;      /* that the walk has to look at (store_group_of()); 0: none is due */
     uint8_t  role[CLUSTER_PARTITIONS]; /* enum copy_role in that ring */
 };
 

@@ -57,8 +57,8 @@ struct reader {
 
 /* A node of the view. */
 struct taker {
-    bool shares, lacks; /* keys of which this node is the primary */
-    struct reader *fed; /* by the current request */
+    unsigned shares, lacks; /* groups with such keys, of which this node is the primary */
+    struct reader *fed;     /* by the current request */
 };
 
 struct page_scan {
@@ -208,7 +208,7 @@ queue_count(const struct reader *r)
 static bool
 taker_has_keys(const struct taker *t, unsigned flags)
 {
-    return (flags & PEER_REPAIR) || (flags & PEER_ALL ? t->shares : t->lacks);
+    return (flags & PEER_REPAIR) || (flags & PEER_ALL ? t->shares : t->lacks) != 0;
 }
 
 /* A drain has nothing to take over. The next ring may give a key to another node than its replica,
@@ -256,13 +256,19 @@ reader_of(struct worker *w, const struct page_query *q)
 static void
 takers_mark(struct taker *taker, const struct view *v, uint32_t position)
 {
+    unsigned group = ring_placement(v->ring) == RING_NATIVE
+                         ? store_group_of((uint64_t)position << RING_PARTITION_SHIFT)
+                         : STORE_GROUPS_ALL;
+
     for (int next = 0; next <= 1; next++) {
         uint16_t owner[CLUSTER_OWNERS_MAX];
 
         for (unsigned i = ring_owners_at(next ? v->next : v->ring, position, owner); i-- > 0;) {
-            taker[owner[i]].shares = true;
-            taker[owner[i]].lacks |= view_lacks_at(v, owner[i], position, false) ||
-                                     view_inherits_at(v, owner[i], position, position);
+            taker[owner[i]].shares |= group;
+            if (view_lacks_at(v, owner[i], position, false) ||
+                view_inherits_at(v, owner[i], position, position)) {
+                taker[owner[i]].lacks |= group;
+            }
         }
     }
 }
@@ -279,7 +285,8 @@ takers_follow(struct page_scan *s, const struct view *v)
     s->view = s->taker != NULL ? v->number : 0;
     if (s->taker != NULL && view_next_alike(v) != v->next) {
         for (uint16_t i = 0; i < v->count; i++) {
-            s->taker[i].shares = s->taker[i].lacks = v->node[i].info.weight > 0;
+            s->taker[i].shares = s->taker[i].lacks =
+                v->node[i].info.weight > 0 ? STORE_GROUPS_ALL : 0;
         }
         return true;
     }
@@ -409,13 +416,26 @@ reader_needs_keys(const struct reader *r)
            r->queued_bytes < PAGE_SCAN_BYTES;
 }
 
+/* Returns the kinds of records that the readers of a step may want. */
+static unsigned
+step_kinds(const struct worker *w, unsigned flags)
+{
+    const struct taker *taker = w->node->page_scan->taker;
+    unsigned groups = flags & PEER_FETCH ? STORE_GROUPS_ALL : 0;
+
+    for (const struct taker *t = taker; t < taker + w->view->count; t++) {
+        groups |= t->fed == NULL ? 0 : flags & PEER_ALL ? t->shares : t->lacks;
+    }
+    return flags & PEER_REPAIR ? STORE_ANY : STORE_VERIFIED | STORE_ONLY_GROUPS(groups);
+}
+
 /* Scans within one pass until the leader has a page. Returns the number of records. */
 static unsigned
 step_run(struct worker *w, struct reader *leader)
 {
     const struct taker *taker = w->node->page_scan->taker;
     struct step step = { .worker = w, .leader = leader };
-    unsigned kinds = leader->query.flags & PEER_REPAIR ? STORE_ANY : STORE_VERIFIED;
+    unsigned kinds = step_kinds(w, leader->query.flags);
 
     for (unsigned n = 1; n <= SCAN_BUCKETS && reader_needs_keys(leader) && !step.is_full; n++) {
         if (store_scan_kinds(w->ctx, &leader->at.cursor, 1, kinds | STORE_NO_VALUES, step_on_record,

@@ -172,3 +172,26 @@ Test(page_scan, a_megabyte_is_in_flight_on_a_slow_link_and_all_keys_arrive)
     cr_expect_lt(1 << 20, most, "%lld bytes", (long long)most);
     cr_expect_eq(drive_metric(&m.node[1], M_CURR_ITEMS), of[1].lacks);
 }
+
+static void
+group_count(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    ((int64_t *)arg)[__builtin_ctz(store_group_of(store_hash(r->key)))]++;
+}
+
+Test(page_scan, scan_for_one_group_reads_all_its_items_and_no_others)
+{
+    int64_t total = 0;
+
+    for (unsigned group = 0; group < 16; group++) {
+        int64_t count[16] = { 0 }, before = drive_metric(&m.node[0], M_SCANNED);
+        unsigned kinds = STORE_VERIFIED | STORE_NO_VALUES | STORE_ONLY_GROUPS(1U << group);
+        uint64_t cursor = 0;
+
+        cr_assert(store_scan_kinds(w->ctx, &cursor, ~0U, kinds, group_count, count));
+        cr_expect_eq(drive_metric(&m.node[0], M_SCANNED) - before, count[group]);
+        total += count[group];
+    }
+    cr_expect_eq(total, KEYS);
+}
