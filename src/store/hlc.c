@@ -434,10 +434,19 @@ store_flush(struct store_ctx *c, uint32_t at)
     store_flush_below(c, at, store_flush_stamp(c, at));
 }
 
-uint32_t
-store_flush_due(const struct store *s)
+usec_t
+store_flush_due(const struct store_ctx *c)
 {
-    return atomic_load(&s->flush_at);
+    uint32_t second = atomic_load(&c->store->flush_at);
+    uint64_t version = atomic_load(&c->store->prefixes.scopes.due);
+    usec_t of_all = second != 0 ? (c->store->epoch + second) * USEC_PER_SEC : INT64_MAX;
+
+    if (version == 0) {
+        return of_all;
+    }
+    usec_t of_scope = c->now + store_time_of(version) - store_time_of(c->wall) - USEC_PER_MSEC;
+
+    return of_scope < of_all ? of_scope : of_all;
 }
 
 void

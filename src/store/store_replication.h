@@ -248,8 +248,8 @@ uint64_t store_flush_stamp(struct store_ctx *c, uint32_t at);
 /* Invalidates all items up to this version at store second `at`; later writes get greater ones.
  * Ignores a version that is not above the flush floor, and caps it at config.clock_ahead_max. */
 void store_flush_below(struct store_ctx *c, uint32_t at, uint64_t version);
-/* Returns the store second of the pending flush, or 0. Takes no lock. Any thread. */
-uint32_t store_flush_due(const struct store *s);
+/* Returns the steady time of the next delayed flush of any keys, or INT64_MAX. Takes no lock. */
+usec_t store_flush_due(const struct store_ctx *c);
 /* Reports the flush floor and the pending flush (*ret_at is 0 if none) for a joining node. That
  * node applies them in this order, converting *ret_at with store_epoch(). Any thread. */
 void store_flush_state(struct store *s, uint64_t *ret_floor, uint32_t *ret_at,

@@ -38,8 +38,10 @@ STEADY = "--rate 6667 --poisson --connections 8"
 LOADS = {"20,000 gets a second": STEADY,
          "full load, lone get": "--connections 17",
          "full load, depth 32": "--connections 4 --depth 32"}
-FAR = "20,000 gets a second, round trip of 0.5 ms"
-COLUMNS = {"answered by the gateway, %": medians("near", 0),
+FAR = {"round trip of 0.5 ms, 20,000 a second": STEADY,
+       "round trip of 0.5 ms, 6,000 a second": STEADY.replace("6667", "2000")}
+COLUMNS = {"gets a second: Magpie / memcached": medians("asked"),
+           "answered by the gateway, %": medians("near", 0),
            "memcached's CPU, µs a key": medians("cpu", 1), "Magpie's ratio": ratio("cpu"),
            "memcached's mean latency, µs": medians("mean", 1),
            "Magpie's ratio to it": ratio("mean")}
@@ -159,10 +161,10 @@ def near_tables(settings: Settings) -> page.Tables:
 
     rows = compare(settings, LOADS, starts(False))
     if os.geteuid() != 0:
-        harness.progress("left out, because it needs root: " + FAR)
-    elif settings.only in FAR:
+        harness.progress("the rows with a round trip are left out, because they need root")
+    elif any(settings.only in name for name in FAR):
         with distance():
-            rows.update(compare(settings, {FAR: STEADY}, starts(True)))
+            rows.update(compare(settings, FAR, starts(True)))
     return {"pools near": harness.table("load", COLUMNS, rows)} if rows else {}
 
 

@@ -29,17 +29,19 @@ def is_near(gateway):
 
 
 @contextlib.contextmanager
-def running(count, *options, **settings):
+def running(count, *options, tenant="", **settings):
     """Yields a cluster, a gateway, and a connection to each of its threads."""
     with contextlib.ExitStack() as stack:
         pools = stack.enter_context(tempfile.NamedTemporaryFile("w"))
-        print("catalog prefix=n prefix=flash: near=60s", file=pools, flush=True)
+        print("catalog prefix=n prefix=flash: near=60s", tenant and "users=" + tenant,
+              file=pools, flush=True)
         c = stack.enter_context(Cluster(count, *options, pools_file=pools.name, **settings))
         gateway = stack.enter_context(
-            c.gateway("-t", str(THREADS), "--resp-port=-1", "--http=127.0.0.1:0"))
+            c.gateway("-t", str(THREADS), "--resp-port=-1", "--http=127.0.0.1:0",
+                      "--tenant=" + tenant))
         tap.ok(poll(lambda: is_near(gateway)), "the gateway has the pools")
         conns = [stack.enter_context(gateway.conn()) for _ in range(THREADS)]
-        tap.ok(poll(lambda: all(one.set(b"far", b"x") == b"STORED\r\n" for one in conns)),
+        tap.ok(poll(lambda: all(one.set(b"n:0", b"x") == b"STORED\r\n" for one in conns)),
                "each thread forwards")
         yield c, gateway, conns
 
@@ -74,6 +76,21 @@ def all_protocols_share_a_copy():
         node, own = c.conn().stats(), conns[0].stats()
         tap.is_(int(own["get_hits"]), int(node["get_hits"]) - 3 + gateway.figure("near_hits"),
                 "stats has each hit once")
+        reads = gateway.figure("near_hits") + gateway.figure("near_misses")
+        tap.ok(poll(lambda: conns[0].stats() and
+                    int(c.conn().stats(b"pools")["catalog:near_reads"]) == reads),
+               "the node gets the counts of the pool")
+
+
+def flush_of_a_tenant_shows():
+    with running(1, tenant="shop") as (_, _, conns):
+        for flush in (b"flush_all\r\n", b"flush_all 1\r\n"):
+            conns[0].set(b"n:1", b"x")
+            conns[1].get(b"n:1")
+            tap.is_(conns[2].ask(flush), b"OK\r\n", repr(flush))
+            conns[1].get(b"n:1")
+            poll(lambda: conns[0].ask(b"mg n:1 c\r\n") == b"EN\r\n")
+            tap.is_(conns[3].get(b"n:1"), None, "the copy ends with the item")
 
 
 def write_shows_on_all_threads():
@@ -137,6 +154,6 @@ def copies_follow_a_failover_and_the_pools():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([all_protocols_share_a_copy, write_shows_on_all_threads,
+    tap.run([all_protocols_share_a_copy, flush_of_a_tenant_shows, write_shows_on_all_threads,
              hot_key_reaches_its_primary_rarely, value_on_flash_becomes_a_copy,
              copies_follow_a_failover_and_the_pools])

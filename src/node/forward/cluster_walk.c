@@ -378,7 +378,7 @@ step_send(struct client *d, struct link *l, uint64_t cursor)
     memcpy(room + len, value, c.value_len);
     link_add(l, len + c.value_len, NULL)->kind = REQUEST_FLUSH;
     if (step.action == WALK_APPLY) {
-        near_track_all(l->open_frame);
+        near_track_deletion(l->open_frame, d);
     }
     memset(l->recent, 0, sizeof l->recent); /* later gets must not share an earlier reply */
     link_finish(l);

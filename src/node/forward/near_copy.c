@@ -6,12 +6,11 @@
 
 /* -- the primary ------------------------------------------------------------------------------- */
 
-/* Returns the milliseconds until that store second, rounded down. */
+/* Returns the milliseconds until that steady time, rounded down. */
 static int64_t
-ms_until(const struct worker *w, uint32_t second)
+ms_until(const struct worker *w, usec_t at)
 {
     usec_t now = node_exact_time(w->node, w->now);
-    usec_t at = (w->now / USEC_PER_SEC + second - store_seconds(w->ctx)) * USEC_PER_SEC;
 
     return at > now ? (at - now) / USEC_PER_MSEC : 0;
 }
@@ -24,7 +23,7 @@ near_copy_describe(struct worker *w, const struct command *c, const struct reply
     struct store_hit h;
 
     *ret = (struct peer_item){ .ttl_ms = -1, .valid_ms = UINT32_MAX };
-    uint32_t flush_at = store_flush_due(w->node->store);
+    usec_t flush_at = store_flush_due(w->ctx);
     enum store_found found = store_get(w->ctx, c->key, c->hash, STORE_PEEK | STORE_NO_VALUE, &h);
 
     if (found != STORE_HIT || !r->has_item || (r->code != RPL_DONE && r->version != h.version)) {
@@ -37,10 +36,12 @@ near_copy_describe(struct worker *w, const struct command *c, const struct reply
     ret->state = (uint8_t)(PEER_ITEM_EXISTS | (h.key_binary ? PEER_ITEM_KEY_BINARY : 0) |
                            (h.stale || h.win_sent ? PEER_ITEM_MARKED : 0));
     if (h.expires != 0) {
-        ret->ttl_ms = ms_until(w, h.expires);
+        int64_t second = w->now / USEC_PER_SEC + h.expires - store_seconds(w->ctx);
+
+        ret->ttl_ms = ms_until(w, second * USEC_PER_SEC);
         ret->valid_ms = ret->ttl_ms < UINT32_MAX ? (uint32_t)ret->ttl_ms : UINT32_MAX;
     }
-    int64_t flush_ms = flush_at != 0 ? ms_until(w, flush_at) : INT64_MAX;
+    int64_t flush_ms = flush_at != INT64_MAX ? ms_until(w, flush_at) : INT64_MAX;
 
     ret->valid_ms = flush_ms < ret->valid_ms ? (uint32_t)flush_ms : ret->valid_ms;
 }

@@ -1,5 +1,7 @@
 #include "node/forward/near_track.h"
+#include "node/command/key_walk.h"
 #include "node/core/near_table.h"
+#include "node/core/tenant.h"
 #include "node/forward/near_copy.h"
 #include "node/forward/near_wait.h"
 #include "node/peer/frame_iter.h"
@@ -25,6 +27,39 @@ near_track_all(struct request *r)
     if (r->peers->has_near && !r->changes_all) {
         r->changes_all = true;
         near_table_begin_write(table_of(r->peers), NEAR_TABLE_ALL);
+    }
+}
+
+static bool
+is_near_and_writable(const struct pools *pools, const struct tenant *tenant, unsigned id)
+{
+    return pools->pool[id].near > 0 && tenant_right(tenant, id) == POOL_RIGHT_WRITE;
+}
+
+void
+near_track_deletion(struct request *r, struct client *d)
+{
+    const struct pools *pools = r->peers->pools;
+    const struct tenant *tenant = tenant_follow(d->tenant);
+    struct slice deleted = slice_of(d->walk->text, d->walk->text_len);
+
+    if (!r->peers->has_near) {
+        return;
+    }
+    /* It may have been admitted under other rights. */
+    tenant = tenant && tenant->pools == pools && d->walk->pools == pools ? tenant : NULL;
+    const struct pool_prefix *around = pools_prefix_of(pools, deleted);
+    bool reaches = is_near_and_writable(pools, tenant, around ? around->pool : POOLS_DEFAULT);
+
+    for (unsigned i = 0; i < pools->prefix_count && !reaches; i++) {
+        const struct pool_prefix *p = &pools->prefix[i];
+
+        reaches = p->bytes.len > deleted.len &&
+                  slice_eq(slice_of(p->bytes.ptr, deleted.len), deleted) &&
+                  is_near_and_writable(pools, tenant, p->pool);
+    }
+    if (reaches) {
+        near_track_all(r);
     }
 }
 

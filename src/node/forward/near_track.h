@@ -38,6 +38,8 @@ void near_track_sent(struct request *r, const struct command *c);
 void near_track_unsent(struct peers *p, const struct command *c);
 /* Notes that the request may change any key. */
 void near_track_all(struct request *r);
+/* The same for a step that applies the client's deletion, unless it spares all near pools. */
+void near_track_deletion(struct request *r, struct client *d);
 /* Notes that the i-th command of `from` is now the last one of `to`. */
 void near_track_move(struct request *from, unsigned i, struct request *to);
 /* Takes the reply to the i-th command, which has its bit, in place of conditional_read_keep().

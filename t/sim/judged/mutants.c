@@ -66,7 +66,7 @@ __wrap_near_copy_find(struct worker *w, const struct command *c, struct near_cop
     bool is_found = __real_near_copy_find(w, c, ret);
 
     if (is_found && mutant_current == MUTANT_LAGGING && world != NULL) {
-        ret->asked += LEDGER_NEAR / 2;
+        ret->asked += LEDGER_NEAR;
     }
     return is_found;
 }

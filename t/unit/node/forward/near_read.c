@@ -245,6 +245,13 @@ Test(near_read, write_shows_at_once_and_later_reads_are_near_again)
     }
 }
 
+Test(near_read, deletion_in_another_pool_keeps_the_copies)
+{
+    say(&d, GET);
+    say(&other, "delete_prefix far\r\n");
+    cr_expect(zero(i64, forwards(GET)));
+}
+
 Test(near_read, write_in_flight_shows)
 {
     say(&d, GET);
