@@ -211,11 +211,12 @@ def tools(f, node, gateway):
     """magpiectl lists and saves only the tenant's keys."""
     (f.folder / "password").write_text("pw")
     login = "--user", "shop", "--password-file", f"{f.folder}/password"
+    write(node, {b"shop:%d" % n: b"7" for n in range(2500)} | OTHERS)  # several pages
     for server, words in (node, login), (gateway, ()):
         code, keys = server.ctl(*words, "keys", "--limit", "0")
-        tap.ok(code == 0 and "shop:1" in keys and "secret" not in keys, "magpiectl keys", keys)
+        tap.ok(code == 0 and keys.count("shop:") == 2500 and "secret" not in keys, "magpiectl keys")
         code, said = server.ctl(*words, "backup", f"{f.folder}/backup{server.index}")
-        tap.ok(code == 0 and f"{len(keys.splitlines())} keys" in said, "magpiectl backup", said)
+        tap.ok(code == 0 and re.search(r"saved +2,?501\n", said), "magpiectl backup", said)
 
 
 def standalone():

@@ -23,6 +23,7 @@ static const struct keylist_dump {
     { "lru_crawler mgdump hash\r\n", "mg ", "EN", false }, /* since 1.6.19 */
     { "lru_crawler metadump all\r\n", "key=", "END", true },
 };
+static const struct keylist_dump pages = { "scan_keys ", "KEY ", "END 0", false };
 
 err_t
 keylist_file_error(struct err_detail *d)
@@ -193,10 +194,37 @@ line_is_end(const struct keylist *k, struct slice line)
     return slice_is(line, k->dump->end) || slice_begins(line, SLICE("NOTSTARTED"));
 }
 
+/* Asks for further pages while *line is the end of one, and replaces it with the next line. */
+static err_t
+pages_turn(struct text_client *l, struct slice *line, bool is_first, struct err_detail *d)
+{
+    for (; is_first || (slice_begins(*line, SLICE("END ")) && !slice_is(*line, pages.end));
+         is_first = false) {
+        struct slice cursor = is_first ? SLICE("0") : slice_from(*line, 4);
+        char ask[64];
+        int len = snprintf(ask, sizeof ask, "%s%.*s 1000\r\n", pages.ask,
+                           (int)(cursor.len < 20 ? cursor.len : 20), cursor.ptr);
+        err_t e = text_client_send(l, slice_of(ask, (size_t)len), d);
+
+        e = e ? e : text_client_line(l, line, d);
+        if (e) {
+            return e;
+        }
+    }
+    return slice_begins(*line, SLICE("KEY ")) || slice_is(*line, pages.end)
+               ? ERR_OK
+               : err_set(d, ERR_DENIED, "%s does not list its keys: %.*s", l->address,
+                         (int)(line->len < 150 ? line->len : 150), line->ptr);
+}
+
 /* Tries each dump command until one is supported. Sets *line to the first line of the dump. */
 static err_t
 dump_begin(struct keylist *k, struct text_client *l, struct slice *line, struct err_detail *d)
 {
+    if (k->is_paged) {
+        k->dump = &pages;
+        return pages_turn(l, line, true, d);
+    }
     for (size_t i = 0; i < sizeof dumps / sizeof *dumps; i++) {
         err_t e = text_client_send(l, slice_of(dumps[i].ask, strlen(dumps[i].ask)), d);
 
@@ -246,6 +274,7 @@ line_read(struct keylist *k, struct text_client *l, struct slice *ret, bool *ret
 {
     err_t e = text_client_line(l, ret, d);
 
+    e = e || !k->is_paged ? e : pages_turn(l, ret, false, d);
     /* Old memcached versions send no end marker; upstream advises a timeout. */
     k->open_end = e == ERR_TIMEOUT && k->dump->meta && k->count > 0;
     *ret_some = !e && !line_is_end(k, *ret);

@@ -44,6 +44,7 @@ struct keylist {
     uint64_t     count;
     uint64_t     odd;    /* lines without a key that a meta command can address */
     bool         takes_long; /* false: a key is odd if its base64 exceeds KEY_MAX */
+    bool         is_paged;   /* true: asks with scan_keys, which may repeat a key */
     bool         open_end; /* true if the dump ended by timeout, without an end marker */
     const struct keylist_dump *dump; /* the dump command in use */
 };

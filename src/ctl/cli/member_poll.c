@@ -1,4 +1,5 @@
 #include "ctl/cli/member_poll.h"
+#include "ctl/cli/stat_query.h"
 #include "encoding/stat_rows.h"
 
 #include <pthread.h>
@@ -115,6 +116,21 @@ member_poll_run(struct member_poll *p, struct err_detail *d)
     }
     replies_fetch(p);
     return ERR_OK;
+}
+
+err_t
+member_poll_run_for_keys(struct member_poll *p, struct err_detail *d)
+{
+    struct buf rows = { 0 };
+    err_t e = ERR_OK;
+
+    if (slice_is(stat_rows_find(p->cluster, "gateway"), "yes")) {
+        e = stat_query_ask(p->link, "stats settings all", &rows, d);
+        p->is_of_tenant = !e && stat_rows_find(stat_query_of(&rows), "tenant").len > 0;
+    }
+    buf_free(&rows);
+    p->cluster = p->is_of_tenant ? SLICE("") : p->cluster;
+    return e ? e : member_poll_run(p, d);
 }
 
 err_t

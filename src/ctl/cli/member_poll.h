@@ -33,6 +33,7 @@ struct member_poll {
 
     struct member_reply *reply; /* the result, in the order of the member list */
     size_t count;
+    bool is_of_tenant; /* see member_poll_run_for_keys() */
 };
 
 /* For `skips`: true if the member does not serve, so that its keys may be outdated. */
@@ -40,6 +41,9 @@ bool member_poll_is_idle(const struct member_reply *r);
 /* Returns when all members have replied or failed.  Fails if out of memory, and with the error of
  * ask() if there is no cluster.  The caller calls member_poll_fini() in any case. */
 MUST_CHECK err_t member_poll_run(struct member_poll *p, struct err_detail *d);
+/* The same, but a gateway that is a tenant is asked in place of the members: they would give other
+ * rights, or none.  Sets is_of_tenant then. */
+MUST_CHECK err_t member_poll_run_for_keys(struct member_poll *p, struct err_detail *d);
 /* Fails if the poll had no member to ask, so that an empty result would mean nothing. */
 MUST_CHECK err_t member_poll_check_asked(const struct member_poll *p, struct err_detail *d);
 /* Frees the replies.  The poll may then run again. */

@@ -37,7 +37,7 @@ static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
     const struct listing *s = p->arg;
-    struct keylist list = { .prefix = s->prefix };
+    struct keylist list = { .prefix = s->prefix, .is_paged = p->is_of_tenant };
     struct keylist_key key;
     bool some = true;
     err_t e = keylist_ask(&list, l, &r->why);
@@ -61,7 +61,7 @@ listing_ask(struct listing *s, struct subcommand_call *c, struct slice cluster,
     struct member_poll poll = { .link = &c->link, .connector = &c->members,
                                 .timeout = c->link.timeout, .cluster = cluster,
                                 .skips = member_poll_is_idle, .ask = member_ask, .arg = s };
-    err_t e = member_poll_run(&poll, d);
+    err_t e = member_poll_run_for_keys(&poll, d);
 
     e = e ? e : member_poll_check_asked(&poll, d);
     for (size_t i = 0; !e && i < poll.count; i++) {

@@ -75,9 +75,9 @@ dump_advance(struct dumps *all, struct err_detail *d)
 }
 
 static err_t
-dump_receive(struct dumps *all, struct text_client *l, struct err_detail *d)
+dump_receive(struct dumps *all, struct text_client *l, bool is_paged, struct err_detail *d)
 {
-    struct keylist list = { .prefix = all->prefix, .takes_long = true };
+    struct keylist list = { .prefix = all->prefix, .takes_long = true, .is_paged = is_paged };
     struct keylist_key key;
     bool some = true;
     err_t e = keylist_ask(&list, l, d);
@@ -98,7 +98,7 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
     struct dumps *const *all = p->arg;
     err_t e = mark_ask(l, r);
 
-    return e || !*all ? e : dump_receive(*all, l, &r->why);
+    return e || !*all ? e : dump_receive(*all, l, p->is_of_tenant, &r->why);
 }
 
 /* -- all members ------------------------------------------------------------------------------- */
@@ -137,7 +137,7 @@ members_ask(struct key_census *k, struct subcommand_call *c, struct dumps *all,
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
     poll.cluster = stat_query_of(&cluster);
-    e = e ? e : member_poll_run(&poll, d);
+    e = e ? e : member_poll_run_for_keys(&poll, d);
     for (size_t i = 0; !e && i < poll.count; i++) {
         const struct member_reply *r = &poll.reply[i];
 

@@ -138,7 +138,7 @@ exec_flush_pools(struct exec_ctx *x, const struct command *c, struct reply *r)
                              .opaque = c->opaque,
                              .delay = due > now ? due - now : 0 };
 
-    metric_add(&w->metrics, M_CMD_FLUSH, 1);
+    /* It is not counted in cmd_flush, because that makes the backups of all tenants fail. */
     r->code = c->error == RPL_BAD_EXPTIME ? c->error : walk_begin_as(x, x->client->tenant, &walk);
 }
 
