@@ -137,6 +137,7 @@ const struct admin_route admin_routes[] = {
               "samples. missing lists the nodes that the prefixes do not cover." },
     { .method = "GET",
       .path = "/pools",
+      .for_tenants = true,
       .run = admin_pools,
       .answer = JSON_TYPE,
       .help = "Returns the options and the counts of each pool, added up over the nodes. missing "

@@ -77,7 +77,7 @@ HTTP = [
     "w DELETE /delete?key=@", "w DELETE /keys?prefix=@", "+ HEAD /events",
     *("+ GET /" + path for path in ("where/", "where?key=a", "cluster", "ring", "stats", "prefixes",
                                     "health", "health/ready", "health/live", "metrics",
-                                    "openapi.json", "")),
+                                    "pools", "openapi.json", "")),
     *("- POST /cluster/" + verb for verb in ("drain", "leave", "join", "forget")),
 ]
 
@@ -105,7 +105,7 @@ def misjudged(rows, run):
         for key in (OWN, SHARED, *FOREIGN) if need in "rw" else (OWN,):
             want = need == "-" or key in FOREIGN or (need == "w" and key == SHARED)
             got, reply = run(request.replace(b"@", key).replace(b"^", base64.b64encode(key)))
-            if got != want or re.search("secret[:%]|-secret", str(reply)):
+            if got != want or re.search("secret(?!:open)[:%]|-secret", str(reply)):
                 wrong.append((row[:40], key, str(reply)[:200]))
     return wrong
 
@@ -181,10 +181,11 @@ def listings(user, admin):
             for line in (*lists, "stats settings all", *("stats " + name for name in groups))}
     said.update({name: str(user.http("GET", "/stats?node=all&of=" + name)).encode()
                  for name in groups})
-    said.update({path: str(user.http("GET", path)).encode() for path in ("/prefixes", "/metrics")})
+    said.update({path: str(user.http("GET", path)).encode()
+                 for path in ("/prefixes", "/pools", "/metrics")})
     tap.is_({what: reply for what, reply in said.items()
-             if re.search(rb"secret(?!(:|%3A)open)|access denied", reply)}, {}, "nothing of others")
-    own = ["/prefixes", "scan_keys 0 10000", *(lists if admin.index == 9 else ())]
+             if re.search(rb"secret(?!(:|%3A)open)|bank|access denied", reply)}, {}, "nothing of others")
+    own = ["/prefixes", "/pools", "scan_keys 0 10000", *(lists if admin.index == 9 else ())]
     tap.is_([what for what in own if b"shop" not in said[what]], [], "its own keys")
     stream = web.Stream(user.server, "/events?mutations=", user.headers)
     write(admin, {b"%s%d" % (key, n): b"7" for key in (*FOREIGN, OWN) for n in range(20)})
@@ -221,7 +222,8 @@ def tools(f, node, gateway):
 
 def standalone():
     """With required logins."""
-    with tenants.files() as f, Node(9, *f.options, *PORTS, "--write-levels=secret:a=all") as node:
+    with tenants.files(tenants.POOLS.replace("default users=rest", "")) as f, \
+            Node(9, *f.options, *PORTS, "--write-levels=a-secret=all") as node:
         User(node, "admin").say(b"config set slow_log=1ms\r\n")
         everything(User(node, "shop"), User(node, "admin"))
 

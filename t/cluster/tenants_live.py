@@ -143,6 +143,7 @@ def refusals_are_counted_and_logged():
             for _ in range(300):
                 conn.ask(b"get shop:1 secret:\x1b[2J\r\n")
         tap.is_(admin.stats(b"metrics")["tenant_refusals_total"], "300", "the metric")
+        tap.is_(admin.stats(b"pools")["bank:refusals"], "300", "the pool of the key")
         tap.ok(node.logs(r'pool="bank" key="secret:\x1b[2J"'), "the log", node.stderr())
         tap.between(node.stderr().count("command refused"), 1, 150, "its rate")
         tap.is_(admin.ask(b"act_as shop\r\n"), b"ERROR\r\n", "act_as is not for clients")

@@ -18,6 +18,13 @@ options_text(struct stats_sink *s, const struct pools *p, unsigned id, struct bu
         s->failed = true;
         return NULL;
     }
+    if (s->tenant) { /* the names of other logins come last */
+        char *names = strstr(room->ptr, " users=");
+
+        names = names ? names : strstr(room->ptr, " readers=");
+        room->len = names ? (size_t)(names - room->ptr) + 1 : room->len;
+        room->ptr[room->len - 1] = '\0';
+    }
     if (room->len <= POOL_SUM_OPTIONS_MAX) {
         return room->len > 1 ? room->ptr + 1 : "-";
     }
@@ -48,14 +55,14 @@ pool_emit(struct stats_sink *s, const struct pools *p, unsigned id, struct buf *
 static bool
 pool_is_shown(const struct stats_sink *s, const struct pools *p, unsigned id)
 {
-    (void)s;
-    return p->pool[id].name[0] != '\0';
+    return p->pool[id].name[0] != '\0' && tenant_right(s->tenant, id) != POOL_RIGHT_NONE;
 }
 
 void
 stats_pools_emit(struct stats_sink *s)
 {
-    const struct pools *p = settings_pools(s->worker->node->settings);
+    const struct pools *p =
+        s->tenant ? s->tenant->pools : settings_pools(s->worker->node->settings);
     unsigned end = p != NULL ? p->id_count : 0, shown = 0;
     struct buf room = { 0 };
 
