@@ -184,7 +184,7 @@ def listings(user, admin):
     said.update({path: str(user.http("GET", path)).encode()
                  for path in ("/prefixes", "/pools", "/metrics")})
     tap.is_({what: reply for what, reply in said.items()
-             if re.search(rb"secret(?!(:|%3A)open)|bank|access denied", reply)}, {}, "nothing of others")
+             if re.search(rb"secret(?!(:|%3A)open)|bank|access denied", reply)}, {}, "no others")
     own = ["/prefixes", "/pools", "scan_keys 0 10000", *(lists if admin.index == 9 else ())]
     tap.is_([what for what in own if b"shop" not in said[what]], [], "its own keys")
     stream = web.Stream(user.server, "/events?mutations=", user.headers)

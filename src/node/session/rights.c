@@ -184,11 +184,11 @@ first_refuse(struct client *d)
     return ends_line;
 }
 
-unsigned
-rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
+/* As rights_admit(), from the i-th command on. */
+static __attribute__((noinline)) unsigned
+rest_admit(struct client *d, unsigned i, unsigned n, bool *ret_is_cut)
 {
     struct worker *w = d->worker;
-    unsigned i = tenant_follow(d->tenant) ? 0 : n;
 
     while (i < n && command_admit(d, &w->batch[i], &w->marks[i])) {
         i++;
@@ -206,6 +206,25 @@ rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
         *ret_is_cut = true;
     }
     return i;
+}
+
+unsigned
+rights_admit(struct client *d, unsigned n, bool *ret_is_cut)
+{
+    const struct tenant *t = tenant_follow(d->tenant);
+    const struct command *c = d->worker->batch;
+
+    if (!t || t->state != TENANT_NAMED || t->as_login != t->as_forced) {
+        return t ? rest_admit(d, 0, n, ret_is_cut) : n;
+    }
+    /* Most commands are on one key that the tenant may write. */
+    for (unsigned i = 0; i < n; i++, c++) {
+        if (!route_has_key(c) || !op_has(c->op, CMD_TENANT) || has_more_keys(c) ||
+            t->as_login->right[pools_id_of(t->pools, c->key)] != POOL_RIGHT_WRITE) {
+            return rest_admit(d, i, n, ret_is_cut);
+        }
+    }
+    return n;
 }
 
 enum reply_code
