@@ -37,7 +37,8 @@ def server_reads_the_rendered_pools():
         with Server(f"--pools-file={file.name}") as s, s.conn() as c:
             rows = c.stats(b"pools")
     tap.is_([rows["default:options"], rows["a:options"]],
-            ["near=1s", "prefix=%20 prefix=a: level=all reserve=2.5% max=1g users=b,shop readers=c"],
+            ["near=1s",
+             "prefix=%20 prefix=a: level=all reserve=2.5% max=1g users=b,shop readers=c"],
             "with all options")
 
 
@@ -63,7 +64,7 @@ def tenants_join_the_file_of_users():
                 pathlib.Path(etc, name).write_text(text)
             local = script.replace("/etc/magpie", etc).replace("/run/magpie", run)
             subprocess.run(["sh", "-ec", local], check=True)
-            tap.is_(pathlib.Path(run, "users").read_text(), f"default:pw\n{tenants}\n", "all logins")
+            tap.is_(pathlib.Path(run, "users").read_text(), f"default:pw\n{tenants}\n", "logins")
 
 
 if __name__ == "__main__":

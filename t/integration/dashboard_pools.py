@@ -41,6 +41,7 @@ def proposed_line_stops_the_flood():
 
             page.size(1280, 900)
             page.go(f"http://127.0.0.1:{port_of(s)}/")
+            page.wait("document.querySelector('#pools')?.innerText.includes('shop')")
             tap.ok(wait_until(proposal, AGREE), "the dashboard proposes a line")
             line = proposal()[1]
             tap.ok(line.startswith("shop2 prefix=shop:vid%C3%A9o%2A level=all max="),

@@ -77,7 +77,7 @@ def invalid_file_changes_nothing():
             tap.ok(s.logs(error), error, s.stderr())
             tap.is_(figures(c, "a", "options"), ["prefix=a near=1s users=shop"], "the pools stay")
         POOLS.write_text("b prefix=b\n")
-        tap.ok(wait_until(lambda: "a:items" not in c.stats(b"pools")), "a valid one needs no signal")
+        tap.ok(wait_until(lambda: "a:items" not in c.stats(b"pools")), "no signal is needed")
 
 
 def config_check_reports_all_errors_with_their_lines():
