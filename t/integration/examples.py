@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs the examples of doc/clients.md that list three nodes: as printed, and with one node killed.
+"""Runs client libraries that list three nodes: with all of them, and with one node killed.
 
 frameworks.py runs the recipes that use a gateway.
 """
@@ -23,7 +23,7 @@ import tap  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from server import wait_until  # noqa: E402
 
-PAGE = os.path.join(TOP, "doc", "clients.md")
+PAGE = os.path.join(TOP, "t", "integration", "clients", "without_gateway.md")
 EXAMPLE = re.compile(r"^```(\w+)\n(.*?)^```\n\n```output\n(.*?)^```$", re.M | re.S)
 INI = re.compile(r"in `php.ini`:\n\n((?:    .*\n)+)")
 NODE_PATH = os.path.join(TOP, "build-check", "node", "node_modules")
@@ -240,7 +240,7 @@ def main():
     with open(PAGE) as file, Cluster(3) as c, \
             tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
         page = re.sub(r"\b1121([123])\b", lambda m: str(c.client_ports[int(m[1]) - 1]),
-                      file.read().partition("\n## Without a gateway\n")[2])
+                      file.read())
         found = EXAMPLE.findall(page)
         tap.is_({language for language, _, _ in found}, set(LANGUAGES), "the page has them all")
         examples = [example for example in found if is_installed(example[0])]

@@ -221,7 +221,8 @@ def stored_bytes(node):
 
 def frameworks_survive_a_killed_node(frameworks):
     """Nodes, gateways and frameworks have the settings of the page, and patient timeouts."""
-    levels = re.search(r"Set `write_levels = (.*?)` on the nodes", PAGE)[1]
+    sessions = pathlib.Path(pages.TOP, "doc", "sessions.md").read_text()
+    levels = re.search(r"^\| PHP sessions .* `(.*)` \|$", sessions, re.M)[1] + "=all"
     with contextlib.ExitStack() as stack:
         top = stack.enter_context(tempfile.TemporaryDirectory(prefix="magpie-t-"))
         c = stack.enter_context(Cluster(3, write_levels=levels))
