@@ -109,7 +109,7 @@ next_load_pools(struct config_reload *r, const struct node *n, struct auth *user
                 struct err_detail *d)
 {
     const char *path = r->next.cluster.pools_file;
-    const struct pools *now = settings_pools(n->settings);
+    const struct pools *now = n->pools.asked;
 
     if (!next_moves_pools(r)) {
         return ERR_OK;
@@ -124,7 +124,7 @@ next_load_pools(struct config_reload *r, const struct node *n, struct auth *user
     if (path[0] != '\0' && path[0] != '/' && r->first.process.daemonize) {
         return err_set(d, ERR_INVALID, "pools_file: a running daemon (-d) needs an absolute path");
     }
-    return pools_load(&r->next, path, users != NULL ? users : n->auth, d);
+    return pools_load(&r->next, path, users != NULL ? users : n->auth, now, d);
 }
 
 static err_t

@@ -15,9 +15,23 @@
 
 /* An external database cannot be asked for its users. */
 static bool
-user_may_exist(void *users, struct slice name)
+user_may_exist(struct auth *users, struct slice name)
 {
     return users == NULL || auth_get_lookup(users) != NULL || auth_has_user(users, name);
+}
+
+struct names {
+    struct auth *users;
+    const struct pools *before;
+};
+
+/* A revoked login must not block other changes. */
+static bool
+name_is_known(void *arg, struct slice name)
+{
+    const struct names *known = arg;
+
+    return user_may_exist(known->users, name) || pools_find_tenant(known->before, name) != NULL;
 }
 
 static err_t
@@ -41,12 +55,13 @@ file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
 }
 
 err_t
-pools_load(struct settings *s, const char *path, struct auth *users, struct err_detail *d)
+pools_load(struct settings *s, const char *path, struct auth *users, const struct pools *before,
+           struct err_detail *d)
 {
     struct pools_file f = { .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
-                            .has_user = user_may_exist,
-                            .arg = users };
+                            .has_user = name_is_known,
+                            .arg = &(struct names){ users, before } };
     struct err_detail why = { "out of memory" };
 
     s->pools_text = NULL;
@@ -56,6 +71,11 @@ pools_load(struct settings *s, const char *path, struct auth *users, struct err_
     char *room = malloc(POOLS_TEXT_MAX + 1);
     err_t e = room == NULL ? ERR_NOMEM : file_read(path, room, &f.text.len, &why);
 
+    if (!e && f.text.len == 0 && before != NULL && before->tenant_count > 0) {
+        e = err_set(&why, ERR_INVALID,
+                    "it is empty, so all tenants would get all rights; "
+                    "if you want that, write a comment into it");
+    }
     f.text.ptr = room;
     e = e ? e : pools_file_normalize(&f, &s->pools_text, &why);
     free(room);
@@ -76,7 +96,7 @@ pools_load_again(struct node *n, struct err_detail *d)
     node_config_end(n); /* the file is read without the lock */
     const char *before = asked->pools_text;
 
-    e = pools_load(asked, asked->cluster.pools_file, n->auth, d);
+    e = pools_load(asked, asked->cluster.pools_file, n->auth, n->pools.asked, d);
     if (!e && asked->pools_text != before) {
         node_config_begin(n)->pools_text = asked->pools_text;
         e = node_config_commit(n, NULL, d);

@@ -136,6 +136,29 @@ def open_connections_follow_the_pools():
         tap.ok(node.logs("clients without a login have all rights"), "optional logins are logged")
 
 
+def tenant_has_no_further_rights_while_it_comes_or_goes():
+    """The other node never gets the new pools, so they do not come into force."""
+    with tenants.files() as f, tenants.files() as old, Cluster(1, **f.settings) as c:
+        c.add(**old.settings)
+        c.agree()
+        node, users = c.node(0), f.users.read_text()
+        f.users.write_text(users + "new:pw\n")
+        f.change(POOLS + "new prefix=new: users=new\n", node)
+        tap.ok(node.logs("asks for pools_file"), "one node has a new tenant")
+        with User(node, "new").conn() as conn:
+            tap.ok(conn.ask(b"mg secret:1\r\n").startswith(DENIED), "it reaches no other pool")
+            tap.is_(conn.ask(b"mg new:1\r\n"), b"EN\r\n", "but its own")
+            f.users.write_text(users)
+            f.change(POOLS + "new prefix=newer: users=new\n", node)
+            tap.ok(wait_until(lambda: conn.ask(b"mg newer:1\r\n") == b"EN\r\n"),
+                   "a revoked login blocks no change")
+            f.change("", node)
+            tap.ok(node.logs("it is empty"), "an empty file is refused")
+            f.change(POOLS, node)
+            tap.ok(wait_until(lambda: b"no pool names" in conn.ask(b"mg secret:1\r\n")),
+                   "the connection of a removed tenant has no rights")
+
+
 def refusals_are_counted_and_logged():
     """The log has few lines, and no raw bytes."""
     with tenants.files() as f, Node(0, *f.options, OPTIONAL) as node, node.conn() as admin:
@@ -159,8 +182,8 @@ def gateway_fails_closed():
                 c.gateway(f.options[1]) as other:
             tap.ok(b"access denied until" in gateway.once(b"get shop:1\r\n"), "without a state")
             said = User(other, "shop").say(b"flush_all\r\nverbosity 1\r\nget a\r\n")
-            tap.ok(said.count(b"access denied until") == 2 and said.endswith(b"END\r\n"),
-                   "a login waits too, and its reads miss", said)
+            tap.ok(said.count(b"access denied until") == 1 and said.endswith(b"OK\r\nEND\r\n"),
+                   "a login cannot flush, may repair the gateway, and misses", said)
             c.restart(0)
             tap.ok(gateway.logs('no pool names the tenant "shop"'), "the log")
             tap.is_(gateway.once(b"get a\r\nflush_all\r\n").count(b"no pool names"), 2, "the error")
@@ -180,4 +203,5 @@ def gateway_fails_closed():
 if __name__ == "__main__":
     tap.run([deletions_spare_other_pools, delayed_flush_survives_a_crash, flush_holds_on_flash,
              absent_node_brings_nothing_back, open_connections_follow_the_pools,
+             tenant_has_no_further_rights_while_it_comes_or_goes,
              refusals_are_counted_and_logged, gateway_fails_closed])

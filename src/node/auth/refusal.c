@@ -37,7 +37,8 @@ refusal_count(const struct client *d, const char *command, struct slice key)
     if (key.len > 0 && t->pools) {
         unsigned id = pools_id_of(t->pools, key);
 
-        pool_counts_add(w->pool_counts, id, POOL_REFUSALS);
+        pool_counts_add(w->pool_counts, t->in_force ? pools_id_of(t->in_force, key) : POOLS_DEFAULT,
+                        POOL_REFUSALS);
         pool = t->pools->pool[id].name;
     }
     w->login_state->has_notes = true;

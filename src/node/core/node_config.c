@@ -144,7 +144,7 @@ node_config_init(struct node *n)
     struct cluster_config first;
 
     settings_cluster_get(n->settings, &first);
-    return node_pools_adopt_locked(n, &first);
+    return node_pools_ask_locked(n, &first) && node_pools_adopt_locked(n, &first);
 }
 
 void
@@ -171,7 +171,8 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
                        "address space (memory_max)", store_limit_max(n->store) >> 20);
     }
     draft_ask(n, by);
-    if (n->config.view == 0 && !node_pools_adopt_locked(n, &n->config.asked)) {
+    if (!node_pools_ask_locked(n, &n->config.asked) ||
+        (n->config.view == 0 && !node_pools_adopt_locked(n, &n->config.asked))) {
         return err_set(d, ERR_NOMEM, "out of memory");
     }
     settings_copy(n->settings, draft, &setting_table[SETTING_pools_file]); /* the path is local */

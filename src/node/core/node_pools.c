@@ -132,6 +132,17 @@ node_pools_adopt_locked(struct node *n, const struct cluster_config *values)
     return true;
 }
 
+bool
+node_pools_ask_locked(struct node *n, const struct cluster_config *values)
+{
+    struct node_pools_table *t = table_find(n, values, n->pools.asked);
+
+    if (t != NULL || (t = table_build(n, values)) != NULL) {
+        n->pools.asked = t->pools;
+    }
+    return t != NULL;
+}
+
 void
 node_pools_fini(struct node *n)
 {

@@ -9,17 +9,22 @@
 #include "settings/settings.h"
 #include "types/cluster_config.h"
 
+struct auth;
 struct node;
 
 /* Part of struct node. Zeroed: ready. */
 struct node_pools {
     struct node_pools_table *tables;
+    _Atomic(const struct pools *) asked; /* of this node's file; they may not be in force */
+    bool (*has_user)(struct auth *a, struct slice name); /* auth_has_user() */
     _Atomic(struct pool_counts *) base; /* the sums when each id got its name; NULL: no table yet */
 };
 
 /* Puts the values in force, with the table of their pools. The caller holds the lock of
  * node_config.h. Returns false if out of memory, and changes nothing then. */
 MUST_CHECK bool node_pools_adopt_locked(struct node *n, const struct cluster_config *values);
+/* Likewise, but only sets node_pools.asked. */
+MUST_CHECK bool node_pools_ask_locked(struct node *n, const struct cluster_config *values);
 void node_pools_fini(struct node *n);
 
 /* Returns a count of all workers since the pool exists. Any thread. */

@@ -70,16 +70,27 @@ login_find(const struct tenant *t)
 static __attribute__((cold, noinline)) void
 tenant_resolve(struct tenant *t)
 {
+    bool was_tenant = t->state == TENANT_NAMED || t->state == TENANT_UNNAMED;
+
     t->knows_pools = node_knows_pools(t->node); /* first, so that the table is at least as new */
-    t->pools = settings_pools(t->node->settings);
+    t->pools = t->in_force = settings_pools(t->node->settings);
+    t->asked = t->node->pools.asked;
     t->is_line_admitted = false;
     t->as_login = login_find(t);
+    if (!t->as_login && t->forced.len == 0) {
+        t->pools = t->asked;
+        t->as_login = login_find(t);
+        t->pools = t->as_login ? t->asked : t->in_force;
+    }
     t->as_forced = t->forced.len > 0 ? pools_find_tenant(t->pools, t->forced) : t->as_login;
     t->as_login = t->as_login ? t->as_login : t->as_forced;
     if (t->as_forced) {
         t->state = TENANT_NAMED;
     } else if (t->forced.len == 0 && (t->knows_pools || t->login.len == 0)) {
-        t->state = TENANT_NONE;
+        struct auth *users = t->node->auth;
+        bool is_revoked = was_tenant && users && !t->node->pools.has_user(users, t->login);
+
+        t->state = is_revoked ? TENANT_UNNAMED : TENANT_NONE;
     } else {
         t->state = t->knows_pools ? TENANT_UNNAMED : TENANT_EARLY;
     }
@@ -91,7 +102,8 @@ tenant_follow(struct tenant *t)
     if (!t) {
         return NULL;
     }
-    if (!t->knows_pools || t->pools != settings_pools(t->node->settings)) {
+    if (!t->knows_pools || t->in_force != settings_pools(t->node->settings) ||
+        t->asked != t->node->pools.asked) {
         tenant_resolve(t);
     }
     return t->state == TENANT_NONE ? NULL : t;

@@ -4,6 +4,9 @@
  * A login that some pool names is a tenant. A gateway may act as a tenant too; its clients then
  * have only the rights that both have. node/session/rights.h applies the rights to commands.
  *
+ * A change must not give a tenant all rights on its way in or out. So a login that only this node's
+ * file names goes by that file, and a former tenant that is no user any more has no rights.
+ *
  * Functions that take a const tenant take the result of tenant_follow(), where NULL has all rights.
  * One thread at a time for each struct. Tested in t/cluster/rights.py.
  */
@@ -22,7 +25,8 @@ enum tenant_state {
 
 struct tenant {
     const struct node *node;
-    const struct pools *pools; /* the table that the rest follows; may be NULL */
+    const struct pools *in_force, *asked; /* when the rest was set */
+    const struct pools *pools;            /* the table that the rest follows; may be NULL */
     enum tenant_state state;
     bool knows_pools;
     bool is_line_admitted;              /* the current multiget, under this table: rights.c */

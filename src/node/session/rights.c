@@ -1,7 +1,6 @@
 #include "node/session/rights.h"
 #include "encoding/tokenize.h"
 #include "node/auth/refusal.h"
-#include "node/core/conn_table.h"
 #include "node/core/route.h"
 #include "node/core/tenant.h"
 #include "proto/meta.h"
@@ -64,9 +63,8 @@ keyless_admit(struct client *d, struct command *c)
     if (op_has(c->op, CMD_TENANT) || (op_has(c->op, CMD_TENANT_FORMS) && form_is_open(c))) {
         return true;
     }
-    /* An operator must be able to repair a node that cannot join its cluster. */
-    return d->tenant->state == TENANT_EARLY && d->tenant->forced.len == 0 && d->row &&
-           conn_is_local(d->row) && !settings_is_gateway(d->worker->node->settings);
+    /* An operator must be able to repair a process that cannot join its cluster. */
+    return d->tenant->state == TENANT_EARLY && d->tenant->forced.len == 0;
 }
 
 static inline enum pool_right
