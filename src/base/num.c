@@ -124,6 +124,14 @@ num_print_u64(char *out, uint64_t value)
                                 "25262728293031323334353637383940414243444546474849"
                                 "50515253545556575859606162636465666768697071727374"
                                 "75767778798081828384858687888990919293949596979899";
+
+    if (value - 10 < 990) { /* as most lengths of values */
+        size_t hundreds = value * 41 >> 12;
+
+        *out = (char)('0' + hundreds);
+        memcpy(out + (hundreds > 0), pairs + (value - 100 * hundreds) * 2, 2);
+        return 2 + (hundreds > 0);
+    }
     size_t n = digits_count(value), at = n;
 
     /* Right to left, two digits per division. */

@@ -238,8 +238,8 @@ store_turn(struct store_ctx *c, usec_t now)
     if (at != 0 && c->sec >= at) {
         store_due_flush(c);
     }
-    /* Without a delayed flush, 0 wraps around. */
-    if (atomic_load_explicit(&s->prefixes.scopes.due, memory_order_relaxed) - 1 < c->wall - 1) {
+    uint64_t due = atomic_load_explicit(&s->prefixes.scopes.due, memory_order_relaxed);
+    if (due != 0 && due < c->wall) {
         prefix_scopes_apply_due(c);
     }
 }

@@ -71,7 +71,7 @@ struct pools {
 };
 
 /* Returns the id of the pool with the longest prefix of key. p must not be NULL. */
-static inline unsigned
+static inline __attribute__((always_inline)) unsigned
 pools_id_of(const struct pools *p, struct slice key)
 {
     return prefix_map_find(&p->map, key);

@@ -116,7 +116,7 @@ exec_count_gone(struct worker *w, enum store_found found)
 }
 
 /* Counts any retrieval for the pool of its key. */
-static inline void
+static inline __attribute__((always_inline)) void
 exec_count_pool(struct worker *w, const struct command *c, enum store_found found)
 {
     const struct pools *p = settings_pools(w->node->settings);
@@ -128,7 +128,7 @@ exec_count_pool(struct worker *w, const struct command *c, enum store_found foun
 }
 
 /* A retrieval without touch. */
-static inline void
+static inline __attribute__((always_inline)) void
 exec_count_get(struct worker *w, const struct command *c, enum store_found found, uint8_t class_id)
 {
     exec_count_pool(w, c, found);

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #define COUNT_MAX 300
-#define LEN_MAX   28
+#define LEN_MAX   40
 
 static char text[COUNT_MAX][LEN_MAX];
 static struct prefix_map_entry entry[COUNT_MAX];
@@ -59,7 +59,7 @@ longest(struct slice key, size_t count)
 Test(prefix_map, random_keys_find_their_longest_prefix)
 {
     for (size_t round = 0; round < COUNT_MAX; round += 1 + round / 20) {
-        size_t count = 0, shortest = 1 + below(12), wrong = 0;
+        size_t count = 0, shortest = 1 + below(20), wrong = 0;
         struct prefix_map map;
 
         while (count < round) {
