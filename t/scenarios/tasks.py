@@ -1,8 +1,9 @@
 #!/usr/bin/python3
-"""Runs the steps of doc/backup.md, doc/usage.md and doc/flash.md on running clusters."""
+"""Runs the steps of backup.md, usage.md, flash.md and sessions.md of doc/ on running clusters."""
 
 import contextlib
 import os
+import pathlib
 import random
 import re
 import sys
@@ -67,6 +68,35 @@ def flash_is_added_node_by_node(home):
             tap.is_([key for key, value in USERS if conn.get(key) != value], [], "no key is lost")
 
 
+def sessions_and_locks_become_safe(home):
+    """The cluster starts with defaults. Afterwards its locks outlast the death of a node."""
+    prepare, name_pools = pages.blocks("doc/sessions.md", "ini")
+    restart, check = pages.blocks("doc/sessions.md", "sh")
+    pools = pathlib.Path(home, "pools")
+    configs = [pathlib.Path(home, "%d.conf" % index) for index in range(3)]
+    with Cluster(3) as c:
+        for index, config in enumerate(configs):
+            data = config.with_suffix(".data")
+            config.write_text(pages.localized(prepare, {"/var/lib/magpie": data}))
+            quiet = restart.replace("--wait 600", "--wait 600 2>/dev/null")
+            before, after = quiet.split(" && systemctl restart magpied && ")
+            pages.check(home, "$ %s\nin sync: ...\n" % before, at(c.node(index)))
+            c.leave(index)
+            c.restart(index, config=config)
+            pages.check(home, "$ %sin sync: ...\n" % after, at(c.node(index)))
+        pools.write_text(pages.blocks("doc/sessions.md", "conf")[0])
+        for config in configs:
+            with config.open("a") as file:
+                file.write(pages.localized(name_pools, {"/etc/magpie/pools": pools}))
+        script, want = at(c.node(0)) + check, r"(?s)^in sync.*on 3.*level quorum.*sessions"
+        tap.ok(wait_until(lambda: re.search(want, pages.shell(home, script)), AGREE),
+               "the check shows the pools", pages.shell(home, script))
+        adds = b"".join(b"add :1:lock:%d 0 300 1\r\nx\r\n" % i for i in range(30))
+        tap.is_(c.node(0).once(adds), b"STORED\r\n" * 30, "the locks are granted")
+        c.kill(1)
+        tap.is_(c.node(2).once(adds), b"NOT_STORED\r\n" * 30, "and none a second time")
+
+
 @contextlib.contextmanager
 def load(node):
     """Reads and writes until the end of the with statement, in a cache that is too small."""
@@ -122,7 +152,7 @@ def usage_reports_look_as_shown(home):
 if __name__ == "__main__":
     program_exists()
     for test in (backup_steps_print_what_is_shown, flash_is_added_node_by_node,
-                 usage_reports_look_as_shown):
+                 sessions_and_locks_become_safe, usage_reports_look_as_shown):
         with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
             tap.guarded(test, folder)
     tap.done()
