@@ -460,17 +460,17 @@ item_count_hidden(struct store_ctx *c, const struct item *it, int sign)
     }
 }
 
-void
-item_count_in_class(struct store_ctx *c, const struct item *it, int sign)
+unsigned
+item_count_in_class(struct store_ctx *c, const struct item *it, uint32_t meta, int sign)
 {
     struct store *s = c->store;
-    uint32_t meta = item_meta(it);
 
     if (meta & ITEM_TOMBSTONE) {
         item_count_hidden(c, it, sign);
-        return;
+        return 0;
     }
-    struct class_tally *tally = &c->tallies[slab_shown_class(&s->slab, it, meta)];
+    unsigned id = slab_shown_class(&s->slab, it, meta);
+    struct class_tally *tally = &c->tallies[id];
     int64_t bytes = sign * (int64_t)(meta_value_at(meta) + item_size(it, meta));
 
     metric_add(c->metrics, M_CURR_ITEMS, sign);
@@ -480,15 +480,18 @@ item_count_in_class(struct store_ctx *c, const struct item *it, int sign)
     if ((meta & (ITEM_TEMP | ITEM_COMPRESSED)) || s->sizes != NULL) {
         item_count_rare(c, tally, it, sign);
     }
+    return id;
 }
 
-void
+__attribute__((flatten)) void
 item_count(struct store_ctx *c, const struct item *it, int sign)
 {
+    uint32_t meta = item_meta(it);
+    unsigned id = item_count_in_class(c, it, meta, sign);
+
     if (pool_count_is_on(c->store)) {
-        pool_count_item(c, it, sign);
+        sign > 0 ? pool_count_link(c, it) : pool_count_unlink(c, it, meta, id);
     }
-    item_count_in_class(c, it, sign);
 }
 
 /* -- interface --------------------------------------------------------------------------------- */

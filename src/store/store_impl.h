@@ -216,6 +216,7 @@ struct store {
     struct pool_book *pools;  /* pool_count.h */
     _Atomic uint64_t pool_mark; /* likewise; 0: there are no pools */
     const struct pools *_Atomic ranked_pools; /* pool_limits_table() */
+    _Atomic uint64_t ranked_initials;         /* pool_limits_may_concern() */
     struct evict_ghosts ghosts;
     struct removal_causes causes;
     _Atomic(store_keep_fn *) keeps; /* may be NULL */
@@ -467,8 +468,8 @@ uint32_t item_total_bytes(const struct store *s, const struct item *it);
 /* Updates curr_items and bytes when an item is linked (1) or unlinked (-1). Tombstones and
  * unverified items have their own counters. */
 void item_count(struct store_ctx *c, const struct item *it, int sign);
-/* The same without the counts of its pool. */
-void item_count_in_class(struct store_ctx *c, const struct item *it, int sign);
+/* The same without the counts of its pool.  Returns the class; 0 for a hidden item. */
+unsigned item_count_in_class(struct store_ctx *c, const struct item *it, uint32_t meta, int sign);
 
 /* get.c */
 void store_fill_hit(const struct store_ctx *c, const struct item *it, struct store_hit *ret);

@@ -264,23 +264,24 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store
 
     assert(!(meta & ITEM_IS_LINKED) && meta_key_len(meta) == t->key.len);
     assert(!meta_grows(meta)); /* readers trust the chain to reach to the value's end */
-    if (raw == NULL && !(t->slot = hashtable_insert(&s->table, t->bucket, t->hash, handle))) {
-        store_drop(c, it);
-        return false;
-    }
-    if (pool_count_is_on(s)) {
-        pool_count_write(t, it);
-    }
     if (raw != NULL) {
         slot_set_handle(t->slot, handle);
-        item_count_in_class(c, raw, -1);
         uint32_t was = item_meta(raw);
+        (void)item_count_in_class(c, raw, was, -1);
+        if (pool_count_is_on(s)) {
+            pool_count_overwrite(c, raw, it);
+        }
         if (__builtin_expect(was & ITEM_COMPRESSED, 0)) {
             had = meta_value_at(was) + item_size(raw, was);
         }
         item_change_bits(raw, ITEM_IS_LINKED, 0);
         item_release(c, raw);
     } else {
+        t->slot = hashtable_insert(&s->table, t->bucket, t->hash, handle);
+        if (t->slot == NULL) {
+            store_drop(c, it);
+            return false;
+        }
         store_count_key(c, 1);
         if (t->found == STORE_EXPIRED || t->found == STORE_FLUSHED) {
             txn_count_reclaimed(t, it);
@@ -290,7 +291,10 @@ txn_link(struct store_txn *t, struct item *it, uint32_t seen, const struct store
     bool temporary = evict_is_temporary(c, expires) && !(meta & ITEM_TOMBSTONE);
     meta |= ITEM_IS_LINKED | (temporary ? ITEM_TEMP : 0);
     item_age_set_seen(&s->age, it, meta, seen);
-    item_count_in_class(c, it, 1);
+    unsigned class_id = item_count_in_class(c, it, meta, 1);
+    if (raw == NULL && pool_count_is_on(s)) {
+        pool_count_new_key(t, it, meta, class_id);
+    }
     slab_note_plain(&s->slab, it, meta);
     if (expires != 0) {
         reclaim_note(s, it, expires);

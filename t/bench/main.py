@@ -47,6 +47,7 @@ import memory  # noqa: E402
 import page  # noqa: E402
 import persist  # noqa: E402
 import pools_near  # noqa: E402
+import pools_reserve  # noqa: E402
 import scale  # noqa: E402
 import scale_large  # noqa: E402
 import server  # noqa: E402
@@ -111,6 +112,7 @@ COMPARISONS = {
     "documents": Comparison([documents.tables], ["documents"], rounds=1, seconds=0),
     "hits": Comparison([hits.tables], ["hits"], rounds=1, seconds=0),
     "traces": Comparison([hits.recorded_tables], ["traces"], rounds=1, seconds=0),
+    "reserve": Comparison([pools_reserve.tables], ["reserve"], beside_both, rounds=1, seconds=0),
     "sizing": Comparison([sizing.tables], ["sizing"], alone, rounds=1, seconds=0),
     "flash": Comparison([extstore.tables, flash_large.tables], ["flash", "flash large"], rounds=1,
                         seconds=0),

@@ -82,6 +82,7 @@ struct lowest {
     struct sample sample[SURVEY_CHUNKS];
     unsigned count, max;
     unsigned drawn, free; /* chunks */
+    unsigned excess, unreserved; /* items, with the dead ones */
 };
 
 static bool
@@ -125,21 +126,12 @@ survey_sample(struct store_ctx *c, const struct slab_class *k, unsigned count, s
 
         if (rank != EVICT_RANK_NONE) {
             lowest_add(ret, (struct sample){ rank, item_load_version(it), index[i] });
+            ret->excess += evict_rank_worth(rank) < EVICT_RANK_EXCESS_WORTH;
+            ret->unreserved += evict_rank_worth(rank) < EVICT_RANK_RESERVED_WORTH;
         } else {
             ret->free += item_kind(chunk[i]) == ITEM_FREE;
         }
     }
-}
-
-static unsigned
-lowest_count_below(const struct lowest *l, float worth)
-{
-    unsigned n = 0;
-
-    while (n < l->count && evict_rank_worth(l->sample[n].rank) < worth) {
-        n++;
-    }
-    return n;
 }
 
 /* Samples a class while pools affect the ranks.  Returns the number of picks, up to `picks`. */
@@ -149,16 +141,14 @@ survey_sample_pools(struct store_ctx *c, const struct slab_class *k, unsigned co
 {
     bool seeks_excess = (atomic_load(&c->store->pools->excess_classes) & slab_class_bit(k)) &&
                         !(c->waives & WAIVES_MAX);
-    float bound = seeks_excess ? EVICT_RANK_EXCESS_WORTH : EVICT_RANK_RESERVED_WORTH;
     /* A tenth of the memory is outside the reserves, so some class has enough of those items. */
     unsigned most = count * (seeks_excess ? SURVEY_ROUNDS : FINDS_SHARE), found;
 
-    l->max = l->max > picks * FINDS_SHARE ? l->max : picks * FINDS_SHARE;
     do {
         survey_sample(c, k, count, l);
-        found = lowest_count_below(l, bound);
+        found = seeks_excess ? l->excess : l->unreserved;
     } while (found < SURVEY_FINDS && l->drawn < most && l->drawn < slab_chunks_locked(k));
-    found = found > 0 ? found : lowest_count_below(l, EVICT_RANK_RESERVED_WORTH);
+    found = found > 0 ? found : l->unreserved;
     found = (found + FINDS_SHARE - 1) / FINDS_SHARE;
     return found < picks ? found : picks;
 }
@@ -188,7 +178,7 @@ evict_survey_locked(struct store_ctx *c, struct slab_class *k)
     unsigned in_page = count > 0 ? (count + k->page_count - 1) / k->page_count : 0;
     struct lowest l;
 
-    l.count = l.drawn = l.free = 0;
+    l.count = l.drawn = l.free = l.excess = l.unreserved = 0;
     l.max = picks > in_page ? picks : in_page;
     if (count > 0 && pool_limits_table(c->store) != NULL) {
         picks = survey_sample_pools(c, k, count, picks, &l);

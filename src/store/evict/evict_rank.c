@@ -144,13 +144,19 @@ evict_rank_worth_of_new(const struct store_ctx *c, const struct store_record *r,
     return evict_rank_worth_in(s, evict_rank_goes_by_age(s), it);
 }
 
+static inline unsigned char
+key_initial(const struct item *it, uint32_t meta)
+{
+    return __atomic_load_n((const unsigned char *)it + meta_key_at(meta), __ATOMIC_RELAXED);
+}
+
 static inline __attribute__((always_inline)) uint64_t
 rank_of(struct store_ctx *c, const struct item *it, const bool is_moved)
 {
     const struct store *s = c->store;
     uint32_t meta = item_meta(it), seen = item_age_seen(&s->age, it, meta), bits;
 
-    if (meta_kind(meta) != ITEM_LINKED || meta_key_at(meta) > slab_room(&s->slab, it) ||
+    if (meta_kind(meta) != ITEM_LINKED || meta_key_at(meta) >= slab_room(&s->slab, it) ||
         ((meta & ITEM_IS_BIG) &&
          atomic_load_explicit(&item_big(it)->refs, memory_order_relaxed) > 1)) {
         return EVICT_RANK_NONE;
@@ -173,7 +179,7 @@ rank_of(struct store_ctx *c, const struct item *it, const bool is_moved)
     float worth = worth_of(s, it, meta, seen, age);
     const struct pools *table = pool_limits_table(s);
 
-    if (__builtin_expect(table != NULL, 0)) {
+    if (__builtin_expect(table != NULL, 0) && pool_limits_may_concern(s, key_initial(it, meta))) {
         worth = worth_in_pool(c, table, (struct pooled_item){ it, meta, age }, worth,
                               is_moved && s->config.evict ? POOL_FILLS_FLASH
                               : is_moved                  ? 0

@@ -35,6 +35,9 @@ pool_count_attach_ctx(struct store_ctx *c)
 
     c->pools = b->row[c->index] != NULL ? b->row[c->index] : calloc(1, sizeof *c->pools);
     spin_lock(&b->lock);
+    if (c->pools != NULL) {
+        c->pools->settled |= POSITION_END; /* never equals the mark of a store without pools */
+    }
     b->row[c->index] = c->pools;
     b->row_count = c->index < b->row_count ? b->row_count : c->index + 1;
     spin_unlock(&b->lock);
@@ -134,18 +137,16 @@ key_of(const struct item *it, uint32_t meta)
     return slice_of((const char *)it + meta_key_at(meta), meta_key_len(meta));
 }
 
-/* Returns the change in bytes. */
+/* Counts a chunk of that class. Returns the change in bytes. */
 static inline int64_t
-chunk_add(const struct slab *s, struct pool_tally *t, const struct item *chunk, int sign)
+chunk_add(const struct slab *s, struct pool_tally *t, unsigned id, int sign)
 {
-    uint8_t id = slab_class_of(s, chunk);
     int64_t bytes = sign * (int64_t)s->table.chunk[id];
 
     if (sign > 0) {
         STORE(t->classes, LOAD(t->classes) | UINT64_C(1) << id);
     }
     tally_add(&t->memory, bytes);
-    t->memory_drift += bytes;
     return bytes;
 }
 
@@ -159,12 +160,12 @@ item_add(const struct store *s, struct pool_row *row, unsigned id, const struct 
     if (meta_is_deletion(meta)) {
         return 0;
     }
-    int64_t bytes = chunk_add(&s->slab, t, it, sign);
+    int64_t bytes = chunk_add(&s->slab, t, slab_class_of(&s->slab, it), sign);
 
     tally_add(&t->items, meta & ITEM_TOMBSTONE ? 0 : sign);
     for (uint64_t piece = item_first_piece(it, meta); piece != 0;
          piece = item_load_version(slab_item(&s->slab, piece))) {
-        bytes += chunk_add(&s->slab, t, slab_item(&s->slab, piece), sign);
+        bytes += chunk_add(&s->slab, t, slab_class_of(&s->slab, slab_item(&s->slab, piece)), sign);
     }
     if (s->flash != NULL && item_is_stub(&s->slab, it, meta)) {
         uint32_t region = live_map_region(s->pools->map, stub_place(it, meta));
@@ -172,7 +173,6 @@ item_add(const struct store *s, struct pool_row *row, unsigned id, const struct 
                                FLASH_OVERHEAD);
 
         tally_add(&t->flash, room);
-        t->flash_drift += room;
         cell_add(cell_of(s, id, region), row->settled, room);
         cell_add(cell_of(s, POOLS_IDS, region), row->settled, room);
     }
@@ -221,7 +221,10 @@ drift_is_large(const struct store *s, unsigned id, int64_t drift)
 static __attribute__((noinline)) void
 drift_report(struct store_ctx *c, unsigned id)
 {
-    c->pools->pool[id].memory_drift = c->pools->pool[id].flash_drift = 0;
+    struct pool_tally *t = &c->pools->pool[id];
+
+    t->memory_reviewed = LOAD(t->memory);
+    t->flash_reviewed = LOAD(t->flash);
     pool_limits_review(c->store, id);
 }
 
@@ -243,20 +246,22 @@ change_count(struct store_ctx *c, const struct item *old, const struct item *it,
 
     growth += counts && it != NULL ? item_add(c->store, row, id, it, 1) : 0;
     tally_add(&t->written, is_write && growth > 0 ? growth : 0);
-    if (drift_is_large(c->store, id, llabs(t->memory_drift) + llabs(t->flash_drift))) {
+    if (drift_is_large(c->store, id,
+                       llabs(LOAD(t->memory) - t->memory_reviewed) +
+                           llabs(LOAD(t->flash) - t->flash_reviewed))) {
         drift_report(c, id);
     }
 }
 
 /* The same for a plain item that is removed, or written under a new key. */
 static inline __attribute__((always_inline)) void
-plain_count(struct store_ctx *c, struct slice key, const struct item *it, const int sign)
+plain_count(struct store_ctx *c, struct slice key, unsigned class_id, const int sign)
 {
     const struct store *s = c->store;
     struct pool_row *row = c->pools;
     unsigned id = pools_id_of(row->table, key);
     struct pool_tally *t = &row->pool[id];
-    int64_t bytes = chunk_add(&s->slab, t, it, sign);
+    int64_t bytes = chunk_add(&s->slab, t, class_id, sign);
 
     tally_add(&t->items, sign);
     if (sign > 0) {
@@ -264,7 +269,7 @@ plain_count(struct store_ctx *c, struct slice key, const struct item *it, const 
     } else {
         row->last = t;
     }
-    if (drift_is_large(s, id, t->memory_drift)) {
+    if (drift_is_large(s, id, LOAD(t->memory) - t->memory_reviewed)) {
         drift_report(c, id);
     }
 }
@@ -272,35 +277,46 @@ plain_count(struct store_ctx *c, struct slice key, const struct item *it, const 
 static inline bool
 row_is_settled(const struct store_ctx *c)
 {
-    return LOAD(c->store->pool_mark) == c->pools->settled && c->pools->table != NULL;
+    return LOAD(c->store->pool_mark) == c->pools->settled;
 }
 
 void
-pool_count_item(struct store_ctx *c, const struct item *it, int sign)
+pool_count_link(struct store_ctx *c, const struct item *it)
 {
-    uint32_t meta = item_meta(it);
+    change_count(c, NULL, it, false);
+}
 
-    if (sign > 0) {
-        change_count(c, NULL, it, false);
-    } else if ((meta & NOT_PLAIN) || !row_is_settled(c)) {
+__attribute__((flatten)) void
+pool_count_unlink(struct store_ctx *c, const struct item *it, uint32_t meta, unsigned class_id)
+{
+    if ((meta & NOT_PLAIN) || !row_is_settled(c)) {
         change_count(c, it, NULL, false);
     } else {
-        plain_count(c, key_of(it, meta), it, -1);
+        plain_count(c, key_of(it, meta), class_id, -1);
+    }
+}
+
+__attribute__((flatten)) void
+pool_count_new_key(const struct store_txn *t, const struct item *it, uint32_t meta,
+                   unsigned class_id)
+{
+    struct store_ctx *c = t->ctx;
+
+    if ((meta & NOT_PLAIN) || !row_is_settled(c)) {
+        change_count(c, NULL, it, true);
+    } else {
+        plain_count(c, t->key, class_id, 1);
     }
 }
 
 void
-pool_count_write(const struct store_txn *t, const struct item *it)
+pool_count_overwrite(struct store_ctx *c, const struct item *old, const struct item *it)
 {
-    struct store_ctx *c = t->ctx;
     const struct slab *s = &c->store->slab;
-    uint32_t meta = item_meta(it);
 
-    if (t->raw == NULL && !(meta & NOT_PLAIN) && row_is_settled(c)) {
-        plain_count(c, t->key, it, 1);
-    } else if (t->raw == NULL || ((meta | item_meta(t->raw)) & NOT_PLAIN) ||
-               slab_class_of(s, it) != slab_class_of(s, t->raw)) {
-        change_count(c, t->raw, it, true);
+    if (((item_meta(old) | item_meta(it)) & NOT_PLAIN) ||
+        slab_class_of(s, old) != slab_class_of(s, it)) {
+        change_count(c, old, it, true);
     }
 }
 

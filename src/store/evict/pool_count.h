@@ -23,7 +23,7 @@ struct pool_tally {
     _Atomic uint64_t classes; /* bit i: it has had a chunk in class i */
     _Atomic int64_t written;  /* bytes of growth; this and the next outlast a generation */
     _Atomic int64_t evictions;
-    int64_t memory_drift, flash_drift; /* bytes since this thread's last pool_limits_review() */
+    int64_t memory_reviewed, flash_reviewed; /* at this thread's last pool_limits_review() */
 };
 
 /* Belongs to the ctx of one index, and outlasts it. */
@@ -52,7 +52,8 @@ struct pool_account {
     struct pool_limit reserve, max;
     bool is_cut;
     int64_t evictions_base;
-    uint64_t classes; /* at the last review */
+    uint64_t classes;  /* at the last review */
+    uint64_t initials; /* of its prefixes: pool_limits_may_concern() */
     /* When the pool had written further parts of its window, oldest first. */
     struct pool_moment mark[POOL_COUNT_MARKS + 1];
     int64_t marked; /* `written` at the last of them */
@@ -99,12 +100,16 @@ pool_count_is_on(const struct store *s)
     return __builtin_expect(atomic_load_explicit(&s->pool_mark, memory_order_relaxed) != 0, 0);
 }
 
-/* An item enters (1) or leaves (-1) the table. Bucket locked. */
-void pool_count_item(struct store_ctx *c, const struct item *it, int sign);
-/* A write links `it` in place of t->raw, which may be NULL. */
-void pool_count_write(const struct store_txn *t, const struct item *it);
+/* An item enters or leaves the table; the last two are for writes. class_id: the result of
+ * item_count_in_class(). Bucket locked. */
+void pool_count_link(struct store_ctx *c, const struct item *it);
+void pool_count_unlink(struct store_ctx *c, const struct item *it, uint32_t meta,
+                       unsigned class_id);
+void pool_count_new_key(const struct store_txn *t, const struct item *it, uint32_t meta,
+                        unsigned class_id);
+void pool_count_overwrite(struct store_ctx *c, const struct item *old, const struct item *it);
 
-/* The last item of pool_count_item() was evicted. */
+/* The last item of pool_count_unlink() was evicted. */
 static inline void
 pool_count_eviction(struct store_ctx *c)
 {

@@ -1,4 +1,5 @@
 #include "store/evict/pool_limits.h"
+#include "store/evict/evict_rank.h"
 
 #include <stdlib.h>
 
@@ -115,6 +116,12 @@ limits_set_locked(struct store *s)
         a->is_cut = a->reserve.total < asked;
         a->max.memory = size_here(b, p->max) + share_of(memory.bytes, p->max.share);
         a->max.total = a->max.memory + share_of(flash.bytes, p->max.share);
+        a->initials = id == POOLS_DEFAULT ? UINT64_MAX : 0;
+    }
+    for (unsigned i = 0; i < b->table->prefix_count; i++) {
+        const struct pool_prefix *p = &b->table->prefix[i];
+
+        b->account[p->pool].initials |= UINT64_C(1) << (unsigned char)p->bytes.ptr[0] % 64;
     }
 }
 
@@ -194,15 +201,17 @@ summary_publish_locked(struct store *s)
 {
     struct pool_book *b = s->pools;
     const struct pools *table = NULL;
-    uint64_t classes = 0;
+    uint64_t classes = 0, initials = 0;
 
     for (unsigned id = 0; b->table != NULL && id < b->table->id_count; id++) {
         uint32_t flags = LOAD(b->verdict[id].flags);
 
         table = flags != 0 ? b->table : table;
+        initials |= flags != 0 ? b->account[id].initials : 0;
         classes |= flags & POOL_EXCESS_MEMORY ? b->account[id].classes : 0;
     }
     atomic_store_explicit(&b->excess_classes, classes, memory_order_relaxed);
+    atomic_store_explicit(&s->ranked_initials, initials, memory_order_relaxed);
     if (pool_limits_table(s) != table) {
         atomic_store_explicit(&s->ranked_pools, table, memory_order_release);
         surveys_expire(s, UINT64_MAX);
@@ -297,13 +306,16 @@ window_advance_locked(struct store *s, unsigned id, bool is_shielded)
                        : a->reserve.memory;
     int64_t part = room * TUNED(s, window_percent) / 100 / POOL_COUNT_MARKS + 1;
     int64_t parts = (sum.written - a->marked) / part;
-    bool has_window = sum.items > 0 && (a->reserve.memory > 0 || is_shielded);
 
     a->marked += parts * part;
     for (int64_t i = 0; i < parts && i <= POOL_COUNT_MARKS; i++) {
         memmove(a->mark, a->mark + 1, POOL_COUNT_MARKS * sizeof a->mark[0]);
         a->mark[POOL_COUNT_MARKS] = b->ticked;
     }
+    uint32_t span = item_age_epoch(&s->age) - a->mark[0].epoch;
+    bool has_window =
+        sum.items > 0 && (a->reserve.memory > 0 || is_shielded) && span >= evict_rank_window(s);
+
     if (has_window) {
         word_publish(&v->since, a->mark[0].epoch);
         word_publish(&v->since_second, a->mark[0].second);

@@ -29,6 +29,13 @@ pool_limits_table(const struct store *s)
     return atomic_load_explicit(&s->ranked_pools, memory_order_acquire);
 }
 
+/* False if no pool with a flag has a key that starts with this byte. That saves most lookups. */
+static inline bool
+pool_limits_may_concern(const struct store *s, unsigned char initial)
+{
+    return atomic_load_explicit(&s->ranked_initials, memory_order_relaxed) >> initial % 64 & 1;
+}
+
 /* Renews one pool's verdict. */
 void pool_limits_review(struct store *s, unsigned id);
 /* Renews the limits and verdicts of all pools. */

@@ -94,6 +94,19 @@ Test(flash_pools, large_reserve_loses_nothing_and_the_counts_are_exact)
     }
 }
 
+Test(flash_pools, large_values_of_a_large_reserve_find_room_for_their_rewrite)
+{
+    uint32_t count = 0;
+
+    begin("s prefix=k0 reserve=80%\n");
+    while (use_of(0) < 0.95 * (double)pool_of(0).reserve_bytes && pool_of(0).evictions == 0) {
+        count += flash_rig_put(&r, count, 1, 100000 + count * 377777 % 900000);
+        flood(3, 70000);
+    }
+    flood(1000, 70000);
+    cr_expect_eq(flash_rig_count(&r, 0, count), count);
+}
+
 Test(flash_pools, idle_pool_shrinks_to_its_reserve_and_is_seldom_rewritten)
 {
     begin("s prefix=k0 reserve=12m\n");
