@@ -112,6 +112,17 @@ membership_config_message(const struct membership *c, struct cluster_config *roo
     return rules_find(&c->config, ring_entry_terms(ring_entries_find(c->ops, 0)).rules, room);
 }
 
+/* True if a full node has to keep copies that it may have evicted under other rules. */
+static bool
+rules_promise_copies(const struct cluster_config *config)
+{
+    const char *pools = cluster_config_pools(config).ptr;
+
+    return config->values.of[CLUSTER_SET_WRITE_LEVEL] != WRITE_LEVEL_ONE ||
+           config->write_levels[0] != '\0' || strstr(pools, " level=") != NULL ||
+           strstr(pools, " reserve=") != NULL;
+}
+
 void
 membership_config_on_view(struct membership *c, struct view *v, usec_t now)
 {
@@ -138,9 +149,7 @@ membership_config_on_view(struct membership *c, struct view *v, usec_t now)
         v->config = target; /* a dispute about one rule must not block the others */
     }
     if ((cluster_config_diff(&v->config.values, &s->in_force.values) & CLUSTER_CONFIG_LEVELS) &&
-        (v->config.write_levels[0] != '\0' ||
-         strstr(cluster_config_pools(&v->config).ptr, " level=") != NULL ||
-         v->config.values.of[CLUSTER_SET_WRITE_LEVEL] != WRITE_LEVEL_ONE)) {
+        rules_promise_copies(&v->config)) {
         membership_anti_entropy_on_levels(c);
     }
     if (s->agreement.state >= AGREEMENT_ADOPTING) {

@@ -9,6 +9,7 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import changes  # noqa: E402
 import tap  # noqa: E402
 from bulk import MIB, noise  # noqa: E402
 from cluster import Cluster, poll  # noqa: E402
@@ -109,6 +110,21 @@ def reserved_sessions_outlast_a_flood_with_full_flash():
     sessions_outlast(has_flash=True)
 
 
+def new_reserve_brings_the_copies_back():
+    for reserve in "20%", "12m":
+        with site("# none\n", has_flash=False) as (c, gateway):
+            flood(gateway, 60)
+            values = idle(b"cart")
+            fill(gateway, values)
+            flood(gateway, 6)
+            tap.ok(len(c.astray(values)) > 100, "full nodes lack copies")
+            with open(c.settings["pools_file"], "w") as file:
+                file.write(f"carts prefix=cart_ reserve={reserve}\n")
+            changes.says(c.node(0), "reserve=", "pools")
+            changes.sync(c)
+            tap.is_(len(c.astray(values)), 0, f"with {reserve}, all are there after sync-status")
+
+
 def flood_at_level_all_above_its_max_evicts_no_other_key():
     for has_flash in (False, True):
         with site("thumbs prefix=thumb_ level=all max=30%\n", has_flash) as (c, gateway):
@@ -137,5 +153,6 @@ if __name__ == "__main__":
     program_exists()
     tap.run([reserved_sessions_outlast_a_flood_in_memory,
              reserved_sessions_outlast_a_flood_with_full_flash,
+             new_reserve_brings_the_copies_back,
              flood_at_level_all_above_its_max_evicts_no_other_key,
              recovery_into_less_memory_keeps_and_counts_the_reserved_items])

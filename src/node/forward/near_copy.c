@@ -89,7 +89,7 @@ near_copy_find(struct worker *w, const struct command *c, struct near_copy *ret)
     struct kept_value v;
 
     /* Only these copies have no tag, so no client's value can pass for one. */
-    return kept_values_find(w->ctx, copy_hash(c), &v) && v.tag == 0 &&
+    return kept_values_find(w->ctx, copy_hash(c), &v) && v.tag == 0 && v.len <= sizeof *ret &&
            kept_values_peek(w->ctx, &v, (char *)ret) &&
            slice_eq(slice_of(ret->bytes, ret->key_len), c->key);
 }
