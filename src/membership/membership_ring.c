@@ -428,12 +428,18 @@ membership_ring_taken(struct membership *c, usec_t now)
 static bool
 member_may_be_ahead(const struct membership *c, const struct member_info *m, usec_t now)
 {
+    bool is_quiet = now - c->ring_changed_at >= membership_timeout(c, RESYNC_EVERY, 100);
+
     if (membership_config_awaits(c, m)) {
         return true;
     }
     if (c->facts.in_use) {
-        return m->ring_digest != c->digest &&
-               now - c->ring_changed_at >= membership_timeout(c, RESYNC_EVERY, 100);
+        return m->ring_digest != c->digest && is_quiet;
+    }
+    /* It has probably announced that it is up. No node is in sync until this one knows that. */
+    if (is_quiet && m->phase == PHASE_SYNCING && c->self.phase == PHASE_UP &&
+        cluster_entry_is_serving(ring_entries_find(c->ops, m->id))) {
+        return true;
     }
     /* A join or drain waits for it. */
     return c->self.phase != PHASE_UP && c->view->next_ring_id != c->view->ring_id &&

@@ -91,6 +91,20 @@ Test(membership_votes, node_that_missed_epochs_fetches_the_ring)
     expect_one_ring(4);
 }
 
+Test(membership_votes, node_that_missed_the_end_of_a_join_asks_the_member)
+{
+    cluster_with_copies(5);
+    start_again(5);
+    for (int i = 0; i < 50000 && !view_is_serving(world.node[5].view); i++) {
+        pass(MSEC / 10);
+    }
+    world.lost = GOSSIP_ALIVE;
+    pass(6500 * MSEC);
+    for (int i = 0; i < 5; i++) {
+        cr_expect(eq(int, shown(i, 5)->info.phase, PHASE_UP), "node %d", i);
+    }
+}
+
 Test(membership_votes, deaf_first_voter_delays_a_change_by_one_rank)
 {
     cluster_with_copies(5);
