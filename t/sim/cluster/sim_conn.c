@@ -30,6 +30,7 @@ conn_new(struct host *h, struct loop *loop, enum conn_kind kind, struct tcp_end 
     c->loop = loop;
     c->kind = kind;
     c->tcp = tcp;
+    c->number = h->conns_made++;
     c->next = h->conns;
     if (c->next) {
         c->next->prev = c;

@@ -22,6 +22,7 @@ struct conn {
     struct host *host;
     struct loop *loop;
     struct conn *next, *prev; /* of the host */
+    uint64_t number;          /* host.conns_made before it */
     struct conn *ready_next;
     bool queued; /* is in its loop's list of ready ones */
     enum conn_kind kind;
@@ -33,7 +34,7 @@ struct conn {
     struct session *session;
     struct link *link;
     struct buf in, out; /* handshakes and full states */
-    usec_t give_up;     /* deadline in local time; 0: none */
+    usec_t give_up;     /* deadline in local time; 0: none, for good */
     bool greeted;       /* outgoing: the handshake reply has arrived */
     bool eof;
     bool is_gateway;    /* CONN_PEER: the other end is one */

@@ -174,13 +174,16 @@ static void
 loop_sweep(struct loop *l)
 {
     struct host *h = l->host;
+    uint64_t from = l->sweep_from;
     struct conn *next;
 
-    for (struct conn *c = h->conns; c; c = next) {
+    l->sweep_from = h->conns_made;
+    for (struct conn *c = h->conns; c && c->number >= from; c = next) {
         next = c->next;
         if (c->loop == l && c->give_up > 0 && c->give_up <= host_now(h)) {
             conn_free(c, true);
         } else if (c->loop == l && c->give_up > 0) {
+            l->sweep_from = c->number;
             timer_hasten(h->world, &l->wake, host_when(h, c->give_up));
         }
     }
@@ -277,13 +280,18 @@ worker_loop_turn(struct loop *l)
     }
     host_flash_receive(l);
     if (l->worker->peers) {
+        bool is_due = peers_due(l->worker->peers) <= host_now(h);
+        uint64_t view = atomic_load(&l->worker->view_seen);
         usec_t at;
 
-        if (peers_due(l->worker->peers) <= host_now(h)) {
+        if (is_due) {
             peers_tick(l->worker->peers, host_now(h));
         }
-        if (h->stalled == 0) {
+        if (h->stalled == 0 && (!h->has_many_links || is_due || l->walked != view)) {
+            l->walked = view;
             worker_links(l);
+        }
+        if (h->stalled == 0) {
             worker_finish(l);
         }
         if (h->stalled == 0 && (h->control || h->gateway)) {

@@ -19,7 +19,7 @@
 #include "proto/peer.h"
 #include "settings/settings.h"
 
-#define HOST_WORKERS_MAX 2
+#define HOST_WORKERS_MAX 64
 #define HOST_PORT_CLIENT 11211
 #define HOST_PORT_PEER   11212
 #define HOST_START       (INT64_C(1750000000) * USEC_PER_SEC) /* time of day at the start */
@@ -68,6 +68,8 @@ struct loop {
     struct timer turn;     /* the next iteration, if there is work */
     struct timer wake;     /* the loop's next timeout */
     struct conn *ready, **ready_last;
+    uint64_t walked;     /* the view of its last walk over the links */
+    uint64_t sweep_from; /* its connections with lower numbers have no deadline */
     bool due; /* the wake timer ran */
 };
 
@@ -96,6 +98,7 @@ struct host {
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool compresses;   /* its maintenance runs the compressor */
     bool changes_settings;
+    bool has_many_links; /* a worker walks them only for a timer or a view, as link_io.c does */
     bool has_disk;     /* it keeps its records across restarts */
     bool disk_is_busy; /* some syncs of its votes are slow */
     struct disk disk;
@@ -124,7 +127,8 @@ struct host {
     struct membership_progress work; /* as last reported to membership */
     bool is_up;     /* it has finished joining and accepts clients */
     struct loop loop[1 + HOST_WORKERS_MAX];
-    struct conn *conns;
+    struct conn *conns; /* the newest first */
+    uint64_t conns_made;
     unsigned conn_count;
     unsigned next_worker;
     struct view_old *old_views;

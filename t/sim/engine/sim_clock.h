@@ -19,7 +19,7 @@ struct timer {
     void *arg;
 };
 
-#define SIM_REASON_NODES 12u /* as many as sim_network.h has */
+#define SIM_REASON_NODES 254u /* as many as sim_network.h has */
 #define SIM_REASONS      3u
 
 struct sim_reason {

@@ -21,6 +21,7 @@ sim_network_init(struct sim_network *p, struct sim_clock *w, unsigned sites)
     rng_init(&p->rng, w->seed ^ UINT64_C(0x7061746873));
     p->site[sites - 1].powered = true; /* the clients */
     for (unsigned a = 0; a < sites; a++) {
+        p->path[a] = sim_alloc(sites * sizeof *p->path[a]);
         for (unsigned b = 0; b < sites; b++) {
             p->path[a][b] = (struct path){ .delay = 100, .jitter = 400 };
         }
@@ -49,6 +50,9 @@ sim_network_fini(struct sim_network *p)
         datagram_free(p->datagrams);
     }
     tcp_free_all(p);
+    for (unsigned a = 0; a < p->count; a++) {
+        free(p->path[a]);
+    }
 }
 
 bool
@@ -135,10 +139,10 @@ site_of(const struct addr *addr)
 {
     struct addr a;
 
-    if (addr->ip[15] == 0 || addr->ip[15] >= SITES_MAX) {
-        return SITES_MAX;
+    if (addr->ip[15] == 0 || addr->ip[15] >= NETWORK_SITES_MAX) {
+        return NETWORK_SITES_MAX;
     }
     a = site_addr(addr->ip[15] - 1u);
     return memcmp(a.ip, addr->ip, sizeof a.ip) == 0 && a.port == addr->port ? addr->ip[15] - 1u
-                                                                            : SITES_MAX;
+                                                                            : NETWORK_SITES_MAX;
 }

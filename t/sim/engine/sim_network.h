@@ -9,7 +9,8 @@
 #include "sim_clock.h"
 #include "types/cluster.h"
 
-#define SITES_MAX 13 /* 12 nodes, and the clients */
+#define SITES_MAX 13 /* of a run with random faults: 12 nodes, and the clients */
+#define NETWORK_SITES_MAX 255 /* of any run */
 
 struct path {
     usec_t delay;     /* minimum */
@@ -45,8 +46,8 @@ struct sim_network {
     struct sim_clock *world;
     struct rng rng;
     unsigned count; /* sites */
-    struct site site[SITES_MAX];
-    struct path path[SITES_MAX][SITES_MAX];
+    struct site site[NETWORK_SITES_MAX];
+    struct path *path[NETWORK_SITES_MAX]; /* [from][to] */
     struct datagram *datagrams; /* in flight */
     struct tcp *streams;
     unsigned squeeze; /* if not 0, replaces the TCP window, in bytes */
@@ -70,6 +71,6 @@ bool sim_network_chance(struct sim_network *p, double share);
 
 void sim_network_datagram(struct sim_network *p, unsigned from, unsigned to, struct slice bytes);
 
-/* Convert between a site and its gossip address. An unknown address gives SITES_MAX. */
+/* Convert between a site and its gossip address. An unknown address gives NETWORK_SITES_MAX. */
 struct addr site_addr(unsigned site);
 unsigned site_of(const struct addr *addr);
