@@ -3,6 +3,7 @@
 #include "base/hash_set.h"
 #include "mesh.h"
 #include "store/store.h"
+#include "store/store_replication.h"
 #include <criterion/criterion.h>
 #include <stdio.h>
 
