@@ -98,7 +98,7 @@ shown_give(struct store_ctx *c, struct shown *one, store_scan_fn *each, void *ar
 #define LINKS_AHEAD 2 /* ... of their chains */
 #define WALK_CHUNKS 64u /* per call of store_walk_class() */
 
-_Static_assert(STORE_GROUP_SHIFT == SLOT_TAG_IN_HASH + 4, "the high half of a tag is the group");
+_Static_assert(STORE_GROUP_SHIFT == SLOT_TAG_SHIFT + 4, "the high half of a tag is the group");
 
 /* Returns the handle in slot i; 0 if it is empty, or if a scan of these kinds skips its group. */
 static inline uint64_t

@@ -23,9 +23,9 @@
 
 #define HASHTABLE_SLOTS  9
 #define HASHTABLE_LOAD   10u /* keys for each bucket, before one is split */
-#define SLOT_TAG_SHIFT   40  /* in the result of bucket_load() */
-#define SLOT_TAG_IN_HASH 48  /* so that half of a tag is the key's group: store_group_of() */
-#define SLOT_HANDLE_MASK ((UINT64_C(1) << SLOT_TAG_SHIFT) - 1)
+/* In a hash, and in the result of bucket_load().  Half of a tag is thus store_group_of(). */
+#define SLOT_TAG_SHIFT   48
+#define SLOT_HANDLE_MASK ((UINT64_C(1) << 40) - 1)
 
 /* A pointer into slot[] stands for the whole slot.  An empty slot is all zero. */
 struct bucket {
@@ -102,7 +102,7 @@ hashtable_bucket(const struct hashtable *t, uint64_t hash)
 static inline uint8_t
 slot_tag_of(uint64_t hash)
 {
-    uint8_t tag = (uint8_t)(hash >> SLOT_TAG_IN_HASH);
+    uint8_t tag = (uint8_t)(hash >> SLOT_TAG_SHIFT);
 
     return tag != 0 ? tag : 1;
 }
