@@ -18,11 +18,11 @@ from cluster import Cluster  # noqa: E402
 from server import Server, program_exists, wait_until  # noqa: E402
 
 PLACEHOLDERS = {"ID": "[0-9a-f]{16}", "N": r"\d+", "COMMAND": r"\w+", "BOUND": '[^"]+',
-                "NAME": '[^"]+', "VERSION": r"[\d.]+", "CAUSE": r"\w+",
+                "NAME": '[^"]+', "VERSION": r"[\d.]+", "CAUSE": r"\w+", "POOL": r"[\w.]+",
                 "KIND": "(get|store|delete|arith|touch|other|forwarded)"}
 GROUPS = ("", "cluster", "ring", "peers", "persist", "latency", "hotkeys", "items", "slabs",
           "sizes", "conns", "settings", "node", "history", "compression", "flash", "prefixes",
-          "clients", "slow", "sizing", "apps", "totals", "extstore")
+          "clients", "slow", "sizing", "apps", "totals", "pools", "extstore")
 NEED_TLS = {"ssl_new_sessions", "ssl_handshake_errors", "ssl_proto_errors",
             "time_since_server_cert_refresh"}
 NEED_FAULT = {"problem", "critical_zone"}  # t/cluster/gateways.py, t/scenarios/sites.py
@@ -119,7 +119,7 @@ def page_matches_running_nodes():
         # The first sample also means that recovery is over, and writes are accepted.
         wait_until(lambda: b"samples:" in node.once(b"stats history\r\n"))
         collect(node, shown)
-    with Cluster(2, http="127.0.0.1:0") as cluster:
+    with Cluster(2, http="127.0.0.1:0", write_levels="s:=all") as cluster:
         collect(cluster.node(0), shown)
         with cluster.gateway() as gateway, gateway.conn() as conn:
             shown["totals"] |= set(conn.stats(b"totals"))
