@@ -16,6 +16,7 @@
 #include "node/wal/wal_buffer.h"
 #include "store/store.h"
 #include "store/store_admin.h"
+#include "store/store_replication.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -237,8 +238,29 @@ sweep_job(struct store_ctx *ctx, void *arg)
     }
 }
 
+static void
+delayed_flushes_apply(struct store *s, struct store_ctx *ctx)
+{
+    uint64_t cursor = 0;
+
+    for (bool more = true; more;) {
+        struct store_removals some = { .count = 0 };
+
+        more = store_read_prefixes(s, 0, &cursor, &some);
+        for (unsigned i = 0; i < some.count; i++) {
+            struct removal_note note = some.note[i];
+
+            if (note.kind == REMOVAL_NOTE_SCOPE_FLUSH && note.hash > note.version) {
+                note.version = store_flush_stamp(ctx, 0);
+                note.hash = 0; /* no delay */
+                (void)store_delete_prefix(ctx, &note);
+            }
+        }
+    }
+}
+
 bool
-maintenance_sweep_prefixes(struct node *n)
+maintenance_sweep_prefixes(struct node *n, bool ends_delays)
 {
     struct maintenance u = { .node = n, .ctx = store_ctx_new(n->store, &n->maintenance) };
 
@@ -246,6 +268,9 @@ maintenance_sweep_prefixes(struct node *n)
         return false;
     }
     store_turn(u.ctx, node_time(n, clock_now()));
+    if (ends_delays) {
+        delayed_flushes_apply(n->store, u.ctx);
+    }
     if (store_sweep_prefixes(u.ctx, TICK_BUDGET)) {
         u.team = store_team_start(&(struct store_team_config){
             .name = "mp-helper", .count = settings_helper_count(n->settings), .store = n->store,

@@ -22,5 +22,6 @@ void maintenance_wake(struct maintenance *u);
 /* Ends and frees it.  NULL is allowed. */
 void maintenance_stop(struct maintenance *u);
 /* Removes the items of deleted prefixes, after the workers have ended. A standalone node's memory
- * or flash file keeps items, but no such deletions. Returns false if out of memory. */
-bool maintenance_sweep_prefixes(struct node *n);
+ * or flash file keeps items, but no such deletions. ends_delays: the delayed flushes of tenants
+ * apply now, because no data directory keeps them. Returns false if out of memory. */
+bool maintenance_sweep_prefixes(struct node *n, bool ends_delays);

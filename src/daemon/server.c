@@ -314,6 +314,7 @@ server_open_flash(struct server *srv, struct err_detail *d)
         .id = cluster_io_id(srv->gossip),
         .has_data_dir = srv->persist != NULL,
         .has_last_ring = srv->persist != NULL && persist_last_ring(srv->persist).len > 0,
+        .is_outdated = persist_has_skipped_flash(srv->persist),
     };
 
     server_events_bind_flash(srv, &config);
@@ -362,6 +363,7 @@ server_start(struct server *srv)
     if (e) {
         return startup_fail_to_open(e, &d);
     }
+    persist_note_flash(srv->persist, srv->flash != NULL);
     /* Workers answer queued datagrams at once, and the load would undo a delete. */
     atomic_store(&srv->node->recovering,
                  srv->persist != NULL || flash_thread_is_loading(srv->flash));
@@ -411,7 +413,7 @@ server_stop(struct server *srv)
         server_events_unwatch_signals(srv);
     }
     if (srv->runs && srv->gossip == NULL && (srv->memfile.is_used || srv->flash != NULL) &&
-        !maintenance_sweep_prefixes(srv->node)) {
+        !maintenance_sweep_prefixes(srv->node, srv->persist == NULL)) {
         srv->memfile.is_used = false;
     }
     persist_close(srv->persist, snapshot_until);

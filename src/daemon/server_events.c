@@ -244,7 +244,11 @@ server_on_request(void *arg)
 void
 server_events_report_ready(struct server *srv)
 {
-    log_line(LOG_LEVEL_INFO, "node: magpied " MAGPIE_VERSION " serves, %lld threads",
+    /* A standalone node keeps standard error empty, as memcached does. */
+    bool is_shown = cluster_io_wanted(srv->settings) || log_to_journal();
+
+    log_line(is_shown ? LOG_LEVEL_NOTICE : LOG_LEVEL_INFO,
+             "node: magpied " MAGPIE_VERSION " serves, %lld threads",
              (long long)srv->settings->net.threads);
     systemd_notify("READY=1\nSTATUS=serving");
 }

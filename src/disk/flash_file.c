@@ -211,6 +211,9 @@ last_run_check(struct flash_file *f, const struct flash_file_config *config)
     if (why != NULL) {
         return why;
     }
+    if (config->is_outdated) {
+        return "the node has run without the file";
+    }
     if (config->owner == FLASH_STANDALONE && f->last.owner != FLASH_STANDALONE) {
         return "the file is that of a cluster node";
     }

@@ -26,6 +26,7 @@ struct flash_file_config {
     enum flash_owner owner;
     uint64_t node;
     bool has_last_ring;     /* false: a node with a data directory has found none there */
+    bool is_outdated;       /* the node has run without the file */
     const char *map_folder; /* "" or no tmpfs: /dev/shm; not owned */
 };
 

@@ -344,6 +344,26 @@ vfs_close(struct vfs *v)
 
 /* -- for all implementations ------------------------------------------------------------------- */
 
+struct vfs_identity
+vfs_identify(struct vfs *v, const char *name)
+{
+    struct vfs_identity id = { 0 };
+    struct stat st;
+
+    if (v->ops != &system_ops || fstatat(system_of(v)->fd, name, &st, 0) < 0) {
+        return id;
+    }
+    id.inode = st.st_ino;
+#ifdef STATX_BTIME
+    struct statx x = { 0 };
+
+    if (statx(system_of(v)->fd, name, 0, STATX_BTIME, &x) == 0 && (x.stx_mask & STATX_BTIME) != 0) {
+        id.born_nsec = (uint64_t)x.stx_btime.tv_sec * 1000000000u + x.stx_btime.tv_nsec;
+    }
+#endif
+    return id;
+}
+
 int
 vfs_write_all(struct vfs *v, struct vfs_file *f, struct iovec *iov, int count, uint64_t offset,
               uint64_t *ret_written)

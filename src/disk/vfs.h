@@ -62,6 +62,13 @@ MUST_CHECK err_t vfs_open(const char *path, bool make, struct vfs **ret, struct 
 /* Only for a result of vfs_open(). NULL is allowed. */
 void vfs_close(struct vfs *v);
 
+/* Tells a file from its copies. A field is 0 if it is unknown. */
+struct vfs_identity {
+    uint64_t inode, born_nsec;
+};
+/* Only a result of vfs_open() knows identities. */
+struct vfs_identity vfs_identify(struct vfs *v, const char *name);
+
 /* Retries short writes; modifies iov. Sets *ret_written on failure too. */
 MUST_CHECK int vfs_write_all(struct vfs *v, struct vfs_file *f, struct iovec *iov, int count,
                              uint64_t offset, uint64_t *ret_written);

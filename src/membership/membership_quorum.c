@@ -350,7 +350,10 @@ changes_note(struct membership *c)
 {
     struct membership_quorum *q = &c->quorum;
     const struct view_quorum *state = &c->view->quorum;
-    bool lacks_lease = state->lacks_lease && state->has_leases;
+    /* The first lease takes longer: the voters have yet to hear of the quorum keys. */
+    bool is_early = consensus_status(c->votes.consensus)->lease_until == 0 && !q->noted_lack &&
+                    !state->is_overdue;
+    bool lacks_lease = state->lacks_lease && state->has_leases && !is_early;
 
     if (ring_plan_order(&state->ring, &q->noted_ring) != 0 && state->ring.generation != 0 &&
         membership_note_add(c, MEMBERSHIP_EPOCH) != NULL) {

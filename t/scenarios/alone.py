@@ -25,7 +25,8 @@ def node_without_reachable_seeds_reports_it():
             tap.ok(first.logs("other members found"), "and that it is not any more",
                    first.stderr())
             tap.ok(second.logs("met a larger or older cluster"), "the younger cluster joins")
-            lines = [x for x in second.stderr().splitlines() if "comparing replicas" not in x]
+            lines = [x for x in second.stderr().splitlines()
+                     if "comparing replicas" not in x and " serves, " not in x]
             tap.is_(len(lines), 1, "and its node logs nothing else but why it compares")
 
 

@@ -35,7 +35,7 @@ const WORDS = {
     leaving: ["is leaving", ""],
     joining: ["is joining, and copies its share", ""],
     syncing: ["is not a primary until it has resynced", ""],
-    lost: ["is lost: other nodes re-create its replicas", "bad"],
+    lost: ["is away: other nodes re-create its replicas", "bad"],
     doubted: ["is declared dead by a minority", "warn"],
     missed: ["is declared lost by a minority", "warn"],
     removed: ["is out of the ring", ""],

@@ -13,6 +13,16 @@
 #define TRY_WAIT     (NSEC_PER_SEC / 4) /* initial backoff; doubles with each retry */
 #define BUSY_TRIES   120                /* a second apart */
 #define HOPELESS     1000               /* failures, and nothing copied: give up */
+#define RATE_MIN     (4u << 20)         /* bytes per second that a node can compress */
+#define LOOK_EVERY   (512u << 10)       /* bytes between two looks at the target */
+
+/* Without --rate, the pace follows the target, which evicts what it cannot compress in time. */
+struct governor {
+    uint64_t rate_max; /* 0: the rate is fixed */
+    uint64_t look_at;  /* bytes copied; 0 before the first look */
+    uint64_t compressions, evictions;
+    bool     has_slowed;
+};
 
 struct batch {
     int64_t              place; /* list position of the first key */
@@ -27,6 +37,7 @@ struct warm {
     struct keylist       list;
     struct batch         read; /* requested from the source */
     struct batch         sent; /* sent to the target; replies not yet read */
+    struct governor      governor;
     bool                 dry;
     unsigned             tries;
     struct copy_progress tally;
@@ -96,6 +107,68 @@ item_copy(struct warm *w, const struct keylist_key *key, struct err_detail *d)
     return e || !wanted ? e : copy_target_end_item(&w->target, d);
 }
 
+/* -- the target's statistics ------------------------------------------------------------------- */
+
+/* Call only while no replies of the target are due. */
+static err_t
+pace_adjust(struct warm *w, struct err_detail *d)
+{
+    struct governor *g = &w->governor;
+    uint64_t *rate = &w->target.pace.rate;
+    struct buf rows = { 0 };
+
+    if (g->rate_max == 0 || w->tally.bytes < g->look_at) {
+        return ERR_OK;
+    }
+    err_t e = stat_query_ask(w->target.link, "stats compression", &rows, d);
+
+    e = e ? e : stat_query_ask(w->target.link, "stats", &rows, d);
+    uint64_t compressions = stat_query_number(stat_query_of(&rows), "compressions");
+    uint64_t evictions = stat_query_number(stat_query_of(&rows), "evictions");
+    bool compresses = g->look_at != 0 && compressions > g->compressions;
+
+    buf_free(&rows);
+    if (e == ERR_UNKNOWN || e == ERR_DENIED) {
+        g->rate_max = 0;
+        return ERR_OK;
+    }
+    if (e) {
+        return e;
+    }
+    if (compresses && !g->has_slowed) {
+        copy_progress_line_clear(&w->line);
+        fprintf(stderr, "magpiectl: %s is full and compresses; slowing down (--rate overrides)\n",
+                w->target.link->address);
+    }
+    *rate = compresses && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN
+                                                                       : *rate + *rate / 256;
+    *rate = *rate < g->rate_max ? *rate : g->rate_max;
+    g->has_slowed |= compresses;
+    g->compressions = compressions;
+    g->evictions = evictions;
+    g->look_at = w->tally.bytes + LOOK_EVERY;
+    return ERR_OK;
+}
+
+/* The source has not seen the deletes that went to the target. */
+static void
+deletes_warn(struct text_client *target)
+{
+    struct err_detail d = { "" };
+    struct buf rows = { 0 };
+    unsigned long long count = 0;
+
+    if (!stat_query_ask(target, "stats", &rows, &d)) {
+        count = stat_query_number(stat_query_of(&rows), "delete_misses") +
+                stat_query_number(stat_query_of(&rows), "delete_hits");
+    }
+    if (count > 0) {
+        fprintf(stderr, "magpiectl: %s has received %llu deletes; a key that was deleted there "
+                "before it was copied is back, so delete it again\n", target->address, count);
+    }
+    buf_free(&rows);
+}
+
 /* -- main loop --------------------------------------------------------------------------------- */
 
 /* The source serves one batch while the target stores the previous one. This cannot deadlock: a
@@ -108,6 +181,7 @@ warm_copy(struct warm *w, struct err_detail *d)
     while (!e) {
         e = batch_ask(w, d);
         e = e ? e : batch_settle(w, d);
+        e = e ? e : pace_adjust(w, d);
         if (e || w->read.count == 0) {
             return e ? e : copy_check_run(&w->target.check, w->target.link, &w->tally, d);
         }
@@ -198,6 +272,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     if (e) {
         return e;
     }
+    w.governor.rate_max = c->rate || w.dry ? 0 : w.target.pace.rate;
     copy_progress_line_begin(&w.line, false);
     e = copy_source_open(&w.source, &w.from, &w.target.check.complaint, d);
     w.source.sizes_only = w.dry;
@@ -221,6 +296,9 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
         } else if (!e) {
             e = copy_progress_say(&w.tally, w.dry, d);
         }
+    }
+    if (!e && !w.dry && w.tally.copied > 0) {
+        deletes_warn(&c->link);
     }
     if (w.list.odd > 0) {
         fprintf(stderr,

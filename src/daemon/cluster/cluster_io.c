@@ -6,6 +6,7 @@
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/local_member.h"
 #include "daemon/os/systemd.h"
+#include "membership/membership_progress.h"
 #include "net/sockaddr.h"
 #include "node/core/node.h"
 #include "node/core/worker.h"
@@ -37,6 +38,32 @@ cluster_io_may_log(const struct cluster_io *g, usec_t *next)
     return loop_is_due(g->config.loop, next, GOSSIP_LOG_EVERY);
 }
 
+/* Unlike a gateway, a node does not try the default port. Another cluster may run there, and the
+ * two would merge for good. */
+static void
+seed_port_warn(const struct cluster_io *g)
+{
+    uint16_t port = (uint16_t)g->places.port;
+
+    if (g->settings->cluster.cluster_port >= 0 && port != CLUSTER_IO_PORT_DEFAULT && !g->has_met &&
+        g->seeds != NULL && seeds_have_port(g->seeds, port) &&
+        membership_is_provisional(g->membership)) {
+        log_line(LOG_LEVEL_WARNING, "cluster: seeds without a port are called on this node's "
+                 "cluster port, %u; write HOST:%d in join if they use the default", port,
+                 CLUSTER_IO_PORT_DEFAULT);
+    }
+}
+
+void
+cluster_io_warn_of_flush(struct cluster_io *g, uint64_t after)
+{
+    if (!g->has_told_flush && membership_progress_last_flush(g->config.node) > after) {
+        g->has_told_flush = true;
+        log_line(LOG_LEVEL_WARNING, "cluster: this node has run flush_all, which can remove older "
+                 "keys of a cluster that it joins; a node that starts without data avoids that");
+    }
+}
+
 /* Warns if a node with seeds is alone: the cluster may be partitioned. */
 static void
 alone_log(struct cluster_io *g)
@@ -52,6 +79,7 @@ alone_log(struct cluster_io *g)
         log_line(LOG_LEVEL_WARNING,
                  "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
                  g->settings->cluster.join);
+        seed_port_warn(g);
     } else if (was && !g->is_alone) {
         log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",
                  membership_alive(g->membership));
@@ -384,6 +412,10 @@ cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
     bool has_disk = last_run_resume(g->membership, files, now);
     usec_t wait = has_disk ? membership_restore_wait(g->membership, now) : 0;
 
+    g->resumed_flush = membership_progress_last_flush(g->config.node);
+    if (files->saves_votes && files->disk.ring.len == 0 && g->seeds != NULL) {
+        cluster_io_warn_of_flush(g, 0); /* the directory may be a standalone node's */
+    }
     if (wait > 0) {
         log_line(LOG_LEVEL_NOTICE, "cluster: waiting at most %lld s for the earlier members; reads "
                  "miss and writes fail meanwhile", (long long)(wait / USEC_PER_SEC));

@@ -156,8 +156,16 @@ place_text(enum ring_state state, bool same)
     return "is in the ring";
 }
 
+static bool
+member_has_failed(const struct view *v, node_id id)
+{
+    uint16_t i = view_find(v, id);
+
+    return i < v->count && (v->node[i].state == MEMBER_DEAD || v->node[i].state == MEMBER_SUSPECT);
+}
+
 static void
-place_log(const struct membership_event *n, const struct member_info *node)
+place_log(const struct view *v, const struct membership_event *n, const struct member_info *node)
 {
     const struct ring_entry *op = &n->op;
     char name[CLUSTER_NAME_MAX], detail[CLUSTER_NAME_MAX], weight[24] = "";
@@ -168,6 +176,11 @@ place_log(const struct membership_event *n, const struct member_info *node)
     if (cluster_entry_is_demoted(op)) {
         log_line(LOG_LEVEL_WARNING, "ring: node %s (%s) is demoted because it is slow; replicas "
                  "serve its keys", cluster_member_name(node, name), member_detail(node, detail));
+        return;
+    }
+    if (op->state == RING_REPLACED && !member_has_failed(v, op->node)) {
+        log_line(LOG_LEVEL_NOTICE, "ring: node %s (%s) has stepped down; other nodes re-replicate "
+                 "its data", cluster_member_name(node, name), member_detail(node, detail));
         return;
     }
     log_line(op->state == RING_REPLACED || op->state == RING_REPLACED_DISPUTED ? LOG_LEVEL_WARNING
@@ -190,7 +203,7 @@ ring_log(const struct membership *c, const struct membership_event *n)
 
     switch (op->kind) {
     case RING_ENTRY_MEMBER:
-        place_log(n, &node);
+        place_log(membership_view(c), n, &node);
         return;
     case RING_ENTRY_REMOVED:
         log_line(op->node == op->proposer ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING,

@@ -3,11 +3,13 @@
 #include "crypto/secret.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io_impl.h"
+#include "daemon/cluster/gateway_seeds.h"
 #include "daemon/cluster/local_member.h"
 #include "daemon/cluster/view_events.h"
 #include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "gateway/gateway.h"
+#include "node/core/gateway_table.h"
 #include "node/core/node.h"
 #include "proto/gossip_codec.h"
 
@@ -26,7 +28,8 @@ struct gateway_io {
     struct cluster_io_config config;
     struct worker_threads *workers; /* NULL until gateway_io_start() */
     struct gateway *core;
-    struct seeds *seeds;
+    struct gateway_seeds seeds;
+    bool has_told_rights, has_told_discovery;
     struct cluster_conns conns;
     struct view_reclaim views;
     struct ev_timer wake;
@@ -174,6 +177,24 @@ failure_cause(const struct cluster_conns_result *r)
                                                                    : RPL_GATEWAY_LOST;
 }
 
+/* Warns once of each way in which clients can go beyond using the cache through this gateway. */
+static void
+clients_warn(struct gateway_io *g)
+{
+    const struct node *n = g->config.node;
+
+    if (!g->has_told_rights && g->serving > 0 && !n->settings->given[SETTING_cluster_commands]) {
+        g->has_told_rights = true;
+        log_line(LOG_LEVEL_WARNING, "gateway: local clients can change the whole cluster; set "
+                                    "cluster_commands to no, or to local if that is intended");
+    }
+    if (!g->has_told_discovery && gateway_table_has_discovery(n->gateways)) {
+        g->has_told_discovery = true;
+        log_line(LOG_LEVEL_WARNING, "gateway: a client has asked for the list of nodes, and may "
+                                    "bypass this gateway; turn its auto-discovery off");
+    }
+}
+
 /* -- actions ----------------------------------------------------------------------------------- */
 
 static void
@@ -215,6 +236,10 @@ apply(struct gateway_io *g, const struct gateway_out *out)
                  n->settings->cluster.join);
     }
     status_publish(g, out->is_lost);
+    clients_warn(g);
+    if (out->is_lost) {
+        gateway_seeds_widen(&g->seeds);
+    }
     if (g->up_at != 0 && (view_of(g)->ring_ops > 0 || g->config.loop->now >= g->up_at)) {
         g->up_at = 0;
         g->config.up(g->config.arg);
@@ -255,7 +280,7 @@ on_news(struct ev_loop *ev, struct ev_async *w, int events)
     if (g->workers == NULL) {
         return;
     }
-    count = seeds_get(g->seeds, addr, &is_new);
+    count = gateway_seeds_get(&g->seeds, addr, &is_new);
     if (is_new) {
         g->seed_count = count;
         gateway_on_seeds(g->core, addr, count, g->config.loop->now, &out);
@@ -307,6 +332,9 @@ on_synced(void *arg, bool calls, bool secret, const struct addr *from, struct sl
     (void)calls;
     gateway_on_state(g->core, from, secret, bytes, g->config.loop->now, &out);
     answer_note(g, from, out.answer);
+    if (out.answer == GATEWAY_ANSWER_RING || out.answer == GATEWAY_ANSWER_EARLY) {
+        gateway_seeds_settle(&g->seeds, from);
+    }
     apply(g, &out);
     if (secret) {
         secret_wipe_stack(); /* it held keys */
@@ -340,6 +368,9 @@ on_ended(void *arg, const struct cluster_conns_result *r)
     if (cause != RPL_GATEWAY_LOST) {
         cause_note(g, cause);
     }
+    if (cause != RPL_GATEWAY_LOST && cause != RPL_GATEWAY_PORT) {
+        g->seeds.may_widen = false; /* a node is there, and refuses */
+    }
     if ((g->logged != RPL_OK || !is_down) &&
         loop_is_due(g->config.loop, is_down ? &g->down_log_at : &g->refusal_log_at, LOG_EVERY)) {
         log_line(LOG_LEVEL_WARNING, "gateway: cannot get the ring from %s: %s%s; retrying",
@@ -347,7 +378,7 @@ on_ended(void *arg, const struct cluster_conns_result *r)
                  cluster_io_failure_text(view_of(g), r));
     }
     if (loop_is_due(g->config.loop, &g->refresh_at, USEC_PER_SEC)) {
-        seeds_refresh(g->seeds);
+        gateway_seeds_refresh(&g->seeds);
     }
 }
 
@@ -411,7 +442,7 @@ parts_make(struct gateway_io *g, struct err_detail *d)
                                          .from = gateway_self(g->core)->id,
                                          .nonce = gateway_self(g->core)->nonce,
                                          .features = gateway_self(g->core)->features };
-    return seeds_start(&seeds, &g->seeds, d);
+    return gateway_seeds_start(&g->seeds, &seeds, s->cluster.cluster_port == 0, d);
 }
 
 err_t
@@ -517,8 +548,7 @@ gateway_io_stop(struct gateway_io *g)
     if (g == NULL) {
         return;
     }
-    seeds_stop(g->seeds);
-    g->seeds = NULL;
+    gateway_seeds_stop(&g->seeds);
     g->workers = NULL;
     cluster_conns_close(&g->conns);
     ev_timer_stop(g->config.loop->ev, &g->wake);

@@ -434,6 +434,19 @@ seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news)
 }
 
 bool
+seeds_have_port(struct seeds *s, uint16_t port)
+{
+    bool has = false;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; i < s->count; i++) {
+        has = has || s->addr[i].port == port;
+    }
+    pthread_mutex_unlock(&s->lock);
+    return has;
+}
+
+bool
 seeds_are_resolved(struct seeds *s)
 {
     bool resolved;

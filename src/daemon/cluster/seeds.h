@@ -42,6 +42,8 @@ void seeds_wait(struct seeds *s, usec_t timeout);
 /* Copies the known addresses, sorted, and returns their count.  *ret_news is true if they have
  * changed since the last call with a ret_news; NULL is allowed. */
 size_t seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news);
+/* True if a known address has this port. */
+bool seeds_have_port(struct seeds *s, uint16_t port);
 /* True if the last lookup has succeeded for all entries. */
 bool seeds_are_resolved(struct seeds *s);
 /* Adds entries and resolves them now.  ERR_INVALID: malformed entry; ERR_RANGE: list too long.

@@ -73,6 +73,7 @@ files_open(struct flash_thread *t, struct err_detail *d)
                                    : FLASH_CLUSTER,
         .node = c->id,
         .has_last_ring = !c->has_data_dir || c->has_last_ring,
+        .is_outdated = c->is_outdated,
         .map_folder = runtime != NULL ? runtime : "",
     };
 
@@ -106,6 +107,21 @@ opening_log(const struct flash_file *f)
         log_line(LOG_LEVEL_WARNING,
                  "flash: no shared memory for %s (%llu KiB): %s; values survive only a clean stop",
                  f->map.path, (unsigned long long)f->map.bytes >> 10, strerror(f->map.error));
+    }
+}
+
+/* Tells what a node cannot know without a data directory. */
+static void
+limits_log(const struct flash_file *f)
+{
+    if (f->header.owner == FLASH_CLUSTER) {
+        log_line(LOG_LEVEL_WARNING,
+                 "flash: without data_dir, the values do not survive a restart of all nodes");
+    } else if (f->past >= FLASH_FILE_CLOSED) {
+        log_line(LOG_LEVEL_NOTICE,
+                 "flash: reusing %s; run flush_all if it is a copy, or if the node has run without "
+                 "it",
+                 f->path[0]);
     }
 }
 
@@ -148,6 +164,9 @@ flash_thread_open(const struct flash_thread_config *config, struct flash_thread 
         return e;
     }
     opening_log(&t->file);
+    if (!config->has_data_dir) {
+        limits_log(&t->file);
+    }
     t->load = flash_load_plan(t->file.past >= FLASH_FILE_CLOSED ? &t->file.last : NULL,
                               t->file.header.owner, t->file.map.map);
     t->load.is_stopping = thread_is_stopping;

@@ -20,6 +20,7 @@ struct flash_thread_config {
     node_id id; /* of a cluster's node, else 0 */
     bool has_data_dir;
     bool has_last_ring; /* in that directory */
+    bool is_outdated;   /* the node has run without the file */
     /* Both are called in the flash thread. */
     void (*loaded)(void *arg);
     void (*wake)(void *arg, uint64_t workers);

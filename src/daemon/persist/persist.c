@@ -320,3 +320,36 @@ persist_close(struct persist *p, usec_t snapshot_until)
     wal_thread_stop(p->writer);
     persist_free(p);
 }
+
+/* -- runs without the flash file --------------------------------------------------------------- */
+
+/* Two names of one empty file; a rename works on a full disk. Older releases ignore them. */
+#define FLASH_USED    ".flash-used"
+#define FLASH_SKIPPED ".flash-skipped"
+
+bool
+persist_has_skipped_flash(struct persist *p)
+{
+    return p != NULL && vfs_identify(p->vfs, FLASH_SKIPPED).inode != 0;
+}
+
+void
+persist_note_flash(struct persist *p, bool has_flash)
+{
+    struct vfs_file *f = NULL;
+
+    if (p == NULL) {
+        return;
+    }
+    struct vfs *v = p->vfs;
+    int error = has_flash ? v->ops->rename(v, FLASH_SKIPPED, FLASH_USED)
+                          : v->ops->rename(v, FLASH_USED, FLASH_SKIPPED);
+
+    if (error != 0 && has_flash) {
+        error = v->ops->open(v, FLASH_USED, VFS_CREATE, &f);
+        v->ops->close(f);
+    }
+    if (error == 0) {
+        (void)v->ops->sync_names(v);
+    }
+}

@@ -65,3 +65,8 @@ void persist_unserve(struct persist *p, struct slice clean_stop);
 /* Flushes the log, takes a final snapshot and frees p; snapshot_thread_stop() explains
  * snapshot_until.  Call after the last change and before node_free().  NULL is allowed. */
 void persist_close(struct persist *p, usec_t snapshot_until);
+
+/* True if the directory has had a flash file, and its last run had none. NULL is allowed. */
+bool persist_has_skipped_flash(struct persist *p);
+/* Records whether this run has a flash file. Call once that is open. NULL is allowed. */
+void persist_note_flash(struct persist *p, bool has_flash);

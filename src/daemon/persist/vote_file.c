@@ -10,6 +10,7 @@
 #include <string.h>
 
 #define RETRY_EVERY USEC_PER_SEC
+#define ORIGIN      DATADIR_VOTES ".origin"
 
 struct vote_file {
     struct vote_file_config config;
@@ -24,6 +25,52 @@ static uint64_t
 checksum(const char *bytes, size_t len)
 {
     return htole64(hash_bytes(bytes, len));
+}
+
+/* Creates the file ORIGIN unless it exists. A failure only leaves a copy undetected. */
+static void
+origin_write(struct vfs *v)
+{
+    struct vfs_file *file = NULL;
+    uint64_t written;
+
+    if (vfs_identify(v, DATADIR_VOTES).inode == 0 ||
+        v->ops->open(v, ORIGIN, VFS_CREATE, &file) != 0) {
+        return;
+    }
+    struct vfs_identity id = vfs_identify(v, ORIGIN);
+    int error = vfs_write_all(v, file, &(struct iovec){ &id, sizeof id }, 1, 0, &written);
+
+    v->ops->close(file);
+    if (error != 0) {
+        (void)v->ops->remove(v, ORIGIN);
+    }
+}
+
+/* Removes the votes if the directory is a copy, and then returns true. */
+static bool
+copy_discard(struct datadir *dir)
+{
+    struct vfs_identity is = vfs_identify(dir->vfs, ORIGIN), was = is;
+    struct buf b = { 0 };
+
+    if (is.inode == 0) {
+        return false;
+    }
+    bool is_whole = !datadir_read_state(dir, ORIGIN, &b, NULL) && b.len == sizeof was;
+
+    if (is_whole) {
+        memcpy(&was, b.ptr, sizeof was);
+    }
+    buf_free(&b);
+    bool is_copy = was.born_nsec != 0 && is.born_nsec != 0 ? was.born_nsec != is.born_nsec
+                                                           : was.inode != is.inode;
+
+    if (!is_whole ||
+        (is_copy && !datadir_write_state(dir, DATADIR_VOTES, (struct slice){ 0 }, NULL))) {
+        (void)dir->vfs->ops->remove(dir->vfs, ORIGIN);
+    }
+    return is_copy;
 }
 
 static void
@@ -86,6 +133,7 @@ votes_main(void *arg)
         if (votes_write(f, slice_of(bytes.ptr, bytes.len))) {
             saved = taken;
             f->config.saved(f->config.arg, saved);
+            origin_write(f->config.dir->vfs);
         }
         pthread_mutex_lock(&f->thread.lock);
         if (saved != taken && !f->thread.stop) {
@@ -111,7 +159,13 @@ vote_file_open(const struct vote_file_config *config, struct vote_file **ret, st
         free(f);
         return err_set(d, ERR_NOMEM, "cannot start the thread that saves votes");
     }
-    last_read(f);
+    if (copy_discard(config->dir)) {
+        log_line(LOG_LEVEL_NOTICE, "disk: %s is a copy; its votes may be outdated, and are ignored",
+                 config->dir->vfs->path);
+    } else {
+        last_read(f);
+        origin_write(config->dir->vfs);
+    }
     *ret = f;
     return ERR_OK;
 }

@@ -4,6 +4,7 @@
  * Changes of the ring wait for it, so it has its own thread. The file is the bytes of
  * membership/membership_disk.c and their hash (8 bytes, little-endian). If it cannot be written, it
  * is removed: a node without votes is safe, one with outdated votes is not.
+ * The file votes.origin holds its own struct vfs_identity, which no longer fits in a copy.
  *
  * Main thread. Tested in t/unit/daemon/persist/vote_file.c and t/scenarios/quorum.py.
  */

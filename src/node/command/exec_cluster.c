@@ -17,6 +17,7 @@
 #include "cluster/view.h"
 #include "encoding/tokenize.h"
 #include "node/core/conn_table.h"
+#include "node/core/gateway_table.h"
 #include "proto/peer.h"
 
 #include <assert.h>
@@ -109,6 +110,7 @@ exec_cluster_config(struct worker *w, struct reply *r)
     struct buf list = { 0 };
 
     assert(w->view);
+    gateway_table_note_discovery(w->node->gateways);
     w->blob.len = 0;
     if (list_add(&list, w->view) && buf_printf(&w->blob, "CONFIG cluster 0 %zu\r\n", list.len) &&
         buf_add(&w->blob, list.ptr, list.len) && buf_add(&w->blob, "\r\nEND\r\n", 7)) {

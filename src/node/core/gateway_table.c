@@ -8,6 +8,7 @@ struct gateway_table {
     struct spin lock;
     struct row_table rows;
     _Atomic int links;
+    _Atomic bool has_discovery;
 };
 
 struct gateway_table *
@@ -98,4 +99,16 @@ unsigned
 gateway_table_links(struct gateway_table *t, int change)
 {
     return (unsigned)(atomic_fetch_add(&t->links, change) + change);
+}
+
+void
+gateway_table_note_discovery(struct gateway_table *t)
+{
+    atomic_store_explicit(&t->has_discovery, true, memory_order_relaxed);
+}
+
+bool
+gateway_table_has_discovery(const struct gateway_table *t)
+{
+    return atomic_load_explicit(&t->has_discovery, memory_order_relaxed);
 }

@@ -51,3 +51,7 @@ struct gateway_table_sum gateway_table_sum(struct gateway_table *t, usec_t now);
 
 /* Adds change to the number of all their connections, and returns the result. */
 unsigned gateway_table_links(struct gateway_table *t, int change);
+
+/* Notes, and tells, that a client has asked for the nodes, by which it can bypass gateways. */
+void gateway_table_note_discovery(struct gateway_table *t);
+bool gateway_table_has_discovery(const struct gateway_table *t);

@@ -63,6 +63,18 @@ Test(membership_quorum, nothing_is_sent_until_a_member_has_quorum_keys)
     cr_expect(lt(uint, world.node[1].packets, 60));
 }
 
+Test(membership_quorum, first_lease_may_be_late_without_a_warning)
+{
+    cluster_with_copies(3);
+    partition("aab");
+    set(2, "write_level", "quorum");
+    world.node[2].wake = world.now;
+    pass(700 * MSEC);
+    cr_expect(eq(uint, world.node[2].noted[MEMBERSHIP_NO_LEASE], 0));
+    pass(700 * MSEC);
+    cr_expect(eq(uint, world.node[2].noted[MEMBERSHIP_NO_LEASE], 1));
+}
+
 Test(membership_quorum, idle_cluster_keeps_its_epoch)
 {
     uint64_t epoch;

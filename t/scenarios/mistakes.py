@@ -1,0 +1,185 @@
+#!/usr/bin/python3
+"""A process corrects an operator's likely mistakes, or warns of them when they matter."""
+
+import os
+import shutil
+import signal
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import compressing  # noqa: E402
+import flashing  # noqa: E402
+import tap  # noqa: E402
+import tenants  # noqa: E402
+import values  # noqa: E402
+from cluster import Cluster, Node, free_ports  # noqa: E402
+from netns import private_address  # noqa: E402
+from server import Server, wait_until  # noqa: E402
+from warming import warm  # noqa: E402
+
+FLUSHED = "this node has run flush_all"
+
+
+def stores(server, key=b"k"):
+    """True once the server has stored the key."""
+    return wait_until(lambda: server.once(b"set %s 0 0 1\r\nv\r\n" % key) == b"STORED\r\n")
+
+
+def has(server, key=b"k"):
+    """True if the key is a hit."""
+    return server.once(b"mg %s s\r\n" % key).startswith(b"HD")
+
+
+def seed_without_a_port():
+    """A gateway prefers its own port, and then tries the default. A node only warns."""
+    with private_address() as address:
+        if address is None:
+            tap.skip("the default port", "no network namespace")
+            return
+        gateway = "--weight=0", "--join=127.0.0.2", "-p", 11311
+        with Server("--cluster=yes", "-p", 11211, host="127.0.0.2") as usual:
+            with Server(*gateway) as g:
+                tap.ok(stores(g) and has(usual), "a gateway finds the default port", g.stderr())
+            with Server("--cluster=yes", "-p", 11311, host="127.0.0.2") as own, \
+                    Server(*gateway) as g:
+                tap.ok(stores(g, b"own") and has(own, b"own"), "its own port comes first")
+            with Server("--join=127.0.0.2", "-p", 11411) as node:
+                tap.ok(node.logs("21411; write HOST:21211"), "a node warns", node.stderr())
+
+
+def gateway_warns_of_its_clients():
+    """A chosen cluster_commands causes no warning."""
+    with Cluster(1, join=None) as c:
+        with c.gateway() as g:
+            tap.ok(g.logs("can change the whole cluster"), "the default rights", g.stderr())
+        with c.gateway("--cluster-commands=local") as g:
+            tap.ok(stores(g) and "auto-discovery" not in g.stderr(), "an ordinary client")
+            g.once(b"config get cluster\r\n")
+            tap.ok(g.logs("turn its auto-discovery off"), "a client that discovers", g.stderr())
+            tap.ok("whole cluster" not in g.stderr(), "chosen rights")
+
+
+def flushed_node_warns_before_it_joins():
+    """With seeds, and at a request."""
+    seed = "127.0.0.1:%d" % free_ports(1)[0]
+    with Node(0, "--join=" + seed, "--cluster-port=-1") as node:
+        tap.ok(node.logs("serving alone") and stores(node) and FLUSHED not in node.stderr(),
+               "no warning without a flush")
+        node.once(b"flush_all\r\n")
+        tap.ok(node.logs(FLUSHED), "a flush while it looks for its seeds", node.stderr())
+    with Cluster(1, join=None) as c, tempfile.TemporaryDirectory() as folder:
+        with Server("--data-dir", folder) as node:
+            stores(node)
+            node.once(b"flush_all\r\n")
+            stores(node)
+        with Node(1, "--data-dir", folder, "--join=" + c.seeds(None), "--cluster-port=-1") as node:
+            tap.ok(node.logs(FLUSHED), "the directory of a flushed node", node.stderr())
+    with Cluster(1, join=None) as c:
+        c.node(0).once(b"flush_all\r\n")
+        c.node(0).ctl("join", seed)
+        tap.ok(c.node(0).logs(FLUSHED), "a request to join", c.node(0).stderr())
+
+
+def skipped_flash_file_starts_empty():
+    """The data directory remembers the run without the file."""
+    with tempfile.TemporaryDirectory() as folder:
+        plain = "-m", 8, f"--data-dir={folder}/data"
+        flash = *plain, "-o", f"ext_path={folder}/flash:64m"
+        with Server(*flash) as node, node.conn() as conn:
+            stores(node)
+            keys = flashing.fill(conn, 100)
+        with Server(*plain) as node:
+            stores(node)
+            node.once(b"".join(b"delete %s\r\n" % key for key in keys))
+        with Server(*flash) as node, node.conn() as conn:
+            stores(node)
+            tap.is_(sum(has(node, key) for key in keys), 0, "no deleted key is back")
+            tap.ok(node.logs("has run without the file"), "the log says why", node.stderr())
+            keys = flashing.fill(conn, 100)
+        with Server(*flash) as node:
+            tap.ok(stores(node) and "starts empty" not in node.stderr() and
+                   any(has(node, key) for key in keys), "the next restart keeps the file")
+
+
+def flash_without_a_data_directory_warns():
+    """Alone, and in a cluster."""
+    with tempfile.TemporaryDirectory() as folder:
+        flash = "-m", 8, "-o", f"ext_path={folder}/flash:64m"
+        with Server(*flash) as node:
+            tap.ok(stores(node) and "reusing" not in node.stderr(), "a new file")
+        with Server(*flash) as node:
+            tap.ok(node.logs("run flush_all if it is a copy"), "a used file", node.stderr())
+        with Server(*flash, "--cluster=yes", "--cluster-port=-1") as node:
+            tap.ok(node.logs("a restart of all nodes"), "a cluster node", node.stderr())
+
+
+def copied_votes_are_ignored():
+    """The copy has the path of the original."""
+    with tempfile.TemporaryDirectory() as folder, \
+            Cluster(3, data_dir=folder + "/%d", replicas=3, write_level="quorum") as c:
+        stores(c.node(0))
+        wait_until(lambda: os.path.exists(folder + "/0/votes"))
+        for is_copy in False, True, False:
+            c.leave(0)
+            if is_copy:
+                shutil.copytree(folder + "/0", folder + "/copy")
+                shutil.rmtree(folder + "/0")
+                os.rename(folder + "/copy", folder + "/0")
+            node = c.restart(0)
+            tap.ok(wait_until(lambda n=node: has(n)), "it serves")
+            tap.is_("is a copy" in node.stderr(), is_copy, "only a copy loses its votes")
+            c.agree()
+
+
+def warm_from_follows_the_target():
+    """The items fit only if they are compressed."""
+    with Server("-m", 128) as source, source.conn() as conn:
+        for i in range(6000):
+            conn.set(b"k%d" % i, values.document(i, 8000))
+        with Server("-m", 32) as target:
+            target.once(b"delete k1\r\n")
+            _, said, err = warm(target, source.port)
+            tap.note(str(said))
+            tap.is_("slowing down" in err, compressing.is_built_in(target), "it slows down")
+            tap.ok("has received 1 deletes" in err, "it warns of deletes", err)
+        with Server("-m", 32) as target:
+            _, said, err = warm(target, source.port, "--rate", "64m")
+            tap.note(str(said))
+            tap.ok("slowing" not in err and "deletes" not in err, "--rate overrides", err)
+
+
+def only_a_failed_node_is_logged_as_lost():
+    """A start is logged without -v."""
+    with Cluster(4, rereplicate_after="1s", leave_on_stop="no") as c:
+        node = c.node(0)
+        tap.ok(node.logs(" serves, "), "the start", node.stderr())
+        c.leave(3)
+        tap.ok(node.logs("re-replicate") and "is lost" not in node.stderr(), "a stop",
+               node.stderr())
+        c.kill(2)
+        tap.ok(node.logs("is lost"), "a crash", node.stderr())
+
+
+def delayed_flush_of_a_tenant_applies_at_a_stop():
+    """Neither a memory file nor a flash file of a standalone node keeps it."""
+    for option in "--memory-file=%s/memory", "--flash-path=%s/flash:64m":
+        with tenants.files() as f:
+            options = *f.options, "--require-login=no", option % f.folder
+            with Node(0, *options) as node:
+                stores(node, b"shop:1")
+                stores(node, b"secret:1")
+                tenants.User(node, "shop").say(b"flush_all 1000\r\n")
+                node.stop(signal.SIGUSR1)
+            with Node(0, *options) as node:
+                stores(node)
+                tap.is_((has(node, b"shop:1"), has(node, b"secret:1")), (False, True), option)
+
+
+if __name__ == "__main__":
+    tap.run([seed_without_a_port, gateway_warns_of_its_clients, flushed_node_warns_before_it_joins,
+             skipped_flash_file_starts_empty, flash_without_a_data_directory_warns,
+             copied_votes_are_ignored, warm_from_follows_the_target,
+             only_a_failed_node_is_logged_as_lost, delayed_flush_of_a_tenant_applies_at_a_stop])
