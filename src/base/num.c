@@ -125,12 +125,21 @@ num_print_u64(char *out, uint64_t value)
                                 "50515253545556575859606162636465666768697071727374"
                                 "75767778798081828384858687888990919293949596979899";
 
-    if (value - 10 < 990) { /* as most lengths of values */
+    /* Most flags and lengths of values are short. */
+    if (value < 10) {
+        *out = (char)('0' + value);
+        return 1;
+    }
+    if (value < 100) {
+        memcpy(out, pairs + value * 2, 2);
+        return 2;
+    }
+    if (value < 1000) {
         size_t hundreds = value * 41 >> 12;
 
         *out = (char)('0' + hundreds);
-        memcpy(out + (hundreds > 0), pairs + (value - 100 * hundreds) * 2, 2);
-        return 2 + (hundreds > 0);
+        memcpy(out + 1, pairs + (value - 100 * hundreds) * 2, 2);
+        return 3;
     }
     size_t n = digits_count(value), at = n;
 
