@@ -228,6 +228,14 @@ paths_follow(struct renewal *r)
     }
 }
 
+/* A configuration may name pools with new users, so the two groups swap places.  They do not if the
+ * file of the users is gone: the configuration then probably names another. */
+static enum group_id
+first_group(const struct renewal *r)
+{
+    return r->groups[GROUP_USERS].files->digest != 0 ? GROUP_USERS : GROUP_CONFIG;
+}
+
 static void
 metric_update(struct renewal *r)
 {
@@ -246,7 +254,11 @@ renewal_poll(struct renewal *r)
         return;
     }
     atomic_store(&r->is_due, false);
-    for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
+    unsigned first = first_group(r);
+
+    for (unsigned i = 0; i < GROUPS; i++) {
+        struct group *g = &r->groups[i <= first ? first - i : i];
+
         /* A writer may have begun since the thread's check. */
         if (group_is_due(g) && !group_hold(g) && !group_check(r, g)) {
             group_load(r, g, false);
@@ -264,7 +276,12 @@ renewal_force(struct renewal *r)
 {
     (void)pthread_mutex_lock(&r->lock);
     watched_file_read_events(r->files, GROUPS * GROUP_FILES, r->inotify);
-    for (struct group *g = r->groups; g < r->groups + GROUPS; g++) {
+    (void)group_check(r, &r->groups[GROUP_USERS]);
+    unsigned first = first_group(r);
+
+    for (unsigned i = 0; i < GROUPS; i++) {
+        struct group *g = &r->groups[i <= first ? first - i : i];
+
         if (g->id == GROUP_KEYS) { /* replaces the keys without a rotation */
             cluster_io_keys_reload(r->parts.gossip);
             gateway_io_keys_reload(r->parts.gateway);

@@ -57,7 +57,7 @@ def counts_are_exact_and_shown_everywhere():
 
 
 def invalid_file_changes_nothing():
-    USERS.write_text("shop:pw\n")
+    USERS.write_text("admin:pw\n")
     POOLS.write_text("a prefix=a near=1s users=shop\n")
     base = f"auth_file = {USERS}\nrequire_login = no\n"
     CONF.write_text(base)
@@ -65,8 +65,10 @@ def invalid_file_changes_nothing():
         tap.ok("no pools" in ctl(s, "pools")[1], "a server starts without pools")
         tap.ok("only the configuration file" in str(ctl(s, "config", "set", f"pools_file={USERS}")),
                "a client cannot make it read a file")
+        USERS.write_text("admin:pw\nshop:pw\n")
         reload(s, CONF, base + f"pools_file = {POOLS}\n")
         tap.ok(wait_until(lambda: c.stats(b"pools")["pools"] == "2"), "and gets them live")
+        tap.ok("unknown user" not in s.stderr(), "together with their user", s.stderr())
         tap.ok("cannot have near" in str(ctl(s, "config", "set", "write_level=quorum")),
                "another setting must fit them")
         for path, text, error in (
