@@ -231,6 +231,24 @@ reply_new(struct client *client, const struct deferred_target *target, const str
     return reply;
 }
 
+static void
+place_shown(void *arg, const struct store_record *r, uint8_t class_id)
+{
+    struct flash_read *read = arg;
+
+    (void)class_id;
+    read->place = r->version == read->version && r->place != 0 ? r->place : read->place;
+}
+
+/* A read that starts later than its command goes to the place that the value has by then. The
+ * former one may have been rewritten and reused meanwhile. */
+static void
+read_start_late(struct worker *w, struct flash_read *read)
+{
+    store_show(w->ctx, read->hash, STORE_ANY | STORE_NO_VALUES, place_shown, read);
+    flash_read_start(w, read);
+}
+
 struct flash_reply *
 flash_reply_suspend(struct client *client, const struct deferred_target *target,
                     const struct command *c, const struct reply *r)
@@ -247,7 +265,7 @@ flash_reply_resume(struct worker *w, struct flash_reply *reply, const struct def
         }
         deferred_free(w, &reply->deferred);
     } else if (flash_read_may_start(w)) {
-        flash_read_start(w, &reply->read);
+        read_start_late(w, &reply->read);
     } else {
         reply_on_read(w, &reply->read, FLASH_READ_LATE, (struct slice){ 0 });
     }
@@ -345,7 +363,7 @@ flash_reply_pull(struct client *peer, struct flash_held *held, const struct peer
         return false; /* as for a value that is being sent */
     } else if (flash_read_may_start(w)) {
         reply->pulled = pull->bytes;
-        flash_read_start(w, &reply->read);
+        read_start_late(w, &reply->read);
     } else {
         held_refuse(peer, &reply->deferred.target);
         held_end(w, reply, FLASH_READ_LATE);

@@ -763,7 +763,8 @@ Test(flash_cluster, node_steps_down_if_its_writers_wait_for_several_slow_reads_a
     steps_down_before_it_evicts(false);
 }
 
-Test(flash_cluster, touch_that_misses_its_quorum_fails_as_for_a_value_in_memory)
+static void
+gat_waits_for_its_quorum(void)
 {
     end();
     level = "write_level=quorum";
@@ -779,6 +780,35 @@ Test(flash_cluster, touch_that_misses_its_quorum_fails_as_for_a_value_in_memory)
     mesh_client(&m, PRIMARY, &d);
     m.held[PRIMARY][REPLICA] = true;
     cr_expect_str_eq(say("mg %s T100 v\r\n"), "");
+}
+
+static void
+value_restore(void *ctx, const struct store_record *r, uint8_t class_id)
+{
+    (void)class_id;
+    cr_assert(store_stub_restore(ctx, store_hash(key), r->version, value_of(200), NULL));
+}
+
+Test(flash_cluster, value_that_moves_while_a_gat_waits_is_read_at_its_new_place)
+{
+    gat_waits_for_its_quorum();
+    struct store_ctx *ctx = m.node[PRIMARY].worker->ctx;
+    char *former = rig[PRIMARY].bytes;
+
+    while (*former != 'a' || memcmp(former, value_of(200).ptr, 200) != 0) {
+        former++;
+    }
+    store_show(ctx, store_hash(key), STORE_ANY | STORE_NO_VALUES, value_restore, ctx);
+    flash_rig_move(&rig[PRIMARY], key);
+    memset(former, 0, 200);
+    m.held[PRIMARY][REPLICA] = false;
+    pass(10 * MSEC);
+    cr_expect(strncmp(received(), "VA 200\r\nabc", 11) == 0, "%s", received());
+}
+
+Test(flash_cluster, touch_that_misses_its_quorum_fails_as_for_a_value_in_memory)
+{
+    gat_waits_for_its_quorum();
     pass(2 * SEC);
     cr_expect_str_eq(received(),
                      "SERVER_ERROR stored, but not on all nodes that were to have it\r\n");
