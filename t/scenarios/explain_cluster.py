@@ -21,7 +21,7 @@ def replicas_are_named(cluster, gateway, conn):
     text = re.compile(
         r"present on (cache-\d): 5 bytes in memory, written \d+ s ago, not read since, no expiry\n"
         r'write level all \(prefix "session:"\); '
-        r"replicas \1 \(this version\) and cache-\d \(this version\)\n"
+        r"replicas \1 \(this version\) and cache-\d \(this version\)\npool write_levels\.all\n"
     )
     for server in gateway, *cluster.running():
         tap.is_(ctl(server, "explain", "session:42")[1], text, "the same through each server")

@@ -94,6 +94,7 @@ def sessions_and_locks_become_safe(home):
         adds = b"".join(b"add :1:lock:%d 0 300 1\r\nx\r\n" % i for i in range(30))
         tap.is_(c.node(0).once(adds), b"STORED\r\n" * 30, "the locks are granted")
         c.kill(1)
+        c.agree()  # an add that was sent to the dead node may have run, so it gets an error
         tap.is_(c.node(2).once(adds), b"NOT_STORED\r\n" * 30, "and none a second time")
 
 
