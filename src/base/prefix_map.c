@@ -140,11 +140,9 @@ part_build(struct prefix_map *m, struct prefix_map_part p)
         bits++;
     }
     size_t slots = ((size_t)1 << bits) + groups;
-    struct prefix_map_part *more = realloc(m->part, (before + groups + 1) * sizeof *more);
 
-    m->part = more != NULL ? more : m->part;
     p.step->slot = calloc(slots, sizeof *p.step->slot);
-    if (more == NULL || p.step->slot == NULL) {
+    if (p.step->slot == NULL) {
         return false;
     }
     p.step->shift = 64 - bits;
@@ -168,8 +166,13 @@ bool
 prefix_map_init(struct prefix_map *m, const struct prefix_map_entry *entry, size_t count)
 {
     struct prefix_map_part all = { .entry = entry, .count = count };
+    size_t most = 1;
 
-    *m = (struct prefix_map){ .part = calloc(256, sizeof *m->part) };
+    /* An entry adds at most a first step, a branch, a step after its end, and its whole strides. */
+    for (size_t i = 0; i < count; i++) {
+        most += 3 + entry[i].bytes.len / PREFIX_MAP_STRIDE;
+    }
+    *m = (struct prefix_map){ .part = calloc(most, sizeof *m->part) };
     bool ok = m->part != NULL;
 
     for (size_t i = 0; i < 256; i++) {
