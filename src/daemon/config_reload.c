@@ -105,18 +105,12 @@ next_moves_pools(const struct config_reload *r)
 }
 
 static err_t
-next_load_pools(struct config_reload *r, const struct node *n, struct auth *users,
-                struct err_detail *d)
+next_load_pools(struct config_reload *r, struct node *n, struct auth *users, struct err_detail *d)
 {
     const char *path = r->next.cluster.pools_file;
-    const struct pools *now = n->pools.asked;
 
     if (!next_moves_pools(r)) {
         return ERR_OK;
-    }
-    if (path[0] == '\0' && r->last.cluster.pools_file[0] != '\0' && now && now->tenant_count > 0) {
-        return err_set(d, ERR_IO, "pools_file: without it, all tenants would get all rights; "
-                                  "first remove the users from the pools");
     }
     if (strcmp(path, r->last.cluster.pools_file) == 0) {
         path = n->settings->cluster.pools_file; /* a daemon has made it absolute */
@@ -124,7 +118,7 @@ next_load_pools(struct config_reload *r, const struct node *n, struct auth *user
     if (path[0] != '\0' && path[0] != '/' && r->first.process.daemonize) {
         return err_set(d, ERR_INVALID, "pools_file: a running daemon (-d) needs an absolute path");
     }
-    return pools_load(&r->next, path, users != NULL ? users : n->auth, now, d);
+    return pools_load_next(n, &r->next, path, users != NULL ? users : n->auth, d);
 }
 
 static err_t

@@ -373,7 +373,7 @@ options_gather(struct settings *ret, const struct settings *trial, const struct 
         argument_ignore(argv[optind]);
     }
     if (settings_check(ret, &d) || settings_refuse(ret, &d) ||
-        pools_load(ret, ret->cluster.pools_file, NULL, NULL, &d)) {
+        pools_load(ret, &d)) {
         return options_complain(&d);
     }
     return OPTIONS_RUN;

@@ -3,9 +3,12 @@
 #include "crypto/secret.h"
 #include "daemon/os/small_file.h"
 #include "node/auth/auth.h"
+#include "node/core/config_guard_pools.h"
 #include "node/core/node.h"
+#include "node/core/node_pools_table.h"
 #include "settings/pools_file.h"
 #include "settings/pools_print.h"
+#include "settings/settings_cluster.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -54,9 +57,10 @@ file_read(const char *path, char *room, size_t *ret_len, struct err_detail *d)
     return e;
 }
 
-err_t
-pools_load(struct settings *s, const char *path, struct auth *users, const struct pools *before,
-           struct err_detail *d)
+/* before: the last content, or NULL. A new tenant must be among the users, if there are any. */
+static err_t
+text_load(struct settings *s, const char *path, struct auth *users, const struct pools *before,
+          struct err_detail *d)
 {
     struct pools_file f = { .write_levels = s->cluster.write_levels,
                             .write_level = (enum write_level)s->cluster.write_level,
@@ -71,16 +75,36 @@ pools_load(struct settings *s, const char *path, struct auth *users, const struc
     char *room = malloc(POOLS_TEXT_MAX + 1);
     err_t e = room == NULL ? ERR_NOMEM : file_read(path, room, &f.text.len, &why);
 
-    if (!e && f.text.len == 0 && before != NULL && before->tenant_count > 0) {
-        e = err_set(&why, ERR_INVALID,
-                    "it is empty, so all tenants would get all rights; "
-                    "if you want that, write a comment into it");
-    }
     f.text.ptr = room;
     e = e ? e : pools_file_normalize(&f, &s->pools_text, &why);
     free(room);
     /* The users or the levels that the file needs may be the next to change. */
     return e ? err_set(d, ERR_IO, "pools_file %.100s: %s", path, why.text) : ERR_OK;
+}
+
+err_t
+pools_load(struct settings *s, struct err_detail *d)
+{
+    return text_load(s, s->cluster.pools_file, NULL, NULL, d);
+}
+
+err_t
+pools_load_next(struct node *n, struct settings *next, const char *path, struct auth *users,
+                struct err_detail *d)
+{
+    struct cluster_config values;
+    err_t e = text_load(next, path, users, n->pools.asked, d);
+
+    if (e) {
+        return e;
+    }
+    settings_cluster_get(next, &values);
+    const struct node_pools_table *t = node_pools_table_get(&n->pools.tables, n->settings, &values);
+
+    if (t == NULL) {
+        return err_set(d, ERR_NOMEM, "pools_file: out of memory");
+    }
+    return config_guard_pools_check(n, t, d) ? ERR_IO : ERR_OK;
 }
 
 err_t
@@ -96,7 +120,7 @@ pools_load_again(struct node *n, struct err_detail *d)
     node_config_end(n); /* the file is read without the lock */
     const char *before = asked->pools_text;
 
-    e = pools_load(asked, asked->cluster.pools_file, n->auth, n->pools.asked, d);
+    e = pools_load_next(n, asked, asked->cluster.pools_file, n->auth, d);
     if (!e && asked->pools_text != before) {
         node_config_begin(n)->pools_text = asked->pools_text;
         e = node_config_commit(n, NULL, d);

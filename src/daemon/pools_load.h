@@ -8,13 +8,14 @@
 
 struct auth;
 struct node;
-struct pools;
 struct settings;
 
-/* Reads the file, if path is not empty, and sets s->pools_text. before: its last content, or NULL.
+/* Reads the file at the start, if there is one, and sets s->pools_text. */
+MUST_CHECK err_t pools_load(struct settings *s, struct err_detail *d);
+/* Likewise for a running node's next settings; also builds their table, and checks the change.
  * A new tenant must be among the users, unless those are NULL. ERR_IO: a later attempt may pass. */
-MUST_CHECK err_t pools_load(struct settings *s, const char *path, struct auth *users,
-                            const struct pools *before, struct err_detail *d);
+MUST_CHECK err_t pools_load_next(struct node *n, struct settings *next, const char *path,
+                                 struct auth *users, struct err_detail *d);
 /* Makes a running node ask for the present content of its file. On failure nothing changes. */
 MUST_CHECK err_t pools_load_again(struct node *n, struct err_detail *d);
 /* Logs each tenant that is no user. That must not prevent a start: the user may be revoked. */

@@ -225,6 +225,7 @@ server_events_poll(void *arg)
         renewal_poll(srv->renewal);
         rights_log_review(&srv->rights, srv->node, clock_now());
         server_follow_settings(srv);
+        setup_warnings_review(&srv->setup, srv->node);
         worker_threads_wake(srv->workers, watches_take_ready(srv->node->watches));
     }
 }

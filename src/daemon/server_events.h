@@ -17,6 +17,7 @@
 #include "daemon/os/startup.h"
 #include "daemon/pause_watch.h"
 #include "daemon/persist/persist.h"
+#include "daemon/setup_warnings.h"
 #include "daemon/watchdog.h"
 #include "net/loop.h"
 
@@ -36,6 +37,7 @@ struct server {
     struct config_reload  *reload;
     struct renewal        *renewal;
     struct rights_log      rights;
+    struct setup_warnings  setup;
     struct config_relay    relay;
     struct startup         startup;
     struct loop            loop;

@@ -84,6 +84,11 @@ side_effect_pick(const struct settings *s, unsigned *which)
         { s->store.preallocate, "preallocate (-L): memory_limit cannot change at run time" },
         { settings_has_flash(s) && s->ext.memory_file[0] != '\0',
           "memory_file (-e) has no effect with flash_path; values on flash survive a restart" },
+        { s->cluster.weight == 0 && !settings_has_cluster(s),
+          "weight=0 without join: this is a standalone cache; for a gateway, set join" },
+        { settings_has_udp(s) && settings_has_cluster(s),
+          "udp_port (-U) in a cluster: a forwarded command delays the other UDP clients of its "
+          "thread; use TCP" },
     };
 
     return row_pick(row, sizeof row / sizeof *row, which);

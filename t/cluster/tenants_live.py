@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A tenant's flush empties only its pools, for good; and its rights follow the pools."""
 
+import json
 import os
 import signal
 import sys
@@ -131,8 +132,10 @@ def open_connections_follow_the_pools():
             write(node, {b"secret:2": b"7", b"own:1": b"7"})
             tap.ok(b"key=own" in watcher.line(), "its watcher sees only its keys")
             f.change(POOLS, node)
-            tap.ok(node.logs('no pool names the user "admin" any more'), "the end is logged")
-            tap.is_(upload.get(b"secret:1"), b"7", "it has all rights, and the old value")
+            tap.ok(node.logs("admin would get all rights"), "a user cannot leave its last pool")
+            f.change(POOLS.replace("users=bank,both", "users=bank,both,admin"), node)
+            tap.ok(wait_until(lambda: conn.ask(b"mg secret:1\r\n") == b"HD\r\n"), "but it can move")
+            tap.is_(upload.get(b"secret:1"), b"7", "the key has its old value")
         tap.ok(node.logs("clients without a login have all rights"), "optional logins are logged")
 
 
@@ -145,7 +148,7 @@ def tenant_has_no_further_rights_while_it_comes_or_goes():
         f.users.write_text(users + "new:pw\n")
         f.change(POOLS + "new prefix=new: users=new\n", node)
         tap.ok(node.logs("asks for pools_file"), "one node has a new tenant")
-        with User(node, "new").conn() as conn:
+        with User(node, "new").conn() as conn, User(node, "new").conn() as idle:
             tap.ok(conn.ask(b"mg secret:1\r\n").startswith(DENIED), "it reaches no other pool")
             tap.is_(conn.ask(b"mg new:1\r\n"), b"EN\r\n", "but its own")
             f.users.write_text(users)
@@ -153,10 +156,11 @@ def tenant_has_no_further_rights_while_it_comes_or_goes():
             tap.ok(wait_until(lambda: conn.ask(b"mg newer:1\r\n") == b"EN\r\n"),
                    "a revoked login blocks no change")
             f.change("", node)
-            tap.ok(node.logs("it is empty"), "an empty file is refused")
+            tap.ok(node.logs("all tenants would get all rights"), "an empty file is refused")
             f.change(POOLS, node)
             tap.ok(wait_until(lambda: b"no pool names" in conn.ask(b"mg secret:1\r\n")),
                    "the connection of a removed tenant has no rights")
+            tap.ok(b"no pool names" in idle.ask(b"mg secret:1\r\n"), "nor has one that was idle")
 
 
 def refusals_are_counted_and_logged():
@@ -179,7 +183,7 @@ def gateway_fails_closed():
         udp = free_ports(1)[0]
         c.leave(0)
         with c.gateway("--tenant=shop", "--http=127.0.0.1:0", "-U", udp) as gateway, \
-                c.gateway(f.options[1]) as other:
+                tenants.files() as own, c.gateway(own.options[1]) as other:
             tap.ok(b"access denied until" in gateway.once(b"get shop:1\r\n"), "without a state")
             said = User(other, "shop").say(b"flush_all\r\nverbosity 1\r\nget a\r\n")
             tap.ok(said.count(b"access denied until") == 1 and said.endswith(b"OK\r\nEND\r\n"),
@@ -191,6 +195,9 @@ def gateway_fails_closed():
                     [503, 200], "HTTP")
             f.change(POOLS.replace("users=shop", "near=1h users=shop"), c.node(0))
             tap.ok(wait_until(lambda: write(gateway, ALL) == SHOP), "it serves once it is named")
+            tap.ok("tenant has 2 pools" in gateway.ctl("pools")[1], "magpiectl asks no node")
+            tap.is_(json.loads(gateway.ctl("pools", "--json")[1])["pools"][0],
+                    {"name": "news", "options": "prefix=news:"}, "and invents no figures")
             store(c.node(0), ALL)
             tap.is_([read(gateway, SHOP) for _ in range(4)], [SHOP] * 4, "it keeps copies")
             client = udp_client.Udp(udp)
@@ -198,6 +205,11 @@ def gateway_fails_closed():
             tap.is_((client.ask(b"flush_all\r\n", b"\r\n"), gone(c.node(0))),
                     (b"OK\r\n", set(SHOP)), "a flush by UDP")
             tap.is_(read(gateway, SHOP), dict.fromkeys(SHOP), "that ends the copies")
+            tap.ok(wait_until(lambda: User(other, "rest").say(b"get news:\r\n").startswith(
+                DENIED + b":")), "the other gateway has the pools")
+            f.users.write_text("admin:pw\n")
+            f.change("a prefix=a\n", c.node(0))
+            tap.ok(other.logs('no pool names the user "rest" any more'), "and warns of its logins")
 
 
 if __name__ == "__main__":

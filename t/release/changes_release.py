@@ -9,9 +9,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import releases  # noqa: E402
 import tap  # noqa: E402
+import tenants  # noqa: E402
 from changes import have, roll, says, set_all  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from machines import Verifier, records, store  # noqa: E402
+from cluster import Cluster, poll  # noqa: E402
+from machines import Verifier, read, records, store  # noqa: E402
 from server import PROGRAM, program_exists  # noqa: E402
 
 
@@ -45,6 +46,25 @@ def older_gateway_serves_during_a_change():
         have(c.running(), "it prevents nothing", replicas="3", placement="ketama-oat")
 
 
+def pools_wait_for_the_last_upgrade():
+    """Then one node goes back, with the data directory in which it has saved the pools."""
+    old = releases.magpied(releases.RELEASES["0.3.0"])
+    with tenants.files("s prefix=s: reserve=20% users=shop\nc prefix=c: near=1s\n") as f, \
+            Cluster(3, "-t", "2", program=old, data_dir=f"{f.folder}/data%d") as c, \
+            c.gateway() as gateway, c.gateway(program=old) as old_gateway, gateway.conn() as conn:
+        c.serves()
+        values = store(c.node(0), {**records(b"s:", 100), **records(b"c:", 100)})
+        for index, program, pools in ((0, PROGRAM, "0"), (1, PROGRAM, "0"), (2, PROGRAM, "3"),
+                                      (1, old, "3")):
+            c.more["program"] = program
+            roll(c, [index], pools_file=None if program == old else str(f.pools))
+            tap.ok(poll(lambda want=pools: conn.stats(b"pools")["pools"] == want),
+                   f"{pools} pools after the restart of node {index}")
+            tap.ok(read(gateway, values) == values == read(old_gateway, values), "all keys hit")
+        tap.ok(c.node(0).logs("older release knows no tenants"), "the log warns of the old ones")
+
+
 if __name__ == "__main__":
     program_exists()
-    tap.run([values_follow_the_last_upgrade, older_gateway_serves_during_a_change])
+    tap.run([values_follow_the_last_upgrade, older_gateway_serves_during_a_change,
+             pools_wait_for_the_last_upgrade])

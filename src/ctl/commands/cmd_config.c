@@ -58,7 +58,9 @@ static void
 pools_check(const struct settings *s, const char *path, struct text_table *wrong,
             struct text_table *warnings)
 {
-    struct pools_check check = { .path = s->cluster.pools_file, .wrong = wrong };
+    struct pools_check check = {
+        .path = s->cluster.pools_file, .wrong = wrong, .warnings = warnings
+    };
     struct buf text = { 0 }, users = { 0 };
     struct err_detail why;
 
@@ -93,7 +95,9 @@ text_check(const char *path, struct slice text, struct text_table *wrong,
         return;
     }
     if (pools_check_recognizes(text)) {
-        if (pools_check_run(&(struct pools_check){ path, text, SLICE(""), wrong }, &s) > 0) {
+        struct pools_check check = { path, text, SLICE(""), wrong, warnings };
+
+        if (pools_check_run(&check, &s) > 0) {
             text_table_add(warnings, SLICE("to check the users too, name the configuration file"));
         }
         return;

@@ -122,6 +122,34 @@ report_print(const struct pool_sum *r, struct err_detail *d)
     return e;
 }
 
+/* A tenant's gateway knows the options of its pools, but not what the nodes have counted. */
+static err_t
+options_print(const struct pool_sum *r, bool is_json, struct err_detail *d)
+{
+    struct output s;
+
+    if (!is_json) {
+        printf("This gateway's tenant has %u pool%s. For figures, use the gateway's GET /pools, or "
+               "ask a node.\n",
+               r->rows, r->rows == 1 ? "" : "s");
+        for (unsigned i = 0; i < r->rows; i++) {
+            printf("%s  %s\n", r->row[i].name, r->row[i].options);
+        }
+        return ERR_OK;
+    }
+    output_begin(&s);
+    json_put_int(&s.json, "nodes", 0);
+    json_open(&s.json, "pools", '[');
+    for (unsigned i = 0; i < r->rows; i++) {
+        json_open(&s.json, NULL, '{');
+        json_put_text(&s.json, "name", r->row[i].name);
+        json_put_text(&s.json, "options", r->row[i].options);
+        json_close(&s.json, '}');
+    }
+    json_close(&s.json, ']');
+    return output_end(&s, d);
+}
+
 /* The pools in force are not those of a file that has just been edited. */
 static void
 change_print(struct slice cluster)
@@ -155,12 +183,14 @@ cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
                                 .skips = member_has_no_pools,
                                 .ask = member_ask };
 
-    e = e ? e : member_poll_run(&poll, d);
+    e = e ? e : member_poll_run_for_keys(&poll, d);
     if (!e && !report_fill(&poll, &report)) {
         *ret = SUBCOMMAND_FAILED;
     }
     if (!e && report.nodes == 0) {
         e = err_set(d, ERR_DENIED, "no node reports its pools");
+    } else if (!e && poll.is_of_tenant) {
+        e = options_print(&report, (c->given & SUBCOMMAND_JSON) != 0, d);
     } else if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
         struct output s;
 

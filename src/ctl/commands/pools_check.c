@@ -2,6 +2,7 @@
 #include "ctl/commands/pools_check.h"
 #include "base/lines.h"
 #include "settings/pools_file.h"
+#include "settings/pools_warning.h"
 
 bool
 pools_check_recognizes(struct slice text)
@@ -83,6 +84,13 @@ pools_check_run(struct pools_check *c, const struct settings *s)
 
     if (p != NULL) {
         sizes_check(c, p, s);
+    }
+    for (unsigned id = 0; p != NULL && f.errors == 0 && id < p->id_count; id++) {
+        struct err_detail why;
+
+        if (pools_warning_of(p, id, &why)) {
+            text_table_add(c->warnings, slice_of(why.text, strlen(why.text)));
+        }
     }
     c->wrong->failed |= p == NULL;
     pools_free(p);

@@ -12,6 +12,7 @@ struct pools_check {
     struct slice text;
     struct slice users;       /* content of auth_file; empty: any user may exist */
     struct text_table *wrong; /* gets a line, an error and the path for each error */
+    struct text_table *warnings;
 };
 
 /* True if the text looks like pools, and not like settings. */

@@ -59,8 +59,8 @@ former_tenants_log(const struct pools *before, const struct pools *now, struct a
         struct slice name = before->tenant[i].name;
         char text[LOG_QUOTE_MAX];
 
-        /* Even a user that has left auth_file keeps its open connections. */
-        if (users != NULL && pools_find_tenant(now, name) == NULL) {
+        if (users != NULL && pools_find_tenant(now, name) == NULL &&
+            (auth_get_lookup(users) != NULL || auth_has_user(users, name))) {
             log_line(LOG_LEVEL_WARNING,
                      "auth: no pool names the user %s any more; its logins now have all rights",
                      log_quote(name, text));

@@ -1,6 +1,7 @@
 #include "daemon/cluster/view_reclaim.h"
 #include "cluster/view.h"
 #include "node/core/node.h"
+#include "node/core/node_pools_table.h"
 #include "node/core/worker.h"
 
 #include <stdlib.h>
@@ -52,6 +53,10 @@ view_reclaim_publish(struct view_reclaim *all, struct view *v)
     } else {
         *o = (struct old_view){ .view = v, .next = all->newest };
         all->newest = o;
+    }
+    if (cluster_config_is_known(&v->config.values)) {
+        /* If this fails, the workers try again. */
+        (void)node_pools_table_get(&all->node->pools.tables, all->node->settings, &v->config);
     }
     atomic_store_explicit(&all->node->view, v, memory_order_release);
     view_reclaim_sweep(all);

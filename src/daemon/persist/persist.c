@@ -17,6 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define OTHER_CTXS 8 /* for the threads of flash and the disk */
@@ -72,6 +73,26 @@ last_ring_read(struct persist *p)
     }
 }
 
+/* Warns if the snapshots and the log of a full cache may not fit on the disk. */
+static void
+room_warn(struct datadir *dir, const struct settings *s)
+{
+    unsigned long long needed_mib = 4ULL * (s->store.memory_limit >> 20) + 200, room_mib;
+    int64_t aside, own = datadir_bytes(dir, &aside);
+    struct statvfs st;
+
+    if (!settings_holds_keys(s) || own < 0 || statvfs(dir->vfs->path, &st) != 0 ||
+        st.f_blocks == 0) {
+        return;
+    }
+    room_mib = ((uint64_t)st.f_bavail * st.f_frsize + (uint64_t)own) >> 20;
+    if (room_mib < needed_mib / 10 * 9) { /* a volume of that size loses some to its file system */
+        log_line(LOG_LEVEL_WARNING,
+                 "disk: %s has room for %llu MiB, but a full cache may need %llu MiB; add space or "
+                 "lower memory_limit", dir->vfs->path, room_mib, needed_mib);
+    }
+}
+
 err_t
 persist_open(const struct persist_config *config, struct persist **ret, struct err_detail *d)
 {
@@ -97,6 +118,7 @@ persist_open(const struct persist_config *config, struct persist **ret, struct e
         e = persist_quarantine_open(p->vfs, s, config->id, config->name, &p->dir, d);
     }
     if (!e) {
+        room_warn(&p->dir, s);
         last_ring_read(p);
         p->ring = ring_file_new(&p->dir);
     }

@@ -42,6 +42,7 @@ login_set_user(struct client *d, struct slice name)
     if (name.len + forced.len > 0 && (tenant = tenant_new(n, name, forced)) == NULL) {
         return false;
     }
+    (void)tenant_follow(tenant); /* it may be revoked before its first command */
     free(d->tenant);
     d->tenant = tenant;
     d->is_logged_in = name.len > 0;

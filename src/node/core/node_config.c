@@ -1,9 +1,11 @@
 #include "node/core/node_config.h"
 #include "crypto/secret.h"
 #include "node/core/node.h"
+#include "node/core/node_pools_table.h"
 #include "settings/settings_cluster.h"
 #include "store/store_admin.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static void
@@ -110,6 +112,9 @@ values_adopt_locked(struct node *n, const struct cluster_config *to)
 {
     struct cluster_config from;
 
+    if (node_pools_table_get(&n->pools.tables, n->settings, to) == NULL) {
+        return false;
+    }
     settings_cluster_get(n->settings, &from);
     settings_cluster_put(&n->config.draft, to);
     for (unsigned i = 0; i < CLUSTER_SETTINGS; i++) {
@@ -156,12 +161,17 @@ node_config_fini(struct node *n)
 
 /* -- changes ----------------------------------------------------------------------------------- */
 
-/* Publishes the draft.  Only the store can still refuse, so it comes first. */
+/* Publishes the draft.  Only the pools and the store can still fail, so they come first. */
 static err_t
 draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct err_detail *d)
 {
     const struct settings *draft = &n->config.draft;
+    struct cluster_config values;
 
+    settings_cluster_get(draft, &values);
+    if (node_pools_table_get(&n->pools.tables, n->settings, &values) == NULL) {
+        return err_set(d, ERR_NOMEM, "out of memory");
+    }
     if (draft->store.memory_limit != n->settings->store.memory_limit &&
         !store_set_limit(n->store, draft->store.memory_limit)) {
         if (draft->store.preallocate) {
@@ -171,10 +181,10 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
                        "address space (memory_max)", store_limit_max(n->store) >> 20);
     }
     draft_ask(n, by);
-    if (!node_pools_ask_locked(n, &n->config.asked) ||
-        (n->config.view == 0 && !node_pools_adopt_locked(n, &n->config.asked))) {
-        return err_set(d, ERR_NOMEM, "out of memory");
-    }
+    bool has_table = node_pools_ask_locked(n, &values) &&
+                     (n->config.view != 0 || node_pools_adopt_locked(n, &values));
+
+    assert(has_table);
     settings_copy(n->settings, draft, &setting_table[SETTING_pools_file]); /* the path is local */
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
@@ -196,13 +206,31 @@ draft_apply(struct node *n, const struct conn_addr *by, bool is_tuning, struct e
     return ERR_OK;
 }
 
+/* As settings_refuse(), but does not parse pools again that are known to fit the levels. */
+static err_t
+draft_refuse(struct node *n, struct err_detail *d)
+{
+    struct settings *draft = &n->config.draft;
+    struct cluster_config values;
+
+    settings_cluster_get(draft, &values);
+    const struct node_pools_table *known =
+        node_pools_table_find(&n->pools.tables, n->settings, &values);
+
+    draft->pools_text = known != NULL && !known->has_errors ? NULL : values.pools;
+    err_t e = settings_refuse(draft, d);
+
+    draft->pools_text = values.pools;
+    return e;
+}
+
 err_t
 node_config_commit(struct node *n, const struct conn_addr *by, struct err_detail *d)
 {
     err_t e = settings_check(&n->config.draft, d);
 
     if (!e) {
-        e = settings_refuse(&n->config.draft, d);
+        e = draft_refuse(n, d);
     }
     if (!e) {
         e = config_guard_check(&n->config.guard, n->settings, &n->config.draft, d);

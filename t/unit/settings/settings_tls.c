@@ -92,6 +92,9 @@ Test(settings_tls, risky_settings_cause_warnings)
         { "listen=127.0.0.1 join=10.0.0.1 weight=0", NULL }, /* no node dials a gateway */
         { "listen=127.0.0.1,10.0.0.2 join=10.0.0.1", NULL },
         { "listen=127.0.0.1 join=127.0.0.1:11211,localhost:11212,file:seeds", NULL },
+        { "weight=0", "weight=0 without join" },
+        { "weight=0 cluster=yes", NULL },
+        { "join=a udp_port=11211", "udp_port (-U) in a cluster" },
         { "cluster_keys=k", "cluster_keys has no effect" },
         { "cluster=yes cluster_keys=k", NULL },
         { "cluster=yes cluster_keys=k auth_file=u", NULL },
