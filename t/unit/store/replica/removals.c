@@ -87,7 +87,6 @@ transfer(struct engine *from, struct engine *to, bool is_restart)
     }
 }
 
-/* doc/cluster.md states these figures. */
 Test(removals, loss_of_untouched_keys_stays_small_and_then_grows_gradually, LONG_ONLY)
 {
     static const struct {
