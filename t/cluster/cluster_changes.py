@@ -116,7 +116,7 @@ def first_quorum_prefix_holds_after_sync_status():
         tap.ok("unused" not in {n.cluster()["quorum"] for n in c.running()}, "all use quorum")
         says(node, "magpiectl config set --all replicas=3")
         set_all(c, "replicas=3")
-        tap.ok("advice" not in node.ctl("status")[1], "the advice ends once it is followed")
+        tap.ok("third replica" not in node.ctl("status")[1], "the advice ends once it is followed")
         c.expect(locks, "the keys have kept their values")
         c.kill(1)
         c.kill(2)

@@ -10,6 +10,7 @@
 #include "ctl/cli/release_text.h"
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/settings_text.h"
+#include "ctl/cli/setup_check.h"
 #include "ctl/cli/sizing_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
@@ -532,6 +533,9 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
         status_print_recovery(stat_query_of(&st.recovery));
         if (st.cluster.len > 0) {
             status_print_cluster(stat_query_of(&st.cluster), &st.keys);
+        }
+        if (st.self.len > 0 && st.recovery.len == 0) { /* a Magpie that serves */
+            setup_check_print(&poll);
         }
     }
     buf_free(&st.rows);
