@@ -3,6 +3,7 @@
 
 import json
 import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -11,6 +12,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import flash_files  # noqa: E402
+import pages  # noqa: E402
 import tap  # noqa: E402
 import web  # noqa: E402
 from cluster import AGREE, CTL, Cluster  # noqa: E402
@@ -52,9 +54,28 @@ def dead_node_outside_the_ring_has_one_verdict():
         tap.is_(re.findall(r"^n\d +([a-z ]+?) +\d", text, re.M), ["serving", "serving", "dead"],
                 "one state on a terminal", text)
         tap.ok("PHASE" not in text and "PHASE" in gateway.ctl("nodes")[1], "three in a pipe")
+        for words in ["ring"], ["where", "k"], ["top", "--count=1"]:
+            text = on_terminal(gateway, *words)
+            tap.ok("serving" in text and "PLACE" not in text, f"{words[0]} has that state", text)
+            tap.ok("serving" not in gateway.ctl(*words)[1] + on_terminal(gateway, *words, "--json"),
+                   "but not for programs")
         c.node(0).ctl("forget", "n2")
         for server in c.node(0), gateway:
             tap.ok(wait_until(lambda one=server: verdicts(one) == {True}, AGREE), "all say yes")
+
+
+def terminal_dashboard_and_manual_have_the_same_states():
+    def found(pattern, path):
+        return re.findall(pattern, pathlib.Path(pages.TOP, path).read_text())
+
+    tool = found(r'{ "(.+)", "(.+)", "(.+)" }', "src/ctl/cli/state_text.c")
+    page = map(json.loads, found(r'\[".*"\]', "src/admin/page/state.js"))
+    words = {True: "yes", False: "no", None: "-"}
+    tap.is_([(row, words.get(value, value), text) for row, value, text, _ in page], tool,
+            "dashboard")
+    table, = found(r"(?s)\n\| state \|(.*?)\n\n", "doc/cluster.md")
+    tap.is_(set(re.findall(r"\n\| (.+?) \|", table)), {"serving", *(row[2] for row in tool)},
+            "manual")
 
 
 def shares(server):
@@ -87,4 +108,5 @@ def node_that_evicts_from_flash_is_full():
 if __name__ == "__main__":
     program_exists()
     tap.run([dead_node_outside_the_ring_has_one_verdict, node_that_evicts_is_full,
-             node_that_evicts_from_flash_is_full])
+             node_that_evicts_from_flash_is_full,
+             terminal_dashboard_and_manual_have_the_same_states])

@@ -87,6 +87,7 @@ def shows_the_cluster(page, cluster, address):
     tap.is_(column(page, "Node"), ["node-2", "node-3", "node-10"], "by name, in natural order")
     version = cluster.node(0).ctl("--version")[1].split()[1]
     tap.is_(column(page, "Version"), [version] * 3, "with their versions")
+    tap.ok(shows(page, "serving", "#members"), "and the states of magpiectl")
     tap.ok(shows(page, "node-3 joined", "#events") and shows(page, "node-2 started", "#events"),
            "events from before the page was opened are there")
 
@@ -503,9 +504,9 @@ COPIES = [
     (SETTINGS % ("stable", "settings_advice: 'run this'"), "Advice: run this"),
     (OLDER % 0, "3 nodes, each key on 2."),
     (OLDER % 1, "3 nodes, keys on up to 2."),
-    ("nodes[1].member.state = 'dead'", "replicas of its keys."),
+    ("nodes[1].member.state = 'dead'", "copies of its keys."),
     ("nodes[1].member.state = 'dead'; nodes[0].member.partial_copies = true",
-     "replicas of its hot keys."),
+     "copies of its hot keys."),
     (FULL, "too low, raise memory_limit."),
     (FULL + IMAGES % 0.06, "“img:” take 90 % of the memory and hit 6 %. Cache fewer of them."),
     (FULL + IMAGES % 0.8, "and hit 80 %. This is normal"),

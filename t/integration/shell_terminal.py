@@ -73,7 +73,7 @@ def drawn():
     """top draws in place until q, and leaves the terminal as it was."""
     with Server() as s, Screen(CTL, "-s", "127.0.0.1:%d" % s.port, "shell") as screen:
         screen.line("top")
-        screen.wait(r"alive +\d+ ", "a rate, after a second")
+        screen.wait(r"serving +\d+ ", "a rate, after a second")
         tap.is_(screen.text().count("OPS/S"), 1, "there is one table")
         screen.keys("q")
         screen.wait(r"^magpie>$", "q ends it")
@@ -118,7 +118,7 @@ def demo():
         screen.clear()
         screen.line("add-node")
         screen.wait(SETTLED, "a fourth one takes over some", AGREE)
-        screen.wait(r"^node-4 127.0.0.1:%d .* alive up +2\d" % (port + 3), "a quarter or so")
+        screen.wait(r"^node-4 127.0.0.1:%d .* serving +2\d" % (port + 3), "a quarter or so")
         nodes = nodes_of(pid)
         tap.is_(len(nodes), 4, "four processes")
         screen.clear()

@@ -74,7 +74,7 @@ export const CHARTS = [
     },
     {
         title: "Memory",
-        hint: "Bytes of items, including replicas. A full cache stays somewhat below its limit",
+        hint: "Bytes of items, including copies. A full cache stays somewhat below its limit",
         format: bytes,
         top: (high) => high || 1024,
         note: (f) => (f.evictions > 0 ? "full" : percent(f.memory / f.limit)),

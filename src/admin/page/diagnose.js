@@ -49,7 +49,7 @@ function* away({ nodes, cluster, at }) {
         what:
             `${names(gone)} ${are(gone)} ${how} since ${clock(since).slice(0, 5)}. ` +
             (isSafe
-                ? `Clients are served: other nodes have replicas of ${kept[copiedKeys({ nodes })]}.`
+                ? `Clients are served: other nodes have copies of ${kept[copiedKeys({ nodes })]}.`
                 : "Keys with no live replica are misses."),
         todo:
             (one
@@ -481,7 +481,7 @@ function* copying({ nodes, ring }) {
         yield {
             level: "busy",
             key: "changing",
-            what: "Replicas are being created for the new ring.",
+            what: "Copies are being created for the new ring.",
             todo: "Nothing to do, but stop no other node before it is done.",
         };
     }
@@ -515,7 +515,7 @@ function* fragile(view) {
             key: "fragile",
             patience: 60000,
             what: `Only ${survivalText(view)}`,
-            todo: `${capital(first)} or add a node, so that more keys have replicas.`,
+            todo: `${capital(first)} or add a node, so that more keys have copies.`,
         };
     }
 }

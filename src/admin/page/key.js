@@ -24,7 +24,7 @@ function nodeFacts({ acting, holders }) {
     const others = holders.filter((one) => one && one.node !== acting?.node);
     return [
         ["Primary", acting ? nameOf(acting) : "none"],
-        ["Replicas", others.map(nameOf).join(", ") || "none"],
+        ["Other replicas", others.map(nameOf).join(", ") || "none"],
     ];
 }
 

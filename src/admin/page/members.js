@@ -4,28 +4,9 @@ import { linkFaults } from "./diagnose.js";
 import { byId, say } from "./dom.js";
 import { flashOf } from "./flash.js";
 import { bytes, count, many, nameOf, NOTHING, percent, printable, roughly, usec } from "./format.js";
+import { stateOf } from "./state.js";
 import { survivalText } from "./survival.js";
 import { Table } from "./table.js";
-
-// How a member is, in a word and a tone.
-function condition({ member, error, lists }) {
-    if (member.state === "dead" || member.state === "left") {
-        return { text: member.state, tone: "bad" };
-    }
-    if (error) {
-        return { text: "does not answer", tone: "bad" };
-    }
-    if (member.state === "suspect") {
-        return { text: "suspect", tone: "warn" };
-    }
-    if (member.slow) {
-        return { text: member.slow === "demoted" ? "demoted" : "slow", tone: "warn" };
-    }
-    if (lists.cluster?.now.ready === false || member.acts === false) {
-        return { text: member.place ?? member.phase, tone: "busy" };
-    }
-    return { text: member.place ?? member.phase, tone: "good" };
-}
 
 function state(node) {
     const { member, error, seen, lists } = node;
@@ -33,7 +14,7 @@ function state(node) {
     const old = error && seen ? `last seen ${roughly((Date.now() - seen) / 1000)} ago` : "";
     const since = typeof age === "number" ? `for ${roughly(age)}` : "";
     const note = [old || since, member.voter ? "voter" : ""].filter(Boolean).join(", ");
-    return { ...condition(node), note, title: error ?? "" };
+    return { ...stateOf(node), note, title: error ?? "" };
 }
 
 // Only of a node that answers: an old rate is none.
@@ -100,7 +81,7 @@ function copies({ member, lists, error, rates }) {
         return {
             text: "in sync",
             note: `${percent(member.copied_hits)} of hits`,
-            title: `${percent(member.copied_hits)} of this node's hits are on keys with a replica`,
+            title: `${percent(member.copied_hits)} of this node's hits are on keys with a copy`,
         };
     }
     if (ready && !copying) {
@@ -145,7 +126,7 @@ const COLUMNS = [
     figure("p99", usec, ({ rates }) => rates.p99),
     figure("Items", count, ({ lists }) => lists.general?.now.curr_items),
     { name: "Memory", cell: storage },
-    { name: "Replicas", cell: copies },
+    { name: "Copies", cell: copies },
 ];
 
 export class Members {

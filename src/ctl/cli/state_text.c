@@ -1,5 +1,7 @@
 #include "ctl/cli/state_text.h"
 
+#include <unistd.h>
+
 const char *
 state_text_of(const struct listed_member *m)
 {
@@ -14,7 +16,7 @@ state_text_of(const struct listed_member *m)
         { "state", "suspect", "not answering" },
         { "place", "leaving", "leaving" },
         { "phase", "draining", "stopping" },
-        { "slow", "demoted", "too slow to serve" },
+        { "slow", "demoted", "demoted" },
         { "phase", "joining", "joining" },
         { "place", "joining", "joining" },
         { "place", "-", "joining" },
@@ -29,4 +31,26 @@ state_text_of(const struct listed_member *m)
         }
     }
     return "serving";
+}
+
+bool
+state_text_is_shown(bool is_json)
+{
+    return !is_json && isatty(STDOUT_FILENO);
+}
+
+void
+state_text_columns(struct text_table *t, struct text_table_column *room)
+{
+    const char *title = "STATE";
+
+    for (size_t i = 0; i < t->columns; i++) {
+        room[i] = t->column[i];
+        if (room[i].kind == TEXT_TABLE_STATE) {
+            room[i].name = "summary";
+            room[i].title = title;
+            title = NULL;
+        }
+    }
+    t->column = room;
 }

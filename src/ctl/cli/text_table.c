@@ -166,7 +166,7 @@ word_colour(const char *word)
         { "silent", "red" },     { "stopped", "red" },    { "unreachable", "red" },
         { "serving", "green" },  { "voting", "green" },   { "stopping", "yellow" },
         { "slow", "yellow" },    { "catching up", "yellow" }, { "not answering", "yellow" },
-        { "too slow to serve", "yellow" },
+        { "demoted", "yellow" },
     };
 
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {

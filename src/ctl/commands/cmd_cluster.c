@@ -14,7 +14,6 @@
 #include "types/cluster.h"
 #include "types/limits.h"
 #include <stdio.h>
-#include <unistd.h>
 
 err_t
 cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d)
@@ -75,20 +74,6 @@ static const struct text_table_column node_columns[] = {
     { NULL, "workers", .kind = TEXT_TABLE_NUMBER },
     { NULL, "superseded", .kind = TEXT_TABLE_NUMBER },
 };
-
-/* Copies those columns for a terminal, where one summary stands for state, phase and place. */
-static void
-node_columns_sum_up(struct text_table_column *ret, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        ret[i] = node_columns[i];
-        if (strcmp(ret[i].name, "state") == 0) {
-            ret[i].name = "summary";
-        } else if (ret[i].kind == TEXT_TABLE_STATE) {
-            ret[i].title = NULL;
-        }
-    }
-}
 
 /* Returns the member's value for the column with this JSON name. */
 static struct slice
@@ -176,9 +161,8 @@ cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     err_t e = cmd_cluster_rows(&c->link, &cluster, d);
 
     (void)ret;
-    if ((c->given & SUBCOMMAND_JSON) == 0 && isatty(STDOUT_FILENO)) {
-        node_columns_sum_up(summed, t.columns);
-        t.column = summed;
+    if (state_text_is_shown((c->given & SUBCOMMAND_JSON) != 0)) {
+        state_text_columns(&t, summed);
     }
     if (!e && cluster.len > 0) {
         e = stat_query_ask(&c->link, "stats ring", &ring, d);
@@ -226,7 +210,7 @@ static const struct text_table_column voter_columns[] = {
     { NULL, "node", .kind = TEXT_TABLE_TEXT },
 };
 
-/* Counts the ranges that have this node as first owner. */
+/* Counts the ranges that have this node as their primary. */
 static unsigned
 ranges_count(struct slice ranges, struct slice id)
 {
@@ -240,8 +224,18 @@ ranges_count(struct slice ranges, struct slice id)
     return n;
 }
 
+/* Adds the state of a member, or its place if the rows of "stats cluster" lack it. */
 static void
-ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
+state_add(struct text_table *t, struct slice cluster, struct slice id, struct slice place)
+{
+    struct listed_member m = member_list_find(cluster, id);
+    const char *state = state_text_of(&m);
+
+    text_table_add(t, m.state.len > 0 ? slice_of(state, strlen(state)) : place);
+}
+
+static void
+ring_fill(struct text_table *t, struct slice ring, struct slice ranges, struct slice cluster)
 {
     struct listed_member m;
 
@@ -249,7 +243,9 @@ ring_fill(struct text_table *t, struct slice ring, struct slice ranges)
         for (size_t i = 0; i < t->columns; i++) {
             const char *name = t->column[i].name ? t->column[i].name : "share";
 
-            if (strcmp(name, "ranges") != 0) {
+            if (strcmp(name, "summary") == 0) {
+                state_add(t, cluster, m.id, member_cell(&m, "place"));
+            } else if (strcmp(name, "ranges") != 0) {
                 text_table_add(t, member_cell(&m, name));
             } else if (ranges.len > 0) {
                 text_table_addf(t, "%u", ranges_count(ranges, m.id));
@@ -388,6 +384,7 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
     struct buf ring = { 0 }, ranges = { 0 }, cluster = { 0 };
     bool is_json = (c->given & SUBCOMMAND_JSON) != 0;
     struct text_table t = TABLE(ring_columns);
+    struct text_table_column summed[sizeof ring_columns / sizeof *ring_columns];
     err_t e = stat_query_ask(&c->link, "stats ring", &ring, d);
 
     (void)ret;
@@ -400,8 +397,11 @@ cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct er
         e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
     }
     e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
+    if (state_text_is_shown(is_json)) {
+        state_text_columns(&t, summed);
+    }
     if (!e) {
-        ring_fill(&t, stat_query_of(&ring), stat_query_of(&ranges));
+        ring_fill(&t, stat_query_of(&ring), stat_query_of(&ranges), stat_query_of(&cluster));
         text_table_sort(&t);
         e = is_json ? ring_say(stat_query_of(&ring), stat_query_of(&ranges),
                                stat_query_of(&cluster), &t, d)
@@ -435,10 +435,10 @@ replica_name(struct slice rows, struct slice value)
 
 /* "<node> <client> <place>" as a row of the table. */
 static void
-replica_add(struct text_table *t, struct slice rows, struct slice value)
+replica_add(struct text_table *t, struct slice rows, struct slice value, struct slice cluster)
 {
     text_table_add(t, replica_name(rows, value));
-    text_table_add(t, server_request_word(value, 2));
+    state_add(t, cluster, server_request_word(value, 0), server_request_word(value, 2));
     text_table_add(t, server_request_word(value, 1));
     text_table_add(t, server_request_word(value, 0));
 }
@@ -479,8 +479,9 @@ where_say(struct subcommand_call *c, struct slice rows, const struct text_table 
 err_t
 cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
 {
-    struct buf rows = { 0 };
+    struct buf rows = { 0 }, cluster = { 0 };
     struct text_table t = TABLE(replica_columns);
+    struct text_table_column summed[sizeof replica_columns / sizeof *replica_columns];
     struct slice rest, name, value;
     char line[KEY_MAX + 32];
     err_t e = server_request_check(c->argv[0], "a key without --base64", d);
@@ -492,15 +493,20 @@ cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     snprintf(line, sizeof line, "cluster where %s%s", c->argv[0],
              (c->given & SUBCOMMAND_BASE64) != 0 ? " b" : "");
     e = e ? e : cluster_explain(stat_query_ask(&c->link, line, &rows, d), d);
+    if (!e && state_text_is_shown((c->given & SUBCOMMAND_JSON) != 0) &&
+        !cmd_cluster_rows(&c->link, &cluster, NULL)) {
+        state_text_columns(&t, summed);
+    }
     rest = stat_query_of(&rows);
     while (!e && stat_rows_next(&rest, &name, &value)) {
         if (slice_is(name, "holder")) {
-            replica_add(&t, rest, value);
+            replica_add(&t, rest, value, stat_query_of(&cluster));
         }
     }
     e = e ? e : where_say(c, stat_query_of(&rows), &t, d);
     text_table_free(&t);
     buf_free(&rows);
+    buf_free(&cluster);
     return e;
 }
 

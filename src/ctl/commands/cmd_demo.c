@@ -209,7 +209,7 @@ demo_settle(struct demo *d, struct err_detail *detail)
 
         settled = demo_is_settled(d, d->session->place, running);
         ends = settled || clock_now() > begin + SETTLE_MAX;
-        t = demo_display_nodes(d, &copied);
+        t = demo_display_nodes(d, false, &copied);
         e = text_table_print(&t, &text, detail);
         if (!e && (live.draws || ends)) {
             screen_show(&live, stat_query_of(&text));
@@ -266,7 +266,7 @@ cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct err_d
         e = text_client_reopen(&c->link, d);
         return e ? e : cmd_cluster_nodes(c, ret, d);
     }
-    t = demo_display_nodes(c->session->demo, &copied);
+    t = demo_display_nodes(c->session->demo, (c->given & SUBCOMMAND_JSON) != 0, &copied);
     if ((c->given & SUBCOMMAND_JSON) != 0) {
         output_begin(&s);
         text_table_json(&s.json, "nodes", &t);
@@ -461,7 +461,7 @@ demo_greet(struct demo *d, struct err_detail *detail)
     err_t e;
 
     demo_display_mark(d);
-    t = demo_display_nodes(d, &copied);
+    t = demo_display_nodes(d, false, &copied);
     e = output_list(&t, detail);
     text_table_free(&t);
     puts("These nodes are one cache; each of them serves every key.");

@@ -11,6 +11,7 @@
 #include "ctl/cli/server_request.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/cli/stat_sample.h"
+#include "ctl/cli/state_text.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/commands/commands.h"
 #include "ctl/commands/top_load.h"
@@ -101,10 +102,15 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
 }
 
 static void
-place_update(struct place *p, const struct member_reply *r)
+place_update(struct place *p, const struct member_reply *r, bool is_json)
 {
     struct slice state = r->error ? SLICE("silent") : r->member.state;
 
+    if (state_text_is_shown(is_json)) {
+        const char *text = r->error ? "not answering" : state_text_of(&r->member);
+
+        state = slice_of(text, strlen(text));
+    }
     p->is_listed = true;
     snprintf(p->name, sizeof p->name, "%.*s", (int)r->member.name.len, r->member.name.ptr);
     snprintf(p->state, sizeof p->state, "%.*s", (int)state.len, state.ptr);
@@ -195,7 +201,7 @@ top_look(struct top *t, struct err_detail *d)
         struct place *p = place_find(t, poll.reply[i].member.client);
 
         if (p) {
-            place_update(p, &poll.reply[i]);
+            place_update(p, &poll.reply[i], (c->given & SUBCOMMAND_JSON) != 0);
         } else {
             e = err_set(d, ERR_NOMEM, "out of memory for the nodes");
         }

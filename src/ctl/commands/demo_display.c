@@ -1,5 +1,6 @@
 #include "ctl/commands/demo_display.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/state_text.h"
 #include "encoding/member_list.h"
 
 static const struct text_table_column columns[] = {
@@ -59,11 +60,14 @@ member_at(struct slice ring, const char *client)
 
 /* -- the table --------------------------------------------------------------------------------- */
 
-/* Returns the number of keys that the node has copied since the mark. */
+/* Returns the number of keys that the node has copied since the mark.
+ * cluster: the rows of "stats cluster" for a terminal, else empty. */
 static uint64_t
-node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, struct slice ring)
+node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, struct slice ring,
+         struct slice cluster)
 {
-    struct listed_member m = member_at(ring, n->client);
+    struct listed_member m = member_at(ring, n->client), listed = member_at(cluster, n->client);
+    const char *state = listed.id.len > 0 ? state_text_of(&listed) : "alive";
     struct slice share = member_list_value(&m, "share");
     uint64_t copied = number_ask(d, n, "stats cluster", "copied_records");
 
@@ -76,7 +80,7 @@ node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, 
     } else {
         text_table_add(t, SLICE(""));
     }
-    text_table_add(t, n->process.pid != 0 ? SLICE("alive") : SLICE("dead"));
+    text_table_addf(t, "%s", n->process.pid != 0 || member_list_is_down(&listed) ? state : "dead");
     text_table_add(t, member_list_value(&m, "place"));
     text_table_add(t, share);
     text_table_add(t, share);
@@ -86,19 +90,25 @@ node_add(struct text_table *t, const struct demo *d, const struct demo_node *n, 
 }
 
 struct text_table
-demo_display_nodes(const struct demo *d, uint64_t *ret_copied)
+demo_display_nodes(const struct demo *d, bool is_json, uint64_t *ret_copied)
 {
+    static struct text_table_column summed[sizeof columns / sizeof *columns];
     struct text_table t = TABLE(columns);
-    struct buf ring = { 0 };
+    struct buf ring = { 0 }, cluster = { 0 };
 
     *ret_copied = 0;
+    if (state_text_is_shown(is_json)) {
+        state_text_columns(&t, summed);
+        rows_ask(d, d->session->place, "stats cluster", &cluster);
+    }
     rows_ask(d, d->session->place, "stats ring", &ring);
     for (const struct demo_node *n = d->node; n < d->node + d->nodes; n++) {
         if (!n->is_removed || member_at(stat_query_of(&ring), n->client).id.len > 0) {
-            *ret_copied += node_add(&t, d, n, stat_query_of(&ring));
+            *ret_copied += node_add(&t, d, n, stat_query_of(&ring), stat_query_of(&cluster));
         }
     }
     buf_free(&ring);
+    buf_free(&cluster);
     return t;
 }
 
