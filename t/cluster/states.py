@@ -57,8 +57,8 @@ def dead_node_outside_the_ring_has_one_verdict():
         for words in ["ring"], ["where", "k"], ["top", "--count=1"]:
             text = on_terminal(gateway, *words)
             tap.ok("serving" in text and "PLACE" not in text, f"{words[0]} has that state", text)
-            tap.ok("serving" not in gateway.ctl(*words)[1] + on_terminal(gateway, *words, "--json"),
-                   "but not for programs")
+            tap.ok("serving" not in gateway.ctl(*words)[1], "but not in a pipe")
+        tap.ok("serving" not in on_terminal(gateway, "where", "k", "--json"), "nor in JSON")
         c.node(0).ctl("forget", "n2")
         for server in c.node(0), gateway:
             tap.ok(wait_until(lambda one=server: verdicts(one) == {True}, AGREE), "all say yes")

@@ -1,6 +1,7 @@
 #include "ctl/cli/setup_check.h"
 #include "base/num.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/state_text.h"
 #include "encoding/pool_sum.h"
 
 #include <stdio.h>
@@ -53,6 +54,12 @@ weight_of(const struct member_reply *r)
 }
 
 /* -- single nodes ------------------------------------------------------------------------------ */
+
+static bool
+is_silent(const struct member_reply *r)
+{
+    return r->error == ERR_IO || r->error == ERR_TIMEOUT;
+}
 
 static bool
 has_unloaded_file(const struct member_reply *r)
@@ -227,8 +234,9 @@ zones_print(const struct member_poll *p)
         struct slice zone = member_list_value(&r->member, "zone");
         double weight = weight_of(r) > 0 ? zone_weight(p, r) : 0;
 
-        if (weight > 0 && slice_is(zone, "-")) {
-            return;
+        if (weight_of(r) > 0 &&
+            (slice_is(zone, "-") || strcmp(state_text_of(&r->member), "serving") != 0)) {
+            return; /* a rollout may be under way */
         }
         zones += weight > 0;
         total += weight;
@@ -260,6 +268,7 @@ cluster_print(const struct member_poll *p)
     members_print(p, has_optional_encryption, "warning      ",
                   "encryption is not fully required; once all nodes and gateways have it, set "
                   "cluster_encrypt=require");
+    members_print(p, is_silent, "setup        ", "not checked, no answer on the client port");
     levels_print(p, &pools);
     if (is_whole) {
         unused_pools_print(&pools);
