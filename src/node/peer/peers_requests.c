@@ -6,19 +6,25 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#define REQUESTS_STEP 64u  /* a power of two */
 #define REQUESTS_KEPT 256u /* the table does not shrink below that */
 
-/* Doubles the request table. */
+/* Adds a few spare requests. The buffer budget counts only those in use, so only the table of
+ * pointers doubles. */
 static bool
 requests_grow(struct peers *p)
 {
-    uint32_t count = p->request_count == 0 ? 64 : 2 * p->request_count;
-    struct request **grown = realloc(p->request, count * sizeof *grown);
+    uint32_t had = p->request_count, count = had - had % REQUESTS_STEP + REQUESTS_STEP;
 
-    if (!grown) {
-        return false;
+    if ((had & (had - 1)) == 0) {
+        size_t room = had < REQUESTS_STEP ? REQUESTS_STEP : 2 * (size_t)had;
+        struct request **grown = realloc(p->request, room * sizeof *grown);
+
+        if (!grown) {
+            return false;
+        }
+        p->request = grown;
     }
-    p->request = grown;
     while (p->request_count < count) {
         struct request *r = malloc(sizeof *r);
 
