@@ -1,4 +1,4 @@
-"""Runs comparisons, prints their tables and writes them into doc/performance.md.
+"""Runs comparisons, prints their tables and writes them into doc/performance.md, with its plots.
 
 usage: main.py [--short] COMPARISON... | all
 
@@ -22,6 +22,7 @@ import platform
 import re
 import sys
 import time
+from pathlib import Path
 from typing import Callable, NamedTuple
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -44,6 +45,7 @@ import gateway  # noqa: E402
 import harness  # noqa: E402
 import hits  # noqa: E402
 import memory  # noqa: E402
+import overview  # noqa: E402
 import page  # noqa: E402
 import persist  # noqa: E402
 import pools_near  # noqa: E402
@@ -201,6 +203,7 @@ def run(name: str, is_short: bool) -> bool:
         print("\n%s:\n\n%s" % (table, "\n".join(lines)), flush=True)
     if path and tables:
         page.write(path, {table: tables[table] for table in markers(name)})
+        overview.write(Path(path))
         print("\nwritten to %s" % path, flush=True)
     return bool(tables)
 

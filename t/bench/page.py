@@ -57,6 +57,15 @@ def replaced(text, name, lines):
     return "\n".join(rows[:first + 1] + list(lines) + rows[last:])
 
 
+def cells(text: str, name: str) -> list[list[str]]:
+    """Returns the cells of the table with that name, row by row."""
+    begin, end = marks(name)
+    lines = text.partition(begin)[2].partition(end)[0].strip().splitlines()
+    if not lines:
+        raise Bad("there is no table '%s'" % name)
+    return [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines]
+
+
 def updated(path, tables):
     """Returns the text of the page with these tables."""
     with open(path) as page:

@@ -15,6 +15,7 @@ TOP = os.path.join(HERE, "..", "..")
 sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "bench")]
 
 import harness  # noqa: E402
+import overview  # noqa: E402
 import page  # noqa: E402
 import tap  # noqa: E402
 from server import PROGRAM, program_exists  # noqa: E402
@@ -73,7 +74,7 @@ def python(*words, **variables):
 def bench(*words, text=PAGE, **variables):
     """Runs the driver on a page with that text.  Returns the exit code, the output and the page."""
     with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder, "page.md")
+        path = Path(folder, "performance.md")
         path.write_text(text)
         return (*python(os.path.join(TOP, "t", "bench", "main.py"), "--short", *words,
                         BENCH_PAGE=str(path), **variables), path.read_text())
@@ -83,8 +84,39 @@ def each_marker_has_one_comparison():
     listed = python("-c", "import main; print(*(marker for name in main.COMPARISONS "
                     "for marker in main.markers(name)), sep='\\n')",
                     PYTHONPATH=os.path.join(TOP, "t", "bench"))[1]
-    tap.is_(sorted(listed.splitlines()), sorted(re.findall(r"<!-- bench: (.*) -->", PAGE)),
+    tap.is_(sorted([*listed.splitlines(), "overview"]),
+            sorted(re.findall(r"<!-- bench: (.*) -->", PAGE)),
             "the comparisons write every table of the page, and no other")
+
+
+def first_screen_shows_the_figures_of_the_tables():
+    for file, text in overview.files(Path(TOP, "doc", "performance.md")).items():
+        tap.ok(file.read_text() == text, file.name + " is up to date")
+    rows = [*overview.SHARES, *(bar for _, _, bars in overview.PLOTS.values() for bar in bars)]
+    tap.is_([row for row in rows if not overview.figures(PAGE, *row[-3:])], [], "all rows exist")
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "page.md")
+        path.write_text(page.replaced(PAGE, "speed", page.table(
+            ["load", "CPU", "ratio to memcached", "ratio to Redis"],
+            [["get, depth 32", "1", "10.00 (9.00 to 11.00)", "5.00 (4.00 to 6.00)"]])))
+        overview.write(path)
+        picture = Path(folder, "page-cpu.svg").read_text()
+    widths = re.findall(r'width="(\d+)".*\n<text.*>(?:10|5)\.00<', picture)
+    tap.is_(int(widths[0]), 2 * int(widths[1]), "bars are as long as their ratios")
+    tap.ok("ratio to Redis" in picture, "the legend names the peer that ran")
+
+
+def readme_repeats_the_figures_of_the_tables():
+    readme = " ".join(Path(TOP, "README.md").read_text().split())
+    for claim, *cells in (
+            ("keep %.0f %% of their hits", "full", "hits that survive", (2,)),
+            ("memcached keep %.0f %%", "full", "hits that survive", (3,)),
+            ("%.1f times memcached's items", "compression", "JSON, sessions and text", (3,)),
+            ("%.1f times if they do not compress", "compression", "random bytes", (3,)),
+            ("%.1f of memcached's CPU", "speed", "get, depth 32", (2,)),
+            ("a lone get %.1f", "speed", "lone get, 50", (2,))):
+        words = claim % tuple(overview.figures(PAGE, *cells))
+        tap.ok(words in readme, "the README says: " + words)
 
 
 def sides_take_turns():
@@ -148,5 +180,6 @@ def bad_input_is_refused_before_the_run():
 if __name__ == "__main__":
     program_exists()
     tap.run((markers, each_marker_has_one_comparison, sides_take_turns,
+             first_screen_shows_the_figures_of_the_tables, readme_repeats_the_figures_of_the_tables,
              word_selects_rows_and_leaves_the_page, peers_get_a_column_each,
              failed_comparison_does_not_stop_the_next, bad_input_is_refused_before_the_run))

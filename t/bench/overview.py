@@ -1,0 +1,69 @@
+"""Derives the first screen of doc/performance.md from the tables below it: two plots and a table.
+
+The plots are files beside the page, and have its name: performance-cpu.svg.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import page
+import plot
+
+# A plot has a title, the table that names its peers, and bars. A bar has a label, a table, the
+# start of a row, and the columns with its ratios.
+PLOTS = {
+    "cpu": ("CPU for a key (less is better)", "speed", [
+        ("lone get", "speed", "lone get, 50", (2, 3)),
+        ("lone set", "speed", "lone set, 50", (2, 3)),
+        ("pipelined get", "speed", "get, depth 32", (2, 3)),
+        ("pipelined set", "speed", "set, depth 32", (2, 3)),
+        ("lone get of 512 KiB", "speed", "lone get of 512", (2, 3)),
+        ("cluster: lone get, busy", "sharded", "lone get, 51", (2,)),
+        ("cluster: lone get, quiet", "sharded", "lone get at", (2,))]),
+    "items": ("Items in the same memory (more is better)", "memory", [
+        ("32 bytes, uncompressed", "memory", "keys of 20, values of 32", (2, 3)),
+        ("1 KiB, uncompressed", "memory", "keys of 20, values of 1024", (2, 3)),
+        ("PHP sessions", "compression", "PHP sessions", (3,)),
+        ("text", "compression", "Debian's", (3,)),
+        ("small JSON", "compression", "JSON of users", (3,)),
+        ("cluster: JSON, 2 copies", "compression", "JSON, two copies", (3,))]),
+}
+
+# Each row's label and section, and then as above, with the columns of Magpie and memcached.
+SHARES = [
+    ("hits when some keys are popular", "what-hit-ratio-does-it-reach",
+     "hits", "some keys", (1, 2)),
+    ("hits that survive the death of one of three full nodes", "what-does-a-full-cluster-lose",
+     "full", "hits that survive", (2, 3)),
+    ("that node's sessions that are lost, at level `all`", "what-does-a-full-cluster-lose",
+     "full", "the dead node's sessions", (2, 3)),
+    ("values kept over a restart, with flash", "is-flash-better-than-extstore",
+     "flash", "kept after a stop", (1, 2)),
+]
+
+
+def figures(text: str, table: str, start: str, columns: tuple[int, ...]) -> list[float]:
+    """Returns the first number of these cells, or nothing if a short run has left the row out."""
+    row = next((row for row in page.cells(text, table) if row[0].startswith(start)), None)
+    return [float(row[column].split()[0]) for column in columns] if row else []
+
+
+def files(path: Path) -> dict[Path, str]:
+    """Returns what the page and its plots should contain."""
+    text, result, links = path.read_text(), {}, []
+    for name, (title, table, bars) in PLOTS.items():
+        peers = [head.split()[-1] for head in page.cells(text, table)[0][2:4]]
+        rows = {bar[0]: found for bar in bars if (found := figures(text, *bar[1:]))}
+        picture = path.with_name("%s-%s.svg" % (path.stem, name))
+        result[picture] = plot.bars(title, peers, rows)
+        links.append("![%s](%s)" % (title, picture.name))
+    shares = [["[%s](#%s)" % row[:2], *("%.0f %%" % share for share in found)]
+              for row in SHARES if (found := figures(text, *row[2:]))]
+    lines = [*links, "", *page.table(["", "Magpie", "memcached"], shares)]
+    return {**result, path: page.replaced(text, "overview", lines)}
+
+
+def write(path: Path) -> None:
+    for file, text in files(path).items():
+        file.write_text(text)

@@ -1,0 +1,45 @@
+"""Draws ratios as horizontal bars, in SVG."""
+
+from __future__ import annotations
+
+from html import escape
+from typing import Sequence
+
+WIDTH, HEIGHT = 410, 290
+LEFT, RIGHT, TOP, BOTTOM = 160, 370, 62, 268  # of the bars' area
+BAR = 11
+COLORS = ("#1f68c9", "#c2570c")  # of the first and the second peer
+
+
+def text(x: float, y: float, words: str, style: str = "") -> str:
+    return '<text x="%.0f" y="%.0f"%s>%s</text>' % (x, y, style and " " + style, escape(words))
+
+
+def box(x: float, y: float, width: float, height: float, color: str) -> str:
+    return '<rect x="%.0f" y="%.0f" width="%.0f" height="%.0f" fill="%s"/>' % (
+        x, y, width, height, color)
+
+
+def bars(title: str, peers: Sequence[str], rows: dict[str, list[float]]) -> str:
+    """Returns a picture. A row has one ratio for each peer, or for the first ones."""
+    unit = (RIGHT - LEFT) / max(1, *map(max, rows.values()))
+    pitch = (BOTTOM - TOP) / len(rows)
+    parts = [box(0, 0, WIDTH, HEIGHT, "white"),
+             text(10, 22, title, 'font-size="14" font-weight="bold"'),
+             box(LEFT + unit, TOP, 1, BOTTOM - TOP, "#999"),
+             text(LEFT + unit, BOTTOM + 14, "1 = the same", 'text-anchor="middle"')]
+    for index, peer in enumerate(peers):
+        parts += [box(10 + 160 * index, 35, BAR, BAR, COLORS[index]),
+                  text(26 + 160 * index, 45, "ratio to " + peer)]
+    for number, (label, ratios) in enumerate(rows.items()):
+        middle = TOP + (number + 0.5) * pitch
+        parts.append(text(LEFT - 8, middle + 4, label, 'text-anchor="end"'))
+        for index, ratio in enumerate(ratios):
+            y = middle + (index - len(ratios) / 2) * (BAR + 1)
+            end = LEFT + ratio * unit
+            parts += [box(end, y, 32, BAR + 1, "white"),  # hides the line behind the figure
+                      box(LEFT, y, ratio * unit, BAR, COLORS[index]),
+                      text(end + 4, y + BAR - 1, "%.2f" % ratio, 'font-size="11"')]
+    return ('<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" '
+            'font-family="sans-serif" font-size="12">\n%s\n</svg>\n' % (
+                WIDTH, HEIGHT, "\n".join(parts)))
