@@ -151,6 +151,21 @@ def warm_from_follows_the_target():
             tap.ok("slowing" not in err and "deletes" not in err, "--rate overrides", err)
 
 
+def warm_from_sees_the_nodes_behind_a_gateway():
+    """The gateway itself has neither compressed nor received the delete."""
+    with Server("-m", 128) as source, source.conn() as conn, \
+            Cluster(2, "-m", 32) as c, c.gateway() as g:
+        for i in range(6000):
+            conn.set(b"k%d" % i, values.document(i, 8000))
+        stores(g)
+        tap.is_(warm(g, source.port, "--prefix", "k1")[2], "", "no warning while there is room")
+        c.node(0).once(b"delete k2\r\n")
+        _, said, err = warm(g, source.port)
+        tap.note(str(said))
+        tap.ok("slowing down" in err, "it slows down", err)
+        tap.ok("has received 1 deletes" in err, "it warns of the nodes' deletes", err)
+
+
 def only_a_failed_node_is_logged_as_lost():
     """A start is logged without -v."""
     with Cluster(4, rereplicate_after="1s", leave_on_stop="no") as c:
@@ -182,4 +197,5 @@ if __name__ == "__main__":
     tap.run([seed_without_a_port, gateway_warns_of_its_clients, flushed_node_warns_before_it_joins,
              skipped_flash_file_starts_empty, flash_without_a_data_directory_warns,
              copied_votes_are_ignored, warm_from_follows_the_target,
+             warm_from_sees_the_nodes_behind_a_gateway,
              only_a_failed_node_is_logged_as_lost, delayed_flush_of_a_tenant_applies_at_a_stop])

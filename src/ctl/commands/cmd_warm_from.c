@@ -3,6 +3,7 @@
  */
 #include "ctl/cli/copy_source.h"
 #include "ctl/cli/copy_target.h"
+#include "ctl/cli/member_poll.h"
 #include "ctl/cli/stat_query.h"
 #include "ctl/commands/commands.h"
 #include <stdio.h>
@@ -22,6 +23,7 @@ struct governor {
     uint64_t look_at;  /* bytes copied; 0 before the first look */
     uint64_t compressions, evictions;
     bool     has_slowed;
+    bool     is_gateway; /* the target; known after the first look */
 };
 
 struct batch {
@@ -109,6 +111,20 @@ item_copy(struct warm *w, const struct keylist_key *key, struct err_detail *d)
 
 /* -- the target's statistics ------------------------------------------------------------------- */
 
+/* True if the target has compressed since the last look. A gateway does not know that, and its
+ * nodes may be out of reach, so there it is true when they first near their limit, or evict. */
+static bool
+target_lacks_room(const struct governor *g, struct slice rows)
+{
+    uint64_t limit = stat_query_number(rows, "limit_maxbytes");
+
+    if (!g->is_gateway) {
+        return stat_query_number(rows, "compressions") > g->compressions;
+    }
+    return stat_query_number(rows, "evictions") > g->evictions ||
+           (!g->has_slowed && stat_query_number(rows, "bytes") > limit / 4 * 3);
+}
+
 /* Call only while no replies of the target are due. */
 static err_t
 pace_adjust(struct warm *w, struct err_detail *d)
@@ -123,9 +139,14 @@ pace_adjust(struct warm *w, struct err_detail *d)
     err_t e = stat_query_ask(w->target.link, "stats compression", &rows, d);
 
     e = e ? e : stat_query_ask(w->target.link, "stats", &rows, d);
+    if (!e && g->look_at == 0) {
+        e = stat_query_ask(w->target.link, "stats cluster", &rows, d);
+        e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
+        g->is_gateway = slice_is(stat_rows_find(stat_query_of(&rows), "gateway"), "yes");
+    }
     uint64_t compressions = stat_query_number(stat_query_of(&rows), "compressions");
     uint64_t evictions = stat_query_number(stat_query_of(&rows), "evictions");
-    bool compresses = g->look_at != 0 && compressions > g->compressions;
+    bool lacks_room = g->look_at != 0 && target_lacks_room(g, stat_query_of(&rows));
 
     buf_free(&rows);
     if (e == ERR_UNKNOWN || e == ERR_DENIED) {
@@ -135,38 +156,64 @@ pace_adjust(struct warm *w, struct err_detail *d)
     if (e) {
         return e;
     }
-    if (compresses && !g->has_slowed) {
+    if (lacks_room && !g->has_slowed) {
         copy_progress_line_clear(&w->line);
-        fprintf(stderr, "magpiectl: %s is full and compresses; slowing down (--rate overrides)\n",
+        fprintf(stderr, "magpiectl: %s is nearly full; slowing down (--rate overrides)\n",
                 w->target.link->address);
     }
-    *rate = compresses && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN
+    *rate = lacks_room && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN
                                                                        : *rate + *rate / 256;
     *rate = *rate < g->rate_max ? *rate : g->rate_max;
-    g->has_slowed |= compresses;
+    g->has_slowed |= lacks_room;
     g->compressions = compressions;
     g->evictions = evictions;
     g->look_at = w->tally.bytes + LOOK_EVERY;
     return ERR_OK;
 }
 
-/* The source has not seen the deletes that went to the target. */
-static void
-deletes_warn(struct text_client *target)
+static err_t
+stats_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
-    struct err_detail d = { "" };
-    struct buf rows = { 0 };
-    unsigned long long count = 0;
+    (void)p;
+    return stat_query_ask(l, "stats", &r->first, &r->why);
+}
 
-    if (!stat_query_ask(target, "stats", &rows, &d)) {
-        count = stat_query_number(stat_query_of(&rows), "delete_misses") +
-                stat_query_number(stat_query_of(&rows), "delete_hits");
+static uint64_t
+deletes_of(const struct buf *rows)
+{
+    return stat_query_number(stat_query_of(rows), "delete_misses") +
+           stat_query_number(stat_query_of(rows), "delete_hits");
+}
+
+/* The source has not seen the deletes that went to the target. Their keys cannot be skipped,
+ * because the delete of an absent key leaves no trace but these counts. */
+static void
+deletes_warn(struct subcommand_call *c)
+{
+    struct member_poll poll = { .link = &c->link, .connector = &c->members,
+                                .timeout = c->link.timeout, .skips = member_poll_is_idle,
+                                .ask = stats_ask };
+    struct err_detail d = { "" };
+    struct buf own = { 0 }, cluster = { 0 };
+    unsigned long long count = 0;
+    err_t e = stat_query_ask(&c->link, "stats", &own, &d);
+
+    e = e ? e : cmd_cluster_rows(&c->link, &cluster, &d);
+    poll.cluster = stat_query_of(&cluster);
+    if (!e && cluster.len > 0 && !member_poll_run_for_keys(&poll, &d)) {
+        for (size_t i = 0; i < poll.count; i++) {
+            count += deletes_of(&poll.reply[i].first);
+        }
     }
+    count = count > deletes_of(&own) ? count : deletes_of(&own); /* nodes may be out of reach */
     if (count > 0) {
-        fprintf(stderr, "magpiectl: %s has received %llu deletes; a key that was deleted there "
-                "before it was copied is back, so delete it again\n", target->address, count);
+        fprintf(stderr, "magpiectl: the cache at %s has received %llu deletes; a key that was "
+                "deleted there before it was copied is back, so delete it again\n",
+                c->link.address, count);
     }
-    buf_free(&rows);
+    member_poll_fini(&poll);
+    buf_free(&own);
+    buf_free(&cluster);
 }
 
 /* -- main loop --------------------------------------------------------------------------------- */
@@ -298,7 +345,7 @@ cmd_warm_from_run(struct subcommand_call *c, enum subcommand_exit *ret, struct e
         }
     }
     if (!e && !w.dry && w.tally.copied > 0) {
-        deletes_warn(&c->link);
+        deletes_warn(c);
     }
     if (w.list.odd > 0) {
         fprintf(stderr,
