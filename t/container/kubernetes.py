@@ -28,7 +28,7 @@ import images  # noqa: E402
 import sandbox  # noqa: E402
 import tap  # noqa: E402
 from installation import Installation, name_of  # noqa: E402
-from kube import read, run  # noqa: E402
+from kube import CHART, read, run  # noqa: E402
 
 IMAGE = images.MAGPIE if sandbox.is_active() else (
     os.environ.get("KUBE_IMAGE") or "magpie:" + run("contrib/version").strip())
@@ -245,6 +245,27 @@ def upgrade_changes_the_replicas():
                              sum(node["curr_items"] for node in stats(cache)) == total)
 
 
+def persistence_is_added_as_the_error_says():
+    with small_cache() as cache:
+        start(cache)
+        keys = fill(cache, 3, share=0.3)
+        upgrade = "upgrade", "magpie", CHART, "--reuse-values", "--set", "persistence.enabled=true"
+        try:
+            said = cache.helm(*upgrade)
+        except RuntimeError as error:
+            said = str(error)
+        tap.ok("ascending order from magpie-0" in said, "the chart names the steps", said)
+        cache.kubectl(*re.search(r'run "kubectl -n \S+ (.*?)"', said)[1].split())
+        cache.helm(*upgrade)
+        for i in range(3):
+            cache.kubectl("delete", "pod", "magpie-%d" % i)
+            cache.wait_for_pods("magpie", 3)
+        cache.settle()
+        tap.ok(all("data-" + name_of(pod) in json.dumps(pod["spec"]) for pod in cache.pods()),
+               "each pod has its claim")
+        tap.is_(count_lost(cache, keys), 0, "no item is lost", cache.logs())
+
+
 def main():
     if not os.environ.get("KUBE_CONTEXT"):
         sys.exit(__doc__)
@@ -253,7 +274,7 @@ def main():
         images.load_magpie(os.path.dirname(os.environ["MAGPIED"]))
     tap.run([statefulset_survives_kill_after_rollout, deployment_survives_kill_after_rollout,
              renewed_certificate_is_served_without_restart, operations_under_load_keep_what_fits,
-             upgrade_changes_the_replicas])
+             upgrade_changes_the_replicas, persistence_is_added_as_the_error_says])
 
 
 if __name__ == "__main__":

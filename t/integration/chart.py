@@ -271,8 +271,8 @@ def values_that_cannot_work_are_refused():
         tap.ok(not works and word in text, values + " is refused", text[:500])
 
 
-def warnings(values):
-    """Returns those in the notes of an installation, which "helm template" would leave out."""
+def notes_of(values):
+    """Returns the notes of an installation, which "helm template" would leave out."""
     with tempfile.TemporaryDirectory(prefix="magpie-t-") as top:
         chart = shutil.copytree(os.path.join(TOP, CHART), top + "/magpie",
                                 copy_function=shutil.copyfile)
@@ -280,7 +280,21 @@ def warnings(values):
         with open(chart + "/templates/notes.yaml", "w") as file:
             file.write('notes: {{ include "magpie/templates/NOTES.txt" . | toJson }}')
         text = run("helm", "template", "a", chart, "-s", "templates/notes.yaml", "--set", values)
-    return re.findall(r"WARNING: (.*)", yaml.safe_load(text)["notes"])
+    return yaml.safe_load(text)["notes"]
+
+
+def warnings(values):
+    return re.findall(r"WARNING: (.*)", notes_of(values))
+
+
+def notes_advise_only_where_it_applies():
+    monitor, keys = "metrics.serviceMonitor.enabled=true", "clusterKeys.existingSecret=keys"
+    for advice, *values in (
+            ("workload=Deployment", "", "workload=Deployment", "persistence.enabled=true",
+             "flash.enabled=true"),
+            ("metrics.enabled=false", monitor, monitor + ",metrics.enabled=false", ""),
+            ("cluster_encrypt=require", keys + ",extraArgs={--cluster-encrypt=accept}", keys)):
+        tap.is_([one for one in values if advice in notes_of(one)], values[:1], advice)
 
 
 def harmless_values_only_warn():
@@ -591,7 +605,7 @@ def main():
     if not yaml:
         tap.skip_all("PyYAML is not installed")
     tap.run([values_of_other_charts_mean_the_same, values_that_cannot_work_are_refused,
-             replicas_reach_the_nodes,
+             replicas_reach_the_nodes, notes_advise_only_where_it_applies,
              harmless_values_only_warn, chart_and_magpied_need_the_same_memory,
              sizes_follow_the_memory, flash_has_a_volume_of_its_own, flash_needs_no_claim,
              readiness_awaits_the_copies_if_the_image_can, dashboard_is_that_of_contrib,

@@ -123,7 +123,8 @@ redis:
 
 # The chart generates the password, certificate and cluster key that are not given, and keeps them
 # on upgrades.  "helm template" and Argo CD generate new ones each time: use existingSecret there.
-# Choose auth and tls at installation.  Pods load a renewed Secret without a restart.
+# Adding the first of auth and tls needs a stop of all pods.
+# Pods load a renewed Secret without a restart.
 
 # Require a login from clients, also for HTTP.
 auth:
@@ -154,7 +155,7 @@ clusterKeys:
   # A Secret with the file cluster.keys, from "magpiectl keys new".
   existingSecret: ""
 
-# Keep the data across a restart of all pods.  Cannot be changed after the installation.
+# Keep the data across a restart of all pods.  An upgrade that changes this prints the steps.
 persistence:
   enabled: false
   # Empty: four times the memory for items plus 200Mi, and at least 5Gi.  An upgrade keeps the size.
@@ -166,8 +167,8 @@ persistence:
   annotations: {}
   selector: {}
 
-# Move cold values to a second volume of each pod, which should be a fast SSD.  A claim cannot be
-# changed after the installation.
+# Move cold values to a second volume of each pod, which should be a fast SSD.  An upgrade that
+# changes the claim prints the steps.
 flash:
   enabled: false
   # Use the machine's disk instead of a claim.  The pod requests the size as ephemeral-storage.

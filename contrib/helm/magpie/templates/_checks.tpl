@@ -83,7 +83,7 @@
 {{- fail "workload=Deployment needs an image that is newer than 0.3.0" }}
 {{- end }}
 {{- if or .Values.persistence.enabled (and (.Values.flash).enabled (not (.Values.flash).emptyDir)) }}
-{{- fail "workload=Deployment has no claims: turn persistence off, and use flash only with flash.emptyDir=true" }}
+{{- fail "workload=Deployment has no claims: set workload=StatefulSet, or turn persistence off and use flash only with flash.emptyDir=true" }}
 {{- end }}
 {{- if or (.Values.updateStrategy).rollingUpdate (eq (toString (.Values.updateStrategy).type) "OnDelete") }}
 {{- fail "updateStrategy needs workload=StatefulSet" }}
@@ -101,7 +101,7 @@
 {{- $addsOnlyKeys := not (or $hadKeys $.Values.auth.enabled $.Values.tls.enabled) }}
 {{- $accepts := toJson $.Values.extraArgs | regexMatch "--cluster[-_]encrypt=accept" }}
 {{- if and (ne $hadKeys (include "magpie.hasKeys" $ | empty | not)) (not (and $addsOnlyKeys $accepts)) }}
-{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, or install a second release.  To add only clusterKeys, put --cluster-encrypt=accept into extraArgs" }}
+{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, which empties a cache without persistence, or install a second release.  To add only clusterKeys, put --cluster-encrypt=accept into extraArgs" }}
 {{- end }}
 {{- if and (ne $kind (include "magpie.workload" $)) (ne (dig "annotations" "helm.sh/resource-policy" "" $old.metadata) "keep") }}
 {{- fail (printf "a change of workload would stop all pods at once: run \"kubectl -n %s annotate %s %s helm.sh/resource-policy=keep\", upgrade with --wait, and then delete that %s" $.Release.Namespace (lower $kind) $name $kind) }}
@@ -121,7 +121,9 @@
 {{- $values := get $.Values $key | default dict }}
 {{- $claim := list $ $name | include "magpie.existingClaim" | fromJson }}
 {{- if ne (empty $claim) (or (not $values.enabled) (not (empty $values.emptyDir))) }}
-{{- fail (print $key (and $claim $values.enabled | empty | ternary ".enabled" ".emptyDir") " of a StatefulSet cannot change: " $recreate) }}
+{{- /* The controller stops at the first pod that lacks a claim, and never replaces it. */}}
+{{- $then := empty $claim | ternary (printf " without --wait.  Then delete the pods in ascending order from %s-0, each when all are ready" (include "magpie.name" $)) "" }}
+{{- fail (print $key (and $claim $values.enabled | empty | ternary ".enabled" ".emptyDir") " of a StatefulSet cannot change: " $recreate $then) }}
 {{- end }}
 {{- if $claim }}
 {{- $size := $claim.resources.requests.storage }}
@@ -188,6 +190,9 @@ A pod with {{ int $sizes.items }}Mi of items can be killed when it is full: rais
 {{ include "magpie.problems" . }}
 {{- if and (include "magpie.isDeployment" .) (eq (toString .Values.podAntiAffinityPreset) "hard") (semverCompare "<1.31.0-0" .Capabilities.KubeVersion.Version) }}
 Before Kubernetes 1.31, a rollout with podAntiAffinityPreset=hard waits until there is one more machine than pods.
+{{- end }}
+{{- if and (include "magpie.hasKeys" .) (list .Values.extraArgs .Values.extraEnvVars "cluster_encrypt" | include "magpie.setting" | eq "accept") }}
+With cluster_encrypt=accept, pods start without encryption.  After the rollout, run "magpiectl config set cluster_encrypt=require --all" in a pod, and upgrade without that setting.
 {{- end }}
 {{- if and .Values.tls.existingSecret (not .Values.tls.enabled) }}
 tls.existingSecret has no effect, because tls.enabled is false.
