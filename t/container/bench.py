@@ -1,10 +1,24 @@
 #!/usr/bin/python3
-"""Measures what the events of Kubernetes cost a full cache.  doc/containers.md has the method.
+"""Measures what the events of Kubernetes cost a full cache.  doc/containers.md has the results.
 
 usage: make bench-kubernetes [BENCH_ONLY="EVENT... SETUP..."]
 
 BENCH_ONLY selects among the keys of EVENTS and SETUPS; the page is then left alone.  The setups run
 side by side in sandbox.py.  MAGPIED and MEMCACHED name the programs.
+
+Cache: three pods with 32 MiB for items each.  They are filled before each event, and hold 43,000 to
+53,000 of the 70,000 keys.  Values have 2,000 bytes and do not compress.
+
+Load: on each machine, pymemcache reads up to 50 keys a second from a Zipf distribution, verifies
+the values and stores the missing ones.  It does not retry, and its timeouts are 0.5 s to connect
+and 1 s to read.  It keeps one connection to the Service, but connects to a gateway for each read.
+For memcached it shards the keys, and tries a dead server again after 1 s.
+
+Items lost: keys that were readable before, and missed during or after the event.  One normal
+eviction is subtracted for each new key.
+
+Misses and failures count until 20 s after all pods are ready and in sync.  The reference is the
+misses that the same reads would have had with the keys from before.
 """
 
 import json
