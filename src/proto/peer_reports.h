@@ -19,9 +19,7 @@ void peer_write_sizes(const struct size_report *r, char out[PEER_SIZES]);
 /* body: the whole body of the PONG. PEER_MALFORMED also if an older release has sent it. */
 enum peer_result peer_read_sizes(struct slice body, struct size_report *ret);
 
-#define PEER_TOTALS                                                                                \
-    64u /* bytes that follow those if the PING asks: each enum cache_total as u64                  \
-         */
+#define PEER_TOTALS 72u /* bytes that follow those if the PING asks: a u64 for each cache_total */
 void peer_write_totals(const struct cache_totals *t, char out[PEER_TOTALS]);
 /* As peer_read_sizes(). Leaves *ret unchanged on failure. */
 enum peer_result peer_read_totals(struct slice body, struct cache_totals *ret);

@@ -14,6 +14,7 @@ enum cache_total {
     TOTAL_HITS,
     TOTAL_MISSES,
     TOTAL_SETS,
+    TOTAL_COMPRESSIONS,
     TOTALS
 };
 

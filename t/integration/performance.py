@@ -114,6 +114,7 @@ def readme_repeats_the_figures_of_the_tables():
             ("%.1f times memcached's items", "compression", "JSON, sessions and text", (3,)),
             ("%.1f times if they do not compress", "compression", "random bytes", (3,)),
             ("%.1f of memcached's CPU", "speed", "get, depth 32", (2,)),
+            ("up to %.1f times the CPU", "sharded", "lone get at", (2,)),
             ("a lone get %.1f", "speed", "lone get, 50", (2,))):
         words = claim % tuple(overview.figures(PAGE, *cells))
         tap.ok(words in readme, "the README says: " + words)

@@ -23,7 +23,6 @@ struct governor {
     uint64_t look_at;  /* bytes copied; 0 before the first look */
     uint64_t compressions, evictions;
     bool     has_slowed;
-    bool     is_gateway; /* the target; known after the first look */
 };
 
 struct batch {
@@ -111,20 +110,6 @@ item_copy(struct warm *w, const struct keylist_key *key, struct err_detail *d)
 
 /* -- the target's statistics ------------------------------------------------------------------- */
 
-/* True if the target has compressed since the last look. A gateway does not know that, and its
- * nodes may be out of reach, so there it is true when they first near their limit, or evict. */
-static bool
-target_lacks_room(const struct governor *g, struct slice rows)
-{
-    uint64_t limit = stat_query_number(rows, "limit_maxbytes");
-
-    if (!g->is_gateway) {
-        return stat_query_number(rows, "compressions") > g->compressions;
-    }
-    return stat_query_number(rows, "evictions") > g->evictions ||
-           (!g->has_slowed && stat_query_number(rows, "bytes") > limit / 4 * 3);
-}
-
 /* Call only while no replies of the target are due. */
 static err_t
 pace_adjust(struct warm *w, struct err_detail *d)
@@ -136,17 +121,16 @@ pace_adjust(struct warm *w, struct err_detail *d)
     if (g->rate_max == 0 || w->tally.bytes < g->look_at) {
         return ERR_OK;
     }
-    err_t e = stat_query_ask(w->target.link, "stats compression", &rows, d);
+    /* The first row of a name counts, so a gateway's sums of its nodes hide its own figures. */
+    err_t e = stat_query_ask(w->target.link, "stats totals", &rows, d);
 
-    e = e ? e : stat_query_ask(w->target.link, "stats", &rows, d);
-    if (!e && g->look_at == 0) {
-        e = stat_query_ask(w->target.link, "stats cluster", &rows, d);
-        e = e == ERR_UNKNOWN || e == ERR_DENIED ? ERR_OK : e;
-        g->is_gateway = slice_is(stat_rows_find(stat_query_of(&rows), "gateway"), "yes");
+    if (!e || e == ERR_UNKNOWN || e == ERR_DENIED) {
+        e = stat_query_ask(w->target.link, "stats compression", &rows, d);
     }
+    e = e ? e : stat_query_ask(w->target.link, "stats", &rows, d);
     uint64_t compressions = stat_query_number(stat_query_of(&rows), "compressions");
     uint64_t evictions = stat_query_number(stat_query_of(&rows), "evictions");
-    bool lacks_room = g->look_at != 0 && target_lacks_room(g, stat_query_of(&rows));
+    bool compresses = g->look_at != 0 && compressions > g->compressions;
 
     buf_free(&rows);
     if (e == ERR_UNKNOWN || e == ERR_DENIED) {
@@ -156,15 +140,15 @@ pace_adjust(struct warm *w, struct err_detail *d)
     if (e) {
         return e;
     }
-    if (lacks_room && !g->has_slowed) {
+    if (compresses && !g->has_slowed) {
         copy_progress_line_clear(&w->line);
-        fprintf(stderr, "magpiectl: %s is nearly full; slowing down (--rate overrides)\n",
+        fprintf(stderr, "magpiectl: %s is full and compresses; slowing down (--rate overrides)\n",
                 w->target.link->address);
     }
-    *rate = lacks_room && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN
+    *rate = compresses && (!g->has_slowed || evictions > g->evictions) ? RATE_MIN
                                                                        : *rate + *rate / 256;
     *rate = *rate < g->rate_max ? *rate : g->rate_max;
-    g->has_slowed |= lacks_room;
+    g->has_slowed |= compresses;
     g->compressions = compressions;
     g->evictions = evictions;
     g->look_at = w->tally.bytes + LOOK_EVERY;

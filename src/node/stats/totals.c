@@ -126,6 +126,7 @@ totals_report(struct worker *w)
         [TOTAL_HITS] = figure(&m, M_GET_HITS),
         [TOTAL_MISSES] = figure(&m, M_GET_MISSES),
         [TOTAL_SETS] = figure(&m, M_CMD_SET),
+        [TOTAL_COMPRESSIONS] = figure(&m, M_COMPRESSIONS),
     } };
 
     if (w->view && w->peers && t.of[TOTAL_ITEMS] > 0) {
