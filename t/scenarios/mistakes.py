@@ -162,7 +162,7 @@ def warm_from_sees_the_nodes_behind_a_gateway():
         c.node(0).once(b"delete k2\r\n")
         _, said, err = warm(g, source.port)
         tap.note(str(said))
-        tap.ok("slowing down" in err, "it slows down", err)
+        tap.is_("slowing down" in err, compressing.is_built_in(c.node(0)), "it slows down")
         tap.ok("has received 1 deletes" in err, "it warns of the nodes' deletes", err)
 
 
