@@ -59,6 +59,8 @@ def dead_node_outside_the_ring_has_one_verdict():
             tap.ok("serving" in text and "PLACE" not in text, f"{words[0]} has that state", text)
             tap.ok("serving" not in gateway.ctl(*words)[1], "but not in a pipe")
         tap.ok("serving" not in on_terminal(gateway, "where", "k", "--json"), "nor in JSON")
+        tap.ok(re.search(r"state +serving", on_terminal(c.node(0), "status")) and
+               re.search(r"phase +up", c.node(0).ctl("status")[1]), "status does the same")
         c.node(0).ctl("forget", "n2")
         for server in c.node(0), gateway:
             tap.ok(wait_until(lambda one=server: verdicts(one) == {True}, AGREE), "all say yes")

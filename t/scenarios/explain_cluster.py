@@ -19,7 +19,8 @@ from server import program_exists, wait_until  # noqa: E402
 def replicas_are_named(cluster, gateway, conn):
     conn.set(b"session:42", b"value")
     text = re.compile(
-        r"present on (cache-\d): 5 bytes in memory, written \d+ s ago, not read since, no expiry\n"
+        r"present on (cache-\d): 5 bytes in memory, written \d+ s ago, "
+        r"not read on this node, no expiry\n"
         r'write level all \(prefix "session:"\); '
         r"replicas \1 \(this version\) and cache-\d \(this version\)\npool write_levels\.all\n"
     )

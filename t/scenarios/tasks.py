@@ -88,9 +88,9 @@ def sessions_and_locks_become_safe(home):
         for config in configs:
             with config.open("a") as file:
                 file.write(pages.localized(name_pools, {"/etc/magpie/pools": pools}))
-        script, want = at(c.node(0)) + check, r"(?s)^in sync.*on 3.*level quorum.*sessions"
-        tap.ok(wait_until(lambda: re.search(want, pages.shell(home, script)), AGREE),
-               "the check shows the pools", pages.shell(home, script))
+        said = pages.shell(home, at(c.node(0)) + check)
+        tap.ok(re.search(r"(?s)in sync.*on 3.*level quorum.*sessions", said),
+               "the check shows the pools", said)
         adds = b"".join(b"add :1:lock:%d 0 300 1\r\nx\r\n" % i for i in range(30))
         tap.is_(c.node(0).once(adds), b"STORED\r\n" * 30, "the locks are granted")
         c.kill(1)

@@ -14,6 +14,7 @@
 #include "ctl/cli/sizing_text.h"
 #include "ctl/cli/slow_text.h"
 #include "ctl/cli/stat_query.h"
+#include "ctl/cli/state_text.h"
 #include "ctl/cli/stat_sample.h"
 #include "ctl/cli/text_table.h"
 #include "ctl/cli/voters_text.h"
@@ -302,6 +303,18 @@ status_print_survival(struct slice rows)
 }
 
 static void
+status_print_state(struct slice rows, struct slice phase)
+{
+    struct listed_member self = member_list_find(rows, stat_rows_find(rows, "self"));
+
+    if (!state_text_is_shown(false)) {
+        printf("phase        %.*s\n", (int)phase.len, phase.ptr);
+    } else if (self.state.len > 0) { /* a gateway is no member */
+        printf("state        %s\n", state_text_of(&self));
+    }
+}
+
+static void
 status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
 {
     struct slice name = stat_rows_find(rows, "name"), phase = stat_rows_find(rows, "phase");
@@ -314,18 +327,18 @@ status_print_cluster(struct slice rows, const struct prefix_poll_keys *count)
         puts("warning      the cluster port bypasses logins and TLS; require cluster_keys");
     }
     if (slice_is(phase, "joining")) { /* the node may know only itself */
-        printf("cluster      %.*s: not joined yet\nphase        joining\n", (int)name.len,
-               name.ptr);
+        printf("cluster      %.*s: not joined yet\n", (int)name.len, name.ptr);
+        status_print_state(rows, phase);
         return;
     }
-    printf("cluster      %.*s: %llu of %llu nodes alive, %s, %s\n"
-           "phase        %.*s\n",
+    printf("cluster      %.*s: %llu of %llu nodes alive, %s, %s\n",
            (int)name.len, name.ptr, (unsigned long long)alive,
            (unsigned long long)stat_query_number(rows, "members"),
            copies_text_keys(is_in_sync ? keys : COPIES_TEXT_UNKNOWN,
                             stat_query_number(rows, "replicas"), member_list_count_holders(rows),
                             copies),
-           is_in_sync ? "in sync" : "not in sync", (int)phase.len, phase.ptr);
+           is_in_sync ? "in sync" : "not in sync");
+    status_print_state(rows, phase);
     printf("keys         %s\n", prefix_poll_keys_text(count, text));
     status_print_survival(rows);
     release_text_print(rows);

@@ -204,7 +204,7 @@ static bool
 known_write(const struct explain_reply_node *n, bool is_primary, struct buf *out)
 {
     const struct key_fate *f = &n->fate;
-    const char *unread = is_primary ? "not read since" : "not read on this replica";
+    const char *unread = is_primary ? "not read on this node" : "not read on this replica";
     const char *on = n->name[0] != '\0' ? " on " : "";
     struct duration age = duration_of(f->age_seconds);
     struct duration ttl = duration_of(f->ttl_seconds);
