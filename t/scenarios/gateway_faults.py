@@ -68,9 +68,10 @@ def rotation_names_a_frozen_gateway():
 
 
 def idle_gateway_takes_under_10_mb():
+    """Coverage counters add 2.6 MB, so the release check repeats this on the optimized build."""
     with Cluster(3) as c, c.gateway() as gateway:
         tap.ok(forwards(gateway), "the gateway forwards")
-        if not SANITIZED:
+        if not SANITIZED and "GCOV_PREFIX" not in os.environ:
             tap.between(gateway.status("VmRSS") * 1024, 0, 10e6, "resident bytes")
 
 
