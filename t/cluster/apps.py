@@ -218,6 +218,19 @@ def monitoring_is_no_client():
         tap.is_([seen["commands"], seen["delay"]], [0, None], "nor timed")
 
 
+def successor_is_not_blamed_for_the_lease_of_a_dead_primary():
+    with site(replicas=3, write_level="quorum") as (cluster, gateway), gateway.conn() as conn:
+        key = cluster.keys_of(1, 1)[0]
+        wait_until(lambda: conn.get(key) is not None)
+        ring = gateway.cluster()["ring_digest"]
+        cluster.kill(1)
+        wait_until(lambda: gateway.cluster()["ring_digest"] != ring)
+        tap.ok(conn.get(key) is not None, "the successor answers")
+        named = {row["primary"] for row in top(gateway)["slow_commands"]
+                 if row["key"] == key.decode() and row["us"] > 400000}
+        tap.is_(named & {"cache-0", "cache-2"}, set(), "no healthy node is blamed")
+
+
 if __name__ == "__main__":
     program_exists()
     tap.run(
@@ -229,6 +242,7 @@ if __name__ == "__main__":
             paused_gateway_blames_no_node,
             pause_is_listed_for_direct_clients,
             single_node_notices_its_pause,
+            successor_is_not_blamed_for_the_lease_of_a_dead_primary,
             waits_for_fsync_count,
             waits_for_flash_count,
             slow_upload_has_its_key,

@@ -221,11 +221,32 @@ forward_end(struct request *r)
     peers_request_free(p, r);
 }
 
+/* Returns the node that has delayed command i. In the second after a failover, a new primary waits
+ * for the lease of the dead one, and is not slow itself. */
+static node_id
+delay_source(const struct request *r, unsigned i)
+{
+    const struct worker *w = r->peers->worker;
+    const struct view *v = w->view;
+    struct frame_iter_walk k;
+
+    if (v->ring != NULL && r->asked - r->peers->ring_since < USEC_PER_SEC) {
+        frame_iter_find(&k, r, i);
+        uint16_t first =
+            k.c.key.len > 0 ? ring_owner(v->ring, k.c.key, store_hash(k.c.key)) : VIEW_NO_NODE;
+
+        if (first < v->count && v->node[first].state == MEMBER_DEAD) {
+            return v->node[first].info.id;
+        }
+    }
+    return request_awaited(r, w->now);
+}
+
 static __attribute__((cold, noinline)) void
 record_slow(const struct request *r, unsigned i, usec_t took)
 {
     struct worker *w = r->peers->worker;
-    node_id awaited = request_awaited(r, w->now);
+    node_id awaited = delay_source(r, i);
     struct frame_iter_walk k;
 
     awaited = delay_cause_note(w, awaited, APP_CAUSE_NODE, took) ? awaited : 0;
