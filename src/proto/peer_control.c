@@ -8,6 +8,7 @@ peer_control_write_ping(const struct peer_ping *m)
         .flags = (uint8_t)((m->wants_hits ? PEER_WITH_HITS : 0) |
                            (m->wants_totals ? PEER_WITH_TOTALS : 0) |
                            (m->wants_events ? PEER_WITH_EVENTS : 0) |
+                           (m->is_unrestricted ? PEER_UNRESTRICTED : 0) |
                            (m->is_gateway ? PEER_GATEWAY : 0) | (m->watches ? PEER_WATCH : 0)),
         .id = m->id,
         .ring = m->from,
@@ -30,6 +31,7 @@ peer_control_read_ping(const struct peer_frame *f)
                                .wants_events = (f->flags & PEER_WITH_EVENTS) != 0,
                                .is_gateway = (f->flags & PEER_GATEWAY) != 0,
                                .watches = (f->flags & PEER_WATCH) != 0,
+                               .is_unrestricted = (f->flags & PEER_UNRESTRICTED) != 0,
                                .worker = f->count,
                                .body_len = f->body_len };
 }

@@ -14,10 +14,11 @@ struct peer_ping {
     uint32_t cpu, traffic; /* cluster/slow_judge.h */
     bool wants_hits;
     bool wants_totals;
-    bool wants_events; /* node/forward/eviction_relay.h */
-    bool is_gateway;   /* the body describes it: proto/gateway_codec.h */
-    bool watches;      /* the gateway wants a VIEW after each change */
-    uint16_t worker;   /* of the gateway */
+    bool wants_events;    /* node/forward/eviction_relay.h */
+    bool is_gateway;      /* the body describes it: proto/gateway_codec.h */
+    bool watches;         /* the gateway wants a VIEW after each change */
+    bool is_unrestricted; /* tenant_is_bypassed() at the gateway */
+    uint16_t worker;      /* of the gateway */
     uint32_t body_len;
 };
 struct peer_frame peer_control_write_ping(const struct peer_ping *m);

@@ -13,7 +13,7 @@ import plot
 # A plot has a title, the table that names its peers, and bars. A bar has a label, a table, the
 # start of a row, and the columns with its ratios.
 PLOTS = {
-    "cpu": ("CPU for a key (less is better)", "speed", [
+    "cpu": ("Magpie's CPU for a key (less is better)", "speed", [
         ("lone get", "speed", "lone get, 50", (2, 3)),
         ("lone set", "speed", "lone set, 50", (2, 3)),
         ("pipelined get", "speed", "get, depth 32", (2, 3)),
@@ -21,7 +21,7 @@ PLOTS = {
         ("lone get of 512 KiB", "speed", "lone get of 512", (2, 3)),
         ("cluster: lone get, busy", "sharded", "lone get, 51", (2,)),
         ("cluster: lone get, quiet", "sharded", "lone get at", (2,))]),
-    "items": ("Items in the same memory (more is better)", "memory", [
+    "items": ("Magpie's items in equal memory (more is better)", "memory", [
         ("32 bytes, uncompressed", "memory", "keys of 20, values of 32", (2, 3)),
         ("1 KiB, uncompressed", "memory", "keys of 20, values of 1024", (2, 3)),
         ("PHP sessions", "compression", "PHP sessions", (3,)),

@@ -64,10 +64,22 @@ def uneven_zones_and_optional_encryption_are_named(home):
         says(c.node(0), "  n2: encryption is not fully required")
 
 
+def gateway_that_bypasses_tenants_is_named(home):
+    pools = pathlib.Path(home, "pools")
+    pools.write_text("shop prefix=shop:\n")
+    with Cluster(1, join=None, pools_file=pools) as c, c.gateway("--node-id=old"), \
+            c.gateway("--node-id=shop", "--tenant=shop"):
+        says(c.node(0), "2 connected")
+        is_silent(c.node(0), "without tenants, a gateway needs no rights")
+        pools.write_text("shop prefix=shop: users=shop\n")
+        says(c.node(0), "gateway old: clients have all rights")
+
+
 if __name__ == "__main__":
     program_exists()
     for test in (levels_get_what_they_need, wrong_prefix_and_bad_file_are_named,
-                 uneven_zones_and_optional_encryption_are_named):
+                 uneven_zones_and_optional_encryption_are_named,
+                 gateway_that_bypasses_tenants_is_named):
         with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
             tap.guarded(test, folder)
     tap.done()

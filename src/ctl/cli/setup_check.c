@@ -84,6 +84,27 @@ lacks_data_dir(const struct member_reply *r)
     return r->first.len > 0 && weight_of(r) > 0 && value_of(r, "data_dir").len == 0;
 }
 
+/* Prints a name of a finding, unless the line has enough of them. */
+static void
+name_print(const char *label, struct slice name, unsigned index)
+{
+    if (index < NAMES_MAX) {
+        printf("%s%.*s", index > 0 ? ", " : label, (int)name.len, name.ptr);
+    }
+}
+
+/* Ends the line after so many names. */
+static void
+finding_print(unsigned count, const char *text)
+{
+    if (count > NAMES_MAX) {
+        printf(" and %u more", count - NAMES_MAX);
+    }
+    if (count > 0) {
+        printf(": %s\n", text);
+    }
+}
+
 /* Prints one line for all members that match. */
 static void
 members_print(const struct member_poll *p, bool (*matches)(const struct member_reply *r),
@@ -91,17 +112,12 @@ members_print(const struct member_poll *p, bool (*matches)(const struct member_r
 {
     unsigned count = 0;
 
-    for (size_t i = 0; i < p->count; i++) {
-        if (matches(&p->reply[i]) && count++ < NAMES_MAX) {
-            printf("%s%s", count > 1 ? ", " : label, p->reply[i].name);
+    for (const struct member_reply *r = p->reply; r < p->reply + p->count; r++) {
+        if (matches(r)) {
+            name_print(label, slice_of(r->name, strlen(r->name)), count++);
         }
     }
-    if (count > NAMES_MAX) {
-        printf(" and %u more", count - NAMES_MAX);
-    }
-    if (count > 0) {
-        printf(": %s\n", text);
-    }
+    finding_print(count, text);
 }
 
 /* -- write levels ------------------------------------------------------------------------------ */
@@ -252,6 +268,28 @@ zones_print(const struct member_poll *p)
     }
 }
 
+/* -- gateways ---------------------------------------------------------------------------------- */
+
+/* Every node lists all gateways. */
+static void
+gateways_print(struct text_client *node)
+{
+    struct buf rows = { 0 };
+    struct listed_member gateway;
+    unsigned count = 0;
+
+    if (!stat_query_ask(node, "stats gateways", &rows, NULL)) {
+        for (struct slice rest = stat_query_of(&rows); member_list_next(&rest, &gateway);) {
+            if (slice_is(member_list_value(&gateway, "unrestricted"), "yes")) {
+                name_print("warning      gateway ", member_list_value(&gateway, "name"), count++);
+            }
+        }
+    }
+    finding_print(count, "clients have all rights in all pools; set tenant there and restart, or "
+                         "require logins");
+    buf_free(&rows);
+}
+
 /* -- all checks -------------------------------------------------------------------------------- */
 
 static void
@@ -282,6 +320,9 @@ setup_check_print(struct member_poll *poll)
 {
     struct err_detail ignored;
 
+    if (stat_query_number(poll->cluster, "gateways") > 0) {
+        gateways_print(poll->link);
+    }
     poll->timeout = poll->link->timeout < TIMEOUT ? poll->link->timeout : TIMEOUT;
     poll->skips = member_is_away;
     poll->ask = member_ask;

@@ -92,7 +92,7 @@ rights_log_review(struct rights_log *l, const struct node *n, usec_t time)
     const struct pools *pools = settings_pools(n->settings);
     struct slice forced = tenant_of_gateway(n);
     bool has_tenants = pools != NULL && pools->tenant_count > 0;
-    bool is_open = has_tenants && forced.len == 0 && !node_requires_login(n);
+    bool is_open = tenant_is_bypassed(n);
     bool is_unnamed = forced.len > 0 && knows_pools && pools_find_tenant(pools, forced) == NULL;
     char text[LOG_QUOTE_MAX];
 

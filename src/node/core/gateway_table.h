@@ -19,7 +19,8 @@ struct gateway_row {
     struct conn_addr from;
     usec_t heard; /* time of the report */
     struct gateway_report report;
-    bool reports_apps; /* false for an older release */
+    bool reports_apps;    /* false for an older release */
+    bool is_unrestricted; /* tenant_is_bypassed() there */
     struct app_clients clients;
 };
 

@@ -151,3 +151,12 @@ tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope *ret)
         }
     }
 }
+
+bool
+tenant_is_bypassed(const struct node *n)
+{
+    const struct pools *pools = settings_pools(n->settings);
+
+    return pools != NULL && pools->tenant_count > 0 && tenant_of_gateway(n).len == 0 &&
+           !node_requires_login(n);
+}

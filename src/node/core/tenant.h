@@ -41,6 +41,8 @@ struct tenant {
 struct tenant *tenant_new(const struct node *n, struct slice login, struct slice forced);
 /* Returns the setting `tenant`, which may be empty. */
 struct slice tenant_of_gateway(const struct node *n);
+/* True if pools name users, but clients without a login have all rights here. Any thread. */
+bool tenant_is_bypassed(const struct node *n);
 /* Follows a change of the pools. Returns t, or NULL if it has all rights. NULL is allowed. */
 const struct tenant *tenant_follow(struct tenant *t);
 

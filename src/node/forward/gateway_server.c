@@ -106,7 +106,7 @@ gateway_server_ping(struct client *d, struct gateway_server *s, const struct pee
                     struct slice body)
 {
     struct peers *p = d->worker->peers;
-    struct gateway_row value = { 0 };
+    struct gateway_row value = { .is_unrestricted = ping->is_unrestricted };
     size_t len = gateway_codec_read(body, &value.report);
 
     if (len == 0) {

@@ -1,6 +1,7 @@
 #include "node/peer/link_gateway.h"
 #include "base/hash.h"
 #include "node/core/app_stats.h"
+#include "node/core/tenant.h"
 #include "node/peer/link_ping.h"
 #include "node/peer/peers.h"
 #include "proto/app_codec.h"
@@ -176,6 +177,7 @@ link_gateway_report(struct link *l, struct peer_ping *ping, char *body, usec_t n
     ping->is_gateway = ping->wants_hits = true;
     ping->wants_totals = l->totals_asked == now;
     ping->wants_events = p->gateway.wants_events;
+    ping->is_unrestricted = tenant_is_bypassed(w->node);
     ping->watches = l->is_watched;
     ping->worker = (uint16_t)w->index;
     ping->body_len = (uint32_t)gateway_codec_write(&r, body);

@@ -36,6 +36,7 @@ Test(peer_control, ping_and_pong_keep_their_bytes)
     PIN(ping, "4 1 0 1 2 0 0 4 3", .id = 1, .from = 2, .cpu = 3, .traffic = 4, .wants_hits = true);
     PIN(ping, "4 2 9 0 0 5 0 0 0", .is_gateway = true, .worker = 5, .body_len = 9);
     PIN(ping, "4 4 0 0 0 0 0 0 0", .watches = true);
+    PIN(ping, "4 32 0 0 0 0 0 0 0", .is_unrestricted = true);
     PIN(pong, "5 1 0 1 3 2 6 5 4", .id = 1, .fault = 2, .concerns = 3, .ring = 4, .lag_ms = 5,
         .round_trip_ms = 6, .is_busier = true);
     PIN(pong, "5 2 20 0 0 0 0 0 0", .is_cut_off = true, .body_len = 20);

@@ -17,7 +17,7 @@
 {{- fail (printf "memoryLimit (%dMi) must be below resources.limits.memory (%sMi)" $items (include "magpie.mebibytes" $limit)) }}
 {{- end }}
 {{- if and (or .Values.auth.password .Values.auth.existingSecret .Values.auth.existingPasswordSecret .Values.auth.tenantsSecret) (not .Values.auth.enabled) }}
-{{- fail "a password is given, but auth.enabled is false: the cache would be open" }}
+{{- fail "a password or auth.tenantsSecret is given, but auth.enabled is false: the cache would be open" }}
 {{- end }}
 {{- if and (eq (toString .Values.architecture) "standalone") (gt (int .Values.replicaCount) 1) }}
 {{- fail "architecture=standalone needs replicaCount=1" }}
@@ -101,7 +101,7 @@
 {{- $addsOnlyKeys := not (or $hadKeys $.Values.auth.enabled $.Values.tls.enabled) }}
 {{- $accepts := toJson $.Values.extraArgs | regexMatch "--cluster[-_]encrypt=accept" }}
 {{- if and (ne $hadKeys (include "magpie.hasKeys" $ | empty | not)) (not (and $addsOnlyKeys $accepts)) }}
-{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, which empties a cache without persistence, or install a second release.  To add only clusterKeys, put --cluster-encrypt=accept into extraArgs" }}
+{{- fail "pods with and without auth or tls cannot form one cluster: upgrade to replicaCount=0 first, wait until the pods are gone, and repeat this upgrade with the former replicaCount.  That empties a cache without persistence; you can also install a second release.  To add only clusterKeys, put --cluster-encrypt=accept into extraArgs" }}
 {{- end }}
 {{- if and (ne $kind (include "magpie.workload" $)) (ne (dig "annotations" "helm.sh/resource-policy" "" $old.metadata) "keep") }}
 {{- fail (printf "a change of workload would stop all pods at once: run \"kubectl -n %s annotate %s %s helm.sh/resource-policy=keep\", upgrade with --wait, and then delete that %s" $.Release.Namespace (lower $kind) $name $kind) }}
