@@ -1,6 +1,5 @@
 #include "ctl/cli/stat_query.h"
 #include "base/num.h"
-#include "ctl/cli/server_request.h"
 
 #define ANSWER_MAX     (256u << 20) /* bytes */
 #define ANSWER_TIMEOUTS 10 /* deadline of the whole reply, in client timeouts */
@@ -46,7 +45,9 @@ stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct
     if (slice_is(answer, "ERROR")) {
         return err_set(d, ERR_UNKNOWN, "%s does not support \"%s\"", l->address, line);
     }
-    return server_request_refuse(l, answer, d);
+    return err_set(d, ERR_DENIED, "%s answers: %.*s%s", l->address,
+                   (int)(answer.len < 150 ? answer.len : 150), answer.ptr,
+                   slice_is(answer, "CLIENT_ERROR unauthenticated") ? "; try --user" : "");
 }
 
 /* -- looking up -------------------------------------------------------------------------------- */
