@@ -111,13 +111,13 @@ LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
     struct auth_lookup *no_lookup = NULL;
     struct auth *a = auth_new(secret, &no_lookup);
     struct err_detail d = { "" };
-    unsigned count = 0;
+    struct auth_loaded got;
 
     assert(a && ask(a, SLICE("first"), SLICE("word")) == AUTH_UNKNOWN_USER);
-    assert(auth_load(a, SLICE("first:word"), &count, &d) == ERR_OK && count == 1);
-    if (auth_load(a, slice_of(bytes, len), &count, &d) == ERR_OK) {
-        assert(count >= 1 && count <= AUTH_LOGINS_MAX);
-        file_check(a, slice_of(bytes, len), count);
+    assert(auth_load(a, SLICE("first:word"), &got, &d) == ERR_OK && got.count == 1);
+    if (auth_load(a, slice_of(bytes, len), &got, &d) == ERR_OK) {
+        assert(got.count >= 1 && got.count <= AUTH_LOGINS_MAX);
+        file_check(a, slice_of(bytes, len), got.count);
     } else {
         assert(d.text[0] != '\0' && ask(a, SLICE("first"), SLICE("word")) == AUTH_OK);
     }

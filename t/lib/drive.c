@@ -83,13 +83,13 @@ drive_node_init_auth(struct drive_node *n, const char *const *options, const cha
     static const uint8_t secret[AUTH_SECRET_BYTES] = { 1 };
     struct auth_lookup *test = users ? NULL : auth_lookup_new();
     struct err_detail d = { "" };
-    unsigned count;
+    struct auth_loaded got;
 
     node_make(n, options, DRIVE_START);
     n->node->auth = auth_new(secret, &test);
     drive_need(n->node->auth, "no logins");
     if (users) {
-        drive_need(!auth_load(n->node->auth, slice_of(users, strlen(users)), &count, &d), d.text);
+        drive_need(!auth_load(n->node->auth, slice_of(users, strlen(users)), &got, &d), d.text);
     }
     node_start(n);
 }

@@ -23,6 +23,7 @@ def swapped_secret_loads_only_what_changed():
         s.swap(users="probe:pw\napp:second", conf="max_items = 200")
         s.expect("replaced files need no final newline", "second", "second", 200)
         s.expect_once("certificates reloaded")
+        s.expect_once("a password was removed")
 
 
 if __name__ == "__main__":

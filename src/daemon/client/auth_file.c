@@ -76,9 +76,8 @@ blanks_warn(const char *name, struct slice text)
     }
 }
 
-/* *ret_count: how many users there are now. */
 static err_t
-logins_read(const struct settings *s, struct auth *a, unsigned *ret_count, struct err_detail *d)
+logins_read(const struct settings *s, struct auth *a, struct auth_loaded *ret, struct err_detail *d)
 {
     bool ours = s->auth.auth_file[0] != '\0';
     const char *name = auth_file_path(s);
@@ -94,8 +93,8 @@ logins_read(const struct settings *s, struct auth *a, unsigned *ret_count, struc
     text = malloc(FILE_MAX);
     e = text != NULL ? file_read(name, fd, text, &len, d) : err_set(d, ERR_NOMEM, "out of memory");
     if (!e) {
-        e = ours ? auth_load(a, slice_of(text, len), ret_count, &why)
-                 : auth_load_pwdb(a, slice_of(text, len), ret_count, &why);
+        e = ours ? auth_load(a, slice_of(text, len), ret, &why)
+                 : auth_load_pwdb(a, slice_of(text, len), ret, &why);
         if (e) {
             err_set(d, e, "auth_file: %s: %s", name, why.text);
         } else {
@@ -114,7 +113,7 @@ auth_file_open(const struct settings *s, struct auth **ret, struct err_detail *d
     const char *name = auth_file_path(s);
     struct auth_lookup *elsewhere = NULL;
     uint8_t secret[AUTH_SECRET_BYTES];
-    unsigned count;
+    struct auth_loaded loaded;
     err_t e;
 
     *ret = NULL;
@@ -140,7 +139,7 @@ auth_file_open(const struct settings *s, struct auth **ret, struct err_detail *d
     if (*ret == NULL) {
         return err_set(d, ERR_NOMEM, "out of memory");
     }
-    e = name != NULL ? logins_read(s, *ret, &count, d) : ERR_OK;
+    e = name != NULL ? logins_read(s, *ret, &loaded, d) : ERR_OK;
     if (e) {
         auth_free(*ret);
         *ret = NULL;
@@ -151,16 +150,21 @@ auth_file_open(const struct settings *s, struct auth **ret, struct err_detail *d
 err_t
 auth_file_reload(struct node *n, struct err_detail *d)
 {
-    unsigned count = 0;
+    struct auth_loaded loaded = { 0 };
     err_t e;
 
     if (n->auth == NULL || auth_get_lookup(n->auth) != NULL) {
         return ERR_OK;
     }
-    e = logins_read(n->settings, n->auth, &count, d);
+    e = logins_read(n->settings, n->auth, &loaded, d);
     if (!e) {
         log_line(LOG_LEVEL_INFO, "auth: %u users loaded; authenticated connections stay open",
-                 count);
+                 loaded.count);
+    }
+    if (loaded.removed > 0) {
+        log_line(LOG_LEVEL_WARNING,
+                 "auth: a password was removed, but its connections stay logged in; if it has "
+                 "leaked, restart this process");
     }
     return e;
 }

@@ -127,8 +127,25 @@ file_read(const struct auth *a, struct slice text, line_reader *reads, struct lo
     return e || to->count > 0 ? e : err_set(d, ERR_INVALID, "the file contains no users");
 }
 
+/* old may be NULL. */
+static unsigned
+logins_count_removed(const struct logins *old, const struct logins *fresh)
+{
+    unsigned removed = 0;
+
+    for (unsigned i = 0; old && i < old->count; i++) {
+        bool is_kept = false;
+
+        for (unsigned k = 0; !is_kept && k < fresh->count; k++) {
+            is_kept = hmac_same(old->login[i].line, fresh->login[k].line);
+        }
+        removed += !is_kept;
+    }
+    return removed;
+}
+
 static err_t
-file_load(struct auth *a, struct slice text, line_reader *reads, unsigned *ret_count,
+file_load(struct auth *a, struct slice text, line_reader *reads, struct auth_loaded *ret,
           struct err_detail *d)
 {
     struct logins *fresh = calloc(1, sizeof *fresh), *old;
@@ -138,7 +155,7 @@ file_load(struct auth *a, struct slice text, line_reader *reads, unsigned *ret_c
         free(fresh);
         return e;
     }
-    *ret_count = fresh->count;
+    *ret = (struct auth_loaded){ fresh->count, logins_count_removed(a->logins, fresh) };
     spin_lock(&a->lock);
     old = a->logins;
     a->logins = fresh;
@@ -148,15 +165,15 @@ file_load(struct auth *a, struct slice text, line_reader *reads, unsigned *ret_c
 }
 
 err_t
-auth_load(struct auth *a, struct slice text, unsigned *ret_count, struct err_detail *d)
+auth_load(struct auth *a, struct slice text, struct auth_loaded *ret, struct err_detail *d)
 {
-    return file_load(a, text, line_read, ret_count, d);
+    return file_load(a, text, line_read, ret, d);
 }
 
 err_t
-auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret_count, struct err_detail *d)
+auth_load_pwdb(struct auth *a, struct slice text, struct auth_loaded *ret, struct err_detail *d)
 {
-    return file_load(a, text, line_read_pwdb, ret_count, d);
+    return file_load(a, text, line_read_pwdb, ret, d);
 }
 
 /* -- clients ----------------------------------------------------------------------------------- */

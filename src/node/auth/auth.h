@@ -23,6 +23,11 @@ enum auth_verdict {
     AUTH_THROTTLED,    /* refused, after too many failures from that address (login_throttle.h) */
 };
 
+struct auth_loaded {
+    unsigned count;   /* passwords that are valid now */
+    unsigned removed; /* passwords that were valid before, and no longer are */
+};
+
 struct auth;
 struct sasl_exchange_step;
 struct auth_lookup; /* node/auth/auth_lookup.h */
@@ -37,15 +42,15 @@ struct auth_lookup *auth_get_lookup(const struct auth *a);
 void auth_free(struct auth *a);
 
 /*
- * Replaces the users with the "name:password" lines of text; *ret_count is their number. The
+ * Replaces the users with the "name:password" lines of text, on one thread at a time. The
  * password is everything after the first colon. Neither part may be empty. Skips empty lines. On
  * failure the old users stay, and *d has the line number but not the content.
  */
-MUST_CHECK err_t auth_load(struct auth *a, struct slice text, unsigned *ret_count,
+MUST_CHECK err_t auth_load(struct auth *a, struct slice text, struct auth_loaded *ret,
                            struct err_detail *d);
 /* The same for memcached's SASL password file: the text before each further colon counts as one
  * more password. */
-MUST_CHECK err_t auth_load_pwdb(struct auth *a, struct slice text, unsigned *ret_count,
+MUST_CHECK err_t auth_load_pwdb(struct auth *a, struct slice text, struct auth_loaded *ret,
                                 struct err_detail *d);
 
 /* Returns the verdict.  An address may try per_minute wrong passwords for each user; 0: any. */

@@ -21,10 +21,10 @@ auth_of(const char *users)
 {
     struct auth *a = auth_new(secret, &(struct auth_lookup *){ NULL });
     struct err_detail d = { "" };
-    unsigned count;
+    struct auth_loaded got;
 
     cr_assert(a != NULL);
-    cr_assert(eq(int, auth_load(a, slice_of(users, strlen(users)), &count, &d), ERR_OK), "%s",
+    cr_assert(eq(int, auth_load(a, slice_of(users, strlen(users)), &got, &d), ERR_OK), "%s",
               d.text);
     return a;
 }
@@ -75,18 +75,31 @@ Test(auth, invalid_file_is_reported_and_old_users_stay)
     };
     struct auth *a = auth_of("bob:secret");
     struct err_detail d;
-    unsigned count;
+    struct auth_loaded got;
 
     for (size_t i = 0; i < sizeof row / sizeof *row; i++) {
-        cr_expect(ne(int, auth_load(a, slice_of(row[i][0], strlen(row[i][0])), &count, &d),
+        cr_expect(ne(int, auth_load(a, slice_of(row[i][0], strlen(row[i][0])), &got, &d),
                      ERR_OK));
         cr_expect(eq(str, d.text, (char *)(uintptr_t)row[i][1]));
     }
     cr_expect(eq(int, check(a, "bob", "secret"), AUTH_OK));
-    cr_expect(eq(int, auth_load(a, SLICE("eve:x"), &count, &d), ERR_OK));
-    cr_expect(eq(uint, count, 1));
+    cr_expect(eq(int, auth_load(a, SLICE("eve:x"), &got, &d), ERR_OK));
+    cr_expect(eq(uint, got.count, 1));
     cr_expect(eq(int, check(a, "bob", "secret"), AUTH_UNKNOWN_USER));
     cr_expect(eq(int, check(a, "eve", "x"), AUTH_OK));
+    auth_free(a);
+}
+
+Test(auth, load_counts_the_removed_passwords)
+{
+    struct auth *a = auth_of("bob:old\neve:x");
+    struct auth_loaded got;
+    struct err_detail d;
+
+    cr_assert(eq(int, auth_load(a, SLICE("eve:x\nbob:new\nbob:old"), &got, &d), ERR_OK));
+    cr_expect(eq(uint, got.removed, 0), "another order, and one more line");
+    cr_assert(eq(int, auth_load(a, SLICE("bob:new"), &got, &d), ERR_OK));
+    cr_expect(eq(uint, got.removed, 2), "a password and a user");
     auth_free(a);
 }
 
@@ -97,9 +110,9 @@ Test(auth, reads_files_of_memcached)
     static const char *const wrong[] = { "s3cre", "s3cret::", "more", ":more", "" };
     struct auth *a = auth_of("eve:x");
     struct err_detail d;
-    unsigned count;
+    struct auth_loaded got;
 
-    cr_assert(eq(int, auth_load_pwdb(a, SLICE("bob:s3cret::more\r\ncarol:x\n"), &count, &d),
+    cr_assert(eq(int, auth_load_pwdb(a, SLICE("bob:s3cret::more\r\ncarol:x\n"), &got, &d),
                  ERR_OK));
     for (size_t i = 0; i < sizeof right / sizeof *right; i++) {
         cr_expect(eq(int, check(a, "bob", right[i]), AUTH_OK), "%s", right[i]);
@@ -108,7 +121,7 @@ Test(auth, reads_files_of_memcached)
         cr_expect(ne(int, check(a, "bob", wrong[i]), AUTH_OK), "%s", wrong[i]);
     }
     cr_expect(eq(int, check(a, "carol", "x"), AUTH_OK));
-    cr_expect(ne(int, auth_load_pwdb(a, SLICE("bob\n"), &count, &d), ERR_OK));
+    cr_expect(ne(int, auth_load_pwdb(a, SLICE("bob\n"), &got, &d), ERR_OK));
     auth_free(a);
 }
 
@@ -118,22 +131,22 @@ Test(auth, has_bounds)
     struct auth *a = auth_new(secret, &(struct auth_lookup *){ NULL });
     struct err_detail d;
     size_t len = 0;
-    unsigned count;
+    struct auth_loaded got;
 
     for (unsigned i = 0; i <= AUTH_LOGINS_MAX; i++) {
         len += (size_t)sprintf(text + len, "user%u:x\n", i);
     }
-    cr_expect(eq(int, auth_load(a, slice_of(text, len), &count, &d), ERR_RANGE));
+    cr_expect(eq(int, auth_load(a, slice_of(text, len), &got, &d), ERR_RANGE));
     cr_expect(eq(int, check(a, "user0", "x"), AUTH_UNKNOWN_USER), "none of it");
     len = (size_t)(strstr(text, "user256") - text);
-    cr_expect(eq(int, auth_load(a, slice_of(text, len), &count, &d), ERR_OK));
+    cr_expect(eq(int, auth_load(a, slice_of(text, len), &got, &d), ERR_OK));
     cr_expect(eq(int, check(a, "user255", "x"), AUTH_OK));
 
     memset(line, 'p', sizeof line - 1);
     memcpy(line, "u:", 2);
-    cr_expect(eq(int, auth_load(a, slice_of(line, AUTH_LINE_MAX + 1), &count, &d), ERR_RANGE));
+    cr_expect(eq(int, auth_load(a, slice_of(line, AUTH_LINE_MAX + 1), &got, &d), ERR_RANGE));
     cr_expect(eq(int, check(a, "u", line + 2), AUTH_UNKNOWN_USER));
-    cr_expect(eq(int, auth_load(a, slice_of(line, AUTH_LINE_MAX), &count, &d), ERR_OK));
+    cr_expect(eq(int, auth_load(a, slice_of(line, AUTH_LINE_MAX), &got, &d), ERR_OK));
     line[AUTH_LINE_MAX] = '\0';
     cr_expect(eq(int, check(a, "u", line + 2), AUTH_OK));
     auth_free(a);
