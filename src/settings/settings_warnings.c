@@ -7,6 +7,7 @@
 
 #define NO_COMPRESSION        "compression=auto has no effect: "
 #define COMPRESSION_LIMIT_MIN (16u << 20) /* the store's; t/system/compression.py compares them */
+#define HOT_PERCENT_MIN       40          /* of the memory; memcached keeps a new item as long */
 
 struct warning {
     bool        is_so;
@@ -89,6 +90,14 @@ side_effect_pick(const struct settings *s, unsigned *which)
         { settings_has_udp(s) && settings_has_cluster(s),
           "udp_port (-U) in a cluster: a forwarded command delays the other UDP clients of its "
           "thread; use TCP" },
+        { settings_has_cluster(s) && settings_holds_keys(s) && s->ext.memory_file[0] != '\0' &&
+              !settings_has_flash(s) && s->disk.data_dir[0] == '\0',
+          "memory_file (-e) does not survive a restart of all nodes; data_dir does" },
+        { settings_has_cluster(s) && s->cluster.gossip_profile == SETTINGS_PROFILE_WAN &&
+              !s->chosen[SETTING_peer_timeout],
+          "gossip_profile=wan: commands time out before a failover ends; set peer_timeout=5s" },
+        { s->chosen[SETTING_hot_lru_pct] && s->store.hot_lru_pct < HOT_PERCENT_MIN,
+          "hot_lru_pct: new items can be evicted earlier than in memcached; remove that setting" },
     };
 
     return row_pick(row, sizeof row / sizeof *row, which);
