@@ -71,6 +71,8 @@ pool_sum_add(struct pool_sum *r, struct slice rows)
         }
         row->is_counting |= slice_is(member_list_value(&pool, "counting"), "yes");
         row->is_reserve_cut |= slice_is(member_list_value(&pool, "reserve_cut"), "yes");
+        row->has_quorum_commands |=
+            num_parse_i64(member_list_value(&pool, "quorum_commands"), &n) && n > 0;
     }
     r->nodes++;
     return ERR_OK;

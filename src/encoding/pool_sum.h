@@ -27,7 +27,7 @@ enum pool_figure {
 struct pool_sum_row {
     char name[64], options[POOL_SUM_OPTIONS_MAX];
     int64_t of[POOL_FIGURES];
-    bool is_counting, is_reserve_cut; /* on any node */
+    bool is_counting, is_reserve_cut, has_quorum_commands; /* on any node */
 };
 
 /* Starts zeroed. */

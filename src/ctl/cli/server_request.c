@@ -1,6 +1,7 @@
 #include "ctl/cli/server_request.h"
 #include "base/num.h"
 #include "ctl/cli/output.h"
+#include "ctl/cli/stat_query.h"
 #include "encoding/sanitize.h"
 #include "types/limits.h"
 #include <errno.h>
@@ -58,9 +59,7 @@ server_request_refuse(const struct text_client *l, struct slice line, struct err
     if (slice_is(line, "ERROR")) {
         return err_set(d, ERR_UNKNOWN, "%s does not support this command", l->address);
     }
-    (void)err_set(d, ERR_DENIED, "%s answers: %.*s%s", l->address,
-                  (int)(line.len < 150 ? line.len : 150), line.ptr,
-                  slice_is(line, "CLIENT_ERROR unauthenticated") ? "; try --user" : "");
+    (void)stat_query_refuse(l, line, d);
     if (d) {
         sanitize_text(d->text, strlen(d->text));
     }

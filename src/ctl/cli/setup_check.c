@@ -4,6 +4,7 @@
 #include "ctl/cli/state_text.h"
 #include "encoding/pool_sum.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
 #define TIMEOUT       (2 * USEC_PER_SEC)
@@ -53,6 +54,47 @@ weight_of(const struct member_reply *r)
     return (double)weight;
 }
 
+/* -- output ------------------------------------------------------------------------------------ */
+
+/* "a, b, c and 2 more".  Starts zeroed. */
+struct names {
+    unsigned count;
+    size_t len; /* without "and 2 more" */
+    char text[(NAMES_MAX + 1) * MEMBER_POLL_NAME_MAX];
+};
+
+static void
+names_add(struct names *n, struct slice name)
+{
+    char *end = n->text + n->len;
+
+    if (++n->count > NAMES_MAX) {
+        snprintf(end, MEMBER_POLL_NAME_MAX, " and %u more", n->count - NAMES_MAX);
+    } else {
+        snprintf(end, MEMBER_POLL_NAME_MAX, "%s%.*s", n->count > 1 ? ", " : "", (int)name.len,
+                 name.len > 0 ? name.ptr : "");
+        n->len += strlen(end);
+    }
+}
+
+PRINTF(3, 4) static void finding_put(struct json *j, const char *kind, const char *fmt, ...)
+{
+    char text[2048];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    if (j == NULL) {
+        printf("%-12s %s\n", kind, text);
+        return;
+    }
+    json_open(j, NULL, '{');
+    json_put_text(j, "kind", kind);
+    json_put_text(j, "text", text);
+    json_close(j, '}');
+}
+
 /* -- single nodes ------------------------------------------------------------------------------ */
 
 static bool
@@ -84,40 +126,33 @@ lacks_data_dir(const struct member_reply *r)
     return r->first.len > 0 && weight_of(r) > 0 && value_of(r, "data_dir").len == 0;
 }
 
-/* Prints a name of a finding, unless the line has enough of them. */
-static void
-name_print(const char *label, struct slice name, unsigned index)
+static bool
+has_failed_disk(const struct member_reply *r)
 {
-    if (index < NAMES_MAX) {
-        printf("%s%.*s", index > 0 ? ", " : label, (int)name.len, name.ptr);
-    }
+    return slice_is(value_of(r, "disk_failed"), "1");
 }
 
-/* Ends the line after so many names. */
-static void
-finding_print(unsigned count, const char *text)
+static bool
+has_outdated_disk(const struct member_reply *r)
 {
-    if (count > NAMES_MAX) {
-        printf(" and %u more", count - NAMES_MAX);
-    }
-    if (count > 0) {
-        printf(": %s\n", text);
-    }
+    return slice_is(value_of(r, "disk_behind"), "1") && !has_failed_disk(r);
 }
 
-/* Prints one line for all members that match. */
+/* Reports one finding for all members that match. */
 static void
-members_print(const struct member_poll *p, bool (*matches)(const struct member_reply *r),
-              const char *label, const char *text)
+members_check(struct json *j, const struct member_poll *p,
+              bool (*matches)(const struct member_reply *r), const char *kind, const char *text)
 {
-    unsigned count = 0;
+    struct names names = { 0 };
 
     for (const struct member_reply *r = p->reply; r < p->reply + p->count; r++) {
         if (matches(r)) {
-            name_print(label, slice_of(r->name, strlen(r->name)), count++);
+            names_add(&names, slice_of(r->name, strlen(r->name)));
         }
     }
-    finding_print(count, text);
+    if (names.count > 0) {
+        finding_put(j, kind, "%s: %s", names.text, text);
+    }
 }
 
 /* -- write levels ------------------------------------------------------------------------------ */
@@ -144,9 +179,24 @@ level_is_used(const struct member_poll *p, const struct pool_sum *pools, const c
     return is_used;
 }
 
-/* Locks come and go without a read, so an empty pool at `quorum` is normal. */
+/* Locks come and go without a read, so only their commands show that a pool is in use. */
+static bool
+pool_is_unused(const struct pool_sum_row *pool)
+{
+    return !pool->is_counting && !pool->has_quorum_commands && pool->of[POOL_FIGURE_ITEMS] == 0 &&
+           pool->of[POOL_FIGURE_HITS] == 0 && pool->of[POOL_FIGURE_MISSES] == 0;
+}
+
+/* The count of evictions never falls, so a pool that has got room since then is left out. */
+static bool
+pool_lacks_room(const struct pool_sum_row *pool)
+{
+    return pool->of[POOL_FIGURE_EVICTIONS] > 0 &&
+           pool->of[POOL_FIGURE_BYTES] >= pool->of[POOL_FIGURE_RESERVE] / 4 * 3;
+}
+
 static void
-unused_pools_print(const struct pool_sum *pools)
+safe_pools_check(struct json *j, const struct pool_sum *pools)
 {
     bool has_items = false;
 
@@ -156,11 +206,17 @@ unused_pools_print(const struct pool_sum *pools)
     for (unsigned i = 0; has_items && i < pools->rows; i++) {
         const struct pool_sum_row *pool = &pools->row[i];
 
-        if (pool_has_level(pool, "all") && !pool->is_counting && pool->of[POOL_FIGURE_ITEMS] == 0 &&
-            pool->of[POOL_FIGURE_HITS] == 0 && pool->of[POOL_FIGURE_MISSES] == 0) {
-            printf("advice       pool %s has had no reads and has no keys; compare its prefix with "
-                   "magpiectl prefixes\n",
-                   pool->name);
+        if (!pool_has_level(pool, "all") && !pool_has_level(pool, "quorum")) {
+            continue;
+        }
+        if (pool_lacks_room(pool)) {
+            finding_put(j, "advice", "pool %s has lost items to eviction; %s", pool->name,
+                        pool->of[POOL_FIGURE_RESERVE] > 0 ? "raise its reserve"
+                                                          : "give it a reserve in pools_file");
+        } else if (pool_is_unused(pool)) {
+            finding_put(j, "advice",
+                        "pool %s is unused so far; compare its prefix with the application's keys",
+                        pool->name);
         }
     }
 }
@@ -176,7 +232,7 @@ memory_per_weight(const struct member_reply *r)
 }
 
 static void
-memory_print(const struct member_poll *p)
+memory_check(struct json *j, const struct member_poll *p)
 {
     const struct member_reply *least = NULL, *most = NULL;
 
@@ -189,15 +245,16 @@ memory_print(const struct member_poll *p)
         }
     }
     if (least && most && memory_per_weight(most) > MEMORY_SPREAD * memory_per_weight(least)) {
-        printf("advice       %s has much less memory for its weight than %s, so keys at all and "
-               "quorum are evicted early; raise its memory_limit\n",
-               least->name, most->name);
+        finding_put(j, "advice",
+                    "%s has much less memory for its weight than %s, so keys at all and quorum "
+                    "are evicted early; raise its memory_limit",
+                    least->name, most->name);
     }
 }
 
 /* The nodes themselves advise a third replica for quorum keys. */
 static void
-levels_print(const struct member_poll *p, const struct pool_sum *pools)
+levels_check(struct json *j, const struct member_poll *p, const struct pool_sum *pools)
 {
     bool has_quorum = level_is_used(p, pools, "quorum");
 
@@ -205,17 +262,19 @@ levels_print(const struct member_poll *p, const struct pool_sum *pools)
         return;
     }
     if (stat_query_number(p->cluster, "replicas") > 1) {
-        memory_print(p);
+        memory_check(j, p);
     } else {
-        printf("advice       with replicas=1, no write level protects a key from the loss of its "
-               "node; run magpiectl config set --all replicas=%d\n",
-               has_quorum ? 3 : 2);
+        finding_put(j, "advice",
+                    "with replicas=1, no write level protects a key from the loss of its node; "
+                    "run magpiectl config set --all replicas=%d",
+                    has_quorum ? 3 : 2);
     }
     if (has_quorum && stat_query_number(p->cluster, "members") == 2) {
-        puts("advice       two nodes refuse quorum keys when one fails; add a node or a witness");
+        finding_put(j, "advice",
+                    "two nodes refuse quorum keys when one fails; add a node or a witness");
     }
     if (has_quorum) {
-        members_print(p, lacks_data_dir, "advice       ",
+        members_check(j, p, lacks_data_dir, "advice",
                       "quorum keys are lost if their replicas restart together; set data_dir");
     }
 }
@@ -240,7 +299,7 @@ zone_weight(const struct member_poll *p, const struct member_reply *first)
 
 /* With enough zones, each holds at most one copy of a key, however many nodes it has. */
 static void
-zones_print(const struct member_poll *p)
+zones_check(struct json *j, const struct member_poll *p)
 {
     uint64_t replicas = stat_query_number(p->cluster, "replicas"), zones = 0;
     struct slice largest = SLICE("");
@@ -262,9 +321,10 @@ zones_print(const struct member_poll *p)
         }
     }
     if (zones >= replicas && most * (double)replicas > ZONE_EXCESS * total) {
-        printf("advice       zone %.*s has %.0f %% of the nodes' weight, so the other zones fill "
-               "first; give each zone the same number of nodes\n",
-               (int)largest.len, largest.ptr, 100 * most / total);
+        finding_put(j, "advice",
+                    "zone %.*s has %.0f %% of the nodes' weight, so the other zones fill first; "
+                    "give each zone the same number of nodes",
+                    (int)largest.len, largest.ptr, 100 * most / total);
     }
 }
 
@@ -272,28 +332,32 @@ zones_print(const struct member_poll *p)
 
 /* Every node lists all gateways. */
 static void
-gateways_print(struct text_client *node)
+gateways_check(struct json *j, struct text_client *node)
 {
     struct buf rows = { 0 };
     struct listed_member gateway;
-    unsigned count = 0;
+    struct names names = { 0 };
 
     if (!stat_query_ask(node, "stats gateways", &rows, NULL)) {
         for (struct slice rest = stat_query_of(&rows); member_list_next(&rest, &gateway);) {
             if (slice_is(member_list_value(&gateway, "unrestricted"), "yes")) {
-                name_print("warning      gateway ", member_list_value(&gateway, "name"), count++);
+                names_add(&names, member_list_value(&gateway, "name"));
             }
         }
     }
-    finding_print(count, "clients have all rights in all pools; set tenant there and restart, or "
-                         "require logins");
+    if (names.count > 0) {
+        finding_put(j, "warning",
+                    "gateway %s: clients have all rights in all pools; set tenant there and "
+                    "restart, or require logins",
+                    names.text);
+    }
     buf_free(&rows);
 }
 
 /* -- all checks -------------------------------------------------------------------------------- */
 
 static void
-cluster_print(const struct member_poll *p)
+cluster_check(struct json *j, const struct member_poll *p)
 {
     bool is_whole = stat_query_number(p->cluster, "dead") == 0;
     struct pool_sum pools = { .row = NULL };
@@ -303,34 +367,39 @@ cluster_print(const struct member_poll *p)
             is_whole = false;
         }
     }
-    members_print(p, has_optional_encryption, "warning      ",
+    members_check(j, p, has_optional_encryption, "warning",
                   "encryption is not fully required; once all nodes and gateways have it, set "
                   "cluster_encrypt=require");
-    members_print(p, is_silent, "setup        ", "not checked, no answer on the client port");
-    levels_print(p, &pools);
+    members_check(j, p, is_silent, "setup", "not checked, no answer on the client port");
+    levels_check(j, p, &pools);
     if (is_whole) {
-        unused_pools_print(&pools);
-        zones_print(p);
+        safe_pools_check(j, &pools);
+        zones_check(j, p);
     }
     pool_sum_fini(&pools);
 }
 
 void
-setup_check_print(struct member_poll *poll)
+setup_check_run(struct member_poll *poll, struct json *j)
 {
     struct err_detail ignored;
 
     if (stat_query_number(poll->cluster, "gateways") > 0) {
-        gateways_print(poll->link);
+        gateways_check(j, poll->link);
     }
     poll->timeout = poll->link->timeout < TIMEOUT ? poll->link->timeout : TIMEOUT;
     poll->skips = member_is_away;
     poll->ask = member_ask;
     if (!member_poll_run(poll, &ignored)) {
-        members_print(poll, has_unloaded_file, "warning      ",
+        members_check(j, poll, has_failed_disk, "warning",
+                      "the data directory cannot be written; the log there says why");
+        members_check(j, poll, has_outdated_disk, "warning",
+                      "the data directory is outdated until the next snapshot; a restart before "
+                      "that starts empty");
+        members_check(j, poll, has_unloaded_file, "warning",
                       "a changed file is not in effect; the log there names it, and says why");
         if (stat_query_number(poll->cluster, "members") > 1) {
-            cluster_print(poll);
+            cluster_check(j, poll);
         }
     }
     member_poll_fini(poll);

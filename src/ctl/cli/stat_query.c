@@ -45,6 +45,12 @@ stat_query_read(struct text_client *l, const char *line, struct buf *ret, struct
     if (slice_is(answer, "ERROR")) {
         return err_set(d, ERR_UNKNOWN, "%s does not support \"%s\"", l->address, line);
     }
+    return stat_query_refuse(l, answer, d);
+}
+
+err_t
+stat_query_refuse(const struct text_client *l, struct slice answer, struct err_detail *d)
+{
     return err_set(d, ERR_DENIED, "%s answers: %.*s%s", l->address,
                    (int)(answer.len < 150 ? answer.len : 150), answer.ptr,
                    slice_is(answer, "CLIENT_ERROR unauthenticated") ? "; try --user" : "");

@@ -17,6 +17,8 @@ MUST_CHECK err_t stat_query_ask(struct text_client *l, const char *line, struct 
 /* Reads the answer to a line that was sent already. */
 MUST_CHECK err_t stat_query_read(struct text_client *l, const char *line, struct buf *ret,
                                  struct err_detail *d);
+/* Returns ERR_DENIED, and quotes the error reply. */
+err_t stat_query_refuse(const struct text_client *l, struct slice answer, struct err_detail *d);
 struct slice stat_query_of(const struct buf *b);
 
 /* The number in a row, or 0. */

@@ -1,5 +1,5 @@
 /*
- * cmd_cluster.c - implements nodes, ring, where, drain, join, forget and remove-node.
+ * cmd_cluster.c - implements nodes, ring and where.
  *
  * Tested in t/system/ctl.py and t/cluster/operators.py.
  */
@@ -43,9 +43,9 @@ cmd_cluster_refuse(struct err_detail *d)
     return err_set(d, ERR_DENIED, "this node is not in a cluster (set join or cluster=yes)");
 }
 
-/* A standalone node treats "cluster ..." as an unknown command. Reports the real cause. */
-static err_t
-cluster_explain(err_t e, struct err_detail *d)
+/* A standalone node treats "cluster ..." as an unknown command. */
+err_t
+cmd_cluster_explain(err_t e, struct err_detail *d)
 {
     return e == ERR_UNKNOWN ? cmd_cluster_refuse(d) : e;
 }
@@ -492,7 +492,7 @@ cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     }
     snprintf(line, sizeof line, "cluster where %s%s", c->argv[0],
              (c->given & SUBCOMMAND_BASE64) != 0 ? " b" : "");
-    e = e ? e : cluster_explain(stat_query_ask(&c->link, line, &rows, d), d);
+    e = e ? e : cmd_cluster_explain(stat_query_ask(&c->link, line, &rows, d), d);
     if (!e && state_text_is_shown((c->given & SUBCOMMAND_JSON) != 0) &&
         !cmd_cluster_rows(&c->link, &cluster, NULL)) {
         state_text_columns(&t, summed);
@@ -506,93 +506,6 @@ cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct e
     e = e ? e : where_say(c, stat_query_of(&rows), &t, d);
     text_table_free(&t);
     buf_free(&rows);
-    buf_free(&cluster);
-    return e;
-}
-
-/* -- membership changes ------------------------------------------------------------------------ */
-
-err_t
-cmd_cluster_drain(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
-{
-    (void)ret;
-    return cluster_explain(server_request_tell(c, d, "cluster drain"), d);
-}
-
-err_t
-cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
-{
-    err_t e = server_request_check(c->argv[0], "a place", d);
-
-    (void)ret;
-    e = e ? e : server_request_tell(c, d, "cluster join %s", c->argv[0]);
-    return cluster_explain(e, d);
-}
-
-err_t
-cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
-{
-    err_t e = server_request_check(c->argv[0], "a node's name", d);
-
-    (void)ret;
-    e = e ? e : server_request_tell(c, d, "cluster forget %s", c->argv[0]);
-    return cluster_explain(e, d);
-}
-
-/* Finds a member by name, client address or ID. Prefers a live one, because a dead one may have had
- * the same address. */
-static bool
-member_find(struct slice rows, const char *wanted, struct listed_member *ret)
-{
-    struct listed_member m;
-    bool found = false;
-
-    while (member_list_next(&rows, &m)) {
-        if (member_list_is_called(&m, slice_of(wanted, strlen(wanted))) &&
-            (!found || slice_is(m.state, "alive"))) {
-            *ret = m;
-            found = true;
-        }
-    }
-    return found;
-}
-
-/* rows: those of "stats cluster". */
-static err_t
-member_remove(struct subcommand_call *c, struct slice rows, const char *name, struct err_detail *d)
-{
-    struct listed_member m = { 0 };
-    struct subcommand_call other = *c;
-    char place[CLUSTER_NAME_MAX];
-    err_t e;
-
-    if (!member_find(rows, name, &m)) {
-        return err_set(d, ERR_DENIED, "no node is called %.80s; \"nodes\" lists them", name);
-    }
-    if (member_list_is_down(&m)) {
-        return server_request_tell(c, d, "cluster forget %.*s", (int)m.id.len, m.id.ptr);
-    }
-    if (slice_eq(m.id, stat_rows_find(rows, "self"))) {
-        return server_request_tell(c, d, "cluster drain");
-    }
-    snprintf(place, sizeof place, "%.*s", (int)m.client.len, m.client.ptr);
-    e = text_client_open(&other.link, &c->members, place, c->link.timeout, d);
-    e = e ? e : server_request_tell(&other, d, "cluster drain");
-    text_client_close(&other.link);
-    return e;
-}
-
-err_t
-cmd_cluster_remove(struct subcommand_call *c, const char *name, struct err_detail *d)
-{
-    struct buf cluster = { 0 };
-    err_t e = text_client_reopen(&c->link, d);
-
-    e = e ? e : cmd_cluster_rows(&c->link, &cluster, d);
-    if (!e) {
-        e = cluster.len > 0 ? member_remove(c, stat_query_of(&cluster), name, d)
-                            : cmd_cluster_refuse(d);
-    }
     buf_free(&cluster);
     return e;
 }

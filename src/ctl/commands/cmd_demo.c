@@ -339,7 +339,7 @@ cmd_demo_remove(struct subcommand_call *c, enum subcommand_exit *ret, struct err
     err_t e;
 
     if (!demo) {
-        return cmd_cluster_remove(c, c->argv[0], d);
+        return cmd_members_remove(c, c->argv[0], d);
     }
     e = demo_find(c, &n, d);
     if (e) {
@@ -351,7 +351,7 @@ cmd_demo_remove(struct subcommand_call *c, enum subcommand_exit *ret, struct err
         return ERR_OK;
     }
     demo_display_mark(demo);
-    e = cmd_cluster_remove(c, n->name, d);
+    e = cmd_members_remove(c, n->name, d);
     if (e) {
         return e;
     }

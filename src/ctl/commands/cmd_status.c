@@ -1,5 +1,5 @@
 /*
- * cmd_status.c - implements status and version. Tested in t/system/ctl.py.
+ * cmd_status.c - implements status. Tested in t/system/ctl.py.
  */
 #include "base/num.h"
 #include "ctl/cli/app_sum.h"
@@ -8,7 +8,6 @@
 #include "ctl/cli/output.h"
 #include "ctl/cli/prefix_poll.h"
 #include "ctl/cli/release_text.h"
-#include "ctl/cli/server_request.h"
 #include "ctl/cli/settings_text.h"
 #include "ctl/cli/setup_check.h"
 #include "ctl/cli/sizing_text.h"
@@ -442,26 +441,57 @@ status_say_flash(struct output *s, const struct status *st)
     json_close(&s->json, '}');
 }
 
+static void
+status_say_cluster(struct output *s, struct slice cluster, const struct prefix_poll_keys *keys)
+{
+    static const char *const of_cluster[] = {
+        "self", "name", "phase", "ready", "partial_copies", "surviving_hits",
+        "worst_node", "gateway", "gateways", "problem", "unprotected", "critical_zone",
+    };
+    static const char *const counts[] = { "alive", "members", "replicas" };
+    bool has_joined = !slice_is(stat_rows_find(cluster, "phase"), "joining");
+
+    for (size_t i = 0; i < sizeof of_cluster / sizeof *of_cluster; i++) {
+        stat_json_put(&s->json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
+    }
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) {
+        stat_json_put(&s->json, counts[i],
+                      has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
+    }
+    stat_json_put(&s->json, "in_sync", member_list_sync_status(cluster));
+    prefix_poll_keys_json(keys, &s->json);
+    release_text_say(s, cluster);
+    settings_text_say(&s->json, cluster);
+    status_say_dead(s, cluster, false);
+    status_say_dead(s, cluster, true);
+    status_say_slow(s, cluster);
+    json_open(&s->json, "link_faults", '[');
+    status_put_faults(s, cluster);
+    json_close(&s->json, ']');
+}
+
+/* j: an open array, or NULL for text. */
+static void
+status_put_findings(struct member_poll *poll, const struct status *st, struct json *j)
+{
+    if (st->self.len > 0 && st->recovery.len == 0) { /* a Magpie that serves */
+        setup_check_run(poll, j);
+    }
+}
+
 static err_t
-status_say(const struct subcommand_call *c, const struct status *st, struct err_detail *d)
+status_say(struct member_poll *poll, const struct status *st, struct err_detail *d)
 {
     static const char *const plain[] = {
         "version", "pid", "uptime", "threads", "curr_items", "bytes", "limit_maxbytes",
         "evictions", "cmd_get", "get_hits", "cmd_set", "curr_connections", "max_connections",
         "rejected_connections",
     };
-    static const char *const of_cluster[] = {
-        "self", "name", "phase", "ready", "partial_copies", "surviving_hits",
-        "worst_node", "gateway", "gateways", "problem", "unprotected", "critical_zone",
-    };
-    static const char *const counts[] = { "alive", "members", "replicas" };
-    struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self),
-                 cluster = stat_query_of(&st->cluster);
-    bool has_joined = !slice_is(stat_rows_find(cluster, "phase"), "joining");
+    struct slice rows = stat_query_of(&st->rows), self = stat_query_of(&st->self);
     struct output s;
 
     output_begin(&s);
-    json_put_text(&s.json, "server", c->link.address);
+    json_put_text(&s.json, "server", poll->link->address);
     for (size_t i = 0; i < sizeof plain / sizeof *plain; i++) {
         stat_json_put(&s.json, plain[i], stat_rows_find(rows, plain[i]));
     }
@@ -482,26 +512,13 @@ status_say(const struct subcommand_call *c, const struct status *st, struct err_
     }
     app_sum_json(&st->apps, &s.json);
     sizing_text_say(&s.json, stat_query_of(&st->sizing));
-    json_put_bool(&s.json, "cluster", cluster.len > 0);
-    for (size_t i = 0; cluster.len > 0 && i < sizeof of_cluster / sizeof *of_cluster; i++) {
-        stat_json_put(&s.json, of_cluster[i], stat_rows_find(cluster, of_cluster[i]));
+    json_put_bool(&s.json, "cluster", st->cluster.len > 0);
+    if (st->cluster.len > 0) {
+        status_say_cluster(&s, stat_query_of(&st->cluster), &st->keys);
     }
-    for (size_t i = 0; cluster.len > 0 && i < sizeof counts / sizeof *counts; i++) {
-        stat_json_put(&s.json, counts[i],
-                      has_joined ? stat_rows_find(cluster, counts[i]) : SLICE(""));
-    }
-    if (cluster.len > 0) {
-        stat_json_put(&s.json, "in_sync", member_list_sync_status(cluster));
-        prefix_poll_keys_json(&st->keys, &s.json);
-        release_text_say(&s, cluster);
-        settings_text_say(&s.json, cluster);
-        status_say_dead(&s, cluster, false);
-        status_say_dead(&s, cluster, true);
-        status_say_slow(&s, cluster);
-        json_open(&s.json, "link_faults", '[');
-        status_put_faults(&s, cluster);
-        json_close(&s.json, ']');
-    }
+    json_open(&s.json, "findings", '[');
+    status_put_findings(poll, st, &s.json);
+    json_close(&s.json, ']');
     return output_end(&s, d);
 }
 
@@ -528,7 +545,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
         st.keys = prefix_poll_count(c, stat_query_of(&st.cluster));
     }
     if (!e && (c->given & SUBCOMMAND_JSON) != 0) {
-        e = status_say(c, &st, d);
+        e = status_say(&poll, &st, d);
     } else if (!e) {
         status_print_line("warning", app_sum_delay_text(&st.apps, text));
         status_print_server(c->link.address, stat_query_of(&st.rows), stat_query_of(&st.self));
@@ -547,9 +564,7 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
         if (st.cluster.len > 0) {
             status_print_cluster(stat_query_of(&st.cluster), &st.keys);
         }
-        if (st.self.len > 0 && st.recovery.len == 0) { /* a Magpie that serves */
-            setup_check_print(&poll);
-        }
+        status_put_findings(&poll, &st, NULL);
     }
     buf_free(&st.rows);
     buf_free(&st.self);
@@ -560,26 +575,4 @@ cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_
     buf_free(&st.flash);
     buf_free(&st.latency);
     return e;
-}
-
-err_t
-cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d)
-{
-    struct slice line;
-    struct output s;
-    err_t e = server_request_line(&c->link, &line, d, "version");
-
-    (void)ret;
-    if (e || !slice_is(server_request_word(line, 0), "VERSION")) {
-        return e ? e : server_request_refuse(&c->link, line, d);
-    }
-    line = slice_from(line, sizeof "VERSION" - 1);
-    line = slice_from(line, line.len > 0);
-    if ((c->given & SUBCOMMAND_JSON) == 0) {
-        printf("%.*s\n", (int)line.len, line.ptr);
-        return ERR_OK;
-    }
-    output_begin(&s);
-    json_put_string(&s.json, "version", line);
-    return output_end(&s, d);
 }

@@ -47,8 +47,7 @@ answer_read(struct text_client *l, struct buf *ret, struct err_detail *d)
 {
     err_t e = stat_query_ask(l, "stats cluster", ret, d);
 
-    if (e == ERR_UNKNOWN || e == ERR_DENIED ||
-        (!e && stat_rows_find(stat_query_of(ret), "in_sync").len == 0)) {
+    if (e == ERR_UNKNOWN || (!e && stat_rows_find(stat_query_of(ret), "in_sync").len == 0)) {
         return err_set(d, ERR_DENIED, "%s is not in a cluster", l->address);
     }
     return e;
@@ -76,7 +75,8 @@ member_is_down(const struct member_reply *m)
     return member_list_is_replaced(&m->member) || (!m->is_self && member_list_is_down(&m->member));
 }
 
-/* An older release does not say whether it has all its copies, so its metrics are read too. */
+/* An older release does not say whether it has all its copies, so its metrics are read too.  The
+ * state of the disk matters only for the restart that follows a success. */
 static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *m)
 {
@@ -84,6 +84,10 @@ member_ask(const struct member_poll *p, struct text_client *l, struct member_rep
 
     if (!e && answer_keys(answer_of(p, m)) == COPIES_TEXT_UNKNOWN &&
         stat_query_ask(l, "stats metrics", &m->second, NULL)) {
+        m->second.len = 0;
+    }
+    if (!e && says(answer_of(p, m), "sync_status", "all") &&
+        stat_query_ask(l, "stats persist", &m->second, NULL)) {
         m->second.len = 0;
     }
     return e;
@@ -349,6 +353,22 @@ round_print_in_sync(const struct round *r)
     putchar('\n');
 }
 
+/* The exit status stays 0: the replicas are in sync, and a restart may be what mends the disk. */
+static void
+round_warn_of_disks(const struct round *r)
+{
+    for (const struct member_reply *m = r->poll.reply; m < r->poll.reply + r->poll.count; m++) {
+        struct slice state = stat_rows_find(stat_query_of(&m->second), "state");
+
+        if (slice_is(state, "failed") || slice_is(state, "behind")) {
+            fprintf(stderr,
+                    "magpiectl: warning: the data directory of %s is outdated; a restart keeps "
+                    "only the keys that other nodes have\n",
+                    m->name);
+        }
+    }
+}
+
 /* Prints the report as JSON. */
 static err_t
 round_say(const struct round *r, bool all, struct err_detail *d)
@@ -407,6 +427,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
         round_print_in_sync(&r);
         settings_text_print_change(r.poll.cluster, "");
         settings_text_warn(r.poll.cluster);
+        round_warn_of_disks(&r);
         if (says(r.poll.cluster, "quorum", "refused")) {
             fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
                   stderr);

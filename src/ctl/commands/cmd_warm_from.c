@@ -192,7 +192,8 @@ deletes_warn(struct subcommand_call *c)
     count = count > deletes_of(&own) ? count : deletes_of(&own); /* nodes may be out of reach */
     if (count > 0) {
         fprintf(stderr, "magpiectl: the cache at %s has received %llu deletes; a key that was "
-                "deleted there before it was copied is back, so delete it again\n",
+                "deleted there before it was copied is back; remove keys that must not be stale "
+                "with \"magpiectl delete --prefix\"\n",
                 c->link.address, count);
     }
     member_poll_fini(&poll);

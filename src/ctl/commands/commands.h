@@ -32,15 +32,8 @@ err_t cmd_cluster_nodes(struct subcommand_call *c, enum subcommand_exit *ret, st
 err_t cmd_cluster_ring(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_cluster_where(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_explain_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-err_t cmd_cluster_drain(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_pools_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_gateways_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-err_t cmd_cluster_join(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-err_t cmd_cluster_forget(struct subcommand_call *c, enum subcommand_exit *ret,
-                         struct err_detail *d);
-/* Connects, then drains the named node if it is alive and forgets it otherwise. */
-MUST_CHECK err_t cmd_cluster_remove(struct subcommand_call *c, const char *name,
-                                    struct err_detail *d);
 
 /* Reads the rows of "stats cluster". Leaves *ret empty if the server is not in a cluster. */
 MUST_CHECK err_t cmd_cluster_rows(struct text_client *l, struct buf *ret, struct err_detail *d);
@@ -50,6 +43,8 @@ const char *cmd_cluster_trouble(struct slice cluster);
 MUST_CHECK err_t cmd_cluster_self(struct text_client *l, struct buf *ret, struct err_detail *d);
 /* Returns the error for a server that is not in a cluster. */
 err_t cmd_cluster_refuse(struct err_detail *d);
+/* Returns that error in place of ERR_UNKNOWN, and otherwise e. */
+err_t cmd_cluster_explain(err_t e, struct err_detail *d);
 
 /* -- cmd_cluster_keys.c ------------------------------------------------------------------------ */
 
@@ -85,7 +80,7 @@ err_t cmd_demo_show(struct subcommand_call *c, enum subcommand_exit *ret, struct
 err_t cmd_demo_add(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_demo_fail(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_demo_heal(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-/* Also works outside a demo, as cmd_cluster_remove(). */
+/* Also works outside a demo, as cmd_members_remove(). */
 err_t cmd_demo_remove(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* Makes the first running node the shell's server. Returns the number of running nodes. Both ignore
@@ -120,6 +115,16 @@ err_t cmd_keys_touch(struct subcommand_call *c, enum subcommand_exit *ret, struc
 err_t cmd_keys_incr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 err_t cmd_keys_decr(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
+/* -- cmd_members.c ----------------------------------------------------------------------------- */
+
+err_t cmd_members_drain(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+err_t cmd_members_join(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+err_t cmd_members_forget(struct subcommand_call *c, enum subcommand_exit *ret,
+                         struct err_detail *d);
+/* Connects, then drains the named node if it is alive and forgets it otherwise. */
+MUST_CHECK err_t cmd_members_remove(struct subcommand_call *c, const char *name,
+                                    struct err_detail *d);
+
 /* -- cmd_prefixes.c ---------------------------------------------------------------------------- */
 
 err_t cmd_prefixes_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
@@ -150,8 +155,10 @@ err_t cmd_stats_detail_dump(struct subcommand_call *c, enum subcommand_exit *ret
 /* -- cmd_status.c ------------------------------------------------------------------------------ */
 
 err_t cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
-err_t cmd_status_version(struct subcommand_call *c, enum subcommand_exit *ret,
-                         struct err_detail *d);
+
+/* -- cmd_version.c ----------------------------------------------------------------------------- */
+
+err_t cmd_version_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
 
 /* -- cmd_sync_status.c ------------------------------------------------------------------------- */
 

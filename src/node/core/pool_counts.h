@@ -14,6 +14,7 @@ enum pool_count {
     POOL_NEAR_HITS, /* these two were answered by a gateway, and are not in the others */
     POOL_NEAR_MISSES,
     POOL_REFUSALS,
+    POOL_QUORUM_COMMANDS,
     POOL_COUNTS
 };
 

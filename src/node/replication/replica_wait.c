@@ -3,6 +3,7 @@
 #include "node/core/deferred.h"
 #include "node/core/delay_cause.h"
 #include "node/core/own_wait.h"
+#include "node/core/pool_counts.h"
 #include "node/flash/flash_reply.h"
 #include "node/peer/peers.h"
 #include "node/replication/quorum.h"
@@ -44,8 +45,15 @@ replica_wait_begin(struct exec_ctx *x, const struct command *c)
         x->acks.level == WRITE_LEVEL_ONE) {
         x->acks.level = WRITE_LEVEL_ALL; /* the failover would undo what no replica has */
     }
-    return x->acks.level != WRITE_LEVEL_QUORUM || c->key.len == 0 ||
-           quorum_check(x->worker, c) == QUORUM_SERVE;
+    if (x->acks.level != WRITE_LEVEL_QUORUM || c->key.len == 0) {
+        return true;
+    }
+    const struct pools *p = settings_pools(x->worker->node->settings);
+
+    if (p != NULL) {
+        pool_counts_add(x->worker->pool_counts, pools_id_of(p, c->key), POOL_QUORUM_COMMANDS);
+    }
+    return quorum_check(x->worker, c) == QUORUM_SERVE;
 }
 
 enum reply_code
