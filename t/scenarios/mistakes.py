@@ -4,6 +4,7 @@
 import os
 import shutil
 import signal
+import subprocess
 import sys
 import tempfile
 
@@ -15,7 +16,7 @@ import flashing  # noqa: E402
 import tap  # noqa: E402
 import tenants  # noqa: E402
 import values  # noqa: E402
-from cluster import Cluster, Node, free_ports  # noqa: E402
+from cluster import CTL, Cluster, Node, free_ports  # noqa: E402
 from netns import private_address  # noqa: E402
 from server import Server, wait_until  # noqa: E402
 from warming import warm  # noqa: E402
@@ -81,6 +82,38 @@ def flushed_node_warns_before_it_joins():
         c.node(0).once(b"flush_all\r\n")
         c.node(0).ctl("join", seed)
         tap.ok(c.node(0).logs(FLUSHED), "a request to join", c.node(0).stderr())
+
+
+def join_on_a_terminal_can_be_cancelled():
+    """Without Ctrl-C it goes on, as a script expects."""
+    seed = "127.0.0.1:%d" % free_ports(1)[0]
+    with Cluster(1, "-v", join=None) as c:
+        node = c.node(0)
+        for cancels in True, False:
+            ours, theirs = os.openpty()
+            with open(ours) as terminal, subprocess.Popen(
+                    [CTL, "-s", "127.0.0.1:%d" % node.port, "join", seed], stderr=theirs,
+                    preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as tool:
+                os.close(theirs)
+                tap.ok("the two merge" in terminal.readline(), "it warns")
+                if cancels:
+                    tool.send_signal(signal.SIGINT)
+            tap.is_(tool.returncode != 0, cancels, "it fails only if cancelled")
+        node.logs("request to join")
+        tap.is_(node.stderr().count("request to join"), 1, "only one request has arrived")
+
+
+def reload_that_drops_the_cluster_key_warns():
+    """The node has a peer that still uses the key."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name in "0", "new":
+            subprocess.run([CTL, "keys", "new", f"{folder}/{name}"], check=True,
+                           capture_output=True)
+        shutil.copy(folder + "/0", folder + "/1")
+        with Cluster(2, cluster_keys=folder + "/%d") as c:
+            os.rename(folder + "/new", folder + "/0")
+            c.node(0).proc.send_signal(signal.SIGHUP)
+            tap.ok(c.node(0).logs("has dropped the key"), "the log says so", c.node(0).stderr())
 
 
 def skipped_flash_file_starts_empty():
@@ -195,6 +228,7 @@ def delayed_flush_of_a_tenant_applies_at_a_stop():
 
 if __name__ == "__main__":
     tap.run([seed_without_a_port, gateway_warns_of_its_clients, flushed_node_warns_before_it_joins,
+             join_on_a_terminal_can_be_cancelled, reload_that_drops_the_cluster_key_warns,
              skipped_flash_file_starts_empty, flash_without_a_data_directory_warns,
              copied_votes_are_ignored, warm_from_follows_the_target,
              warm_from_sees_the_nodes_behind_a_gateway,
