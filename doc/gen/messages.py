@@ -24,7 +24,7 @@ HEAD = """\
 # Messages
 
 For operators and developers: what a [log line](#log-lines) or [client error](#client-errors) of
-`magpied` means, and what to do. Rows are sorted by text; `*` stands for a variable part.
+`magpied` means, and what to do. Search the page for your text; `*` stands for a variable part.
 To start from a symptom, see [troubleshooting](troubleshooting.md). Made by `make docs`."""
 SECTIONS = {
     LOG: """
@@ -132,9 +132,12 @@ def main(top):
     print(HEAD)
     for section, head in SECTIONS.items():
         print(head)
+        groups = {}  # texts that differ in nothing else share a row
         for key in sorted((key for key in rows if key[0] == section), key=lambda k: k[1].lower()):
             note = [] if section == CAUSE else [", ".join(sorted(notes[key]))]
-            cells = "`%s`" % key[1], *note, *rows[key]
+            groups.setdefault((*note, *rows[key]), []).append("`%s`" % key[1])
+        for rest, texts in groups.items():
+            cells = "<br>".join(texts), *rest
             print("| %s |" % " | ".join(cell.replace("|", "\\|") for cell in cells))
 
 

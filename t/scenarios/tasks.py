@@ -58,7 +58,8 @@ def flash_is_added_node_by_node(home):
         fill(c, USERS)
         for index in range(3):
             config, file = "%s/%d.conf" % (home, index), "%s/%d.flash" % (home, index)
-            own = {"/etc/magpie/magpie.conf": config, "/var/cache/magpie/flash:100g": file + ":16m"}
+            own = {"/etc/magpie/magpie.conf": config, "/var/cache/magpie/flash:100g": file + ":16m",
+                   "/var/lib/magpie": "%s/%d.data" % (home, index)}
             before, after = pages.localized(session, own).split("$ systemctl restart magpied\n")
             pages.check(home, before, at(c.node(index)))
             c.leave(index)
