@@ -23,7 +23,8 @@ pages_commit(struct prefault *p, struct slab *s)
 {
     spin_lock(&s->lock);
     size_t used = (size_t)s->fresh << s->page_shift;
-    size_t limit = atomic_load(&s->limit), left = limit > used ? limit - used : 0;
+    size_t limit = atomic_load(&s->limit), taken = used + slab_overhead_bytes(s);
+    size_t left = limit > taken ? limit - taken : 0;
     /* The table may take a part of what is left. */
     bool is_due = s->gone == SLAB_NO_PAGE && s->arena.file < 0 &&
                   page_is_due(&p->pages, used, used + left / 2) &&

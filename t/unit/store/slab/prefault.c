@@ -32,3 +32,14 @@ Test(prefault, only_a_large_store_takes_memory_ahead_and_none_beyond_its_limit)
     cr_expect_leq(ahead_of(156 * MIB), 4 * MIB);
     engine_fini(&e);
 }
+
+/* With many small items, the hash table takes such a part of the limit. */
+Test(prefault, memory_outside_the_pages_counts_against_the_limit)
+{
+    struct store_config config = engine_config(160 * MIB);
+
+    engine_init(&e, &config);
+    e.store->slab.other_bytes += 24 * MIB;
+    cr_expect_leq(ahead_of(132 * MIB), 4 * MIB);
+    engine_fini(&e);
+}
