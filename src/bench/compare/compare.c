@@ -18,7 +18,7 @@
 
 struct server {
     struct server_process process;
-    uint64_t              empty_rss; /* bytes, right after startup; 0: unknown */
+    uint64_t              empty_data; /* bytes, right after startup; 0: unknown */
 };
 
 struct compare {
@@ -113,7 +113,7 @@ servers_start(struct compare *c)
         return false;
     }
     for (unsigned i = 0; i < c->suite->servers; i++) {
-        if (server_process_rss(c->servers[i].process.pid, &c->servers[i].empty_rss, &d)) {
+        if (server_process_data(c->servers[i].process.pid, &c->servers[i].empty_data, &d)) {
             fprintf(c->progress, "%c: memory is unknown: %s\n", 'A' + i, d.text);
         }
     }
@@ -126,14 +126,15 @@ servers_start(struct compare *c)
 static void
 server_read_memory(struct server *s, const struct connector_options *way, double *values)
 {
-    uint64_t rss, items;
+    uint64_t rss, data, items;
 
-    if (s->empty_rss == 0 || server_process_rss(s->process.pid, &rss, NULL)) {
+    if (s->empty_data == 0 || server_process_rss(s->process.pid, &rss, NULL) ||
+        server_process_data(s->process.pid, &data, NULL)) {
         return;
     }
     values[FIGURE_RESIDENT] = (double)rss / (1 << 20);
     if (way && item_count_items(way, s->process.place, &items) && items > 0) {
-        values[FIGURE_ITEM] = ((double)rss - (double)s->empty_rss) / (double)items;
+        values[FIGURE_ITEM] = ((double)data - (double)s->empty_data) / (double)items;
     }
 }
 

@@ -15,7 +15,7 @@ enum figure {
     FIGURE_P99,
     FIGURE_P999,
     FIGURE_HITS,      /* hit ratio, % */
-    FIGURE_ITEM,      /* RSS growth since startup, bytes per item */
+    FIGURE_ITEM,      /* growth of server_process_data() since startup, bytes per item */
     FIGURE_RESIDENT,  /* server RSS, MiB */
     FIGURE_CLIENT,    /* cores used by the load generator */
     FIGURES

@@ -338,26 +338,45 @@ server_process_cpu(pid_t pid, usec_t *ret, struct err_detail *d)
     return ERR_OK;
 }
 
-err_t
-server_process_rss(pid_t pid, uint64_t *ret, struct err_detail *d)
+/* Reads a line "FIELD: N kB" of a file in /proc/PID, as bytes. */
+static err_t
+proc_read_bytes(pid_t pid, const char *file, const char *field, uint64_t *ret, struct err_detail *d)
 {
     char path[64], line[256];
+    size_t len = strlen(field);
     unsigned long long kib;
     bool found = false;
     FILE *f;
 
-    snprintf(path, sizeof path, "/proc/%ld/smaps_rollup", (long)pid);
+    snprintf(path, sizeof path, "/proc/%ld/%s", (long)pid, file);
     f = fopen(path, "re");
     if (!f) {
         return err_set(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
     while (!found && fgets(line, sizeof line, f)) {
-        found = sscanf(line, "Rss: %llu kB", &kib) == 1;
+        found = strncmp(line, field, len) == 0 && sscanf(line + len, ": %llu kB", &kib) == 1;
     }
     fclose(f);
     if (!found) {
-        return err_set(d, ERR_CORRUPT, "%s: no Rss field", path);
+        return err_set(d, ERR_CORRUPT, "%s: no %s field", path, field);
     }
     *ret = (uint64_t)kib * 1024;
     return ERR_OK;
+}
+
+err_t
+server_process_rss(pid_t pid, uint64_t *ret, struct err_detail *d)
+{
+    return proc_read_bytes(pid, "smaps_rollup", "Rss", ret, d);
+}
+
+err_t
+server_process_data(pid_t pid, uint64_t *ret, struct err_detail *d)
+{
+    uint64_t anonymous = 0, shared = 0;
+    err_t e = proc_read_bytes(pid, "smaps_rollup", "Anonymous", &anonymous, d);
+
+    e = e ? e : proc_read_bytes(pid, "status", "RssShmem", &shared, d);
+    *ret = e ? 0 : anonymous + shared;
+    return e;
 }

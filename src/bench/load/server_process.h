@@ -57,3 +57,5 @@ void server_process_print_said(const struct server_process *p, const char *prefi
 MUST_CHECK err_t server_process_cpu(pid_t pid, usec_t *ret, struct err_detail *d);
 /* Reads the exact RSS in bytes. /proc/PID/status would lag by some pages per core. */
 MUST_CHECK err_t server_process_rss(pid_t pid, uint64_t *ret, struct err_detail *d);
+/* The same without the pages of files on disks, which the kernel may drop at any time. */
+MUST_CHECK err_t server_process_data(pid_t pid, uint64_t *ret, struct err_detail *d);

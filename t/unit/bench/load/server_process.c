@@ -5,6 +5,7 @@
 #include <criterion/new/assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -39,6 +40,21 @@ Test(server_process, memory_grows_as_it_is_used)
     cr_expect(ge(u64, after - before, size - 65536));
     cr_expect(le(u64, after - before, size + (2 << 20)));
     free(block);
+}
+
+Test(server_process, data_includes_shared_memory_but_no_code)
+{
+    static const size_t size = 16 << 20;
+    const int writable = PROT_READ | PROT_WRITE;
+    uint64_t before, after, rss;
+
+    cr_assert(zero(int, (int)server_process_data(getpid(), &before, NULL)));
+    memset(mmap(NULL, size, writable, MAP_ANONYMOUS | MAP_PRIVATE, -1, 0), 1, size);
+    memset(mmap(NULL, size, writable, MAP_ANONYMOUS | MAP_SHARED, -1, 0), 1, size);
+    cr_assert(zero(int, (int)server_process_rss(getpid(), &rss, NULL)));
+    cr_assert(zero(int, (int)server_process_data(getpid(), &after, NULL)));
+    cr_expect(ge(u64, after - before, size * 3 / 2));
+    cr_expect(lt(u64, after, rss), "the code of libc is resident too");
 }
 
 /* A process that is gone has neither, and the complaint says which process that was. */
