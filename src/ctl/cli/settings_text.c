@@ -50,21 +50,17 @@ settings_text_print_change(struct slice cluster, const char *label)
     }
 }
 
-void
-settings_text_warn(struct slice cluster)
+struct slice
+settings_text_find_asking(struct slice cluster)
 {
     struct listed_member m;
 
     while (member_list_next(&cluster, &m)) {
         if (is_said(member_list_value(&m, "asks"))) {
-            fflush(stdout);
-            fprintf(stderr,
-                    "magpiectl: warning: %.*s asks for a value that is not in force; see "
-                    "\"magpiectl status\"\n",
-                    (int)m.name.len, m.name.ptr);
-            return;
+            return m.name;
         }
     }
+    return SLICE("");
 }
 
 void

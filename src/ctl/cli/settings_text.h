@@ -12,8 +12,8 @@
 void settings_text_print(struct slice cluster, const char *label);
 /* Prints only the line for a change. */
 void settings_text_print_change(struct slice cluster, const char *label);
-/* Warns on stderr if a node asks for another value. */
-void settings_text_warn(struct slice cluster);
+/* Returns the name of the first node that asks for another value; empty if there is none. */
+struct slice settings_text_find_asking(struct slice cluster);
 /* Prints the server's advice as a line of "status", if it has any. */
 void settings_text_print_advice(struct slice cluster);
 /* Adds all that as the member "cluster_settings". */

@@ -4,7 +4,7 @@
  * The servers decide (node/stats/sync_verdict.h). This file asks them all, because each knows of
  * the others only after a delay, and it puts their reasons into words.
  *
- * Tested in t/system/ctl.py and t/cluster/operators.py.
+ * Tested in t/system/ctl.py, t/cluster/operators.py and t/cluster/setup_check.py.
  */
 #include "base/num.h"
 #include "ctl/cli/copies_text.h"
@@ -353,19 +353,52 @@ round_print_in_sync(const struct round *r)
     putchar('\n');
 }
 
-/* The exit status stays 0: the replicas are in sync, and a restart may be what mends the disk. */
+/* Adds a warning to the JSON member "warnings", which the first one opens. Without j, prints it. */
 static void
-round_warn_of_disks(const struct round *r)
+warning_say(struct json *j, size_t *count, const char *text)
 {
+    if (!j) {
+        fflush(stdout);
+        fprintf(stderr, "magpiectl: warning: %s\n", text);
+        return;
+    }
+    if ((*count)++ == 0) {
+        json_open(j, "warnings", '[');
+    }
+    json_put_text(j, NULL, text);
+}
+
+/* Warns of what is wrong although the replicas are in sync; j may be NULL. The exit status stays 0,
+ * because a restart may be the cure. */
+static void
+round_warn(const struct round *r, struct json *j)
+{
+    struct slice asking = settings_text_find_asking(r->poll.cluster);
+    char text[MEMBER_POLL_NAME_MAX + 100];
+    size_t count = 0;
+
+    if (asking.len > 0) {
+        snprintf(text, sizeof text,
+                 "%.*s asks for a value that is not in force; see \"magpiectl status\"",
+                 (int)asking.len, asking.ptr);
+        warning_say(j, &count, text);
+    }
     for (const struct member_reply *m = r->poll.reply; m < r->poll.reply + r->poll.count; m++) {
         struct slice state = stat_rows_find(stat_query_of(&m->second), "state");
 
         if (slice_is(state, "failed") || slice_is(state, "behind")) {
-            fprintf(stderr,
-                    "magpiectl: warning: the data directory of %s is outdated; a restart keeps "
-                    "only the keys that other nodes have\n",
-                    m->name);
+            snprintf(text, sizeof text,
+                     "the data directory of %s is outdated; a restart keeps only the keys that "
+                     "other nodes have",
+                     m->name);
+            warning_say(j, &count, text);
         }
+    }
+    if (says(r->poll.cluster, "quorum", "refused")) {
+        warning_say(j, &count, "quorum keys are refused; see \"magpiectl status\"");
+    }
+    if (count > 0) {
+        json_close(j, ']');
     }
 }
 
@@ -394,6 +427,9 @@ round_say(const struct round *r, bool all, struct err_detail *d)
     stat_json_put(&s.json, "partial_copies", partial_copies_of(r, all));
     stat_json_put(&s.json, "surviving_hits", stat_rows_find(r->poll.cluster, "surviving_hits"));
     text_table_json(&s.json, "problems", &t);
+    if (all) {
+        round_warn(r, &s.json);
+    }
     e = output_end(&s, d);
     text_table_free(&t);
     return e;
@@ -426,12 +462,7 @@ cmd_sync_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
     } else if (!e && all) {
         round_print_in_sync(&r);
         settings_text_print_change(r.poll.cluster, "");
-        settings_text_warn(r.poll.cluster);
-        round_warn_of_disks(&r);
-        if (says(r.poll.cluster, "quorum", "refused")) {
-            fputs("magpiectl: warning: quorum keys are refused; see \"magpiectl status\"\n",
-                  stderr);
-        }
+        round_warn(&r, NULL);
     } else if (!e) {
         struct slice rest = stat_query_of(&r.report), name, client, problem;
 
