@@ -104,16 +104,20 @@ def join_on_a_terminal_can_be_cancelled():
 
 
 def reload_that_drops_the_cluster_key_warns():
-    """The node has a peer that still uses the key."""
+    """A gateway and a node warn while a peer still uses the key."""
     with tempfile.TemporaryDirectory() as folder:
-        for name in "0", "new":
+        for name in "old", "new":
             subprocess.run([CTL, "keys", "new", f"{folder}/{name}"], check=True,
                            capture_output=True)
-        shutil.copy(folder + "/0", folder + "/1")
-        with Cluster(2, cluster_keys=folder + "/%d") as c:
-            os.rename(folder + "/new", folder + "/0")
-            c.node(0).proc.send_signal(signal.SIGHUP)
-            tap.ok(c.node(0).logs("has dropped the key"), "the log says so", c.node(0).stderr())
+        for name in "0", "1", "gateway":
+            shutil.copy(f"{folder}/old", f"{folder}/{name}")
+        with Cluster(2, cluster_keys=folder + "/%d") as c, \
+                c.gateway(f"--cluster-keys={folder}/gateway") as gateway:
+            stores(gateway)
+            for name, server in ("gateway", gateway), ("0", c.node(0)):
+                os.rename(shutil.copy(f"{folder}/new", f"{folder}/next"), f"{folder}/{name}")
+                server.proc.send_signal(signal.SIGHUP)
+                tap.ok(server.logs("has dropped the key"), f"{name} logs it", server.stderr())
 
 
 def skipped_flash_file_starts_empty():

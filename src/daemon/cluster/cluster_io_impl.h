@@ -78,6 +78,8 @@ void cluster_io_keys_obey(struct cluster_io *g);
 
 /* Publishes the key IDs to the workers. */
 void cluster_io_keys_show(struct node *n, const struct keyring *ring);
+/* Warns if a reloaded ring lacks the key in use.  For a process that is in contact with nodes. */
+void cluster_io_keys_warn_if_dropped(const struct node *n, const struct keyring *ring);
 
 /* cluster_io_tcp.c.  Describes a failed connection.  Except for plain I/O errors, the text follows
  * "it". */

@@ -110,6 +110,16 @@ cluster_io_keys_obey(struct cluster_io *g)
 }
 
 void
+cluster_io_keys_warn_if_dropped(const struct node *n, const struct keyring *ring)
+{
+    if (!keyring_find(ring, atomic_load_explicit(&n->keys.id[0], memory_order_relaxed))) {
+        log_line(LOG_LEVEL_WARNING,
+                 "cluster_keys: the reload has dropped the key that the other nodes use; "
+                 "reload all nodes and gateways with this file now");
+    }
+}
+
+void
 cluster_io_keys_reload(struct cluster_io *g)
 {
     struct keyring_file *keys =
@@ -118,12 +128,8 @@ cluster_io_keys_reload(struct cluster_io *g)
     struct keyring ring;
 
     if (keys != NULL && keyring_file_reload(keys, &ring)) {
-        uint64_t in_use = atomic_load_explicit(&g->config.node->keys.id[0], memory_order_relaxed);
-
-        if (!keyring_find(&ring, in_use) && membership_alive(g->membership) > 1) {
-            log_line(LOG_LEVEL_WARNING,
-                     "cluster_keys: the reload has dropped the key that the other nodes use; "
-                     "reload all nodes and gateways with this file now");
+        if (membership_alive(g->membership) > 1) {
+            cluster_io_keys_warn_if_dropped(g->config.node, &ring);
         }
         membership_keys(g->membership, &ring, g->config.loop->now, &out);
         cluster_io_apply(g, &out);

@@ -519,6 +519,9 @@ gateway_io_keys_reload(struct gateway_io *g)
     struct keyring ring;
 
     if (file != NULL && keyring_file_reload(file, &ring)) {
+        if (atomic_load(&g->config.node->inbox.problem) == RPL_OK) {
+            cluster_io_keys_warn_if_dropped(g->config.node, &ring);
+        }
         gateway_on_keys(g->core, &ring, g->config.loop->now, &out);
         apply(g, &out);
         secret_wipe(&ring, sizeof ring);
