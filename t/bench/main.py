@@ -127,7 +127,7 @@ COMPARISONS = {
     "conditional": Comparison([conditional.tables], ["conditional"], alone, rounds=1, seconds=0),
     "pools": Comparison([pools_near.cost_tables, pools_near.near_tables, pools_near.hot_tables],
                         ["pools cost", "pools near", "pools hot"], rounds=5, seconds=2),
-    "start": Comparison([start.tables], ["start"], alone, rounds=1, seconds=0),
+    "start": Comparison([start.tables], ["start"], alone, rounds=5, seconds=0),
     "scale": Comparison([scale.tables], ["scale"], rounds=1, seconds=0),
     "large": Comparison([scale_large.tables], ["large"], alone, rounds=1, seconds=0),
     "tls": Comparison([tls.tables], ["tls"], rounds=7),

@@ -7,6 +7,7 @@ from their start until `magpiectl sync-status` succeeds.
 from __future__ import annotations
 
 import os
+import statistics
 import subprocess
 import tempfile
 import time
@@ -44,8 +45,8 @@ def cpu_seconds(pid: int) -> float:
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def measure(program: str, nodes: int, folder: str) -> list[object]:
-    """Returns a row of the table.  The nodes log into the folder."""
+def measure(program: str, nodes: int, folder: str) -> tuple[float, float]:
+    """Returns the seconds and the CPU seconds of one start.  The nodes log into the folder."""
     clients, peers = free_ports(nodes), free_ports(nodes)
     common = ["sh", "-c", 'read -r _; exec "$@"', "sh",  # waits until the gate is closed
               program, "-l", "127.0.0.1", "-m", "8", "-t", "1", "--http=no",
@@ -70,15 +71,27 @@ def measure(program: str, nodes: int, folder: str) -> list[object]:
             one.kill()
         for one in running:
             one.wait()
-    return [nodes, "%.1f" % took if took < LIMIT else "over %d" % LIMIT, "%.1f" % cpu]
+    return took, cpu
+
+
+def cell(values: list[float], limit: float = float("inf")) -> str:
+    """Returns the median and the range.  A start was given up at the limit."""
+    return "%s (%s to %s)" % tuple(
+        "%.1f" % value if value < limit else "over %d" % limit
+        for value in (statistics.median_high(values), min(values), max(values)))
 
 
 def tables(settings: harness.Settings) -> page.Tables:
     """The table of starts."""
     rows = []
     for nodes in SIZES[:1] if settings.is_short else SIZES:
-        for _ in range(settings.rounds if settings.only in "%d nodes" % nodes else 0):
+        if settings.only not in "%d nodes" % nodes:
+            continue
+        starts = []
+        for _ in range(settings.rounds):
             with tempfile.TemporaryDirectory(prefix="magpie-bench-") as folder:
-                rows.append(measure(settings.ours, nodes, folder))
-            harness.progress(page.row(rows[-1]))
+                starts.append(measure(settings.ours, nodes, folder))
+        rows.append([nodes, cell([took for took, _ in starts], LIMIT),
+                     cell([cpu for _, cpu in starts])])
+        harness.progress(page.row(rows[-1]))
     return {"start": page.table(["nodes", "in sync after, s", "CPU of all nodes, s"], rows)}
