@@ -85,9 +85,9 @@ def failed_disk_of_another_node_is_named(home):
         findings = json.loads(succeed(node, "status", "--json"))["findings"]
         tap.ok(("warning", "n1") in [(one["kind"], one["text"][:2]) for one in findings],
                "JSON has it too", findings)
-        tap.ok(poll(lambda: "n1 is outdated" in str(
-            json.loads(node.ctl("sync-status", "--json")[1]).get("warnings"))),
-            "and so has that of sync-status")
+        report = json.loads(succeed(node, "sync-status", "--json", "--wait", "60"))
+        tap.is_([text.partition(";")[0] for text in report.get("warnings", [])],
+                ["the data directory of n1 is outdated"], "sync-status --json lists the warning")
         resource.prlimit(pid, resource.RLIMIT_FSIZE, limit)
         is_silent(node, "a snapshot ends the warning")
         tap.ok("outdated" not in node.ctl("sync-status")[1], "also that of sync-status")

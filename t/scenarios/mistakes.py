@@ -113,7 +113,7 @@ def reload_that_drops_the_cluster_key_warns():
             shutil.copy(f"{folder}/old", f"{folder}/{name}")
         with Cluster(2, cluster_keys=folder + "/%d") as c, \
                 c.gateway(f"--cluster-keys={folder}/gateway") as gateway:
-            stores(gateway)
+            tap.ok(stores(gateway), "the gateway has the cluster's key")
             for name, server in ("gateway", gateway), ("0", c.node(0)):
                 os.rename(shutil.copy(f"{folder}/new", f"{folder}/next"), f"{folder}/{name}")
                 server.proc.send_signal(signal.SIGHUP)

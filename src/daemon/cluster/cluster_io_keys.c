@@ -114,8 +114,8 @@ cluster_io_keys_warn_if_dropped(const struct node *n, const struct keyring *ring
 {
     if (!keyring_find(ring, atomic_load_explicit(&n->keys.id[0], memory_order_relaxed))) {
         log_line(LOG_LEVEL_WARNING,
-                 "cluster_keys: the reload has dropped the key that the other nodes use; "
-                 "reload all nodes and gateways with this file now");
+                 "cluster_keys: the reload has dropped the key in use; "
+                 "reload any remaining nodes and gateways with this file now");
     }
 }
 
