@@ -279,6 +279,7 @@ tls_judge(struct tls *t, int result, int error)
         errno = EAGAIN;
         return -1;
     case SSL_ERROR_ZERO_RETURN:
+        t->starved = true; /* OpenSSL may go on reporting bytes that it will never return */
         return 0;
     case SSL_ERROR_SYSCALL:
         t->failed = true;
@@ -426,7 +427,7 @@ tls_send(struct tls *t, struct iovec *iov, int count)
 bool
 tls_has_more(const struct tls *t)
 {
-    return t->behind || (!t->starved && SSL_has_pending(t->ssl) == 1);
+    return t->behind || (!t->starved && !t->failed && SSL_has_pending(t->ssl) == 1);
 }
 
 uint64_t

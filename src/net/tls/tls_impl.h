@@ -24,7 +24,7 @@ struct tls {
     int           fd;
     bool          up;      /* the handshake is complete */
     bool          failed;  /* or closed: nothing more may be sent */
-    bool          starved; /* OpenSSL needs more input from the socket */
+    bool          starved; /* OpenSSL needs more input from the socket, or has read the end */
     bool          behind;  /* EOF or an error followed the last data and is not yet reported */
     unsigned long error;
     bool          closed;  /* socket reads are suspended; only buffered input is used */

@@ -169,6 +169,20 @@ Test(tls_untrusted, close_notify_after_data_is_detected)
     stranger_goes();
 }
 
+/* Otherwise the event loop would spin on bytes that no read returns. */
+Test(tls_untrusted, bytes_after_close_notify_are_not_pending)
+{
+    char got[16];
+
+    stranger_comes(TLS1_3_VERSION);
+    (void)SSL_shutdown(stranger);
+    cr_assert(eq(int, BIO_write(said, "more", 4), 4));
+    (void)stranger_sends();
+    cr_expect(zero(long, channel_recv(&called, got, sizeof got)));
+    cr_expect(zero(int, channel_has_more(&called)));
+    stranger_goes();
+}
+
 /* A client that half-closes without close_notify still gets its replies, as without TLS. */
 Test(tls_untrusted, half_closed_peer_gets_its_replies)
 {
