@@ -14,9 +14,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* A system default of P-384 would cost each side 3 ms per handshake instead of 0.2 ms. */
-#define GROUPS "X25519:P-256:P-384"
-
 /* One for each side of a connection. */
 struct contexts {
     struct tls_context *call, *answer;
@@ -90,7 +87,7 @@ static err_t
 contexts_make(const struct peer_auth *t, bool has_keys, struct contexts *ret, struct err_detail *d)
 {
     const struct settings_cluster *s = t->settings;
-    struct tls_config config = { .only_13 = true, .groups = GROUPS };
+    struct tls_config config = { .only_13 = true, .fast_groups = true };
     struct contexts c = { NULL, NULL };
     err_t e;
 

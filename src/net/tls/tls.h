@@ -46,7 +46,7 @@ struct tls_config {
     enum tls_verify verify;
     const char     *name;       /* DNS name or address that the peer's certificate must match */
     const char     *ciphers;    /* of TLS 1.2 */
-    const char     *groups;     /* key exchange groups by preference; NULL: system default */
+    bool            fast_groups; /* prefers a cheap key exchange to the system's default */
     bool            only_13;
     bool            caches;     /* caches sessions for resumption without tickets */
     bool            by_kernel;  /* uses kTLS for sending where possible */

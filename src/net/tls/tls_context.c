@@ -206,6 +206,17 @@ on_secret(const SSL *ssl, const char *line)
     t->records = 0;
 }
 
+/* A system default of P-384 would cost each side 3 ms per handshake instead of 0.2 ms.  OpenSSL
+ * refuses a list with a group that it lacks, such as X25519 in FIPS mode. */
+static void
+context_prefer_fast_groups(SSL_CTX *ssl)
+{
+    if (SSL_CTX_set1_groups_list(ssl, tls_lent("X25519:P-256:P-384")) != 1) {
+        (void)SSL_CTX_set1_groups_list(ssl, tls_lent("P-256:P-384")); /* or the default stays */
+        ERR_clear_error();
+    }
+}
+
 static err_t
 context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d)
 {
@@ -230,8 +241,8 @@ context_tune(SSL_CTX *ssl, const struct tls_config *config, struct err_detail *d
     SSL_CTX_set_session_cache_mode(ssl, config->serves && config->caches ? SSL_SESS_CACHE_SERVER
                                                                          : SSL_SESS_CACHE_OFF);
     SSL_CTX_sess_set_cache_size(ssl, SESSIONS_MAX);
-    if (config->groups != NULL && SSL_CTX_set1_groups_list(ssl, tls_lent(config->groups)) != 1) {
-        return context_complain(d, ERR_INVALID, "groups", config->groups);
+    if (config->fast_groups) {
+        context_prefer_fast_groups(ssl);
     }
     if (config->ciphers != NULL && SSL_CTX_set_cipher_list(ssl, config->ciphers) != 1) {
         return context_complain(d, ERR_INVALID, "ciphers", config->ciphers);
