@@ -76,11 +76,12 @@ buffer_take(struct unfoldings *all, size_t bytes)
 {
     unsigned id = freelist_class(bytes, CLASS_MIN, UNFOLDING_CLASSES);
     size_t cap = id < UNFOLDING_CLASSES ? (size_t)CLASS_MIN << id : bytes;
+    struct freelist *spare = id < UNFOLDING_CLASSES ? &all->spare[id] : NULL;
     struct unfolding *u = NULL;
 
     spin_lock(&all->lock);
-    if (id < UNFOLDING_CLASSES && all->spare[id].first != NULL) {
-        u = freelist_pop(&all->spare[id]);
+    if (spare != NULL && spare->first != NULL) {
+        u = freelist_pop(spare);
         all->spare_bytes -= cap;
     }
     spin_unlock(&all->lock);
