@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 size_t
@@ -158,6 +159,15 @@ vm_take_file(int fd, size_t at, size_t bytes)
         e = posix_fallocate(fd, (off_t)at, (off_t)bytes);
     } while (e == EINTR);
     return e == 0;
+}
+
+uint64_t
+vm_file_room(int fd)
+{
+    struct statvfs fs;
+
+    return fstatvfs(fd, &fs) < 0 || fs.f_blocks == 0 ? UINT64_MAX
+                                                     : (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
 void

@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 size_t vm_page_size(void);
 
@@ -39,6 +40,8 @@ void *vm_reserve_file(int fd, size_t bytes);
  * out of space.
  */
 MUST_CHECK bool vm_take_file(int fd, size_t at, size_t bytes);
+/* Returns the free bytes of the file's file system, or UINT64_MAX if it states no size. */
+uint64_t vm_file_room(int fd);
 /* Punches a hole, if the file system supports it. */
 void vm_discard_file(int fd, size_t at, size_t bytes);
 /* Truncates the file to 0 bytes.  Any further access needs vm_take_file() first. */

@@ -1,6 +1,7 @@
 #include "daemon/memfile.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "daemon/memfile_room.h"
 #include "daemon/memfile_tail.h"
 #include "daemon/os/store_team.h"
 #include "node/node_setup.h"
@@ -91,7 +92,10 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
             absence_log(m, strerror(error));
             return ERR_OK;
         }
-        return err_set(d, ERR_IO, "memory file %s (-e): %s", m->path, strerror(error));
+        return err_set(d, ERR_IO, "memory file %s (-e): %s%s", m->path, strerror(error),
+                       error == EACCES || error == EROFS || error == ENOENT
+                           ? "; use a folder that the service may write, such as /dev/shm"
+                           : "");
     }
     m->is_open = true;
     e = file_claim(m, d);
@@ -99,6 +103,11 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
         return e;
     }
     metadata_discard(m);
+    if (!memfile_room_reserve(m->fd, s, &facts->file_reserve)) {
+        absence_log(m, "not enough disk space");
+        memfile_abandon(m, facts);
+        return ERR_OK;
+    }
     m->in_cluster = in_cluster;
     facts->in_file = true;
     facts->memory_file = m->fd;

@@ -246,6 +246,9 @@ server_new_node(struct server *srv, struct err_detail *d)
         }
         e = srv->node != NULL ? ERR_OK : ERR_NOMEM;
     }
+    if (!e && srv->memfile.path[0] != '\0') {
+        memfile_room_watch(&srv->memfile_room, srv->node, &srv->loop);
+    }
     server_events_watch_signals(srv);
     pthread_sigmask(SIG_UNBLOCK, &ours, NULL);
     return e;

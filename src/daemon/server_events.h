@@ -14,6 +14,7 @@
 #include "daemon/config_relay.h"
 #include "daemon/flash/flash_thread.h"
 #include "daemon/memfile.h"
+#include "daemon/memfile_room.h"
 #include "daemon/os/startup.h"
 #include "daemon/pause_watch.h"
 #include "daemon/persist/persist.h"
@@ -42,6 +43,7 @@ struct server {
     struct startup         startup;
     struct loop            loop;
     struct memfile         memfile;
+    struct memfile_room    memfile_room;
     struct buf             ring;   /* for a memory or flash file; empty: it is not saved */
     struct node           *node;
     struct client_certs   *certs;  /* NULL: clients speak no TLS */

@@ -199,6 +199,7 @@ node_store_config(const struct settings *s, const struct process_info *facts, us
         .start = now,
         .in_file = facts->in_file,
         .file = facts->memory_file,
+        .file_reserve = facts->file_reserve,
         .saves_removals = !node_is_alone(s),
     };
 }

@@ -95,6 +95,7 @@ struct store_config {
     usec_t start;            /* time of day now */
     bool in_file; /* items are in a memory file: see store_restart() */
     int file;     /* its read-write descriptor; must outlive the store */
+    size_t file_reserve; /* bytes of its file system that only store_save() may take */
     bool saves_removals; /* the caller saves them itself, so the file's floors do not apply */
 };
 

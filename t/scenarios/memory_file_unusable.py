@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """-e FILE: a node runs although it may not write the file, or the file system is full."""
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -9,9 +10,34 @@ import sys
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+import bulk  # noqa: E402
 import tap  # noqa: E402
+from cluster import CTL, Cluster  # noqa: E402
 from memory_files import BIG, Place  # noqa: E402
-from server import program_exists  # noqa: E402
+from server import program_exists, wait_until  # noqa: E402
+
+
+def status_warns(s):
+    return b"the memory file cannot hold" in subprocess.run(
+        [CTL, "-s", "127.0.0.1:%d" % s.port, "status"], capture_output=True, check=False).stdout
+
+
+@contextlib.contextmanager
+def tmpfs(size):
+    with Place() as place:
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=" + size, "none", place.dir], check=True)
+        try:
+            yield place
+        finally:
+            subprocess.run(["umount", place.dir], check=True)
+
+
+def overfill(s):
+    """Writes 80 MB.  Returns the value."""
+    value = os.urandom(10000)
+    with s.conn() as c:
+        bulk.put_many(c, ((b"key-%d" % i, value) for i in range(8000)))
+    return value
 
 
 def files_of_another_user():
@@ -28,6 +54,7 @@ def files_of_another_user():
             os.chmod(path, 0o444)
         with place.server("-P", pid_file, under=under) as s, s.conn() as c:
             tap.ok(s.logs("Permission denied; the cache starts empty"), "the log names the file")
+            tap.ok(status_warns(s), "status warns")
             tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without it")
             with open(pid_file, encoding="ascii") as f:
                 tap.is_(f.read(), "%d\n" % s.pid, "the pid file is replaced")
@@ -37,32 +64,71 @@ def files_of_another_user():
 def full_file_system():
     """A tmpfs smaller than -m: the cache is as large as that, and nothing crashes."""
     value = os.urandom(10000)  # it does not compress
-    with Place() as place:
-        if os.geteuid() != 0 or subprocess.run(
-                ["mount", "-t", "tmpfs", "-o", "size=20m", "none", place.dir],
-                stderr=subprocess.DEVNULL, check=False).returncode != 0:
-            tap.skip("a tmpfs that is full", "cannot mount one")
-            return
-        try:
-            with place.server("-m", "64") as s, s.conn() as c:
-                answers = {c.set(b"key-%d" % i, value) for i in range(5000)}
-                tap.is_(answers, {b"STORED\r\n"}, "a tmpfs that is full: the oldest make room")
-                tap.is_(c.get(b"key-4999"), value, "and the newest is there")
-                kept = int(c.stats()["curr_items"])
-                tap.ok(kept < (20 << 20) // 10000 and int(c.stats()["evictions"]) == 5000 - kept,
-                       "and the others were evicted")
-            with place.server("-m", "64") as s, s.conn() as c:
-                tap.is_(c.get(b"key-4999"), value, "also after a restart")
-            os.unlink(place.file)
-            with open(place.dir + "/ballast", "wb", buffering=0) as f:
-                f.write(bytes(30 << 20))  # as far as it goes
-            with place.server() as s, s.conn() as c:
-                tap.ok(s.logs("not enough disk space; the cache starts empty"), "no room at all")
-                tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without the file")
-        finally:
-            subprocess.run(["umount", place.dir], check=True)
+    with tmpfs("20m") as place:
+        with place.server("-m", "64") as s, s.conn() as c:
+            answers = {c.set(b"key-%d" % i, value) for i in range(5000)}
+            tap.is_(answers, {b"STORED\r\n"}, "a tmpfs that is full: the oldest make room")
+            tap.is_(c.get(b"key-4999"), value, "and the newest is there")
+            kept = int(c.stats()["curr_items"])
+            tap.ok(kept < (20 << 20) // 10000 and int(c.stats()["evictions"]) == 5000 - kept,
+                   "and the others were evicted")
+        with place.server("-m", "64") as s, s.conn() as c:
+            tap.is_(c.get(b"key-4999"), value, "also after a restart")
+        os.unlink(place.file)
+        with open(place.dir + "/ballast", "wb", buffering=0) as f:
+            f.write(bytes(30 << 20))  # as far as it goes
+        with place.server() as s, s.conn() as c:
+            tap.ok(s.logs("not enough disk space; the cache starts empty"), "no room at all")
+            tap.is_(c.set(b"big", BIG), b"STORED\r\n", "the node runs without the file")
+
+
+def run_is_never_filled():
+    """systemd fails if /run is full.  Here, the node sees the tmpfs under that name too."""
+    for options in (), ("-L",):
+        with tmpfs("64m") as place:
+            under = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /run && exec "$@"',
+                     place.dir)
+            with place.server("-m", "60", *options, under=under) as s:
+                tap.ok(s.logs("room for 64 MiB, but memory_limit (-m) needs 112"), "the start warns")
+                value = overfill(s)
+            tap.ok(shutil.disk_usage(place.dir).free >= 48 << 20, "48 MiB stay free")
+            with place.server("-m", "60", *options, under=under) as s, s.conn() as c:
+                tap.is_(c.get(b"key-7999"), value, "the items return")
+
+
+def status_follows_the_room():
+    """A file that has filled its file system, as those of 0.4.0 can, still opens whole."""
+    with tmpfs("24m") as place:
+        with place.server("-m", "16") as s:
+            overfill(s)
+            tap.ok(not status_warns(s) and "has room" not in s.stderr(), "a file that fits")
+        with open(place.dir + "/ballast", "wb", buffering=0) as f:
+            f.write(bytes(24 << 20))  # as far as it goes
+        with place.server("-m", "16") as s, s.conn() as c:
+            tap.ok(int(c.stats()["curr_items"]) > 1400, "the items return without any free room")
+            tap.ok(status_warns(s), "status warns")
+            os.unlink(place.dir + "/ballast")
+            tap.ok(wait_until(lambda: not status_warns(s)), "until there is room")
+
+
+def cluster_node_can_save_a_file_that_lacks_room():
+    """Its stop appends the notes on removed keys, and the ring."""
+    with tmpfs("20m") as place, Cluster(1, "-m", "32", "-v") as cluster:
+        cluster.add(memory_file=place.file)
+        cluster.agree()
+        cluster.serves()
+        overfill(cluster.node(0))
+        cluster.rest()
+        cluster.leave(1)
+        node = cluster.start(1, memory_file=place.file)
+        tap.ok(" items restored" in node.stderr(), "the items return", node.stderr())
 
 
 if __name__ == "__main__":
     program_exists()
-    tap.run((files_of_another_user, full_file_system))
+    tap.guarded(files_of_another_user)
+    if subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode:
+        tap.skip("a tmpfs that is full", "cannot mount one")
+        tap.done()
+    tap.run((full_file_system, run_is_never_filled, status_follows_the_room,
+             cluster_node_can_save_a_file_that_lacks_room))

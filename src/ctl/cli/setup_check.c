@@ -138,6 +138,12 @@ has_outdated_disk(const struct member_reply *r)
     return slice_is(value_of(r, "disk_behind"), "1") && !has_failed_disk(r);
 }
 
+static bool
+has_short_memory_file(const struct member_reply *r)
+{
+    return stat_query_number(stat_query_of(&r->first), "memory_file_missing_bytes") > 0;
+}
+
 /* Reports one finding for all members that match. */
 static void
 members_check(struct json *j, const struct member_poll *p,
@@ -396,6 +402,8 @@ setup_check_run(struct member_poll *poll, struct json *j)
         members_check(j, poll, has_outdated_disk, "warning",
                       "the data directory is outdated until the next snapshot; a restart before "
                       "that starts empty");
+        members_check(j, poll, has_short_memory_file, "warning",
+                      "the memory file cannot hold a full cache; the log there says why");
         members_check(j, poll, has_unloaded_file, "warning",
                       "a changed file is not in effect; the log there names it, and says why");
         if (stat_query_number(poll->cluster, "members") > 1) {

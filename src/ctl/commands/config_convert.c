@@ -36,7 +36,7 @@ static const struct {
     [SETTING_slab_chunk_max] = { false, NO_COMPRESSION },
     [SETTING_slab_sizes] = { false, NO_COMPRESSION },
     [SETTING_unix_socket] = { false, "the service can create sockets in /run/magpie" },
-    [SETTING_memory_file] = { false, "must be writable by the service" },
+    [SETTING_memory_file] = { false, "remove memcached's file; user magpie must create its own" },
     [SETTING_flash_path] = { false, "must be writable by the service, as /var/cache/magpie is" },
     [SETTING_ext_low_ttl] = { true, NO_TUNING },
     [SETTING_ext_recache_rate] = { true, NO_TUNING },

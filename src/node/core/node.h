@@ -66,6 +66,7 @@ struct process_info {
     bool        in_file;          /* items are in a memory file: see store_restart() */
     bool        is_warm;          /* that file had items at the start */
     int         memory_file;      /* its descriptor; must stay open */
+    size_t      file_reserve;     /* bytes of its file system that the items leave free */
     /* CPU used so far; called by "stats".  May be NULL. */
     void (*cpu)(usec_t *ret_user, usec_t *ret_system);
     /* clock_now() and clock_step(), for leases.  NULL: the time of the loop iteration, and 0. */

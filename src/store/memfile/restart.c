@@ -250,6 +250,7 @@ store_restart(struct store *s, uint64_t file_bytes, struct store_loader loader,
     if (!e && ret->warm) {
         e = take_up(s, format, trailer_of(s, file_bytes), loader, ret, d);
     }
+    a->kept_free = s->config.file_reserve; /* only now: saved items return even without it */
     return !e && s->config.preallocate ? slab_preallocate(&s->slab, s->config.is_stopping, d) : e;
 }
 
@@ -290,6 +291,7 @@ store_save(struct store *s, struct err_detail *d)
     assert(s->config.in_file && k->sum == 0);
     keep_fill(s, k);
     size_t more = sizeof s->age.table + dictionary_saved_bytes(s);
+    s->slab.arena.kept_free = 0;
     arena_hope(&s->slab.arena);
     if (arena_commit(&s->slab.arena, bytes + more)) { /* or only the plain items return */
         memcpy(s->slab.arena.base + bytes, &s->age.table, sizeof s->age.table);

@@ -41,10 +41,17 @@ arena_fini(struct arena *a)
     a->base = NULL;
 }
 
+static bool
+file_take(const struct arena *a, size_t at, size_t bytes)
+{
+    return (a->kept_free == 0 || vm_file_room(a->file) >= (uint64_t)a->kept_free + bytes) &&
+           vm_take_file(a->file, at, bytes);
+}
+
 bool
 arena_regain(struct arena *a, size_t at, size_t bytes)
 {
-    if (a->file >= 0 && !arena_is_short(a) && !vm_take_file(a->file, at, bytes)) {
+    if (a->file >= 0 && !arena_is_short(a) && !file_take(a, at, bytes)) {
         atomic_store_explicit(&a->is_short, true, memory_order_relaxed);
     }
     return !arena_is_short(a);

@@ -15,6 +15,7 @@ struct arena {
     size_t reserved;  /* bytes */
     size_t committed; /* bytes from the start that are writable */
     int file;         /* -1: anonymous memory */
+    size_t kept_free; /* bytes of the file system that the file does not grow into */
     _Atomic bool is_short;
     _Atomic bool small_pages; /* huge pages are off */
 };

@@ -55,7 +55,8 @@ slab_preallocate(struct slab *s, bool (*is_stopping)(void), struct err_detail *d
 {
     size_t limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
 
-    return arena_populate(&s->arena, limit, is_stopping)
+    /* A memory file takes what its file system has, and keeps its items. */
+    return arena_populate(&s->arena, limit, is_stopping) || arena_is_short(&s->arena)
                ? ERR_OK
                : err_set(d, ERR_NOMEM, "cannot take %zu MiB of memory now", limit >> 20);
 }

@@ -1,0 +1,100 @@
+#include "daemon/memfile_room.h"
+#include "base/log.h"
+#include "base/vm.h"
+#include "settings/settings.h"
+
+#include <sys/stat.h>
+
+#define MIB            (UINT64_C(1) << 20)
+#define CACHE_MIN      (2 * MIB)
+#define TRAILER_BYTES  (4 * MIB)  /* the dictionaries of compression */
+#define NOTES_MIN      (4 * MIB)  /* a cluster node's notes on removed keys, */
+#define NOTES_PERCENT  13         /* or that part of the memory limit if it is more */
+#define SYSTEM_FOLDER  "/run"
+#define SYSTEM_BYTES   (48 * MIB) /* systemd refuses a reload with less than 16 MiB */
+#define REVIEW_SECONDS 5.         /* other files grow too, and memory_limit is live */
+
+/* Returns how large the file can become. */
+static uint64_t
+room_of(int fd)
+{
+    uint64_t unused = vm_file_room(fd);
+    struct stat st;
+
+    return unused == UINT64_MAX || fstat(fd, &st) < 0 ? unused
+                                                      : unused + (uint64_t)st.st_blocks * 512;
+}
+
+static uint64_t
+system_bytes(int fd)
+{
+    struct stat own, run;
+
+    return fstat(fd, &own) == 0 && stat(SYSTEM_FOLDER, &run) == 0 && own.st_dev == run.st_dev
+               ? SYSTEM_BYTES
+               : 0;
+}
+
+/* Returns what a stop appends at most. */
+static uint64_t
+stop_bytes(const struct settings *s)
+{
+    uint64_t notes = (uint64_t)SETTINGS_LIVE(s->store.memory_limit) / 100 * NOTES_PERCENT;
+
+    return TRAILER_BYTES + (!settings_has_cluster(s) ? 0 : notes > NOTES_MIN ? notes : NOTES_MIN);
+}
+
+bool
+memfile_room_reserve(int fd, const struct settings *s, size_t *ret_bytes)
+{
+    uint64_t room = room_of(fd), system = system_bytes(fd), stop = stop_bytes(s);
+
+    if (room < system + CACHE_MIN) {
+        return false;
+    }
+    uint64_t most = (room - system - CACHE_MIN) / 2; /* of a file system that is far too small */
+    *ret_bytes = (size_t)(system + (stop < most ? stop : most));
+    return true;
+}
+
+static void
+room_review(struct memfile_room *r)
+{
+    const struct settings *s = r->node->settings;
+    int fd = r->node->facts.memory_file;
+    uint64_t room = room_of(fd), limit = SETTINGS_LIVE(s->store.memory_limit);
+    uint64_t needed = limit + stop_bytes(s) + system_bytes(fd);
+    bool is_short = room < needed;
+
+    metric_set(&r->node->shared, M_MEMORY_FILE_SHORT, is_short ? (int64_t)(needed - room) : 0);
+    if (is_short && !r->has_warned) {
+        log_line(LOG_LEVEL_WARNING,
+                 "memory file %s: its file system has room for %llu MiB, but memory_limit (-m) "
+                 "needs %llu MiB; the cache evicts early, make room or move the file",
+                 s->ext.memory_file, (unsigned long long)(room / MIB),
+                 (unsigned long long)((needed + MIB - 1) / MIB));
+    }
+    r->has_warned = is_short;
+}
+
+static void
+room_on_timer(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    (void)ev;
+    (void)events;
+    room_review(w->data);
+}
+
+void
+memfile_room_watch(struct memfile_room *r, struct node *n, struct loop *loop)
+{
+    if (!n->facts.in_file) {
+        metric_set(&n->shared, M_MEMORY_FILE_SHORT, (int64_t)n->settings->store.memory_limit);
+        return;
+    }
+    *r = (struct memfile_room){ .node = n };
+    ev_timer_init(&r->timer, room_on_timer, REVIEW_SECONDS, REVIEW_SECONDS);
+    r->timer.data = r;
+    ev_timer_start(loop->ev, &r->timer);
+    room_review(r);
+}

@@ -1,0 +1,22 @@
+/*
+ * memfile_room.h - compares the room in a memory file's file system with what the cache needs.
+ *
+ * The file grows with the cache, but leaves a reserve free: a stop appends to the file, and systemd
+ * fails if /run is full.  Main thread.  Tested in t/scenarios/memory_file_unusable.py.
+ */
+#pragma once
+#include "net/loop.h"
+#include "node/core/node.h"
+
+struct memfile_room {
+    struct ev_timer timer;
+    struct node *node;
+    bool has_warned;
+};
+
+/* Computes the bytes that the file must leave free.  Returns false if no cache fits beside them. */
+MUST_CHECK bool memfile_room_reserve(int fd, const struct settings *s, size_t *ret_bytes);
+
+/* Reports missing room in the log and in a metric, now and for as long as the loop runs.  All room
+ * is missing if the node runs without its file.  Stores the pointer n. */
+void memfile_room_watch(struct memfile_room *r, struct node *n, struct loop *loop);
