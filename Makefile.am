@@ -14,7 +14,7 @@ SRC_CFLAGS = $(AM_CFLAGS) $(STRICT_CFLAGS)
 CLEANFILES =
 EXTRA_DIST = $(OTHER_FILES) $(PAGE_FILES) .clang-format .clang-tidy .dockerignore .github \
 	bootstrap build-aux/list-sources build-aux/list-sources.awk compose.yaml contrib debian \
-	eslint.config.js ruff.toml systemd/magpied.service.in systemd/magpied.socket
+	eslint.config.js ruff.toml systemd/magpied.service.in $(SYSTEMD_SOCKETS)
 dist_doc_DATA = CONTRIBUTING.md COPYING NEWS README.md SECURITY.md systemd/magpied-gateway.conf
 
 include $(top_srcdir)/build-aux/sources.am
@@ -29,7 +29,7 @@ look-at-folders:
 
 # --- the system's libraries that each folder of src/ uses -------------------
 
-LIBS_base = $(MATH_LIBS) $(THREAD_LIBS)
+LIBS_base = $(MATH_LIBS) $(THREAD_LIBS) $(XXHASH_LIBS)
 LIBS_crypto = $(CRYPTO_LIBS)
 LIBS_net = $(EV_LIBS) $(SSL_LIBS) $(URING_LIBS)
 LIBS_store = $(ZSTD_LIBS)
@@ -80,9 +80,10 @@ completion/magpiectl: magpiectl$(EXEEXT)
 completion/_magpiectl: magpiectl$(EXEEXT)
 	$(AM_V_GEN)$(MKDIR_P) completion && ./magpiectl completion zsh > $@.tmp && mv $@.tmp $@
 
+SYSTEMD_SOCKETS = systemd/magpied.socket systemd/magpied-gateway.socket
 if SYSTEMD_UNIT
 SYSTEMD_SERVICES = systemd/magpied.service systemd/magpied@.service systemd/magpied-gateway.service
-systemdsystemunit_DATA = $(SYSTEMD_SERVICES) systemd/magpied.socket
+systemdsystemunit_DATA = $(SYSTEMD_SERVICES) $(SYSTEMD_SOCKETS)
 CLEANFILES += $(SYSTEMD_SERVICES)
 # One of a name has its own settings and folders, and is the same otherwise.  Not folders within those
 # of magpied.service: systemd removes them with all that is in them when that one stops.

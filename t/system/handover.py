@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The service manager: sockets it hands over, and what it is told."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -14,6 +15,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from cluster import free_ports  # noqa: E402
 from server import DEADLINE, OURS, REFERENCE, program_exists  # noqa: E402
 from service_manager import end, start  # noqa: E402
 
@@ -55,6 +57,57 @@ def sockets_are_used():
         tap.is_(end(pid), 0, "it ends with 0")
         tap.is_(manager.recv(1000), b"STOPPING=1", "STOPPING=1 is told")
     shutil.rmtree(folder, ignore_errors=True)
+
+
+@contextlib.contextmanager
+def holding(held, *options):
+    """Runs the server as a unit with a file descriptor store does.  held is that store."""
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder, \
+            socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(folder + "/notify")
+        manager.settimeout(DEADLINE)
+        pid = start(held, {"NOTIFY_SOCKET": folder + "/notify", "FDSTORE": "64",
+                           "LISTEN_FDNAMES": ":".join(held.values())}, options=options)
+        try:
+            while (told := socket.recv_fds(manager, 1000, 1))[0].startswith(b"FDSTORE=1\n"):
+                held[socket.socket(fileno=told[1][0])] = told[0].decode().partition("FDNAME=")[2]
+            yield
+        finally:
+            end(pid)
+
+
+def held_ports_outlast_a_restart():
+    """Each keeps its protocol.  The settings decide which of them stay."""
+    held, (port, resp, other) = {}, free_ports(3)
+    options = ("-p%d" % port, "--resp-port=%d" % resp)
+    with holding(held, *options):
+        pass
+    with socket.create_connection(("127.0.0.1", port), DEADLINE) as text, \
+            socket.create_connection(("127.0.0.1", resp), DEADLINE) as redis, \
+            holding(held, *options):
+        text.sendall(b"mn\r\n")
+        redis.sendall(b"PING\r\n")
+        tap.is_((text.recv(100), redis.recv(100), len(held)), (b"MN\r\n", b"+PONG\r\n", 2),
+                "clients that came between two processes are served")
+    with holding(held, "-p%d" % other), socket.socket() as former:
+        tap.is_(ask(socket.AF_INET, ("127.0.0.1", other)), b"MN\r\n", "a changed port serves")
+        tap.ok(former.connect_ex(("127.0.0.1", port)), "the former one refuses")
+    with holding(held, *options):
+        tap.is_(ask(socket.AF_INET, ("127.0.0.1", port)), b"MN\r\n", "and can be used again")
+
+
+def held_unix_socket_follows_the_settings():
+    """Its file must be there, with the mode of the settings."""
+    held = {}
+    with tempfile.TemporaryDirectory(prefix="magpie-t-") as folder:
+        path = folder + "/socket"
+        for why, mode, count in (("the first start", 0o666, 1), ("a restart", 0o666, 1),
+                                 ("a narrower mode", 0o600, 2), ("a removed file", 0o600, 3)):
+            if "removed" in why:
+                os.unlink(path)
+            with holding(held, "-s", path, "-a", "%o" % mode):
+                tap.is_((ask(socket.AF_UNIX, path), os.stat(path).st_mode & 0o777, len(held)),
+                        (b"MN\r\n", mode, count), why)
 
 
 def watchdog_is_fed():
@@ -128,6 +181,7 @@ def main():
     if REFERENCE:
         tap.skip_all(OURS)
     for function in (sockets_are_used, watchdog_is_fed, wrong_sockets,
+                     held_ports_outlast_a_restart, held_unix_socket_follows_the_settings,
                      restart_is_refused_only_if_it_cannot_help):
         tap.guarded(function)
     tap.done()

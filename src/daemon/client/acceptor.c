@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "daemon/client/client_certs.h"
 #include "daemon/client/client_conns.h"
+#include "daemon/client/held_sockets.h"
 #include "daemon/client/sockaddr_conv.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/os/systemd.h"
@@ -316,8 +317,8 @@ acceptor_bind(void *arg, const struct addrinfo *ai, struct err_detail *d)
     if (acceptor->count == ACCEPTOR_LISTENERS_MAX) {
         return err_set(d, ERR_RANGE, "more than %d addresses", ACCEPTOR_LISTENERS_MAX);
     }
-    e = listener_open_tcp(&acceptor->listener[acceptor->count], ai->ai_addr, ai->ai_addrlen,
-                          (int)acceptor->node->settings->net.backlog, d);
+    e = held_sockets_open_tcp(&acceptor->held, &acceptor->listener[acceptor->count], ai,
+                              (int)acceptor->node->settings->net.backlog, d);
     return e ? e : acceptor_keep(acceptor, b->accepts, b->tls, d);
 }
 
@@ -405,8 +406,7 @@ acceptor_open_unix(struct acceptor *acceptor, struct err_detail *d)
 {
     const struct settings *s = acceptor->node->settings;
     struct err_detail why = { "" };
-    err_t e = listener_open_unix(&acceptor->listener[0], s->net.unix_socket, s->net.unix_mode,
-                                 (int)s->net.backlog, &why);
+    err_t e = held_sockets_open_unix(&acceptor->held, &acceptor->listener[0], &s->net, &why);
 
     if (e) {
         return err_set(d, e, "failed to listen on UNIX socket %.100s: %.140s",
@@ -418,11 +418,11 @@ acceptor_open_unix(struct acceptor *acceptor, struct err_detail *d)
 
 /* Adopts inherited sockets, which replace the configured addresses. */
 static err_t
-acceptor_adopt(struct acceptor *acceptor, int first, int count, struct err_detail *d)
+acceptor_adopt(struct acceptor *acceptor, const struct systemd_sockets *given, struct err_detail *d)
 {
-    for (int i = 0; i < count; i++) {
+    for (unsigned i = 0; i < given->count; i++) {
         struct err_detail why = { "" };
-        err_t e = listener_adopt(&acceptor->listener[acceptor->count], first + i, &why);
+        err_t e = listener_adopt(&acceptor->listener[acceptor->count], given->fd[i], &why);
 
         if (e) {
             return err_set(d, e, "cannot use a socket of the service manager: %.180s", why.text);
@@ -474,7 +474,7 @@ err_t
 acceptor_open(struct acceptor *acceptor, struct node *n, struct client_certs *certs,
               struct loop *loop, struct err_detail *d)
 {
-    int first = -1, inherited = systemd_sockets(&first);
+    struct systemd_sockets given;
     err_t e;
 
     memset(acceptor, 0, sizeof *acceptor);
@@ -483,8 +483,9 @@ acceptor_open(struct acceptor *acceptor, struct node *n, struct client_certs *ce
     acceptor->loop = loop;
     ev_timer_init(&acceptor->retry, acceptor_on_retry, ACCEPT_RETRY_SECONDS, ACCEPT_RETRY_SECONDS);
     acceptor->retry.data = acceptor;
-    if (inherited > 0) {
-        e = acceptor_adopt(acceptor, first, inherited, d);
+    systemd_sockets(&acceptor->held, &given);
+    if (given.count > 0) {
+        e = acceptor_adopt(acceptor, &given, d);
     } else if (n->settings->net.unix_socket[0] != '\0') {
         e = acceptor_open_unix(acceptor, d);
     } else if (n->settings->net.port != 0) {
@@ -498,6 +499,7 @@ acceptor_open(struct acceptor *acceptor, struct node *n, struct client_certs *ce
     if (e) {
         acceptor_close(acceptor);
     } else {
+        held_sockets_close(&acceptor->held);
         acceptor_warn(acceptor);
     }
     return e;

@@ -9,6 +9,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
+#include "daemon/os/systemd.h"
 #include "net/listen_addr.h"
 #include "net/listener.h"
 #include "net/napi.h"
@@ -35,6 +36,7 @@ struct acceptor {
     struct conn_row       *row[ACCEPTOR_LISTENERS_MAX];
     enum listen_addr_tls   tls[ACCEPTOR_LISTENERS_MAX]; /* LISTEN_ADDR_TLS_OFF: plain */
     size_t                 count;
+    struct systemd_sockets held;        /* during acceptor_open(): see held_sockets.h */
     struct ev_timer        retry;       /* after the system ran out of resources */
     struct napi            napi;        /* -N: maps network queues to workers */
     bool                   retry_due;
@@ -47,8 +49,8 @@ struct acceptor {
     _Atomic bool           paused;
 };
 
-/* Binds the configured addresses, or adopts the service manager's sockets instead.  On failure
- * nothing is open. */
+/* Binds the configured addresses, or adopts the sockets of a unit such as magpied.socket instead.
+ * On failure nothing is open. */
 MUST_CHECK err_t acceptor_open(struct acceptor *acceptor, struct node *n,
                                struct client_certs *certs, struct loop *loop, struct err_detail *d);
 /* Returns the first TCP port bound for memcached's protocols, or 0. */

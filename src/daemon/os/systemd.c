@@ -1,5 +1,6 @@
 #include "daemon/os/systemd.h"
 #include "base/log.h"
+#include "base/slice.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -13,7 +14,7 @@
 #include <unistd.h>
 
 #define SYSTEMD_FIRST_FD 3
-#define SYSTEMD_FDS_MAX  64
+#define SYSTEMD_HELD     "magpie-held" /* also in magpied-gateway.socket */
 
 /* A small number in decimal, or -1. */
 static long
@@ -30,20 +31,25 @@ number_parse(const char *text)
     return errno == 0 && *end == '\0' ? n : -1;
 }
 
-int
-systemd_sockets(int *ret_first)
+void
+systemd_sockets(struct systemd_sockets *ret_held, struct systemd_sockets *ret_others)
 {
-    long pid = number_parse(getenv("LISTEN_PID"));
-    long count = number_parse(getenv("LISTEN_FDS"));
+    bool is_ours = number_parse(getenv("LISTEN_PID")) == (long)getpid();
+    long count = is_ours ? number_parse(getenv("LISTEN_FDS")) : 0;
+    const char *names = getenv("LISTEN_FDNAMES");
 
+    names = names != NULL ? names : "";
+    ret_held->count = ret_others->count = 0;
+    for (int i = 0; i < count && i < SYSTEMD_SOCKETS_MAX; i++) {
+        struct slice name = slice_of(names, strcspn(names, ":"));
+        struct systemd_sockets *list = slice_is(name, SYSTEMD_HELD) ? ret_held : ret_others;
+
+        list->fd[list->count++] = SYSTEMD_FIRST_FD + i;
+        names += name.len + (names[name.len] == ':');
+    }
     unsetenv("LISTEN_PID");
     unsetenv("LISTEN_FDS");
     unsetenv("LISTEN_FDNAMES");
-    if (pid != (long)getpid() || count <= 0) {
-        return 0;
-    }
-    *ret_first = SYSTEMD_FIRST_FD;
-    return count > SYSTEMD_FDS_MAX ? SYSTEMD_FDS_MAX : (int)count;
 }
 
 usec_t
@@ -58,13 +64,14 @@ systemd_watchdog(void)
     return ours && time > 0 ? (usec_t)time : 0;
 }
 
-void
-systemd_notify(const char *state)
+/* Sends the state, with the control data of the message. */
+static void
+state_send(const char *state, struct msghdr message)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un sa = { .sun_family = AF_UNIX };
+    struct iovec text = { (void *)(uintptr_t)state, strlen(state) };
     size_t len = path == NULL ? 0 : strlen(path);
-    ssize_t sent;
     int fd;
 
     if (len < 2 || len >= sizeof sa.sun_path || (path[0] != '/' && path[0] != '@')) {
@@ -78,12 +85,37 @@ systemd_notify(const char *state)
     if (fd < 0) {
         return;
     }
-    sent = sendto(fd, state, strlen(state), MSG_NOSIGNAL, (const struct sockaddr *)&sa,
-                  (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len));
-    if (sent < 0) {
+    message.msg_name = &sa;
+    message.msg_namelen = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
+    message.msg_iov = &text;
+    message.msg_iovlen = 1;
+    if (sendmsg(fd, &message, MSG_NOSIGNAL) < 0) {
         log_line(LOG_LEVEL_WARNING, "systemd: cannot notify %s: %s", path, strerror(errno));
     }
     (void)close(fd);
+}
+
+void
+systemd_notify(const char *state)
+{
+    state_send(state, (struct msghdr){ .msg_control = NULL });
+}
+
+void
+systemd_hold(int fd)
+{
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof fd)] = "";
+    struct msghdr message = { .msg_control = control, .msg_controllen = sizeof control };
+    struct cmsghdr *head = CMSG_FIRSTHDR(&message);
+
+    if (number_parse(getenv("FDSTORE")) <= 0) {
+        return;
+    }
+    head->cmsg_level = SOL_SOCKET;
+    head->cmsg_type = SCM_RIGHTS;
+    head->cmsg_len = CMSG_LEN(sizeof fd);
+    memcpy(CMSG_DATA(head), &fd, sizeof fd);
+    state_send("FDSTORE=1\nFDNAME=" SYSTEMD_HELD, message);
 }
 
 void

@@ -7,9 +7,19 @@
 #pragma once
 #include "base/clock.h"
 
-/* Returns the number of inherited listening sockets; *ret_first is the first descriptor.  Works
- * once: it unsets the variables, so that no child inherits them. */
-int systemd_sockets(int *ret_first);
+#define SYSTEMD_SOCKETS_MAX 64
+
+struct systemd_sockets {
+    unsigned count;
+    int      fd[SYSTEMD_SOCKETS_MAX];
+};
+
+/* Lists the inherited sockets.  *ret_held has those with the name that systemd_hold() gives, and
+ * *ret_others the rest.  Works once: it unsets the variables, so that no child inherits them. */
+void systemd_sockets(struct systemd_sockets *ret_held, struct systemd_sockets *ret_others);
+
+/* Asks systemd to pass the socket to the next process, if the unit has a file descriptor store. */
+void systemd_hold(int fd);
 
 /* Sends one or more lines such as "READY=1" or "STOPPING=1". */
 void systemd_notify(const char *state);
