@@ -203,7 +203,8 @@ options_reread(struct settings *s, const char *path, struct err_detail *d)
     struct stat st;
 
     /* A pipe would block, or read as an empty file. */
-    if (path != NULL && stat(path, &st) == 0 && !S_ISREG(st.st_mode)) {
+    if (path != NULL && stat(path, &st) == 0 && !S_ISREG(st.st_mode) &&
+        strcmp(path, "/dev/null") != 0) {
         return err_set(d, ERR_INVALID, "%s is not a regular file", path);
     }
     return options_file(s, path, d);

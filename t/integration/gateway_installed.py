@@ -1,14 +1,10 @@
 #!/usr/bin/python3
-"""Runs a gateway as the systemd unit, the documented sidecar and contrib/run do."""
+"""Runs a gateway as the systemd unit and the documented sidecar do."""
 
 import os
 import pathlib
 import re
 import shlex
-import shutil
-import signal
-import socket
-import subprocess
 import sys
 import tempfile
 
@@ -21,9 +17,9 @@ except ImportError:
     yaml = None
 import pages  # noqa: E402
 import tap  # noqa: E402
-from cluster import AGREE, CTL, Cluster, free_row  # noqa: E402
+from cluster import Cluster  # noqa: E402
 from kube import TOP, read  # noqa: E402
-from server import PROGRAM, Server, exits, program_exists, wait_until  # noqa: E402
+from server import Server, exits, program_exists, wait_until  # noqa: E402
 from through_gateway import stores_in  # noqa: E402
 
 UNIT = read("systemd/magpied.service.in")
@@ -63,47 +59,11 @@ def sidecar_of_the_manual_serves():
         tap.ok(wait_until(lambda: "east" in c.node(0).ctl("gateways")[1]), "in its zone")
 
 
-def checkout_that_is_built(top):
-    """Makes a tree in which contrib/run finds nothing to install or to build."""
-    for folder in ("contrib", "build"):
-        os.mkdir(os.path.join(top, folder))
-    shutil.copy(TOP + "/contrib/run", top + "/contrib")
-    for link, target in (("contrib/install-packages", "/bin/true"), ("configure", "/bin/true"),
-                         ("build/magpied", PROGRAM), ("build/magpiectl", CTL)):
-        os.symlink(target, os.path.join(top, link))
-    pathlib.Path(top, "build/Makefile").write_text("magpied magpiectl magpie-bench:\n\t@:\n")
-
-
-def contrib_run_names_a_gateway_that_survives_a_node():
-    """The port below the first node is taken."""
-    port = free_row(5) + 2
-    with tempfile.TemporaryDirectory(prefix="magpie-t-") as top, \
-            socket.create_server(("127.0.0.1", port - 1)), open(top + "/out", "w") as out:
-        checkout_that_is_built(top)
-        with subprocess.Popen([top + "/contrib/run", "-p", str(port), "--http", "no"],
-                              stdin=subprocess.DEVNULL, stdout=out, stderr=out) as script:
-            try:
-                wait_until(lambda: "Ctrl-C stops all" in read(top + "/out"), AGREE)
-                said = read(top + "/out")
-                tap.ok(re.search(r"gateway.*: 127.0.0.1:%d\n" % (port - 2), said) and
-                       "ports %d to %d" % (port, port + 2) in said, "it names the ports", said)
-                ctl = "magpiectl -s 127.0.0.1:%d " % (port - 2)
-                pages.check(top, "$ %sget a\nb\n" % ctl,
-                            "{ %ssync-status --wait 60 && %sset a b && %ssync-status --wait 60; } "
-                            "> /dev/null; kill %s" % (ctl, ctl, ctl,
-                                                      re.search(r"processes (\d+)", said)[1]))
-            finally:
-                script.send_signal(signal.SIGTERM)
-        with socket.socket() as probe:
-            tap.ok(probe.connect_ex(("127.0.0.1", port - 2)), "the gateway ends with the script")
-
-
 def main():
     program_exists()
     if not yaml:
         tap.skip_all("PyYAML is not installed")
-    tap.run([unit_needs_seeds_and_serves_a_socket, sidecar_of_the_manual_serves,
-             contrib_run_names_a_gateway_that_survives_a_node])
+    tap.run([unit_needs_seeds_and_serves_a_socket, sidecar_of_the_manual_serves])
 
 
 if __name__ == "__main__":

@@ -97,6 +97,7 @@ static err_t
 node_try(const struct demo *d, const struct demo_node *n, struct err_detail *detail)
 {
     struct text_client l = { 0 };
+    struct buf rows = { 0 };
     struct slice line;
     err_t e = text_client_open(&l, d->session->way, n->client, USEC_PER_SEC, detail);
 
@@ -108,6 +109,11 @@ node_try(const struct demo *d, const struct demo_node *n, struct err_detail *det
                 ? e
                 : server_request_refuse(&l, line, detail);
     }
+    if (!e && !stat_query_ask(&l, "stats", &rows, NULL) &&
+        stat_query_number(stat_query_of(&rows), "pid") != (uint64_t)n->process.pid) {
+        e = err_set(detail, ERR_INUSE, "another server answers at %s", n->client);
+    }
+    buf_free(&rows);
     text_client_close(&l);
     return e;
 }
@@ -156,7 +162,7 @@ node_add(struct demo *d, struct err_detail *detail)
             e = node_start(d, n, detail);
             e = e ? e : node_wait(d, n, detail);
         }
-        if (e && (d->port != 0 || e != ERR_INUSE)) {
+        if (e && ((d->port != 0 && d->nodes == 0) || e != ERR_INUSE)) {
             spawn_end(&n->process, SIGKILL);
             return e;
         }

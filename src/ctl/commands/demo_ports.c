@@ -2,7 +2,7 @@
 #include "base/num.h"
 #include "ctl/cli/spawn.h"
 
-#define HTTP_DEFAULT "127.0.0.1:8080"
+#define HTTP_DEFAULT 8080
 #define PORT_LOWEST  1024 /* that needs no privilege */
 
 /* Returns the length of "HOST:" in "[HOST:]PORT". */
@@ -33,7 +33,13 @@ http_is_on(const struct demo_ports *p, unsigned index)
 void
 demo_ports_init(struct demo_ports *p, int argc, char **argv)
 {
-    *p = (struct demo_ports){ .http = HTTP_DEFAULT, .is_http_default = true };
+    uint16_t http = HTTP_DEFAULT;
+
+    while (http < UINT16_MAX && !spawn_port_is_free(http)) {
+        http++;
+    }
+    *p = (struct demo_ports){ .http = p->free_http, .is_http_default = true };
+    snprintf(p->free_http, sizeof p->free_http, "127.0.0.1:%u", http);
     for (int i = 0; i < argc; i++) {
         struct slice name = slice_of(argv[i], strcspn(argv[i], "="));
         const char *next = i + 1 < argc ? argv[i + 1] : "";
@@ -46,7 +52,6 @@ demo_ports_init(struct demo_ports *p, int argc, char **argv)
             p->resp = value;
         }
     }
-    p->has_dashboard = port_parse(p->http) != 0 && http_is_on(p, 0);
 }
 
 static void
@@ -94,14 +99,12 @@ demo_ports_choose_gateway(const struct demo_ports *p, uint16_t first_port, uint1
 void
 demo_ports_print(const struct demo_ports *p, unsigned node_count)
 {
-    unsigned resp = p->resp ? port_parse(p->resp) : 0;
+    unsigned resp = p->resp ? port_parse(p->resp) : 0, http = port_parse(p->http);
 
-    if (p->has_dashboard && (host_length(p->http) == 0 || p->http[0] == '*')) {
-        printf("Dashboard: http://127.0.0.1:%u\n", port_parse(p->http));
-    } else if (p->has_dashboard) {
+    if (http != 0 && (host_length(p->http) == 0 || p->http[0] == '*')) {
+        printf("Dashboard: http://127.0.0.1:%u\n", http);
+    } else if (http != 0) {
         printf("Dashboard: http://%s\n", p->http);
-    } else if (p->is_http_default) {
-        puts("No dashboard: " HTTP_DEFAULT " is in use; choose a port with --http.");
     }
     if (resp != 0) {
         printf("Redis ports: %u to %u\n", resp, resp + node_count - 1);

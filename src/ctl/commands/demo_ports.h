@@ -13,7 +13,7 @@ struct demo_ports {
     const char *http;            /* the first node's value */
     const char *resp;            /* NULL if not given */
     bool        is_http_default; /* true if a busy port turns HTTP off and is no error */
-    bool        has_dashboard;   /* true if the first node serves HTTP on a known port */
+    char        free_http[24];   /* the default: the first free port from 8080 */
 };
 
 struct demo_ports_options {
