@@ -2,6 +2,7 @@
 
 import contextlib
 import glob
+import os
 import socket
 
 
@@ -39,3 +40,10 @@ def has_ipv6():
     except OSError:
         return False
     return True
+
+
+def thread_states(pid):
+    """/proc's status of every thread, a dict each."""
+    for task in os.listdir("/proc/%d/task" % pid):
+        with open("/proc/%d/task/%s/status" % (pid, task)) as lines:
+            yield dict(line.rstrip("\n").split(":\t", 1) for line in lines if ":\t" in line)

@@ -10,46 +10,29 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import tap  # noqa: E402
+from host import thread_states  # noqa: E402
 from server import REFERENCE, SANITIZED, Server, program_exists  # noqa: E402
 
 ROOT = os.geteuid() == 0
 NOBODY = pwd.getpwnam("nobody")
 
 
-def states(pid):
-    """/proc's status of every thread, a dict each."""
-    for task in os.listdir("/proc/%d/task" % pid):
-        with open("/proc/%d/task/%s/status" % (pid, task)) as lines:
-            yield dict(line.rstrip("\n").split(":\t", 1) for line in lines if ":\t" in line)
-
-
 def root_is_dropped():
-    """Root is given up, with all that came with it.  Any other user stays who it is."""
-    with Server("-u", "nobody", "-t", "2", user=False) as s:
-        if not ROOT:
-            tap.is_(s.status("Uid"), os.getuid(), "-u changes nothing for an ordinary user")
-            return
-        s.once(b"mn\r\n")  # all threads run
-        for state in states(s.pid):
-            name = state["Name"]
-            tap.is_(state["Uid"].split(), [str(NOBODY.pw_uid)] * 4, "%s is nobody" % name)
-            tap.is_(state["Gid"].split(), [str(NOBODY.pw_gid)] * 4,
-                    "%s has that user's group" % name)
-            tap.is_(state["Groups"].split(), [], "%s has no other" % name)
-            tap.is_({int(state[c], 16) for c in ("CapInh", "CapPrm", "CapEff", "CapAmb")}, {0},
-                    "%s has no capability" % name)
+    """Any other user stays who it is.  t/scenarios/root.py has the details."""
+    with Server("-u", "nobody", user=False) as s:
+        tap.is_(s.status("Uid"), NOBODY.pw_uid if ROOT else os.getuid(), "-u changes only root")
 
 
 def system_calls_are_filtered():
     """No thread can gain rights, or call what a node does not need."""
-    ours = next(states(os.getpid()))  # a container has a filter of its own
+    ours = next(thread_states(os.getpid()))  # a container has a filter of its own
 
     def filters(state):
         return int(state["Seccomp_filters"]) - int(ours["Seccomp_filters"])
 
     with Server("-v", "-t", "2") as s:
         s.logs(" serves, ")
-        all_states = list(states(s.pid))
+        all_states = list(thread_states(s.pid))
         tap.ok(len(all_states) > 3, "there are threads")
         tap.is_({state["NoNewPrivs"] for state in all_states}, {"1"}, "no new privileges")
         if SANITIZED:  # such a build has no filter
@@ -59,7 +42,7 @@ def system_calls_are_filtered():
         tap.is_({state.get(bypass) for state in all_states}, {ours.get(bypass)},
                 "which does not slow the process down")
     with Server("-o", "no_drop_privileges") as s:
-        tap.is_(set(map(filters, states(s.pid))), {0}, "unless that is refused")
+        tap.is_(set(map(filters, thread_states(s.pid))), {0}, "unless that is refused")
 
 
 def looks_into(pid):

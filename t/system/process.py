@@ -33,7 +33,7 @@ WRONG = [
     (("-m", "abc"), OURS), (("-I", "40m"),), (("-I", "1500000"),), (("-I", "600k"),),
     (("-o", "nonsense"),), (("-o", "hashpower"),), (("-o", "hashpower=99"),),
     (("-o", "hot_lru_pct=50,warm_lru_pct=50"),), (("-o", "temporary_ttl=60,no_lru_maintainer"),),
-    (("--nonsense",),), (("-m",),), (("-u", "no-such-user-here"),), (("-a", "999"), OURS),
+    (("--nonsense",),), (("-m",),), (("-a", "999"), OURS),
     (("-Y", "/nonexistent/users"),), (("-S", "-B", "ascii"),),
     (("--config=/nonexistent/file",), OURS),
 ]
@@ -44,13 +44,11 @@ def wrong_options():
     for row in WRONG:
         args = row[0]
         name = "refuses " + " ".join(args)
-        if args[0] == "-u" and not ROOT:
-            continue  # the option is ignored then
         if REFERENCE and len(row) > 1:
             tap.skip(name, row[1])
             continue
         place = () if args[0] in ("-p", "-l") else ("-l", "127.0.0.1", "-p", "-1")
-        code, said = exits(*(place + args), user=args[0] != "-u")
+        code, said = exits(*(place + args))
         tap.ok(code not in (None, 0) and code > 0 and said.strip(), name,
                "code %s: %s" % (code, said))
         if args[:2] == ("-o", "nonsense"):

@@ -279,11 +279,8 @@ def exit_codes_are_memcacheds():
                         (place + ("-t", "0"), (64, 1)), (place + ("-B", "http"), (64, 1)),
                         (place + ("-o", "nonsense"), (64, 1)), (place + ("--nonsense",), (64, 1)),
                         (place + ("-I", "10"), (64, 1)), (("-s", "/nonexistent/socket"), (71, 64)),
-                        (("-l", "192.0.2.1", "-p", "-1"), (71, 64)),
-                        (place + ("-u", "no-such-user-here"), (67,))):
-        if "-u" in args and not ROOT:
-            continue
-        code, said = exits(*args, user="-u" not in args)
+                        (("-l", "192.0.2.1", "-p", "-1"), (71, 64))):
+        code, said = exits(*args)
         tap.ok(code in codes, "%s ends with %s" % (" ".join(args), codes[0]), (code, said))
 
 

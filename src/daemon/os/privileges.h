@@ -1,7 +1,7 @@
 /*
  * privileges.h - drops root privileges and protects process memory, which holds keys.
  *
- * Call before threads start.  Tested in t/system/privileges.py.
+ * Call before threads start.  Tested in t/system/privileges.py and t/scenarios/root.py.
  */
 #pragma once
 #include "base/err.h"
