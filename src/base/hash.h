@@ -15,7 +15,9 @@
 #pragma GCC diagnostic ignored "-Wcast-qual"
 #pragma GCC diagnostic ignored "-Wundef"
 #pragma GCC diagnostic ignored "-Wshadow"
+#ifndef XXH_STATIC_LINKING_ONLY /* a debug build calls the library, and compiles faster */
 #define XXH_INLINE_ALL
+#endif
 #include <xxhash.h>
 #pragma GCC diagnostic pop
 

@@ -56,7 +56,7 @@
 
 #define MIXED_SEEDS 40u
 #define EXACT_PERCENT_MIN 8u /* of the operations of mixed seeds; about 20 are usual */
-#define FLASH_SEEDS effort(2, 10)
+#define FLASH_SEEDS effort(1, 10)
 
 /* Keeps the changed options if the run still fails. */
 static bool
@@ -258,7 +258,7 @@ run_timed(const struct run_options *w, double time)
 static int
 run_check(const struct run_options *w)
 {
-    static const unsigned each_mode[] = { 2, 3, 4, 5, 11, 13, 14 }; /* see run_options_mix() */
+    static const unsigned each_mode[] = { 2, 3 * 4, 5 * 7, 11 * 13 }; /* see run_options_mix() */
     const char *top = getenv("top_srcdir");
     double began = seconds();
     struct run_figures figures = { 0 };

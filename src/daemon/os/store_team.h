@@ -2,7 +2,7 @@
  * store_team.h - gives one thread helpers for its work on the store (struct store_helpers).
  *
  * Each helper is a thread with a ctx. After a job, its counts move to the owner's row of metrics.
- * The owner makes all calls. Tested in t/system/helpers.py.
+ * The owner makes all calls. Tested in t/scenarios/helpers.py.
  */
 #pragma once
 #include "store/store.h"

@@ -1,7 +1,7 @@
 /*
  * flash_share.h - shares the work on the entries of one block among the flash thread's helpers.
  *
- * Tested in t/system/helpers.py.
+ * Tested in t/scenarios/helpers.py.
  */
 #pragma once
 #include "proto/flash_codec.h"

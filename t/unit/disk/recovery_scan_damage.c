@@ -291,7 +291,7 @@ check_all_hurt(size_t bytes, uint64_t seeds)
 }
 
 /* Nothing is lost, and nothing comes back. */
-Test(recovery_scan_damage, any_single_damaged_byte_loses_nothing)
+Test(recovery_scan_damage, any_single_damaged_byte_loses_nothing, LONG_ONLY)
 {
     check_all_hurt(1, effort(1, 3));
 }

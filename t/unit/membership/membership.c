@@ -94,7 +94,7 @@ Test(membership, weight_and_zone_are_propagated)
     cr_assert(k != VIEW_NO_NODE);
     cr_expect(zero(uint, world.node[0].view->node[k].info.weight));
     cr_expect(eq(str, world.node[0].view->node[k].info.zone, (char *)"east"));
-    cr_expect(ieee_ulp_eq(dbl, ring_share(world.node[0].view->ring, k), 0.0, 1));
+    cr_expect(zero(dbl, ring_share(world.node[0].view->ring, k)));
     agree(2, 2);
 }
 

@@ -68,7 +68,7 @@ start_without_join(int i)
 /* -- strangers --------------------------------------------------------------------------------- */
 
 /* Node 2 of the cluster 0 to 2 becomes a node of the cluster 3 to 5. */
-Test(membership_identity, stranger_at_a_members_address_is_refused)
+Test(membership_identity, stranger_at_a_members_address_is_refused, LONG_ONLY)
 {
     static const struct {
         usec_t gap;

@@ -96,7 +96,7 @@ Test(membership_series, restarted_voters_get_leases_once_only_one_node_is_absent
 }
 
 /* They have compared their saved rings, so they have missed no epoch. */
-Test(membership_series, most_nodes_go_on_after_an_outage)
+Test(membership_series, most_nodes_go_on_after_an_outage, LONG_ONLY)
 {
     set_all("replicas", "3");
     set_all("write_level", "quorum");

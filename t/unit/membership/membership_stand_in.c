@@ -1,6 +1,7 @@
 /*
  * membership_stand_in.c - tests when a node knows that it alone has served for an absent one.
  */
+#include "effort.h"
 #include "membership_net.h"
 
 enum { STAND_IN, THIRD, ABSENT, COUNT = 5 };
@@ -162,7 +163,7 @@ absent_node_has_unverified_records(void)
     cut_off();
 }
 
-Test(membership_stand_in, node_stands_in_only_if_nothing_else_has_happened)
+Test(membership_stand_in, node_stands_in_only_if_nothing_else_has_happened, LONG_ONLY)
 {
     static const struct {
         void (*happens)(void);

@@ -1,4 +1,5 @@
 #include "bench/workload/zipf.h"
+#include "effort.h"
 
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
@@ -36,7 +37,7 @@ check_shares(double exponent, uint64_t count)
     }
 }
 
-Test(zipf, rank_frequencies_follow_the_power_law)
+Test(zipf, rank_frequencies_follow_the_power_law, LONG_ONLY)
 {
     static const double rows[] = { 0.2, 0.99, 1, 1.01, 1.5, 3 };
 

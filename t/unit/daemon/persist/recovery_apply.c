@@ -2,6 +2,7 @@
 #include "daemon/persist/recovery_apply.h"
 #include "daemon/persist/snapshot_scan.h"
 #include "disk.h"
+#include "effort.h"
 #include "engine.h"
 #include "node/wal/record_convert.h"
 #include "store/store_replication.h"
@@ -325,7 +326,7 @@ Test(recovery_apply, cold_records_of_a_protected_size_take_at_most_two_shares)
 }
 
 /* Items with the short header cannot be given an age. */
-Test(recovery_apply, cold_short_records_do_not_stay_new)
+Test(recovery_apply, cold_short_records_do_not_stay_new, LONG_ONLY)
 {
     const struct group hot = { 'h', 2000, 1000, 3 };
 

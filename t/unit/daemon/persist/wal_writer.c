@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* memmem() */
 #include "daemon/persist/wal_writer.h"
 #include "disk.h"
+#include "effort.h"
 #include "engine.h"
 #include "node/wal/wal_buffer.h"
 #include "settings/settings.h"
@@ -176,7 +177,7 @@ fail_syncs(void *arg, enum disk_call call, const char *name, size_t bytes)
 }
 
 /* It would be full after some minutes. */
-Test(wal_writer, a_disk_that_fails_is_not_filled_with_attempts)
+Test(wal_writer, a_disk_that_fails_is_not_filled_with_attempts, LONG_ONLY)
 {
     static const char *const row[][2] = {
         { "always", "readonly" }, { "always", "continue" },

@@ -446,7 +446,7 @@ wire_close(struct wire *w)
 }
 
 /* A handshake truncated at any byte is an error, and nothing worse. */
-Test(tls_certs, a_handshake_may_be_cut_at_every_byte)
+Test(tls_certs, a_handshake_may_be_cut_at_every_byte, LONG_ONLY)
 {
     struct tls_config calls = { .ca = file[CA], .verify = TLS_VERIFY_REQUIRE };
     struct tls_config called = { .serves = true, .cert = file[GOOD] };

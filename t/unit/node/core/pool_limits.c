@@ -57,7 +57,7 @@ Test(pool_limits, pool_below_a_large_reserve_loses_nothing_to_any_flood)
     }
 }
 
-Test(pool_limits, idle_pool_shrinks_to_its_reserve)
+Test(pool_limits, idle_pool_shrinks_to_its_reserve, LONG_ONLY)
 {
     for (size_t i = 0; i < effort(2, SIZES); i++) {
         begin("s prefix=s reserve=30%\n");
@@ -106,7 +106,7 @@ Test(pool_limits, rare_items_above_a_max_go_first)
 }
 
 /* The large items would go first by their size, once the flood has aged them. */
-Test(pool_limits, new_items_of_a_full_pool_outlast_its_old_ones_beside_a_flood)
+Test(pool_limits, new_items_of_a_full_pool_outlast_its_old_ones_beside_a_flood, LONG_ONLY)
 {
     static const char *const tables[] = { "s prefix=s reserve=40%\n", "f prefix=f max=55%\n" };
     const struct load_keys large = { 's', 20000, 10, 0 };
@@ -156,7 +156,7 @@ Test(pool_limits, sizes_follow_the_part_of_the_node_and_the_largest_are_cut)
     engine_pools_fini(&e);
 }
 
-Test(pool_limits, reserve_holds_without_page_moves_with_items_max_and_with_large_pages)
+Test(pool_limits, reserve_holds_without_page_moves_with_items_max_and_with_large_pages, LONG_ONLY)
 {
     for (int i = 0; i < 3; i++) {
         struct store_config config = engine_config(limit);

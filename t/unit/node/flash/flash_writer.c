@@ -64,7 +64,7 @@ Test(flash_writer, nothing_is_written_while_memory_lasts)
     cr_expect_eq(metric(M_FLASH_BYTES_WRITTEN), 0);
 }
 
-Test(flash_writer, nothing_is_evicted_while_the_file_has_room)
+Test(flash_writer, nothing_is_evicted_while_the_file_has_room, LONG_ONLY)
 {
     static const struct {
         uint32_t len, count;

@@ -3,6 +3,7 @@
  *
  * Two nodes keep two copies at level all.  All clients are those of FRONT.
  */
+#include "effort.h"
 #include "flash_rig.h"
 #include "mesh.h"
 #include "node/session/session.h"
@@ -155,7 +156,7 @@ Test(peer_parked, chunks_follow_their_command)
     expect(&writer, "STORED\r\nHD s200000\r\n");
 }
 
-Test(peer_parked, link_waits_only_once_a_quarter_of_the_buffers_is_parked)
+Test(peer_parked, link_waits_only_once_a_quarter_of_the_buffers_is_parked, LONG_ONLY)
 {
     struct drive other[16];
     unsigned count = 0;

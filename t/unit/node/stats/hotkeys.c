@@ -4,6 +4,7 @@
 #include "node/stats/hotkeys.h"
 #include "base/rng.h"
 #include "drive.h"
+#include "effort.h"
 #include <criterion/criterion.h>
 #include <criterion/new/assert.h>
 #include <math.h>
@@ -83,7 +84,7 @@ Test(hotkeys, slow_load_after_a_burst_is_sampled_at_once)
     end();
 }
 
-Test(hotkeys, the_hottest_of_a_zipf_load)
+Test(hotkeys, the_hottest_of_a_zipf_load, LONG_ONLY)
 {
     const usec_t turn = 200;
     double total = 32 * 1e6 / (double)turn;

@@ -3,6 +3,7 @@
  */
 #include "base/rng.h"
 #include "drive.h"
+#include "effort.h"
 #include "encoding/prefix_report.h"
 #include "node/stats/stats.h"
 
@@ -106,7 +107,7 @@ Test(stats_survey, small_store_is_counted_exactly_with_values_in_pieces)
     end();
 }
 
-Test(stats_survey, large_store_is_estimated_and_follows_a_flush_at_once, .timeout = 300)
+Test(stats_survey, large_store_is_estimated_and_follows_a_flush_at_once, LONG_ONLY, .timeout = 300)
 {
     double bytes[2] = { 0, 0 };
     struct rng rng;

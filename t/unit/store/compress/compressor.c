@@ -44,7 +44,7 @@ Test(compressor, items_are_compressed_before_any_is_evicted_and_the_oldest_go_fi
 }
 
 /* A resync does not advance the clock of ages. */
-Test(compressor, bulk_transfer_into_an_empty_store_is_compressed)
+Test(compressor, bulk_transfer_into_an_empty_store_is_compressed, LONG_ONLY)
 {
     struct store_config config = compress_config();
     char room[TEXT_VALUE_ROOM];

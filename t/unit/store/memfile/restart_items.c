@@ -247,7 +247,7 @@ check_held(struct engine *e, unsigned damaged)
 }
 
 /* No damage may end the process, then or when the store is used, evicts and moves pages. */
-Test(restart_items, a_damaged_file_does_no_harm, .timeout = 300)
+Test(restart_items, a_damaged_file_does_no_harm, LONG_ONLY, .timeout = 300)
 {
     static uint32_t size[KEYS];
     const struct store_config whole = held_file();

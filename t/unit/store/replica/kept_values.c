@@ -274,7 +274,7 @@ upload(size_t bytes)
     }
 }
 
-Test(kept_values, gateway_shares_its_limit_between_copies_and_uploads)
+Test(kept_values, gateway_shares_its_limit_between_copies_and_uploads, LONG_ONLY)
 {
     end();
     begin_with(STORE_KEPT_ALL, true);

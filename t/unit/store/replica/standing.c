@@ -1,6 +1,7 @@
 /*
  * standing.c - records of other nodes are ranked, declined and kept by their standing.
  */
+#include "effort.h"
 #include "engine.h"
 #include "store/store_impl.h"
 #include "store/store_replication.h"
@@ -272,7 +273,7 @@ keeps_all(void *arg, struct slice key, uint64_t hash, bool is_evicted)
     return true;
 }
 
-Test(standing, write_succeeds_when_the_keeper_keeps_everything)
+Test(standing, write_succeeds_when_the_keeper_keeps_everything, LONG_ONLY)
 {
     int64_t reported = 0;
 

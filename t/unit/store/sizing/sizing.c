@@ -189,7 +189,7 @@ Test(sizing, expired_keys_miss_at_every_size, LONG_ONLY)
     cr_expect_float_eq(predicted, percent(OWN), 2, "%.1f, %.1f", predicted, percent(OWN));
 }
 
-Test(sizing, flush_empties_every_size)
+Test(sizing, flush_empties_every_size, LONG_ONLY)
 {
     load(3 * FIT, 60000, 0);
     store_flush(e.ctx, 0);
@@ -221,7 +221,7 @@ Test(sizing, keys_that_are_never_stored_again_count)
     EXPECT(FOUR_TIMES, 100);
 }
 
-Test(sizing, recovered_keys_are_no_promise_for_less_memory)
+Test(sizing, recovered_keys_are_no_promise_for_less_memory, LONG_ONLY)
 {
     for (unsigned n = 0; n < FIT * 3 / 4; n++) {
         put(n, STORE_WRITTEN, true);
@@ -233,7 +233,7 @@ Test(sizing, recovered_keys_are_no_promise_for_less_memory)
     EXPECT(QUARTER, 33);
 }
 
-Test(sizing, kept_copies_take_their_share_of_each_size)
+Test(sizing, kept_copies_take_their_share_of_each_size, LONG_ONLY)
 {
     for (unsigned i = 0; i < 100000; i++) {
         uint64_t n = rng_below(&rng, FIT / 4);

@@ -367,7 +367,7 @@ Test(full_cluster, copy_at_level_all_lives_and_dies_with_the_primary)
 }
 
 /* After a failover the key would be back, although a further replica may have dropped it. */
-Test(full_cluster, replica_with_room_drops_a_key_at_level_all_that_its_primary_evicts)
+Test(full_cluster, replica_with_room_drops_a_key_at_level_all_that_its_primary_evicts, LONG_ONLY)
 {
     static struct keys session;
 
@@ -588,7 +588,7 @@ Test(full_cluster, node_with_a_little_less_memory_keeps_all_copies_of_many_sizes
     cr_expect(lt(uint, own[0] / 2, own[1]), "it keeps room for its own keys");
 }
 
-Test(full_cluster, node_that_has_evicted_copies_before_its_takeover_compares)
+Test(full_cluster, node_that_has_evicted_copies_before_its_takeover_compares, LONG_ONLY)
 {
     begin(2, "write_level=all");
     cr_assert(store_set_limit(m.node[0].node->store, 8u << 20));
@@ -610,7 +610,7 @@ Test(full_cluster, small_replica_keeps_room_for_its_own_keys, LONG_ONLY)
     cr_expect(ge(uint, fillers_on(1, 0, true), FITS / 6));
 }
 
-Test(full_cluster, copies_of_evicted_keys_evict_nothing_after_a_death)
+Test(full_cluster, copies_of_evicted_keys_evict_nothing_after_a_death, LONG_ONLY)
 {
     int64_t evictions;
 

@@ -1,6 +1,7 @@
 /* Tests the shared scan and the lanes. Node 0 has all keys, and nodes 1 to 4 join. */
 #include "node/replication/resync/page_scan.h"
 #include "base/hash_set.h"
+#include "effort.h"
 #include "mesh.h"
 #include "store/store.h"
 #include "store/store_replication.h"
@@ -151,7 +152,7 @@ Test(page_scan, no_key_is_lost_with_lost_pages_dropped_lanes_or_a_forgotten_read
     cr_expect_eq(of[1].count, of[1].lacks);
 }
 
-Test(page_scan, a_megabyte_is_in_flight_on_a_slow_link_and_all_keys_arrive)
+Test(page_scan, a_megabyte_is_in_flight_on_a_slow_link_and_all_keys_arrive, LONG_ONLY)
 {
     int64_t most = 0;
 

@@ -3,6 +3,7 @@
  *
  * Three nodes keep two copies of a key. FORMER is its first primary, and NEXT its replica.
  */
+#include "effort.h"
 #include "mesh.h"
 #include "node/replication/missed_writes.h"
 #include "node/replication/resync/repair.h"
@@ -441,7 +442,7 @@ has_value(unsigned i)
                      STORE_PEEK | STORE_NO_VALUE, &hit) == STORE_HIT;
 }
 
-Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and_removed)
+Test(repair, node_that_is_behind_loses_the_value_that_this_node_has_replaced_and_removed, LONG_ONLY)
 {
     static const char one[] = "write_level=one", quorum[] = "write_level=quorum";
     static const struct {
