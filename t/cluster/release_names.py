@@ -31,7 +31,7 @@ def released_names_remain():
         releases.run(["make", "install", "DESTDIR=" + root], build)
         all_are_found(released_names.at_rest(
             build, root, lambda path: pathlib.Path(releases.SOURCE, path).read_text()))
-    with released_names.running(build, True) as ask:
+    with released_names.running(build, list(releases.RELEASES)[-1]) as ask:
         wait_until(lambda: all_are_found(ask()))
     for (version, kind), names in missing.items():
         tap.ok(not names, "the %d %s that %s has added remain" %

@@ -23,7 +23,7 @@ except ImportError:
 import tap  # noqa: E402
 from cgroup import container  # noqa: E402
 from kube import CHART, PATIENCE, SHORT_GO_RUN, TOP, api_server, has, read, run  # noqa: E402
-from releases import LAST  # noqa: E402
+from releases import since  # noqa: E402
 from server import Server, program_exists  # noqa: E402
 
 RELEASED = "5a675a3"  # version 0.2.0, the first with a chart
@@ -483,6 +483,9 @@ class Release:
     def spec(self):
         return json.loads(run(*self.kubectl, "get", "statefulset/a-magpie", "-o", "json"))["spec"]
 
+    def pools(self):
+        return run(*self.kubectl, "get", "configmap", "-o", "jsonpath={.items[*].data.pools}")
+
     def claim(self):
         return self.spec()["volumeClaimTemplates"][0]["spec"]
 
@@ -509,22 +512,27 @@ def released_chart_upgrades(kubectl, top):
                "it gets zones, and gateways with their defaults")
 
 
-def chart_of_the_last_release_upgrades(kubectl, top):
+def chart_of_a_later_release_upgrades(kubectl, top, version, commit):
     """Kubernetes refuses a change of the claims or the selectors."""
-    old = os.path.join(top, "last")
+    old = os.path.join(top, commit)
     os.mkdir(old)
     try:
-        run("git", "archive", "-o", old + ".tar", LAST, CHART)
+        run("git", "archive", "-o", old + ".tar", commit, CHART)
     except (OSError, RuntimeError):
-        tap.skip("upgrade from the last release", "needs the Git history")
+        tap.skip("upgrade from " + version, "needs the Git history")
         return
     run("tar", "-xf", old + ".tar", cwd=old)
     values = "persistence.enabled=true,flash.enabled=true,gateway.enabled=true"
-    for namespace, more in (("last-given", []), ("last-reused", ["--reuse-values"])):
-        release = Release(kubectl, top, namespace, os.path.join(old, CHART), values)
+    if version in since("0.4.0"):
+        values += ",replicas=3,pools.shop.prefixes={shop:},pools.shop.reserve=20%"
+    for how, more in (("given", []), ("reused", ["--reuse-values"])):
+        release = Release(kubectl, top, how + "-" + commit, os.path.join(old, CHART), values)
         before = release.spec()["volumeClaimTemplates"]
+        pools = release.pools()
         notes = release.upgrade(values, *more)
-        tap.ok("deployed" in notes, "the last release upgrades, " + namespace, notes)
+        tap.ok("deployed" in notes, "%s upgrades with the values %s" % (version, how), notes)
+        if "pools" in values:
+            tap.ok("shop:" in pools and release.pools() == pools, "its pools stay", pools)
         tap.is_(release.spec()["volumeClaimTemplates"], before, "its claims stay")
         tap.is_(run(*release.kubectl, "get", "service/a-magpie-gateway", "-o",
                     "jsonpath={.spec.internalTrafficPolicy}"), "Cluster", "its gateways fall back")
@@ -594,7 +602,8 @@ def api_server_takes_the_chart():
         kubectl = stack.enter_context(api_server(top))
         tap.guarded(every_value_has_an_effect, kubectl)
         tap.guarded(released_chart_upgrades, kubectl, top)
-        tap.guarded(chart_of_the_last_release_upgrades, kubectl, top)
+        for version, commit in since("0.3.0").items():
+            tap.guarded(chart_of_a_later_release_upgrades, kubectl, top, version, commit)
         tap.guarded(volumes_grow_as_the_error_says, kubectl, top)
         tap.guarded(workload_changes_as_the_error_says, kubectl, top)
         tap.guarded(flash_volume_keeps_its_size, kubectl, top)

@@ -1,7 +1,7 @@
 """Collects the names that a build offers to programs, and reads those of the releases.
 
 Names are options, settings, commands, subcommands, keys of stats, metrics, routes, JSON members,
-chart values and installed files. Numbers and node IDs inside a name count as one.
+alerts, chart values and installed files. Numbers and node IDs inside a name count as one.
 t/data/names/VERSION.txt has the names that a release has added, below a heading for each kind.
 """
 
@@ -16,6 +16,7 @@ import tempfile
 
 import flash_files
 import releases
+import tenants
 import web
 from cluster import AGREE, Cluster
 from server import exits, wait_until
@@ -23,7 +24,7 @@ from server import exits, wait_until
 FOLDER = pathlib.Path(releases.SOURCE, "t/data/names")
 GROUPS = ("", "settings", "items", "slabs", "sizes", "conns", "metrics", "cluster", "ring", "peers",
           "persist", "latency", "hotkeys", "node", "compression", "history", "gateways", "flash",
-          "extstore", "sizing", "clients", "slow", "prefixes")
+          "extstore", "sizing", "clients", "slow", "prefixes", "apps", "local", "pools", "totals")
 REQUESTS = [("PUT", "/put", {"key": "web", "value": "x", "ttl": 1000}), ("GET", "/get/web", None),
             ("POST", "/set?key=web&value=y", None), ("GET", "/where/web", None),
             ("DELETE", "/delete/web", None), ("GET", "/get/web", None), ("GET", "/cluster", None),
@@ -34,15 +35,31 @@ SUBCOMMANDS = ("set ctl 1", "get ctl", "incr ctl", "touch ctl 1000", "where ctl"
                "version", "top --count 1")
 # These samples appear only after many reads. Their families and documented() stand for them.
 ESTIMATES = re.compile(r"magpie_(cluster_)?(sizing_|surviving_|worst_)\S*$")
-# What 0.3.0 has added. FILE is a backup.
-LATER_REQUESTS = [("GET", "/prefixes", None)]
-LATER_SUBCOMMANDS = ("gateways", "prefixes", "keys user:1", "delete --prefix none:", "backup FILE",
-                     "inspect FILE", "restore FILE", "config get replicas")
+# These appear only after a delay, a gateway's report or many misses. documented() has their keys.
+BY_CHANCE = re.compile(r"\b(delay|client)_\d|\.delay\.|magpie_app_delay_|\.miss_causes[.\[]")
+# What later releases have added. FILE is a backup. The keys "web" and "ctl" have just been deleted.
+LATER_PATHS = {
+    "0.3.0": ["/prefixes"],
+    "0.4.0": ["/pools", "/health/ready", "/explain/user:1", "/explain/web", "/explain?key=never",
+              "/get?key=user:1&peek=1"]}
+LATER_SUBCOMMANDS = {
+    "0.3.0": ["gateways", "prefixes", "keys user:1", "delete --prefix none:", "backup FILE",
+              "inspect FILE", "restore FILE", "config get replicas"],
+    "0.4.0": ["pools", "explain user:1", "explain ctl", "explain never",
+              "delete --prefix none: --no-count"]}
+POOLS = "accounts prefix=user: reserve=10% max=50% users=shop readers=guest\n"
+
+
+def added_until(version, table):
+    """The entries of a table above that a release has."""
+    return [entry for first, entries in table.items() if version in releases.since(first)
+            for entry in entries]
 
 
 def general(name):
     """Replaces the parts of a name that differ from run to run."""
     name = re.sub(r"(turn_longest_us[:.])\w+", r"\1#", name)  # a command, if it took a microsecond
+    name = re.sub(r"\bslow_\d+", "slow_#", name)
     return re.sub(r"\b([0-9a-f]{16}|\d+)\b", "#", name)
 
 
@@ -157,6 +174,8 @@ def at_rest(folder, root, read):
             "installed files": files(root),
             "commands": set(re.findall(r"^\| `([A-Za-z_]+)", read("doc/commands.md"), re.M)),
             "documented statistics": documented(read("doc/statistics.md")),
+            "alerts and recording rules": set(re.findall(
+                r"- (?:alert|record): (\S+)", read("contrib/monitoring/magpie.rules.yml"))),
             "chart values": chart_values(read("contrib/helm/magpie/values.yaml"))}
 
 
@@ -173,14 +192,20 @@ def is_ready(server):
 
 
 @contextlib.contextmanager
-def running(folder, is_recent):
+def running(folder, version):
     """Runs the programs of a folder as a cluster of two with disks. If they are of 0.3.0 or later,
-    one node has flash, there is a gateway, and most commands count as slow. Yields a function that
-    uses the cluster and returns the names that it shows; sampled ones may take several calls."""
+    one node has flash, there is a gateway, and most commands count as slow. From 0.4.0 on, there
+    is a pool with tenants. Yields a function that uses the cluster and returns the names that it
+    shows; sampled ones may take several calls."""
+    is_recent, has_pools = (version in releases.since(first) for first in ("0.3.0", "0.4.0"))
+    requests = REQUESTS + [("GET", path, None) for path in added_until(version, LATER_PATHS)]
+    subcommands = *SUBCOMMANDS, *added_until(version, LATER_SUBCOMMANDS)
     program, slow = os.path.join(folder, "magpied"), ["--slow-log=100us"] * is_recent
     with tempfile.TemporaryDirectory(prefix="magpie-t-") as data, flash_files.Files() as flash, \
+            tenants.files(POOLS) as pools, \
             Cluster(1, "-t", "2", *slow, program=program, env=flash.env, data_dir=data + "/%d",
-                    http="127.0.0.1:0") as cluster, contextlib.ExitStack() as stack:
+                    http="127.0.0.1:0", **pools.settings if has_pools else {}) as cluster, \
+            contextlib.ExitStack() as stack:
         small = {"flash_path": flash.path + ":48m", "memory_limit": "8m"}
         cluster.add(**small if is_recent else {})
         cluster.agree()
@@ -202,11 +227,11 @@ def running(folder, is_recent):
                 found["keys of stats" + suffix] |= statistics(server)
                 found["metrics" + suffix] |= metrics(server)
             found["routes"] = routes(node)
-            found["JSON members of HTTP"] = http_members(
-                node, REQUESTS + LATER_REQUESTS * is_recent)
+            found["JSON members of HTTP"] = http_members(node, requests)
             found["JSON members of magpiectl"] = ctl_members(
-                node, folder, SUBCOMMANDS + LATER_SUBCOMMANDS * is_recent, data + "/backup")
-            return found
+                node, folder, subcommands, data + "/backup")
+            return {kind: {name for name in names if not BY_CHANCE.search(name)}
+                    for kind, names in found.items()}
 
         yield ask
 

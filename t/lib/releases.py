@@ -11,9 +11,15 @@ import tempfile
 
 import tap
 
-RELEASES = {"0.1.0": "7fc4999", "0.2.0": "5a675a3", "0.3.0": "0e0ffd85"}  # oldest first
+# Oldest first.
+RELEASES = {"0.1.0": "7fc4999", "0.2.0": "5a675a3", "0.3.0": "0e0ffd85", "0.4.0": "c109f8ee"}
 LAST = list(RELEASES.values())[-1]
 SOURCE = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+
+
+def since(version):
+    """Returns {version: commit} of this release and the later ones."""
+    return dict(list(RELEASES.items())[list(RELEASES).index(version):])
 
 
 def run(command, folder):

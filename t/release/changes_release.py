@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The cluster's settings stay beside a node of an older release, and follow after its upgrade."""
+"""The cluster's settings stay beside a node older than 0.4.0, and follow after its upgrade."""
 
 import os
 import sys
@@ -17,8 +17,9 @@ from server import PROGRAM, program_exists  # noqa: E402
 
 
 def values_follow_the_last_upgrade():
-    for version, commit in releases.RELEASES.items():
-        with Cluster(3, "-t", "2", program=releases.magpied(commit), node_id="n%d") as c:
+    for version in "0.1.0", "0.2.0", "0.3.0":
+        old = releases.magpied(releases.RELEASES[version])
+        with Cluster(3, "-t", "2", program=old, node_id="n%d") as c:
             c.serves()
             c.rest()
             values = store(c.node(0), records(b"k", 200))
@@ -33,6 +34,20 @@ def values_follow_the_last_upgrade():
             with Verifier(c.node(0), dict(values)):
                 roll(c, [2], replicas=3)
             have(c.running(), "after the last upgrade", replicas="3")
+            tap.ok(all(values.keys() <= n.held().keys() for n in c.running()), "three copies")
+
+
+def values_change_beside_later_releases():
+    for version, commit in releases.since("0.4.0").items():
+        with Cluster(2, "-t", "2", program=releases.magpied(commit)) as c:
+            c.more["program"] = PROGRAM
+            c.add()
+            c.agree()
+            c.serves()
+            values = store(c.node(0), records(b"k", 200))
+            with Verifier(c.node(2), dict(values)):
+                set_all(c, "replicas=3", "write_level=all")
+            have(c.running(), f"beside {version}", replicas="3", write_level="all")
             tap.ok(all(values.keys() <= n.held().keys() for n in c.running()), "three copies")
 
 
@@ -66,5 +81,5 @@ def pools_wait_for_the_last_upgrade():
 
 if __name__ == "__main__":
     program_exists()
-    tap.run([values_follow_the_last_upgrade, older_gateway_serves_during_a_change,
-             pools_wait_for_the_last_upgrade])
+    tap.run([values_follow_the_last_upgrade, values_change_beside_later_releases,
+             older_gateway_serves_during_a_change, pools_wait_for_the_last_upgrade])

@@ -19,13 +19,13 @@ import tap  # noqa: E402
 
 def names_of(version, rounds):
     """Returns {kind: names}, as the release's own programs give them."""
-    commit, is_recent = releases.RELEASES[version], version not in ("0.1.0", "0.2.0")
+    commit = releases.RELEASES[version]
     folder = os.path.dirname(releases.magpied(commit))
     found = released_names.at_rest(folder, releases.root_of(commit),
                                    functools.partial(releases.source_file, commit))
-    if not is_recent:
+    if version not in releases.since("0.3.0"):
         del found["commands"], found["documented statistics"]  # their pages have another form
-    with released_names.running(folder, is_recent) as ask:
+    with released_names.running(folder, version) as ask:
         for _ in range(rounds):
             for kind, names in ask().items():
                 found.setdefault(kind, set()).update(names)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A witness joins the nodes of each release, and votes once they are upgraded."""
+"""A witness joins the nodes of each release before 0.4.0, and votes once they are upgraded."""
 
 import os
 import sys
