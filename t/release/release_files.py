@@ -15,13 +15,20 @@ import datadirs  # noqa: E402
 import flash_files  # noqa: E402
 import releases  # noqa: E402
 import tap  # noqa: E402
+import tenants  # noqa: E402
+from cluster import Node  # noqa: E402
 from server import Server, wait_until  # noqa: E402
 from values import kind  # noqa: E402
 
-# A commit that wrote each format.
-MEMORY_FILES = {1: "7fc4999", 2: "a022ffb0", 3: "5a675a3", 4: "0e0ffd85"}
-FLASH_FILES = {1: "0e0ffd85"}
-BACKUPS = {1: "0e0ffd85"}
+# Each format, with the commits that wrote it.
+MEMORY_FILES = (1, "7fc4999"), (2, "a022ffb0"), (3, "5a675a3"), (4, "0e0ffd85"), (4, "c109f8ee")
+FLASH_FILES = (1, "0e0ffd85"), (1, "c109f8ee")
+BACKUPS = (1, "0e0ffd85"), (1, "c109f8ee")
+# The pool "kept" lies inside the prefix of a tenant that flushes.
+POOLS = """\
+shop prefix=shop: max=80% users=shop
+kept prefix=shop:kept: reserve=20% users=bank readers=shop
+"""
 LARGE = bytes(range(256)) * 3000
 
 
@@ -105,16 +112,17 @@ def data_directories():
 
 def compressed_data_directory():
     """A snapshot of format 2 holds compressed items and their dictionary."""
-    def start(**more):
+    def start(folder, **more):
         return start_with_directory(folder, "-m", 16, "-M", fsync="no", **more)
 
-    with datadirs.Folder() as folder:
-        with start(program=releases.magpied(releases.RELEASES["0.3.0"])) as old, old.conn() as conn:
-            keys = store_samples(conn, b"sample:") + fill_until_compressed(conn)
-            before = read(conn, keys)
-        for what in "compressed data directory of 0.3.0", "the same after another restart":
-            with start() as node:
-                compare(node, keys, before, what)
+    for version, commit in releases.since("0.3.0").items():
+        with datadirs.Folder() as folder:
+            with start(folder, program=releases.magpied(commit)) as old, old.conn() as conn:
+                keys = store_samples(conn, b"sample:") + fill_until_compressed(conn)
+                before = read(conn, keys)
+            for what in "compressed data directory of " + version, "the same after another restart":
+                with start(folder) as node:
+                    compare(node, keys, before, what)
 
 
 def flash_files_open():
@@ -122,7 +130,7 @@ def flash_files_open():
     says which values are current, and the log has those that were in memory."""
     values = {b"k%d" % n: flash_files.value(b"%d" % n, (500, 16000, 70000)[n % 3])
               for n in range(900)}
-    for number, commit in FLASH_FILES.items():
+    for number, commit in FLASH_FILES:
         for end in "a stop", "a crash":
             with flash_files.Files() as files, datadirs.Folder() as folder:
                 args = ["-m", flash_files.MEMORY, "--flash-path", files.path + ":64m"]
@@ -140,36 +148,39 @@ def flash_files_open():
                     datadirs.crash(old)
                 else:
                     old.__exit__(None, None, None)
-                for what in "flash file of format %d after %s" % (number, end), "and once more":
+                for what in f"flash file {number} of {commit} after {end}", "and once more":
                     with Server(*args, env=files.env) as node:
                         wait_until(lambda node=node: datadirs.state(node) != "recovering")
                         compare(node, keys, before, what)
 
 
-def backups_restore():
-    """A restore gives the items new CAS values."""
+def copy_by_backup(old, node, keys, what):
+    """The release's magpiectl writes the backup. A restore gives the items new CAS values."""
     def read_without_cas(server, keys):
         with server.conn() as conn:
             return {key: item[:2] + item[3:] for key, item in read(conn, keys).items()}
 
-    for number, commit in BACKUPS.items():
-        program = releases.magpied(commit)
-        with backups.path() as name, Server(program=program) as old, Server() as node:
+    with backups.path() as name:
+        subprocess.run([os.path.join(os.path.dirname(old.command[0]), "magpiectl"),
+                        *backups.command(old, "backup", name)[1:]], check=True, capture_output=True)
+        tap.is_(backups.ctl(node, "restore", name)[0], 0, what)
+    before = read_without_cas(old, keys)
+    tap.ok(len(before) >= 8 and read_without_cas(node, keys) == before,
+           "all its items are the same")
+
+
+def backups_restore():
+    for number, commit in BACKUPS:
+        with Server(program=releases.magpied(commit)) as old, Server() as node:
             with old.conn() as conn:
                 keys = store_samples(conn, b"sample:")
-            subprocess.run([os.path.join(os.path.dirname(program), "magpiectl"),
-                            *backups.command(old, "backup", name)[1:]],
-                           check=True, capture_output=True)
-            tap.is_(backups.ctl(node, "restore", name)[0], 0, "backup of format %d" % number)
-            before = read_without_cas(old, keys)
-            tap.ok(len(before) == 8 and read_without_cas(node, keys) == before,
-                   "all its items are the same")
+            copy_by_backup(old, node, keys, f"backup {number} of {commit}")
 
 
 def memory_files():
     """From format 2 on, the cache is full enough to hold compressed items. -M keeps the release
     from evicting in the background after its items were read."""
-    for number, commit in MEMORY_FILES.items():
+    for number, commit in MEMORY_FILES:
         with tempfile.TemporaryDirectory(prefix="magpie-memory-") as folder:
             args = ("-m", 16, "-M", "-e", os.path.join(folder, "items"))
             with Server(*args, program=releases.magpied(commit)) as old, old.conn() as conn:
@@ -177,9 +188,74 @@ def memory_files():
                 if number > 1 and has_zstd():
                     keys += fill_until_compressed(conn)
                 before = read(conn, keys)
-            for what in "memory file of format %d" % number, "the same after another restart":
+            for what in f"memory file {number} of {commit}", "the same after another restart":
                 with Server(*args) as node:
                     compare(node, keys, before, what)
+
+
+def use_pools(node, has_flash):
+    """Causes the records that 0.4.0 has added: a tenant's flush, and touches. Returns all keys."""
+    prefixes = b"shop:", b"shop:kept:", b"other:"
+    values = {b"%s%d" % (prefix, n): flash_files.value(b"%d" % n, 50000 if has_flash else 50)
+              for n in range(100) for prefix in prefixes}
+    with node.conn() as conn:
+        keys = [key for prefix in prefixes for key in store_samples(conn, prefix)] + list(values)
+        flash_files.fill(node, values)
+        tap.is_(tenants.User(node, "shop").say(b"flush_all\r\n"), b"OK\r\n", "a tenant flushes")
+        conn.set(b"shop:1", b"after the flush")
+        for key, ttl in (b"other:ttl", 0), *((b"other:%d" % n, 100000) for n in range(50)):
+            conn.ask(b"touch %s %d\r\n" % (key, ttl))
+        if has_flash:
+            tap.ok(int(conn.stats(b"pools")["kept:flash_bytes"]) > 0, "a pool has values on flash")
+    return list(dict.fromkeys(keys))
+
+
+def check_pools(node):
+    def counts():
+        with node.conn() as conn:
+            rows = conn.stats(b"pools")
+        return [rows[name + ":items"] for name in ("shop", "kept", "default")]
+
+    tap.ok(wait_until(lambda: counts() == ["1", "107", "108"]), "each is in its pool", counts())
+
+
+def start_with_pools(pools, *args, **more):
+    node = Node(0, *pools.options, "--require-login=no", "-m", flash_files.MEMORY, *args, **more)
+    wait_until(lambda: datadirs.state(node) != "recovering")
+    return node
+
+
+def files_with_pools():
+    """The flushed keys stay deleted, and the touched ones keep their new expiry."""
+    data, flash = "--data-dir={0}/data --fsync=always", "--flash-path={0}/flash:64m"
+    for version, commit in releases.since("0.4.0").items():
+        for what, options, crashes in (("snapshot", data, False), ("log", data, True),
+                                       ("memory file", "-e {0}/items", False),
+                                       ("flash file", flash, False),
+                                       ("flash file and log", f"{flash} {data}", True)):
+            with tenants.files(POOLS) as pools, flash_files.Files() as files:
+                args = [word.format(files.folder) for word in options.split()]
+                old = start_with_pools(pools, *args, program=releases.magpied(commit),
+                                       env=files.env)
+                keys = use_pools(old, flash in options)
+                before = read_all(old, keys)
+                if crashes:
+                    datadirs.crash(old)
+                else:
+                    old.__exit__(None, None, None)
+                for name in f"{what} of {version} with pools", "the same after another restart":
+                    with start_with_pools(pools, *args, env=files.env) as node:
+                        compare(node, keys, before, name)
+                        check_pools(node)
+
+
+def backups_with_pools():
+    for version, commit in releases.since("0.4.0").items():
+        program = releases.magpied(commit)
+        with tenants.files(POOLS) as pools, start_with_pools(pools, program=program) as old, \
+                start_with_pools(pools) as node:
+            copy_by_backup(old, node, use_pools(old, False), f"backup of {version} with pools")
+            check_pools(node)
 
 
 def has_zstd():
@@ -203,7 +279,7 @@ def fill_until_compressed(conn):
 
 
 if __name__ == "__main__":
-    for wanted in *releases.RELEASES.values(), *MEMORY_FILES.values():
+    for wanted in *releases.RELEASES.values(), *(commit for _, commit in MEMORY_FILES):
         releases.root_of(wanted)
     tap.run([data_directories, compressed_data_directory, flash_files_open, backups_restore,
-             memory_files])
+             memory_files, files_with_pools, backups_with_pools])
