@@ -11,7 +11,8 @@
 #define NOTES_MIN      (4 * MIB)  /* a cluster node's notes on removed keys, */
 #define NOTES_PERCENT  13         /* or that part of the memory limit if it is more */
 #define SYSTEM_FOLDER  "/run"
-#define SYSTEM_BYTES   (48 * MIB) /* systemd refuses a reload with less than 16 MiB */
+#define SYSTEM_MAX     (48 * MIB)
+#define SYSTEM_MIN     (18 * MIB) /* systemd refuses a reload with less than 16 MiB */
 #define REVIEW_SECONDS 5.         /* other files grow too, and memory_limit is live */
 
 /* Returns how large the file can become. */
@@ -25,14 +26,16 @@ room_of(int fd)
                                                       : unused + (uint64_t)st.st_blocks * 512;
 }
 
+/* Returns the part of the room that is left to systemd. */
 static uint64_t
-system_bytes(int fd)
+system_bytes(int fd, uint64_t room)
 {
     struct stat own, run;
 
-    return fstat(fd, &own) == 0 && stat(SYSTEM_FOLDER, &run) == 0 && own.st_dev == run.st_dev
-               ? SYSTEM_BYTES
-               : 0;
+    if (fstat(fd, &own) < 0 || stat(SYSTEM_FOLDER, &run) < 0 || own.st_dev != run.st_dev) {
+        return 0;
+    }
+    return room / 2 > SYSTEM_MAX ? SYSTEM_MAX : room / 2 > SYSTEM_MIN ? room / 2 : SYSTEM_MIN;
 }
 
 /* Returns what a stop appends at most. */
@@ -47,7 +50,7 @@ stop_bytes(const struct settings *s)
 bool
 memfile_room_reserve(int fd, const struct settings *s, size_t *ret_bytes)
 {
-    uint64_t room = room_of(fd), system = system_bytes(fd), stop = stop_bytes(s);
+    uint64_t room = room_of(fd), system = system_bytes(fd, room), stop = stop_bytes(s);
 
     if (room < system + CACHE_MIN) {
         return false;
@@ -63,7 +66,7 @@ room_review(struct memfile_room *r)
     const struct settings *s = r->node->settings;
     int fd = r->node->facts.memory_file;
     uint64_t room = room_of(fd), limit = SETTINGS_LIVE(s->store.memory_limit);
-    uint64_t needed = limit + stop_bytes(s) + system_bytes(fd);
+    uint64_t needed = limit + stop_bytes(s) + system_bytes(fd, room);
     bool is_short = room < needed;
 
     metric_set(&r->node->shared, M_MEMORY_FILE_SHORT, is_short ? (int64_t)(needed - room) : 0);

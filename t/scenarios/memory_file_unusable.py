@@ -84,14 +84,14 @@ def full_file_system():
 
 def run_is_never_filled():
     """systemd fails if /run is full.  Here, the node sees the tmpfs under that name too."""
-    for options in (), ("-L",):
-        with tmpfs("64m") as place:
+    for options, size, kept in ((), 100, 48), (("-L",), 48, 24):
+        with tmpfs("%dm" % size) as place:
             under = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /run && exec "$@"',
                      place.dir)
             with place.server("-m", "60", *options, under=under) as s:
-                tap.ok(s.logs("room for 64 MiB, but memory_limit (-m) needs 112"), "the start warns")
+                tap.ok(s.logs("room for %d MiB, but memory_limit" % size), "the start warns")
                 value = overfill(s)
-            tap.ok(shutil.disk_usage(place.dir).free >= 48 << 20, "48 MiB stay free")
+            tap.ok(shutil.disk_usage(place.dir).free >= kept << 20, "%d MiB stay free" % kept)
             with place.server("-m", "60", *options, under=under) as s, s.conn() as c:
                 tap.is_(c.get(b"key-7999"), value, "the items return")
 

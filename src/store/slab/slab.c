@@ -55,10 +55,11 @@ slab_preallocate(struct slab *s, bool (*is_stopping)(void), struct err_detail *d
 {
     size_t limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
 
-    /* A memory file takes what its file system has, and keeps its items. */
-    return arena_populate(&s->arena, limit, is_stopping) || arena_is_short(&s->arena)
-               ? ERR_OK
-               : err_set(d, ERR_NOMEM, "cannot take %zu MiB of memory now", limit >> 20);
+    if (!arena_populate(&s->arena, limit, is_stopping) && !arena_is_short(&s->arena)) {
+        return err_set(d, ERR_NOMEM, "cannot take %zu MiB of memory now", limit >> 20);
+    }
+    arena_hope(&s->arena); /* a memory file that lacks room takes the rest page by page */
+    return ERR_OK;
 }
 
 void
