@@ -7,9 +7,9 @@
 
 #define MIB            (UINT64_C(1) << 20)
 #define CACHE_MIN      (2 * MIB)
-#define TRAILER_BYTES  (4 * MIB)  /* the dictionaries of compression */
-#define NOTES_MIN      (4 * MIB)  /* a cluster node's notes on removed keys, */
-#define NOTES_PERCENT  13         /* or that part of the memory limit if it is more */
+#define TRAILER_BYTES  (4 * MIB) /* the dictionaries of compression */
+#define NOTES_MIN      (4 * MIB) /* a cluster node's notes on removed keys, */
+#define NOTES_PERCENT  13        /* or that part of the memory limit if it is more */
 #define SYSTEM_FOLDER  "/run"
 #define SYSTEM_MAX     (48 * MIB)
 #define SYSTEM_MIN     (18 * MIB) /* systemd refuses a reload with less than 16 MiB */

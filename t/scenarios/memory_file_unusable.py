@@ -25,7 +25,7 @@ def status_warns(s):
 @contextlib.contextmanager
 def tmpfs(size):
     with Place() as place:
-        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=" + size, "none", place.dir], check=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-osize=" + size, "none", place.dir], check=True)
         try:
             yield place
         finally:

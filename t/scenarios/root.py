@@ -14,13 +14,13 @@ from server import Server, exits, program_exists  # noqa: E402
 
 
 def every_thread_drops_root():
-    nobody = pwd.getpwnam("nobody")
-    with Server("-u", "nobody", "-t", "2", user=False) as s:
+    user = pwd.getpwnam("nobody")
+    with Server("-u", user.pw_name, "-t", "2", user=False) as s:
         s.once(b"mn\r\n")  # all threads run
         for state in thread_states(s.pid):
             name = state["Name"]
-            tap.is_(state["Uid"].split(), [str(nobody.pw_uid)] * 4, name + " is nobody")
-            tap.is_(state["Gid"].split(), [str(nobody.pw_gid)] * 4, name + " has that user's group")
+            tap.is_(state["Uid"].split(), [str(user.pw_uid)] * 4, name + " is that user")
+            tap.is_(state["Gid"].split(), [str(user.pw_gid)] * 4, name + " has that user's group")
             tap.is_(state["Groups"].split(), [], name + " has no other")
             tap.is_({int(state[c], 16) for c in ("CapInh", "CapPrm", "CapEff", "CapAmb")}, {0},
                     name + " has no capability")

@@ -18,7 +18,7 @@ NOBODY = pwd.getpwnam("nobody")
 
 
 def root_is_dropped():
-    """Any other user stays who it is.  t/scenarios/root.py has the details."""
+    """Any other user is unchanged.  t/scenarios/root.py has the details."""
     with Server("-u", "nobody", user=False) as s:
         tap.is_(s.status("Uid"), NOBODY.pw_uid if ROOT else os.getuid(), "-u changes only root")
 

@@ -39,7 +39,10 @@ static _Thread_local char quick_values[4096];
 #define QUICK_COMPARER(name, type, format)                                                         \
     static inline bool name(type a, type b, int wanted)                                            \
     {                                                                                              \
-        int order = a < b ? QUICK_LESS : a == b ? QUICK_SAME : a > b ? QUICK_MORE : QUICK_UNORDERED; \
+        int order = a < b    ? QUICK_LESS                                                          \
+                    : a == b ? QUICK_SAME                                                          \
+                    : a > b  ? QUICK_MORE                                                          \
+                             : QUICK_UNORDERED;                                                     \
                                                                                                    \
         if ((order & wanted) == 0) {                                                               \
             snprintf(quick_values, sizeof quick_values, "\n" format "\n" format, a, b);            \
@@ -68,22 +71,22 @@ quick_near_dbl(double a, double b, double epsilon)
 }
 
 /* Evaluates the operands from left to right, and converts them to the tag's type. */
-#define QUICK_COMPARE(tag, a, b, wanted)                                                           \
-    __extension__({                                                                                \
-        QUICK_TYPE_##tag quick_a = a;                                                              \
-        QUICK_TYPE_##tag quick_b = b;                                                              \
+#define QUICK_COMPARE(tag, a, b, wanted)                                                             \
+    __extension__({                                                                                  \
+        QUICK_TYPE_##tag quick_a = a;                                                                \
+        QUICK_TYPE_##tag quick_b = b;                                                                \
         _Generic(quick_a, char *: quick_string, void *: quick_pointer, double: quick_real,         \
                  float: quick_real, uint64_t: quick_unsigned,                                      \
-                 default: quick_signed)(quick_a, quick_b, wanted);                                 \
+                 default: quick_signed)(quick_a, quick_b, wanted); \
     })
 
-#define eq(tag, a, b)                  QUICK_COMPARE(tag, a, b, QUICK_SAME)
-#define ne(tag, a, b)                  QUICK_COMPARE(tag, a, b, ~QUICK_SAME)
-#define lt(tag, a, b)                  QUICK_COMPARE(tag, a, b, QUICK_LESS)
-#define le(tag, a, b)                  QUICK_COMPARE(tag, a, b, QUICK_LESS | QUICK_SAME)
-#define ge(tag, a, b)                  QUICK_COMPARE(tag, a, b, ~QUICK_LESS)
-#define zero(tag, a)                   QUICK_COMPARE(tag, a, 0, QUICK_SAME)
-#define not(criterion)                 (!(criterion))
+#define eq(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_SAME)
+#define ne(tag, a, b) QUICK_COMPARE(tag, a, b, ~QUICK_SAME)
+#define lt(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_LESS)
+#define le(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_LESS | QUICK_SAME)
+#define ge(tag, a, b) QUICK_COMPARE(tag, a, b, ~QUICK_LESS)
+#define zero(tag, a)  QUICK_COMPARE(tag, a, 0, QUICK_SAME)
+#define not(criterion) (!(criterion))
 #define epsilon_eq(tag, a, b, epsilon) quick_near_##tag(a, b, epsilon)
 
 __attribute__((format(printf, 5, 6))) static inline void
@@ -117,4 +120,5 @@ quick_fail(bool ends, const char *file, unsigned line, const char *text, const c
 #undef cr_expect
 #define cr_assert(criterion, ...) QUICK_ASSERT(true, #criterion, (criterion), __VA_ARGS__)
 #define cr_expect(criterion, ...) QUICK_ASSERT(false, #criterion, (criterion), __VA_ARGS__)
-#define cr_fatal(...)             (quick_fail(false, __FILE__, __LINE__, "", " " __VA_ARGS__), criterion_abort_test())
+#define cr_fatal(...)                                                                              \
+    (quick_fail(false, __FILE__, __LINE__, "", " " __VA_ARGS__), criterion_abort_test())
