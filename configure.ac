@@ -1,4 +1,4 @@
-AC_PREREQ([2.71])
+AC_PREREQ([2.69])
 AC_INIT([magpie], [0.5.0])
 AC_CONFIG_SRCDIR([src/LAYERS])
 AC_CONFIG_AUX_DIR([build-aux])

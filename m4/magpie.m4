@@ -8,12 +8,13 @@ AC_DEFUN([MAGPIE_ENABLE],
 
 # MAGPIE_CFLAG(VARIABLE, FLAGS): appends the flags the compiler takes, asked
 # one by one.  -Werror makes clang say no to a flag that it would only ignore.
+# The main() that Autoconf 2.69 writes would fail with -Wstrict-prototypes.
 AC_DEFUN([MAGPIE_CFLAG],
 [for magpie_flag in $2; do
     AC_MSG_CHECKING([whether $CC takes $magpie_flag])
     magpie_saved=$CFLAGS
     CFLAGS="$CFLAGS -Werror $magpie_flag"
-    AC_COMPILE_IFELSE([AC_LANG_PROGRAM([], [])],
+    AC_COMPILE_IFELSE([AC_LANG_SOURCE([int main(void) { return 0; }])],
         [$1="$$1 $magpie_flag"; AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])])
     CFLAGS=$magpie_saved
 done])
