@@ -28,8 +28,8 @@ FINDINGS = [
     ("actionlint", ".github/workflows/new.yml", WORKFLOW % "run", WORKFLOW % "ran", "syntax-check"),
 ]
 VERSION_COPIES = ["compose.yaml", "contrib/container/node.yaml", "contrib/container/Containerfile",
-                  "contrib/helm/magpie/Chart.yaml", "contrib/kubernetes/magpie.yaml", "NEWS",
-                  "debian/changelog"]
+                  "contrib/helm/magpie/Chart.yaml", "contrib/kubernetes/magpie.yaml",
+                  "contrib/rpm/magpie.spec", "NEWS", "debian/changelog"]
 
 
 def run(top, *command):
