@@ -1,5 +1,5 @@
 # Runs `contrib/check ci` on each push and pull request.  Runs the release check each night, and
-# when release.yml calls it for a tag.
+# when release.yml calls it for a tag.  Each run also tries the README's commands on Ubuntu.
 name: check
 
 on:
@@ -21,19 +21,21 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     env:
       CHECK: >-
         ${{ (github.event_name == 'pull_request' || github.event_name == 'push' &&
         github.ref_type == 'branch') && 'ci' || 'release' }}
       CHECK_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+      LANG: C.UTF-8
     container:
       # The baselines of `make cost` and `make analyze` are those of Debian 12's tools.
       image: debian:bookworm
-      # Tests create network and mount namespaces, and trace their servers.
+      # contrib/check-needs lists what the tests need.  The volumes put flash files and the second
+      # Debian on the runner's own file system, instead of an overlay.
       options: >-
-        --init --cap-add NET_ADMIN --cap-add SYS_ADMIN --cap-add SYS_PTRACE
-        --security-opt apparmor=unconfined --security-opt seccomp=unconfined
+        --init --privileged --shm-size 2g --ulimit nofile=65536
+        --sysctl net.ipv6.conf.all.disable_ipv6=0 --volume /tmp --volume /var/tmp
     steps:
       - name: Install git, without which the checkout has no history
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
@@ -47,6 +49,8 @@ jobs:
         with:
           init-shell: none
           generate-run-shell: false
+      - name: Limit the randomness of addresses, or Debian 12's sanitizers crash
+        run: echo 28 > /proc/sys/vm/mmap_rnd_bits
       - run: contrib/check "$CHECK"
       - if: failure()
         uses: actions/upload-artifact@v4
@@ -54,5 +58,28 @@ jobs:
           name: logs
           path: |
             build-check/*.log
+            build-check/*/t/**/*.log
+          retention-days: 14
+
+  # Runs without a container, as the runner's ordinary user, which has sudo.
+  first-day:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # as in a user's clone
+          persist-credentials: false
+      - run: t/package/first-day
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs-${{ matrix.runner }}
+          path: |
+            build*/*.log
             build-check/*/t/**/*.log
           retention-days: 14

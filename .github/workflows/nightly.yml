@@ -13,7 +13,7 @@ jobs:
   make:
     name: make ${{ matrix.goal }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300 # the fuzzers run one after another
     strategy:
       fail-fast: false
       matrix:
