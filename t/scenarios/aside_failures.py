@@ -22,7 +22,9 @@ def tools_work_with_a_read_only_root():
     """The pods of the chart cannot write to /var/tmp."""
     def read_only(*folders):
         # A plain bind is refused while another test has a file system mounted below.
-        mounts = "".join("mount --rbind -o ro %s %s && " % (one, one) for one in folders)
+        # Only a separate remount keeps flags such as nosuid, which a user namespace may not drop.
+        mounts = "".join(f"mount --rbind {one} {one} && mount -o remount,bind,ro {one} && "
+                         for one in folders)
         return ["env", "-u", "TMPDIR", "unshare", "-rm", "sh", "-c", mounts + 'exec "$@"', "sh"]
 
     if subprocess.run([*read_only("/var/tmp"), "true"], stderr=subprocess.DEVNULL,
