@@ -70,14 +70,17 @@ quick_near_dbl(double a, double b, double epsilon)
     return (a - b <= epsilon && b - a <= epsilon) || quick_real(a, b, QUICK_SAME);
 }
 
+/* clang-format off */
+#define QUICK_COMPARER_OF(value) _Generic(value, char *: quick_string, void *: quick_pointer,      \
+    double: quick_real, float: quick_real, uint64_t: quick_unsigned, default: quick_signed)
+/* clang-format on */
+
 /* Evaluates the operands from left to right, and converts them to the tag's type. */
-#define QUICK_COMPARE(tag, a, b, wanted)                                                             \
-    __extension__({                                                                                  \
-        QUICK_TYPE_##tag quick_a = a;                                                                \
-        QUICK_TYPE_##tag quick_b = b;                                                                \
-        _Generic(quick_a, char *: quick_string, void *: quick_pointer, double: quick_real,         \
-                 float: quick_real, uint64_t: quick_unsigned,                                      \
-                 default: quick_signed)(quick_a, quick_b, wanted); \
+#define QUICK_COMPARE(tag, a, b, wanted)                                                           \
+    __extension__({                                                                                \
+        QUICK_TYPE_##tag quick_a = a;                                                              \
+        QUICK_TYPE_##tag quick_b = b;                                                              \
+        QUICK_COMPARER_OF(quick_a)(quick_a, quick_b, wanted);                                      \
     })
 
 #define eq(tag, a, b) QUICK_COMPARE(tag, a, b, QUICK_SAME)
