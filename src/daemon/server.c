@@ -494,6 +494,8 @@ server_run(struct settings *settings)
         watchdog_stop(&srv.watchdog);
         systemd_notify("STOPPING=1");
         code = srv.code;
+    } else {
+        systemd_release(); /* the next start may fail too, and clients must not wait for that */
     }
     server_stop(&srv);
     logger_stop();

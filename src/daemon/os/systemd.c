@@ -119,6 +119,14 @@ systemd_hold(int fd)
 }
 
 void
+systemd_release(void)
+{
+    if (number_parse(getenv("FDSTORE")) > 0) {
+        systemd_notify("FDSTOREREMOVE=1\nFDNAME=" SYSTEMD_HELD);
+    }
+}
+
+void
 systemd_notify_reloading(void)
 {
     struct timespec now;

@@ -20,6 +20,8 @@ void systemd_sockets(struct systemd_sockets *ret_held, struct systemd_sockets *r
 
 /* Asks systemd to pass the socket to the next process, if the unit has a file descriptor store. */
 void systemd_hold(int fd);
+/* Asks systemd to close all those sockets. */
+void systemd_release(void);
 
 /* Sends one or more lines such as "READY=1" or "STOPPING=1". */
 void systemd_notify(const char *state);
