@@ -10,6 +10,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -17,6 +19,31 @@
 #include <unistd.h>
 
 #define DISCARD_BUCKETS 8192u /* at once: some 10 ms */
+
+/* As open().  In a shared folder such as /dev/shm, another user could prepare a file or a link, and
+ * then read the items.  That fails with EACCES, also where the kernel would allow it. */
+static int
+file_open(const char *path, const char *user_name)
+{
+    char copy[SETTINGS_TEXT_MAX];
+    struct stat folder, file;
+    int flags = O_RDWR | O_CREAT | O_CLOEXEC;
+
+    snprintf(copy, sizeof copy, "%s", path);
+    if (stat(dirname(copy), &folder) < 0 || (~folder.st_mode & (S_ISVTX | S_IWOTH)) != 0) {
+        return open(path, flags, 0600);
+    }
+    if (lstat(path, &file) < 0) {
+        return open(path, flags | O_EXCL, 0600);
+    }
+    const struct passwd *user = geteuid() == 0 ? getpwnam(user_name) : NULL;
+    if (file.st_uid == geteuid() || file.st_uid == folder.st_uid ||
+        (user != NULL && file.st_uid == user->pw_uid)) {
+        return open(path, flags, 0600);
+    }
+    errno = EACCES;
+    return -1;
+}
 
 /* Checks that the file is regular and locks it exclusively. */
 static err_t
@@ -83,7 +110,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
     if (m->path[0] == '\0') {
         return ERR_OK;
     }
-    m->fd = open(m->path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    m->fd = file_open(m->path, s->process.user);
     if (m->fd < 0) {
         int error = errno;
 
@@ -103,11 +130,7 @@ memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
         return e;
     }
     metadata_discard(m);
-    if (!memfile_room_reserve(m->fd, s, &facts->file_reserve)) {
-        absence_log(m, "not enough disk space");
-        memfile_abandon(m, facts);
-        return ERR_OK;
-    }
+    facts->file_reserve = memfile_room_reserve(m->fd, s);
     m->in_cluster = in_cluster;
     facts->in_file = true;
     facts->memory_file = m->fd;

@@ -26,7 +26,7 @@ struct memfile {
 };
 
 /* Opens or creates the configured file, locks it and describes it in *facts.  s must outlive m.
- * A file that this user may not write, or that has no room, is logged and left out. */
+ * A file that this user may not write is logged and left out. */
 MUST_CHECK err_t memfile_open(struct memfile *m, const struct settings *s, bool in_cluster,
                               struct process_info *facts, struct err_detail *d);
 /* Restores the file's items into the new node and logs the result.  Returns false if the file

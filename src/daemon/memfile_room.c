@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 
 #define MIB            (UINT64_C(1) << 20)
-#define CACHE_MIN      (2 * MIB)
 #define TRAILER_BYTES  (4 * MIB) /* the dictionaries of compression */
 #define NOTES_MIN      (4 * MIB) /* a cluster node's notes on removed keys, */
 #define NOTES_PERCENT  13        /* or that part of the memory limit if it is more */
@@ -47,17 +46,13 @@ stop_bytes(const struct settings *s)
     return TRAILER_BYTES + (!settings_has_cluster(s) ? 0 : notes > NOTES_MIN ? notes : NOTES_MIN);
 }
 
-bool
-memfile_room_reserve(int fd, const struct settings *s, size_t *ret_bytes)
+size_t
+memfile_room_reserve(int fd, const struct settings *s)
 {
     uint64_t room = room_of(fd), system = system_bytes(fd, room), stop = stop_bytes(s);
+    uint64_t most = room > system ? (room - system) / 2 : 0; /* if the room is far too small */
 
-    if (room < system + CACHE_MIN) {
-        return false;
-    }
-    uint64_t most = (room - system - CACHE_MIN) / 2; /* of a file system that is far too small */
-    *ret_bytes = (size_t)(system + (stop < most ? stop : most));
-    return true;
+    return (size_t)(system + (stop < most ? stop : most));
 }
 
 static void
@@ -66,7 +61,8 @@ room_review(struct memfile_room *r)
     const struct settings *s = r->node->settings;
     int fd = r->node->facts.memory_file;
     uint64_t room = room_of(fd), limit = SETTINGS_LIVE(s->store.memory_limit);
-    uint64_t needed = limit + stop_bytes(s) + system_bytes(fd, room);
+    uint64_t wanted = stop_bytes(s) + system_bytes(fd, room), kept = r->node->facts.file_reserve;
+    uint64_t needed = limit + (wanted > kept ? wanted : kept);
     bool is_short = room < needed;
 
     metric_set(&r->node->shared, M_MEMORY_FILE_SHORT, is_short ? (int64_t)(needed - room) : 0);

@@ -14,8 +14,8 @@ struct memfile_room {
     bool has_warned;
 };
 
-/* Computes the bytes that the file must leave free.  Returns false if no cache fits beside them. */
-MUST_CHECK bool memfile_room_reserve(int fd, const struct settings *s, size_t *ret_bytes);
+/* Returns the bytes that the file must leave free. */
+size_t memfile_room_reserve(int fd, const struct settings *s);
 
 /* Reports missing room in the log and in a metric, now and for as long as the loop runs.  All room
  * is missing if the node runs without its file.  Stores the pointer n. */

@@ -14,7 +14,7 @@ import bulk  # noqa: E402
 import tap  # noqa: E402
 from cluster import CTL, Cluster  # noqa: E402
 from memory_files import BIG, Place  # noqa: E402
-from server import program_exists, wait_until  # noqa: E402
+from server import NotStarted, program_exists, wait_until  # noqa: E402
 
 
 def status_warns(s):
@@ -30,6 +30,11 @@ def tmpfs(size):
             yield place
         finally:
             subprocess.run(["umount", place.dir], check=True)
+
+
+def as_run(place):
+    """A command under which a node sees the tmpfs as /run too."""
+    return "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /run && exec "$@"', place.dir
 
 
 def overfill(s):
@@ -83,17 +88,37 @@ def full_file_system():
 
 
 def run_is_never_filled():
-    """systemd fails if /run is full.  Here, the node sees the tmpfs under that name too."""
+    """systemd fails if /run is full."""
     for options, size, kept in ((), 100, 48), (("-L",), 48, 24):
         with tmpfs("%dm" % size) as place:
-            under = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /run && exec "$@"',
-                     place.dir)
+            under = as_run(place)
             with place.server("-m", "60", *options, under=under) as s:
                 tap.ok(s.logs("room for %d MiB, but memory_limit" % size), "the start warns")
                 value = overfill(s)
             tap.ok(shutil.disk_usage(place.dir).free >= kept << 20, "%d MiB stay free" % kept)
             with place.server("-m", "60", *options, under=under) as s, s.conn() as c:
                 tap.is_(c.get(b"key-7999"), value, "the items return")
+
+
+def neighbour_takes_the_room():
+    with tmpfs("100m") as place, place.server("-m", "8", under=as_run(place)) as s, s.conn() as c:
+        with open(place.dir + "/ballast", "wb") as f:
+            f.write(bytes(50 << 20))
+        tap.is_(c.set(b"a", b"b"), b"STORED\r\n", "the node still stores")
+        tap.ok(wait_until(lambda: status_warns(s)), "and status warns")
+
+
+def file_that_another_user_has_prepared_is_not_used():
+    for kind in "file", "link":
+        with tmpfs("100m") as place:
+            target = place.file + ".target" * (kind == "link")
+            os.close(os.open(target, os.O_CREAT))
+            if kind == "link":
+                os.symlink(target, place.file)
+            os.lchown(place.file, 1, 1)
+            with contextlib.suppress(NotStarted), place.server():  # the kernel may refuse the link
+                pass
+            tap.is_(os.path.getsize(target), 0, "nothing is written to its " + kind)
 
 
 def status_follows_the_room():
@@ -131,4 +156,5 @@ if __name__ == "__main__":
         tap.skip("a tmpfs that is full", "cannot mount one")
         tap.done()
     tap.run((full_file_system, run_is_never_filled, status_follows_the_room,
+             neighbour_takes_the_room, file_that_another_user_has_prepared_is_not_used,
              cluster_node_can_save_a_file_that_lacks_room))

@@ -8,6 +8,7 @@
  * ms to allocate 2 MiB while writers wait. */
 #define STEP      ((size_t)2 << 20)
 #define FILE_STEP ((size_t)64 << 10)
+#define FILE_MIN  ((size_t)2 << 20) /* taken despite kept_free: without pages, every write fails */
 
 static size_t
 whole_steps(const struct arena *a, size_t bytes)
@@ -44,7 +45,9 @@ arena_fini(struct arena *a)
 static bool
 file_take(const struct arena *a, size_t at, size_t bytes)
 {
-    return (a->kept_free == 0 || vm_file_room(a->file) >= (uint64_t)a->kept_free + bytes) &&
+    bool is_exempt = a->kept_free == 0 || at < FILE_MIN;
+
+    return (is_exempt || vm_file_room(a->file) >= (uint64_t)a->kept_free + bytes) &&
            vm_take_file(a->file, at, bytes);
 }
 
