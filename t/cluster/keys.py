@@ -31,7 +31,7 @@ def key_files_are_generated_and_validated():
     tap.is_(ctl("keys", "new", path("made"))[0], FAILED, "it does not overwrite one")
     with open(path("bad"), "w") as out:
         out.write("secret\n")
-    code, text = exits("--cluster=yes", "--cluster-keys=" + path("bad"))
+    code, text = exits("-l127.0.0.1", "-p-1", "--cluster=yes", "--cluster-keys=" + path("bad"))
     tap.ok(code != 0 and "line 1: this is no key" in text, "a file without keys", (code, text))
     tap.ok("secret" not in text, "what is in it is not shown", text)
     for words in ("use",), ("list", "all"), ("steal", "it"), ("remove", "a b"):

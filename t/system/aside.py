@@ -52,7 +52,7 @@ def newer_format_is_set_aside_intact():
             f.write("magpie-data 2 of a later version\n")
         left = {name: os.stat(os.path.join(folder.path, name)).st_size
                 for name in os.listdir(folder.path) if name != "current"}
-        code, text = exits("--data-dir", folder.path, "--recovery", "strict")
+        code, text = exits("-l127.0.0.1", "-p-1", "--data-dir", folder.path, "--recovery", "strict")
         tap.ok(code not in (0, None) and "of format 2" in text and "formats up to 1" in text,
                "strict refuses, and names both formats", text)
         with start(folder) as s, s.conn() as c:
