@@ -45,7 +45,7 @@ arena_fini(struct arena *a)
 static bool
 file_take(const struct arena *a, size_t at, size_t bytes)
 {
-    bool is_exempt = a->kept_free == 0 || at < FILE_MIN;
+    bool is_exempt = a->kept_free == 0 || at + bytes <= FILE_MIN;
 
     return (is_exempt || vm_file_room(a->file) >= (uint64_t)a->kept_free + bytes) &&
            vm_take_file(a->file, at, bytes);
