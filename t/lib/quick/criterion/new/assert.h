@@ -39,11 +39,9 @@ static _Thread_local char quick_values[4096];
 #define QUICK_COMPARER(name, type, format)                                                         \
     static inline bool name(type a, type b, int wanted)                                            \
     {                                                                                              \
-        int order = a < b    ? QUICK_LESS                                                          \
-                    : a == b ? QUICK_SAME                                                          \
-                    : a > b  ? QUICK_MORE                                                          \
-                             : QUICK_UNORDERED;                                                     \
+        int order = (a < b) * QUICK_LESS + (a == b) * QUICK_SAME + (a > b) * QUICK_MORE;           \
                                                                                                    \
+        order = order != 0 ? order : QUICK_UNORDERED;                                              \
         if ((order & wanted) == 0) {                                                               \
             snprintf(quick_values, sizeof quick_values, "\n" format "\n" format, a, b);            \
         }                                                                                          \
