@@ -111,7 +111,7 @@ def data_directory_keeps_its_ports():
     with memcached(), running(*options):
         ctl(11212, "set", "a", "kept")
     with running(*options) as (_, said):
-        tap.is_(ctl(11212, "get", "a"), "kept", "also when 11211 is free again", said)
+        tap.is_(ctl(11210, "get", "a"), "kept", "also when 11211 is free again", said)
     with memcached(11212), running(*options) as (code, said):
         tap.ok(code == 1 and "data need it" in said, "it does not start empty elsewhere", said)
 

@@ -18,7 +18,7 @@ from server import NotStarted, program_exists, wait_until  # noqa: E402
 
 
 def status_warns(s):
-    return b"the memory file cannot hold" in subprocess.run(
+    return b"the memory file is unusable" in subprocess.run(
         [CTL, "-s", "127.0.0.1:%d" % s.port, "status"], capture_output=True, check=False).stdout
 
 

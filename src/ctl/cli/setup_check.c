@@ -403,7 +403,7 @@ setup_check_run(struct member_poll *poll, struct json *j)
                       "the data directory is outdated until the next snapshot; a restart before "
                       "that starts empty");
         members_check(j, poll, has_short_memory_file, "warning",
-                      "the memory file cannot hold a full cache; the log there says why");
+                      "the memory file is unusable or lacks room; the log there says why");
         members_check(j, poll, has_unloaded_file, "warning",
                       "a changed file is not in effect; the log there names it, and says why");
         if (stat_query_number(poll->cluster, "members") > 1) {
