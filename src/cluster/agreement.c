@@ -15,7 +15,7 @@ static void
 poll_add(struct poll *p, const struct view_node *n, uint16_t index)
 {
     /* A node that only the ring names has no nonce, and no features. */
-    if (n->info.nonce != 0 && (n->info.features & CLUSTER_ASKS) == 0) {
+    if (n->info.nonce != 0 && !member_can(&n->info, CAN_AGREEMENT)) {
         p->older = index;
     }
     p->has_witness |= cluster_member_is_witness(&n->info);

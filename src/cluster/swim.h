@@ -24,7 +24,7 @@
 #pragma once
 #include "base/clock.h"
 #include "base/err.h"
-#include "types/cluster.h"
+#include "types/member_level.h"
 
 #define SWIM_AWARENESS_MAX 7
 #define SWIM_SEEDS_MAX     256

@@ -140,7 +140,7 @@ silence_round(struct swim *s, struct swim_silence *w)
     if (s->now - w->round_at > round_time(s) && w->rounds > ROUNDS - ROUNDS_AGAIN) {
         w->rounds = w->nack_round = ROUNDS - ROUNDS_AGAIN;
     }
-    if (w->rounds >= ROUNDS && (m->info->features & CLUSTER_PAUSES) != 0 &&
+    if (w->rounds >= ROUNDS && member_can(m->info, CAN_PAUSES) &&
         silence_is_confirmed(s, w)) {
         swim_update_dead(s, w->id, w->incarnation, self);
         swim_tell_all(s, m);

@@ -88,7 +88,7 @@ nodes_judge(struct view *v, const struct ring_entries *ops)
         const struct ring_entry *op = ring_entries_find(ops, n->info.id);
 
         assert(i == 0 || v->node[i - 1].info.id < n->info.id);
-        v->fallback &= n->state >= MEMBER_DEAD || (n->info.features & CLUSTER_OFFERS) != 0;
+        v->fallback &= n->state >= MEMBER_DEAD || member_can(&n->info, CAN_OFFERS);
         n->is_demoted = n->state < MEMBER_DEAD && (n->info.features & CLUSTER_SLOW) != 0;
         if (!op || op->kind != RING_ENTRY_MEMBER) {
             continue;

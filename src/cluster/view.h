@@ -7,7 +7,7 @@
 #pragma once
 #include "base/slice.h"
 #include "cluster/ring.h"
-#include "types/cluster.h"
+#include "types/member_level.h"
 
 #define VIEW_NO_NODE 0xffffu /* node index: none */
 

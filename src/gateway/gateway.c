@@ -531,10 +531,8 @@ gateway_new(const struct gateway_config *config, usec_t now)
     g->seed_next = (uint32_t)rng_next(&g->rng);
     self = &g->config.self;
     self->id = rng_next(&g->rng) | UINT64_C(1) << 63; /* names and addresses are not unique */
-    self->features |= CLUSTER_GATEWAY | CLUSTER_IDENTITY | CLUSTER_RELAYS;
-    self->features |= CLUSTER_OFFERS | CLUSTER_COPIES; /* views ask all their nodes for these */
-    self->version_min = CLUSTER_VERSION_MIN;
-    self->version_max = CLUSTER_VERSION;
+    self->features |= CLUSTER_GATEWAY;
+    member_level_set(self, MEMBER_LEVEL);
     memcpy(self->zone, config->settings->cluster.zone,
            strnlen(config->settings->cluster.zone, CLUSTER_ZONE_MAX));
     if (config->keys) {

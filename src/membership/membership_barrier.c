@@ -171,7 +171,7 @@ static bool
 relay_find(const struct membership *c, node_id id, struct swim_member *ret)
 {
     return id != c->self.id && membership_find_live(c, id, ret) &&
-           (ret->info->features & c->self.features & CLUSTER_RELAYS) != 0;
+           member_can(ret->info, CAN_RELAYS) && member_can(&c->self, CAN_RELAYS);
 }
 
 static void
@@ -399,7 +399,7 @@ unconfirmed_ask(struct membership *c, usec_t now)
 
     for (size_t at = 0; unconfirmed_next(c, &at, &m); asked++) {
         request_send(c, &m, true);
-        if (relays > 0 && (m.info->features & CLUSTER_RELAYS) != 0) {
+        if (relays > 0 && member_can(m.info, CAN_RELAYS)) {
             request_relay(c, m.info->id);
             relays--;
         }

@@ -40,7 +40,6 @@ membership_config_init(struct membership *c)
 {
     asked_read(c);
     c->config.in_force = c->config.asked;
-    c->self.features |= CLUSTER_ASKS | CLUSTER_POOLS;
 }
 
 struct ring_entry
@@ -206,7 +205,7 @@ member_is_ready(const struct membership *c, const struct member_info *m)
 bool
 membership_config_awaits(const struct membership *c, const struct member_info *m)
 {
-    return (m->features & CLUSTER_ASKS) != 0 &&
+    return member_can(m, CAN_AGREEMENT) &&
            (membership_config_lacks_rules(c) ||
             (c->config.agreement.state >= AGREEMENT_ADOPTING && !member_is_ready(c, m)));
 }

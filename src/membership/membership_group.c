@@ -41,7 +41,7 @@ group_is_possible(const struct membership *c)
     struct swim_member m;
 
     for (size_t i = 0; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state < MEMBER_DEAD && (m.info->features & CLUSTER_GROUP_JOINS) == 0) {
+        if (m.state < MEMBER_DEAD && !member_can(m.info, CAN_GROUP_JOINS)) {
             return false;
         }
     }

@@ -131,7 +131,7 @@ older_releases_are_admitted(const struct membership *c)
     size_t i = 1;
 
     for (; swim_member_at(c->swim, i, &m); i++) {
-        if ((m.info->features & CLUSTER_IDENTITY) == 0 && m.state != MEMBER_LEFT &&
+        if (!member_can(m.info, CAN_IDENTITY) && m.state != MEMBER_LEFT &&
             m.info->addr.port != 0) {
             return true;
         }

@@ -201,7 +201,7 @@ copies_are_due(const struct membership *c)
         bool returns = m.info->phase < PHASE_UP &&
                        (!others_serve || (op && op->state == RING_SYNCING));
         bool compares = m.info->phase == PHASE_UP && m.info->ready == 0 &&
-                        (m.info->features & CLUSTER_OFFERS) != 0;
+                        member_can(m.info, CAN_OFFERS);
 
         copying += m.state == MEMBER_ALIVE && m.info->weight > 0 && (returns || compares);
         suspected += m.state >= MEMBER_SUSPECT && cluster_entry_is_serving(op) && op->weight > 0;

@@ -20,18 +20,11 @@ self_init(struct membership *c, const struct member_info *given, usec_t now)
     c->self.incarnation = (uint64_t)(now / INCARNATION_UNIT);
     c->self.weight = set->witness ? 0 : (uint16_t)set->weight;
     c->self.phase = PHASE_JOINING;
-    c->self.features |= CLUSTER_REMOVALS | CLUSTER_COPIES | CLUSTER_WALKS | CLUSTER_TOUCHES |
-                        CLUSTER_EVICTIONS | CLUSTER_FLUSH_PROBES | CLUSTER_AGES |
-                        CLUSTER_TRANSACTIONS | CLUSTER_TALLIES;
-    c->self.features |= CLUSTER_OFFERS | CLUSTER_VOTES | CLUSTER_PAUSES | CLUSTER_LONG_IDS |
-                        (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
-    c->self.features |= CLUSTER_IDENTITY | CLUSTER_GROUP_JOINS | CLUSTER_RELAYS | CLUSTER_VIEWS;
-    c->self.features |= CLUSTER_APP_REPORTS;
+    member_level_set(&c->self, MEMBER_LEVEL);
+    c->self.features |= CLUSTER_VOTES | (write_level_uses_quorum(c->settings) ? CLUSTER_QUORUM : 0);
     membership_config_init(c);
     c->self.features |= set->witness || set->weight > 0 ? CLUSTER_WITNESSES : 0;
     (void)membership_identity_set_seeds(c, NULL, 0);
-    c->self.version_min = CLUSTER_VERSION_MIN;
-    c->self.version_max = CLUSTER_VERSION;
     c->self.keys = c->crypto ? keyring_digest(gossip_crypto_keyring(c->crypto)) : 0;
     c->digest = ring_entries_digest(c->ops);
     c->self.ring_ops = ring_entries_count(c->ops);

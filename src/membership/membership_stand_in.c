@@ -28,7 +28,7 @@ all_serve(const struct view *v)
 {
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
         if (node_has_entry(n) &&
-            (n->place != RING_UP || !n->serving || !(n->info.features & CLUSTER_REMOVALS))) {
+            (n->place != RING_UP || !n->serving || !member_can(&n->info, CAN_REMOVALS))) {
             return false;
         }
     }

@@ -34,7 +34,7 @@ membership_unreachable_tell(struct membership *c, node_id id, bool is_usable)
 
     /* This also finds a member that was dead when this node first heard of it. */
     for (size_t i = 1; swim_member_at(c->swim, i, &to); i++) {
-        if (to.info->id == id && (to.info->features & CLUSTER_RELAYS) != 0) {
+        if (to.info->id == id && member_can(to.info, CAN_RELAYS)) {
             m.digest = to.info->nonce;
             membership_send(c, &to.info->addr, &m, 1);
             return;
@@ -118,7 +118,7 @@ cause_tell(struct membership *c, bool all, usec_t now)
     c->unreachable.tell_at = now + membership_scale_up(c, TELL_EVERY);
     (void)swim_state_at(c->swim, 0, &alive);
     for (size_t i = 1; swim_member_at(c->swim, i, &m); i++) {
-        if (m.state < MEMBER_DEAD && (m.info->features & CLUSTER_RELAYS) != 0 &&
+        if (m.state < MEMBER_DEAD && member_can(m.info, CAN_RELAYS) &&
             (all || !report_find(c, m.info->id))) {
             membership_send(c, &m.info->addr, &alive, 1);
         }

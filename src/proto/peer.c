@@ -118,15 +118,15 @@ peer_read_hello(const char in[PEER_HELLO], struct peer_hello *ret)
 
 #define CHECKED (PEER_HEADER - sizeof(uint32_t)) /* bytes in front of the check */
 
-static const uint32_t features[] = {
-#define FRAME(name, number, feature, serve, receive) [number] = (feature),
+static const uint8_t levels[] = {
+#define FRAME(name, number, needs, serve, receive) [number] = (needs),
 #include "proto/peer_frames.def"
 };
 
 bool
 peer_is_known_to(enum peer_type type, const struct member_info *m)
 {
-    return (m->features & features[type]) == features[type];
+    return member_level(m) >= levels[type];
 }
 
 void
@@ -175,7 +175,7 @@ peer_read_frame(struct slice in, struct peer_frame *ret)
     take(&t, &ret->origin, sizeof ret->origin);
     take(&t, &check, sizeof check);
     if (magic != PEER_MAGIC || version != CLUSTER_VERSION || type < PEER_COMMANDS ||
-        type >= sizeof features / sizeof features[0] || ret->body_len > PEER_BODY_MAX ||
+        type >= sizeof levels / sizeof levels[0] || ret->body_len > PEER_BODY_MAX ||
         check != (uint32_t)hash_bytes(in.ptr, CHECKED)) {
         return PEER_MALFORMED;
     }

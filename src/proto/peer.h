@@ -30,7 +30,7 @@
  *   LATER     reply to RESYNC id: not ready, retry
  *   HOT       hashes of hot keys (peer_control.h)
  *
- * Only between nodes with CLUSTER_OFFERS:
+ * Only between nodes with CAN_OFFERS:
  *
  *   OFFER     count unverified records after a header (peer_write_offer), with or without their
  *             values; ring is the sender's digest, origin its view->complete_ring
@@ -39,7 +39,7 @@
  *   FLOORS    before the last page of a RESYNC with WITH_FLOORS: count pairs of a key partition
  *             and its floor (peer_write_hash); ring is the sender's newest version
  *
- * Only between nodes with CLUSTER_REMOVALS:
+ * Only between nodes with CAN_REMOVALS:
  *
  *   REMOVALS  count notes on removed records (entry_write_removal() of block.h).  Either in place
  *             of FLOORS, before each of the last pages of a RESYNC with WITH_REMOVALS.  Or a
@@ -47,18 +47,18 @@
  *             LATER or an empty page is the reply.  Or, with RELAYED, for the node with the id in
  *             ring: another node passes it on, no reply
  *
- * Only between nodes with CLUSTER_WALKS:
+ * Only between nodes with CAN_WALKS:
  *
  *   COMMANDS  may have the command WALK_STEP, with an inline value (walk_codec.h)
  *   REMOVALS  with RELAYED and PREFIXES, and the receiver's id in ring: deletions by prefix
  *
- * Only between nodes with CLUSTER_COPIES:
+ * Only between nodes with CAN_COPIES:
  *
  *   LOOKUP    asks or tells about keys; FOUND is the reply (peer_control.h)
  *   RESYNC    with FETCH, outside a resync: the hashes' records, or the next page of the keys that
  *             the requester takes over.  With LAST too: it has them all; no body and no reply
  *   RECORDS   may replicate a write without its value, after a MERGED with FULL; or a touch, to a
- *             node with CLUSTER_TOUCHES
+ *             node with CAN_TOUCHES
  *
  * The flags of COMMANDS, unless 0, are the binary logarithm of an allowance in bytes.  The receiver
  * holds back long values beyond it (PEER_ANSWER_HELD).  Releases up to 0.2.0 ignore the flags.
@@ -83,7 +83,7 @@
  */
 #pragma once
 #include "base/slice.h"
-#include "types/cluster.h"
+#include "types/member_level.h"
 #include "types/command.h"
 #include "types/hit_report.h"
 #include "types/reply.h"
@@ -102,9 +102,9 @@ enum peer_purpose {
     PEER_SYNC,     /* one push/pull: each side sends a u32 length and a state, initiator first */
     PEER_PROBE,    /* only the hello is exchanged */
     PEER_TEXT,     /* memcached's text protocol, as for an operator of this node */
-    PEER_RELAY,    /* with CLUSTER_RELAYS: TLS ends after the answer, without an alert. The acceptor
+    PEER_RELAY,    /* with CAN_RELAYS: TLS ends after the answer, without an alert. The acceptor
                       then copies all bytes to and from the cluster port of a member */
-    PEER_ECHO,     /* with CLUSTER_RELAYS: after the answer, the initiator sends PEER_ECHO_BYTES.
+    PEER_ECHO,     /* with CAN_RELAYS: after the answer, the initiator sends PEER_ECHO_BYTES.
                       The acceptor returns them once it has all */
 };
 #define PEER_ECHO_BYTES (12u << 10) /* more than a jumbo frame, less than TCP's first window */
@@ -171,7 +171,7 @@ enum {
     PEER_EVICT = 4,   /* of LOOKUP with EACH: evict the old ones first; older releases ignore it */
     PEER_GAP = 4,     /* of RECORDS: the receiver has missed earlier updates */
     PEER_REPAIR = 4,  /* of RESYNC: list all values up to `since` instead, by version only */
-    PEER_AUDIT = 4,   /* of OFFER, with CLUSTER_ASKS: only asks whether the keys exist */
+    PEER_AUDIT = 4,   /* of OFFER, with CAN_AUDITS: only asks whether the keys exist */
     PEER_ALL = 8,     /* of RESYNC: the sender also lacks data that others assume it has */
     PEER_LACKS = 8,   /* of MERGED: the sender lacks a value that the frame has left out */
     PEER_GONE = 8,    /* of LOOKUP and FOUND */

@@ -40,7 +40,7 @@ enum walk_action {
     WALK_COUNT,   /* count those that have the prefix */
     WALK_STAMP,   /* return a version above all writes so far */
     WALK_APPLY,   /* delete the keys with the prefix up to the version */
-    WALK_SWEEP,   /* free their memory; with CLUSTER_TALLIES, the result's version counts them */
+    WALK_SWEEP,   /* free their memory; with CAN_TALLIES, the result's version counts them */
     WALK_EXPLAIN, /* return the fate of the key in `text`; 0.3.0 replies with CLIENT_ERROR */
     WALK_ACTIONS
 };

@@ -22,7 +22,7 @@
 #define CLUSTER_MEMBERS_MAX 16384 /* further members are refused and counted */
 #define CLUSTER_WEIGHT_MAX  1000  /* a higher weight is rejected */
 #define CLUSTER_PARTITIONS  4096  /* of the hash space: its top 12 bits */
-#define CLUSTER_VERSION_MIN 1     /* protocol versions that this build supports */
+#define CLUSTER_VERSION_MIN 1     /* versions of frames that this build supports */
 #define CLUSTER_VERSION     1
 
 /* A node's permanent id: random, or derived from its name. 0: none. */
@@ -50,43 +50,22 @@ enum cluster_gap {
     GAP_EVICTED = 4, /* it has evicted copies at all or quorum before it served */
 };
 
-/* Bits of member_info.features. */
+/* Bits of member_info.features. types/member_level.h has the others; 8u is retired. */
 #define CLUSTER_KEYS_UNSAVED 1u /* it cannot write its key file: new keys are lost on exit */
-/* it takes offers (node/replication/resync/handoff.h), and serves as a fallback */
-#define CLUSTER_OFFERS       2u
 /* it announces name and release; nodes of 0.1.0 relay this bit but drop those fields */
 #define CLUSTER_NAMED        4u
-/* 8u is retired */
-/* it notices short pauses of its process, so it may be declared dead within a second */
-#define CLUSTER_PAUSES       16u
 #define CLUSTER_QUORUM       32u /* it has keys at level quorum */
-#define CLUSTER_LONG_IDS     64u /* it deduplicates commands with a chunked value too */
 #define CLUSTER_VOTES        128u /* it takes part in cluster/consensus.h */
-#define CLUSTER_REMOVALS     256u /* it takes the frames of removal_sync.h */
-#define CLUSTER_APP_REPORTS  512u /* it adds up what gateways report: node/core/app_stats.h */
-#define CLUSTER_IDENTITY     1024u /* it refuses strangers (membership/membership_identity.c) */
-#define CLUSTER_COPIES       2048u /* it takes the frames of node/replication/copies/key_lookup.h */
+#define CLUSTER_IDENTITY     1024u /* CAN_IDENTITY in a hello, which has no level */
 #define CLUSTER_PARTIAL      4096u /* it has been full, so it may lack copies of keys */
-#define CLUSTER_POOLS        0x2000u /* it knows types/pools.h */
 #define CLUSTER_ASKS         0x4000u /* it announces member_info.asks; older nodes drop that */
 /* it counts as dead, because its data links fail (membership/membership_unreachable.c) */
 #define CLUSTER_UNREACHABLE  0x8000u
-/* it takes PEER_RELAY, PEER_ECHO, GOSSIP_LINK and GOSSIP_RELAYED (node/peer/link_route.h) */
-#define CLUSTER_RELAYS       0x10000u
-#define CLUSTER_GROUP_JOINS  0x20000u /* it knows RING_PROPOSER_GROUP */
+#define CLUSTER_RELAYS       0x10000u /* CAN_RELAYS in a hello */
 #define CLUSTER_SLOW         0x40000u /* it is slow: about to hand over, or out of the ring */
 #define CLUSTER_GATEWAY      0x80000u /* it is a gateway, and no member: gateway/gateway.h */
-#define CLUSTER_VIEWS        0x100000u /* it sends PEER_VIEW to gateways */
 /* it lets a witness vote, and limits the voters by zones; without a weight, it is a witness */
 #define CLUSTER_WITNESSES    0x200000u
-#define CLUSTER_TALLIES      0x400000u /* its WALK_SWEEP counts the deleted keys */
-#define CLUSTER_WALKS        0x800000u /* it takes WALK_STEP, and notes of kind PREFIX */
-/* it applies the expiry time of a record without its value (node/replication/replicate.h) */
-#define CLUSTER_TOUCHES      0x1000000u
-#define CLUSTER_EVICTIONS    0x2000000u /* it takes LOOKUP with PEER_GONE */
-#define CLUSTER_FLUSH_PROBES 0x4000000u /* it knows PEER_FLUSH_PROBE */
-#define CLUSTER_AGES         0x8000000u /* it takes records that are marked as new */
-#define CLUSTER_TRANSACTIONS 0x10000000u /* it takes commands with CMD_TRANSACTION */
 #define CLUSTER_RESTART_SHIFT 29 /* three bits: cluster_restart_bits() */
 /* The upper half describes its seeds. Older releases relay it, unlike a new field. */
 #define CLUSTER_SEEDS_SHIFT  32
@@ -122,7 +101,7 @@ struct member_info {
     uint16_t            weight;      /* share of keys, relative to others; 0: owns nothing */
     uint16_t            workers;     /* threads that take data links */
     uint8_t             phase;       /* enum member_phase */
-    uint8_t             version_min, version_max; /* of the protocols between nodes */
+    uint8_t             version_min, version_max; /* see types/member_level.h */
     uint64_t            features;    /* bits, see above */
     uint32_t            ring_ops;    /* number of its ring entries, and CLUSTER_CAUGHT_UP */
     uint64_t            ring_digest;
@@ -198,7 +177,7 @@ enum ring_state {
     RING_SYNCING,           /* in the ring, but does not serve; resyncs missed updates */
     RING_SYNCING_DISPUTED,  /* the same in the views of a minority; the node refutes it */
     RING_REPLACED,          /* dead for long: its keys are being re-replicated */
-    RING_REPLACED_DISPUTED, /* the same, proposed by a minority without CLUSTER_OFFERS */
+    RING_REPLACED_DISPUTED, /* the same, proposed by a minority without CAN_OFFERS */
 };
 const char *cluster_ring_state_text(enum ring_state place);
 

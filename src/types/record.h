@@ -30,7 +30,7 @@ struct record {
     bool         stale;        /* marks of the meta commands, as the store keeps them */
     bool         win_sent;
     bool         key_binary;   /* a client sent the key as base64 */
-    bool         is_new;       /* in its primary's window of eviction; only for CLUSTER_AGES */
+    bool         is_new;       /* in its primary's window of eviction; only for CAN_AGES */
     bool         known;        /* the value is not sent: the receiver has it under this version */
 };
 

@@ -99,8 +99,8 @@ info_take(struct script *s)
         .workers = 2,
         .phase = (uint8_t)(bits >> 3 & 3),
         .version_min = CLUSTER_VERSION,
-        .version_max = CLUSTER_VERSION,
-        .features = (bits & 128 ? 0 : CLUSTER_VOTES | CLUSTER_NAMED | CLUSTER_IDENTITY) |
+        .version_max = bits & 128 ? CLUSTER_VERSION : MEMBER_LEVEL,
+        .features = (bits & 128 ? 0 : CLUSTER_VOTES | CLUSTER_NAMED) |
                     (id % 4 == 3 ? CLUSTER_QUORUM : 0),
         .ring_ops = membership_view(s->control)->count,
         .ring_digest = bits & 32 ? number_take(s) : membership_view(s->control)->ring_digest,

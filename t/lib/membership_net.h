@@ -149,7 +149,7 @@ fly(enum flight_kind kind, int from, int to, struct slice bytes)
     f->at = world.now + (kind == DATAGRAM ? MSEC / 2 + world.delay : MSEC);
     cr_assert(buf_add(&f->bytes, bytes.ptr, bytes.len));
     if (kind <= STATE_ANSWERED && world.node[from].control &&
-        (world.node[from].control->self.features & CLUSTER_IDENTITY) == 0) {
+        !member_can(&world.node[from].control->self, CAN_IDENTITY)) {
         f->bytes.ptr[3] = f->bytes.ptr[6] = f->bytes.ptr[7] = 0; /* GOSSIP_CODEC_IDENTITY_OLD */
     }
     while (*at && (*at)->at <= f->at) {
@@ -381,7 +381,7 @@ start(int i)
     n->control = membership_new(&config, world.now);
     cr_assert(n->control != NULL);
     if (n->is_old) {
-        old_release_act(n->control, world.now);
+        old_release_act(n->control, 1, world.now);
     }
     if (n->has_disk) {
         membership_has_data(n->control, world.now, slice_of(n->facts.ptr, n->facts.len), world.now);

@@ -69,12 +69,9 @@ mesh_make_view(struct mesh *m, unsigned i, const bool in[MESH_MAX])
         member[k].info.client_port = op.client_port;
         member[k].info.phase = m->stops[k] ? PHASE_DRAINING : PHASE_UP;
         member[k].info.weight = 1;
-        member[k].info.features =
-            m->no_offers[k] ? 0 : CLUSTER_OFFERS | CLUSTER_LONG_IDS | CLUSTER_REMOVALS;
-        if (!m->no_offers[k] && !m->no_copies[k]) {
+        member_level_set(&member[k].info, m->no_offers[k] ? 1 : m->no_copies[k] ? 2 : MEMBER_LEVEL);
+        if (member_can(&member[k].info, CAN_COPIES)) {
             member[k].info.features |=
-                CLUSTER_COPIES | CLUSTER_WALKS | CLUSTER_TOUCHES | CLUSTER_EVICTIONS |
-                CLUSTER_FLUSH_PROBES | CLUSTER_AGES | CLUSTER_TRANSACTIONS | CLUSTER_TALLIES |
                 store_has_been_full(m->node[k].node->store) * CLUSTER_PARTIAL;
         }
         member[k].state = m->dead[k] ? MEMBER_DEAD : MEMBER_ALIVE;

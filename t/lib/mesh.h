@@ -33,7 +33,7 @@ struct mesh {
     usec_t            sure_until;               /* ... and until when they missed no update */
     bool              dead[MESH_MAX];           /* in views from now on, like the next four */
     bool              no_offers[MESH_MAX];      /* like 0.1.0, it announces no features */
-    bool              no_copies[MESH_MAX];      /* like 0.2.0, it lacks CLUSTER_COPIES and WALKS */
+    bool              no_copies[MESH_MAX];      /* like 0.2.0, it lacks CAN_COPIES and CAN_WALKS */
     bool              stops[MESH_MAX];          /* it has announced its stop, */
     bool              will_return;              /* ... and keeps its records */
     usec_t            degraded_at, grown_at, in_sync_at;

@@ -268,6 +268,26 @@ addr_of(int i)
     return (struct addr){ .ip = { [15] = 1 }, .port = (uint16_t)(i + 1) };
 }
 
+/* The model has no strangers, and its packets no identity. */
+__typeof__(membership_identity_admits_datagram) __wrap_membership_identity_admits_datagram;
+__typeof__(membership_identity_admits_state) __wrap_membership_identity_admits_state;
+
+bool
+__wrap_membership_identity_admits_datagram(struct membership *c,
+                                           const struct gossip_codec_header *h)
+{
+    (void)c, (void)h;
+    return true;
+}
+
+bool
+__wrap_membership_identity_admits_state(struct membership *c, const struct gossip_codec_header *h,
+                                        struct membership_source source, usec_t now)
+{
+    (void)c, (void)h, (void)source, (void)now;
+    return true;
+}
+
 void
 node_hear(struct world *w, int i, int from, bool state, const struct gossip_message *m,
           size_t count)
@@ -324,11 +344,9 @@ node_start(struct world *w, int i, bool alone)
     c = membership_new(&config, MODEL_START);
     assert(c);
     if (model.facts) {
-        old_release_act(c, MODEL_START);
+        old_release_drop_votes(c);
+        old_release_act(c, MEMBER_LEVEL, MODEL_START);
     }
-    /* The model has no strangers, and its packets no identity. */
-    c->self.features &= ~(uint64_t)CLUSTER_IDENTITY;
-    c->swim->info[c->swim->self].features = c->self.features;
     n->control = *c;
     n->consensus = *c->votes.consensus;
     n->control.votes.consensus = &n->consensus;

@@ -20,7 +20,7 @@
  *              [--skip N,N] [--cut SECONDS] [--cuts] [--quorum | --upgrade] [--basic]
  *              [--returns] [--links] [--slow] [--gateways] [--flash] [--prefixes] [--plant WORD]
  *              [--plan] [--trace] [--watch KEY] [--crowd N] [--shrink | --hunt [--mixed] |
- *              --seconds N | --failover | --full | --planted [--page FILE]]
+ *              --seconds N | --failover | --full | --planted [--page FILE]] [--protocol N]
  *
  * A failure lists each node's last three reasons to compare replicas; --trace shows all of them.
  * --basic omits what load_plan.c adds to a plan. --returns lets single nodes return to a full
@@ -33,6 +33,7 @@
  * --prefixes lets clients delete by prefix, unless there is --quorum, --links, --slow or --flash.
  * --seconds runs seeds for that long, in the modes that the default gives them; so does --mixed.
  * --quorum changes the plan for the checks of exactness.h. --upgrade mixes in nodes without voters.
+ * --protocol mixes in nodes of that level (types/member_level.h); long runs do so for each level.
  * --cuts generates network partitions (partition_plan.c) instead of mixed faults; the default does
  * both. --shrink minimizes a failing run. --hunt runs each seed in its own process and lists the
  * failures. --planted finds the first seed that detects each mutant (mutants.h). --failover checks
@@ -56,6 +57,7 @@
 
 #define MIXED_SEEDS 40u
 #define EXACT_PERCENT_MIN 8u /* of the operations of mixed seeds; about 20 are usual */
+#define LEVEL_SEEDS 4u /* for each protocol level */
 #define FLASH_SEEDS effort(1, 10)
 
 /* Keeps the changed options if the run still fails. */
@@ -255,6 +257,23 @@ run_timed(const struct run_options *w, double time)
     return batch_judge(&figures, count);
 }
 
+/* Mixes each other protocol level with this build's, also the next one. Returns the seeds run. */
+static uint64_t
+run_levels(const struct run_options *w, uint64_t seed, struct run_figures *figures)
+{
+    struct run_options one = *w;
+    uint64_t count = 0;
+
+    for (one.protocol = 1; one.protocol <= MEMBER_LEVEL + 1; one.protocol++) {
+        for (unsigned i = 0; one.protocol != MEMBER_LEVEL && i < LEVEL_SEEDS; i++) {
+            one.cuts = i % 4 == 3;
+            one.gateways = i % 2 == 1;
+            (void)run_options_run(&one, seed + count++, figures);
+        }
+    }
+    return count;
+}
+
 static int
 run_check(const struct run_options *w)
 {
@@ -283,6 +302,7 @@ run_check(const struct run_options *w)
         run_mixed(w, seed + (effort_is_long() ? i : each_mode[i] - 1), &figures);
         count++;
     }
+    count += effort_is_long() ? run_levels(w, seed, &figures) : 0;
     flash.flash = true;
     for (unsigned i = 0; i < FLASH_SEEDS; i++, count++) {
         run_mixed(&flash, seed + i, &figures);
@@ -388,6 +408,7 @@ option_value(struct run_options *w, const char *name, char *value)
     VALUE("--cut", cut, double)
     VALUE("--depth", depth, unsigned)
     VALUE("--large", large, unsigned)
+    VALUE("--protocol", protocol, uint8_t)
     VALUE("--watch", watch, int)
 #undef VALUE
     if (strcmp(name, "--skip") == 0 && value) {

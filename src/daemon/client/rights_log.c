@@ -75,7 +75,7 @@ older_review(struct rights_log *l, const struct node *n, usec_t time)
     bool has_older = gateway_table_sum(n->gateways, time).older > 0;
 
     for (uint16_t i = 0; v != NULL && !v->is_gateway && i < v->count; i++) {
-        has_older |= v->node[i].state < MEMBER_DEAD && !(v->node[i].info.features & CLUSTER_POOLS);
+        has_older |= v->node[i].state < MEMBER_DEAD && !member_can(&v->node[i].info, CAN_POOLS);
     }
     if (has_older && !l->has_older) {
         log_line(LOG_LEVEL_WARNING, "auth: a node or gateway of an older release knows no tenants; "

@@ -39,5 +39,5 @@ static inline bool
 route_is_understood(const struct worker *w, const struct command *c, uint16_t node)
 {
     return !op_has(c->op, CMD_TRANSACTION) || node >= w->view->count ||
-           (w->view->node[node].info.features & CLUSTER_TRANSACTIONS) != 0;
+           member_can(&w->view->node[node].info, CAN_TRANSACTIONS);
 }

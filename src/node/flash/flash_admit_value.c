@@ -43,7 +43,7 @@ replicas_need_value(const struct worker *w, const struct command *c)
     for (unsigned n = w->view ? view_replicas(w->view, c->key, c->hash, replica) : 0; n-- > 0;) {
         const struct view_node *node = &w->view->node[replica[n]];
 
-        if (!view_node_is_out(node) && !(node->info.features & CLUSTER_TOUCHES)) {
+        if (!view_node_is_out(node) && !member_can(&node->info, CAN_TOUCHES)) {
             return true;
         }
     }

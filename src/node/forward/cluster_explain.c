@@ -32,7 +32,7 @@ node_ask(struct client *d, uint16_t index, cluster_explain_send_fn *ask)
         n->fate = store_explain(w->ctx, key_of(d));
     } else if (member->state >= MEMBER_DEAD) {
         n->status = EXPLAIN_NO_ANSWER;
-    } else if (member->info.features & CLUSTER_WALKS) {
+    } else if (member_can(&member->info, CAN_WALKS)) {
         d->walk->is_sent |= ask(d, peers_at(w->peers, index), 0);
     } else {
         n->status = EXPLAIN_OLDER_RELEASE;

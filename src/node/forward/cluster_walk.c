@@ -56,15 +56,15 @@ node_at(const struct view *v, uint32_t n)
     return i;
 }
 
-/* True if a member is of a release without the feature. An unknown dead member has none. */
+/* True if a member is of a release without the capability. An unknown dead member has none. */
 static bool
-view_has_old_node(const struct view *v, uint64_t feature)
+view_has_old_node(const struct view *v, enum member_capability capability)
 {
     for (uint16_t i = 0; i < v->count; i++) {
         const struct view_node *n = &v->node[i];
         bool counts = n->state < MEMBER_DEAD || (node_is_visited(n) && n->info.features != 0);
 
-        if (view_is_member(v, i) && counts && (n->info.features & feature) == 0) {
+        if (view_is_member(v, i) && counts && !member_can(&n->info, capability)) {
             return true;
         }
     }
@@ -131,7 +131,7 @@ static void
 count_plan(struct key_walk *walk, const struct view *v)
 {
     bool is_first = walk->kind == KEY_WALK_DRY_RUN ||
-                    (!walk->skips_count && v && view_has_old_node(v, CLUSTER_TALLIES));
+                    (!walk->skips_count && v && view_has_old_node(v, CAN_TALLIES));
 
     walk->counts_in = is_first ? WALK_COUNT : WALK_SWEEP;
     walk->action = is_first ? WALK_COUNT : WALK_STAMP;
@@ -166,7 +166,7 @@ layout_follow(struct client *d)
     if (walk->action != WALK_LIST && walk->layout != before && !parts_begin(walk, v)) {
         return RPL_WALK_TOO_LARGE;
     }
-    if (v && view_has_old_node(v, walk->scope ? CLUSTER_POOLS : CLUSTER_WALKS)) {
+    if (v && view_has_old_node(v, walk->scope ? CAN_POOLS : CAN_WALKS)) {
         return RPL_WALK_OLD_NODE;
     }
     return walk->restarts > RESTARTS_MAX ? RPL_WALK_INCOMPLETE : RPL_OK;

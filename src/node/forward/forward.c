@@ -172,7 +172,7 @@ forward_flush(struct client *d, const struct command *c)
         struct link *l = flush_link(w, i);
 
         if (!l || (c->client_flags == PEER_FLUSH_PROBE &&
-                   !(w->view->node[i].info.features & CLUSTER_FLUSH_PROBES))) {
+                   !member_can(&w->view->node[i].info, CAN_FLUSH_PROBES))) {
             continue;
         }
         link_finish(l);

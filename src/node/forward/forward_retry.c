@@ -32,7 +32,7 @@ link_has_long_ids(const struct link *l)
     const struct view *v = l->peers->worker->view;
     uint16_t at = view_find(v, l->node);
 
-    return at != VIEW_NO_NODE && (v->node[at].info.features & CLUSTER_LONG_IDS) != 0;
+    return at != VIEW_NO_NODE && member_can(&v->node[at].info, CAN_LONG_IDS);
 }
 
 void

@@ -41,7 +41,7 @@ link_is_idle(const struct link *l)
 static bool
 node_sends_views(const struct view_node *n)
 {
-    return (n->info.features & CLUSTER_VIEWS) != 0;
+    return member_can(&n->info, CAN_VIEWS);
 }
 
 bool
@@ -126,7 +126,7 @@ static bool
 node_takes_apps(const struct view *v, unsigned i)
 {
     return i != VIEW_NO_NODE && i != v->self &&
-           (v->node[i].info.features & CLUSTER_APP_REPORTS) != 0;
+           member_can(&v->node[i].info, CAN_APP_REPORTS);
 }
 
 /* Writes the report about applications if the link's node takes it. Returns its length. */

@@ -26,7 +26,7 @@ member_find(const struct peers *p, node_id id)
 static bool
 member_knows_relays(const struct view_node *n)
 {
-    return n && (n->info.features & CLUSTER_RELAYS) != 0;
+    return n && member_can(&n->info, CAN_RELAYS);
 }
 
 static bool

@@ -22,7 +22,7 @@ invalidation_is_welcome(const struct link *l)
     const struct view *v = l->peers->worker->view;
     uint16_t at = view_find(v, l->node);
 
-    return at != VIEW_NO_NODE && (v->node[at].info.features & CLUSTER_REMOVALS) != 0;
+    return at != VIEW_NO_NODE && member_can(&v->node[at].info, CAN_REMOVALS);
 }
 
 bool

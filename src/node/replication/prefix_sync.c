@@ -72,7 +72,7 @@ prefix_sync_step(struct peers *p)
 
         if (!l || l->state != LINK_UP || l->prefixes_sent == changes ||
             l->node % w->node->worker_count != w->index ||
-            !(v->node[i].info.features & CLUSTER_WALKS)) {
+            !member_can(&v->node[i].info, CAN_WALKS)) {
             continue;
         }
         if (l->prefixes_sent != 0 && w->now < l->prefixes_at) {

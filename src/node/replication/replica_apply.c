@@ -401,7 +401,7 @@ primary_ignores_touches(const struct worker *w, struct slice key)
                            ? view_primary(w->view, key, store_hash(key))
                            : VIEW_NO_NODE;
 
-    return primary != VIEW_NO_NODE && !(w->view->node[primary].info.features & CLUSTER_TOUCHES);
+    return primary != VIEW_NO_NODE && !member_can(&w->view->node[primary].info, CAN_TOUCHES);
 }
 
 /* Returns the version at which the records of a relay were current. Their primary has just judged

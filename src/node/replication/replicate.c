@@ -248,7 +248,7 @@ send_to_replica(struct exec_ctx *x, uint16_t target, const struct record *writte
         return;
     }
     if (__builtin_expect(r.known, 0)) {
-        r.known = (n->info.features & CLUSTER_TOUCHES) != 0 || (!pinned && !r.value.ptr);
+        r.known = member_can(&n->info, CAN_TOUCHES) || (!pinned && !r.value.ptr);
         r.value.ptr = r.known ? NULL : r.value.ptr;
     }
     if (x->acks.level == WRITE_LEVEL_ONE && !r.tombstone &&
@@ -424,7 +424,7 @@ replicate_relay(struct worker *w, const struct store_record *record, uint16_t sk
     for (unsigned i = 0; i < n; i++) {
         struct link *l = target[i] != skipped ? peers_at(w->peers, target[i]) : NULL;
 
-        r.is_new = record->is_new && (w->view->node[target[i]].info.features & CLUSTER_AGES) != 0;
+        r.is_new = record->is_new && member_can(&w->view->node[target[i]].info, CAN_AGES);
         if (l &&
             (view_node_is_out(&w->view->node[target[i]]) || !frame_add(l, &r, record->pinned))) {
             record_miss(l, &w->view->node[target[i]], &r);

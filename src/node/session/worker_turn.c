@@ -24,7 +24,7 @@ static bool
 view_settles_pools(const struct view *v)
 {
     for (const struct view_node *n = v->node; n < v->node + v->count; n++) {
-        if (n->in_ring && n->state < MEMBER_DEAD && (n->info.features & CLUSTER_POOLS) == 0) {
+        if (n->in_ring && n->state < MEMBER_DEAD && !member_can(&n->info, CAN_POOLS)) {
             return true;
         }
     }

@@ -101,7 +101,7 @@ survival_of(const struct view *v, const struct survival_member *members)
 enum survival_copies
 survival_member_copies(const struct member_info *m)
 {
-    if ((m->features & CLUSTER_COPIES) == 0) {
+    if (!member_can(m, CAN_COPIES)) {
         return SURVIVAL_COPIES_UNKNOWN;
     }
     return m->features & CLUSTER_PARTIAL ? SURVIVAL_COPIES_PARTIAL : SURVIVAL_COPIES_COMPLETE;

@@ -90,6 +90,7 @@ struct plan {
     bool forgets;           /* dead nodes are removed from the ring after a few seconds */
     bool loud;              /* peer_error=error */
     bool fixed;             /* no gossip: static membership */
+    uint8_t protocol;       /* the level that some processes announce; 0: none differs */
     bool upgrades;          /* some processes lack voters, as release 0.1.0 does */
     usec_t until;           /* the faults end at this time, and clients stop sending */
     /* Set by plan_draw_cuts(). */

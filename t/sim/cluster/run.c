@@ -221,6 +221,7 @@ run_init(struct run *r, const struct plan *p, uint64_t seed)
         h->has_disk = p->disks;
         h->disk_is_busy = !plan_is_strict(p) && p->faults > 1;
         h->may_be_old = p->upgrades;
+        h->protocol = p->protocol;
         h->may_die_twice = p->dies_twice;
         if (p->flash_bytes > 0) {
             host_flash_new(h, p->flash_bytes);

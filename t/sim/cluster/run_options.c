@@ -1,4 +1,5 @@
 #include "run_options.h"
+#include "types/member_level.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +27,8 @@ run_options_plan(const struct run_options *w, uint64_t seed, struct plan *p)
     if (w->quorum) {
         plan_make_exact(p, seed);
     }
-    p->upgrades = w->upgrade && !w->quorum;
+    p->upgrades = (w->upgrade && !w->quorum) || w->protocol == 1;
+    p->protocol = w->protocol == 0 && p->upgrades ? MEMBER_LEVEL : w->protocol;
     if (p->upgrades) { /* quorum is not exact beside 0.1.0 */
         p->level = p->level == WRITE_LEVEL_QUORUM ? WRITE_LEVEL_ALL : p->level;
         p->small_memory = false;
@@ -99,6 +101,7 @@ run_options_text(const struct run_options *w, uint64_t seed)
     WORD(w->cuts, " --cuts")
     WORD(w->quorum, " --quorum")
     WORD(w->upgrade, " --upgrade")
+    WORD(w->protocol, " --protocol %u", w->protocol)
     WORD(w->returns, " --returns")
     WORD(w->links, " --links")
     WORD(w->slow, " --slow")

@@ -15,6 +15,7 @@ struct run_options {
     bool plan, trace, fixed, quiet;
     bool cuts; /* plan_draw_cuts() */
     bool quorum; /* plan_make_exact() */
+    uint8_t protocol; /* plan.protocol */
     bool upgrade; /* plan.upgrades */
     bool returns; /* plan_add_returns() */
     bool links; /* plan_add_link_fault() */

@@ -736,7 +736,8 @@ host_start_control(struct host *h)
     struct addr seed[SITES_MAX];
     struct membership_out out = { 0 };
     const struct buf *former = &h->disk.facts;
-    bool is_old = h->may_be_old && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0;
+    bool is_old = h->protocol != 0 && rng_below(&h->rng, h->runs == 1 ? 3 : 6) == 0;
+    bool saves_votes = h->has_disk && !(is_old && h->may_be_old);
     struct membership_config config = {
         .settings = &h->settings,
         .metrics = &h->node->shared,
@@ -753,21 +754,24 @@ host_start_control(struct host *h)
     };
 
     snprintf(config.self.host, sizeof config.self.host, "10.0.0.%u", h->index + 1);
-    if (h->has_disk && !is_old) { /* its voter_run follows these */
+    if (saves_votes) { /* its voter_run follows these */
         config.self.features = CLUSTER_NAMED;
         strcpy(config.self.release, "0.2.0");
     }
     h->control = membership_new(&config, host_now(h));
     sim_need(h->control);
+    if (is_old && h->may_be_old) {
+        old_release_drop_votes(h->control);
+    }
     if (is_old) {
-        sim_trace(h->world, "node %u: acts as release 0.1.0", h->index);
-        old_release_act(h->control, host_now(h));
+        sim_trace(h->world, "node %u: announces protocol level %u", h->index, h->protocol);
+        old_release_act(h->control, h->protocol, host_now(h));
     }
     struct last_run_files files = {
         .disk = { .until = h->disk.until,
                   .ring = slice_of(former->ptr, h->disk.until > 0 ? former->len : 0) },
         .flash = host_flash_last_run(h),
-        .saves_votes = h->has_disk && !is_old,
+        .saves_votes = saves_votes,
         .votes = slice_of(h->disk.votes.ptr, h->disk.votes.len),
     };
 

@@ -94,7 +94,8 @@ struct host {
     double drift;    /* clock drift, as a fraction */
     usec_t slowness; /* largest delay of a loop iteration */
     usec_t slow_period; /* not 0: instead, it stands still for that long in each such period */
-    bool may_be_old;   /* some of its runs lack voters, as release 0.1.0 does */
+    uint8_t protocol;  /* the level that some of its runs announce; 0: all have MEMBER_LEVEL */
+    bool may_be_old;   /* those runs lack voters, as release 0.1.0 does */
     bool may_stall;    /* live voters may be unable to talk until it gives up the votes */
     bool compresses;   /* its maintenance runs the compressor */
     bool changes_settings;

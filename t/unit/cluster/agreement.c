@@ -25,7 +25,7 @@ setup(void)
                                                   .nonce = 9,
                                                   .weight = 1,
                                                   .phase = PHASE_UP,
-                                                  .features = CLUSTER_ASKS,
+                                                  .version_max = MEMBER_LEVEL,
                                                   .asks = usual } };
         entry[i] =
             (struct ring_entry){ .kind = RING_ENTRY_MEMBER, .node = i + 1, .weight = 1, .run = 9 };
@@ -118,7 +118,7 @@ Test(agreement, older_member_calls_a_move_off)
 {
     terms.next_replicas = 3;
     ask(NODES, CLUSTER_SET_REPLICAS, 3);
-    member[2].info.features = 0;
+    member_level_set(&member[2].info, CAN_AGREEMENT - 1);
     struct agreement a = judge();
 
     cr_expect(a.state == AGREEMENT_OLDER && a.cause == 2 &&

@@ -51,7 +51,7 @@ struct world {
     bool           refuses;         /* machines of processes that were killed refuse connections */
     bool           walled[NODES][NODES];  /* so does a firewall between one and the other */
     int            lost_percent;
-    bool           is_old;          /* nodes that start lack CLUSTER_PAUSES */
+    bool           is_old;          /* nodes that start lack CAN_PAUSES */
     struct swim_config config;
     struct flight  flight[FLIGHTS];
     size_t         flights;
@@ -93,7 +93,7 @@ info_of(int node, uint64_t incarnation)
                                 .nonce = incarnation * 1000000 + 1, .addr = addr_of(node),
                                 .client_port = 11211, .weight = 1, .workers = 4,
                                 .phase = PHASE_UP, .version_min = 1, .version_max = 1,
-                                .features = world.is_old ? 0 : CLUSTER_PAUSES };
+                                .features = world.is_old ? 0 : MEMBER_LEVEL_2_BITS };
 
     snprintf(info.host, sizeof info.host, "node-%d.example", node);
     return info;

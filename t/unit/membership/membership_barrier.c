@@ -74,7 +74,7 @@ Test(membership_barrier, datagram_is_relayed_once_and_only_between_members)
     cr_expect(zero(uint, relayed(id_of(1), id_of(3), id_of(2))), "a second relay");
     cr_expect(zero(uint, relayed(0xbad, 0xbad, id_of(2))), "from a stranger");
     cr_expect(zero(uint, relayed(id_of(1), id_of(1), 0xbad)), "to a stranger");
-    world.node[2].control->self.features &= ~(uint64_t)CLUSTER_RELAYS;
+    member_level_set(&world.node[2].control->self, CAN_RELAYS - 1);
     membership_announce(world.node[2].control, world.now);
     pass(SEC);
     cr_expect(zero(uint, relayed(id_of(1), id_of(1), id_of(2))), "to an older release");

@@ -74,7 +74,7 @@ Test(membership_group, death_of_one_leaves_the_others_a_group)
 Test(membership_group, nodes_take_over_singly_beside_an_older_release)
 {
     three_join();
-    world.node[1].control->self.features &= ~(uint64_t)CLUSTER_GROUP_JOINS;
+    member_level_set(&world.node[1].control->self, CAN_GROUP_JOINS - 1);
     membership_announce(world.node[1].control, world.now);
     pass(SEC);
     copies_finish();

@@ -87,7 +87,7 @@ node_hands_over(const struct link *l, const struct view_node *n)
     const struct worker *w = l->peers->worker;
 
     return n->serving && view_node_steps_down(n) && n->state < MEMBER_DEAD &&
-           (n->info.features & CLUSTER_COPIES) != 0 &&
+           member_can(&n->info, CAN_COPIES) &&
            view_node_takes_over(&w->view->node[w->view->self]) &&
            l->node % w->node->worker_count == w->index;
 }
@@ -126,7 +126,7 @@ link_run(struct link *l, const struct view_node *n, usec_t now)
     if (hands_over == (c->takeover == TAKEOVER_NONE)) {
         takeover_set(l, hands_over ? TAKEOVER_RUNS : TAKEOVER_NONE);
     }
-    if (!n->serving || !(n->info.features & CLUSTER_COPIES)) {
+    if (!n->serving || !member_can(&n->info, CAN_COPIES)) {
         copy_fetch_disconnected(l);
     }
     if (fetch_has_work(c) && page_pull_is_due(l, &c->pull, now)) {

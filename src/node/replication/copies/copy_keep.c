@@ -36,7 +36,7 @@ question_add_locked(struct copy_keep *q, uint16_t node, uint64_t hash, bool is_g
     const struct member_info *to = &q->view->node[node].info;
     unsigned count = atomic_load_explicit(&q->count, memory_order_relaxed);
 
-    if (count < QUESTIONS_MAX && (!is_gone || (to->features & CLUSTER_EVICTIONS) != 0)) {
+    if (count < QUESTIONS_MAX && (!is_gone || member_can(to, CAN_EVICTIONS))) {
         q->question[count] = (struct copy_keep_question){ to->id, hash, is_gone };
         atomic_store_explicit(&q->count, count + 1, memory_order_relaxed);
     }
@@ -56,7 +56,7 @@ copy_stays_locked(struct copy_keep *q, struct slice key, uint64_t hash, bool is_
         }
         return false;
     }
-    if (primary == VIEW_NO_NODE || !(v->node[primary].info.features & CLUSTER_COPIES) ||
+    if (primary == VIEW_NO_NODE || !member_can(&v->node[primary].info, CAN_COPIES) ||
         !view_holds(v, key, hash)) {
         return false;
     }

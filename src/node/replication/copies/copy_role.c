@@ -46,7 +46,7 @@ primary_is_older(const struct view *v, struct slice key, uint64_t hash)
 {
     uint16_t primary = view_primary(v, key, hash);
 
-    return primary != VIEW_NO_NODE && !(v->node[primary].info.features & CLUSTER_COPIES);
+    return primary != VIEW_NO_NODE && !member_can(&v->node[primary].info, CAN_COPIES);
 }
 
 enum copy_role

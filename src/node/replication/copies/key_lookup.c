@@ -84,7 +84,7 @@ absence_apply(void *arg, const struct store_record *r, uint8_t class_id)
     } else if ((uint32_t)v->node[primary].info.id == a->sender &&
                (a->ring == v->ring_digest || copy_role_leads(v, v->self, r->key, hash))) {
         store_drop_outdated(w->ctx, r->key, hash, r->version);
-    } else if (peers_at(w->peers, primary) && (v->node[primary].info.features & CLUSTER_COPIES)) {
+    } else if (peers_at(w->peers, primary) && member_can(&v->node[primary].info, CAN_COPIES)) {
         key_lookup_add(peers_at(w->peers, primary), PEER_LOOKUP_KEPT, hash);
         w->peers->due = w->now;
     }

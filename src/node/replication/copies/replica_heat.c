@@ -142,7 +142,7 @@ hit_look_up(struct worker *w, const struct command *c)
     }
     if (next == count || peers_at(w->peers, replica[next])->state != LINK_UP) {
         metric_add(&w->metrics, M_HITS_SAMPLED, 1);
-    } else if (w->view->node[replica[next]].info.features & CLUSTER_COPIES) {
+    } else if (member_can(&w->view->node[replica[next]].info, CAN_COPIES)) {
         key_lookup_add(peers_at(w->peers, replica[next]), PEER_LOOKUP_SAMPLE, c->hash);
     }
 }

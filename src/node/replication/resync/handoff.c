@@ -121,7 +121,7 @@ frame_add(struct link *l, const struct store_record *record, bool with_value)
 
     /* The primary ranks other offers as old. At level one, the new keys of a node that has been
      * away would displace the hot ones. */
-    r.is_new = to != VIEW_NO_NODE && (v->node[to].info.features & CLUSTER_AGES) != 0;
+    r.is_new = to != VIEW_NO_NODE && member_can(&v->node[to].info, CAN_AGES);
     if (!with_value && r.value.len > 0) {
         r.value.ptr = NULL;
         r.known = true;
@@ -419,7 +419,7 @@ audit_record(void *arg, const struct store_record *r, uint8_t class_id)
     uint16_t primary = view_primary(v, r->key, store_hash(r->key));
 
     if (primary != VIEW_NO_NODE && primary != v->self &&
-        (v->node[primary].info.features & CLUSTER_ASKS) != 0) {
+        member_can(&v->node[primary].info, CAN_AUDITS)) {
         p->offers->bytes += RECORD_CODEC_HEAD_MAX;
         p->offers->failed |= !peers_at(p, primary) || !frame_add(peers_at(p, primary), &bare, true);
     }

@@ -213,7 +213,7 @@ taker_has_keys(const struct taker *t, unsigned flags)
 
 /* A drain has nothing to take over. The next ring may give a key to another node than its replica,
  * which would evict its own keys in vain. The resync for that ring moves the keys. Release 0.3.0
- * lacks CLUSTER_AGES, and may not ask for that resync. */
+ * may not ask for that resync. */
 static unsigned
 pass_first(const struct view *v, const struct taker *t, const struct page_query *q)
 {
@@ -223,7 +223,7 @@ pass_first(const struct view *v, const struct taker *t, const struct page_query 
     if (!(q->flags & PEER_FETCH)) {
         return PASSES - 1;
     }
-    return v->drains && (v->node[q->target].info.features & CLUSTER_AGES) ? PASSES : 0;
+    return v->drains && member_can(&v->node[q->target].info, CAN_DRAIN_RESYNC) ? PASSES : 0;
 }
 
 /* Returns the reader of the query, which may be a new one; NULL if out of memory. */

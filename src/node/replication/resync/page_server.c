@@ -94,7 +94,7 @@ page_marks_new(const struct page *p, const struct store_record *r)
 {
     const struct worker *w = p->d->worker;
 
-    return r->is_new && (w->view->node[p->query.target].info.features & CLUSTER_AGES) != 0 &&
+    return r->is_new && member_can(&w->view->node[p->query.target].info, CAN_AGES) &&
            (write_level_of_key(w->node->settings, r->key) != WRITE_LEVEL_ONE ||
             (w->view->is_reshaping &&
              copy_role_leads(w->view, p->query.target, r->key, store_hash(r->key))));

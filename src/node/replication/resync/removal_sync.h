@@ -9,7 +9,7 @@
  * In each case, a key's primary deletes the value that a note proves to be outdated. It may have
  * lost the newer write in a crash, while a replica has had that write and removed it.
  *
- * Only nodes with CLUSTER_REMOVALS take notes. A resync with another node uses FLOORS instead.
+ * Only nodes with CAN_REMOVALS take notes. A resync with another node uses FLOORS instead.
  *
  * All calls: the worker's thread. Tested in t/unit/node/replication/resync/repair.c.
  */
@@ -24,7 +24,7 @@ struct link;
 /* Appends a frame of notes for RESYNC id to the worker's replies: PEER_BODY_MAX bytes at most.
  * *cursor starts at 0. Returns true after the last notes. */
 bool removal_sync_write(struct worker *w, uint64_t id, uint64_t *cursor);
-/* The same for a node without CLUSTER_REMOVALS: all floors, in 64 KiB at most. */
+/* The same for a node without CAN_REMOVALS: all floors, in 64 KiB at most. */
 void removal_sync_write_floors(struct worker *w, uint64_t id);
 /* Handles REMOVALS or FLOORS in the reply to a RESYNC. Tombstones are merged through `in`, so the
  * worker must not be blocked. Returns false if the frame is malformed. */

@@ -354,7 +354,7 @@ Test(cluster_walk, keys_are_counted_first_beside_a_node_without_tallies, .init =
 {
     int64_t scanned = drive_metric(&m.node[1], M_SCANNED), items = items_of(1);
 
-    m.node[0].node->view->node[1].info.features &= ~(uint64_t)CLUSTER_TALLIES;
+    member_level_set(&m.node[0].node->view->node[1].info, CAN_TALLIES - 1);
     cr_expect_str_eq(ask(&client, "delete_prefix k:\r\n"), "DELETED 600\r\n");
     cr_expect_eq(drive_metric(&m.node[1], M_SCANNED) - scanned, 2 * items);
 }

@@ -26,10 +26,11 @@ setup(void)
 {
     mesh_init(&m, 5, NULL);
     m.replicas = 2;
+    memset(m.no_copies, true, sizeof m.no_copies); /* no route is watched before the test */
     mesh_settle_and_sweep(&m);
     mesh_wait(&m, SEC);
     for (unsigned i = 0; i < 5; i++) {
-        member(i)->info.features |= CLUSTER_RELAYS;
+        member_level_set(&member(i)->info, MEMBER_LEVEL);
     }
     l = m.wire[0][1].link;
     m.cut[0][1] = true;
@@ -117,7 +118,7 @@ reports(unsigned seconds)
 Test(link_route, failed_direct_dial_tries_each_possible_relay_once)
 {
     cr_expect(eq(str, dial(9), "drrr"));
-    member(2)->info.features &= ~(uint64_t)CLUSTER_RELAYS;
+    member_level_set(&member(2)->info, CAN_RELAYS - 1);
     cr_expect(eq(str, dial(9), "drr"), "an older release does not relay");
     m.wire[0][3].link->route.relay = mesh_id(4);
     cr_expect(eq(str, dial(9), "dr"), "nor does a node behind a relay");
@@ -133,6 +134,7 @@ Test(link_route, dead_node_or_older_release_is_only_dialed_directly)
     cr_expect(eq(str, dial(9), "drrr"), "unless only its links are at fault");
     member(1)->state = MEMBER_ALIVE;
     member(1)->info.features = 0;
+    member_level_set(&member(1)->info, CAN_RELAYS - 1);
     cr_expect(eq(str, dial(9), "d"), "an older release has no fence");
 }
 

@@ -182,7 +182,7 @@ Test(survival, pong_without_a_valid_report_makes_the_share_unknown)
 
 Test(survival, copies_are_complete_only_if_every_live_member_says_so)
 {
-    enum { FITS = CLUSTER_COPIES, FULL = CLUSTER_COPIES | CLUSTER_PARTIAL, OLDER = 0 };
+    enum { OLDER, FITS = CLUSTER_VOTES, FULL = FITS | CLUSTER_PARTIAL };
     static const struct {
         const char *why;
         uint64_t features[NODES];
@@ -200,6 +200,7 @@ Test(survival, copies_are_complete_only_if_every_live_member_says_so)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         for (unsigned k = 0; k < NODES; k++) {
             v->node[k].info.features = rows[i].features[k];
+            member_level_set(&v->node[k].info, rows[i].features[k] == OLDER ? 2 : MEMBER_LEVEL);
         }
         v->node[NODES - 1].state = rows[i].is_last_dead ? MEMBER_DEAD : MEMBER_ALIVE;
         cr_expect(eq(int, survival_cluster_copies(v), rows[i].want), "%s", rows[i].why);

@@ -654,7 +654,6 @@ Test(handoff, new_level_drops_only_the_copies_that_the_primary_lacks)
         struct worker *w = m.node[REPLICA].worker;
         struct view *v = (struct view *)(uintptr_t)w->view;
 
-        v->node[view_primary(v, key, hash)].info.features |= CLUSTER_ASKS;
         v->fills = true;
         v->copies = 99;
         pass(3 * SEC);

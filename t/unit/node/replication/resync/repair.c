@@ -97,12 +97,12 @@ set_dropped(char letter, size_t len, unsigned ttl)
 {
     struct link *l = m.wire[FORMER][NEXT].link;
     struct view *v = m.node[FORMER].node->view;
-    uint64_t features = v->node[NEXT].info.features;
+    struct member_info info = v->node[NEXT].info;
 
     l->flight += LINK_FLIGHT_MAX;
-    v->node[NEXT].info.features &= ~(uint64_t)CLUSTER_REMOVALS;
+    member_level_set(&v->node[NEXT].info, CAN_REMOVALS - 1);
     set(FORMER, letter, len, ttl);
-    v->node[NEXT].info.features = features;
+    v->node[NEXT].info = info;
     l->flight -= LINK_FLIGHT_MAX;
 }
 
