@@ -199,7 +199,7 @@ tenant_may(struct call *c)
         return true;
     }
     /* The node refuses this empty command, and so counts and logs the refusal. */
-    if (admin_ask(c, NULL, &closed, 1, &answer)) {
+    if (admin_ask(c, &closed, 1, &answer)) {
         admin_complain(c, slice_of(answer.ptr, answer.len));
     }
     buf_free(&answer);

@@ -12,18 +12,20 @@
 #include "base/err.h"
 #include "base/slice.h"
 #include "settings/settings.h"
+#include "types/member_request.h"
 #include <stdbool.h>
 #include <stddef.h>
 
 /* The transport for commands to nodes. */
 struct admin_backend {
     /*
-     * Sends the parts as one command and appends the reply to *ret. place: the node's cluster
-     * address; NULL for this node. The reply ends with the first line that does not start with
-     * "STAT ", plus the value if that line is "VA <bytes> ...".
+     * Sends the parts to this node as one command, and appends the reply to *ret. It ends with the
+     * first line that does not start with "STAT ", plus the value if that line is "VA <bytes> ...".
      */
-    err_t (*ask)(void *arg, const char *address, const struct slice *part, size_t parts,
-                 struct buf *ret, struct err_detail *d);
+    err_t (*ask)(void *arg, const struct slice *part, size_t parts, struct buf *ret,
+                 struct err_detail *d);
+    /* Sends all requests at once, and waits for them. Returns false if it is too busy to. */
+    bool (*ask_members)(void *arg, struct member_request *r, size_t count);
     void *arg;
 };
 

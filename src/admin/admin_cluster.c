@@ -140,8 +140,8 @@ health_answer(struct call *c, bool needs_copies)
     const char *state;
     struct json j;
 
-    if (admin_ask_rows(c, NULL, "stats cluster", &cluster) &&
-        admin_ask_rows(c, NULL, "stats persist", &persist)) {
+    if (admin_ask_rows(c, "stats cluster", &cluster) &&
+        admin_ask_rows(c, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
         bool has_copies = strcmp(state, "ready") == 0;
         /* All nodes may resync at once and serve meanwhile: a load balancer must keep them. */
@@ -217,9 +217,9 @@ admin_cluster(struct call *c)
     struct buf cluster = { 0 }, ring = { 0 }, persist = { 0 };
     struct json j;
 
-    if (admin_ask_rows(c, NULL, "stats cluster", &cluster) &&
-        admin_ask_rows(c, NULL, "stats ring", &ring) &&
-        admin_ask_rows(c, NULL, "stats persist", &persist)) {
+    if (admin_ask_rows(c, "stats cluster", &cluster) &&
+        admin_ask_rows(c, "stats ring", &ring) &&
+        admin_ask_rows(c, "stats persist", &persist)) {
         struct slice rows = slice_of_buf(&cluster), shares = slice_of_buf(&ring);
         const char *state = node_state(c->admin, rows, slice_of_buf(&persist));
 
@@ -267,7 +267,7 @@ admin_ring(struct call *c)
     struct slice part = SLICE("cluster ring\r\n");
     struct json j;
 
-    if (admin_ask_rows(c, NULL, "stats ring", &ring) && admin_ask(c, NULL, &part, 1, &ranges)) {
+    if (admin_ask_rows(c, "stats ring", &ring) && admin_ask(c, &part, 1, &ranges)) {
         struct slice rows = slice_of_buf(&ring);
         bool is_member = !admin_row_equals(rows, "cluster", "no");
 
@@ -296,7 +296,7 @@ tell_node(struct call *c, const char *word, struct slice argument)
     struct buf answer = { 0 };
     struct json j;
 
-    if (admin_ask(c, NULL, part, 5, &answer)) {
+    if (admin_ask(c, part, 5, &answer)) {
         if (slice_is(slice_of_buf(&answer), "OK\r\n")) {
             c->response->status = 202; /* completes asynchronously */
             j = admin_json(c);

@@ -74,7 +74,7 @@ admin_delete_prefix(struct call *c)
                             is_dry_run ? SLICE(" b progress dry_run\r\n")
                                        : SLICE(" b progress\r\n") };
 
-    if (admin_ask(c, NULL, part, 4, &reply)) {
+    if (admin_ask(c, part, 4, &reply)) {
         result_tell(c, slice_of(reply.ptr, reply.len), is_dry_run, skips_count);
     }
     buf_free(&reply);

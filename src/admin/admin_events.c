@@ -62,7 +62,7 @@ admin_events_addresses(const struct admin_events *e, struct buf *ret)
     if (!e->mutations.wanted) {
         return true;
     }
-    if (backend->ask(backend->arg, NULL, &command, 1, &rows, NULL)) {
+    if (backend->ask(backend->arg, &command, 1, &rows, NULL)) {
         buf_free(&rows);
         return false;
     }
@@ -225,7 +225,7 @@ evictions_now(const struct admin_events *e)
     struct buf rows = { 0 };
     int64_t count = -1;
 
-    if (!backend->ask(backend->arg, NULL, &command, 1, &rows, NULL) &&
+    if (!backend->ask(backend->arg, &command, 1, &rows, NULL) &&
         !num_parse_i64(stat_rows_find(slice_of(rows.ptr, rows.len), "evictions"), &count)) {
         count = -1;
     }

@@ -31,7 +31,7 @@ admin_explain(struct call *c)
         return;
     }
     snprintf(command, sizeof command, "explain %.*s b", (int)coded_len, coded);
-    if (admin_ask_rows(c, NULL, command, &rows)) {
+    if (admin_ask_rows(c, command, &rows)) {
         struct json j = admin_json(c);
 
         explain_json_put(&j, slice_of(key, len), slice_of(rows.ptr, rows.len));

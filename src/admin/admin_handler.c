@@ -151,71 +151,41 @@ admin_body_object(struct call *c)
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-bool
-admin_ask(struct call *c, const char *address, const struct slice *part, size_t parts,
-          struct buf *ret)
+const struct admin_backend *
+admin_backend_of(const struct call *c)
 {
-    const struct admin_backend *backend =
-        c->request->tenant && !c->route->open ? c->request->tenant : &c->admin->backend;
+    return c->request->tenant && !c->route->open ? c->request->tenant : &c->admin->backend;
+}
+
+unsigned
+admin_status_of_error(err_t e)
+{
+    return e == ERR_TIMEOUT ? 504 : e == ERR_NOMEM ? 500 : 502;
+}
+
+bool
+admin_ask(struct call *c, const struct slice *part, size_t parts, struct buf *ret)
+{
+    const struct admin_backend *backend = admin_backend_of(c);
     struct err_detail d = { "" };
-    err_t e = backend->ask(backend->arg, address, part, parts, ret, &d);
+    err_t e = backend->ask(backend->arg, part, parts, ret, &d);
 
     if (e) {
-        admin_refuse(c->response,
-                     e == ERR_TIMEOUT ? 504
-                     : e == ERR_NOMEM ? 500
-                                      : 502,
-                     "%s", d.text);
+        admin_refuse(c->response, admin_status_of_error(e), "%s", d.text);
     }
     return !e;
 }
 
-static bool
-row_is_key(struct slice name)
-{
-    return name.len > 4 && slice_is(slice_from(name, name.len - 4), ":key");
-}
-
-/* Rewrites another node's reply as a node with -X gives it. Returns false if out of memory. */
-static bool
-rows_hide_keys(const char *command, struct buf *rows)
-{
-    bool is_by_key = !strcmp(command, "stats hotkeys") || !strcmp(command, "stats prefixes");
-    struct slice rest = slice_of(rows->ptr, rows->len), name, value;
-    struct buf kept = { 0 };
-    bool ok = true;
-
-    while (ok && stat_rows_next(&rest, &name, &value)) {
-        if (is_by_key && memchr(name.ptr, ':', name.len)) {
-            continue;
-        }
-        if (row_is_key(name)) {
-            value = SLICE("-");
-        } else if (is_by_key && slice_is(name, "hidden")) {
-            value = SLICE("yes");
-        }
-        ok = buf_printf(&kept, "STAT %.*s %.*s\r\n", (int)name.len, name.ptr, (int)value.len,
-                        value.ptr);
-    }
-    buf_free(rows);
-    *rows = kept;
-    return ok && buf_printf(rows, "END\r\n");
-}
-
 bool
-admin_ask_rows(struct call *c, const char *address, const char *command, struct buf *ret)
+admin_ask_rows(struct call *c, const char *command, struct buf *ret)
 {
     struct slice part[] = { slice_of(command, strlen(command)), SLICE("\r\n") };
 
-    if (!admin_ask(c, address, part, 2, ret)) {
+    if (!admin_ask(c, part, 2, ret)) {
         return false;
     }
     if (ret->len < 5 || memcmp(ret->ptr + ret->len - 5, "END\r\n", 5) != 0) {
         admin_complain(c, slice_of(ret->ptr, ret->len));
-        return false;
-    }
-    if (address && c->admin->hides_keys && !rows_hide_keys(command, ret)) {
-        admin_refuse(c->response, 500, "out of memory");
         return false;
     }
     return true;
@@ -228,14 +198,14 @@ admin_ask_optional(struct call *c, const char *command, struct buf *ret)
     struct call one = *c;
 
     one.response = &ignored;
-    if (!admin_ask_rows(&one, NULL, command, ret)) {
+    if (!admin_ask_rows(&one, command, ret)) {
         ret->len = 0;
     }
     buf_free(&ignored.body);
 }
 
-void
-admin_complain(struct call *c, struct slice answer)
+unsigned
+admin_status_of_reply(struct slice answer, struct err_detail *ret_why)
 {
     static const struct {
         enum reply_code code;
@@ -260,15 +230,23 @@ admin_complain(struct call *c, struct slice answer)
         }
     }
     if (status == 501) {
-        admin_refuse(c->response, status, "not supported by this node");
-        return;
+        answer = SLICE("not supported by this node");
     }
     if (by_client ||
         (answer.len > sizeof server && memcmp(answer.ptr, server, sizeof server - 1) == 0)) {
         answer = slice_from(answer, sizeof server - 1);
     }
-    admin_refuse(c->response, status, "%.*s", (int)(answer.len < 400 ? answer.len : 400),
-                 answer.ptr);
+    err_set(ret_why, ERR_OK, "%.*s", (int)answer.len, answer.len > 0 ? answer.ptr : "");
+    return status;
+}
+
+void
+admin_complain(struct call *c, struct slice answer)
+{
+    struct err_detail why;
+    unsigned status = admin_status_of_reply(answer, &why);
+
+    admin_refuse(c->response, status, "%s", why.text);
 }
 
 /* -- rows -------------------------------------------------------------------------------------- */

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "encoding/member_list.h"
 #include "encoding/stat_json.h"
+#include "encoding/stat_lists.h"
 #include "encoding/stat_rows.h"
 #include "types/cluster.h"
 #include "types/limits.h"
@@ -81,15 +82,41 @@ struct json_t *admin_body_object(struct call *c);
 
 /* -- commands ---------------------------------------------------------------------------------- */
 
-/* Sends a command to a node (NULL: this one). Returns false with an error response. */
-bool admin_ask(struct call *c, const char *address, const struct slice *part, size_t parts,
-               struct buf *ret);
+/* Returns the transport that has the client's rights. */
+const struct admin_backend *admin_backend_of(const struct call *c);
+/* Sends a command to this node. Returns false with an error response. */
+bool admin_ask(struct call *c, const struct slice *part, size_t parts, struct buf *ret);
 /* Like admin_ask(), but also fails unless the reply is a list of "STAT name value" lines. */
-bool admin_ask_rows(struct call *c, const char *address, const char *command, struct buf *ret);
+bool admin_ask_rows(struct call *c, const char *command, struct buf *ret);
 /* Asks this node for rows. Leaves *ret empty if its version or build lacks the command. */
 void admin_ask_optional(struct call *c, const char *command, struct buf *ret);
 /* Converts an error reply to an HTTP error with the matching status. */
 void admin_complain(struct call *c, struct slice answer);
+/* These two return the HTTP status for a failure. */
+unsigned admin_status_of_reply(struct slice answer, struct err_detail *ret_why);
+unsigned admin_status_of_error(err_t e);
+
+/* A poll of all members, or of this node if it has no cluster. Starts zeroed. */
+struct admin_poll {
+    const char *commands;                                 /* as in encoding/stat_lists.h */
+    const char *(*choose)(const struct listed_member *m); /* if set, returns them per member */
+    const struct listed_member *only;                     /* if set, no other node is asked */
+    struct admin_reply {
+        struct listed_member member;
+        bool is_self, is_skipped; /* a member that is down is skipped, and has a status */
+        struct slice commands;
+        struct buf rows;       /* joined */
+        unsigned status;       /* 0, or the HTTP status of a failure; 501: unknown command */
+        struct err_detail why; /* of that failure */
+    } *reply;
+    size_t count;
+};
+/* Asks the members of this "stats cluster" at once. Returns false with an error response. The
+ * caller calls admin_poll_fini() in any case. */
+bool admin_poll_run(struct call *c, struct slice cluster, struct admin_poll *p);
+void admin_poll_fini(struct admin_poll *p);
+/* Describes this process, also if it is no member. */
+struct listed_member admin_poll_self(const struct call *c, struct slice cluster);
 
 /* True if name is valid for a JSON member. */
 bool admin_row_name_ok(struct slice name);

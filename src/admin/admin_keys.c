@@ -106,7 +106,7 @@ admin_key_node(struct call *c, const struct key *k, struct admin_primary *ret)
     }
     where_command(k, part);
     /* The main command has completed, so a failure here is ignored. */
-    if (!c->admin->backend.ask(c->admin->backend.arg, NULL, part, WHERE_PARTS, &answer, NULL)) {
+    if (!c->admin->backend.ask(c->admin->backend.arg, part, WHERE_PARTS, &answer, NULL)) {
         acting = stat_rows_find(slice_of(answer.ptr, answer.len), "acting");
         id = word_next(&acting);
         if (!slice_is(id, "0")) {
@@ -249,7 +249,7 @@ admin_get(struct call *c)
                             slice_is(slice_of(peek, len), "1") ? SLICE(" v f t c u MB\r\n")
                                                                : SLICE(" v f t c MN\r\n") };
 
-    if (admin_ask(c, NULL, part, 4, &answer)) {
+    if (admin_ask(c, part, 4, &answer)) {
         if (answer.len > 3 && memcmp(answer.ptr, "VA ", 3) == 0) {
             tell_value(c, &k, &answer);
         } else if (answer.len >= 2 && memcmp(answer.ptr, "EN", 2) == 0) {
@@ -298,7 +298,7 @@ ask_where(struct call *c, const struct key *k, struct buf *ret)
         return false;
     }
     where_command(k, part);
-    if (!admin_ask(c, NULL, part, WHERE_PARTS, ret)) {
+    if (!admin_ask(c, part, WHERE_PARTS, ret)) {
         return false;
     }
     if (ret->len < 4 || memcmp(ret->ptr, "STAT", 4) != 0) {

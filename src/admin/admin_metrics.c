@@ -539,10 +539,10 @@ admin_metrics(struct call *c)
     c->response->varies = true;
     p.open = accept.len >= sizeof word - 1 &&
              memmem(accept.ptr, accept.len, word, sizeof word - 1) != NULL;
-    if (admin_ask_rows(c, NULL, "stats metrics", &counted) &&
-        admin_ask_rows(c, NULL, "stats local", &general) &&
-        admin_ask_rows(c, NULL, "stats slabs", &slabs) &&
-        admin_ask_rows(c, NULL, "stats items", &items)) {
+    if (admin_ask_rows(c, "stats metrics", &counted) &&
+        admin_ask_rows(c, "stats local", &general) &&
+        admin_ask_rows(c, "stats slabs", &slabs) &&
+        admin_ask_rows(c, "stats items", &items)) {
         admin_ask_optional(c, "stats compression", &compression);
         admin_ask_optional(c, "stats sizing", &sizing);
         admin_ask_optional(c, "stats latency", &latency);

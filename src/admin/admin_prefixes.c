@@ -7,14 +7,8 @@
 #include "encoding/pool_sum.h"
 #include "encoding/prefix_report.h"
 
-#include <stdio.h>
-
-struct survey {
-    const char *command;
-    /* Adds a node's reply.  Returns NULL, or why it cannot.  is_hidden: this server hides keys. */
-    const char *(*add)(void *report, struct slice rows, bool is_hidden);
-    void *report;
-};
+/* Adds a node's reply.  Returns NULL, or why it cannot.  is_hidden: this server hides keys. */
+typedef const char *report_add_fn(void *report, struct slice rows, bool is_hidden);
 
 static const char *
 prefixes_add(void *arg, struct slice rows, bool is_hidden)
@@ -38,26 +32,6 @@ pools_add(void *report, struct slice rows, bool is_hidden)
     return pool_sum_add(report, rows) ? "its reply cannot be read" : NULL;
 }
 
-/* Asks a node.  Returns NULL, or why the report lacks it.  place: NULL for this node. */
-static const char *
-report_add(const struct call *c, const char *place, const struct survey *s)
-{
-    struct admin_response failure = { 0 };
-    struct call one = *c;
-    struct buf rows = { 0 };
-    const char *why;
-
-    one.response = &failure;
-    if (!admin_ask_rows(&one, place, s->command, &rows)) {
-        why = failure.status == 501 ? "it runs an older release" : "it does not answer";
-    } else {
-        why = s->add(s->report, slice_of(rows.ptr, rows.len), place && c->admin->hides_keys);
-    }
-    buf_free(&failure.body);
-    buf_free(&rows);
-    return why;
-}
-
 static void
 put_missing(struct json *j, struct slice name, const char *why)
 {
@@ -69,27 +43,22 @@ put_missing(struct json *j, struct slice name, const char *why)
     }
 }
 
-/* Asks the live members, and lists those that give no figures.  Returns how many it asked. */
+/* Adds up the replies, and lists the members that give no figures.  Returns how many were asked. */
 static unsigned
-report_fill(const struct call *c, struct slice members, const struct survey *s, struct json *j)
+report_fill(const struct call *c, const struct admin_poll *p, report_add_fn *add, void *report,
+            struct json *j)
 {
-    struct slice self = stat_rows_find(members, "self");
-    struct listed_member m;
     unsigned asked = 0;
 
-    if (!admin_row_equals(members, "cluster", "yes")) {
-        put_missing(j, slice_of(c->admin->name, strlen(c->admin->name)), report_add(c, NULL, s));
-        return 1;
-    }
-    while (member_list_next(&members, &m)) {
-        struct slice address = member_list_value(&m, "cluster");
-        char place[CLUSTER_NAME_MAX];
+    for (const struct admin_reply *r = p->reply; r < p->reply + p->count; r++) {
+        const char *why = r->status == 501 ? "it runs an older release" : "it does not answer";
 
-        if (slice_eq(m.id, self) || !member_list_is_down(&m)) {
-            snprintf(place, sizeof place, "%.*s", (int)address.len, address.ptr);
-            put_missing(j, m.name, report_add(c, slice_eq(m.id, self) ? NULL : place, s));
-            asked++;
+        if (r->status == 0) {
+            why = add(report, stat_lists_find(&r->rows, p->commands),
+                      !r->is_self && c->admin->hides_keys);
         }
+        put_missing(j, r->member.name, r->is_skipped ? NULL : why);
+        asked += !r->is_skipped;
     }
     return asked;
 }
@@ -108,15 +77,16 @@ void
 admin_prefixes(struct call *c)
 {
     struct prefix_report report = { .tree = NULL };
+    struct admin_poll poll = { .commands = "stats prefixes" };
     struct buf cluster = { 0 };
 
-    if (admin_ask_rows(c, NULL, "stats cluster", &cluster)) {
+    if (admin_ask_rows(c, "stats cluster", &cluster) &&
+        admin_poll_run(c, slice_of(cluster.ptr, cluster.len), &poll)) {
         struct json j = admin_json(c);
         unsigned asked;
 
         json_open(&j, "missing", '[');
-        asked = report_fill(c, slice_of(cluster.ptr, cluster.len),
-                            &(struct survey){ "stats prefixes", prefixes_add, &report }, &j);
+        asked = report_fill(c, &poll, prefixes_add, &report, &j);
         json_close(&j, ']');
         j.failed = j.failed || !prefix_report_finish(&report);
         json_put_int(&j, "nodes", asked);
@@ -128,6 +98,7 @@ admin_prefixes(struct call *c)
         admin_json_end(c, &j);
     }
     prefix_report_fini(&report);
+    admin_poll_fini(&poll);
     buf_free(&cluster);
 }
 
@@ -135,19 +106,21 @@ void
 admin_pools(struct call *c)
 {
     struct pool_sum report = { .row = NULL };
+    struct admin_poll poll = { .commands = "stats pools" };
     struct buf cluster = { 0 };
 
-    if (admin_ask_rows(c, NULL, "stats cluster", &cluster)) {
+    if (admin_ask_rows(c, "stats cluster", &cluster) &&
+        admin_poll_run(c, slice_of(cluster.ptr, cluster.len), &poll)) {
         struct json j = admin_json(c);
 
         json_open(&j, "missing", '[');
-        (void)report_fill(c, slice_of(cluster.ptr, cluster.len),
-                          &(struct survey){ "stats pools", pools_add, &report }, &j);
+        (void)report_fill(c, &poll, pools_add, &report, &j);
         json_close(&j, ']');
         json_put_int(&j, "nodes", report.nodes);
         pool_sum_json(&report, &j, "pools");
         admin_json_end(c, &j);
     }
     pool_sum_fini(&report);
+    admin_poll_fini(&poll);
     buf_free(&cluster);
 }

@@ -65,100 +65,58 @@ put_stats(struct json *j, struct slice rows)
 
 /* -- node selection ---------------------------------------------------------------------------- */
 
-/* members: the reply to "stats cluster". */
-static struct listed_member
-member_self(const struct call *c, struct slice members)
-{
-    struct slice id = stat_rows_find(members, "self");
-    struct listed_member self = member_list_find(members, id);
-
-    if (id.len > 0 && self.id.len > 0) { /* a gateway is no member */
-        return self;
-    }
-    return (struct listed_member){ .id = id.len > 0 ? id : SLICE("0"),
-                                   .client = slice_of(c->admin->client, strlen(c->admin->client)),
-                                   .name = slice_of(c->admin->name, strlen(c->admin->name)) };
-}
-
-/* self: the ID of this node. */
-static bool
-ask_of(struct call *c, const struct listed_member *target, struct slice self, const char *command,
-       struct buf *ret)
-{
-    struct slice address = member_list_value(target, "cluster");
-    char place[CLUSTER_NAME_MAX];
-
-    if (address.len >= sizeof place) {
-        admin_refuse(c->response, 502, "the node's address is too long");
-        return false;
-    }
-    snprintf(place, sizeof place, "%.*s", (int)address.len, address.ptr);
-    return admin_ask_rows(c, slice_eq(target->id, self) ? NULL : place, command, ret);
-}
-
-/* Writes one node's object. An error goes into that object and does not fail the request. */
-static void
-put_one(const struct call *c, struct json *j, const struct listed_member *target, struct slice self,
-        const char *command)
-{
-    struct admin_response failure = { 0 };
-    struct call one = *c;
-    struct buf answer = { 0 };
-
-    one.response = &failure;
-    json_open(j, NULL, '{');
-    admin_json_node(j, target->id, target->client, target->name);
-    if (member_list_is_down(target)) {
-        admin_json_text(j, "error", SLICE("the node is dead"));
-    } else if (ask_of(&one, target, self, command, &answer)) {
-        put_stats(j, slice_of(answer.ptr, answer.len));
-    } else if (failure.body.len > 2) {
-        /* {"error":"..."} without its brackets */
-        json_put_raw(j, NULL, slice_of(failure.body.ptr + 1, failure.body.len - 2));
-    }
-    json_close(j, '}');
-    buf_free(&failure.body);
-    buf_free(&answer);
-}
-
+/* A node's error goes into its object, and does not fail the request. */
 static void
 tell_all(struct call *c, struct slice members, const char *command)
 {
-    struct listed_member self = member_self(c, members), target;
-    struct json j = admin_json(c);
+    struct admin_poll poll = { .commands = command };
 
-    json_open(&j, "nodes", '[');
-    if (!admin_row_equals(members, "cluster", "yes")) {
-        put_one(c, &j, &self, self.id, command);
+    if (admin_poll_run(c, members, &poll)) {
+        struct json j = admin_json(c);
+
+        json_open(&j, "nodes", '[');
+        for (const struct admin_reply *r = poll.reply; r < poll.reply + poll.count; r++) {
+            json_open(&j, NULL, '{');
+            admin_json_node(&j, r->member.id, r->member.client, r->member.name);
+            if (r->status != 0) {
+                admin_json_text(&j, "error", slice_of(r->why.text, strlen(r->why.text)));
+            } else {
+                put_stats(&j, stat_lists_find(&r->rows, command));
+            }
+            json_close(&j, '}');
+        }
+        json_close(&j, ']');
+        admin_json_end(c, &j);
     }
-    while (member_list_next(&members, &target)) {
-        put_one(c, &j, &target, self.id, command);
-    }
-    json_close(&j, ']');
-    admin_json_end(c, &j);
+    admin_poll_fini(&poll);
 }
 
 /* id: a node's name, ID or client address; empty: this node. */
 static void
 tell_one(struct call *c, struct slice members, struct slice id, const char *command)
 {
-    struct listed_member self = member_self(c, members), target = self;
-    struct buf answer = { 0 };
+    struct listed_member target = admin_poll_self(c, members);
+    struct admin_poll poll = { .commands = command, .only = &target };
+    struct slice rest = members;
     struct json j;
 
     while (id.len > 0 && !member_list_is_called(&target, id)) {
-        if (!member_list_next(&members, &target)) {
+        if (!member_list_next(&rest, &target)) {
             admin_refuse(c->response, 404, "there is no such node");
             return;
         }
     }
-    if (ask_of(c, &target, self.id, command, &answer)) {
+    bool ok = admin_poll_run(c, members, &poll);
+
+    if (ok && poll.reply->status != 0) {
+        admin_refuse(c->response, poll.reply->status, "%s", poll.reply->why.text);
+    } else if (ok) {
         j = admin_json(c);
         admin_json_node(&j, target.id, target.client, target.name);
-        put_stats(&j, slice_of(answer.ptr, answer.len));
+        put_stats(&j, stat_lists_find(&poll.reply->rows, command));
         admin_json_end(c, &j);
     }
-    buf_free(&answer);
+    admin_poll_fini(&poll);
 }
 
 /* Builds "stats history SINCE". Returns false with an error response. */
@@ -217,7 +175,7 @@ admin_stats(struct call *c)
 
     if (command_of(c, command, sizeof command) &&
         admin_query(c, "node", id, sizeof id, &len) != QUERY_BAD &&
-        admin_ask_rows(c, NULL, "stats cluster", &cluster)) {
+        admin_ask_rows(c, "stats cluster", &cluster)) {
         if (slice_is(slice_of(id, len), "all")) {
             tell_all(c, slice_of(cluster.ptr, cluster.len), command);
         } else {

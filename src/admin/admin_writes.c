@@ -150,7 +150,7 @@ store(struct call *c, const struct key *k, const struct entry *e)
     struct slice part[] = { SLICE("ms "),  k->word,  slice_of(line, (size_t)len),
                             SLICE("\r\n"), e->value, SLICE("\r\n") };
 
-    if (admin_ask(c, NULL, part, 6, &answer)) {
+    if (admin_ask(c, part, 6, &answer)) {
         tell_written(c, k, slice_of(answer.ptr, answer.len));
     }
     buf_free(&answer);
@@ -305,7 +305,7 @@ admin_delete(struct call *c)
     struct slice part[] = { SLICE("md "), k.word, k.coded ? SLICE(" b") : SLICE(""),
                             slice_of(only, strlen(only)), SLICE("\r\n") };
 
-    if (admin_ask(c, NULL, part, 5, &answer)) {
+    if (admin_ask(c, part, 5, &answer)) {
         tell_written(c, &k, slice_of(answer.ptr, answer.len));
     }
     buf_free(&answer);

@@ -178,7 +178,7 @@ server_open_http(struct server *srv, struct err_detail *d)
         .host = srv->settings->net.host,
         .client_port = acceptor_port(&srv->acceptor),
         .clustered = cluster_io_wanted(srv->settings),
-        .peer_text = server_events_peer_text(srv),
+        .members = srv->members,
     };
 
     return http_open(&config, &srv->http, d);
@@ -194,6 +194,7 @@ server_open_ports(struct server *srv, struct err_detail *d)
         /* A key file that cannot be read is a wrong setting. */
         e = peer_auth_open(srv->settings, &srv->peer_auth, d) ? ERR_INVALID : server_join(srv, d);
     }
+    e = e ? e : server_events_open_members(srv, d);
     if (e) {
         return e;
     }
@@ -398,7 +399,7 @@ server_stop(struct server *srv)
 {
     usec_t snapshot_until = stop_deadline_start(srv->settings);
 
-    config_relay_stop(&srv->relay);
+    member_query_stop(srv->members);
     http_stop(srv->http); /* its threads ask workers, and may wait for them */
     srv->http = NULL;
     if (srv->node != NULL && srv->acceptor.node != NULL) {
@@ -409,6 +410,7 @@ server_stop(struct server *srv)
     maintenance_stop(srv->maintenance); /* it wakes workers */
     worker_threads_stop(srv->workers, srv->graceful);
     srv->workers = NULL;
+    member_query_free(srv->members);
     pause_watch_stop(srv->pauses);
     worker_rings_close(&srv->rings);
     udp_close(&srv->udp);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "daemon/client/cyrus.h"
 #include "daemon/client/wallclock.h"
+#include "daemon/config_relay.h"
 #include "daemon/config_reload.h"
 #include "daemon/http/http.h"
 #include "daemon/maintenance.h"
@@ -139,12 +140,27 @@ server_on_missed(struct ev_loop *ev, struct ev_timer *w, int events)
     (void)events;
 }
 
-struct peer_text
-server_events_peer_text(const struct server *srv)
+static void
+server_on_member_request(void *arg, struct member_request *r)
 {
-    return (struct peer_text){ .peer_auth = srv->peer_auth,
-                               .self = srv->gateway != NULL ? gateway_io_hello(srv->gateway)
-                                                            : cluster_io_hello(srv->gossip) };
+    member_query_post(((struct server *)arg)->members, r);
+}
+
+static void
+server_on_member_reply(void *arg, unsigned worker)
+{
+    worker_threads_wake(((struct server *)arg)->workers, UINT64_C(1) << worker);
+}
+
+err_t
+server_events_open_members(struct server *srv, struct err_detail *d)
+{
+    srv->members = member_query_new(srv->node, srv->peer_auth,
+                                    srv->gateway != NULL ? gateway_io_hello(srv->gateway)
+                                                         : cluster_io_hello(srv->gossip));
+    srv->node->members =
+        (struct node_members){ server_on_member_request, server_on_member_reply, srv };
+    return srv->members != NULL ? ERR_OK : err_set(d, ERR_NOMEM, "out of memory");
 }
 
 /* Follows a node that requires encryption.  If that would cut off a process without keys, the next
@@ -187,9 +203,7 @@ server_follow_settings(struct server *srv)
         ev_timer_start(srv->loop.ev, &srv->missed);
     }
     if (atomic_load_explicit(&n->config.unsent, memory_order_relaxed) != NULL) {
-        struct peer_text self = server_events_peer_text(srv);
-
-        config_relay_start(&srv->relay, &self, atomic_exchange(&n->config.unsent, NULL));
+        config_relay_start(srv->members, atomic_exchange(&n->config.unsent, NULL));
     }
 }
 

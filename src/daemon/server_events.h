@@ -11,12 +11,12 @@
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/gateway_io.h"
-#include "daemon/config_relay.h"
 #include "daemon/flash/flash_thread.h"
 #include "daemon/memfile.h"
 #include "daemon/memfile_room.h"
 #include "daemon/os/startup.h"
 #include "daemon/pause_watch.h"
+#include "daemon/peer/member_query.h"
 #include "daemon/persist/persist.h"
 #include "daemon/setup_warnings.h"
 #include "daemon/watchdog.h"
@@ -39,7 +39,7 @@ struct server {
     struct renewal        *renewal;
     struct rights_log      rights;
     struct setup_warnings  setup;
-    struct config_relay    relay;
+    struct member_query   *members;
     struct startup         startup;
     struct loop            loop;
     struct memfile         memfile;
@@ -81,8 +81,8 @@ void server_events_bind_cluster(struct server *srv, struct cluster_io_config *c)
 void server_events_bind_workers(struct server *srv, struct worker_threads_config *c);
 void server_events_bind_persist(struct server *srv, struct persist_config *c);
 void server_events_bind_flash(struct server *srv, struct flash_thread_config *c);
-/* Returns the means to ask a member by text commands. */
-struct peer_text server_events_peer_text(const struct server *srv);
+/* Creates srv->members, and lets the workers use it. */
+MUST_CHECK err_t server_events_open_members(struct server *srv, struct err_detail *d);
 /* Loads the flash file and the data directory, if any.  Then the node joins its cluster, or serves
  * at once without one.  Clients get misses and errors until it serves. */
 MUST_CHECK err_t server_events_load(struct server *srv, struct err_detail *d);

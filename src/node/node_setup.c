@@ -46,6 +46,7 @@ worker_free(struct worker *w)
     peers_free(w->peers);
     replica_wait_step(w); /* frees the replies that wait for a lease */
     wal_wait_fini(w);
+    stats_member_poll(w); /* the daemon has ended all requests */
     freelist_fini(&w->upload_spare);
     freelist_fini(&w->deferred_spare);
     replyq_pool_fini(&w->replyq);

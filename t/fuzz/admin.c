@@ -58,18 +58,27 @@ take(struct slice *rest, const char *mark)
 }
 
 static err_t
-answer(void *arg, const char *place, const struct slice *part, size_t parts, struct buf *ret,
-       struct err_detail *d)
+answer(void *arg, const struct slice *part, size_t parts, struct buf *ret, struct err_detail *d)
 {
     struct slice text = take(&answers, "\n--\n");
 
     (void)arg;
-    (void)place;
     require(parts > 0 && part[parts - 1].len >= 2);
     if (text.len == 0) {
         return err_set(d, ERR_TIMEOUT, "no answer in time");
     }
     return buf_add(ret, text.ptr, text.len) ? ERR_OK : ERR_NOMEM;
+}
+
+static bool
+answer_members(void *arg, struct member_request *r, size_t count)
+{
+    for (; count > 0; count--, r++) {
+        struct slice lines = slice_of(r->lines.ptr, r->lines.len);
+
+        r->error = answer(arg, &lines, 1, &r->replies, &r->why);
+    }
+    return true;
 }
 
 /* Every event is "event: WORD", "data: {...}" and an empty line; others are comments. */
@@ -145,7 +154,8 @@ world_set(struct admin *a, struct admin_request *q, struct slice letters)
 int
 LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
 {
-    struct admin a = { .backend = { .ask = answer }, .client = "h:1", .name = "n", .host = "h",
+    struct admin a = { .backend = { .ask = answer, .ask_members = answer_members },
+                       .client = "h:1", .name = "n", .host = "h",
                        .token = "" };
     struct slice rest = slice_of(bytes, len), head, line;
     struct admin_request q = { .local = true, .now = 1800000000 * USEC_PER_SEC };

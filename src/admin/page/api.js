@@ -17,7 +17,17 @@ export class Refusal extends Error {
 export const hasToken = () => Boolean(sessionStorage.getItem(KEPT));
 export const keepToken = (token) => sessionStorage.setItem(KEPT, token);
 
-export async function ask(path) {
+// A browser opens six connections, and the event stream has one.  Further requests wait here, where
+// their timeout does not run yet.
+const lanes = Array.from({ length: 5 }, () => Promise.resolve());
+
+export function ask(path) {
+    const answer = lanes.shift().then(() => send(path));
+    lanes.push(answer.catch(() => null));
+    return answer;
+}
+
+async function send(path) {
     const signal = AbortSignal.timeout(PATIENCE);
     const token = sessionStorage.getItem(KEPT);
     // So the browser does not ask for a name and a password by itself, see admin.c.

@@ -9,10 +9,10 @@ import { History } from "./history.js";
 // What is asked each second, and what every third: the name of the list in "stats", and here.
 const FAST = [
     ["", "general"],
-    ["cluster", "cluster"],
     ["latency", "latency"],
 ];
 const SLOW = [
+    ["cluster", "cluster"],
     ["slabs", "slabs"],
     ["compression", "compression"],
     ["hotkeys", "hot"],

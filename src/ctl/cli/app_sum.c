@@ -79,21 +79,12 @@ server_add(struct app_sum *s, struct buf *delays, const char *server, struct sli
     return true;
 }
 
-static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
-{
-    err_t e = stat_query_ask(l, "stats", &r->first, &r->why);
-
-    (void)p;
-    return e ? e : app_sum_ask(l, &r->first, &r->why);
-}
-
 /* is_new: this program has just connected, so the last report of its gateway does not count it. */
 static void
 sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
 {
     bool asks_gateway = slice_is(stat_rows_find(poll->cluster, "gateway"), "yes");
-    struct member_reply own = { .is_self = true };
+    struct buf own = { 0 };
     struct buf delays = { 0 };
 
     *ret = (struct app_sum){ .asked = 0 };
@@ -103,10 +94,11 @@ sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
             ret->answered += server_add(ret, &delays, r->name, stat_query_of(&r->first));
         }
     }
-    if (asks_gateway && ret->answered == 0 && !member_ask(poll, poll->link, &own)) {
+    if (asks_gateway && ret->answered == 0 && !stat_query_ask(poll->link, "stats", &own, NULL) &&
+        !app_sum_ask(poll->link, &own, NULL)) {
         ret->connections = 0;
         ret->is_of_gateway =
-            server_add(ret, &delays, poll->link->address, stat_query_of(&own.first));
+            server_add(ret, &delays, poll->link->address, stat_query_of(&own));
     }
     ret->gateway_connections -= asks_gateway && !is_new && ret->gateway_connections > 0;
     ret->connections += ret->gateway_connections;
@@ -118,7 +110,7 @@ sum_make(const struct member_poll *poll, bool is_new, struct app_sum *ret)
             ret->delay = *d;
         }
     }
-    buf_free(&own.first);
+    buf_free(&own);
     buf_free(&delays);
 }
 
@@ -128,12 +120,6 @@ app_sum_of_poll(const struct member_poll *poll, struct app_sum *ret)
     sum_make(poll, false, ret);
 }
 
-static bool
-member_is_down(const struct member_reply *r)
-{
-    return !r->is_self && member_list_is_down(&r->member);
-}
-
 void
 app_sum_fetch(struct member_poll *poll, struct app_sum *ret)
 {
@@ -141,8 +127,8 @@ app_sum_fetch(struct member_poll *poll, struct app_sum *ret)
 
     *ret = (struct app_sum){ .asked = 0 };
     poll->timeout = poll->link->timeout < TIMEOUT ? poll->link->timeout : TIMEOUT;
-    poll->skips = member_is_down;
-    poll->ask = member_ask;
+    poll->skips = member_poll_is_down;
+    poll->commands = "stats,stats apps";
     if (!member_poll_run(poll, &ignored)) {
         sum_make(poll, true, ret);
     }

@@ -1,6 +1,7 @@
 #include "ctl/cli/member_poll.h"
 #include "ctl/cli/stat_query.h"
 #include "encoding/stat_rows.h"
+#include "types/member_request.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -14,15 +15,103 @@ struct run {
     atomic_size_t next; /* index of the first member that no thread has taken */
 };
 
+static const char *
+commands_of(const struct member_poll *p, const struct member_reply *r)
+{
+    return p->choose ? p->choose(&r->member) : p->commands;
+}
+
+/* Sends the commands to the member itself. */
+static err_t
+commands_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
+{
+    struct slice rest = slice_of(commands_of(p, r), strlen(commands_of(p, r)));
+    err_t e = ERR_OK;
+
+    for (struct slice one; !e && (one = stat_lists_next(&rest)).len > 0;) {
+        size_t before = r->first.len;
+        char line[64];
+
+        snprintf(line, sizeof line, "%.*s", (int)one.len, one.ptr);
+        e = stat_lists_write_heading(one, &r->first) ? stat_query_ask(l, line, &r->first, &r->why)
+                                                     : err_set(&r->why, ERR_NOMEM, "out of memory");
+        r->first.len = e ? before : r->first.len;
+        e = before > 0 && (e == ERR_UNKNOWN || e == ERR_DENIED) ? ERR_OK : e;
+    }
+    r->first.len = e ? 0 : r->first.len;
+    return e;
+}
+
+/* The server asks a member only directly, never through a third node. */
+static bool
+server_asks(const struct member_poll *p, const struct member_reply *r)
+{
+    return !p->ask && !r->is_self && !r->is_skipped && !r->is_refused &&
+           slice_is(stat_rows_find(p->cluster, "asks_members"), "yes") &&
+           !slice_is(member_list_value(&r->member, "link"), "relayed");
+}
+
+/* Reads the reply to one "stats member".  Fails only if the link does. */
+static err_t
+server_read(const struct member_poll *p, struct member_reply *r, struct err_detail *d)
+{
+    const size_t word = sizeof "SERVER_ERROR";
+    struct slice line;
+    err_t e = text_client_text(p->link, &line, d);
+
+    r->when = clock_now();
+    if (e || (line.len > 5 && memcmp(line.ptr, "STAT ", 5) == 0)) {
+        if (!e) {
+            text_client_unread(p->link, line);
+        }
+        return e ? e : stat_query_read(p->link, "stats member", &r->first, d);
+    }
+    if (line.len <= word) {
+        r->error = err_set(&r->why, ERR_UNKNOWN, "%s runs an older release", r->name);
+    } else {
+        r->error = err_set(&r->why, ERR_IO, "%.*s", (int)(line.len - word), line.ptr + word);
+        r->is_refused = memcmp(line.ptr, "SERVER_ERROR ", word) != 0;
+    }
+    return ERR_OK;
+}
+
+static err_t
+server_fetch(const struct member_poll *p, struct err_detail *d)
+{
+    struct buf lines = { 0 };
+    err_t e = ERR_OK;
+
+    for (const struct member_reply *r = p->reply; !e && r < p->reply + p->count; r++) {
+        if (server_asks(p, r) && !buf_printf(&lines, "stats member %.*s %s\r\n",
+                                             (int)r->member.id.len, r->member.id.ptr,
+                                             commands_of(p, r))) {
+            e = err_set(d, ERR_NOMEM, "out of memory");
+        }
+    }
+    connector_limit(&p->link->link, p->link->timeout += MEMBER_REQUEST_TIMEOUT);
+    e = e || lines.len == 0 ? e : text_client_send(p->link, stat_query_of(&lines), d);
+    for (struct member_reply *r = p->reply; !e && r < p->reply + p->count; r++) {
+        e = server_asks(p, r) ? server_read(p, r, d) : ERR_OK;
+    }
+    connector_limit(&p->link->link, p->link->timeout -= MEMBER_REQUEST_TIMEOUT);
+    if (e) {
+        (void)!text_client_reopen(p->link, NULL); /* later commands must not get these replies */
+    }
+    buf_free(&lines);
+    return e;
+}
+
 static void
 reply_fetch(const struct member_poll *p, struct member_reply *r)
 {
-    struct text_client own = { 0 };
+    struct text_client own = { 0 }, *l = r->is_self ? p->link : &own;
+    const struct err_detail refusal = r->why;
 
     if (!r->is_self) {
         r->error = text_client_open(&own, p->connector, r->client, p->timeout, &r->why);
     }
-    r->error = r->error ? r->error : p->ask(p, r->is_self ? p->link : &own, r);
+    r->error = r->error ? r->error : p->ask ? p->ask(p, l, r) : commands_ask(p, l, r);
+    r->why = r->is_refused ? refusal : r->why;
     r->when = clock_now();
     text_client_close(&own);
 }
@@ -33,7 +122,7 @@ run_work(void *arg)
     struct run *run = arg;
 
     for (size_t i; (i = atomic_fetch_add(&run->next, 1)) < run->poll->count;) {
-        if (!run->poll->reply[i].is_skipped) {
+        if (!run->poll->reply[i].is_skipped && !server_asks(run->poll, &run->poll->reply[i])) {
             reply_fetch(run->poll, &run->poll->reply[i]);
         }
     }
@@ -88,6 +177,12 @@ member_poll_is_idle(const struct member_reply *r)
            member_list_is_down(&r->member) || member_list_is_witness(&r->member);
 }
 
+bool
+member_poll_is_down(const struct member_reply *r)
+{
+    return !r->is_self && member_list_is_down(&r->member);
+}
+
 err_t
 member_poll_run(struct member_poll *p, struct err_detail *d)
 {
@@ -114,8 +209,12 @@ member_poll_run(struct member_poll *p, struct err_detail *d)
         has_self = has_self || r->is_self;
         r->is_skipped = p->skips(r);
     }
-    replies_fetch(p);
-    return ERR_OK;
+    err_t e = p->ask ? ERR_OK : server_fetch(p, d);
+
+    if (!e) {
+        replies_fetch(p);
+    }
+    return e;
 }
 
 err_t

@@ -2,10 +2,11 @@
  * member_poll.h - asks all members of a cluster at the same time, and collects their replies.
  *
  * Silent members therefore cost one timeout together, not one each.
- * Tested in t/system/ctl_poll.py.
+ * Tested in t/system/ctl_poll.py and t/scenarios/member_queries.py.
  */
 #pragma once
 #include "encoding/member_list.h"
+#include "encoding/stat_lists.h"
 #include "net/client/text_client.h"
 
 #define MEMBER_POLL_NAME_MAX 300 /* bytes of HOST:PORT or of a name, with the NUL */
@@ -15,6 +16,7 @@ struct member_reply {
     char name[MEMBER_POLL_NAME_MAX], client[MEMBER_POLL_NAME_MAX]; /* the member's, with a NUL */
     bool is_self;             /* true for the server of the poll's link */
     bool is_skipped;          /* true if it was not asked */
+    bool is_refused;          /* true if the server could not ask it, whatever its health */
     err_t error;              /* of connecting, or of ask() */
     struct err_detail why;    /* explains error */
     usec_t when;              /* end of ask() */
@@ -30,6 +32,10 @@ struct member_poll {
     /* Talks to one member.  Runs in several threads at once, and may change only *r and *l. */
     err_t (*ask)(const struct member_poll *p, struct text_client *l, struct member_reply *r);
     const void *arg;
+    /* Without ask(): "stats" commands, whose replies `first` gets joined (encoding/stat_lists.h).
+     * The server asks the members if it can, and leaves out keys: node/stats/stats_member.c. */
+    const char *commands;
+    const char *(*choose)(const struct listed_member *m); /* if set, returns them per member */
 
     struct member_reply *reply; /* the result, in the order of the member list */
     size_t count;
@@ -38,8 +44,10 @@ struct member_poll {
 
 /* For `skips`: true if the member does not serve, so that its keys may be outdated. */
 bool member_poll_is_idle(const struct member_reply *r);
-/* Returns when all members have replied or failed.  Fails if out of memory, and with the error of
- * ask() if there is no cluster.  The caller calls member_poll_fini() in any case. */
+/* For `skips`: true if the member is dead or has stopped, and is not the server. */
+bool member_poll_is_down(const struct member_reply *r);
+/* Returns when all members have replied or failed.  Fails if out of memory, or if the link fails
+ * while it is the only source.  The caller calls member_poll_fini() in any case. */
 MUST_CHECK err_t member_poll_run(struct member_poll *p, struct err_detail *d);
 /* The same, but a gateway that is a tenant is asked in place of the members: they would give other
  * rights, or none.  Sets is_of_tenant then. */

@@ -7,12 +7,6 @@
 
 #define COUNT_TIMEOUT (2 * USEC_PER_SEC)
 
-static bool
-member_is_down(const struct member_reply *r)
-{
-    return !r->is_self && member_list_is_down(&r->member);
-}
-
 static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
@@ -47,8 +41,9 @@ prefix_poll_run(struct prefix_poll *p, struct subcommand_call *c, struct slice c
                                 .connector = &c->members,
                                 .timeout = timeout,
                                 .cluster = cluster,
-                                .skips = member_is_down,
-                                .ask = member_ask };
+                                .skips = member_poll_is_down,
+                                .ask = p->only_counts ? NULL : member_ask,
+                                .commands = "stats prefixes" };
     err_t e = member_poll_run(&poll, d);
     bool ok = true;
 
@@ -73,7 +68,7 @@ struct prefix_poll_keys
 prefix_poll_count(struct subcommand_call *c, struct slice cluster)
 {
     usec_t timeout = c->link.timeout < COUNT_TIMEOUT ? c->link.timeout : COUNT_TIMEOUT;
-    struct prefix_poll p = { .asked = 0 };
+    struct prefix_poll p = { .only_counts = true };
     struct prefix_poll_keys k = { .asked = 0 };
     struct err_detail ignored;
 

@@ -18,23 +18,6 @@ member_is_away(const struct member_reply *r)
     return !r->is_self && !slice_is(r->member.state, "alive");
 }
 
-/* Leaves the settings and figures in `first`, and the pools in `second`. */
-static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
-{
-    err_t e = stat_query_ask(l, "stats settings all", &r->first, &r->why);
-
-    (void)p;
-    e = e ? e : stat_query_ask(l, "stats", &r->first, &r->why);
-    e = e ? e : stat_query_ask(l, "stats metrics", &r->first, &r->why);
-    if (e) {
-        r->first.len = 0;
-    } else if (stat_query_ask(l, "stats pools", &r->second, &r->why)) {
-        r->second.len = 0; /* an older release */
-    }
-    return e;
-}
-
 static struct slice
 value_of(const struct member_reply *r, const char *name)
 {
@@ -369,7 +352,7 @@ cluster_check(struct json *j, const struct member_poll *p)
     struct pool_sum pools = { .row = NULL };
 
     for (const struct member_reply *r = p->reply; r < p->reply + p->count; r++) {
-        if (weight_of(r) > 0 && pool_sum_add(&pools, stat_query_of(&r->second))) {
+        if (weight_of(r) > 0 && pool_sum_add(&pools, stat_lists_find(&r->first, "stats pools"))) {
             is_whole = false;
         }
     }
@@ -395,7 +378,7 @@ setup_check_run(struct member_poll *poll, struct json *j)
     }
     poll->timeout = poll->link->timeout < TIMEOUT ? poll->link->timeout : TIMEOUT;
     poll->skips = member_is_away;
-    poll->ask = member_ask;
+    poll->commands = "stats settings all,stats,stats metrics,stats pools";
     if (!member_poll_run(poll, &ignored)) {
         members_check(j, poll, has_failed_disk, "warning",
                       "the data directory cannot be written; the log there says why");

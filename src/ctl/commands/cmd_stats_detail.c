@@ -14,12 +14,6 @@
 
 #define ANSWER_MAX (128u << 20) /* bytes; more than a full table of the longest prefixes */
 
-static bool
-member_is_down(const struct member_reply *r)
-{
-    return !r->is_self && member_list_is_down(&r->member);
-}
-
 /* Collects the lines "PREFIX name get N hit N set N del N", each with a line feed. */
 static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
@@ -114,7 +108,7 @@ cmd_stats_detail_dump(struct subcommand_call *c, enum subcommand_exit *ret, stru
     struct member_poll poll = { .link = &c->link,
                                 .connector = &c->members,
                                 .timeout = c->link.timeout,
-                                .skips = member_is_down,
+                                .skips = member_poll_is_down,
                                 .ask = member_ask,
                                 .arg = c };
     struct buf cluster = { 0 };

@@ -57,7 +57,7 @@ answer_read(struct text_client *l, struct buf *ret, struct err_detail *d)
 static struct slice
 answer_of(const struct member_poll *p, const struct member_reply *m)
 {
-    return m->is_self ? p->cluster : stat_query_of(&m->first);
+    return m->is_self ? p->cluster : stat_lists_find(&m->first, "stats cluster");
 }
 
 /* Returns which keys have their copies on the node that gave this answer. */
@@ -77,20 +77,12 @@ member_is_down(const struct member_reply *m)
 
 /* An older release does not say whether it has all its copies, so its metrics are read too.  The
  * state of the disk matters only for the restart that follows a success. */
-static err_t
-member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *m)
+static const char *
+member_commands(const struct listed_member *m)
 {
-    err_t e = m->is_self ? ERR_OK : answer_read(l, &m->first, &m->why);
-
-    if (!e && answer_keys(answer_of(p, m)) == COPIES_TEXT_UNKNOWN &&
-        stat_query_ask(l, "stats metrics", &m->second, NULL)) {
-        m->second.len = 0;
-    }
-    if (!e && says(answer_of(p, m), "sync_status", "all") &&
-        stat_query_ask(l, "stats persist", &m->second, NULL)) {
-        m->second.len = 0;
-    }
-    return e;
+    return copies_text_parse(member_list_value(m, "partial_copies")) == COPIES_TEXT_UNKNOWN
+               ? "stats cluster,stats metrics,stats persist"
+               : "stats cluster,stats persist";
 }
 
 /* -- checking all nodes ------------------------------------------------------------------------ */
@@ -195,10 +187,13 @@ member_report(struct round *r, const struct member_reply *m, bool *all)
         snprintf(why, sizeof why, "is %s", slice_is(m->member.state, "dead") ? "dead" : "stopped");
     } else if (m->error) {
         snprintf(why, sizeof why, "cannot be queried: %s", m->why.text);
+    } else if (stat_rows_find(a, "in_sync").len == 0) {
+        snprintf(why, sizeof why, "cannot be queried: %.200s is not in a cluster", m->client);
     } else {
         /* An older release has all copies unless it has evicted. "stats reset" leaves this
          * counter alone. */
-        enum copies_text_keys keys = says(stat_query_of(&m->second), "evictions_total", "0")
+        enum copies_text_keys keys = answer_keys(a) == COPIES_TEXT_UNKNOWN &&
+                                             says(stat_query_of(&m->first), "evictions_total", "0")
                                          ? COPIES_TEXT_ALL
                                          : answer_keys(a);
 
@@ -250,7 +245,7 @@ static struct round
 round_of(struct text_client *l, const struct connector *members)
 {
     return (struct round){ .poll = { .link = l, .connector = members, .timeout = l->timeout,
-                                     .skips = member_is_down, .ask = member_ask } };
+                                     .skips = member_is_down, .choose = member_commands } };
 }
 
 static void
@@ -280,6 +275,9 @@ round_run(struct round *r, bool *ret_all, struct err_detail *d)
 
         if (member_list_is_superseded(&m->member)) {
             continue;
+        }
+        if (m->is_refused && m->error && answer_confirms(r, r->poll.cluster)) {
+            return err_set(d, ERR_IO, "no verdict: %s cannot be queried: %s", m->name, m->why.text);
         }
         r->nodes++;
         if (!(member_list_is_replaced(&m->member) ? member_report_replaced(r, m)
@@ -384,7 +382,7 @@ round_warn(const struct round *r, struct json *j)
         warning_say(j, &count, text);
     }
     for (const struct member_reply *m = r->poll.reply; m < r->poll.reply + r->poll.count; m++) {
-        struct slice state = stat_rows_find(stat_query_of(&m->second), "state");
+        struct slice state = stat_rows_find(stat_lists_find(&m->first, "stats persist"), "state");
 
         if (slice_is(state, "failed") || slice_is(state, "behind")) {
             snprintf(text, sizeof text,

@@ -81,12 +81,6 @@ place_find(struct top *t, struct slice client)
     return p;
 }
 
-static bool
-member_is_down(const struct member_reply *r)
-{
-    return !r->is_self && member_list_is_down(&r->member);
-}
-
 static err_t
 member_ask(const struct member_poll *p, struct text_client *l, struct member_reply *r)
 {
@@ -188,7 +182,7 @@ top_look(struct top *t, struct err_detail *d)
     struct buf cluster = { 0 };
     struct member_poll poll = { .link = &c->link, .connector = &c->members,
                                 .timeout = c->link.timeout < TIMEOUT ? c->link.timeout : TIMEOUT,
-                                .skips = member_is_down, .ask = member_ask };
+                                .skips = member_poll_is_down, .ask = member_ask };
     err_t e = top_ask(t, &cluster, d);
 
     for (size_t i = 0; i < t->places; i++) {

@@ -299,7 +299,7 @@ http_login(struct http *h, struct MHD_Connection *connection, const struct admin
     bool takes_logins = h->admin.logins || (n->auth != NULL && h->admin.token[0] == '\0');
 
     v->user.backend = &h->backend;
-    v->as_tenant = (struct admin_backend){ .ask = http_backend_ask, .arg = &v->user };
+    v->as_tenant = (struct admin_backend){ http_backend_ask, http_backend_ask_members, &v->user };
     if (takes_logins && q->header[ADMIN_AUTHORIZATION].len > 0) {
         v->user.tenant = http_auth_enters(&h->internal, &from, q->header[ADMIN_AUTHORIZATION]);
     }
@@ -493,7 +493,8 @@ http_describe(struct http *h)
                  h->config.client_port);
     }
     h->self.backend = &h->backend;
-    h->admin.backend = (struct admin_backend){ .ask = http_backend_ask, .arg = &h->self };
+    h->admin.backend =
+        (struct admin_backend){ http_backend_ask, http_backend_ask_members, &h->self };
     h->admin.client = h->client;
     h->admin.name = *cluster_name_of_id(s->process.node_id, h->name) != '\0' ? h->name : h->client;
     h->admin.host = h->port.host;
@@ -529,7 +530,7 @@ http_start(struct http *h, struct worker_threads *workers, struct err_detail *d)
     h->bodies.admin = &h->admin;
     h->bodies.stop = h->stop;
     internal_client_open(&h->internal, h->config.node, h->config.loop, workers);
-    http_backend_init(&h->backend, &h->internal, &h->config.peer_text);
+    http_backend_init(&h->backend, &h->internal, h->config.members);
     /* Its threads inherit the mask. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);

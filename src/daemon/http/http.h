@@ -8,7 +8,6 @@
  */
 #pragma once
 #include "base/err.h"
-#include "daemon/peer/peer_text.h"
 #include "net/loop.h"
 #include <stdio.h>
 
@@ -30,7 +29,7 @@ struct http_config {
     const char *host;           /* advertised to clients; empty: unknown */
     unsigned client_port;       /* 0: there is none */
     bool clustered;             /* clustering is enabled */
-    struct peer_text peer_text; /* for queries to other nodes, if clustered */
+    struct member_query *members; /* not owned */
 };
 
 /*

@@ -1,20 +1,23 @@
 #include "daemon/http/http_backend.h"
 #include "base/num.h"
 #include "daemon/client/internal_client.h"
-#include "daemon/peer/peer_text.h"
-#include "encoding/uri.h"
+#include "daemon/http/http_conns.h"
+#include "daemon/peer/member_query.h"
 #include "node/core/tenant.h"
+
+#include <fcntl.h>
+#include <stdio.h>
 
 /* The local timeout allows for commands forwarded to other nodes. */
 #define HERE_TIMEOUT  (10 * USEC_PER_SEC)
-#define THERE_TIMEOUT (2 * USEC_PER_SEC)
+#define WAITING_MAX   (HTTP_CONNECTIONS_MAX - 16) /* leaves room for event streams and /health */
 #define GATHER_MAX    16384u /* bytes: shorter parts are sent together */
 
 void
 http_backend_init(struct http_backend *backend, struct internal_client *internal,
-                  const struct peer_text *peer_text)
+                  struct member_query *members)
 {
-    *backend = (struct http_backend){ .internal = internal, .peer_text = peer_text };
+    *backend = (struct http_backend){ .internal = internal, .members = members };
     pthread_mutex_init(&backend->lock, NULL);
 }
 
@@ -26,48 +29,31 @@ http_backend_fini(struct http_backend *backend)
     }
 }
 
-static err_t
-backend_connect(struct http_backend *backend, const char *address, struct text_client *ret,
-                struct err_detail *d)
+bool
+http_backend_ask_members(void *arg, struct member_request *r, size_t count)
 {
-    struct channel link = channel_of(-1);
-    err_t e;
+    const struct http_backend_user *user = arg;
+    struct buf act_as = { 0 };
+    bool ok = user->backend->waiting++ < WAITING_MAX &&
+              tenant_write_act_as(tenant_follow(user->tenant), &act_as);
 
-    if (address != NULL) {
-        e = peer_text_open(backend->peer_text, address, THERE_TIMEOUT, &link, d);
-        if (!e) {
-            text_client_adopt(ret, &link, address, THERE_TIMEOUT);
-        }
-        return e;
+    for (size_t i = 0; i < count; i++) {
+        r[i].act_as = slice_of(act_as.ptr, act_as.len);
     }
-    e = internal_client_connect(backend->internal, NULL, &link.fd, d);
-    if (!e) {
-        text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
-    }
-    return e;
+    member_query_run(user->backend->members, r, ok ? count : 0);
+    user->backend->waiting--;
+    buf_free(&act_as);
+    return ok;
 }
 
-static bool
-name_add(struct buf *line, struct slice name)
-{
-    if (!buf_add(line, " ", 1) || !buf_reserve(line, URI_TEXT_MAX(name.len))) {
-        return false;
-    }
-    line->len += uri_encode(name, line->ptr + line->len);
-    return true;
-}
-
-/* Limits a connection to the tenant's rights.  A node that does not know the tenant gives none. */
+/* Limits a local connection to the tenant's rights. */
 static err_t
 backend_act_as(struct text_client *a, const struct tenant *t, struct err_detail *d)
 {
-    struct slice login = t->state == TENANT_NAMED ? t->as_login->name : t->login;
     struct buf line = { 0 };
     struct slice reply;
-    err_t e = buf_printf(&line, "act_as") && name_add(&line, t->forced) && name_add(&line, login) &&
-                      buf_add(&line, "\r\n", 2)
-                  ? text_client_send(a, slice_of(line.ptr, line.len), d)
-                  : err_set(d, ERR_NOMEM, "out of memory");
+    err_t e = tenant_write_act_as(t, &line) ? text_client_send(a, slice_of(line.ptr, line.len), d)
+                                            : err_set(d, ERR_NOMEM, "out of memory");
 
     buf_free(&line);
     e = e ? e : text_client_line(a, &reply, d);
@@ -75,13 +61,28 @@ backend_act_as(struct text_client *a, const struct tenant *t, struct err_detail 
 }
 
 err_t
-http_backend_open(const struct http_backend_user *user, const char *address,
-                  struct text_client *ret, struct err_detail *d)
+http_backend_open(struct http_backend_user *user, const char *address, struct text_client *ret,
+                  struct err_detail *d)
 {
     const struct tenant *tenant = tenant_follow(user->tenant);
-    err_t e = backend_connect(user->backend, address, ret, d);
+    struct channel link = channel_of(-1);
+    struct member_request r = { .is_exclusive = true, .channel = &link };
 
-    return e || tenant == NULL ? e : backend_act_as(ret, tenant, d);
+    if (address == NULL) {
+        err_t e = internal_client_connect(user->backend->internal, NULL, &link.fd, d);
+
+        if (!e) {
+            text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
+        }
+        return e || tenant == NULL ? e : backend_act_as(ret, tenant, d);
+    }
+    snprintf(r.address, sizeof r.address, "%s", address);
+    if (!http_backend_ask_members(user, &r, 1) || r.error || fcntl(link.fd, F_SETFL, 0) < 0) {
+        channel_close(&link);
+        return err_set(d, ERR_IO, "cannot connect to %s", address);
+    }
+    text_client_adopt(ret, &link, address, MEMBER_REQUEST_TIMEOUT);
+    return ERR_OK;
 }
 
 /* Takes a local connection from the pool.  False if it is empty. */
@@ -196,17 +197,17 @@ backend_receive(struct text_client *a, struct buf *ret, struct err_detail *d)
 }
 
 err_t
-http_backend_ask(void *arg, const char *address, const struct slice *part, size_t parts,
-                 struct buf *ret, struct err_detail *d)
+http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *ret,
+                 struct err_detail *d)
 {
-    const struct http_backend_user *user = arg;
+    struct http_backend_user *user = arg;
     struct http_backend *backend = user->backend;
-    bool is_pooled = address == NULL && user->tenant == NULL;
+    bool is_pooled = user->tenant == NULL;
     struct text_client a = { 0 };
     err_t e = ERR_OK;
 
     if (!is_pooled || !backend_take(backend, &a)) {
-        e = http_backend_open(user, address, &a, d);
+        e = http_backend_open(user, NULL, &a, d);
     }
     if (!e) {
         e = backend_send(&a, part, parts, d);

@@ -1,7 +1,7 @@
 /*
  * http_backend.h - sends the queries of HTTP threads to this node or to other nodes.
  *
- * It uses internal_client.h and peer_text.h.  Any thread, until http_backend_fini().  Tested in
+ * It uses internal_client.h and member_query.h.  Any thread, until http_backend_fini().  Tested in
  * t/system/http_api.py.
  */
 #pragma once
@@ -14,13 +14,15 @@
 
 #define HTTP_BACKEND_IDLE 8 /* pooled connections to this node */
 
-struct peer_text;
+struct member_query;
+struct member_request;
 struct tenant;
 struct internal_client;
 
 struct http_backend {
     struct internal_client *internal; /* not owned */
-    const struct peer_text *peer_text; /* not owned */
+    struct member_query *members;     /* not owned */
+    _Atomic unsigned waiting;         /* threads that wait for other nodes */
     pthread_mutex_t lock;             /* protects the fields below; never held while blocking */
     unsigned count;
     struct text_client idle[HTTP_BACKEND_IDLE];
@@ -33,13 +35,14 @@ struct http_backend_user {
 };
 
 void http_backend_init(struct http_backend *backend, struct internal_client *internal,
-                       const struct peer_text *peer_text);
+                       struct member_query *members);
 void http_backend_fini(struct http_backend *backend);
 
 /* Connects to the cluster port at place, or to this node if that is NULL.  Stores place.  The
  * connection has the user's rights.  The caller closes *ret. */
-MUST_CHECK err_t http_backend_open(const struct http_backend_user *user, const char *address,
+MUST_CHECK err_t http_backend_open(struct http_backend_user *user, const char *address,
                                    struct text_client *ret, struct err_detail *d);
 /* See struct admin_backend; arg is a struct http_backend_user. */
-err_t http_backend_ask(void *arg, const char *address, const struct slice *part, size_t parts,
-                       struct buf *ret, struct err_detail *d);
+err_t http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *ret,
+                       struct err_detail *d);
+bool http_backend_ask_members(void *arg, struct member_request *r, size_t count);

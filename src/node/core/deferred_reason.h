@@ -13,6 +13,7 @@ enum deferred_reason {
     DEFERRED_SUM = 1 << 3,         /* all parts of a Redis command: redis_session_batch() */
     DEFERRED_FLASH = 1 << 4,       /* values from flash: flash_read_end() */
     DEFERRED_FLASH_VALUE = 1 << 5, /* the same, but it only ends BLOCKED_FLASH_VALUE */
+    DEFERRED_MEMBER = 1 << 6,      /* another member's statistics: stats_member_poll() */
 };
 
 /* Where a reply goes. Zeroed: behind the replies that the running client has so far. */

@@ -38,6 +38,7 @@ struct key_filter;
 struct wal_buffer;
 struct latency;
 struct link_stats;
+struct member_request;
 struct prefix_traffic;
 struct slow_commands_history;
 struct stats_prefix;
@@ -92,6 +93,13 @@ struct node_certs {
     _Atomic(usec_t) read_at;         /* time of the last load */
 };
 
+/* Access to the other members, for "stats member". Any thread. NULL without a daemon. */
+struct node_members {
+    void (*post)(void *arg, struct member_request *r);
+    void (*wake)(void *arg, unsigned worker);
+    void *arg; /* not owned */
+};
+
 /* When the process did not run, in steady time: see delay_cause.h. */
 struct node_gaps {
     _Atomic(usec_t) ticked;       /* written last; 0: the ticks rest, because the process is idle */
@@ -114,6 +122,7 @@ struct node {
     _Atomic bool          has_external_users; /* Cyrus SASL has accepted a login: tenant.c */
     _Atomic bool          awaits_pools; /* of its cluster. The daemon sets it before the start */
     struct node_certs     certs;      /* set before workers are created */
+    struct node_members   members;    /* likewise */
     struct stats_prefix  *prefixes;   /* node/stats/stats_prefix.h: "stats detail" */
     struct stats_survey  *stats_survey;    /* node/stats/stats_survey.c: "stats prefixes" */
     struct prefix_traffic *prefix_traffic; /* node/stats/prefix_traffic.h */

@@ -15,6 +15,7 @@
 #include "settings/settings.h"
 #include "types/client_addr.h"
 #include "types/cluster.h"
+#include "types/member_request.h"
 
 struct node;
 
@@ -32,18 +33,20 @@ struct node_config_note {
     char                 before[NODE_CONFIG_VALUE], after[NODE_CONFIG_VALUE];
 };
 
-/* A "config set" that the daemon sends to the other members.  The sender fills in one answer after
- * the other and counts them in done; after the last it must not touch the struct. */
+/* A "config set" that the daemon sends to the other members.  The sender fills in the answers
+ * and counts them in done; after the last it must not touch the struct. */
 struct node_config_relay {
     uint64_t         ticket;
     char             line[NODE_CONFIG_LINE];
     bool             is_logged; /* no client asks for the outcome, so the log gets a refusal */
     unsigned         count;
     _Atomic unsigned done;
+    _Atomic unsigned ended; /* requests; for the sender */
     struct node_config_member {
         node_id             id;
         struct addr addr;
         struct err_detail   answer; /* "OK" or the reason; preset if the member is dead */
+        struct member_request request; /* for the sender */
     } member[];
 };
 

@@ -160,3 +160,21 @@ tenant_is_bypassed(const struct node *n)
     return pools != NULL && pools->tenant_count > 0 && tenant_of_gateway(n).len == 0 &&
            !node_requires_login(n);
 }
+
+static bool
+name_add(struct buf *line, struct slice name)
+{
+    if (!buf_add(line, " ", 1) || !buf_reserve(line, URI_TEXT_MAX(name.len))) {
+        return false;
+    }
+    line->len += uri_encode(name, line->ptr + line->len);
+    return true;
+}
+
+bool
+tenant_write_act_as(const struct tenant *t, struct buf *out)
+{
+    return !t || (buf_printf(out, "act_as") && name_add(out, t->forced) &&
+                  name_add(out, t->state == TENANT_NAMED ? t->as_login->name : t->login) &&
+                  buf_add(out, "\r\n", 2));
+}

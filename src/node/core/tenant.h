@@ -11,6 +11,7 @@
  * One thread at a time for each struct. Tested in t/cluster/rights.py.
  */
 #pragma once
+#include "base/buf.h"
 #include "types/pools.h"
 
 struct key_scope;
@@ -76,3 +77,6 @@ bool tenant_reads_encoded(const struct tenant *t, struct slice text);
 /* Describes the keys with the prefix that t may write; without any, *ret has no entry. The prefix
  * may be empty. t must not be NULL. */
 void tenant_scope(const struct tenant *t, struct slice prefix, struct key_scope *ret);
+/* Appends the command that limits a trusted connection to t's rights; nothing for NULL. Returns
+ * false if out of memory. */
+MUST_CHECK bool tenant_write_act_as(const struct tenant *t, struct buf *out);

@@ -18,6 +18,7 @@ static const struct {
     { OP_STATS, "node local totals cluster ring peers gateways history persist flash", NULL },
     { OP_STATS, "extstore settings hotkeys slow apps prefixes cachedump pools", NULL },
     { OP_STATS, "detail", "dump" },
+    { OP_STATS, "member", NULL },
     { OP_LRU_CRAWLER, "metadump mgdump", NULL },
     { OP_CONFIG, "get", "cluster" },
     { OP_CLUSTER, "where ring", NULL },

@@ -14,6 +14,7 @@
 #include "node/session/upload_value.h"
 #include "node/session/worker_turn.h"
 #include "node/stats/client_load.h"
+#include "node/stats/stats.h"
 #include "node/stats/watch.h"
 #include "node/wal/wal_wait.h"
 #include <assert.h>
@@ -150,6 +151,9 @@ session_poll(struct worker *w)
     }
     if (worker_first_blocked(w, BLOCKED_NEAR)) {
         near_wait_poll(w);
+    }
+    if (w->member_waits) {
+        stats_member_poll(w);
     }
 }
 
@@ -600,7 +604,7 @@ session_is_busy(const struct session *s)
     const struct client *d = &s->client_state;
 
     return d->pending || d->waiting || d->discard > 0 || d->out.bytes > 0 || d->watcher ||
-           d->serve || client_find_deferred(d, DEFERRED_FORWARD);
+           d->serve || client_find_deferred(d, DEFERRED_FORWARD | DEFERRED_MEMBER);
 }
 
 bool

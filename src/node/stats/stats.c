@@ -505,6 +505,8 @@ stats_run(struct exec_ctx *x, const struct command *c, struct reply *r)
         r->code = RPL_RESET;
     } else if (slice_is(words.word[0], "detail")) {
         stats_detail(x->client, c, &words, r);
+    } else if (slice_is(words.word[0], "member") && c->protocol == PROTO_TEXT) {
+        r->code = stats_member_run(x->client, c->args);
     } else if (slice_is(words.word[0], "history") && !binary) {
         stats_history(x->client, c, &words, r);
     } else if (slice_is(words.word[0], "extstore") && settings_has_flash(w->node->settings)) {

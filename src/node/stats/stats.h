@@ -103,3 +103,8 @@ void stats_general_emit(struct stats_sink *s);
 /* "stats local" has the same rows, but a gateway shows only what its /metrics has. */
 void stats_general_emit_local(struct stats_sink *s);
 void stats_general_emit_totals(struct stats_sink *s);
+
+/* Starts "stats member".  Returns RPL_NOTHING if the reply is deferred. */
+enum reply_code stats_member_run(struct client *d, struct slice args);
+/* Sends those of its replies that have arrived, and frees their state. */
+void stats_member_poll(struct worker *w);

@@ -1,0 +1,104 @@
+#include "encoding/stat_lists.h"
+#include "encoding/stat_rows.h"
+
+static struct slice
+part_take(struct slice *rest, char separator)
+{
+    const char *end = rest->len > 0 ? memchr(rest->ptr, separator, rest->len) : NULL;
+    struct slice part = slice_of(rest->ptr, end ? (size_t)(end - rest->ptr) : rest->len);
+
+    *rest = rest->len > 0 ? slice_from(*rest, part.len + (end != NULL)) : *rest;
+    return part;
+}
+
+struct slice
+stat_lists_next(struct slice *commands)
+{
+    return part_take(commands, ',');
+}
+
+bool
+stat_lists_write(struct slice commands, struct buf *out)
+{
+    bool ok = true;
+
+    for (struct slice one; ok && (one = stat_lists_next(&commands)).len > 0;) {
+        ok = buf_add(out, one.ptr, one.len) && buf_add(out, "\r\n", 2);
+    }
+    return ok;
+}
+
+bool
+stat_lists_write_heading(struct slice command, struct buf *out)
+{
+    return buf_printf(out, "STAT " STAT_LISTS_HEADING " %.*s\r\n", (int)command.len, command.ptr);
+}
+
+/* Moves the rows of one reply to out.  Returns false if out of memory. */
+static bool
+rows_move(struct slice command, struct slice *rest, enum stat_lists_hide hide, struct buf *out)
+{
+    bool hides = hide != STAT_LISTS_HIDE_NOTHING;
+    bool is_by_key =
+        hides && (slice_is(command, "stats hotkeys") || slice_is(command, "stats prefixes"));
+    bool hides_prefix = hide == STAT_LISTS_HIDE_ALL && slice_is(command, "stats findings");
+    bool ok = true;
+
+    for (struct slice row = *rest, name, value; ok && stat_rows_next(rest, &name, &value);
+         row = *rest) {
+        struct slice field = name;
+
+        (void)part_take(&field, ':');
+        if ((is_by_key && field.len > 0) || (hides_prefix && slice_is(field, "prefix"))) {
+            continue;
+        }
+        if ((hides && slice_is(field, "key")) || (is_by_key && slice_is(name, "hidden"))) {
+            ok = buf_printf(out, "STAT %.*s %s\r\n", (int)name.len, name.ptr,
+                            is_by_key ? "yes" : "-");
+        } else {
+            ok = buf_add(out, row.ptr, row.len - rest->len);
+        }
+    }
+    return ok;
+}
+
+err_t
+stat_lists_join(struct slice commands, struct slice *replies, enum stat_lists_hide hide,
+                struct buf *out)
+{
+    const size_t start = out->len;
+
+    for (struct slice one; (one = stat_lists_next(&commands)).len > 0;) {
+        size_t before = out->len;
+
+        if (!stat_lists_write_heading(one, out) || !rows_move(one, replies, hide, out)) {
+            return ERR_NOMEM;
+        }
+        struct slice last = part_take(replies, '\n');
+
+        out->len = slice_is(last, "END\r") ? out->len : before;
+        if (out->len == start) {
+            *replies = part_take(&last, '\r');
+            return ERR_DENIED;
+        }
+    }
+    return ERR_OK;
+}
+
+struct slice
+stat_lists_find(const struct buf *joined, const char *command)
+{
+    struct slice rest = slice_of(joined->ptr, joined->len);
+    struct slice found = SLICE("");
+    bool is_inside = false;
+
+    for (struct slice name, value; stat_rows_next(&rest, &name, &value);) {
+        if (slice_is(name, STAT_LISTS_HEADING)) {
+            is_inside = slice_is(value, command);
+            found = is_inside ? slice_of(rest.ptr, 0) : found;
+        } else if (is_inside) {
+            found.len = (size_t)(rest.ptr - found.ptr);
+        }
+    }
+    return found;
+}

@@ -1,0 +1,153 @@
+/*
+ * stats_member.c - answers "stats member ID COMMANDS" with the statistics of another member.
+ *
+ * The reply is deferred, so a client asks all members at once by pipelining.  SERVER_ERROR means
+ * that the member has failed, and CLIENT_ERROR that it could not be asked.
+ *
+ * Tested in t/scenarios/member_queries.py.
+ */
+#include "cluster/view.h"
+#include "encoding/stat_lists.h"
+#include "encoding/tokenize.h"
+#include "node/core/deferred.h"
+#include "node/core/tenant.h"
+#include "node/stats/stats.h"
+
+/* They change nothing, and are open to tenants.  stat_lists_join() removes their keys. */
+static const char *const allowed[] = {
+    "stats",          "stats apps",  "stats cluster",      "stats compression", "stats history",
+    "stats findings", "stats flash", "stats gateways",     "stats items",       "stats latency",
+    "stats metrics",  "stats node",  "stats peers",        "stats persist",     "stats pools",
+    "stats prefixes", "stats ring",  "stats settings all", "stats sizing",      "stats slabs",
+};
+
+struct stats_member {
+    struct deferred deferred;
+    struct stats_member *next;
+    struct worker *worker;
+    _Atomic bool is_done;
+    struct buf commands, act_as;
+    struct member_request request;
+};
+
+/* Each command may occur once, which bounds the reply. */
+static bool
+commands_are_allowed(struct slice commands)
+{
+    uint64_t seen = 0;
+    uint64_t before;
+
+    do {
+        struct slice one = stat_lists_next(&commands);
+
+        before = seen;
+        for (size_t i = 0; i < sizeof allowed / sizeof *allowed; i++) {
+            seen |= (uint64_t)slice_is(one, allowed[i]) << i;
+        }
+    } while (seen != before && commands.len > 0);
+    return seen != before;
+}
+
+/* Any thread. */
+static void
+wait_on_done(void *arg)
+{
+    struct stats_member *m = arg;
+    const struct worker *w = m->worker;
+
+    m->is_done = true; /* the worker may now free m */
+    w->node->members.wake(w->node->members.arg, w->index);
+}
+
+static enum reply_code
+wait_begin(struct client *d, const struct addr *to, struct slice commands)
+{
+    struct worker *w = d->worker;
+    struct stats_member *m = deferred_new(d, DEFERRED_MEMBER, NULL, sizeof *m);
+
+    if (!m) {
+        return RPL_NO_MEMORY_STATS;
+    }
+    *m = (struct stats_member){ m->deferred, w->member_waits, w, .request.done = wait_on_done };
+    m->request.arg = w->member_waits = m;
+    d->expect = d->expect > 0 ? d->expect : CLIENT_EXPECT_NEW; /* room for all members at once */
+    (void)addr_print(to, m->request.address);
+    if (buf_add(&m->commands, commands.ptr, commands.len) &&
+        stat_lists_write(commands, &m->request.lines) &&
+        tenant_write_act_as(tenant_follow(d->tenant), &m->act_as)) {
+        m->request.act_as = slice_of(m->act_as.ptr, m->act_as.len);
+        w->node->members.post(w->node->members.arg, &m->request);
+    } else {
+        m->request.error = err_set(&m->request.why, ERR_INUSE, "out of memory");
+        wait_on_done(m);
+    }
+    return RPL_NOTHING;
+}
+
+enum reply_code
+stats_member_run(struct client *d, struct slice args)
+{
+    const struct view *v = d->worker->view;
+    struct stats_sink s;
+
+    (void)token_next(&args);
+    struct slice id = token_next(&args);
+
+    args = slice_from(args, args.len > 0 && args.ptr[0] == ' ');
+    /* The cluster port may admit a connection without a key, which must not get this node's. */
+    if (!v || !d->worker->node->members.post || d->is_datagram || d->accepts >= SESSION_TRUSTED) {
+        return RPL_ERROR;
+    }
+    for (uint16_t i = 0; i < v->count; i++) {
+        if (i != v->self && slice_is(id, stats_hex(&s, v->node[i].info.id))) {
+            return commands_are_allowed(args) ? wait_begin(d, &v->node[i].info.addr, args)
+                                              : RPL_BAD_FORMAT;
+        }
+    }
+    return RPL_CLUSTER_UNKNOWN;
+}
+
+static void
+wait_reply(const struct stats_member *m)
+{
+    const struct member_request *r = &m->request;
+    bool shows_keys = m->worker->node->settings->admin.dump_enabled;
+    struct deferred_text text = { .value = slice_of(r->replies.ptr, r->replies.len) };
+    struct buf rows = { 0 };
+
+    if (r->error) {
+        text.head = r->error == ERR_DENIED || r->error == ERR_INUSE ? SLICE("CLIENT_ERROR ")
+                                                                    : SLICE("SERVER_ERROR ");
+        text.value = slice_of(r->why.text, strlen(r->why.text));
+    } else {
+        err_t e = stat_lists_join(slice_of(m->commands.ptr, m->commands.len), &text.value,
+                                  shows_keys ? STAT_LISTS_HIDE_KEYS : STAT_LISTS_HIDE_ALL, &rows);
+
+        text.head = slice_of(rows.ptr, e ? 0 : rows.len);
+        text.value = e == ERR_NOMEM ? SLICE("CLIENT_ERROR out of memory") : text.value;
+        text.value = e ? text.value : SLICE("END");
+    }
+    text.tail = SLICE("\r\n");
+    deferred_send(m->deferred.client, &m->deferred.target, &text);
+    buf_free(&rows);
+}
+
+void
+stats_member_poll(struct worker *w)
+{
+    for (struct stats_member **at = &w->member_waits, *m; (m = *at) != NULL;) {
+        if (!m->is_done) {
+            at = &m->next;
+            continue;
+        }
+        *at = m->next;
+        if (m->deferred.client) {
+            wait_reply(m);
+        }
+        buf_free(&m->commands);
+        buf_free(&m->act_as);
+        buf_free(&m->request.lines);
+        buf_free(&m->request.replies);
+        deferred_free(w, &m->deferred);
+    }
+}
