@@ -5,6 +5,8 @@ import concurrent.futures
 import contextlib
 import json
 import os
+import pathlib
+import re
 import sys
 
 sys.dont_write_bytecode = True
@@ -152,6 +154,51 @@ def clients_gain_no_right():
         tap.is_(replies.count(END) + replies.count(b"_ERROR"), 2000, "a flood gets all its replies")
 
 
+def plant(gateway, node):
+    """Puts the word "planted" into hot keys, slow commands, prefixes, refusals and the log."""
+    for server in (gateway, node):
+        with server.conn() as conn:
+            for i in range(200):
+                conn.set(b"planted:%d" % i, b"planted" * 3000)
+                conn.get(b"planted:0")
+    with node.conn() as conn:
+        conn.ask(login(b"planted", b"shop"))
+        conn.ask(b"get planted-refused:1\r\n")
+    lists = b"apps", b"hotkeys", b"slow", b"prefixes", b"pools"
+    return all(b"planted" in node.once(b"stats %s\r\n" % name) for name in lists)
+
+
+def report_has_all_members_and_no_key_or_secret():
+    with tenants.files("shop prefix=planted: users=shop\n") as files:
+        files.users.write_text("shop:planted\n")
+        private = {"http_token": "planted", "write_levels": "planted-level:=all", "slow_log": "1us"}
+        with (
+            keyrings.new_cluster(4, **files.settings, **private, **SMALL) as c,
+            c.gateway("--cluster-keys=" + keyrings.path(4), "--slow-log=1us") as gateway,
+        ):
+            gateway.ctl("sync-status", "--wait", WAIT)
+            tap.ok(poll(lambda: plant(gateway, c.node(0))), "the statistics have the keys")
+            key = pathlib.Path(keyrings.path(0)).read_text().split()[-1]
+            c.kill(3)
+            poll(lambda: re.search(rb"events:.*,died,.*,n3\r", c.node(0).once(b"stats history\r\n")))
+            c.pause(2)
+            for name, server, count in (("node", c.node(0), 2), ("gateway", gateway, 3)):
+                path = files.folder / name
+                said = server.ctl("report", str(path))
+                tap.is_(said, (0, f"wrote {path}: 2 of 4 nodes answered\n"), f"through a {name}")
+                text = path.read_text()
+                leaks = [line for line in text.splitlines() if "planted" in line or key in line]
+                tap.is_(leaks, [], "the report has no key, value or secret")
+                parts = "magpie_version ", "memory_limit ", "## stats ring", "## stats history"
+                tap.is_({text.count("\n" + part) for part in parts}, {count}, "it has each part")
+                tap.ok(re.search(r"^events:.*,died,.*,n3$", text, re.M), "and events")
+                missing = re.findall(r"# node (\w+)\nmissing: ", text)
+                tap.is_(missing, ["n2", "n3"], "it names the frozen and the dead member")
+            tap.is_(gateway.ctl("report", str(path))[0], 3, "no file is overwritten")
+            c.resume(2)
+
+
 program_exists()
 tap.run([connections_are_kept_renewed_and_closed, frozen_members_are_named_and_delay_no_other,
-         gateways_give_the_verdict_of_nodes_that_require_logins, clients_gain_no_right])
+         gateways_give_the_verdict_of_nodes_that_require_logins, clients_gain_no_right,
+         report_has_all_members_and_no_key_or_secret])

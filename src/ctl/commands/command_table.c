@@ -74,6 +74,8 @@ const struct subcommand command_table_rows[] = {
 
     { "status", "Monitor", 0, 0, 0, false, WORDS_ANY, "", "show a summary of the server's health",
       cmd_status_run },
+    { "report", "Monitor", 0, 1, 0, false, WORDS_FILE, " [FILE]",
+      "write the state of all nodes to a file for a bug report", cmd_report_run },
     { "nodes", "Monitor", 0, 0, 0, false, WORDS_ANY, "",
       "list the cluster's members with their states and versions", cmd_cluster_nodes },
     { "gateways", "Monitor", 0, 0, 0, false, WORDS_ANY, "",

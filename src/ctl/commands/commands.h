@@ -152,6 +152,10 @@ err_t cmd_stats_run(struct subcommand_call *c, enum subcommand_exit *ret, struct
 err_t cmd_stats_detail_dump(struct subcommand_call *c, enum subcommand_exit *ret,
                             struct err_detail *d);
 
+/* -- cmd_report.c ------------------------------------------------------------------------------ */
+
+err_t cmd_report_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);
+
 /* -- cmd_status.c ------------------------------------------------------------------------------ */
 
 err_t cmd_status_run(struct subcommand_call *c, enum subcommand_exit *ret, struct err_detail *d);

@@ -123,8 +123,8 @@ wait_reply(const struct stats_member *m)
         err_t e = stat_lists_join(slice_of(m->commands.ptr, m->commands.len), &text.value,
                                   shows_keys ? STAT_LISTS_HIDE_KEYS : STAT_LISTS_HIDE_ALL, &rows);
 
-        text.head = slice_of(rows.ptr, e ? 0 : rows.len);
-        text.value = e == ERR_NOMEM ? SLICE("CLIENT_ERROR out of memory") : text.value;
+        text.head = e == ERR_NOMEM ? SLICE("CLIENT_ERROR ") : slice_of(rows.ptr, rows.len);
+        text.value = e == ERR_NOMEM ? SLICE("out of memory") : text.value;
         text.value = e ? text.value : SLICE("END");
     }
     text.tail = SLICE("\r\n");
