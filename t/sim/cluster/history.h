@@ -95,6 +95,7 @@ struct loss {
 struct history_key {
     uint64_t hash; /* store_hash() of its name */
     enum write_level level;
+    bool lacks_offers;      /* some nodes lack CAN_OFFERS, on which partition_check.h relies */
     usec_t exact_until; /* when its owners were absent, and could be given up; see exactness.h */
     struct key_log log;
 };
@@ -108,6 +109,7 @@ struct history {
     unsigned copies;        /* replicas per key */
     usec_t skew;            /* the greatest difference between two clocks */
     bool only_counts;       /* counters are only added, incremented and read */
+    bool lacks_offers;      /* some nodes lack CAN_OFFERS, on which partition_check.h relies */
     usec_t exact_until;     /* when two unrelated clusters first served; see exactness.h */
     /* For history_check(): linked lists of each key's operations, and of the flushes. */
     uint32_t *key_first, *key_next, flush_first;

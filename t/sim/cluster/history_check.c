@@ -153,7 +153,9 @@ check_key(struct history *h, unsigned key, bool is_strict)
         check_level(h, i);
         check_flush(h, i);
         check_expiry(h, i);
-        partition_check_check(h, i);
+        if (!h->lacks_offers) {
+            partition_check_check(h, i);
+        }
     }
     exactness_check(h, key);
     if (until > 0 && !linearizability_check(h, key, until, is_strict)) {

@@ -175,6 +175,7 @@ run_init_history(struct run *r)
     r->left_at_removal = sim_alloc(r->host_count * p->keys * sizeof *r->left_at_removal);
     r->flash.skipped = sim_alloc(r->host_count * p->keys * sizeof *r->flash.skipped);
     r->history.copies = p->replicas;
+    r->history.lacks_offers = p->protocol != 0 && p->protocol < CAN_OFFERS;
     r->history.only_counts = p->counts;
     r->history.exact_until = p->begins_cut ? 0 : HISTORY_NEVER;
     r->history.sides.hosts = r->host_count;
