@@ -143,6 +143,10 @@ health_answer(struct call *c, bool needs_copies)
     if (admin_ask_rows(c, "stats cluster", &cluster) &&
         admin_ask_rows(c, "stats persist", &persist)) {
         state = node_state(c->admin, slice_of_buf(&cluster), slice_of_buf(&persist));
+        if (needs_copies && admin_row_equals(slice_of_buf(&cluster), "isolated", "yes") &&
+            (strcmp(state, "ready") == 0 || strcmp(state, "copying") == 0)) {
+            state = "isolated";
+        }
         bool has_copies = strcmp(state, "ready") == 0;
         /* All nodes may resync at once and serve meanwhile: a load balancer must keep them. */
         bool serves = has_copies || strcmp(state, "copying") == 0;

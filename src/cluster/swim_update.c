@@ -215,7 +215,7 @@ info_equal(const struct member_info *a, const struct member_info *b)
 {
     return a->nonce == b->nonce && addr_equal(&a->addr, &b->addr) &&
            a->client_port == b->client_port && a->weight == b->weight &&
-           a->workers == b->workers && a->phase == b->phase &&
+           a->workers == b->workers && a->phase == b->phase && a->search == b->search &&
            a->version_min == b->version_min && a->version_max == b->version_max &&
            a->features == b->features && a->ring_ops == b->ring_ops &&
            a->ring_digest == b->ring_digest && a->ready == b->ready && a->keys == b->keys &&

@@ -67,9 +67,7 @@ next_read(struct config_reload *r, const char *path, struct err_detail *d)
             settings_copy(&r->next, &r->first, &setting_table[i]);
         }
     }
-    if (!e) {
-        e = settings_check(&r->next, d);
-    }
+    e = e ? e : settings_check(&r->next, d);
     return e ? e : settings_refuse(&r->next, d);
 }
 
@@ -121,6 +119,13 @@ next_load_pools(struct config_reload *r, struct node *n, struct auth *users, str
     return pools_load_next(n, &r->next, path, users != NULL ? users : n->auth, d);
 }
 
+static bool
+row_needs_restart(const struct config_reload *r, size_t i)
+{
+    return setting_table[i].when == SETTING_WHEN_BOOT ||
+           (i == SETTING_join && config_guard_changes_role(&r->first, r->next.cluster.join));
+}
+
 static err_t
 next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
 {
@@ -132,7 +137,7 @@ next_apply(struct config_reload *r, struct node *n, struct err_detail *d)
     for (size_t i = 0; i < setting_count; i++) {
         const struct setting *row = &setting_table[i];
 
-        if (row->when == SETTING_WHEN_LIVE &&
+        if (!row_needs_restart(r, i) &&
             (!settings_equal(&r->next, &r->last, row) || r->next.given[i] != r->last.given[i])) {
             settings_copy(draft, &r->next, row);
         }
@@ -152,7 +157,7 @@ row_explain(const struct config_reload *r, const struct node *n, size_t i)
     enum settings_source source = SETTINGS_LIVE(n->settings->given[i]);
     bool in_file = r->file.given[i] == SETTINGS_FROM_FILE;
 
-    if (row->when == SETTING_WHEN_BOOT && !row_is_pinned(r, i)) {
+    if (row_needs_restart(r, i) && !row_is_pinned(r, i)) {
         if ((in_file || source == SETTINGS_FROM_FILE) &&
             !settings_equal(&r->file, &r->first, row)) {
             log_line(LOG_LEVEL_WARNING, "settings: %s changed in the file and needs a restart",

@@ -9,6 +9,7 @@
 #include "daemon/client/udp.h"
 #include "daemon/client/worker_threads.h"
 #include "daemon/cluster/cluster_io.h"
+#include "daemon/cluster/seed_lookup.h"
 #include "daemon/config_reload.h"
 #include "daemon/http/http.h"
 #include "daemon/maintenance.h"
@@ -281,6 +282,7 @@ server_build(struct server *srv)
         return startup_fail(&d, EX_CONFIG);
     }
     srv->node->auth = users;
+    srv->node->config.guard.check_join = seed_lookup_check;
     srv->node->config.guard.connections_max = server_connections_max(srv->settings);
     if (client_certs_open(srv->node, &srv->certs, &d)) {
         return startup_fail(&d, EX_USAGE);

@@ -191,6 +191,8 @@ server_follow_settings(struct server *srv)
         server_require_encryption(n);
     }
     if (config_reload_log(srv->reload, n, srv->loop.now)) {
+        cluster_io_follow_settings(srv->gossip);
+        gateway_io_follow_settings(srv->gateway);
         udp_follow_rate(&srv->udp);
         maintenance_wake(srv->maintenance);
         acceptor_follow_settings(&srv->acceptor);

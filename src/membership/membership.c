@@ -490,6 +490,18 @@ membership_set_address(struct membership *c, const struct member_info *self, use
     membership_finish(c, now, out);
 }
 
+void
+membership_set_search(struct membership *c, uint8_t search, usec_t now, struct membership_out *out)
+{
+    membership_begin(c);
+    if (c->self.search != search) {
+        c->self.search = search;
+        c->view_stale = true;
+        membership_announce(c, now);
+    }
+    membership_finish(c, now, out);
+}
+
 static void
 seeds_tell(struct membership *c, enum swim_event_kind kind, const struct addr *addr,
            size_t count, usec_t now)

@@ -25,7 +25,7 @@ node_is_informed(const struct membership *c, bool but_replaced)
             return false;
         }
     }
-    return 2 * replaced < v->count && (c->joined || c->settings->cluster.join[0] == '\0') &&
+    return 2 * replaced < v->count && (c->joined || !settings_has_join(c->settings)) &&
            !membership_barrier_is_open(c) && !c->anti_entropy->misses_some;
 }
 
@@ -57,7 +57,7 @@ clustered_since(const struct membership *c, usec_t now)
     if (saved > 1) {
         return 1;
     }
-    if (!c->joined && c->settings->cluster.join[0] == '\0') {
+    if (!c->joined && !settings_has_join(c->settings)) {
         return INT64_MAX;
     }
     /* A whole_at of 1 is that of a standalone node's data directory. */

@@ -26,12 +26,6 @@
 #include "proto/gossip_codec.h"
 #include <string.h>
 
-static bool
-self_has_join(const struct membership *c)
-{
-    return c->settings->cluster.join[0] != '\0';
-}
-
 /* -- this node --------------------------------------------------------------------------------- */
 
 /* True while the ring of its last run says where this node belongs. Its seeds come first: an
@@ -39,7 +33,8 @@ self_has_join(const struct membership *c)
 static bool
 saved_ring_counts(const struct membership *c)
 {
-    return ring_entries_count(c->ops) == 0 && (!self_has_join(c) || c->swim_now >= c->join_until);
+    return ring_entries_count(c->ops) == 0 &&
+           (!settings_has_join(c->settings) || c->swim_now >= c->join_until);
 }
 
 /* Returns vote_ring.cluster, or 0 if this node knows none. */
@@ -82,7 +77,7 @@ bool
 membership_identity_set_seeds(struct membership *c, const struct addr *addr, size_t count)
 {
     uint64_t sum = 0, before = c->self.features;
-    uint32_t seeds = self_has_join(c) ? CLUSTER_SEEDS_UNKNOWN : CLUSTER_SEEDS_NONE;
+    uint32_t seeds = settings_has_join(c->settings) ? CLUSTER_SEEDS_UNKNOWN : CLUSTER_SEEDS_NONE;
 
     c->is_own_seed = false;
     for (size_t i = 0; i < count; i++) {
@@ -105,7 +100,7 @@ membership_seed_is_self(struct membership *c)
 bool
 membership_is_provisional(const struct membership *c)
 {
-    return self_has_join(c) && !c->is_own_seed &&
+    return settings_has_join(c->settings) && !c->is_own_seed &&
            consensus_status(c->votes.consensus)->ring.rank == 1;
 }
 
@@ -136,7 +131,7 @@ older_releases_are_admitted(const struct membership *c)
             return true;
         }
     }
-    return i == 1 && (!self_has_join(c) || c->self.phase != PHASE_JOINING);
+    return i == 1 && (!settings_has_join(c->settings) || c->self.phase != PHASE_JOINING);
 }
 
 /* Finds the other member that started last at an address, in any state. */

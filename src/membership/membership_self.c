@@ -360,7 +360,7 @@ placement_propose(struct membership *c, usec_t now)
 static void
 join_step(struct membership *c, usec_t now)
 {
-    bool alone = c->settings->cluster.join[0] == '\0';
+    bool alone = !settings_has_join(c->settings);
 
     if (!alone && !c->joined && !membership_is_due(c, c->join_until, now)) {
         return;

@@ -21,7 +21,7 @@ membership_view_cares(const struct membership *c, const struct member_info *m)
            old->nonce != m->nonce || old->client_port != m->client_port ||
            old->weight != m->weight || old->workers != m->workers || old->phase != m->phase ||
            old->version_max != m->version_max || old->features != m->features ||
-           old->keys != m->keys || old->voter_run != m->voter_run ||
+           old->keys != m->keys || old->voter_run != m->voter_run || old->search != m->search ||
            cluster_config_diff(&old->asks, &m->asks) != 0 || old->unsaved != m->unsaved ||
            (c->view->is_reshaping && old->ready != m->ready) ||
            strcmp(old->host, m->host) != 0 || strcmp(old->zone, m->zone) != 0 ||

@@ -10,6 +10,8 @@
 #define MAGIC    0xb6 /* first byte of every packet */
 #define CRITICAL 0x80 /* type bit: reject the packet if the type is unknown */
 #define TLV      3u   /* bytes: type, length */
+#define SEARCH_SHIFT 6 /* member_info.search shares a byte with unsaved; 0.4.0 ignores its bits */
+_Static_assert(CLUSTER_SETTINGS <= SEARCH_SHIFT, "another setting needs another byte");
 
 uint16_t
 gossip_codec_label(const char *cluster)
@@ -59,6 +61,7 @@ static char *
 put_info(char *p, const struct member_info *i)
 {
     bool asks = cluster_config_is_known(&i->asks);
+    uint32_t flags = i->unsaved | (uint32_t)i->search << SEARCH_SHIFT;
 
     p = put(p, i->id, 8);
     p = put(p, i->incarnation, 8);
@@ -82,7 +85,7 @@ put_info(char *p, const struct member_info *i)
         p = put_text(p, i->release);
     }
     p = i->voter_run != 0 || asks ? put(p, i->voter_run, 8) : p;
-    p = asks ? put(config_codec_write_values(p, &i->asks), i->unsaved, 1) : p;
+    p = asks ? put(config_codec_write_values(p, &i->asks), flags, 1) : p;
     return asks ? config_codec_write_digest(p, &i->asks) : p;
 }
 
@@ -113,7 +116,9 @@ get_info(struct input *in, struct member_info *ret)
     }
     if ((ret->features & CLUSTER_ASKS) != 0 && in->rest.len > 0) {
         config_codec_read_values(in, &ret->asks);
-        ret->unsaved = (uint32_t)get(in, 1) & CLUSTER_CONFIG_ALL;
+        ret->unsaved = (uint32_t)get(in, 1);
+        ret->search = (uint8_t)(ret->unsaved >> SEARCH_SHIFT);
+        ret->unsaved &= CLUSTER_CONFIG_ALL;
         config_codec_read_digest(in, &ret->asks);
     }
     in->bad |= ret->id == 0 || ret->phase > PHASE_LEFT || ret->version_min > ret->version_max;

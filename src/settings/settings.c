@@ -457,7 +457,8 @@ value_store(struct settings *s, const struct setting *row, struct value *v)
     case SETTING_TYPE_TEXT:
         if (strcmp(at, v->text) != 0) { /* the only thread that changes a text needs no lock */
             spin_lock(&text_lock);
-            memcpy(at, v->text, (size_t)v->number + 1);
+            memcpy((char *)at + 1, v->text + 1, (size_t)v->number);
+            __atomic_store_n((char *)at, v->text[0], __ATOMIC_RELAXED); /* settings_has_join() */
             spin_unlock(&text_lock);
         }
         break;
@@ -597,7 +598,8 @@ settings_set_live(struct settings *s, const char *name, const char *text, struct
         return err_set(d, ERR_DENIED, "%s needs a restart", row->name);
     }
     /* A client must not make the node read files. */
-    if (row == &setting_table[SETTING_auth_file] || row == &setting_table[SETTING_pools_file]) {
+    if (row == &setting_table[SETTING_auth_file] || row == &setting_table[SETTING_pools_file] ||
+        (row == &setting_table[SETTING_join] && strstr(text, "file:") != NULL)) {
         return err_set(d, ERR_DENIED, "%s: only the configuration file can name a file; "
                                       "the node reloads it without a restart", row->name);
     }

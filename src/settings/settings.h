@@ -409,18 +409,25 @@ void settings_each(const struct settings *s,
 void settings_each_stat(const struct settings *s,
                         void (*emit)(void *arg, const char *key, const char *value), void *arg);
 
+/* Any thread. */
+static inline bool
+settings_has_join(const struct settings *s)
+{
+    return SETTINGS_LIVE(s->cluster.join[0]) != '\0';
+}
+
 /* True if the process is a member or a gateway of a cluster. */
 static inline bool
 settings_has_cluster(const struct settings *s)
 {
-    return s->cluster.cluster || s->cluster.witness || s->cluster.join[0] != '\0';
+    return s->cluster.cluster || s->cluster.witness || settings_has_join(s);
 }
 
 /* True if the process is a gateway: it stores no keys, and is no member of its cluster. */
 static inline bool
 settings_is_gateway(const struct settings *s)
 {
-    return s->cluster.weight == 0 && s->cluster.join[0] != '\0' && !s->cluster.witness;
+    return s->cluster.weight == 0 && settings_has_join(s) && !s->cluster.witness;
 }
 
 /* True if a process with cluster_keys refuses unencrypted traffic.  Any thread. */

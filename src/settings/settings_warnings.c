@@ -153,7 +153,7 @@ settings_has_unprotected_cluster(const struct settings *s)
 {
     const struct settings_cluster *c = &s->cluster;
 
-    return (c->cluster || c->join[0] != '\0') &&
+    return (c->cluster || settings_has_join(s)) &&
            (has_users(s) || settings_has_tls(s)) &&
            (c->cluster_keys[0] == '\0' || !settings_refuse_plain(c));
 }
@@ -163,7 +163,7 @@ risk_pick(const struct settings *s, unsigned *which)
 {
     bool has_udp = settings_has_udp(s), has_unix = s->net.unix_socket[0] != '\0';
     const struct settings_cluster *c = &s->cluster;
-    bool is_member = c->cluster || c->join[0] != '\0';
+    bool is_member = c->cluster || settings_has_join(s);
     bool has_keys = is_member && c->cluster_keys[0] != '\0';
     struct settings_http http = settings_http_of(s);
     bool has_secret = s->admin.http_token[0] != '\0' || s->auth.auth_file[0] != '\0' ||

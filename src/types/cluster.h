@@ -90,6 +90,11 @@ enum {
     CLUSTER_SEEDS_DIGEST,  /* this and all higher values: a digest of their addresses */
 };
 
+/* How far a node is in finding its cluster: cluster/isolation.h. Nodes exchange these numbers. */
+enum member_search { SEARCH_DONE, SEARCH_MINORITY, SEARCH_MAJORITY };
+/* Whether the setting join leads to the cluster: the row "seeds" of "stats cluster". */
+enum cluster_join { JOIN_NONE, JOIN_OK, JOIN_STALE, JOIN_UNRESOLVED };
+
 /* A node's announcement. Only that node changes it, raising the incarnation each time. */
 struct member_info {
     node_id             id;
@@ -115,6 +120,7 @@ struct member_info {
     uint64_t            voter_run;   /* under which it saves its votes; 0: it has no disk */
     struct cluster_values asks;      /* by its own settings */
     uint32_t            unsaved;     /* the set of those that a restart would change */
+    uint8_t             search;      /* enum member_search; sent only with asks */
 };
 
 #define CLUSTER_NAME_MAX (CLUSTER_HOST_MAX + 9) /* bytes of "[host]:65535" and its NUL */

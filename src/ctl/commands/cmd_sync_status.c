@@ -120,7 +120,12 @@ answer_explain(struct slice a, struct slice first, char *out, size_t size)
     bool refusals = says(a, "clock_refusals", "yes"), pending = says(a, "epoch_pending", "yes");
 
     out[0] = '\0';
-    if (skew.len > 0 && !slice_is(skew, "0")) {
+    if (says(a, "isolated", "yes")) {
+        snprintf(out, size, "has not found its cluster: %s (join)",
+                 says(a, "seeds", "unresolved") ? "a seed does not resolve"
+                 : says(a, "seeds", "stale")    ? "no seed answers as a member"
+                                                : "it or its peers reach too few of their seeds");
+    } else if (skew.len > 0 && !slice_is(skew, "0")) {
         struct slice id = stat_rows_find(a, "clock_peer"), peer = member_list_name(a, id, id);
         bool behind = skew.ptr[0] == '-';
 

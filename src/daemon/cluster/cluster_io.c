@@ -1,4 +1,5 @@
 #include "daemon/cluster/cluster_io.h"
+#include "base/hash.h"
 #include "base/log.h"
 #include "cluster/view.h"
 #include "daemon/client/worker_threads.h"
@@ -70,15 +71,15 @@ alone_log(struct cluster_io *g)
 {
     bool was = g->is_alone;
 
-    g->is_alone = g->is_up && g->settings->cluster.join[0] != '\0' &&
+    g->is_alone = g->is_up && g->join[0] != '\0' &&
                   membership_alive(g->membership) <= 1;
     if (g->is_alone && !was && g->settings->cluster.witness) {
         log_line(LOG_LEVEL_NOTICE, "cluster: the witness waits for nodes at \"%.100s\" (join)",
-                 g->settings->cluster.join);
+                 g->join);
     } else if (g->is_alone && !was) {
         log_line(LOG_LEVEL_WARNING,
                  "cluster: no other member found at \"%.100s\" (join); serving alone and retrying",
-                 g->settings->cluster.join);
+                 g->join);
         seed_port_warn(g);
     } else if (was && !g->is_alone) {
         log_line(LOG_LEVEL_NOTICE, "cluster: other members found; %zu members",
@@ -104,19 +105,22 @@ wake_at(struct cluster_io *g, usec_t at)
 static void
 ring_report(struct cluster_io *g, const struct view *v)
 {
-    struct buf saved_ring = { 0 };
+    struct buf saved_ring = { 0 }, members = { 0 };
+    bool ok = cluster_io_remember(g, v, &members);
     uint64_t digest = v->ring_digest + (uint64_t)v->degraded_at + (uint64_t)v->split_at +
                       v->quorum.ring.founded + v->quorum.ring.epoch +
                       (uint64_t)v->quorum.complete_until + v->is_foreign +
-                      2 * (uint64_t)view_owes_repair(v);
+                      2 * (uint64_t)view_owes_repair(v) + hash_bytes(members.ptr, members.len);
 
     /* A joining node keeps the ring entries of its last run. */
-    if (membership_phase(g->membership) != PHASE_JOINING && v->ring_ops > 0 &&
-        digest != g->ring_reported && membership_write_ring(g->membership, &saved_ring)) {
+    if (ok && membership_phase(g->membership) != PHASE_JOINING && v->ring_ops > 0 &&
+        digest != g->ring_reported && membership_write_ring(g->membership, &saved_ring) &&
+        buf_add(&saved_ring, members.ptr, members.len)) {
         g->ring_reported = digest;
         g->config.saved_ring(g->config.arg, slice_of(saved_ring.ptr, saved_ring.len));
     }
     buf_free(&saved_ring);
+    buf_free(&members);
 }
 
 static void
@@ -307,6 +311,7 @@ introduce(struct cluster_io *g, struct err_detail *d)
     };
     err_t e = local_member_make(&config, &g->self, d);
 
+    g->self.search = g->seeds != NULL ? SEARCH_MINORITY : SEARCH_DONE;
     (void)cluster_sockets_advertise(&g->places, &g->self.addr); /* host may be a NAT's address */
     g->conns.self = (struct peer_hello){
         .version_min = CLUSTER_VERSION_MIN,
@@ -331,7 +336,8 @@ watchers_init(struct cluster_io *g)
     ev_timer_init(&g->leaving, gossip_on_left, 0., 0.);
     g->leaving.data = g;
     ev_timer_init(&g->sweep, cluster_io_on_sweep, 0., 0.);
-    g->sweep.data = g;
+    ev_timer_init(&g->search, cluster_io_on_search, 0., 1.1); /* the seeds get a second first */
+    g->sweep.data = g->search.data = g;
     ev_async_init(&g->news, cluster_io_on_event);
     g->news.data = g;
     ev_async_start(g->config.loop->ev, &g->news);
@@ -352,6 +358,8 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
     }
     g->config = *config;
     g->settings = config->node->settings;
+    g->first_join = hash_bytes(g->join, strlen(settings_text(g->settings, SETTING_join, g->join)));
+    config->node->seeds = g->join[0] != '\0' ? JOIN_UNRESOLVED : JOIN_NONE;
     g->views.node = config->node;
     pthread_mutex_init(&g->lock, NULL);
     e = watchers_init(g) == ERR_OK ? ERR_OK : err_set(d, ERR_NOMEM, "out of file descriptors");
@@ -359,7 +367,7 @@ cluster_io_new(const struct cluster_io_config *config, struct cluster_io **ret,
         e = cluster_sockets_open(&g->places, g->settings, config->client_port, d);
     }
     if (!e) {
-        e = cluster_io_resolve(g, g->settings->cluster.join, &g->seeds, d);
+        e = cluster_io_resolve(g, g->join, &g->seeds, d);
     }
     if (!e) {
         e = introduce(g, d);
@@ -412,6 +420,9 @@ cluster_io_resume(struct cluster_io *g, const struct last_run_files *files)
     bool has_disk = last_run_resume(g->membership, files, now);
     usec_t wait = has_disk ? membership_restore_wait(g->membership, now) : 0;
 
+    cluster_io_recall(g, files->disk.ring);
+    cluster_io_recall(g, files->memory.ring);
+    cluster_io_recall(g, files->flash.ring);
     g->resumed_flush = membership_progress_last_flush(g->config.node);
     if (files->saves_votes && files->disk.ring.len == 0 && g->seeds != NULL) {
         cluster_io_warn_of_flush(g, 0); /* the directory may be a standalone node's */
@@ -428,8 +439,6 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
 {
     char place[ADDR_TEXT_MAX], name[CLUSTER_NAME_MAX];
     struct membership_out out;
-    struct addr addr[SEEDS_MAX];
-    bool news;
 
     assert(g->workers == NULL);
     g->workers = workers;
@@ -441,13 +450,7 @@ cluster_io_start(struct cluster_io *g, struct worker_threads *workers)
     cluster_sockets_start(&g->places, g->config.loop, &gossip_sockets, g);
     membership_tick(g->membership, g->config.loop->now, &out);
     cluster_io_apply(g, &out);
-    if (g->seeds != NULL) {
-        size_t count = seeds_get(g->seeds, addr, &news);
-
-        membership_seeds(g->membership, addr, count, g->config.loop->now, &out);
-        cluster_io_apply(g, &out);
-        cluster_io_plan_sweep(g, count);
-    }
+    cluster_io_take_seeds(g);
 }
 
 void
@@ -486,6 +489,8 @@ cluster_io_stop(struct cluster_io *g)
     ev_timer_stop(ev, &g->wake);
     ev_timer_stop(ev, &g->leaving);
     ev_timer_stop(ev, &g->sweep);
+    ev_timer_stop(ev, &g->search);
+    g->leaves = true;
     ev_async_stop(ev, &g->news);
 }
 

@@ -85,6 +85,8 @@ void cluster_io_keys_step(struct cluster_io *g);
 /* Passes the progress of other threads to membership.  Call after each loop iteration.  NULL is
  * allowed. */
 void cluster_io_poll(struct cluster_io *g);
+/* Applies a change of the setting join.  NULL is allowed. */
+void cluster_io_follow_settings(struct cluster_io *g);
 /* Closes all sockets and stops callbacks.  Call before the workers stop.  NULL is allowed. */
 void cluster_io_stop(struct cluster_io *g);
 /* Returns the output of membership_write_clean_stop(); nothing if g is NULL or out of memory.  Call

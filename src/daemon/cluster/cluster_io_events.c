@@ -92,15 +92,21 @@ cluster_io_plan_sweep(struct cluster_io *g, size_t seed_count)
     }
 }
 
-static void
-seeds_take(struct cluster_io *g)
+void
+cluster_io_take_seeds(struct cluster_io *g)
 {
-    struct addr addr[SEEDS_MAX], added[SEEDS_MAX];
+    struct addr *addr = g->isolation.seed, added[SEEDS_MAX];
     struct membership_out out;
     bool news = false, added_news = false;
+    unsigned unresolved = g->seeds != NULL ? seeds_unresolved(g->seeds) : 0; /* read first */
     size_t count = g->seeds != NULL ? seeds_get(g->seeds, addr, &news) : 0;
     size_t added_count = g->added != NULL ? seeds_get(g->added, added, &added_news) : 0;
 
+    if (news || unresolved != g->isolation.unresolved) {
+        g->isolation.seed_count = count;
+        g->isolation.unresolved = unresolved;
+        g->searched_view = 0;
+    }
     if (news || added_news) {
         log_line(LOG_LEVEL_INFO, "cluster: %zu seed addresses", count + added_count);
         membership_seeds(g->membership, addr, count, g->config.loop->now, &out);
@@ -118,7 +124,7 @@ requested_take(struct cluster_io *g)
 {
     struct addr addr[SEEDS_MAX];
     struct membership_out out;
-    bool is_last = seeds_are_resolved(g->requested), news;
+    bool is_last = seeds_unresolved(g->requested) == 0, news;
     size_t count = seeds_get(g->requested, addr, &news);
 
     if (news) {
@@ -142,7 +148,7 @@ cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events)
         return; /* still recovering; cluster_io_start() picks up pending events */
     }
     evidence_take(g);
-    seeds_take(g);
+    cluster_io_take_seeds(g);
     if (g->requested != NULL) {
         requested_take(g);
     }
@@ -161,6 +167,25 @@ cluster_io_resolve(struct cluster_io *g, const char *list, struct seeds **ret, s
     };
 
     return list[0] == '\0' ? ERR_OK : seeds_start(&config, ret, d);
+}
+
+void
+cluster_io_follow_settings(struct cluster_io *g)
+{
+    char join[SETTINGS_TEXT_MAX];
+    struct err_detail d = { "" };
+
+    if (g == NULL || g->leaves ||
+        strcmp(settings_text(g->settings, SETTING_join, join), g->join) == 0) {
+        return;
+    }
+    if (g->seeds ? seeds_set(g->seeds, join, &d) : cluster_io_resolve(g, join, &g->seeds, &d)) {
+        log_line(LOG_LEVEL_ERROR, "seeds: %s; keeping the previous seeds", d.text);
+        return;
+    }
+    memcpy(g->join, join, strlen(join) + 1);
+    g->searched_view = 0;
+    gossip_on_seeds(g);
 }
 
 /* Adds the entries to a resolver, which is started if it is NULL. */
@@ -228,6 +253,7 @@ cluster_io_poll(struct cluster_io *g)
     }
     forget_take(g);
     join_take(g);
+    cluster_io_search(g);
     if (g->is_alone && !g->has_met) {
         cluster_io_warn_of_flush(g, g->resumed_flush);
     }

@@ -5,6 +5,7 @@
  * events from other threads, and cluster_io_keys.c the key ring.
  */
 #pragma once
+#include "cluster/isolation.h"
 #include "daemon/cluster/cluster_io.h"
 #include "daemon/cluster/cluster_log.h"
 #include "daemon/cluster/duplicate_log.h"
@@ -32,6 +33,12 @@ struct cluster_io {
     struct seeds              *seeds; /* NULL: there are none */
     struct seeds              *added; /* by "cluster join"; or NULL */
     struct seeds              *requested; /* the latest of those, until resolved once; or NULL */
+    char                       join[SETTINGS_TEXT_MAX]; /* the list of seeds */
+    uint64_t                   first_join; /* its hash at the start */
+    struct isolation           isolation;
+    uint64_t                   searched_view; /* number of the view last judged; 0: judge again */
+    struct ev_timer            search; /* runs while isolated, or while the seeds are stale */
+    unsigned                   search_rounds;
     struct cluster_conns       conns;
     struct member_info         self;
     struct cluster_sockets     places;
@@ -86,6 +93,15 @@ void cluster_io_keys_warn_if_dropped(const struct node *n, const struct keyring 
 const char *cluster_io_failure_text(const struct view *v, const struct cluster_conns_result *r);
 extern const struct cluster_conns_ops cluster_io_tcp_ops;
 
+/* cluster_io_search.c.  Judges isolation and seeds after a change.  The callback of g->search. */
+void cluster_io_search(struct cluster_io *g);
+void cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events);
+/* Append the members to a saved ring, and read them from one.  False if out of memory. */
+MUST_CHECK bool cluster_io_remember(struct cluster_io *g, const struct view *v, struct buf *out);
+void cluster_io_recall(struct cluster_io *g, struct slice saved_ring);
+
+/* Passes new addresses of the seeds on. */
+void cluster_io_take_seeds(struct cluster_io *g);
 /* cluster_io_events.c: the callback of g->news. */
 void cluster_io_on_event(struct ev_loop *ev, struct ev_async *w, int events);
 /* Starts g->sweep after the seeds have changed, and its callback.  Membership tries only a few

@@ -256,6 +256,10 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
     char place[ADDR_TEXT_MAX];
     struct membership_out out;
 
+    if (r->purpose == PEER_SYNC) {
+        isolation_note(&g->isolation, &r->addr, r->end == CLUSTER_CONNS_DONE ? r->hello.from : 0);
+        g->searched_view = 0;
+    }
     if (r->end == CLUSTER_CONNS_DONE) {
         if (r->purpose == PEER_PROBE) {
             membership_probe_answered(g->membership, r->id, r->hello.nonce, g->config.loop->now,
@@ -269,6 +273,7 @@ gossip_on_ended(void *arg, const struct cluster_conns_result *r)
             double_log(g, &r->addr);
         } else {
             membership_seed_is_self(g->membership);
+            isolation_note(&g->isolation, &r->addr, g->self.id);
         }
         return;
     }

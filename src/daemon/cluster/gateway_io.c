@@ -37,7 +37,8 @@ struct gateway_io {
     _Atomic(node_id) doubted; /* the latest; 0: none */
     usec_t up_at;             /* when config.up() is due at the latest; 0: it has been called */
     usec_t refresh_at, down_log_at, refusal_log_at, stranger_log_at;
-    size_t seed_count;
+    char join[SETTINGS_TEXT_MAX]; /* the list of seeds */
+    struct isolation isolation;
     enum reply_code cause; /* the problem that the latest answer of a node has shown */
     usec_t cause_until;
     usec_t ring_at;         /* of the first push/pull with a ring since the last pong; 0: none */
@@ -70,13 +71,13 @@ cause_find(const struct gateway_io *g)
     if (now < g->cause_until && (g->cause != RPL_GATEWAY_LINKS || now - g->ring_at >= LINKS_WAIT)) {
         return g->cause;
     }
-    return g->seed_count == 0 ? RPL_GATEWAY_SEEDS : RPL_GATEWAY_LOST;
+    return g->isolation.seed_count == 0 ? RPL_GATEWAY_SEEDS : RPL_GATEWAY_LOST;
 }
 
 static void
 problem_log(struct gateway_io *g, enum reply_code problem)
 {
-    const char *join = g->config.node->settings->cluster.join;
+    const char *join = g->join;
 
     if (problem == RPL_GATEWAY_LOST) {
         log_line(LOG_LEVEL_WARNING,
@@ -108,6 +109,8 @@ status_publish(struct gateway_io *g, bool is_lost)
     }
     problem = is_lost || v->ring_ops == 0 ? cause_find(g) : RPL_OK;
     atomic_store(&inbox->problem, problem);
+    g->isolation.unresolved = seeds_unresolved(g->seeds.own);
+    atomic_store(&g->config.node->seeds, isolation_judge_seeds(&g->isolation, v));
     if (!is_lost) {
         if (was_lost || serving != g->serving) {
             log_line(was_lost ? LOG_LEVEL_NOTICE : LOG_LEVEL_INFO,
@@ -233,7 +236,7 @@ apply(struct gateway_io *g, const struct gateway_out *out)
         log_line(LOG_LEVEL_WARNING,
                  "gateway: its cluster no longer answers; now using the other or restarted cluster "
                  "at \"%.100s\" (join)",
-                 n->settings->cluster.join);
+                 g->join);
     }
     status_publish(g, out->is_lost);
     clients_warn(g);
@@ -269,7 +272,7 @@ static void
 on_news(struct ev_loop *ev, struct ev_async *w, int events)
 {
     struct gateway_io *g = w->data;
-    struct addr addr[SEEDS_MAX];
+    struct addr *addr = g->isolation.seed;
     struct gateway_out out;
     node_id doubted;
     size_t count;
@@ -282,7 +285,7 @@ on_news(struct ev_loop *ev, struct ev_async *w, int events)
     }
     count = gateway_seeds_get(&g->seeds, addr, &is_new);
     if (is_new) {
-        g->seed_count = count;
+        g->isolation.seed_count = count;
         gateway_on_seeds(g->core, addr, count, g->config.loop->now, &out);
         apply(g, &out);
     }
@@ -361,7 +364,9 @@ on_ended(void *arg, const struct cluster_conns_result *r)
     bool is_down = r->end == CLUSTER_CONNS_FAILED;
     enum reply_code cause = failure_cause(r);
 
+    isolation_note(&g->isolation, &r->addr, r->end == CLUSTER_CONNS_DONE ? r->hello.from : 0);
     if (r->end == CLUSTER_CONNS_DONE) {
+        atomic_store(&g->config.node->seeds, isolation_judge_seeds(&g->isolation, view_of(g)));
         return;
     }
     metric_add(&g->config.node->shared, M_CLUSTER_SYNC_FAILS, 1);
@@ -424,7 +429,7 @@ parts_make(struct gateway_io *g, struct err_detail *d)
 {
     const struct settings *s = g->config.node->settings;
     uint16_t port = settings_cluster_port(s, g->config.client_port);
-    struct seeds_config seeds = { .list = s->cluster.join,
+    struct seeds_config seeds = { .list = settings_text(s, SETTING_join, g->join),
                                   .port = port != 0 ? port : CLUSTER_IO_PORT_DEFAULT,
                                   .interval = SEEDS_EVERY,
                                   .changed = news_signal,
@@ -499,6 +504,24 @@ gateway_io_poll(struct gateway_io *g)
     if (g != NULL && g->workers != NULL && gateway_inbox_has_state(&g->config.node->inbox)) {
         tick(g);
     }
+}
+
+void
+gateway_io_follow_settings(struct gateway_io *g)
+{
+    char join[SETTINGS_TEXT_MAX];
+    struct err_detail d = { "" };
+
+    if (g == NULL || g->seeds.own == NULL ||
+        strcmp(settings_text(g->config.node->settings, SETTING_join, join), g->join) == 0) {
+        return;
+    }
+    if (seeds_set(g->seeds.own, join, &d) ||
+        (g->seeds.fallback != NULL && seeds_set(g->seeds.fallback, join, &d))) {
+        log_line(LOG_LEVEL_ERROR, "seeds: %s; keeping the previous seeds", d.text);
+        return;
+    }
+    memcpy(g->join, join, strlen(join) + 1);
 }
 
 void

@@ -22,6 +22,8 @@ void gateway_io_start(struct gateway_io *g, struct worker_threads *workers);
 struct peer_hello gateway_io_hello(const struct gateway_io *g);
 /* Takes the states that the workers have received. Call after each loop iteration. */
 void gateway_io_poll(struct gateway_io *g);
+/* Applies a change of the setting join.  NULL is allowed. */
+void gateway_io_follow_settings(struct gateway_io *g);
 /* Passes on a link's evidence. Any thread, until the workers have stopped. */
 void gateway_io_report(struct gateway_io *g, node_id id, enum member_evidence what);
 void gateway_io_keys_reload(struct gateway_io *g);

@@ -101,6 +101,16 @@ seed_lookup_list(const char *list, uint16_t port, struct seed_lookup_result *ret
     return e;
 }
 
+err_t
+seed_lookup_check(const char *list, struct err_detail *d)
+{
+    struct seed_lookup_result r = { .count = 0 };
+    err_t e = seed_lookup_list(list, 1, &r, d);
+
+    buf_free(&r.names);
+    return e;
+}
+
 /* -- lookups ----------------------------------------------------------------------------------- */
 
 static err_t

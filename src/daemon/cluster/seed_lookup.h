@@ -25,6 +25,8 @@ void seed_lookup_add(struct seed_lookup_result *r, const struct addr *a);
  * ERR_INVALID: an entry is malformed. */
 MUST_CHECK err_t seed_lookup_list(const char *list, uint16_t port, struct seed_lookup_result *ret,
                                   struct err_detail *d);
+/* Returns only the error of that. */
+MUST_CHECK err_t seed_lookup_check(const char *list, struct err_detail *d);
 /* Looks up one of the names of a result; may block.  folder is the base of a relative path, or
  * NULL.  After an error, *ret holds what was usable. */
 MUST_CHECK err_t seed_lookup_entry(const char *entry, uint16_t port, const char *folder,

@@ -52,7 +52,7 @@ struct seeds {
     unsigned         running;  /* lookup threads */
     unsigned         owners;   /* reference count: the caller and each thread */
     bool             is_done;  /* each entry was looked up once */
-    bool             resolved; /* the last lookup of each entry has succeeded */
+    unsigned         unresolved;
     struct addr addr[SEEDS_MAX];
     size_t           count;
 };
@@ -282,7 +282,7 @@ failures_log(struct seeds *s, const struct progress *p, usec_t now)
         log_line(LOG_LEVEL_WARNING, "seeds: %s (%u entries failed); retrying in %.1fs", e->why.text,
                  p->failed, (double)(e->due_at > now ? e->due_at - now : 0) / (double)USEC_PER_SEC);
         s->told = e->why;
-    } else if (s->resolved && s->told.text[0] != '\0') {
+    } else if (s->unresolved == 0 && s->told.text[0] != '\0') {
         log_line(LOG_LEVEL_INFO, "seeds: all names resolve again, %zu addresses", s->count);
         s->told.text[0] = '\0';
     }
@@ -297,7 +297,8 @@ addr_order(const void *a, const void *b)
 static void
 seeds_publish(struct seeds *s, struct seed_lookup_result *all, const struct progress *p)
 {
-    bool was_resolved = s->resolved, differs;
+    unsigned before = s->unresolved;
+    bool differs;
 
     qsort(all->addr, all->count, sizeof *all->addr, addr_order);
     differs = all->count != s->count ||
@@ -305,9 +306,9 @@ seeds_publish(struct seeds *s, struct seed_lookup_result *all, const struct prog
     memcpy(s->addr, all->addr, all->count * sizeof *all->addr);
     s->count = all->count;
     s->news = s->news || differs;
-    s->resolved = p->pending == 0 && p->failed == 0;
+    s->unresolved = p->pending + p->failed;
     s->is_done = p->pending == 0;
-    if (differs || (s->resolved && !was_resolved)) {
+    if (differs || s->unresolved != before) {
         s->changed(s->arg);
     }
     pthread_cond_broadcast(&s->done);
@@ -344,13 +345,13 @@ seeds_main(void *arg)
 
 /* -- main -------------------------------------------------------------------------------------- */
 
-/* Appends entries to the list.  The caller holds the lock. */
+/* Makes the list of two parts.  The caller holds the lock. */
 static err_t
-list_extend(struct seeds *s, const char *more, struct err_detail *d)
+list_set(struct seeds *s, const char *kept, const char *more, struct err_detail *d)
 {
     struct seed_lookup_result root = { .count = 0 };
     char list[sizeof s->list];
-    int len = snprintf(list, sizeof list, "%s%s%s", s->list, s->list[0] != '\0' ? "," : "", more);
+    int len = snprintf(list, sizeof list, "%s%s%s", kept, kept[0] != '\0' ? "," : "", more);
     err_t e = (size_t)len < sizeof list ? seed_lookup_list(list, s->port, &root, d)
                                         : err_set(d, ERR_RANGE, "join: too many addresses");
 
@@ -361,7 +362,7 @@ list_extend(struct seeds *s, const char *more, struct err_detail *d)
     memcpy(s->list, list, (size_t)len + 1);
     buf_free(&s->root.names);
     s->root = root;
-    s->resolved = false;
+    s->unresolved = SEEDS_ENTRIES_MAX; /* not known yet */
     return ERR_OK;
 }
 
@@ -392,7 +393,7 @@ seeds_start(const struct seeds_config *config, struct seeds **ret, struct err_de
     }
     seeds_init(s, config);
     pthread_mutex_lock(&s->lock);
-    e = list_extend(s, config->list, d);
+    e = list_set(s, "", config->list, d);
     if (!e && !seeds_spawn(s, seeds_main, s)) {
         e = err_set(d, ERR_NOMEM, "cannot start the resolver thread");
     }
@@ -446,15 +447,15 @@ seeds_have_port(struct seeds *s, uint16_t port)
     return has;
 }
 
-bool
-seeds_are_resolved(struct seeds *s)
+unsigned
+seeds_unresolved(struct seeds *s)
 {
-    bool resolved;
+    unsigned count;
 
     pthread_mutex_lock(&s->lock);
-    resolved = s->resolved;
+    count = s->unresolved;
     pthread_mutex_unlock(&s->lock);
-    return resolved;
+    return count;
 }
 
 err_t
@@ -463,7 +464,17 @@ seeds_add(struct seeds *s, const char *list, struct err_detail *d)
     err_t e;
 
     pthread_mutex_lock(&s->lock);
-    e = list_extend(s, list, d);
+    e = list_set(s, s->list, list, d);
+    pthread_mutex_unlock(&s->lock);
+    seeds_refresh(s);
+    return e;
+}
+
+err_t
+seeds_set(struct seeds *s, const char *list, struct err_detail *d)
+{
+    pthread_mutex_lock(&s->lock);
+    err_t e = list_set(s, "", list, d);
     pthread_mutex_unlock(&s->lock);
     seeds_refresh(s);
     return e;

@@ -29,7 +29,7 @@ struct seeds_config {
     const char *list;     /* borrowed */
     uint16_t    port;     /* default port */
     usec_t      interval;
-    /* The addresses have changed, or all are resolved now.  Called in the resolver thread. */
+    /* The addresses have changed, or seeds_unresolved().  Called in the resolver thread. */
     void      (*changed)(void *arg);
     void       *arg;      /* stored until seeds_stop() */
 };
@@ -44,11 +44,13 @@ void seeds_wait(struct seeds *s, usec_t timeout);
 size_t seeds_get(struct seeds *s, struct addr ret[SEEDS_MAX], bool *ret_news);
 /* True if a known address has this port. */
 bool seeds_have_port(struct seeds *s, uint16_t port);
-/* True if the last lookup has succeeded for all entries. */
-bool seeds_are_resolved(struct seeds *s);
+/* Counts the entries whose last lookup has failed, or whose first one has not ended. */
+unsigned seeds_unresolved(struct seeds *s);
 /* Adds entries and resolves them now.  ERR_INVALID: malformed entry; ERR_RANGE: list too long.
  * An error leaves the list unchanged. */
 MUST_CHECK err_t seeds_add(struct seeds *s, const char *list, struct err_detail *d);
+/* The same, but replaces all entries. */
+MUST_CHECK err_t seeds_set(struct seeds *s, const char *list, struct err_detail *d);
 /* Requests an early lookup, because no known address has answered. */
 void seeds_refresh(struct seeds *s);
 /* Stops the thread and callbacks, and frees s.  A thread blocked in the resolver exits later.

@@ -40,12 +40,23 @@ effect_check(const struct settings *s, struct err_detail *d)
     return ERR_OK;
 }
 
+bool
+config_guard_changes_role(const struct settings *now, const char *join)
+{
+    return settings_has_join(now) != (join[0] != '\0') && !now->cluster.witness &&
+           (!now->cluster.cluster || now->cluster.weight == 0);
+}
+
 err_t
 config_guard_check(struct config_guard *g, const struct settings *now, const struct settings *next,
                    struct err_detail *d)
 {
     err_t e = effect_check(next, d);
 
+    if (config_guard_changes_role(now, next->cluster.join)) {
+        return err_set(d, ERR_DENIED, "join needs a restart to change the role of the process");
+    }
+    e = e || !g->check_join ? e : g->check_join(next->cluster.join, d);
     for (unsigned i = 0; !e && i < CONFIG_GUARD_PROTECTIONS; i++) {
         enum setting_id id = protections[i];
 

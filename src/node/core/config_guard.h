@@ -19,8 +19,11 @@ struct view;
 struct config_guard {
     unsigned configured[CONFIG_GUARD_PROTECTIONS]; /* strength before the first "config set" */
     int64_t connections_max; /* that the limit on open files has room for; 0: any */
+    err_t (*check_join)(const char *list, struct err_detail *d); /* its syntax; may be NULL */
 };
 
+/* True if the process would be another of node, gateway and standalone with this value of join. */
+bool config_guard_changes_role(const struct settings *now, const char *join);
 /* Checks the change from now to next.  Call before each change of a protection. */
 MUST_CHECK err_t config_guard_check(struct config_guard *g, const struct settings *now,
                                     const struct settings *next, struct err_detail *d);

@@ -164,6 +164,7 @@ struct node {
     _Atomic uint64_t      forget;     /* node_id of a dead member to remove; 0: none */
     _Atomic(char *)       join;       /* a new seed, as in the join setting, or NULL. The
                                          consumer frees it */
+    _Atomic unsigned      seeds;      /* enum cluster_join */
     struct node_keys      keys;
     _Atomic int           accepting;  /* 1 while listeners accept */
     _Atomic bool          recovering; /* keys are unavailable: data is loading, or the cluster

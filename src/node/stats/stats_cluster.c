@@ -172,6 +172,7 @@ change_text(struct stats_sink *s, const struct view *v)
 static void
 cluster_emit_totals(struct stats_sink *s, const struct view *v)
 {
+    static const char *const seeds[] = { "none", "ok", "stale", "unresolved" }; /* cluster_join */
     struct node *n = s->worker->node;
     const struct member_info *self = v->self != VIEW_NO_NODE ? &v->node[v->self].info : NULL;
     struct sync_verdict own = sync_verdict_of_worker(s->worker, s->members);

@@ -1,5 +1,6 @@
 #include "node/stats/sync_verdict.h"
 #include "cluster/agreement.h"
+#include "cluster/isolation.h"
 #include "cluster/quorum_status.h"
 #include "membership/membership.h"
 #include "membership/membership_progress.h"
@@ -200,12 +201,14 @@ verdict_decide(struct walk *k, const struct node *n, enum agreement_state settin
     struct sync_verdict *s = &k->verdict;
 
     links_judge(k, n, v->is_gateway ? 1 : n->worker_count);
+    s->is_isolated = isolation_holds(v);
     if (v->is_gateway) {
         s->is_ready = k->working > 0;
+        s->is_isolated |= reply_is_error(gateway_inbox_explain(&n->inbox, RPL_OK));
     } else {
         records_judge(n, v, s);
     }
-    if (!s->is_ready || !ring_is_whole(v, settings) ||
+    if (!s->is_ready || s->is_isolated || !ring_is_whole(v, settings) ||
         (!v->is_gateway && lease_has_ended(n, v, k->now))) {
         fault_add(s, SYNC_FAULT_BUSY, 0);
     }

@@ -36,6 +36,7 @@ struct sync_verdict {
     node_id peer;          /* that it concerns; without a fault: the slowest replica */
     usec_t replicated_at;  /* replicas have acknowledged all its writes before this time */
     bool is_ready;         /* it serves, and has all its replicas */
+    bool is_isolated;      /* it should have a cluster, and has none */
     bool copies;           /* it fetches replicas from other nodes */
     bool is_skewed;        /* replication from or to it was refused for clock skew */
 };

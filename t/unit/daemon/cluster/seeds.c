@@ -180,7 +180,7 @@ Test(seeds, failed_lookup_keeps_known_seeds)
     becomes(s, "127.0.0.1:5 127.0.0.9:9");
     cr_assert(zero(int, unlink(path)));
     seeds_refresh(s);
-    while (seeds_are_resolved(s)) {
+    while (seeds_unresolved(s) == 0) {
         nanosleep(&(struct timespec){ .tv_nsec = 5000000 }, NULL);
     }
     seeds_wait(s, DEADLINE);
@@ -245,7 +245,7 @@ Test(seeds, slow_entry_does_not_delay_the_others)
     snprintf(text, sizeof text, "file:%s\n127.0.0.3:7\n", slow);
     file_write(text);
     becomes(s, "127.0.0.1:5 127.0.0.3:7");
-    cr_expect(not(seeds_are_resolved(s)));
+    cr_expect(seeds_unresolved(s) > 0);
     writer = fopen(slow, "w");
     cr_assert(writer != NULL && unlink(slow) == 0);
     cr_assert(fputs("127.0.0.4:8\n", writer) >= 0 && fclose(writer) == 0);

@@ -1,0 +1,123 @@
+#include "cluster/isolation.h"
+
+#include <string.h>
+
+/* A name may stand for many nodes. Two nodes do not outvote one that fails, but three do. */
+#define UNRESOLVED_WEIGHT 2
+
+void
+isolation_note(struct isolation *s, const struct addr *called, node_id id)
+{
+    for (unsigned i = 0; i < ISOLATION_PEERS; i++) {
+        if (memcmp(&s->answer[i].addr, called, sizeof *called) == 0) {
+            s->answer[i].id = id;
+            return;
+        }
+    }
+    for (size_t i = 0; id != 0 && i < s->seed_count; i++) {
+        if (memcmp(&s->seed[i], called, sizeof *called) == 0) {
+            s->answer[s->answer_count++ % ISOLATION_PEERS] = (struct isolation_peer){ *called, id };
+        }
+    }
+}
+
+/* Returns the member at an address, or VIEW_NO_NODE. One that restarts still counts. */
+static uint16_t
+member_at(const struct isolation *s, const struct view *v, const struct addr *addr, bool needs_live)
+{
+    node_id id = 0;
+
+    for (unsigned i = 0; i < ISOLATION_PEERS; i++) {
+        id = memcmp(&s->answer[i].addr, addr, sizeof *addr) == 0 ? s->answer[i].id : id;
+    }
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        if ((n->info.id == id || memcmp(&n->info.addr, addr, sizeof *addr) == 0) &&
+            view_is_member(v, i) && (n->state < MEMBER_DEAD || (!needs_live && n->in_ring))) {
+            return i;
+        }
+    }
+    return VIEW_NO_NODE;
+}
+
+/* True if this node and the live members among its seeds outnumber the other seeds. */
+static bool
+seeds_suffice(const struct isolation *s, const struct view *v)
+{
+    uint16_t at[sizeof s->seed / sizeof *s->seed];
+    unsigned reached = 1;
+    unsigned missing[2] = { 0 }; /* by address family: a name often has one that no node uses */
+    bool is_used[2] = { false };
+
+    for (size_t i = 0; i < s->seed_count; i++) {
+        size_t first = 0;
+
+        at[i] = member_at(s, v, &s->seed[i], true);
+        while (at[first] != at[i]) {
+            first++;
+        }
+        reached += at[i] != VIEW_NO_NODE && at[i] != v->self && first == i;
+        missing[addr_is_v4(&s->seed[i])] += at[i] == VIEW_NO_NODE;
+        is_used[addr_is_v4(&s->seed[i])] |= at[i] != VIEW_NO_NODE;
+    }
+    return (is_used[0] || is_used[1]) && reached > is_used[0] * missing[0] +
+                                                       is_used[1] * missing[1] +
+                                                       UNRESOLVED_WEIGHT * s->unresolved;
+}
+
+enum member_search
+isolation_next(const struct isolation *s, const struct view *v)
+{
+    bool all_suffice = true;
+    unsigned back = 0;
+
+    for (uint16_t i = 0; i < v->count; i++) {
+        const struct view_node *n = &v->node[i];
+
+        for (unsigned k = 0; n->state < MEMBER_DEAD && k < s->former_count; k++) {
+            back += s->former[k].id == n->info.id;
+        }
+        if (i == v->self || n->state >= MEMBER_DEAD) {
+            continue;
+        }
+        /* Until the rings have merged, this node would be ready in the one that it has started. */
+        if (n->info.search == SEARCH_DONE && (n->serving || n->in_ring || !view_is_serving(v))) {
+            return SEARCH_DONE;
+        }
+        all_suffice &= n->info.search == SEARCH_MAJORITY;
+    }
+    if (2 * back <= s->former_count && !seeds_suffice(s, v)) {
+        return SEARCH_MINORITY;
+    }
+    return all_suffice ? SEARCH_DONE : SEARCH_MAJORITY;
+}
+
+enum cluster_join
+isolation_judge_seeds(const struct isolation *s, const struct view *v)
+{
+    if (s->unresolved > 0) {
+        return JOIN_UNRESOLVED;
+    }
+    for (size_t i = 0; i < s->seed_count; i++) {
+        uint16_t at = member_at(s, v, &s->seed[i], false);
+
+        if (at != VIEW_NO_NODE && at != v->self) {
+            return JOIN_OK;
+        }
+    }
+    return seeds_suffice(s, v) ? JOIN_OK : JOIN_STALE; /* it may be its only seed */
+}
+
+bool
+isolation_holds(const struct view *v)
+{
+    for (uint16_t i = 0; v->is_gateway && i < v->count; i++) {
+        if (i != v->self && v->node[i].state < MEMBER_DEAD &&
+            v->node[i].info.search == SEARCH_DONE) {
+            return false;
+        }
+    }
+    return v->is_gateway ||
+           (v->self != VIEW_NO_NODE && v->node[v->self].info.search != SEARCH_DONE);
+}

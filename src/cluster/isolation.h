@@ -1,0 +1,38 @@
+/*
+ * isolation.h - decides whether a node has found its cluster, and whether its seeds lead there.
+ *
+ * A node with seeds starts isolated. That ends when it meets a member that is not isolated.
+ * At the start of a whole cluster there is none. The isolation then ends once each of the nodes has
+ * reached a majority of its seeds, or of the members of its last run. It counts itself among them.
+ *
+ * Tested in t/unit/cluster/isolation.c and t/scenarios/isolation.py.
+ */
+#pragma once
+#include "cluster/view.h"
+
+#define ISOLATION_PEERS 16u
+
+struct isolation_peer {
+    struct addr addr;
+    node_id id;
+};
+
+/* Starts zeroed. The caller keeps all but the answers current. */
+struct isolation {
+    struct addr seed[256];
+    size_t seed_count;
+    unsigned unresolved;                           /* names and files whose lookup has failed */
+    struct isolation_peer former[ISOLATION_PEERS]; /* members of the last run, with this node */
+    unsigned former_count;
+    struct isolation_peer answer[ISOLATION_PEERS]; /* a member may have several addresses */
+    unsigned answer_count;
+};
+
+/* Notes which node has answered a call; 0: none. */
+void isolation_note(struct isolation *s, const struct addr *called, node_id id);
+/* Returns what this node has to announce next. */
+enum member_search isolation_next(const struct isolation *s, const struct view *v);
+/* Judges the seeds of a node or gateway that has the setting join. */
+enum cluster_join isolation_judge_seeds(const struct isolation *s, const struct view *v);
+/* True if this node is isolated. On a gateway: if all live nodes that it knows are. */
+bool isolation_holds(const struct view *v);

@@ -1,0 +1,120 @@
+/*
+ * cluster_io_search.c - drives cluster/isolation.h, and remembers members across a restart.
+ *
+ * The members follow the saved ring as GOSSIP_ALIVE, which older releases skip. They count only for
+ * the same node with the same seeds: a moved or copied directory must not merge two clusters. Calls
+ * to them carry no invitation, so a stranger at such an address stays apart.
+ *
+ * Tested in t/scenarios/isolation.py.
+ */
+#include "base/hash.h"
+#include "daemon/cluster/cluster_io_impl.h"
+#include "node/core/node.h"
+#include "proto/gossip_codec.h"
+
+#define SEED_CALL_ROUNDS 10 /* between calls to stale seeds */
+
+void
+cluster_io_recall(struct cluster_io *g, struct slice saved_ring)
+{
+    struct isolation *s = &g->isolation;
+    struct gossip_codec_reader r;
+    struct gossip_message m;
+    bool ok = gossip_codec_open(&r, saved_ring, g->conns.self.label) == GOSSIP_CODEC_OK &&
+              r.header.from == g->self.id && s->former_count == 0 && g->join[0] != '\0';
+
+    while (ok && s->former_count < ISOLATION_PEERS &&
+           gossip_codec_next(&r, &m) == GOSSIP_CODEC_OK) {
+        if (m.kind == GOSSIP_ALIVE &&
+            (m.info->nonce == g->first_join || m.info->ready == g->first_join)) {
+            s->former[s->former_count++] = (struct isolation_peer){ m.info->addr, m.id };
+        }
+    }
+}
+
+bool
+cluster_io_remember(struct cluster_io *g, const struct view *v, struct buf *out)
+{
+    struct isolation *s = &g->isolation;
+    /* The next run has one of these two values of join, unless the node was moved. */
+    struct member_info info = { .nonce = g->first_join,
+                                .ready = hash_bytes(g->join, strlen(g->join)) };
+    struct gossip_message m = { .kind = GOSSIP_ALIVE, .info = &info };
+    bool ok = true;
+
+    s->former_count = isolation_holds(v) ? s->former_count : 0;
+    for (unsigned i = 0; !isolation_holds(v) && !v->drains && i < v->count; i++) {
+        const struct view_node *n = &v->node[(v->self + i) % v->count];
+
+        if (!view_node_is_replaced(n) && s->former_count < ISOLATION_PEERS) {
+            s->former[s->former_count++] = (struct isolation_peer){ n->info.addr, n->info.id };
+        }
+    }
+    for (unsigned i = 0; ok && i < s->former_count; i++) {
+        info.id = s->former[i].id;
+        info.addr = s->former[i].addr;
+        ok = gossip_codec_append(&m, out);
+    }
+    return ok;
+}
+
+static void
+call(struct cluster_io *g, const struct addr *addr)
+{
+    if (!g->leaves && addr->port != 0 && memcmp(addr, &g->self.addr, sizeof *addr) != 0) {
+        cluster_conns_call(&g->conns, PEER_SYNC, addr, 0);
+    }
+}
+
+void
+cluster_io_on_search(struct ev_loop *ev, struct ev_timer *w, int events)
+{
+    struct cluster_io *g = w->data;
+    const struct isolation *s = &g->isolation;
+    bool is_isolated = g->self.search != SEARCH_DONE;
+    unsigned round = g->search_rounds++;
+    unsigned every = is_isolated ? 1 : SEED_CALL_ROUNDS;
+
+    (void)ev;
+    (void)events;
+    for (unsigned i = 0; i < s->former_count; i++) {
+        const struct view *v = membership_view(g->membership);
+        uint16_t at = view_find(v, s->former[i].id);
+        enum member_state state = at == VIEW_NO_NODE ? MEMBER_DEAD : v->node[at].state;
+
+        /* A stopped member probably has the same stale seeds, and may have no files. */
+        if (is_isolated ? state >= MEMBER_DEAD : state == MEMBER_LEFT) {
+            call(g, &s->former[i].addr);
+        }
+    }
+    /* Membership rarely calls seeds once it has a peer. One may be a member's second address. */
+    if (g->has_met && s->seed_count > 0 && round % every == 0) {
+        call(g, &s->seed[round / every % s->seed_count]);
+    }
+}
+
+void
+cluster_io_search(struct cluster_io *g)
+{
+    const struct view *v = membership_view(g->membership);
+    enum cluster_join join = JOIN_NONE;
+    struct membership_out out;
+
+    if (g->searched_view == v->number || g->leaves) {
+        return;
+    }
+    g->searched_view = v->number;
+    join = g->join[0] != '\0' ? isolation_judge_seeds(&g->isolation, v) : join;
+    atomic_store(&g->config.node->seeds, join);
+    if (g->self.search != SEARCH_DONE) {
+        g->self.search =
+            join == JOIN_NONE ? SEARCH_DONE : (uint8_t)isolation_next(&g->isolation, v);
+        membership_set_search(g->membership, g->self.search, g->config.loop->now, &out);
+        cluster_io_apply(g, &out);
+    }
+    if (g->self.search == SEARCH_DONE && join != JOIN_STALE) {
+        ev_timer_stop(g->config.loop->ev, &g->search);
+    } else if (!ev_is_active(&g->search)) {
+        ev_timer_again(g->config.loop->ev, &g->search);
+    }
+}

@@ -1,0 +1,167 @@
+#!/usr/bin/python3
+"""A node that should have a cluster and has none is neither ready nor in sync."""
+
+import os
+import pathlib
+import signal
+import socket
+import sys
+import tempfile
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import tap  # noqa: E402
+import web  # noqa: E402
+from cluster import Cluster, free_ports, poll  # noqa: E402
+from server import Server, program_exists  # noqa: E402
+
+
+def site(count=0, **settings):
+    return Cluster(count, "-t", "1", wait=count > 0, http="127.0.0.1:0", **settings)
+
+
+def at(*ports):
+    return ",".join(f"127.0.0.1:{port}" for port in ports)
+
+
+def shows(node, name, **wanted):
+    def seen():
+        return {key: value for key, value in node.cluster().items() if key in wanted}
+
+    poll(lambda: seen() == wanted)
+    tap.is_(seen(), wanted, name)
+
+
+def is_isolated(node, name, **more):
+    shows(node, name, ready="yes", isolated="yes", sync_status="no", in_sync="no", **more)
+    codes = [web.status(node, "GET", path) for path in ("/health", "/health/ready")]
+    tap.is_(codes, [200, 503], "it serves, but is not ready")
+    code, said = node.ctl("sync-status")
+    tap.ok(code != 0 and "has not found its cluster" in said, "sync-status says why", said)
+
+
+def is_well(node, name, **more):
+    shows(node, name, isolated="no", sync_status="all", **more)
+    tap.ok(poll(lambda: web.status(node, "GET", "/health/ready") == 200), "it is ready")
+
+
+def set_join(node, seeds, *more):
+    code, said = node.ctl("config", "set", "join=" + seeds, *more)
+    tap.ok(code == 0, "join is live", said)
+
+
+def useless_seeds_isolate_until_the_node_is_its_own():
+    with socket.create_server(("127.0.0.1", 0)) as silent, site(1, cluster_name="other") as other:
+        is_well(other.node(0), "a node without join", seeds="none")
+        for name, join, seeds in (
+            ("refuses", at(*free_ports(1)), "stale"),
+            ("is silent", at(silent.getsockname()[1]), "stale"),
+            ("has another cluster_name", other.seeds(None), "stale"),
+            ("does not resolve", f"file:{other.node(0).dir}/none", "unresolved"),
+        ):
+            with site() as c:
+                node = c.node(c.add(join=join))
+                is_isolated(node, "the seed " + name, seeds=seeds)
+                set_join(node, c.seeds(None))
+                is_well(node, "its only seed is itself", seeds="ok")
+
+
+def nodes_that_find_only_each_other_are_isolated():
+    with site(3) as old, site() as c:
+        c.add(join=at(*free_ports(1)))
+        c.add()
+        c.agree()
+        with c.gateway("--http=127.0.0.1:0") as gateway:
+            for node in *c.running(), gateway:
+                is_isolated(node, f"process {node.index}", alive="2")
+            set_join(c.node(0), old.seeds(None))
+            for node in *c.running(), gateway:
+                is_well(node, f"process {node.index} after the correction", alive="5")
+
+
+def first_start_needs_most_seeds():
+    ports = free_ports(3)
+    with site(join=at(*ports)) as c:
+        is_isolated(c.node(c.add(cluster_port=ports[0])), "one of three")
+        c.add(cluster_port=ports[1])
+        for node in c.running():
+            is_well(node, "two of three", seeds="ok")
+
+
+def drain(c, index):
+    c.rest()
+    c.node(index).ctl("drain")
+    c.node(index).wait()
+    c.kill(index)
+
+
+def replace_seed(c):
+    """Leaves the nodes 1 and 2, whose only seed is gone."""
+    c.settings["join"] = at(c.cluster_ports[0])
+    c.add()
+    c.add()
+    c.agree()
+    drain(c, 0)
+    for node in c.running():
+        is_well(node, "the seed is gone", seeds="stale", members="2")
+
+
+def stale_seeds_show_and_can_be_replaced():
+    with site(1) as c, c.gateway() as gateway:
+        shows(gateway, "a gateway", seeds="ok", isolated="no")
+        replace_seed(c)
+        shows(gateway, "the gateway's too", seeds="stale", isolated="no")
+        c.leave(1)
+        is_well(c.restart(1), "the other node calls one that has restarted", alive="2")
+        set_join(gateway, c.seeds(0), "--all")
+        set_join(gateway, c.seeds(0))
+        for node in *c.running(), gateway:
+            shows(node, "new seeds", seeds="ok")
+        for join, why in ("", "restart"), ("a:b", "join: "), ("file:x", "configuration file"):
+            code, said = gateway.ctl("config", "set", "join=" + join)
+            tap.ok(code != 0 and why in said, f"join={join} is refused", said)
+
+
+def remembered_members_serve_as_seeds():
+    with tempfile.TemporaryDirectory() as top:
+        os.chmod(top, 0o777)
+        with site(1, data_dir=top + "/%d") as c:
+            replace_seed(c)
+            tap.is_(c.end(), "", "all nodes stop")
+            for node in c.restart(1), c.restart(2):
+                is_well(node, "and find each other", alive="2", seeds="stale")
+            drain(c, 2)
+            is_well(c.node(1), "the last node", members="1")
+            c.leave(1)
+            is_well(c.restart(1), "knows that after a restart")
+            c.leave(1)
+            is_isolated(c.restart(1, join=at(*free_ports(1))), "unless it has other seeds")
+
+
+def reload_changes_seeds_but_no_role():
+    with tempfile.TemporaryDirectory() as top, site(1) as c:
+        os.chmod(top, 0o755)
+        path = pathlib.Path(top, "conf")
+        path.write_text("slow_log = 1s\n")
+        node = c.node(c.add(join=None, config=path))
+        with Server(f"--config={path}") as alone:
+            path.write_text(f"slow_log = 2s\njoin = {c.seeds(1)}\n")
+            alone.proc.send_signal(signal.SIGHUP)
+            is_well(node, "a node gets seeds", alive="2", seeds="ok")
+            tap.ok(alone.logs("join changed in the file and needs a restart"), "a standalone one not")
+            tap.ok(alone.logs("slow_log changed"), "but it takes the other lines")
+
+
+if __name__ == "__main__":
+    program_exists()
+    tap.run(
+        [
+            useless_seeds_isolate_until_the_node_is_its_own,
+            nodes_that_find_only_each_other_are_isolated,
+            first_start_needs_most_seeds,
+            stale_seeds_show_and_can_be_replaced,
+            remembered_members_serve_as_seeds,
+            reload_changes_seeds_but_no_role,
+        ]
+    )
