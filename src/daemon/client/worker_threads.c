@@ -317,7 +317,7 @@ thread_rest_with_waits(struct thread *t, usec_t took)
         hist_add(&w->latency->indirect, (uint64_t)took, w->indirect < all ? w->indirect : all);
         w->indirect = 0;
     }
-    w->is_plain_turn = w->peers == NULL;
+    w->is_plain_turn = !settings_has_cluster(w->node->settings); /* w->peers may come later */
 }
 
 /* Runs after all replies of a loop iteration are sent. */
