@@ -60,8 +60,9 @@ struct renewal {
 void
 renewal_check_peer_cert(struct node *n, const struct peer_auth *auth)
 {
-    startup_warnings_of_certificate("peer_cert", peer_auth_life(auth), &n->shared,
-                                    M_PEER_CERT_BEGIN, M_PEER_CERT_END);
+    struct cert_chain chain = peer_auth_chain(auth);
+
+    startup_warnings_of_certificate("peer_cert", node_set_chain(n, NODE_CHAIN_PEER, &chain));
 }
 
 static err_t

@@ -111,7 +111,7 @@ files_look(const struct settings_tls *s, struct stamp ret[FILES])
 static err_t
 contexts_check_life(struct contexts *c, const char *path, struct err_detail *d)
 {
-    struct tls_life life = tls_context_life(c->by[LISTEN_ADDR_TLS_UNSAID]);
+    struct cert_chain_entry life = tls_context_chain(c->by[LISTEN_ADDR_TLS_UNSAID], false).at[0];
     int64_t now = clock_wall() / USEC_PER_SEC;
 
     if (life.begins <= now && now <= life.ends) {
@@ -139,9 +139,11 @@ certs_read(struct client_certs *c, enum read_if when, struct err_detail *d)
             e = contexts_check_life(&fresh, c->node->settings->tls.tls_cert, d);
         }
         if (!e) {
+            struct cert_chain chain = tls_context_chain(
+                fresh.by[LISTEN_ADDR_TLS_MUTUAL], settings_asks_certificates(c->node->settings));
+
             startup_warnings_of_certificate("tls_cert",
-                                            tls_context_life(fresh.by[LISTEN_ADDR_TLS_UNSAID]),
-                                            &c->node->shared, M_TLS_CERT_BEGIN, M_TLS_CERT_END);
+                                            node_set_chain(c->node, NODE_CHAIN_TLS, &chain));
             memcpy(c->read, look, sizeof look);
             (void)pthread_mutex_lock(&c->lock);
             old = c->now;

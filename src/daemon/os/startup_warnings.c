@@ -49,14 +49,11 @@ startup_warnings_of_memory(const struct err_detail *why)
 }
 
 void
-startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
-                                enum metric begin, enum metric end)
+startup_warnings_of_certificate(const char *setting, struct cert_chain_entry life)
 {
     int64_t left = life.ends - clock_wall() / USEC_PER_SEC;
     int64_t enough = (life.ends - life.begins) / 3;
 
-    metric_set(m, begin, life.begins);
-    metric_set(m, end, life.ends);
     enough = enough < DAYS_LEFT * DAY ? enough : DAYS_LEFT * DAY;
     if (life.ends != 0 && left <= 0) {
         log_line(LOG_LEVEL_WARNING,

@@ -6,7 +6,6 @@
 #pragma once
 
 #include "net/tls/tls.h"
-#include "types/metrics.h"
 
 struct settings;
 
@@ -14,7 +13,5 @@ struct settings;
 void startup_warnings_of_settings(const struct settings *s);
 /* Logs a failure of settings_memory_check_free() and its consequence. */
 void startup_warnings_of_memory(const struct err_detail *why);
-/* Warns if the setting's certificate has expired or soon will, and sets the gauges begin and end
- * to its validity period.  A zeroed life means no certificate. */
-void startup_warnings_of_certificate(const char *setting, struct tls_life life, struct metrics *m,
-                                     enum metric begin, enum metric end);
+/* Warns if a certificate of the setting has expired or soon will.  Zeroed: there is none. */
+void startup_warnings_of_certificate(const char *setting, struct cert_chain_entry life);

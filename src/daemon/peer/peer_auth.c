@@ -187,10 +187,10 @@ peer_auth_close(struct peer_auth *t)
     free(t);
 }
 
-struct tls_life
-peer_auth_life(const struct peer_auth *t)
+struct cert_chain
+peer_auth_chain(const struct peer_auth *t)
 {
-    return t != NULL ? tls_context_life(t->contexts.answer) : (struct tls_life){ 0 };
+    return t != NULL ? tls_context_chain(t->contexts.answer, true) : (struct cert_chain){ 0 };
 }
 
 struct keyring_file *

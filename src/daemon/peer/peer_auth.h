@@ -31,7 +31,7 @@ MUST_CHECK err_t peer_auth_open(const struct settings *settings, struct peer_aut
 /* Call when no thread uses t any more.  NULL is allowed. */
 void peer_auth_close(struct peer_auth *t);
 /* Returns the validity period of this node's certificate.  Main thread.  NULL is allowed. */
-struct tls_life peer_auth_life(const struct peer_auth *t);
+struct cert_chain peer_auth_chain(const struct peer_auth *t);
 /* The key ring, which is the main thread's; NULL: there is none. */
 struct keyring_file *peer_auth_keys(const struct peer_auth *t);
 /* Reloads the certificates for new connections and logs a success.  Invalid files change

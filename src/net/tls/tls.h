@@ -10,6 +10,7 @@
  * Contexts: any thread.  A connection: its owner's thread, which may change between calls.
  */
 #pragma once
+#include "base/cert_chain.h"
 #include "base/err.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -55,11 +56,6 @@ struct tls_config {
     struct tls_keys keys;       /* unless keys.first is NULL; with cert, either suffices */
 };
 
-/* In seconds since 1970. */
-struct tls_life {
-    int64_t begins, ends;
-};
-
 struct tls_context;
 struct tls;
 
@@ -69,8 +65,9 @@ MUST_CHECK err_t tls_context_new(const struct tls_config *config, struct tls_con
                                  struct err_detail *d);
 /* Adds a reference. */
 struct tls_context *tls_context_share(struct tls_context *c);
-/* Returns the validity period of this side's certificate; zeroes if there is none. */
-struct tls_life tls_context_life(const struct tls_context *c);
+/* Returns the certificates that this side shows, and their issuers among its CAs.  verifies: if no
+ * CA is such an issuer, the one that ends last counts, because no peer passes after that. */
+struct cert_chain tls_context_chain(const struct tls_context *c, bool verifies);
 /* Drops a reference; connections hold their own.  NULL is allowed. */
 void tls_context_free(struct tls_context *c);
 

@@ -1,6 +1,7 @@
 #include "net/tls/tls_impl.h"
 
 #include <openssl/err.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -318,14 +319,57 @@ seconds_of(const ASN1_TIME *t)
     return (int64_t)days * 86400 + seconds;
 }
 
-struct tls_life
-tls_context_life(const struct tls_context *c)
+/* Returns false if x is NULL, or if there is no room. */
+static bool
+chain_add(struct cert_chain *chain, const X509 *x, bool is_in_ca_file)
 {
-    const X509 *shown = SSL_CTX_get0_certificate(c->ssl);
+    if (x == NULL || chain->count == CERT_CHAIN_MAX) {
+        return false;
+    }
+    struct cert_chain_entry *e = &chain->at[chain->count++];
 
-    return shown == NULL ? (struct tls_life){ 0 }
-                         : (struct tls_life){ seconds_of(X509_get0_notBefore(shown)),
-                                              seconds_of(X509_get0_notAfter(shown)) };
+    e->begins = seconds_of(X509_get0_notBefore(x));
+    e->ends = seconds_of(X509_get0_notAfter(x));
+    e->is_in_ca_file = is_in_ca_file;
+    (void)X509_NAME_oneline(X509_get_subject_name(x), e->subject, sizeof e->subject); /* escapes */
+    return true;
+}
+
+/* Returns the issuer of x that ends last, or NULL.  Without x, any of the CAs will do. */
+static X509 *
+issuer_find(STACK_OF(X509) *cas, X509 *x)
+{
+    X509 *last = NULL;
+
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        X509 *ca = sk_X509_value(cas, i);
+
+        if ((x == NULL || X509_check_issued(ca, x) == X509_V_OK) &&
+            (!last || ASN1_TIME_compare(X509_get0_notAfter(ca), X509_get0_notAfter(last)) > 0)) {
+            last = ca;
+        }
+    }
+    return last;
+}
+
+struct cert_chain
+tls_context_chain(const struct tls_context *c, bool verifies)
+{
+    STACK_OF(X509) *shown = NULL, *cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(c->ssl));
+    X509 *x = SSL_CTX_get0_certificate(c->ssl), *ca = NULL;
+    struct cert_chain chain = { 0 };
+
+    (void)SSL_CTX_get0_chain_certs(c->ssl, &shown);
+    for (int i = 0; chain_add(&chain, x, false); x = sk_X509_value(shown, i++)) {
+        ca = ca != NULL ? ca : issuer_find(cas, x);
+    }
+    ca = ca == NULL && verifies && chain.count > 0 ? issuer_find(cas, NULL) : ca;
+    while (chain_add(&chain, ca, true) && X509_self_signed(ca, 0) != 1) {
+        ca = issuer_find(cas, ca);
+    }
+    sk_X509_pop_free(cas, X509_free);
+    ERR_clear_error();
+    return chain;
 }
 
 void

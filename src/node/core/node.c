@@ -46,6 +46,23 @@ node_tune(struct node *n)
     }
 }
 
+struct cert_chain_entry
+node_set_chain(struct node *n, enum node_chain which, const struct cert_chain *chain)
+{
+    struct cert_chain_entry e = chain->at[0];
+    bool is_tls = which == NODE_CHAIN_TLS;
+
+    for (unsigned i = 1; i < chain->count; i++) {
+        e = chain->at[i].ends < e.ends ? chain->at[i] : e;
+    }
+    spin_lock(&n->chains_lock);
+    n->chains[which] = *chain;
+    spin_unlock(&n->chains_lock);
+    metric_set(&n->shared, is_tls ? M_TLS_CERT_BEGIN : M_PEER_CERT_BEGIN, e.begins);
+    metric_set(&n->shared, is_tls ? M_TLS_CERT_END : M_PEER_CERT_END, e.ends);
+    return e;
+}
+
 bool
 node_has_key(const struct node *n, uint64_t id)
 {

@@ -5,6 +5,7 @@
  * socket, clock or thread.
  */
 #pragma once
+#include "base/cert_chain.h"
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/err.h"
@@ -84,6 +85,8 @@ struct node_keys {
     _Atomic uint64_t asked_id;        /* the key to change; written before asked */
 };
 #define NODE_KEYS_ASKING (-1) /* a worker is writing a request */
+
+enum node_chain { NODE_CHAIN_TLS, NODE_CHAIN_PEER, NODE_CHAINS };
 
 /* Access to the TLS certificates of the client listeners. */
 struct node_certs {
@@ -171,6 +174,8 @@ struct node {
                                          rejects this node */
     _Atomic int64_t       clock_shift; /* usec; debugtime: see node_time() */
     _Atomic int64_t       clock_held;  /* usec_t; debugtime stopped the clock here; 0: it runs */
+    struct spin           chains_lock; /* no other lock follows it */
+    struct cert_chain     chains[NODE_CHAINS];
     struct node_config    config;
     struct node_pools pools;
     _Atomic uint64_t      offered_early; /* view->copies, after the early walk: handoff.h */
@@ -220,6 +225,9 @@ node_is_asked(const struct node *n)
            atomic_load_explicit(&n->keys.asked, memory_order_relaxed) > KEYRING_NOTHING;
 }
 
+/* Publishes the certificates in use, and returns the one that ends first. Any thread. */
+struct cert_chain_entry node_set_chain(struct node *n, enum node_chain which,
+                                       const struct cert_chain *chain);
 /* True if the key ring has a key with that id. Any thread. */
 bool node_has_key(const struct node *n, uint64_t id);
 

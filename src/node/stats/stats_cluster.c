@@ -79,6 +79,33 @@ emit_by_name(struct stats_sink *s, const struct view *v,
 
 /* -- stats node -------------------------------------------------------------------------------- */
 
+#define CERTIFICATE_WARN_SECONDS (INT64_C(14) * 86400) /* and at most a sixth of its validity */
+
+/* Returns NULL if no certificate ends soon. */
+static const char *
+certificate_text(struct stats_sink *s)
+{
+    static const char *const file[][2] = { { "tls_cert", "tls_ca" }, { "peer_cert", "peer_ca" } };
+    struct node *n = s->worker->node;
+    int64_t now = s->worker->now / USEC_PER_SEC, least = CERTIFICATE_WARN_SECONDS;
+
+    spin_lock(&n->chains_lock);
+    for (unsigned k = 0; k < NODE_CHAINS; k++) {
+        for (unsigned i = 0; i < n->chains[k].count; i++) {
+            const struct cert_chain_entry *e = &n->chains[k].at[i];
+            int64_t left = e->ends - now;
+
+            if (left < least && (left <= 0 || left < (e->ends - e->begins) / 6)) {
+                least = left;
+                snprintf(s->text, sizeof s->text, "%lld %s %s", (long long)left,
+                         file[k][e->is_in_ca_file], e->subject[0] ? e->subject + 1 : "-");
+            }
+        }
+    }
+    spin_unlock(&n->chains_lock);
+    return least < CERTIFICATE_WARN_SECONDS ? s->text : NULL;
+}
+
 void
 stats_node_emit(struct stats_sink *s)
 {
