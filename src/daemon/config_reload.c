@@ -171,6 +171,20 @@ row_explain(const struct config_reload *r, const struct node *n, size_t i)
     }
 }
 
+static void
+unsaved_mark(const struct config_reload *r, struct node *n)
+{
+    const struct settings *asked = node_config_begin(n);
+
+    for (size_t i = 0; i < setting_count; i++) {
+        if (setting_table[i].when == SETTING_WHEN_LIVE) {
+            n->config.unsaved[i] = asked->given[i] == SETTINGS_FROM_LIVE &&
+                                   !settings_equal(asked, &r->last, &setting_table[i]);
+        }
+    }
+    node_config_end(n);
+}
+
 err_t
 config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
 {
@@ -188,6 +202,7 @@ config_reload_run(struct config_reload *r, struct node *n, struct err_detail *d)
     }
     if (!e) {
         r->last = r->next;
+        unsaved_mark(r, n);
         for (size_t i = 0; i < setting_count; i++) {
             row_explain(r, n, i);
         }
@@ -264,6 +279,7 @@ config_reload_log(struct config_reload *r, struct node *n, usec_t now)
     }
     if (has_notes || count > 0) {
         config_reload_warn(r, n);
+        unsaved_mark(r, n);
     }
     if (r->missed > 0 && now >= r->missed_next) {
         log_line(LOG_LEVEL_WARNING, "settings: %llu changes came too fast to be logged",

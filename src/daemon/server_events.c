@@ -11,6 +11,7 @@
 #include "daemon/os/logger.h"
 #include "daemon/os/stop_deadline.h"
 #include "daemon/os/systemd.h"
+#include "daemon/peer/keyring_file.h"
 #include "daemon/peer/peer_auth.h"
 #include "daemon/renewal.h"
 #include "node/core/node.h"
@@ -187,6 +188,8 @@ server_follow_settings(struct server *srv)
 {
     struct node *n = srv->node;
 
+    n->config.unsaved[SETTING_cluster_keys] =
+        keyring_file_is_outdated(peer_auth_keys(srv->peer_auth));
     if (peer_auth_take_demand(srv->peer_auth)) {
         server_require_encryption(n);
     }

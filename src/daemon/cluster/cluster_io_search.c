@@ -106,6 +106,7 @@ cluster_io_search(struct cluster_io *g)
     g->searched_view = v->number;
     join = g->join[0] != '\0' ? isolation_judge_seeds(&g->isolation, v) : join;
     atomic_store(&g->config.node->seeds, join);
+    g->config.node->config.has_unsaved_seeds = g->added != NULL && join != JOIN_OK && v->count > 1;
     if (g->self.search != SEARCH_DONE) {
         g->self.search =
             join == JOIN_NONE ? SEARCH_DONE : (uint8_t)isolation_next(&g->isolation, v);

@@ -382,6 +382,12 @@ keyring_file_take(struct keyring_file *k, const struct keyring *ring)
 }
 
 bool
+keyring_file_is_outdated(const struct keyring_file *k)
+{
+    return k != NULL && !k->saved && k->wanted.count == 0 && k->file != keyring_digest(&k->ring);
+}
+
+bool
 keyring_file_are_saved(const struct keyring_file *k)
 {
     return k->saved;

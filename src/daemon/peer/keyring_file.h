@@ -39,6 +39,8 @@ const struct keyring *keyring_file_wanted(const struct keyring_file *k);
 bool keyring_file_is_resumed(const struct keyring_file *k);
 /* Installs and saves the key ring.  Logs errors.  Owner thread. */
 void keyring_file_take(struct keyring_file *k, const struct keyring *ring);
+/* True if the keys in use have failed to reach the file.  k may be NULL.  Owner thread. */
+bool keyring_file_is_outdated(const struct keyring_file *k);
 /* False if the last write attempt failed.  Owner thread. */
 bool keyring_file_are_saved(const struct keyring_file *k);
 

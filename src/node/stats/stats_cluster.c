@@ -106,11 +106,25 @@ certificate_text(struct stats_sink *s)
     return least < CERTIFICATE_WARN_SECONDS ? s->text : NULL;
 }
 
+/* Returns NULL if a restart would undo no setting. */
+static const char *
+unsaved_text(const struct node_config *c, char *out, size_t size)
+{
+    size_t len = 0;
+
+    for (size_t i = 0; i < SETTINGS && len < size; i++) {
+        if (c->unsaved[i] || (i == SETTING_join && c->has_unsaved_seeds)) {
+            len += (size_t)snprintf(out + len, size - len, ",%s", setting_table[i].name);
+        }
+    }
+    return len > 0 ? out + 1 : NULL;
+}
+
 void
 stats_node_emit(struct stats_sink *s)
 {
     const struct view *v = s->worker->view;
-    char name[CLUSTER_NAME_MAX];
+    char name[CLUSTER_NAME_MAX], list[2048];
 
     if (v && v->self != VIEW_NO_NODE) {
         (void)cluster_member_name(&v->node[v->self].info, name);
