@@ -105,7 +105,8 @@ class Issued(collections.namedtuple("Issued", "cert key both")):
 class Authority:
     """Signs certificates.  cert is the file of its own, which others are to believe."""
 
-    def __init__(self, name="Test authority"):
+    def __init__(self, name="Test authority", days=None, age=0, parent=None):
+        """With days, it is valid as for issue(), and parent may sign it."""
         self.dir = tempfile.mkdtemp(prefix="magpie-ca-")
         atexit.register(shutil.rmtree, self.dir, ignore_errors=True)
         os.chmod(self.dir, 0o755)  # a server that gives up root reads its certificate here
@@ -117,6 +118,14 @@ class Authority:
         with open(self._path("ca.conf"), "w") as out:
             out.write(_AUTHORITY.replace("DIR", self.dir))
         open(self._path("index"), "w").close()
+        if days is not None:
+            request, extensions = self._path("ca.req"), self._path("ca.ext")
+            with open(extensions, "w") as out:
+                out.write("basicConstraints = critical, CA:TRUE\nkeyUsage = keyCertSign\n")
+            _openssl("req", "-new", "-key", self.key, "-subj", "/CN=" + name, "-out", request)
+            _openssl("ca", "-batch", "-notext", "-config", (parent or self)._path("ca.conf"),
+                     "-in", request, "-startdate", _date(-age), "-enddate", _date(days), "-extfile",
+                     extensions, "-out", self.cert, *([] if parent else ["-selfsign"]))
 
     def _path(self, name):
         return os.path.join(self.dir, name)

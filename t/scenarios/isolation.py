@@ -149,8 +149,14 @@ def reload_changes_seeds_but_no_role():
             path.write_text(f"slow_log = 2s\njoin = {c.seeds(1)}\n")
             alone.proc.send_signal(signal.SIGHUP)
             is_well(node, "a node gets seeds", alive="2", seeds="ok")
-            tap.ok(alone.logs("join changed in the file and needs a restart"), "a standalone one not")
+            tap.ok(alone.logs("join changed in the file and needs a restart"), "a standalone node")
             tap.ok(alone.logs("slow_log changed"), "but it takes the other lines")
+
+
+def seeds_of_the_join_command_are_unsaved():
+    with site(1) as c, c.conn(c.add(join=None)) as conn:
+        c.node(1).ctl("join", c.seeds(1))
+        tap.ok(poll(lambda: conn.stats(b"node").get("unsaved_settings") == "join"), "stats node")
 
 
 if __name__ == "__main__":
@@ -163,5 +169,6 @@ if __name__ == "__main__":
             stale_seeds_show_and_can_be_replaced,
             remembered_members_serve_as_seeds,
             reload_changes_seeds_but_no_role,
+            seeds_of_the_join_command_are_unsaved,
         ]
     )

@@ -45,12 +45,16 @@ def unwritable_key_file_is_reported():
         tap.ok(c.node(2).logs("/2: File exists; "), "so does that node's log", c.node(2).stderr())
         tap.is_(json.loads(ctl("--json", "keys", "list", node=c.node(1))[1])["unsaved"], [place],
                 "and keys list, anywhere")
+        with c.conn(2) as conn:
+            tap.is_(conn.stats(b"node").get("unsaved_settings"), "cluster_keys", "and stats node")
         shutil.rmtree(path("2.new"))
         c.node(2).proc.send_signal(signal.SIGHUP)
         tap.ok(wait_until(lambda: "cannot write" not in ctl("keys", "list", node=c.node(0))[1],
                           AGREE), "until there is room, and a HUP")
         tap.is_(["%016x" % sealed.key_id(key) for key in sealed.keys_in(path(2))], ring(c.node(0)),
                 "then its file has the key")
+        with c.conn(2) as conn:
+            tap.ok(wait_until(lambda: "unsaved_settings" not in conn.stats(b"node")), "saved")
 
 
 def node_down_during_rotation_rejoins():

@@ -56,6 +56,25 @@ def reload(s, path, text):
     os.kill(s.pid, signal.SIGHUP)
 
 
+def values_that_a_restart_would_undo_are_listed():
+    def lists(names, why):
+        wait_until(lambda: c.stats(b"node").get("unsaved_settings") == names)
+        tap.is_(c.stats(b"node").get("unsaved_settings"), names, why)
+
+    with tempfile.NamedTemporaryFile() as file:
+        os.chmod(file.name, 0o644)
+        with Server("--config=" + file.name, "-m", "32") as s, s.conn() as c:
+            lists(None, "none at the start")
+            change(c, "slow_log=9s replicas=3")
+            for line in b"cache_memlimit 48", b"lru mode flat", b"verbosity 1":
+                c.ask(line + b"\r\n")
+            lists("memory_limit,lru_segmented,replicas,verbosity,slow_log", "from any command")
+            reload(s, file.name, "slow_log = 9s\nreplicas = 3\nmemory_limit = 48m\n")
+            lists("memory_limit,lru_segmented,verbosity", "the file saves all but options")
+            change(c, "memory_limit=32m lru_segmented=yes verbosity=0")
+            lists(None, "the others are set back")
+
+
 def every_live_setting_changes():
     with Server("--http-token=hush") as s:
         tap.is_(shown(s, "set", *("%s=%s" % pair for pair in LIVE.items())),
@@ -221,4 +240,5 @@ program_exists()
 tap.run([every_live_setting_changes, changes_of_the_store_take_effect,
          changes_of_the_network_take_effect, running_snapshot_follows_its_rate,
          reload_applies_what_changed_in_the_file, concurrent_changes_keep_the_settings_valid,
-         many_tuning_commands_hide_no_change, wrong_names_get_hints])
+         many_tuning_commands_hide_no_change, wrong_names_get_hints,
+         values_that_a_restart_would_undo_are_listed])

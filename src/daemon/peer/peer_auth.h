@@ -30,7 +30,7 @@ MUST_CHECK err_t peer_auth_open(const struct settings *settings, struct peer_aut
                                 struct err_detail *d);
 /* Call when no thread uses t any more.  NULL is allowed. */
 void peer_auth_close(struct peer_auth *t);
-/* Returns the validity period of this node's certificate.  Main thread.  NULL is allowed. */
+/* Returns the chain of this node's certificate.  Main thread.  NULL is allowed. */
 struct cert_chain peer_auth_chain(const struct peer_auth *t);
 /* The key ring, which is the main thread's; NULL: there is none. */
 struct keyring_file *peer_auth_keys(const struct peer_auth *t);

@@ -87,7 +87,7 @@ certificate_text(struct stats_sink *s)
 {
     static const char *const file[][2] = { { "tls_cert", "tls_ca" }, { "peer_cert", "peer_ca" } };
     struct node *n = s->worker->node;
-    int64_t now = s->worker->now / USEC_PER_SEC, least = CERTIFICATE_WARN_SECONDS;
+    int64_t now = (int64_t)worker_wall_ms(s->worker) / 1000, least = CERTIFICATE_WARN_SECONDS;
 
     spin_lock(&n->chains_lock);
     for (unsigned k = 0; k < NODE_CHAINS; k++) {
