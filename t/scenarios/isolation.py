@@ -119,8 +119,8 @@ def stale_seeds_show_and_can_be_replaced():
         for node in *c.running(), gateway:
             shows(node, "new seeds", seeds="ok")
         for join, why in ("", "restart"), ("a:b", "join: "), ("file:x", "configuration file"):
-            code, said = gateway.ctl("config", "set", "join=" + join)
-            tap.ok(code != 0 and why in said, f"join={join} is refused", said)
+            said = gateway.once(f"config set join={join}\r\n".encode()).decode()
+            tap.ok("CLIENT_ERROR" in said and why in said, f"join={join} is refused", said)
 
 
 def remembered_members_serve_as_seeds():
