@@ -412,7 +412,7 @@ server_stop(struct server *srv)
     maintenance_stop(srv->maintenance); /* it wakes workers */
     worker_threads_stop(srv->workers, srv->graceful);
     srv->workers = NULL;
-    member_query_free(srv->members);
+    free(srv->members);
     pause_watch_stop(srv->pauses);
     worker_rings_close(&srv->rings);
     udp_close(&srv->udp);

@@ -5,9 +5,6 @@
 #include "daemon/peer/member_query.h"
 #include "node/core/tenant.h"
 
-#include <fcntl.h>
-#include <stdio.h>
-
 /* The local timeout allows for commands forwarded to other nodes. */
 #define HERE_TIMEOUT  (10 * USEC_PER_SEC)
 #define WAITING_MAX   (HTTP_CONNECTIONS_MAX - 16) /* leaves room for event streams and /health */
@@ -61,28 +58,17 @@ backend_act_as(struct text_client *a, const struct tenant *t, struct err_detail 
 }
 
 err_t
-http_backend_open(struct http_backend_user *user, const char *address, struct text_client *ret,
+http_backend_open(const struct http_backend_user *user, struct text_client *ret,
                   struct err_detail *d)
 {
     const struct tenant *tenant = tenant_follow(user->tenant);
     struct channel link = channel_of(-1);
-    struct member_request r = { .is_exclusive = true, .channel = &link };
+    err_t e = internal_client_connect(user->backend->internal, NULL, &link.fd, d);
 
-    if (address == NULL) {
-        err_t e = internal_client_connect(user->backend->internal, NULL, &link.fd, d);
-
-        if (!e) {
-            text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
-        }
-        return e || tenant == NULL ? e : backend_act_as(ret, tenant, d);
+    if (!e) {
+        text_client_adopt(ret, &link, "this node", HERE_TIMEOUT);
     }
-    snprintf(r.address, sizeof r.address, "%s", address);
-    if (!http_backend_ask_members(user, &r, 1) || r.error || fcntl(link.fd, F_SETFL, 0) < 0) {
-        channel_close(&link);
-        return err_set(d, ERR_IO, "cannot connect to %s", address);
-    }
-    text_client_adopt(ret, &link, address, MEMBER_REQUEST_TIMEOUT);
-    return ERR_OK;
+    return e || tenant == NULL ? e : backend_act_as(ret, tenant, d);
 }
 
 /* Takes a local connection from the pool.  False if it is empty. */
@@ -200,14 +186,14 @@ err_t
 http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *ret,
                  struct err_detail *d)
 {
-    struct http_backend_user *user = arg;
+    const struct http_backend_user *user = arg;
     struct http_backend *backend = user->backend;
     bool is_pooled = user->tenant == NULL;
     struct text_client a = { 0 };
     err_t e = ERR_OK;
 
     if (!is_pooled || !backend_take(backend, &a)) {
-        e = http_backend_open(user, NULL, &a, d);
+        e = http_backend_open(user, &a, d);
     }
     if (!e) {
         e = backend_send(&a, part, parts, d);

@@ -38,10 +38,9 @@ void http_backend_init(struct http_backend *backend, struct internal_client *int
                        struct member_query *members);
 void http_backend_fini(struct http_backend *backend);
 
-/* Connects to the cluster port at place, or to this node if that is NULL.  Stores place.  The
- * connection has the user's rights.  The caller closes *ret. */
-MUST_CHECK err_t http_backend_open(struct http_backend_user *user, const char *address,
-                                   struct text_client *ret, struct err_detail *d);
+/* Connects to this node with the user's rights.  The caller closes *ret. */
+MUST_CHECK err_t http_backend_open(const struct http_backend_user *user, struct text_client *ret,
+                                   struct err_detail *d);
 /* See struct admin_backend; arg is a struct http_backend_user. */
 err_t http_backend_ask(void *arg, const struct slice *part, size_t parts, struct buf *ret,
                        struct err_detail *d);

@@ -4,6 +4,7 @@
 #include "node/core/tenant.h"
 #include "types/cluster.h"
 
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,8 +20,9 @@ enum { POLL_STOP, POLL_CLIENT, POLL_NODES };
 struct watched {
     struct text_client ask;
     struct buf rest;              /* incomplete line */
-    char place[CLUSTER_NAME_MAX]; /* empty: the local node */
+    char place[ADDR_TEXT_MAX];    /* empty: the local node */
     unsigned failures;            /* consecutive failed connection attempts */
+    bool is_listed;               /* watch_others() has met it, so the slot is not free */
     usec_t again_at;              /* earliest retry */
 };
 
@@ -80,19 +82,14 @@ watch_end(struct watched *w)
     buf_free(&w->rest);
 }
 
-/* Connects to a node and starts a watcher.  place is empty for the local node. */
+/* Starts a watcher on the connection w->ask. */
 static err_t
-watch_begin(struct http_stream *s, struct watched *w, const char *place, struct err_detail *d)
+watch_begin(struct http_stream *s, struct watched *w, struct err_detail *d)
 {
-    const char *command = admin_events_command(&s->events, place[0] == '\0');
+    const char *command = admin_events_command(&s->events, w == &s->node[0]);
     struct slice line;
-    err_t e;
+    err_t e = text_client_send(&w->ask, slice_of(command, strlen(command)), d);
 
-    snprintf(w->place, sizeof w->place, "%s", place);
-    e = http_backend_open(&s->user, place[0] == '\0' ? NULL : w->place, &w->ask, d);
-    if (!e) {
-        e = text_client_send(&w->ask, slice_of(command, strlen(command)), d);
-    }
     if (!e) {
         e = text_client_line(&w->ask, &line, d);
     }
@@ -122,41 +119,57 @@ watch_slot(struct http_stream *s, const char *place)
         if (strcmp(w->place, place) == 0) {
             return w;
         }
-        if (w->ask.link.fd < 0 && (free_one == NULL || w->failures == 0)) {
+        if (w->ask.link.fd < 0 && !w->is_listed) {
             free_one = w;
         }
     }
-    if (free_one == NULL && s->nodes < NODES_MAX) {
+    if (s->nodes < NODES_MAX) {
         free_one = &s->node[s->nodes++];
         free_one->ask.link = channel_of(-1);
     }
     if (free_one != NULL) {
+        snprintf(free_one->place, sizeof free_one->place, "%s", place);
         free_one->failures = 0;
         free_one->again_at = 0;
     }
     return free_one;
 }
 
-/* Starts a missing watcher.  An attempt blocks the stream, so retries back off exponentially and
- * end at FAILURES_MAX. */
+/* Starts the missing watchers.  That blocks the stream for up to one timeout, so retries back off
+ * exponentially and end at FAILURES_MAX. */
 static void
-watch_try(struct http_stream *s, const char *place)
+watch_missing(struct http_stream *s)
 {
-    struct watched *w = watch_slot(s, place);
-    struct err_detail ignored;
+    struct member_request r[NODES_MAX];
+    struct watched *due[NODES_MAX];
+    size_t count = 0;
 
-    if (w == NULL || w->ask.link.fd >= 0 || w->failures == FAILURES_MAX) {
-        return;
-    }
-    if (clock_now() >= w->again_at) {
-        if (watch_begin(s, w, place, &ignored) == ERR_OK) {
-            w->failures = 0;
-            return;
+    for (struct watched *w = &s->node[1]; w < s->node + s->nodes; w++) {
+        bool is_missing = w->is_listed && w->ask.link.fd < 0 && w->failures < FAILURES_MAX;
+
+        if (is_missing && clock_now() >= w->again_at) {
+            r[count] = (struct member_request){ .is_exclusive = true, .channel = &w->ask.link };
+            memcpy(r[count].address, w->place, sizeof w->place);
+            due[count++] = w;
         }
-        w->again_at = clock_now() + (ADMIN_EVENTS_PACE << w->failures);
-        w->failures++;
+        s->missing = s->missing || is_missing;
+        w->is_listed = false;
     }
-    s->missing = s->missing || w->failures < FAILURES_MAX;
+    (void)http_backend_ask_members(&s->user, r, count);
+    while (count > 0) {
+        struct watched *w = due[--count];
+        struct channel link = w->ask.link;
+
+        if (link.fd >= 0) {
+            (void)fcntl(link.fd, F_SETFL, 0); /* blocking */
+            text_client_adopt(&w->ask, &link, w->place, MEMBER_REQUEST_TIMEOUT);
+        }
+        if (w->ask.link.fd >= 0 && !watch_begin(s, w, NULL)) {
+            w->failures = 0;
+        } else {
+            w->again_at = clock_now() + (ADMIN_EVENTS_PACE << w->failures++);
+        }
+    }
 }
 
 /* Watches the other nodes that are reachable.  Returns false if out of memory or if the member
@@ -174,8 +187,13 @@ watch_others(struct http_stream *s)
         return false;
     }
     for (size_t at = 0; at < s->places.len; at += strlen(s->places.ptr + at) + 1) {
-        watch_try(s, s->places.ptr + at);
+        struct watched *w = watch_slot(s, s->places.ptr + at);
+
+        if (w != NULL) {
+            w->is_listed = true;
+        }
     }
+    watch_missing(s);
     return true;
 }
 
@@ -210,7 +228,8 @@ http_stream_open(const struct admin *a, const struct admin_response *response,
     s->stop = stop;
     admin_events_init(&s->events, a, response);
     s->nodes = 1;
-    e = watch_begin(s, &s->node[0], "", d);
+    e = http_backend_open(&s->user, &s->node[0].ask, d);
+    e = e ? e : watch_begin(s, &s->node[0], d);
     if (!e && (!watch_others(s) || !buf_printf(&s->out, "retry: 2000\n\n"))) {
         e = err_set(d, ERR_NOMEM, "cannot list the other nodes");
     }

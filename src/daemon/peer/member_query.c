@@ -441,9 +441,3 @@ member_query_stop(struct member_query *q)
     }
     loop_fini(&q->loop);
 }
-
-void
-member_query_free(struct member_query *q)
-{
-    free(q);
-}

@@ -22,7 +22,5 @@ struct member_query *member_query_new(const struct node *n, struct peer_auth *au
 void member_query_post(struct member_query *q, struct member_request *r);
 /* Starts the requests, and blocks until all are done. */
 void member_query_run(struct member_query *q, struct member_request *r, size_t count);
-/* Fails all present and later requests.  Call it once.  NULL is allowed. */
+/* Fails all present and later requests.  Call it once, before free().  NULL is allowed. */
 void member_query_stop(struct member_query *q);
-/* Call after that, when no thread uses q any more.  NULL is allowed. */
-void member_query_free(struct member_query *q);
